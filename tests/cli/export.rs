@@ -33,7 +33,7 @@ fn exported_histories_keep_their_verdict() {
     // Clients can write anything.
     let history = home.path().join("bad/history.jsonl");
     let text = fs::read_to_string(&history).expect("the history");
-    let wild = text.replace("\"183\"", r#""\"1\\8\n\t\u001b\u2028}, :type é""#);
+    let wild = text.replace("\"1\"", r#""\"1\\8\n\t\u001b\u2028}, :type é""#);
     assert!(text != wild);
     fs::write(&history, wild).expect("room for a file");
     for (run, code) in [("calm", 0), ("bad", 1)] {
@@ -61,6 +61,10 @@ fn exported_histories_keep_their_verdict() {
 #[test]
 fn perfetto_gets_slices_that_nest_and_arrows_with_two_ends() {
     let home = home();
+    let verdict = fs::read_to_string(home.path().join("bad/verdict.json")).expect("the verdict");
+    let verdict: Value = serde_json::from_str(&verdict).expect("JSON");
+    let blamed = &verdict["outcomes"][0]["verdict"]["invalid"]["summary"];
+    let blamed = format!("linearizable: {}", blamed.as_str().expect("a violation"));
     for run in ["calm", "bad"] {
         let trace = home.chaos(&["export", run, "--as", "perfetto"]).code(0);
         let trace: Value = serde_json::from_str(&trace.out).expect("JSON");
@@ -92,7 +96,7 @@ fn perfetto_gets_slices_that_nest_and_arrows_with_two_ends() {
         }
         let violation = events.iter().any(|event| {
             let name = event["name"].as_str().unwrap_or_default();
-            event["ph"] == "i" && name.starts_with("linearizable: get k3 by client 1 returned")
+            event["ph"] == "i" && name.starts_with(&blamed)
         });
         assert_eq!(violation, run == "bad");
     }
@@ -123,8 +127,13 @@ fn shiviz_gets_sound_vector_clocks() {
             assert!(clock.contains_key(sender), "{head}\n{event}");
         }
     }
-    // All messages of this run arrived.
-    assert_eq!(received, 2194);
+    let messages =
+        fs::read_to_string(home.path().join("bad/messages.jsonl")).expect("the messages");
+    let messages = messages.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON"));
+    let heard = messages.filter(|message| message["unheard"] != true);
+    let arrived =
+        heard.filter_map(|message| message["arrived"].as_array().map(Vec::len)).sum::<usize>();
+    assert_eq!(received, arrived);
 }
 
 #[test]

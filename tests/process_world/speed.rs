@@ -1,9 +1,11 @@
-//! Measures speed. The limits are far above what an idle machine needs.
+//! Prints how fast the network between nodes is. How long something may take is no assertion: a busy
+//! machine would break it.
 
 use crate::stage::{Ear, beacons, cast, links, percentile};
 use chaos_cli::host::true_time;
 use chaos_cli::process::{Arena, Arenas, cpu_times};
 use chaos_node::{Nanos, NodeId};
+use std::collections::BTreeSet;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -11,13 +13,13 @@ pub(crate) fn arenas_are_made_fast_and_reused(arenas: &Arenas) {
     let round = || {
         let start = true_time();
         let held: Vec<_> = (0..10).map(|_| arenas.acquire(links(5)).expect("an arena")).collect();
-        let took = true_time() - start;
-        drop(held);
-        took / 10
+        let took = (true_time() - start) / 10;
+        (took, held.iter().map(|arena| arena.data_dir(NodeId(1))).collect::<BTreeSet<_>>())
     };
-    let (made, reused) = (round(), round());
+    let ((made, first), (reused, second)) = (round(), round());
     println!("made in {} us, reused in {} us", made.0 / 1_000, reused.0 / 1_000);
-    assert!(reused < Nanos::from_millis(10));
+    assert_eq!(first.len(), 10);
+    assert_eq!(first, second);
 }
 
 pub(crate) fn round_trips_are_short(arenas: &Arenas) {
@@ -29,7 +31,6 @@ pub(crate) fn round_trips_are_short(arenas: &Arenas) {
     let _echo = cast(&arena, 2, &["echo", &near]);
     let within = round_trip(&arena, 2, &near);
     println!("{} us across the switch, {} us within a node", across / 1_000, within / 1_000);
-    assert!(across < 20_000_000);
 }
 
 fn round_trip(arena: &Arena, node: u16, target: &str) -> u64 {
@@ -51,7 +52,6 @@ pub(crate) fn streams_are_fast(arenas: &Arenas) {
     let nanos: u64 = nanos.parse().expect("a number");
     assert_eq!(bytes, BYTES.to_string());
     println!("{} MB/s, {} frames lost for want of room", BYTES * 1_000 / nanos, arena.lost());
-    assert!(nanos < 20_000_000_000);
 }
 
 /// Twenty clusters of five, each node sending to each other one every 10 ms: 40 000 frames a
