@@ -42,7 +42,7 @@ impl Conductor {
 
     /// The cluster first serves: clients and faults begin.
     pub fn serves(&mut self, now: Nanos) {
-        debug_assert!(self.phases.ready.is_none(), "a cluster first serves once");
+        assert!(self.phases.ready.is_none(), "a cluster first serves once");
         self.phases.ready = Some(now);
     }
 
@@ -73,7 +73,7 @@ impl Conductor {
 
     /// All faults are over. Returns when the last reads begin.
     pub fn healed(&mut self, now: Nanos) -> Nanos {
-        debug_assert!(self.is_under_way(), "faults end once");
+        assert!(self.is_under_way(), "faults end once");
         self.phases.healed = Some(now);
         now + self.settle
     }
@@ -98,7 +98,7 @@ impl Conductor {
 
     /// A node of the drill dies.
     pub fn died(&mut self, now: Nanos) {
-        debug_assert!(self.phases.recovered.is_some(), "the drill needs a cluster that serves");
+        assert!(self.phases.recovered.is_some(), "the drill needs a cluster that serves");
         self.deaths += 1;
         self.last_death = Some(now);
     }

@@ -7,6 +7,7 @@ use super::order::Turn;
 use super::results::Results;
 use super::{Campaign, ReplayCommand};
 use crate::event::{CampaignEvent, FaultCounts, OperationCounts, RunRecord, Status};
+use crate::exact::EXACT;
 use crate::report;
 use chaos::check::{Costs, Outcome, Violation, check, foremost};
 use chaos::plan::Plan;
@@ -164,7 +165,11 @@ impl Campaign {
             _ => {}
         }
         let replay = self.replay_command(plan, Some(folder), world);
-        let world = if world.sim { SIMULATION } else { &self.start.world };
+        let world = match (world.sim, world.exact) {
+            (true, _) => SIMULATION,
+            (_, true) => EXACT,
+            _ => &self.start.world,
+        };
         let run = Run { plan, execution, outcomes, replay: &replay, world };
         report::folder::write(&path, &run).map_err(io::Error::from)
     }

@@ -320,6 +320,8 @@ pub(super) enum SchemaArg {
     Report,
     /// Workload files, as a page for people
     Reference,
+    /// All properties, as Markdown
+    Properties,
     /// No schema, but a job to change, for `chaos run --on kubernetes --template FILE`
     Kubernetes,
 }

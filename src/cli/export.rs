@@ -90,3 +90,8 @@ impl Write for LateFile<'_> {
         self.file()?.flush()
     }
 }
+
+/// Whether the operation returned that it did not happen. Other tools call that a failure.
+fn differed(end: &chaos_checker::Event) -> bool {
+    end.f == "cas" && end.value == chaos_checker::Value::Bool(false)
+}

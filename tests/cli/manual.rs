@@ -35,20 +35,17 @@ fn help_and_version_succeed() {
     assert!(nothing.err.contains("Usage: chaos <COMMAND>"), "{nothing}");
 }
 
-/// To update it: `chaos schema > docs/workload.schema.json`.
 #[test]
-fn the_committed_schema_is_current() {
-    let printed = Home::new().chaos(&["schema"]).code(0);
-    let committed = fs::read_to_string(repository("docs/workload.schema.json")).unwrap_or_default();
-    assert!(printed.out == committed, "docs/workload.schema.json is old: print it anew");
-}
-
-/// To update it: `chaos schema reference > docs/REFERENCE.md`.
-#[test]
-fn the_committed_reference_is_current() {
-    let printed = Home::new().chaos(&["schema", "reference"]).code(0);
-    let committed = fs::read_to_string(repository("docs/REFERENCE.md")).unwrap_or_default();
-    assert!(printed.out == committed, "docs/REFERENCE.md is old: print it anew");
+fn the_generated_documentation_is_current() {
+    for (what, file) in [
+        ("workload", "docs/workload.schema.json"),
+        ("reference", "docs/REFERENCE.md"),
+        ("properties", "docs/PROPERTIES.md"),
+    ] {
+        let printed = Home::new().chaos(&["schema", what]).code(0);
+        let committed = fs::read_to_string(repository(file)).unwrap_or_default();
+        assert!(printed.out == committed, "it is old: chaos schema {what} > {file}");
+    }
 }
 
 #[test]

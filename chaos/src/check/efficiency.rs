@@ -2,6 +2,7 @@
 //! workload may limit the messages.
 
 use super::same_set;
+use super::settings::Setting;
 use crate::plan::Plan;
 use chaos_checker::EventType;
 use chaos_node::Nanos;
@@ -15,6 +16,14 @@ pub(super) static PROPERTY: Definition = Definition {
     source: "",
     timed: false,
     check,
+};
+
+pub(super) static SETTING: Setting = Setting {
+    key: "messages_per_operation",
+    about: "The most messages that nodes may send to each other for an operation, on average. With this \
+        key, the property `efficiency` is checked.",
+    turns_on: Some(&PROPERTY),
+    state: |terms, most| terms.messages_per_operation = Some(most),
 };
 
 /// What a run cost.
@@ -115,7 +124,7 @@ mod tests {
 
     fn judged(messages: u64) -> Verdict {
         let mut plan = plan();
-        plan.messages_per_operation = Some(2);
+        plan.settings.0.insert(super::SETTING.key, 2);
         judge(&PROPERTY, &plan, &execution(messages))
     }
 

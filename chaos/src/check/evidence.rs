@@ -1,6 +1,5 @@
 //! How evidence about nodes is worded: one form for an entry, a digest, a time.
 
-use super::last_reads::listed;
 use chaos_node::{Digest, Nanos, NodeId, Role};
 use chaos_property::{Fact, RoleSpan, Timeline, Traced};
 use std::collections::BTreeMap;
@@ -79,4 +78,13 @@ pub(super) fn role(span: &RoleSpan) -> Fact {
 pub(super) fn named(nodes: impl IntoIterator<Item = impl fmt::Display>) -> String {
     let names: Vec<String> = nodes.into_iter().map(|node| node.to_string()).collect();
     listed(&names.iter().map(String::as_str).collect::<Vec<_>>())
+}
+
+/// Names in a sentence: `n1, n2 and n3`.
+pub(super) fn listed(names: &[&str]) -> String {
+    match names {
+        [] => "no node".to_owned(),
+        [one] => (*one).to_owned(),
+        [first @ .., last] => format!("{} and {last}", first.join(", ")),
+    }
 }

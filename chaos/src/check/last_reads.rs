@@ -43,15 +43,6 @@ impl LastReads<'_> {
     }
 }
 
-/// Names in a sentence: `n1, n2 and n3`.
-pub(super) fn listed(names: &[&str]) -> String {
-    match names {
-        [] => "no node".to_owned(),
-        [one] => (*one).to_owned(),
-        [first @ .., last] => format!("{} and {last}", first.join(", ")),
-    }
-}
-
 #[cfg(test)]
 pub(super) mod tests {
     use crate::testing::{Clients, judge, plan};

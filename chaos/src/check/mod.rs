@@ -32,6 +32,7 @@ mod same_answer;
 mod same_set;
 mod same_sum;
 mod script;
+mod settings;
 mod settled;
 mod stability;
 mod state_machine_safety;
@@ -42,6 +43,7 @@ pub use chaos_property::{Evidence, Fact};
 pub use efficiency::{Costs, Span};
 pub use linearizable::retold;
 pub use property::Property;
+pub use settings::Settings;
 
 use crate::plan::Plan;
 use chaos_checker::Budget;
@@ -78,6 +80,9 @@ const GENERAL: &[&Definition] = &[
     &offsets::PROPERTY,
     &efficiency::PROPERTY,
 ];
+
+/// The keys of workloads that belong to properties.
+const SETTINGS: &[&settings::Setting] = &[&stability::SETTING, &efficiency::SETTING];
 
 /// The result of a check. `Unknown` never counts as valid.
 pub type Verdict = chaos_property::Verdict<Violation>;
@@ -172,17 +177,16 @@ pub fn check(plan: &Plan, execution: &Execution, budget: &Budget<'_>) -> Vec<Out
 }
 
 pub fn terms(plan: &Plan) -> Terms<'_> {
-    Terms {
+    plan.settings.state(Terms {
         settle: plan.settle,
         recovery: plan.recovery,
         failover: plan.failover(),
         operation: plan.timeouts.operation,
-        leader_changes: plan.leader_changes,
-        messages_per_operation: plan.messages_per_operation,
         final_reads: &plan.final_reads,
         model: &plan.model,
         unmodelled: &plan.unmodelled,
-    }
+        ..Terms::default()
+    })
 }
 
 fn judge(property: Property, run: &Run<'_>) -> Verdict {

@@ -5,7 +5,8 @@
 //! client has seen it.
 
 use super::evidence::At;
-use super::last_reads::{LastReads, last_reads, listed};
+use super::evidence::listed;
+use super::last_reads::{LastReads, last_reads};
 use chaos_checker::Value;
 use chaos_node::Nanos;
 use chaos_property::{Definition, Operation, Run, Timeline, Verdict};

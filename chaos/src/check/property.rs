@@ -67,6 +67,11 @@ impl Property {
         self.0.demands
     }
 
+    /// The paper that defines it; may be empty.
+    pub fn source(self) -> &'static str {
+        self.0.source
+    }
+
     /// Finds a property by its name.
     ///
     /// # Errors

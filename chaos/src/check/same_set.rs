@@ -2,7 +2,8 @@
 //! any node has shown. No node shows a value twice, or one that no client added.
 
 use super::evidence::At;
-use super::last_reads::{LastReads, last_reads, listed};
+use super::evidence::listed;
+use super::last_reads::{LastReads, last_reads};
 use chaos_checker::Value;
 use chaos_node::Nanos;
 use chaos_property::{Definition, Operation, Run, Timeline, Verdict};

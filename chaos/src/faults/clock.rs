@@ -8,11 +8,11 @@ use super::strike::{Strike, Struck, Trouble};
 use super::{Kind, NodeSpec, Strikes};
 use crate::network::Ppm;
 use crate::notation::Diagnostic;
+use crate::notation::Spanned;
 use crate::notation::units::{Percent, Time};
 use chaos_node::Nanos;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_saphyr::Spanned;
 use std::fmt;
 
 pub(super) const KIND: Kind = Kind {
@@ -73,7 +73,7 @@ impl Keys for ClockFile {
         let ppm = match self.rate {
             Some(rate) if rate.value.0.0 > MOST_SKEW => {
                 let message = format!("expected at most 90%, found {}", rate.value.0);
-                return Err(reader.mistake(rate.referenced, message));
+                return Err(reader.mistake(rate.place, message));
             }
             rate => rate.map_or(200_000, |rate| rate.value.0.0.cast_signed()),
         };
@@ -88,7 +88,7 @@ impl Keys for ClockFile {
         let skews: Vec<Skew> = kinds.iter().map(skew).collect();
         if let Some(period) = self.period.filter(|_| !skews.iter().all(|skew| skew.is_possible())) {
             let message = format!("expected a period of at least 100us, found {}", period.value.0);
-            return Err(reader.mistake(period.referenced, message));
+            return Err(reader.mistake(period.place, message));
         }
         let victims = reader.victims(self.victims, &VICTIMS)?;
         Ok(Draw::new(move |rng| {

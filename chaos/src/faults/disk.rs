@@ -11,11 +11,11 @@ use super::source::{Draw, Keys, Reader, Victims, keys, one_of};
 use super::strike::{Strike, Struck, Trouble};
 use super::{Kind, NodeSpec, Strikes};
 use crate::notation::Diagnostic;
+use crate::notation::Spanned;
 use crate::notation::units::Time;
 use chaos_node::Nanos;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_saphyr::Spanned;
 use std::fmt;
 
 pub(super) const KIND: Kind = Kind {

@@ -6,10 +6,10 @@ use super::victims::{names, some};
 use super::{Fault, Kind, Strikes};
 use crate::network::{LinkParams, Ppm};
 use crate::notation::Diagnostic;
+use crate::notation::Spanned;
 use chaos_node::{NodeId, Rng};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_saphyr::Spanned;
 
 pub(crate) const KIND: Kind = Kind {
     name: "partition",
@@ -45,7 +45,7 @@ impl Keys for PartitionFile {
                     let (name, least) = (shape.value.name(), shape.value.least_nodes());
                     let nodes = reader.nodes;
                     let message = format!("`{name}` needs {least} nodes: the cluster has {nodes}");
-                    return Err(reader.mistake(shape.referenced, message));
+                    return Err(reader.mistake(shape.place, message));
                 }
                 shapes.into_iter().map(|shape| shape.value).collect()
             }

@@ -3,8 +3,8 @@
 use super::{Fault, FaultFile, NodeSpec};
 use crate::notation::units::Time;
 use crate::notation::{Diagnostic, Document};
+use crate::notation::{Location, Spanned};
 use chaos_node::{Nanos, Rng};
-use serde_saphyr::{Location, Spanned};
 use std::fmt;
 use std::sync::Arc;
 
@@ -98,7 +98,7 @@ macro_rules! keys {
             when: Option<$crate::faults::When>,
             /// The mean time from one strike to the next: 800ms by default.
             #[schemars(with = "Option<crate::notation::units::Time>")]
-            every: Option<serde_saphyr::Spanned<$crate::notation::units::Time>>,
+            every: Option<$crate::notation::Spanned<$crate::notation::units::Time>>,
             #[doc = concat!("The mean time that a strike lasts: ", $lasts, "ms by default.")]
             lasts: Option<$crate::notation::units::Time>,
         }
@@ -151,7 +151,7 @@ impl Reader<'_> {
         };
         let (mut sources, mut strikes) = (Vec::new(), 0);
         for fault in written {
-            self.place = fault.referenced;
+            self.place = fault.place;
             let source = fault.value.source(self)?;
             strikes += self.duration.0 / source.every.max(SHORTEST).0;
             if strikes > MOST_FAULTS {
@@ -186,7 +186,7 @@ impl Reader<'_> {
             None => Ok(default.to_vec()),
             Some(list) if list.value.is_empty() => {
                 let message = format!("`{key}` is empty: add a value, or remove the fault");
-                Err(self.mistake(list.referenced, message))
+                Err(self.mistake(list.place, message))
             }
             Some(list) => Ok(list.value),
         }
@@ -206,7 +206,7 @@ impl Reader<'_> {
         };
         for spec in &victims.value {
             let possible = spec.value.check(self.nodes);
-            possible.map_err(|message| self.mistake(spec.referenced, message))?;
+            possible.map_err(|message| self.mistake(spec.place, message))?;
         }
         let specs = self.list("victims", Some(victims), &[])?;
         Ok(specs.into_iter().map(|spec| spec.value).collect())

@@ -1,7 +1,62 @@
 //! Mistakes in workload files, with their places.
 
-use serde_saphyr::Location;
+use serde::de;
 use std::fmt;
+
+/// Line and column, from 1.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Location {
+    pub line: u64,
+    pub column: u64,
+}
+
+impl Location {
+    pub const UNKNOWN: Location = Location { line: 0, column: 0 };
+
+    pub(super) fn of(place: serde_saphyr::Location) -> Location {
+        Location { line: place.line(), column: place.column() }
+    }
+}
+
+/// A value that does not fit its key, or text that is no YAML.
+#[derive(Debug)]
+pub struct Misfit {
+    pub place: Location,
+    pub message: String,
+    pub help: Option<String>,
+}
+
+/// A word that is none of the known ones.
+pub fn unknown(what: &str, written: &str, known: &[&str]) -> Misfit {
+    Misfit {
+        place: Location::UNKNOWN,
+        message: format!("unknown {what} `{written}`, expected one of: {}", known.join(", ")),
+        help: did_you_mean(written, known.iter().copied()),
+    }
+}
+
+impl de::Error for Misfit {
+    fn custom<T: fmt::Display>(message: T) -> Misfit {
+        Misfit { place: Location::UNKNOWN, message: message.to_string(), help: None }
+    }
+    fn unknown_field(field: &str, known: &'static [&'static str]) -> Misfit {
+        unknown("key", field, known)
+    }
+    fn unknown_variant(variant: &str, known: &'static [&'static str]) -> Misfit {
+        unknown("value", variant, known)
+    }
+    fn missing_field(field: &'static str) -> Misfit {
+        Misfit::custom(format!("the key `{field}` is missing"))
+    }
+}
+
+impl fmt::Display for Misfit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)
+    }
+}
+
+impl std::error::Error for Misfit {}
 
 /// A workload file: its name as the user gave it, and its text.
 #[derive(Clone, Copy)]
@@ -13,8 +68,12 @@ pub struct Document<'a> {
 impl Document<'_> {
     pub fn mistake(self, place: Location, message: String) -> Diagnostic {
         let known = place != Location::UNKNOWN;
-        let place = known.then(|| (place.line(), place.column()));
+        let place = known.then_some((place.line, place.column));
         Diagnostic::at(self.name, self.text, place, message)
+    }
+
+    pub fn misfit(self, misfit: Misfit) -> Diagnostic {
+        self.mistake(misfit.place, misfit.message).with_help(misfit.help)
     }
 
     /// A missing key, which belongs where the first key is.

@@ -3,6 +3,8 @@
 mod diagnostic;
 mod links;
 pub mod units;
+mod yaml;
 
-pub use diagnostic::{Diagnostic, Document, did_you_mean};
+pub use diagnostic::{Diagnostic, Document, Location, Misfit, did_you_mean, unknown};
 pub use links::LinksFile;
+pub use yaml::{Spanned, Tree};

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use server::ServerPlan;
 use std::fmt;
 
-pub use crate::check::Property;
+pub use crate::check::{Property, Settings};
 
 /// The version of the plan's format.
 pub const PLAN_VERSION: u32 = 1;
@@ -33,7 +33,6 @@ pub const NO_MODEL: &str = "none";
 /// Everything about a run that is decided before it starts. Times count from the moment when the
 /// cluster first serves.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct Plan {
     /// The [`PLAN_VERSION`] of the program that wrote it.
     pub version: u32,
@@ -57,12 +56,9 @@ pub struct Plan {
     /// How soon a connected majority must have a leader while faults last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failover: Option<Nanos>,
-    /// The most changes of leader per minute, for the property `stability`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub leader_changes: Option<u32>,
-    /// The most messages between nodes for an operation, for the property `efficiency`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub messages_per_operation: Option<u32>,
+    /// The keys of properties. It also rejects all keys that a plan does not have.
+    #[serde(flatten)]
+    pub settings: Settings,
     pub timeouts: Timeouts,
     pub clients: Vec<ClientPlan>,
     /// The links between nodes when nothing is wrong.

@@ -3,24 +3,20 @@
 //! [`File`] declares the keys. Its documentation is the documentation of the format: `chaos schema`
 //! prints it. [`Loader`] checks the values and puts defaults for missing keys.
 
-use super::possible::{check_size, known_model};
+use super::possible::known_model;
 use super::script::{self, StepFile, Steps};
+use super::target::{TargetFile, TargetReader};
 use super::{Choices, Mix, Workload};
+use crate::check::Settings;
 use crate::faults::{self, FaultFile};
 use crate::notation::units::{OneOf, Rate, Time};
-use crate::notation::{Diagnostic, Document, LinksFile, did_you_mean};
-use crate::plan::server::{self, ClientRules, Mistake, ServerPlan, User};
-use crate::plan::{MOST_NODES, NO_MODEL, Property, TargetPlan, Timeouts};
-use crate::targets::{OptionValues, Subject, Targets};
-use chaos_node::{ConfigError, KEY_VALUE, Nanos, Operation, Options, Profile, Value};
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use crate::notation::{Diagnostic, Document, LinksFile, Location, Misfit, Spanned, Tree, unknown};
+use crate::plan::{MOST_NODES, NO_MODEL, Property, Timeouts};
+use crate::targets::{Subject, Targets};
+use chaos_node::{Nanos, Operation, Profile};
+use schemars::JsonSchema;
 use serde::Deserialize;
-use serde::de::value::MapAccessDeserializer;
-use serde::de::{Deserializer, MapAccess, Visitor};
-use serde_saphyr::{Error, Location, MessageFormatter, Spanned, UserMessageFormatter};
-use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::fmt;
 use std::path::Path;
 
 /// The most operations that clients may start in a run.
@@ -100,11 +96,6 @@ struct File {
     /// How soon a majority of nodes that is healthy and connected must have a leader while other faults
     /// last, for the properties `availability` and `leadership`: a third of `recovery` by default.
     failover: Option<Time>,
-    /// The most changes of leader per minute that the property `stability` allows: 60 by default.
-    leader_changes: Option<u32>,
-    /// The most messages that nodes may send to each other for an operation, on average. With this key, the
-    /// property `efficiency` is checked.
-    messages_per_operation: Option<u32>,
     /// A property that the workload violates on purpose, to demonstrate a known weakness. The campaign
     /// fails if no run violates it.
     #[schemars(with = "Option<Property>")]
@@ -114,57 +105,6 @@ struct File {
     model: Option<Spanned<String>>,
     /// The properties to check: the target's own by default.
     checks: Option<Vec<Property>>,
-}
-
-/// The system under test: its name, or a map with its name and settings.
-#[derive(Debug)]
-enum TargetFile {
-    Name(String),
-    Settings(Box<TargetSettings>),
-}
-
-/// A target with settings.
-#[derive(Debug, Default, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-struct TargetSettings {
-    /// The target's name. `chaos list` prints all names.
-    #[schemars(with = "Option<String>")]
-    name: Option<Spanned<String>>,
-    /// For a server of your own, instead of `name`: the command that starts a node. A shell runs it
-    /// in the folder where chaos was started, with `CHAOS_ID`, `CHAOS_IP`, `CHAOS_IPS`, `CHAOS_PORT`,
-    /// `CHAOS_PEER_PORT` and `CHAOS_DATA` in its environment. `chaos run FILE -- COMMAND` takes its place.
-    #[schemars(with = "Option<String>")]
-    run: Option<Spanned<String>>,
-    /// How clients talk to your server: a command that starts a client, `redis`, `maelstrom`, or rules
-    /// for HTTP.
-    #[schemars(with = "Option<ClientRules>")]
-    client: Option<Spanned<ClientRules>>,
-    /// The client API of your server: `kv` by default. `chaos list` prints all of them.
-    #[schemars(with = "Option<String>")]
-    api: Option<Spanned<String>>,
-    /// A regular expression that matches the log line of a node of yours that becomes leader. Its
-    /// first group is the term.
-    #[schemars(with = "Option<String>")]
-    leader: Option<Spanned<String>>,
-    /// A regular expression that matches the log line of a node of yours that serves. Without it, the
-    /// answer to a first read shows that.
-    #[schemars(with = "Option<String>")]
-    ready: Option<Spanned<String>>,
-    /// How long a cluster of your server may take until it serves: 10s by default.
-    patience: Option<Time>,
-    /// Who runs the nodes of your server, as they see it: `ordinary` for programs that refuse to run as root.
-    user: Option<User>,
-    /// A bug of the target to switch on. `chaos list` prints all of them.
-    #[schemars(with = "Option<String>")]
-    mutant: Option<Spanned<String>>,
-    /// A program that runs a node instead of chaos itself. Chaos appends the arguments
-    /// `node <target> --config <json>`. It gets only the settings that `options` names.
-    #[schemars(with = "Option<Vec<String>>")]
-    program: Option<Spanned<Vec<String>>>,
-    /// The target's own settings: see its README. Each seed draws one value of a list.
-    #[serde(default)]
-    #[schemars(with = "BTreeMap<String, serde_json::Value>")]
-    options: BTreeMap<String, Spanned<Value>>,
 }
 
 /// The timeouts of clients.
@@ -179,99 +119,29 @@ struct TimeoutsFile {
     operation: Option<Spanned<Time>>,
 }
 
-impl<'de> Deserialize<'de> for TargetFile {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<TargetFile, D::Error> {
-        deserializer.deserialize_any(TargetVisitor)
-    }
-}
-
-/// Accepts both forms. An untagged enum would too, but loses the places of mistakes.
-struct TargetVisitor;
-
-impl<'de> Visitor<'de> for TargetVisitor {
-    type Value = TargetFile;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "a target's name, or a map with its `name`")
-    }
-
-    fn visit_str<E>(self, name: &str) -> Result<TargetFile, E> {
-        Ok(TargetFile::Name(name.to_owned()))
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<TargetFile, A::Error> {
-        let settings = TargetSettings::deserialize(MapAccessDeserializer::new(map));
-        settings.map(Box::new).map(TargetFile::Settings)
-    }
-}
-
-impl JsonSchema for TargetFile {
-    fn schema_name() -> Cow<'static, str> {
-        "Target".into()
-    }
-    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let settings = generator.subschema_for::<TargetSettings>();
-        json_schema!({
-            "description": "the system under test: its name, or a map with its name and settings",
-            "anyOf": [{ "type": "string" }, settings]
-        })
-    }
-}
-
 /// Reads a workload. `file` is its name as the user gave it.
 ///
 /// # Errors
 /// The first mistake, with its place.
 pub fn load(file: &str, text: &str, targets: &Targets) -> Result<Workload, Diagnostic> {
     let document = Document { name: file, text };
-    let raw: File = serde_saphyr::from_str(text).map_err(|error| diagnose(document, &error))?;
-    Loader { document, targets }.workload(raw)
+    let (raw, settings) = keys(text).map_err(|misfit| document.misfit(misfit))?;
+    Loader { document, targets }.workload(raw, settings)
+}
+
+fn keys(text: &str) -> Result<(File, Settings), Misfit> {
+    let mut tree = Tree::parse(text)?;
+    let settings = Settings::take(&mut tree)?;
+    Ok((tree.read()?, settings))
 }
 
 /// The JSON Schema of workload files, as text.
 pub fn schema() -> String {
-    let schema = schemars::schema_for!(File);
-    let mut text = format!("{:#}", schema.as_value());
+    let mut schema = schemars::schema_for!(File).to_value();
+    Settings::describe(&mut schema["properties"]);
+    let mut text = format!("{schema:#}");
     text.push('\n');
     text
-}
-
-/// A mistake that the YAML reader found.
-fn diagnose(document: Document<'_>, error: &Error) -> Diagnostic {
-    let plain = error.without_snippet();
-    let (message, help) = match plain {
-        Error::SerdeUnknownField { field, expected, .. } => unknown("key", field, expected),
-        Error::SerdeUnknownVariant { variant, expected, .. } => unknown("value", variant, expected),
-        Error::SerdeMissingField { field, .. } => (format!("the key `{field}` is missing"), None),
-        Error::InvalidScalar { ty, location } => (no_scalar(ty, document.text, *location), None),
-        other => (in_yaml(&UserMessageFormatter.format_message(other)), None),
-    };
-    document.mistake(error.location().unwrap_or(Location::UNKNOWN), message).with_help(help)
-}
-
-/// Replaces the terms of the YAML parser by an example.
-fn in_yaml(message: &str) -> String {
-    let list = message.replace("sequence start", "a list: `[…]`");
-    list.replace("mapping start", "keys with values; `name: {}` takes the defaults")
-}
-
-fn unknown(what: &str, written: &str, known: &[&'static str]) -> (String, Option<String>) {
-    let message = format!("unknown {what} `{written}`, expected one of: {}", known.join(", "));
-    (message, did_you_mean(written, known.iter().copied()))
-}
-
-/// A value of the wrong type. The YAML reader calls types as Rust does.
-fn no_scalar(ty: &str, text: &str, location: Location) -> String {
-    let wanted = match ty {
-        "boolean" | "bool" => "true or false",
-        ty if ty.starts_with(['u', 'i']) => "a whole number",
-        ty => ty,
-    };
-    let line = usize::try_from(location.line()).ok().and_then(|line| text.lines().nth(line - 1));
-    let column = usize::try_from(location.column()).unwrap_or(1) - 1;
-    let rest: String = line.unwrap_or_default().chars().skip(column).collect();
-    let word = rest.split([',', ']', '}', '#']).next().unwrap_or_default().trim();
-    format!("expected {wanted}, found `{word}`")
 }
 
 struct Loader<'a> {
@@ -280,23 +150,24 @@ struct Loader<'a> {
 }
 
 impl Loader<'_> {
-    fn workload(&self, raw: File) -> Result<Workload, Diagnostic> {
+    fn workload(&self, raw: File, settings: Settings) -> Result<Workload, Diagnostic> {
         let sizes = self.bounded(raw.nodes, 5, 1..=MOST_NODES, "nodes")?;
         // The smallest cluster limits what is possible.
         let nodes = sizes.iter().copied().min().unwrap_or(1);
-        let (target, subject, options) = self.target(raw.target, &sizes)?;
+        let reader = TargetReader { document: self.document, targets: self.targets };
+        let (target, subject, options) = reader.target(raw.target, &sizes)?;
         let mut profile = subject.profile();
         profile.write = profile.write.filter(|write| subject.can(write));
         let scripted = raw.steps.is_some();
         if let Some(steps) = raw.steps.as_ref().filter(|_| raw.faults.is_some()) {
             let message = "`steps` and `faults` exclude each other: remove one of them".to_owned();
-            return Err(self.mistake(steps.referenced, message));
+            return Err(self.mistake(steps.place, message));
         }
-        let place = raw.duration.as_ref().map_or(Location::UNKNOWN, |time| time.referenced);
+        let place = raw.duration.as_ref().map_or(Location::UNKNOWN, |time| time.place);
         let duration = self.duration(raw.duration, scripted)?;
         let calm = self.calm(raw.calm, duration)?;
         let conditions = if raw.checks.is_none() { subject.conditions() } else { &[] };
-        let checks = checks(raw.checks, scripted, raw.messages_per_operation, &profile);
+        let checks = checks(raw.checks, scripted, &settings, &profile);
         let swarm = raw.swarm.unwrap_or(true);
         // A program of the user's may be older than an option, or have none of them.
         let drawn = !scripted && target.program.is_none();
@@ -337,8 +208,7 @@ impl Loader<'_> {
             recovery: raw.recovery.map_or(Nanos::from_secs(3), |Time(nanos)| nanos),
             settle: raw.settle.map_or(settle, |Time(nanos)| nanos),
             failover: raw.failover.map(|Time(nanos)| nanos),
-            leader_changes: raw.leader_changes,
-            messages_per_operation: raw.messages_per_operation,
+            settings,
             expect: self.expect(raw.expect, &checks)?,
             model: self.model(raw.model, &profile)?,
             checks,
@@ -354,160 +224,6 @@ impl Loader<'_> {
         self.document.mistake(location, message)
     }
 
-    /// The target with the first value of each option, and all values of each option.
-    pub(super) fn target(
-        &self,
-        raw: Option<Spanned<TargetFile>>,
-        sizes: &[u16],
-    ) -> Result<(TargetPlan, Subject, OptionValues), Diagnostic> {
-        let (unknown, only) = (Location::UNKNOWN, self.targets.only().map(Subject::name));
-        let only = only.map(|name| TargetFile::Name(name.to_owned()));
-        let only = only.map(|value| Spanned { value, referenced: unknown, defined: unknown });
-        let Some(Spanned { value, referenced, defined }) = raw.or(only) else {
-            return Err(self.document.missing("target"));
-        };
-        let raw = match value {
-            TargetFile::Name(name) => {
-                let name = Some(Spanned { value: name, referenced, defined });
-                TargetSettings { name, ..TargetSettings::default() }
-            }
-            TargetFile::Settings(settings) => *settings,
-        };
-        let (name, server) = self.named_or_described(&raw, referenced)?;
-        self.program(raw.program.as_ref())?;
-        let choices = raw.options.iter().map(|(key, value)| self.choice(key, value));
-        let choices = choices.collect::<Result<Vec<_>, _>>()?;
-        let first = choices.iter().map(|(key, values)| (key.clone(), values[0].clone()));
-        let plan = TargetPlan {
-            name,
-            server,
-            program: raw.program.as_ref().map(|program| program.value.clone()),
-            mutant: raw.mutant.as_ref().map(|mutant| mutant.value.clone()),
-            options: Options(first.collect()),
-        };
-        let target = self.targets.of(&plan).map_err(|message| self.mistake(referenced, message))?;
-        if let (Some(program), Some(system)) = (&raw.program, target.system()) {
-            let message = format!("{} runs its own programs: remove `program`", system.name());
-            return Err(self.mistake(program.referenced, message));
-        }
-        let place = raw.name.as_ref().map_or(referenced, |name| name.referenced);
-        // The target checks its own settings.
-        for plan in one_at_a_time(&plan, &choices) {
-            for nodes in sizes {
-                check_size(&target, *nodes).map_err(|message| self.mistake(place, message))?;
-                let checked = target.check(&plan, *nodes);
-                checked.map_err(|error| self.bad_settings(&raw, place, &error))?;
-            }
-        }
-        Ok((plan, target, choices))
-    }
-
-    /// The name of a known target, or the description of the user's own server.
-    fn named_or_described(
-        &self,
-        raw: &TargetSettings,
-        place: Location,
-    ) -> Result<(String, Option<ServerPlan>), Diagnostic> {
-        let described = [&raw.run, &raw.api, &raw.leader, &raw.ready].into_iter().flatten().next();
-        let described = described.map(|key| key.referenced);
-        let described = described.or(raw.client.as_ref().map(|client| client.referenced));
-        if let (Some(_), Some(described)) = (&raw.name, described) {
-            let message = "a target has a `name`, or `run` and `client` for a server of your own";
-            return Err(self.mistake(described, message.to_owned()));
-        }
-        let Some(client) = &raw.client else {
-            return self.named(raw, place).map(|name| (name, None));
-        };
-        let text = |text: &Option<Spanned<String>>| text.as_ref().map(|text| text.value.clone());
-        let described = ServerPlan {
-            run: text(&raw.run),
-            client: client.value.clone(),
-            api: text(&raw.api).unwrap_or_else(|| KEY_VALUE.name.to_owned()),
-            leader: text(&raw.leader),
-            ready: text(&raw.ready),
-            patience: raw.patience.map_or(Nanos::from_secs(10), |time| time.0),
-            user: raw.user.unwrap_or_default(),
-        };
-        let place_of = |key| match key {
-            "api" => raw.api.as_ref().map(|api| api.referenced),
-            "leader" => raw.leader.as_ref().map(|leader| leader.referenced),
-            "ready" => raw.ready.as_ref().map(|ready| ready.referenced),
-            _ => Some(client.referenced),
-        };
-        match self.targets.server(&described) {
-            Ok(_) => Ok((server::NAME.to_owned(), Some(described))),
-            Err(Mistake { key, message }) => {
-                Err(self.mistake(place_of(key).unwrap_or(place), message))
-            }
-        }
-    }
-
-    fn named(&self, raw: &TargetSettings, place: Location) -> Result<String, Diagnostic> {
-        let Some(name) = &raw.name else {
-            if let Some(only) = self.targets.only() {
-                return Ok(only.name().to_owned());
-            }
-            let message = "expected the `name` of a target, or `run` and `client` for a server of your \
-                           own";
-            return Err(self.mistake(place, message.to_owned()));
-        };
-        if self.targets.find(&name.value).is_some() {
-            return Ok(name.value.clone());
-        }
-        let known: Vec<&str> = self.targets.names().collect();
-        let message =
-            format!("unknown target `{}`, expected one of: {}", name.value, known.join(", "));
-        let help = did_you_mean(&name.value, known);
-        Err(self.mistake(name.referenced, message).with_help(help))
-    }
-
-    fn choice(
-        &self,
-        key: &str,
-        written: &Spanned<Value>,
-    ) -> Result<(String, Vec<Value>), Diagnostic> {
-        let values = match &written.value {
-            Value::List(values) if values.is_empty() => {
-                let message = "the list is empty: expected at least one value".to_owned();
-                return Err(self.mistake(written.referenced, message));
-            }
-            Value::List(values) => values.clone(),
-            one => vec![one.clone()],
-        };
-        Ok((key.to_owned(), values))
-    }
-
-    fn program(&self, program: Option<&Spanned<Vec<String>>>) -> Result<(), Diagnostic> {
-        match program {
-            Some(words) if words.value.is_empty() => {
-                let message = "expected the program's path and its arguments".to_owned();
-                Err(self.mistake(words.referenced, message))
-            }
-            Some(_) | None => Ok(()),
-        }
-    }
-
-    fn bad_settings(
-        &self,
-        raw: &TargetSettings,
-        place: Location,
-        error: &ConfigError,
-    ) -> Diagnostic {
-        let option = |key: &String| raw.options.get(key).map(|value| value.referenced);
-        let (location, help) = match error {
-            ConfigError::UnknownOption { key, known } => {
-                (option(key), did_you_mean(key, known.iter().copied()))
-            }
-            ConfigError::BadOption { key, .. } => (option(key), None),
-            ConfigError::UnknownMutant { name, known } => {
-                let place = raw.mutant.as_ref().map(|mutant| mutant.referenced);
-                (place, did_you_mean(name, known.iter().copied()))
-            }
-        };
-        let location = location.unwrap_or(place);
-        self.mistake(location, error.to_string()).with_help(help)
-    }
-
     /// The numbers of a key, at least one.
     fn bounded(
         &self,
@@ -516,18 +232,18 @@ impl Loader<'_> {
         range: std::ops::RangeInclusive<u16>,
         what: &str,
     ) -> Result<Vec<u16>, Diagnostic> {
-        let Some(Spanned { value: OneOf(numbers), referenced, .. }) = written else {
+        let Some(Spanned { value: OneOf(numbers), place }) = written else {
             return Ok(vec![default]);
         };
         let number = |text: String| {
             let Ok(found) = text.parse::<u64>() else {
                 let message = format!("expected a whole number, found `{text}`");
-                return Err(self.mistake(referenced, message));
+                return Err(self.mistake(place, message));
             };
             u16::try_from(found).ok().filter(|found| range.contains(found)).ok_or_else(|| {
                 let (least, most) = (range.start(), range.end());
                 let message = format!("expected {least} to {most} {what}, found {found}");
-                self.mistake(referenced, message)
+                self.mistake(place, message)
             })
         };
         numbers.into_iter().map(number).collect()
@@ -542,10 +258,10 @@ impl Loader<'_> {
     ) -> Result<Vec<Nanos>, Diagnostic> {
         let (all, place) = match written {
             None => (vec![Nanos::from_secs(1) / 150], place),
-            Some(Spanned { value: OneOf(rates), referenced, .. }) => {
+            Some(Spanned { value: OneOf(rates), place }) => {
                 let every = |text: &String| text.parse().map(|Rate { every }| every);
                 let all = rates.iter().map(every).collect::<Result<_, _>>();
-                (all.map_err(|message: String| self.mistake(referenced, message))?, referenced)
+                (all.map_err(|message: String| self.mistake(place, message))?, place)
             }
         };
         match all.iter().any(|every| duration.0 / every.0.max(1) > MOST_OPERATIONS) {
@@ -572,7 +288,7 @@ impl Loader<'_> {
             Some(time) if range.contains(&time.value.0) => Ok(time.value.0),
             Some(time) => {
                 let message = format!("expected 100ms to 24h, found {}", time.value.0);
-                Err(self.mistake(time.referenced, message))
+                Err(self.mistake(time.place, message))
             }
         }
     }
@@ -583,7 +299,7 @@ impl Loader<'_> {
             calm if calm < duration => Ok(calm),
             calm => {
                 let message = format!("expected less than the duration ({duration}), found {calm}");
-                Err(self.mistake(time.referenced, message))
+                Err(self.mistake(time.place, message))
             }
         }
     }
@@ -605,7 +321,7 @@ impl Loader<'_> {
             }
             value => return Ok(Some(value)),
         };
-        Err(self.mistake(written.referenced, mistake.to_owned()))
+        Err(self.mistake(written.place, mistake.to_owned()))
     }
 
     fn read(
@@ -621,8 +337,8 @@ impl Loader<'_> {
             Some(operation) => Ok(operation),
             None => {
                 let known = profile.operations.iter().filter(reads).map(|known| known.f);
-                let (message, help) = unknown("operation", &name.value, &known.collect::<Vec<_>>());
-                Err(self.mistake(name.referenced, message).with_help(help))
+                let misfit = unknown("operation", &name.value, &known.collect::<Vec<_>>());
+                Err(self.document.misfit(Misfit { place: name.place, ..misfit }))
             }
         }
     }
@@ -635,7 +351,7 @@ impl Loader<'_> {
             Timeouts { attempt: or(&raw.attempt, 300), operation: or(&raw.operation, 1000) };
         let written = raw.attempt.as_ref().or(raw.operation.as_ref());
         if timeouts.attempt == Nanos::ZERO || timeouts.attempt > timeouts.operation {
-            let location = written.map_or(Location::UNKNOWN, |time| time.referenced);
+            let location = written.map_or(Location::UNKNOWN, |time| time.place);
             let message = format!(
                 "expected `attempt` ({}) to be above 0s and at most `operation` ({})",
                 timeouts.attempt, timeouts.operation
@@ -655,7 +371,7 @@ impl Loader<'_> {
         };
         match known_model(&name.value) {
             Ok(()) => Ok(name.value),
-            Err(message) => Err(self.mistake(name.referenced, message)),
+            Err(message) => Err(self.mistake(name.place, message)),
         }
     }
 
@@ -667,7 +383,7 @@ impl Loader<'_> {
         match written {
             Some(property) if !checks.contains(&property.value) => {
                 let message = format!("`{}` is not checked: add it to `checks`", property.value);
-                Err(self.mistake(property.referenced, message))
+                Err(self.mistake(property.place, message))
             }
             written => Ok(written.map(|property| property.value)),
         }
@@ -679,11 +395,11 @@ impl Loader<'_> {
         profile: &Profile,
         subject: &Subject,
     ) -> Result<Vec<Mix>, Diagnostic> {
-        let Some(Spanned { value: OneOf(mixes), referenced, .. }) = written else {
+        let Some(Spanned { value: OneOf(mixes), place }) = written else {
             let offered = profile.operations.iter().filter(|known| subject.offers(known.f));
             return Ok(vec![offered.map(|known| (known, known.weight)).collect()]);
         };
-        mixes.iter().map(|mix| self.mix(mix, referenced, profile, subject)).collect()
+        mixes.iter().map(|mix| self.mix(mix, place, profile, subject)).collect()
     }
 
     fn mix(
@@ -703,8 +419,9 @@ impl Loader<'_> {
                 Some(operation) => mix.push((operation, *weight)),
                 None => {
                     let known: Vec<_> = profile.operations.iter().map(|known| known.f).collect();
-                    let (message, help) = unknown("operation", f, &known);
-                    return Err(self.mistake(place, message).with_help(help));
+                    return Err(self
+                        .document
+                        .misfit(Misfit { place, ..unknown("operation", f, &known) }));
                 }
             }
         }
@@ -720,15 +437,15 @@ impl Loader<'_> {
 fn checks(
     written: Option<Vec<Property>>,
     scripted: bool,
-    messages_per_operation: Option<u32>,
+    settings: &Settings,
     profile: &Profile,
 ) -> Vec<Property> {
     let mut checks = written.unwrap_or_else(|| {
         let own = profile.checks.iter().map(|name| known(name));
         own.chain(scripted.then_some(Property::SCRIPT)).collect()
     });
-    let limited = messages_per_operation.and(Property::named("efficiency"));
-    checks.extend(limited.filter(|efficiency| !checks.contains(efficiency)));
+    let asked: Vec<Property> = settings.checks().filter(|it| !checks.contains(it)).collect();
+    checks.extend(asked);
     checks
 }
 
@@ -739,19 +456,6 @@ fn known(name: &str) -> Property {
 fn stem(file: &str) -> String {
     let stem = Path::new(file).file_stem().map(|stem| stem.to_string_lossy().into_owned());
     stem.unwrap_or_else(|| "workload".to_owned())
-}
-
-/// The target with its first values, and then with each other value of each option.
-fn one_at_a_time(plan: &TargetPlan, choices: &[(String, Vec<Value>)]) -> Vec<TargetPlan> {
-    let with = |key: &String, value: &Value| {
-        let mut plan = plan.clone();
-        plan.options.0.insert(key.clone(), value.clone());
-        plan
-    };
-    let others = choices.iter().flat_map(|(key, values)| {
-        values.iter().skip(1).map(move |value| with(key, value)).collect::<Vec<_>>()
-    });
-    std::iter::once(plan.clone()).chain(others).collect()
 }
 
 #[cfg(test)]

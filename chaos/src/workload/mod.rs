@@ -4,7 +4,7 @@
 //!
 //! 1. `file.rs` declares the key in `File`, whose documentation is the schema, and checks its value.
 //!    Every mistake has its place in the file. Faults have their own keys: see [`crate::faults`]. So have
-//!    `steps`: see `script.rs`.
+//!    `steps` (`script.rs`), the target (`target.rs`) and properties ([`Settings`]).
 //! 2. A [`Workload`] is the result. It is valid.
 //! 3. `draw.rs` makes a [`Plan`](crate::plan::Plan) of it and a seed.
 
@@ -13,10 +13,12 @@ mod file;
 mod possible;
 mod script;
 mod strikes;
+mod target;
 
 pub use crate::notation::did_you_mean;
 pub use file::{load, schema};
 
+use crate::check::Settings;
 use crate::faults::Source;
 use crate::network::LinkParams;
 use crate::plan::{Property, TargetPlan, Timeouts};
@@ -65,10 +67,7 @@ pub struct Workload {
     pub settle: Nanos,
     /// How soon a connected majority must have a leader while faults last, if the file says so.
     pub failover: Option<Nanos>,
-    /// The most changes of leader per minute, for the property `stability`.
-    pub leader_changes: Option<u32>,
-    /// The most messages between nodes for an operation, for the property `efficiency`.
-    pub messages_per_operation: Option<u32>,
+    pub settings: Settings,
     /// The known weakness that the workload demonstrates.
     pub expect: Option<Property>,
     /// The name of the sequential specification.

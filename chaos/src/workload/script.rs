@@ -6,13 +6,13 @@
 
 use super::Workload;
 use crate::faults::NodeSpec;
+use crate::notation::Spanned;
 use crate::notation::units::{Percent, Time};
 use crate::notation::{Diagnostic, Document, LinksFile};
 use crate::plan::script::{Act, MOST_STEPS, MOST_SUBMITTED, NodeRef, ScriptStep};
 use chaos_node::{Nanos, Op, Rng, Value, Values};
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_saphyr::Spanned;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
@@ -304,7 +304,7 @@ pub(super) fn read(
     write: Option<&'static str>,
 ) -> Result<Vec<Part>, Diagnostic> {
     let Some(written) = written else { return Ok(Vec::new()) };
-    let place = written.referenced;
+    let place = written.place;
     let parts =
         Reader { document, nodes, write, names: BTreeSet::new() }.parts(written.value, 0)?;
     let Size { steps, operations, bytes } = Size::of(&parts);
@@ -337,8 +337,8 @@ impl Reader<'_> {
     }
 
     fn part(&mut self, written: Spanned<StepFile>, depth: usize) -> Result<Part, Diagnostic> {
-        let place = written.referenced;
-        let line = place.line();
+        let place = written.place;
+        let line = place.line;
         if depth > DEEPEST {
             let message = format!("steps are nested more than {DEEPEST} deep");
             return Err(self.document.mistake(place, message));
@@ -355,7 +355,7 @@ impl Reader<'_> {
                 let (least, most) = (raw.least.0, raw.most.value.0);
                 if least > most {
                     let message = format!("expected at least {least}, found {most}");
-                    return Err(self.document.mistake(raw.most.referenced, message));
+                    return Err(self.document.mistake(raw.most.place, message));
                 }
                 Part::Wait { line, least, most }
             }
@@ -425,7 +425,7 @@ impl Reader<'_> {
         }
         let (least, most) = range.into_inner();
         let message = format!("expected {least} to {most} {what}, found {}", written.value);
-        Err(self.document.mistake(written.referenced, message))
+        Err(self.document.mistake(written.place, message))
     }
 
     fn all(&self, written: &[Spanned<NodeRef>]) -> Result<Vec<NodeRef>, Diagnostic> {
@@ -448,7 +448,7 @@ impl Reader<'_> {
         };
         match checked {
             Ok(()) => Ok(written.value.clone()),
-            Err(message) => Err(self.document.mistake(written.referenced, message)),
+            Err(message) => Err(self.document.mistake(written.place, message)),
         }
     }
 
@@ -462,7 +462,7 @@ impl Reader<'_> {
             }
             Some(taken) => {
                 let message = format!("`{}` has a fixed meaning: use another name", taken.value);
-                Err(self.document.mistake(taken.referenced, message))
+                Err(self.document.mistake(taken.place, message))
             }
         }
     }

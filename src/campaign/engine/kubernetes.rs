@@ -10,6 +10,7 @@ use crate::campaign::failure::{Blame, Failure};
 use crate::campaign::random_seed;
 use crate::report::{ended, whole_lines};
 use anyhow::{Context, anyhow};
+use chaos::notation::{Document, Tree};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -118,8 +119,9 @@ impl Kubernetes {
         let path = self.template.as_deref().context("--template is missing")?;
         let name = path.display().to_string();
         let text = fs::read_to_string(path).context(name.clone())?;
-        let mut job: Value =
-            serde_saphyr::from_str(&text).map_err(|error| anyhow!("{name}: {error}"))?;
+        let mut job: Value = Tree::parse(&text)
+            .and_then(|tree| tree.read())
+            .map_err(|misfit| Document { name: &name, text: &text }.misfit(misfit))?;
         if command(&job).is_empty() {
             return Err(anyhow!("{name}: not a job whose first container has a `command`"));
         }

@@ -65,7 +65,7 @@ struct Words {
 /// An event with the call of its operation.
 fn operation(words: Words, event: &Event, call: &Event) -> String {
     let Words { has_keys, is_register } = words;
-    let differed = is_register && event.f == "cas" && event.value == Value::Bool(false);
+    let differed = is_register && super::differed(event);
     let kind = match event.kind {
         EventType::Invoke => "invoke",
         EventType::Ok if differed => "fail",

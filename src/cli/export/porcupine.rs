@@ -89,7 +89,7 @@ fn kept<E>(history: impl Iterator<Item = Result<Event, E>>) -> Result<BTreeSet<u
             continue;
         }
         let Some(call) = open.remove(&event.process) else { continue };
-        let differed = event.f == "cas" && event.value == Value::Bool(false);
+        let differed = super::differed(&event);
         match event.kind {
             EventType::Ok if !differed => kept.insert(call),
             EventType::Ok | EventType::Fail => kept.remove(&call),

@@ -7,6 +7,7 @@ use super::exit::{Blame, ExitCode, Failure};
 use super::say::say;
 use crate::campaign::engine;
 use crate::report;
+use chaos::check::Property;
 use chaos::workload;
 use clap::{Command, CommandFactory};
 use clap_mangen::Man;
@@ -17,9 +18,23 @@ pub(super) fn schema(args: &SchemaArgs) -> Result<ExitCode, Failure> {
         SchemaArg::Workload => workload::schema(),
         SchemaArg::Report => report::schema(),
         SchemaArg::Reference => reference::reference(&workload::schema()).unavailable()?,
+        SchemaArg::Properties => properties(),
         SchemaArg::Kubernetes => engine::TEMPLATE.to_owned(),
     })?;
     Ok(ExitCode::Valid)
+}
+
+/// `docs/PROPERTIES.md`
+fn properties() -> String {
+    let row = |property: &Property| {
+        format!("| `{property}` | {} | {} |\n", property.demands(), property.source())
+    };
+    let rows: String = Property::all().iter().map(row).collect();
+    format!(
+        "# Properties\n\nThe key `checks` of a workload names what is checked. A property that only your system \
+         has is a function: see\n[Adding a system](ADDING_A_TARGET.md). `chaos schema properties` prints this \
+         page.\n\n| property | demands | source |\n| --- | --- | --- |\n{rows}"
+    )
 }
 
 pub(super) fn completions(args: &CompletionsArgs) -> Result<ExitCode, Failure> {

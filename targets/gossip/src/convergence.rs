@@ -127,11 +127,10 @@ mod tests {
             recovery: MS(100),
             failover: None,
             operation: MS(100),
-            leader_changes: None,
-            messages_per_operation: None,
             final_reads: &[],
             model: "",
             unmodelled: &[],
+            ..Terms::default()
         };
         let (timeline, budget) = (&Timeline::of(execution), &Budget::default());
         (PROPERTY.check)(&Run { execution, timeline, terms, budget })

@@ -112,6 +112,7 @@ impl<'a> Run<'a> {
                 break;
             }
             let Some((at, event)) = self.queue.pop() else { break };
+            assert!(at >= self.now, "time never runs backwards");
             self.now = at;
             self.happen(event);
             self.play();
@@ -273,6 +274,7 @@ impl<'a> Run<'a> {
             messages.sent(self.now, (from, to), &message, fate, self.target);
         }
         if let Fate::Deliver { at, copy } = fate {
+            assert!(at >= self.now, "a message arrives after it was sent");
             if let Some(again) = copy {
                 let message = message.clone();
                 self.queue.push(again, Event::Deliver { to, from, message });
@@ -347,6 +349,7 @@ impl Run<'_> {
     pub(super) fn step(&mut self, node: NodeId, call: Call<'_>) {
         let mut actions = std::mem::take(&mut self.actions);
         let now = self.now;
+        assert!(actions.is_empty(), "all actions of the last step were carried out or put off");
         let dies = self.machine(node).step(now, call, &mut actions);
         match self.machine(node).troubles.step() {
             Some((fault, time)) if !actions.is_empty() => {
@@ -394,6 +397,7 @@ impl Run<'_> {
 
     fn postpone(&mut self, node: NodeId, time: Nanos, rest: Rest) {
         let machine = self.machine(node);
+        assert!(machine.rest.is_none(), "a node takes one step at a time");
         machine.rest = Some(rest);
         let start = machine.starts;
         self.queue.push(self.now + time, Event::Continue { node, start });

@@ -155,7 +155,7 @@ pub enum OutageKind {
 fn outages(execution: &Execution) -> Vec<Outage> {
     let struck = |fault: &FaultRecord| {
         let kind = match fault.kind.as_str() {
-            "kill" => OutageKind::Killed,
+            "kill" | "power-cut" => OutageKind::Killed,
             "pause" => OutageKind::Paused,
             _ => return Vec::new(),
         };

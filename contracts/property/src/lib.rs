@@ -86,7 +86,7 @@ impl Run<'_> {
 }
 
 /// The settings of a workload that checks depend on.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Terms<'a> {
     /// How long elections may take after the last fault.
     pub settle: Nanos,

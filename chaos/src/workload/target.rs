@@ -1,0 +1,282 @@
+//! The key `target` of a workload file: a known system with its settings, or a server of the user's own.
+
+use super::possible::check_size;
+use crate::notation::units::Time;
+use crate::notation::{Diagnostic, Document, Location, Spanned, did_you_mean};
+use crate::plan::TargetPlan;
+use crate::plan::server::{self, ClientRules, Mistake, ServerPlan, User};
+use crate::targets::{OptionValues, Subject, Targets};
+use chaos_node::{ConfigError, KEY_VALUE, Nanos, Options, Value};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::Deserialize;
+use serde::de::value::MapAccessDeserializer;
+use serde::de::{Deserializer, MapAccess, Visitor};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// The system under test: its name, or a map with its name and settings.
+#[derive(Debug)]
+pub(super) enum TargetFile {
+    Name(String),
+    Settings(Box<TargetSettings>),
+}
+
+/// A target with settings.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct TargetSettings {
+    /// The target's name. `chaos list` prints all names.
+    #[schemars(with = "Option<String>")]
+    name: Option<Spanned<String>>,
+    /// For a server of your own, instead of `name`: the command that starts a node. A shell runs it
+    /// in the folder where chaos was started, with `CHAOS_ID`, `CHAOS_IP`, `CHAOS_IPS`, `CHAOS_PORT`,
+    /// `CHAOS_PEER_PORT` and `CHAOS_DATA` in its environment. `chaos run FILE -- COMMAND` takes its place.
+    #[schemars(with = "Option<String>")]
+    run: Option<Spanned<String>>,
+    /// How clients talk to your server: a command that starts a client, `redis`, `maelstrom`, or rules
+    /// for HTTP.
+    #[schemars(with = "Option<ClientRules>")]
+    client: Option<Spanned<ClientRules>>,
+    /// The client API of your server: `kv` by default. `chaos list` prints all of them.
+    #[schemars(with = "Option<String>")]
+    api: Option<Spanned<String>>,
+    /// A regular expression that matches the log line of a node of yours that becomes leader. Its
+    /// first group is the term.
+    #[schemars(with = "Option<String>")]
+    leader: Option<Spanned<String>>,
+    /// A regular expression that matches the log line of a node of yours that serves. Without it, the
+    /// answer to a first read shows that.
+    #[schemars(with = "Option<String>")]
+    ready: Option<Spanned<String>>,
+    /// How long a cluster of your server may take until it serves: 10s by default.
+    patience: Option<Time>,
+    /// Who runs the nodes of your server, as they see it: `ordinary` for programs that refuse to run as root.
+    user: Option<User>,
+    /// A bug of the target to switch on. `chaos list` prints all of them.
+    #[schemars(with = "Option<String>")]
+    mutant: Option<Spanned<String>>,
+    /// A program that runs a node instead of chaos itself. Chaos appends the arguments
+    /// `node <target> --config <json>`. It gets only the settings that `options` names.
+    #[schemars(with = "Option<Vec<String>>")]
+    program: Option<Spanned<Vec<String>>>,
+    /// The target's own settings: see its README. Each seed draws one value of a list.
+    #[serde(default)]
+    #[schemars(with = "BTreeMap<String, serde_json::Value>")]
+    options: BTreeMap<String, Spanned<Value>>,
+}
+
+impl<'de> Deserialize<'de> for TargetFile {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<TargetFile, D::Error> {
+        deserializer.deserialize_any(TargetVisitor)
+    }
+}
+
+/// Accepts both forms. An untagged enum would too, but loses the places of mistakes.
+struct TargetVisitor;
+
+impl<'de> Visitor<'de> for TargetVisitor {
+    type Value = TargetFile;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "a target's name, or a map with its `name`")
+    }
+
+    fn visit_str<E>(self, name: &str) -> Result<TargetFile, E> {
+        Ok(TargetFile::Name(name.to_owned()))
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<TargetFile, A::Error> {
+        let settings = TargetSettings::deserialize(MapAccessDeserializer::new(map));
+        settings.map(Box::new).map(TargetFile::Settings)
+    }
+}
+
+impl JsonSchema for TargetFile {
+    fn schema_name() -> Cow<'static, str> {
+        "Target".into()
+    }
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let settings = generator.subschema_for::<TargetSettings>();
+        json_schema!({
+            "description": "the system under test: its name, or a map with its name and settings",
+            "anyOf": [{ "type": "string" }, settings]
+        })
+    }
+}
+
+pub(super) struct TargetReader<'a> {
+    pub(super) document: Document<'a>,
+    pub(super) targets: &'a Targets,
+}
+
+impl TargetReader<'_> {
+    /// The target with the first value of each option, and all values of each option.
+    pub(super) fn target(
+        &self,
+        raw: Option<Spanned<TargetFile>>,
+        sizes: &[u16],
+    ) -> Result<(TargetPlan, Subject, OptionValues), Diagnostic> {
+        let (unknown, only) = (Location::UNKNOWN, self.targets.only().map(Subject::name));
+        let only = only.map(|name| TargetFile::Name(name.to_owned()));
+        let only = only.map(|value| Spanned { value, place: unknown });
+        let Some(Spanned { value, place }) = raw.or(only) else {
+            return Err(self.document.missing("target"));
+        };
+        let raw = match value {
+            TargetFile::Name(name) => {
+                let name = Some(Spanned { value: name, place });
+                TargetSettings { name, ..TargetSettings::default() }
+            }
+            TargetFile::Settings(settings) => *settings,
+        };
+        let (name, server) = self.named_or_described(&raw, place)?;
+        self.program(raw.program.as_ref())?;
+        let choices = raw.options.iter().map(|(key, value)| self.choice(key, value));
+        let choices = choices.collect::<Result<Vec<_>, _>>()?;
+        let first = choices.iter().map(|(key, values)| (key.clone(), values[0].clone()));
+        let plan = TargetPlan {
+            name,
+            server,
+            program: raw.program.as_ref().map(|program| program.value.clone()),
+            mutant: raw.mutant.as_ref().map(|mutant| mutant.value.clone()),
+            options: Options(first.collect()),
+        };
+        let target =
+            self.targets.of(&plan).map_err(|message| self.document.mistake(place, message))?;
+        if let (Some(program), Some(system)) = (&raw.program, target.system()) {
+            let message = format!("{} runs its own programs: remove `program`", system.name());
+            return Err(self.document.mistake(program.place, message));
+        }
+        let place = raw.name.as_ref().map_or(place, |name| name.place);
+        // The target checks its own settings.
+        for plan in one_at_a_time(&plan, &choices) {
+            for nodes in sizes {
+                check_size(&target, *nodes)
+                    .map_err(|message| self.document.mistake(place, message))?;
+                let checked = target.check(&plan, *nodes);
+                checked.map_err(|error| self.bad_settings(&raw, place, &error))?;
+            }
+        }
+        Ok((plan, target, choices))
+    }
+
+    /// The name of a known target, or the description of the user's own server.
+    fn named_or_described(
+        &self,
+        raw: &TargetSettings,
+        place: Location,
+    ) -> Result<(String, Option<ServerPlan>), Diagnostic> {
+        let described = [&raw.run, &raw.api, &raw.leader, &raw.ready].into_iter().flatten().next();
+        let described = described.map(|key| key.place);
+        let described = described.or(raw.client.as_ref().map(|client| client.place));
+        if let (Some(_), Some(described)) = (&raw.name, described) {
+            let message = "a target has a `name`, or `run` and `client` for a server of your own";
+            return Err(self.document.mistake(described, message.to_owned()));
+        }
+        let Some(client) = &raw.client else {
+            return self.named(raw, place).map(|name| (name, None));
+        };
+        let text = |text: &Option<Spanned<String>>| text.as_ref().map(|text| text.value.clone());
+        let described = ServerPlan {
+            run: text(&raw.run),
+            client: client.value.clone(),
+            api: text(&raw.api).unwrap_or_else(|| KEY_VALUE.name.to_owned()),
+            leader: text(&raw.leader),
+            ready: text(&raw.ready),
+            patience: raw.patience.map_or(Nanos::from_secs(10), |time| time.0),
+            user: raw.user.unwrap_or_default(),
+        };
+        let place_of = |key| match key {
+            "api" => raw.api.as_ref().map(|api| api.place),
+            "leader" => raw.leader.as_ref().map(|leader| leader.place),
+            "ready" => raw.ready.as_ref().map(|ready| ready.place),
+            _ => Some(client.place),
+        };
+        match self.targets.server(&described) {
+            Ok(_) => Ok((server::NAME.to_owned(), Some(described))),
+            Err(Mistake { key, message }) => {
+                Err(self.document.mistake(place_of(key).unwrap_or(place), message))
+            }
+        }
+    }
+
+    fn named(&self, raw: &TargetSettings, place: Location) -> Result<String, Diagnostic> {
+        let Some(name) = &raw.name else {
+            if let Some(only) = self.targets.only() {
+                return Ok(only.name().to_owned());
+            }
+            let message = "expected the `name` of a target, or `run` and `client` for a server of your \
+                           own";
+            return Err(self.document.mistake(place, message.to_owned()));
+        };
+        if self.targets.find(&name.value).is_some() {
+            return Ok(name.value.clone());
+        }
+        let known: Vec<&str> = self.targets.names().collect();
+        let message =
+            format!("unknown target `{}`, expected one of: {}", name.value, known.join(", "));
+        let help = did_you_mean(&name.value, known);
+        Err(self.document.mistake(name.place, message).with_help(help))
+    }
+
+    fn choice(
+        &self,
+        key: &str,
+        written: &Spanned<Value>,
+    ) -> Result<(String, Vec<Value>), Diagnostic> {
+        let values = match &written.value {
+            Value::List(values) if values.is_empty() => {
+                let message = "the list is empty: expected at least one value".to_owned();
+                return Err(self.document.mistake(written.place, message));
+            }
+            Value::List(values) => values.clone(),
+            one => vec![one.clone()],
+        };
+        Ok((key.to_owned(), values))
+    }
+
+    fn program(&self, program: Option<&Spanned<Vec<String>>>) -> Result<(), Diagnostic> {
+        match program {
+            Some(words) if words.value.is_empty() => {
+                let message = "expected the program's path and its arguments".to_owned();
+                Err(self.document.mistake(words.place, message))
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    fn bad_settings(
+        &self,
+        raw: &TargetSettings,
+        place: Location,
+        error: &ConfigError,
+    ) -> Diagnostic {
+        let option = |key: &String| raw.options.get(key).map(|value| value.place);
+        let (location, help) = match error {
+            ConfigError::UnknownOption { key, known } => {
+                (option(key), did_you_mean(key, known.iter().copied()))
+            }
+            ConfigError::BadOption { key, .. } => (option(key), None),
+            ConfigError::UnknownMutant { name, known } => {
+                let place = raw.mutant.as_ref().map(|mutant| mutant.place);
+                (place, did_you_mean(name, known.iter().copied()))
+            }
+        };
+        let location = location.unwrap_or(place);
+        self.document.mistake(location, error.to_string()).with_help(help)
+    }
+}
+
+/// The target with its first values, and then with each other value of each option.
+fn one_at_a_time(plan: &TargetPlan, choices: &[(String, Vec<Value>)]) -> Vec<TargetPlan> {
+    let with = |key: &String, value: &Value| {
+        let mut plan = plan.clone();
+        plan.options.0.insert(key.clone(), value.clone());
+        plan
+    };
+    let others = choices.iter().flat_map(|(key, values)| {
+        values.iter().skip(1).map(move |value| with(key, value)).collect::<Vec<_>>()
+    });
+    std::iter::once(plan.clone()).chain(others).collect()
+}
