@@ -55,6 +55,9 @@ pub struct CampaignStart {
     pub world: String,
     /// Warnings, such as why namespaces are not used.
     pub warnings: Vec<String>,
+    /// The programs under test, as they print their versions.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub versions: BTreeSet<String>,
     /// The folder of the results.
     pub out: PathBuf,
     /// The marks of each target.

@@ -17,6 +17,7 @@ mod interrupt;
 mod merge;
 pub mod options;
 mod order;
+pub mod origin;
 mod races;
 mod regressions;
 mod replay_command;
@@ -24,6 +25,7 @@ mod results;
 mod runs;
 #[cfg(test)]
 mod scenarios;
+pub mod shipped;
 pub mod workloads;
 mod world;
 
@@ -32,7 +34,7 @@ pub use interrupt::interrupt_on_signals;
 pub use merge::{MergeOptions, merge};
 pub use options::CampaignOptions;
 pub use order::{Order, Shard, Turn};
-pub use replay_command::ReplayCommand;
+pub use replay_command::{ReplayCommand, quoted};
 pub use results::Finished;
 pub use world::WorldNeeds;
 
@@ -295,6 +297,7 @@ impl Campaign {
             systems: self.source.systems(),
             sizes: self.source.sizes(),
         };
+        self.start.versions.extend(needs.versions(targets));
         let chosen = !self.start.out.as_os_str().is_empty();
         let (world, out) = needs.open(targets, || match chosen {
             true => Ok(self.start.out.clone()),

@@ -18,7 +18,7 @@ pub(super) fn known(saved: &SavedOptions, workloads: &[Workload]) -> Result<Vec<
     let (world, mutant) = (world(&saved.options), saved.options.mutant.as_deref());
     let (mut files, mut known) = (BTreeMap::new(), Vec::new());
     for (own, workload) in saved.workloads.iter().zip(workloads) {
-        let path = own.file.with_file_name(REGRESSIONS);
+        let path = beside(&own.file);
         if !files.contains_key(&path) {
             files.insert(path.clone(), read_regressions(&path).usage()?);
         }
@@ -34,6 +34,14 @@ pub(super) fn known(saved: &SavedOptions, workloads: &[Workload]) -> Result<Vec<
         known.extend(files[&path].iter().filter(own).map(tried));
     }
     Ok(known)
+}
+
+/// The file for the failures of a workload. One that comes with the program has no folder.
+fn beside(workload: &Path) -> PathBuf {
+    match workload.parent().is_some_and(Path::is_dir) {
+        true => workload.with_file_name(REGRESSIONS),
+        false => PathBuf::from(REGRESSIONS),
+    }
 }
 
 fn world(options: &CampaignOptions) -> World {
@@ -55,8 +63,7 @@ pub struct RegressionSink {
 impl RegressionSink {
     /// `workloads` are names with their files.
     pub fn new(workloads: BTreeMap<String, PathBuf>, options: &CampaignOptions) -> RegressionSink {
-        let beside = |(name, file): (String, PathBuf)| (name, file.with_file_name(REGRESSIONS));
-        let files = workloads.into_iter().map(beside).collect();
+        let files = workloads.into_iter().map(|(name, file)| (name, beside(&file))).collect();
         RegressionSink { files, world: world(options), mutant: options.mutant.clone() }
     }
 }

@@ -3,6 +3,7 @@
 use super::failure::{Blame, Failure};
 use super::folders::file_name;
 use super::replay_command::quoted;
+use super::shipped;
 use crate::report::file::{MOST_JSON, read as read_file};
 use anyhow::{Context, anyhow};
 use chaos::plan::{PLAN_VERSION, Plan};
@@ -44,7 +45,7 @@ impl WorkloadText {
             check_mutant(mutant, &target.name, targets)?;
             target.mutant = Some(mutant.to_owned());
         }
-        if let Some(server) = &mut target.server {
+        if let Some(server) = target.server.as_mut().filter(|server| server.roles.is_empty()) {
             server.run = command(node_args).or(server.run.take());
             let missing = || {
                 anyhow!(
@@ -106,7 +107,7 @@ pub fn plan(
         }
         return saved_plan(&file, targets).with_context(|| file.display().to_string()).usage();
     }
-    if !what.exists() {
+    if !what.exists() && shipped::text(what).is_none() {
         return Err(anyhow!("{place}: no such file or folder")).usage();
     }
     let seed = seed.ok_or_else(|| anyhow!("{place}: a workload needs its --seed")).usage()?;
@@ -126,7 +127,15 @@ fn saved_plan(file: &Path, targets: &Targets) -> anyhow::Result<Plan> {
 }
 
 fn text(path: &Path) -> anyhow::Result<String> {
-    bounded(path).with_context(|| path.display().to_string())
+    if path.exists() && !path.is_dir() {
+        return bounded(path).with_context(|| path.display().to_string());
+    }
+    shipped::text(path).map(str::to_owned).ok_or_else(|| {
+        let name = shipped::name(path).trim_end_matches(".yaml");
+        let near = did_you_mean(name, shipped::ALL.iter().map(|(name, _)| *name));
+        let help = near.unwrap_or_else(|| "`chaos list` names them".to_owned());
+        anyhow!("{}: No such file, and no workload that comes with chaos: {help}", path.display())
+    })
 }
 
 /// Reads a file that the user named. It may be a device by mistake.
@@ -187,9 +196,14 @@ fn stands_for(path: &Path) -> anyhow::Result<Vec<PathBuf>> {
     if path.is_dir() {
         let found = below(path)?;
         return match found.is_empty() {
+            // A folder `etcd` may hold anything.
+            true if shipped::text(path).is_some() => Ok(vec![path.to_owned()]),
             true => Err(anyhow!("no workload in this folder: no file ends in .yaml")),
             false => Ok(found),
         };
+    }
+    if !path.exists() && shipped::below(path).next().is_some() {
+        return Ok(shipped::below(path).map(PathBuf::from).collect());
     }
     let pattern = path.to_string_lossy().contains(['*', '?']);
     if path.exists() || !pattern {

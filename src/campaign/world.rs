@@ -154,6 +154,11 @@ impl WorldNeeds<'_> {
         Ok((world.unavailable()?, folder))
     }
 
+    /// The versions of the programs under test that are installed.
+    pub(super) fn versions(&self, targets: &Targets) -> Vec<String> {
+        self.systems.iter().filter_map(|plan| runner(plan, targets).ok()?.version()).collect()
+    }
+
     fn runners(&self, targets: &Targets) -> Result<Vec<(TargetPlan, Runner)>, Failure> {
         self.systems.iter().map(|plan| Ok(((*plan).clone(), runner(plan, targets)?))).collect()
     }

@@ -32,6 +32,8 @@ pub(super) struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
+    /// Write a first workload for the service in this folder
+    Init(InitArgs),
     /// Run workloads many times, each time with a new seed
     Run(Box<CampaignOptions>),
     /// Merge the shards of a campaign into one report
@@ -52,7 +54,7 @@ pub(super) enum Command {
     Mutants(MutantsArgs),
     /// Check recorded histories
     Check(CheckArgs),
-    /// List targets, mutants, faults, models and properties
+    /// List workloads, targets, mutants, faults, models and properties
     List,
     /// Check whether this machine can run real clusters, and how to fix it
     Doctor,
@@ -82,6 +84,16 @@ pub(super) enum Command {
     /// Host one node as a real process
     #[command(hide = true)]
     Node(NodeArgs),
+}
+
+#[derive(Debug, Args)]
+pub(super) struct InitArgs {
+    /// The command that starts a node [default: asked, or taken from the folder]
+    #[arg(long, value_name = "COMMAND")]
+    pub(super) run: Option<String>,
+    /// What clients do: kv, notes, cart, counter, queue, lock or redis [default: asked, or kv]
+    #[arg(long, value_name = "KIND")]
+    pub(super) client: Option<String>,
 }
 
 #[derive(Debug, Args)]

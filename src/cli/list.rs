@@ -3,9 +3,11 @@
 use super::check::transactions::Subject;
 use super::exit::{ExitCode, Failure};
 use super::say::say;
+use crate::campaign::shipped;
 use chaos::faults::Kind as FaultKind;
 use chaos::plan::{NO_MODEL, Property};
 use chaos::targets::Targets;
+use chaos::workload::load;
 use chaos_checker::Kind;
 use chaos_node::APIS;
 use std::fmt::{Result as Written, Write};
@@ -18,7 +20,12 @@ pub(super) fn list(targets: &Targets) -> Result<ExitCode, Failure> {
 }
 
 fn write(out: &mut String, targets: &Targets) -> Written {
-    writeln!(out, "targets")?;
+    writeln!(out, "workloads, for `chaos run NAME`")?;
+    for (name, text) in shipped::ALL {
+        let about = load(name, text, targets).map(|workload| workload.about).unwrap_or_default();
+        writeln!(out, "  {name:<25} {about}")?;
+    }
+    writeln!(out, "\ntargets")?;
     let mutants = targets.iter().flat_map(|target| target.mutants());
     let width = mutants.map(|mutant| mutant.name.len()).max().unwrap_or(0);
     for target in targets.iter() {

@@ -6,6 +6,7 @@ mod check;
 mod doctor;
 mod exit;
 mod export;
+mod init;
 mod inside;
 mod kernel;
 mod list;
@@ -26,6 +27,7 @@ pub use exit::ExitCode;
 use exit::Failure;
 use say::complain;
 
+use crate::campaign::origin;
 use crate::targets::builtin;
 use args::{Cli, Command};
 use chaos::targets::Targets;
@@ -84,14 +86,17 @@ fn usage(error: &clap::Error) -> process::ExitCode {
 
 fn command(command: Command, targets: &Targets) -> Result<ExitCode, Failure> {
     match command {
+        Command::Init(args) => init::init(&args, targets),
         Command::Run(args) => run::run(&args, targets),
         Command::Merge(args) => merge::merge(&args),
         Command::Replay(mut args) => {
             args.world.follow(&args.what);
+            origin::enter(&mut args.what, &mut args.out)?;
             replay::replay(args, targets)
         }
         Command::Shrink(mut args) => {
             args.world.follow(&args.what);
+            origin::enter(&mut args.what, &mut args.out)?;
             shrink::shrink(&args, targets)
         }
         Command::Mutants(args) => mutants::mutants(&args, targets),

@@ -2,7 +2,7 @@
 //! longer `PATH` makes a shell search longer.
 
 use chaos::plan::Plan;
-use chaos::plan::server::ClientRules;
+use chaos::plan::server::ServerPlan;
 use std::env;
 use std::path::{Path, PathBuf};
 
@@ -13,10 +13,7 @@ const STANDARD: [&str; 6] =
 /// The variables that the tester has inside. `programs` are those that it starts itself.
 pub(super) fn variables(plan: Option<&Plan>, programs: &[PathBuf]) -> Vec<(String, String)> {
     let server = plan.and_then(|plan| plan.target.server.as_ref());
-    let named = match server.map(|server| &server.client) {
-        Some(ClientRules::Http(rules)) => rules.variables().collect(),
-        _ => Vec::new(),
-    };
+    let named = server.into_iter().flat_map(ServerPlan::variables);
     let value = |name: &str| Some((name.to_owned(), env::var(name).ok()?));
     // Only a command of the user's may need all of the user's programs.
     let own = server.and_then(|_| env::var_os("PATH")).unwrap_or_default();
@@ -26,7 +23,7 @@ pub(super) fn variables(plan: Option<&Plan>, programs: &[PathBuf]) -> Vec<(Strin
     let folders = programs.iter().filter(|program| chaos.as_ref() != Some(program));
     let folders = folders.filter_map(|program| program.parent().map(Path::to_owned));
     let path = path(folders.chain(own));
-    [("PATH".to_owned(), path)].into_iter().chain(named.into_iter().filter_map(value)).collect()
+    [("PATH".to_owned(), path)].into_iter().chain(named.filter_map(value)).collect()
 }
 
 /// These folders, and then those of every machine.

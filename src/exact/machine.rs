@@ -3,6 +3,7 @@
 use super::chance::Chance;
 use super::inside::{ANSWER, EXECUTION, FOLDER, ORDER, Order, PROGRAM, QUESTION};
 use super::kernel::Kernel;
+use crate::process::die_with_parent;
 use crate::process::execute::Question;
 use nix::sched::{CpuSet, sched_setaffinity};
 use nix::sys::signal::{Signal, killpg};
@@ -104,6 +105,8 @@ fn start(
         .env("PATH", "/usr/bin:/bin:/usr/sbin:/sbin");
     command.stdin(Stdio::null()).stdout(console.try_clone()?).stderr(console);
     command.current_dir(folder).process_group(0);
+    // A tester that is killed cannot end its machines.
+    die_with_parent(&mut command);
     let mut only = CpuSet::new();
     only.set(processor)?;
     // Across two processors, a switch between the kernel and its processes costs several times as much.

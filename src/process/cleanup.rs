@@ -132,7 +132,7 @@ fn remove(folder: &Path) {
 }
 
 /// Has the kernel kill the child when the thread that starts it ends.
-pub(super) fn die_with_parent(command: &mut Command) {
+pub(crate) fn die_with_parent(command: &mut Command) {
     let parent = Pid::this();
     let promise = move || {
         set_pdeathsig(Signal::SIGKILL)?;

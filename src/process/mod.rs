@@ -62,6 +62,7 @@ mod wire;
 
 pub use addresses::{Addresses, MOST_SLOTS};
 pub use arena::{Arena, ArenaError, Arenas};
+pub(crate) use cleanup::die_with_parent;
 pub use clocks::Clocks;
 pub use doctor::{Finding, diagnose};
 pub use enter::{EnterError, Isolation, enter};

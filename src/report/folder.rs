@@ -90,6 +90,9 @@ struct VerdictFile {
     chaos: String,
     world: String,
     replay: String,
+    /// The folder in which the user's commands ran.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    origin: Option<String>,
     status: Status,
     outcomes: Vec<Outcome>,
     trouble: Option<String>,
@@ -189,7 +192,9 @@ fn put(
 
 fn verdict(run: &Run<'_>) -> VerdictFile {
     let line = |node: &NodeRecord| NodeLine { starts: node.starts, crashed: node.crashed.clone() };
+    let is_own = run.plan.target.server.is_some() || run.plan.target.program.is_some();
     VerdictFile {
+        origin: std::env::current_dir().ok().filter(|_| is_own).map(|it| it.display().to_string()),
         version: FOLDER_VERSION,
         chaos: env!("CARGO_PKG_VERSION").to_owned(),
         world: run.world.to_owned(),
@@ -302,6 +307,11 @@ pub fn read_world(folder: &Path) -> Option<String> {
     }
     let verdict: OfWorld = read_json(&folder.join("verdict.json")).ok()?;
     Some(verdict.world)
+}
+
+/// Reads the folder in which the commands of a run ran, if it has any.
+pub fn read_origin(folder: &Path) -> Option<PathBuf> {
+    read_json::<VerdictFile>(&folder.join("verdict.json")).ok()?.origin.map(PathBuf::from)
 }
 
 /// Reads how a run failed. None if it was valid, or if this is not the folder of a run.

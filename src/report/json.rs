@@ -51,6 +51,8 @@ struct CampaignReport {
     campaign: String,
     /// Where it ran, such as `simulation`.
     world: String,
+    /// The programs under test, as they print their versions.
+    versions: Vec<String>,
     /// The first seed of each workload; each further run adds 1.
     seed: u64,
     /// The folder of the results.
@@ -178,6 +180,7 @@ impl CampaignReport {
             chaos: env!("CARGO_PKG_VERSION"),
             campaign: start.workload.clone(),
             world: start.world.clone(),
+            versions: start.versions.iter().cloned().collect(),
             seed: start.seed,
             out: start.out.display().to_string(),
             status: words::status(end.status()),

@@ -11,13 +11,18 @@
 mod http;
 pub mod maelstrom;
 mod redis;
+mod roles;
+
+pub use roles::addresses_of;
 
 use chaos::plan::server::{ClientRules, Mistake, NAME, ServerPlan, User};
 use chaos_node::{
-    APIS, ConfigError, KEY_VALUE, Nanos, Observation, Operation, Options, Profile, Role,
+    APIS, COUNTER, ConfigError, KEY_VALUE, LOG, Nanos, Observation, Operation, Options, Profile,
+    Role, SET,
 };
 use chaos_system::{Client, Heard, Launch, Place, Process, Program, Promise, System, Witness};
 use regex_lite::Regex;
+use std::collections::BTreeMap;
 use std::io;
 
 /// The port between nodes.
@@ -42,6 +47,9 @@ pub struct Server {
     api: &'static Profile,
     leader: Option<Regex>,
     ready: Option<Regex>,
+    /// The same by the name of a role.
+    ready_of: BTreeMap<String, Regex>,
+    ids: http::Clusters,
 }
 
 impl Server {
@@ -68,7 +76,47 @@ impl Server {
         };
         client.map_err(|message| Mistake { key: "client", message })?;
         let (leader, ready) = (pattern("leader", &plan.leader)?, pattern("ready", &plan.ready)?);
-        Ok(Server { plan: plan.clone(), api, leader, ready })
+        if let Some(name) = plan.variables().find(|name| variable(name).is_none()) {
+            let message =
+                format!("the variable `{name}` is not set: export it before you start chaos");
+            return Err(Mistake { key: "env", message });
+        }
+        let ready_of = roles::read(plan).map_err(|message| Mistake { key: "roles", message })?;
+        Ok(Server {
+            plan: plan.clone(),
+            api,
+            leader,
+            ready,
+            ready_of,
+            ids: http::Clusters::default(),
+        })
+    }
+
+    fn node(&self, run: &str, at: &Place) -> Launch {
+        let node = match &self.plan.client {
+            ClientRules::Maelstrom => maelstrom::launch(run, self.api, at, self.shell("", at)),
+            _ => self.shell(run, at),
+        };
+        let node = node
+            .env("CHAOS_ID", at.node.to_string())
+            .env("CHAOS_IP", at.ip().to_string())
+            .env("CHAOS_DATA", at.data.to_string_lossy())
+            .env("CHAOS_SHARED", at.drive.to_string_lossy());
+        let user = self.plan.role_of(at.node).map_or(self.plan.user, |role| role.user);
+        Launch { processes: vec![node], ordinary_user: user == User::Ordinary, ..Launch::default() }
+    }
+
+    /// A command of the user's, with what each program of a cluster must know.
+    fn shell(&self, command: &str, at: &Place) -> Process {
+        let mut process = Process::new("sh")
+            .args(["-c", &direct(command)])
+            .env("CHAOS_PORT", at.port(0).to_string())
+            .env("CHAOS_PEER_PORT", at.port(PEERS).to_string());
+        process.env.extend(roles::addresses(&self.plan, at));
+        process
+            .env
+            .extend(self.plan.env.iter().filter_map(|name| Some((name.clone(), variable(name)?))));
+        Process { beside_chaos: true, ..process }
     }
 
     /// Whether log lines tell the terms of leaders.
@@ -84,6 +132,14 @@ impl Server {
         };
         Some(Observation::Role { role: Role::Leader, term })
     }
+}
+
+#[allow(
+    clippy::disallowed_methods,
+    reason = "secrets belong into the environment, not into workloads"
+)]
+fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok()
 }
 
 fn pattern(key: &'static str, text: &Option<String>) -> Result<Option<Regex>, Mistake> {
@@ -107,8 +163,8 @@ impl System for Server {
         let asks = self.api.operation("who").is_some();
         match self.tells_terms() {
             true if asks => Profile { checks: WITH_BOTH, ..*self.api },
-            true => Profile { checks: WITH_TERMS, ..*self.api },
-            false => *self.api,
+            true if self.api.model.is_some() => Profile { checks: WITH_TERMS, ..*self.api },
+            _ => *self.api,
         }
     }
 
@@ -123,25 +179,28 @@ impl System for Server {
         vec![Program { name: "sh".to_owned(), package: None, folders: Vec::new() }]
     }
 
-    fn launch(&self, at: &Place) -> Launch {
-        let run = self.plan.run.as_deref().unwrap_or_default();
-        let node = match &self.plan.client {
-            ClientRules::Maelstrom => maelstrom::launch(run, self.api, at, shell("", at)),
-            _ => shell(run, at),
-        };
-        let node = node
-            .env("CHAOS_ID", at.node.to_string())
-            .env("CHAOS_IP", at.ip().to_string())
-            .env("CHAOS_DATA", at.data.to_string_lossy())
-            .env("CHAOS_SHARED", at.drive.to_string_lossy());
-        let ordinary_user = self.plan.user == User::Ordinary;
-        Launch { processes: vec![node], ordinary_user, ..Launch::default() }
+    fn min_nodes(&self) -> u16 {
+        self.plan.nodes().unwrap_or(1)
     }
 
-    fn hear(&self, line: &str, _: &Place) -> Vec<Heard> {
+    fn version(&self) -> Option<Process> {
+        Some(Process::new("sh").args(["-c", self.plan.version.as_deref()?]))
+    }
+
+    fn launch(&self, at: &Place) -> Launch {
+        let of_role = self.plan.role_of(at.node).map(|role| &role.run);
+        self.node(of_role.or(self.plan.run.as_ref()).map_or("", String::as_str), at)
+    }
+
+    fn launch_upgraded(&self, at: &Place) -> Launch {
+        self.plan.upgrade_of(at.node).map_or_else(|| self.launch(at), |run| self.node(run, at))
+    }
+
+    fn hear(&self, line: &str, at: &Place) -> Vec<Heard> {
+        let of_role = self.plan.role_of(at.node).and_then(|role| self.ready_of.get(&role.name));
         let ready = match self.plan.client {
             ClientRules::Maelstrom => line == maelstrom::bridge::READY,
-            _ => self.ready.as_ref().is_some_and(|ready| ready.is_match(line)),
+            _ => of_role.or(self.ready.as_ref()).is_some_and(|ready| ready.is_match(line)),
         };
         let ready = ready.then_some(Heard::Ready);
         ready.into_iter().chain(self.leads(line).map(Heard::Observed)).collect()
@@ -166,13 +225,17 @@ impl System for Server {
     ) -> io::Result<Option<Promise<'static, ()>>> {
         match self.plan.client {
             ClientRules::Maelstrom => maelstrom::open(cluster, seed, witness),
+            ClientRules::Http(_) => {
+                self.ids.begin(&cluster[0]);
+                Ok(None)
+            }
             _ => Ok(None),
         }
     }
 
     fn connect<'a>(&'a self, to: &'a Place) -> Promise<'a, io::Result<Box<dyn Client>>> {
         match &self.plan.client {
-            ClientRules::Http(rules) => http::connect(rules, to),
+            ClientRules::Http(rules) => http::connect(rules, self.api, self.ids.of(to), to),
             ClientRules::Redis => redis::connect(to),
             ClientRules::Maelstrom => maelstrom::connect(self.api, to),
             ClientRules::Program(_) => {
@@ -185,10 +248,12 @@ impl System for Server {
     /// reads and one that writes.
     fn offers(&self, f: &str) -> bool {
         match &self.plan.client {
-            ClientRules::Http(rules) => rules.http.contains_key(f),
+            ClientRules::Http(rules) => http::offers(rules, f),
             ClientRules::Redis => redis::command(f).is_some(),
             ClientRules::Maelstrom => maelstrom::offers(self.api, f),
-            ClientRules::Program(_) if self.api.write.is_none() => true,
+            ClientRules::Program(_) if self.api.write.is_none() || self.api.name == SET.name => {
+                true
+            }
             ClientRules::Program(_) => f == self.api.read || self.api.write == Some(f),
         }
     }
@@ -199,7 +264,7 @@ impl System for Server {
 
     fn client(&self, at: &Place) -> Option<Process> {
         match &self.plan.client {
-            ClientRules::Program(command) => Some(shell(command, at)),
+            ClientRules::Program(command) => Some(self.shell(command, at)),
             ClientRules::Http(_) | ClientRules::Redis | ClientRules::Maelstrom => None,
         }
     }
@@ -209,23 +274,15 @@ impl System for Server {
     }
 
     fn needs_trial(&self) -> bool {
-        self.api.name == KEY_VALUE.name
+        let tried = [SET.name, COUNTER.name].contains(&self.api.name)
+            || (self.api.name == LOG.name && self.plan.http().is_some());
+        // The trial needs a key for itself.
+        (tried || self.api.name == KEY_VALUE.name) && !self.plan.has_one_key()
     }
 
     fn patience(&self) -> Nanos {
         self.plan.patience
     }
-}
-
-/// A command of the user's, with what each program of a cluster must know.
-fn shell(command: &str, at: &Place) -> Process {
-    let addresses: Vec<String> = at.addresses.iter().map(ToString::to_string).collect();
-    let process = Process::new("sh").args(["-c", &direct(command)]);
-    let process = process
-        .env("CHAOS_IPS", addresses.join(","))
-        .env("CHAOS_PORT", at.port(0).to_string())
-        .env("CHAOS_PEER_PORT", at.port(PEERS).to_string());
-    Process { beside_chaos: true, ..process }
 }
 
 /// Lets a simple command take the place of its shell, so that faults meet the program itself.

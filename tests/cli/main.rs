@@ -23,6 +23,7 @@ mod regressions;
 mod replays;
 mod reports;
 mod serve;
+mod services;
 mod shrink;
 mod systems;
 mod time;

@@ -27,6 +27,7 @@ mod offsets;
 mod one_leader;
 mod one_value;
 mod property;
+mod queue;
 mod recovery;
 mod same_answer;
 mod same_set;
@@ -79,6 +80,9 @@ const GENERAL: &[&Definition] = &[
     &same_sum::PROPERTY,
     &offsets::PROPERTY,
     &efficiency::PROPERTY,
+    &queue::DELIVERY,
+    &queue::ONCE,
+    &queue::ORDER,
 ];
 
 /// The keys of workloads that belong to properties.

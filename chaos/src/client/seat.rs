@@ -70,7 +70,7 @@ impl Seat {
 
 fn session(plan: &Plan, number: u64) -> Session {
     let rng = Rng::stream(plan.seed, &format!("client {number}"));
-    Session::new(number, plan.nodes, plan.timeouts, rng)
+    Session::new(number, plan.serving(), plan.timeouts, rng)
 }
 
 /// The numbers of the sessions in which events of clients happened. `count` is the number of clients.

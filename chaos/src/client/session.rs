@@ -99,6 +99,11 @@ impl Session {
         Session { id, nodes, timeouts, rng, sequence: 0, node, operation: None }
     }
 
+    /// Changes the timeouts of later operations.
+    pub fn set_timeouts(&mut self, timeouts: Timeouts) {
+        self.timeouts = timeouts;
+    }
+
     /// Starts an operation.
     ///
     /// # Panics

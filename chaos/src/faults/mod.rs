@@ -27,7 +27,9 @@ pub mod slow;
 pub mod slow_link;
 mod source;
 mod strike;
+pub mod upgrade;
 mod victims;
+pub mod wipe;
 
 pub use source::Reader;
 pub(crate) use source::SHORTEST;
@@ -56,6 +58,8 @@ faults! {
     slow::{Slow, SlowFile},
     slow_link::{SlowLink, SlowLinkFile},
     power_cut::{PowerCut, PowerCutFile},
+    wipe::{Wipe, WipeFile},
+    upgrade::{Upgrade, UpgradeFile},
 }
 
 /// Facts about a fault that do not depend on its settings.
@@ -115,6 +119,13 @@ impl Fault {
 
     /// Strikes now. Returns what it did, for the reports.
     pub(crate) fn strike(&self, strike: &mut Strike<'_>) -> Struck {
+        let nodes = strike.nodes.len() as u16;
+        if nodes == 0 || !self.strikes().is_possible(nodes) {
+            return Struck::nodes(
+                &format!("{}: the roles allow too few victims", self.kind()),
+                Vec::new(),
+            );
+        }
         self.strikes().strike(strike)
     }
 
@@ -241,7 +252,8 @@ mod tests {
     fn every_fault_has_the_name_that_files_use() {
         let text =
             |kind: &Kind| format!("target: raft\nfaults: [{}: {{}}]\nswarm: false", kind.name);
-        for kind in Kind::ALL {
+        // Only a server of the user's can be upgraded.
+        for kind in Kind::ALL.iter().filter(|kind| kind.name != "upgrade") {
             let targets = crate::targets::Targets::own();
             let workload = crate::workload::load("w.yaml", &text(kind), &targets)
                 .unwrap_or_else(|mistake| panic!("rename it to match its type: {mistake}"));

@@ -22,6 +22,10 @@ pub enum Order {
     /// Kill a node, and lose what it has not synced. Only if the world's [`Limits`] allow
     /// [`Trouble::PowerCut`].
     CutPower(NodeId),
+    /// Delete the files of a killed node.
+    Wipe(NodeId),
+    /// A killed node starts with its new command from now on.
+    Upgrade(NodeId),
     /// Start a killed node on its disk.
     Start(NodeId),
     Pause(NodeId),
@@ -98,6 +102,7 @@ pub(crate) struct Done {
     pausers: Holders,
     /// The faults with an [`Order::Lift`] to come.
     lifted: BTreeSet<usize>,
+    upgraded: BTreeSet<NodeId>,
 }
 
 /// A strike: the cluster as the fault sees it, and what the fault can do to it.
@@ -146,6 +151,23 @@ impl Strike<'_> {
         let killed = hold(&mut self.done.killers, nodes, self.fault);
         self.orders.extend(killed.iter().copied().map(Order::Kill));
         killed
+    }
+
+    /// Kills nodes until the fault ends, and changes those that were up. Returns them.
+    pub(super) fn replace(&mut self, nodes: &[NodeId], change: fn(NodeId) -> Order) -> Vec<NodeId> {
+        let killed = self.kill(nodes);
+        self.orders.extend(killed.iter().copied().map(change));
+        killed
+    }
+
+    /// Upgrades the next node, unless one is down. Returns it.
+    pub(super) fn upgrade(&mut self) -> Vec<NodeId> {
+        let is_whole = !self.nodes.iter().any(|node| held(&self.done.killers, *node));
+        let mut old = self.nodes.to_vec();
+        old.retain(|node| is_whole && !self.done.upgraded.contains(node));
+        let next = NodeSpec::One.choose(&old, None, &mut self.rng);
+        self.done.upgraded.extend(&next);
+        self.replace(&next, Order::Upgrade)
     }
 
     /// Cuts the power of nodes until the fault ends.
@@ -202,7 +224,7 @@ impl Strike<'_> {
 impl Done {
     /// A fault is over: takes back what it did, unless another fault does the same.
     pub(crate) fn end(&mut self, fault: usize, orders: &mut Vec<Order>) {
-        let Done { killers, pausers, lifted } = self;
+        let Done { killers, pausers, lifted, .. } = self;
         orders.extend(release(killers, fault).into_iter().map(Order::Start));
         // The pause of a process that died meanwhile is over, too.
         let paused = release(pausers, fault).into_iter().filter(|node| !held(killers, *node));

@@ -24,7 +24,7 @@ impl Drill {
     pub(super) fn new(plan: &Plan) -> Drill {
         Drill {
             victims: plan.drill.iter().copied().collect(),
-            alive: (1..=plan.nodes).map(NodeId).collect(),
+            alive: (1..=plan.serving()).map(NodeId).collect(),
             rng: Rng::stream(plan.seed, "drill victims"),
         }
     }

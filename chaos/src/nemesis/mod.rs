@@ -16,6 +16,7 @@ mod script;
 pub use script::{Script, Wish};
 
 use crate::faults::{Done, Fault, Limits, Order, Strike, Struck, View};
+use crate::plan::server::ServerPlan;
 use crate::plan::{Moment, Plan, PlannedFault};
 use chaos_node::{Nanos, NodeId, Observation, Rng};
 use chaos_property::FaultRecord;
@@ -26,6 +27,8 @@ use std::collections::BTreeMap;
 #[derive(Debug)]
 pub struct Nemesis {
     nodes: Vec<NodeId>,
+    /// Its roles may spare some nodes.
+    server: Option<ServerPlan>,
     limits: Limits,
     faults: Vec<PlannedFault>,
     /// Future steps, the latest first.
@@ -71,6 +74,7 @@ impl Nemesis {
         let picks = |fault: &PlannedFault| matches!(fault.when, Moment::AnyEvent { .. });
         Nemesis {
             nodes: (1..=plan.nodes).map(NodeId).collect(),
+            server: plan.target.server.clone(),
             limits,
             faults: plan.faults.clone(),
             agenda,
@@ -181,10 +185,14 @@ impl Nemesis {
     fn hit(&mut self, fault: usize, now: Nanos, view: &View, orders: &mut Vec<Order>) {
         let planned = &self.faults[fault];
         let before = orders.len();
+        let is_exposed = |node: &NodeId| {
+            self.server.as_ref().is_none_or(|it| it.exposes(*node, planned.fault.kind()))
+        };
+        let exposed: Vec<NodeId> = self.nodes.iter().copied().filter(is_exposed).collect();
         let struck = planned.fault.strike(&mut Strike {
-            nodes: &self.nodes,
-            leader: view.leader,
-            reporter: self.reporters.get(&fault).copied(),
+            nodes: &exposed,
+            leader: view.leader.filter(is_exposed),
+            reporter: self.reporters.get(&fault).copied().filter(is_exposed),
             rng: Rng::new(planned.draw),
             limits: self.limits,
             fault,

@@ -211,6 +211,11 @@ impl Plan {
         (loss == Ppm(0) && delay + jitter <= time / 20).then_some(time)
     }
 
+    /// How many nodes clients talk to, from n1 on.
+    pub fn serving(&self) -> u16 {
+        self.target.serving(self.nodes)
+    }
+
     /// The draws of its faults, in order.
     pub fn draws(&self) -> impl Iterator<Item = u64> {
         self.faults.iter().map(|fault| fault.draw)
@@ -225,7 +230,7 @@ impl Plan {
     /// The reads that show whether the cluster serves again, and what it knows then.
     pub fn last_reads(&self) -> Vec<PlannedOperation> {
         let nodes: Vec<Option<NodeId>> = match self.read_each_node {
-            true => (1..=self.nodes).map(|node| Some(NodeId(node))).collect(),
+            true => (1..=self.serving()).map(|node| Some(NodeId(node))).collect(),
             false => vec![None],
         };
         let read = |key, first: &Option<NodeId>| PlannedOperation {
@@ -260,7 +265,21 @@ impl Plan {
     }
 }
 
+impl Timeouts {
+    /// Those of a workload that names none.
+    pub const DEFAULT: Timeouts =
+        Timeouts { attempt: Nanos::from_millis(300), operation: Nanos::from_secs(1) };
+}
+
 impl TargetPlan {
+    /// How many of so many nodes clients talk to, from n1 on.
+    pub fn serving(&self, nodes: u16) -> u16 {
+        self.server
+            .as_ref()
+            .and_then(|server| server.roles.first())
+            .map_or(nodes, |role| role.nodes)
+    }
+
     /// Whether the same programs run its nodes. Settings and mutants do not matter.
     pub fn runs_like(&self, other: &TargetPlan) -> bool {
         self.name == other.name && self.program == other.program && self.server == other.server

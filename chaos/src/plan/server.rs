@@ -1,6 +1,7 @@
 //! What a workload says about the user's own server.
 
-use chaos_node::Nanos;
+use crate::faults::upgrade;
+use chaos_node::{Nanos, NodeId, is_transaction};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{Deserializer, MapAccess, Visitor};
@@ -9,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::iter::repeat_n;
 
 /// The name of such a target in plans and reports.
 pub const NAME: &str = "server";
@@ -35,6 +37,106 @@ pub struct ServerPlan {
     /// Who its nodes believe to be.
     #[serde(default, skip_serializing_if = "User::is_own")]
     pub user: User,
+    /// The command that starts a node after the fault `upgrade`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade: Option<String>,
+    /// The command that prints the version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
+    /// Variables of the environment that nodes and client programs get.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub env: Vec<String>,
+    /// The kinds of nodes, if they differ. The first role has the first nodes, and clients talk to it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub roles: Vec<RolePlan>,
+}
+
+/// Nodes that run the same command.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "Role")]
+pub struct RolePlan {
+    /// Its name. All nodes find the addresses of the role `db` in `CHAOS_DB_IPS`.
+    pub name: String,
+    /// The command that starts a node.
+    pub run: String,
+    /// The number of its nodes: 1 by default.
+    #[serde(default = "one")]
+    pub nodes: u16,
+    /// A regular expression that matches the log line of a node that serves. The roles above it start then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ready: Option<String>,
+    /// `ordinary` for programs that refuse to run as root.
+    #[serde(default, skip_serializing_if = "User::is_own")]
+    pub user: User,
+    /// The command that starts a node after the fault `upgrade`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade: Option<String>,
+    /// The names of the faults that may strike its nodes: all by default. A fault of the network needs both
+    /// ends of a link.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub faults: Option<Vec<String>>,
+}
+
+fn one() -> u16 {
+    1
+}
+
+impl ServerPlan {
+    /// The number of nodes, if roles decide it.
+    pub fn nodes(&self) -> Option<u16> {
+        self.roles.iter().map(|role| role.nodes).reduce(u16::saturating_add)
+    }
+
+    /// The role of a node, if there are roles.
+    pub fn role_of(&self, node: NodeId) -> Option<&RolePlan> {
+        let mut each = self.roles.iter().flat_map(|role| repeat_n(role, role.nodes.into()));
+        each.nth(usize::from(node.0) - 1)
+    }
+
+    /// The command that starts a node after its upgrade.
+    pub fn upgrade_of(&self, node: NodeId) -> Option<&str> {
+        self.role_of(node).map_or(&self.upgrade, |role| &role.upgrade).as_deref()
+    }
+
+    /// Whether a fault of this name may strike a node.
+    pub fn exposes(&self, node: NodeId, fault: &str) -> bool {
+        let allowed = self.role_of(node).and_then(|role| role.faults.as_ref());
+        allowed.is_none_or(|all| all.iter().any(|name| name == fault))
+            && (fault != upgrade::KIND.name || self.upgrade_of(node).is_some())
+    }
+
+    /// The commands of nodes and clients.
+    pub fn commands(&self) -> impl Iterator<Item = &String> {
+        let client = match &self.client {
+            ClientRules::Program(command) => Some(command),
+            _ => None,
+        };
+        let roles = self.roles.iter().flat_map(|role| role.upgrade.iter().chain([&role.run]));
+        self.run.iter().chain(&self.upgrade).chain(roles).chain(client)
+    }
+
+    /// The variables of the environment that it needs.
+    pub fn variables(&self) -> impl Iterator<Item = &str> {
+        let of_rules = self.http().into_iter().flat_map(HttpRules::variables);
+        self.env.iter().map(String::as_str).chain(of_rules)
+    }
+
+    pub fn http(&self) -> Option<&HttpRules> {
+        match &self.client {
+            ClientRules::Http(rules) => Some(rules),
+            _ => None,
+        }
+    }
+
+    /// Whether all keys would be the same object, because no rule names one. Transactions name their keys
+    /// in their value.
+    pub fn has_one_key(&self) -> bool {
+        let names_key = |(f, rule): (&String, &Rule)| {
+            f == "create" || is_transaction(f) || rule.request().contains("${key}")
+        };
+        self.http().is_some_and(|rules| !rules.http.iter().any(names_key))
+    }
 }
 
 /// Who runs a node, as the node sees it.
@@ -139,8 +241,9 @@ impl JsonSchema for ClientRules {
 pub struct HttpRules {
     /// The request of each operation: `GET /kv/${key}`. A body may follow the path: `${value}` by
     /// default for PUT, POST and PATCH. A `cas` also has `${from}` and `${to}`. The answer to `who` is a
-    /// list with the leader and a number that is new for each leader: `["n2", 7]`.
-    pub http: BTreeMap<String, String>,
+    /// list with the leader and a number that is new for each leader: `["n2", 7]`. The rule `create` makes the
+    /// object of a key, if the server chooses its `${id}`.
+    pub http: BTreeMap<String, Rule>,
     /// The status codes that mean that there is no such key: 404 by default.
     #[serde(default = "not_found")]
     pub missing: Vec<u16>,
@@ -156,6 +259,49 @@ pub struct HttpRules {
     /// answer is the result.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
+}
+
+/// The request of an operation, and where its answer has the result.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(
+    untagged,
+    expecting = "expected a request such as `GET /kv/${key}`, or the keys `request`, `value`, `each` and `id`"
+)]
+pub enum Rule {
+    Request(String),
+    Detailed(DetailedRule),
+}
+
+/// A request whose answer is JSON.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DetailedRule {
+    /// The method, the path, and perhaps a body.
+    pub request: String,
+    /// The place of the result in the answer, such as `/items`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value: Option<String>,
+    /// For a list of objects, the place of the element in each, such as `/sku`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub each: Option<String>,
+    /// The place of the id that the server chose: `/id` by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
+}
+
+impl Rule {
+    pub fn request(&self) -> &str {
+        match self {
+            Rule::Request(request) | Rule::Detailed(DetailedRule { request, .. }) => request,
+        }
+    }
+
+    pub fn details(&self) -> Option<&DetailedRule> {
+        match self {
+            Rule::Request(_) => None,
+            Rule::Detailed(details) => Some(details),
+        }
+    }
 }
 
 impl HttpRules {

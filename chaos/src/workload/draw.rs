@@ -88,7 +88,7 @@ fn choose(workload: &Workload, seed: u64) -> Workload {
 
 /// Draws the drill of a run.
 fn drill(workload: &Workload, rng: &mut Rng) -> Vec<NodeSpec> {
-    let (nodes, options) = (workload.nodes, &workload.target.options);
+    let (nodes, options) = (workload.target.serving(workload.nodes), &workload.target.options);
     // Without faults, nothing may go wrong at the end either.
     let wanted = workload.drill.unwrap_or(!workload.faults.is_empty());
     let spare = match workload.profile.spare {
@@ -107,6 +107,7 @@ fn clients(workload: &Workload, rng: &mut Rng) -> Vec<ClientPlan> {
     if clients.is_empty() {
         return clients;
     }
+    let serving = workload.target.serving(workload.nodes);
     let mut at = Nanos::ZERO;
     for turn in 0.. {
         at += rng.time(Nanos::ZERO..=workload.every * 2);
@@ -119,7 +120,7 @@ fn clients(workload: &Workload, rng: &mut Rng) -> Vec<ClientPlan> {
         let key = if operation.keyless { Value::Nil } else { key };
         let (op, once) = (Op { f: operation.f.to_owned(), key, value }, operation.once);
         let first = (operation.anywhere || rng.chance(WANDER))
-            .then(|| NodeId(rng.within(1..=u64::from(workload.nodes)) as u16));
+            .then(|| NodeId(rng.within(1..=u64::from(serving)) as u16));
         let client = turn % clients.len();
         clients[client].operations.push(PlannedOperation { at, op, first, stays: false, once });
     }

@@ -8,12 +8,12 @@ use super::script::{self, StepFile, Steps};
 use super::target::{TargetFile, TargetReader};
 use super::{Choices, Mix, Workload};
 use crate::check::Settings;
-use crate::faults::{self, FaultFile};
+use crate::faults::{self, FaultFile, Source, upgrade};
 use crate::notation::units::{OneOf, Rate, Time};
 use crate::notation::{Diagnostic, Document, LinksFile, Location, Misfit, Spanned, Tree, unknown};
-use crate::plan::{MOST_NODES, NO_MODEL, Property, Timeouts};
+use crate::plan::{MOST_NODES, NO_MODEL, Property, TargetPlan, Timeouts};
 use crate::targets::{Subject, Targets};
-use chaos_node::{Nanos, Operation, Profile};
+use chaos_node::{Nanos, NodeId, Operation, Profile};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -56,7 +56,7 @@ struct File {
     /// weight 10. The target's own by default.
     #[schemars(with = "Option<OneOf<BTreeMap<String, u32>>>")]
     operations: Option<Spanned<OneOf<BTreeMap<String, u32>>>>,
-    /// The timeouts of clients.
+    /// The timeouts of clients. For a server of your own the defaults grow if its first answers are slow.
     #[serde(default)]
     timeouts: TimeoutsFile,
     /// The links between nodes when nothing is wrong: fast and without loss by default.
@@ -151,7 +151,8 @@ struct Loader<'a> {
 
 impl Loader<'_> {
     fn workload(&self, raw: File, settings: Settings) -> Result<Workload, Diagnostic> {
-        let sizes = self.bounded(raw.nodes, 5, 1..=MOST_NODES, "nodes")?;
+        self.check_script(&raw)?;
+        let sizes = self.sizes(raw.nodes, raw.target.as_ref())?;
         // The smallest cluster limits what is possible.
         let nodes = sizes.iter().copied().min().unwrap_or(1);
         let reader = TargetReader { document: self.document, targets: self.targets };
@@ -159,10 +160,6 @@ impl Loader<'_> {
         let mut profile = subject.profile();
         profile.write = profile.write.filter(|write| subject.can(write));
         let scripted = raw.steps.is_some();
-        if let Some(steps) = raw.steps.as_ref().filter(|_| raw.faults.is_some()) {
-            let message = "`steps` and `faults` exclude each other: remove one of them".to_owned();
-            return Err(self.mistake(steps.place, message));
-        }
         let place = raw.duration.as_ref().map_or(Location::UNKNOWN, |time| time.place);
         let duration = self.duration(raw.duration, scripted)?;
         let calm = self.calm(raw.calm, duration)?;
@@ -177,13 +174,14 @@ impl Loader<'_> {
         let mut reader =
             faults::Reader { document: self.document, nodes, duration, leaders, place };
         let faults = if scripted { Vec::new() } else { reader.faults(raw.faults)? };
+        self.check_upgrade(&faults, &target, nodes)?;
         let clients = match raw.clients {
             None if scripted => vec![0],
             clients => self.bounded(clients, 5, 1..=100, "clients")?,
         };
         let work = if clients == [0] { Nanos::ZERO } else { duration };
         let every = self.every(raw.rate, work, place)?;
-        let keys = self.bounded(raw.keys, 3, 1..=10_000, "keys")?;
+        let keys = self.keys(raw.keys, &target)?;
         let operations = self.operations(raw.operations, &profile, &subject)?;
         let read = self.read(raw.read, &profile)?;
         let settle = if read.own_state { TIME_TO_AGREE } else { Nanos::ZERO };
@@ -222,6 +220,64 @@ impl Loader<'_> {
 
     fn mistake(&self, location: Location, message: String) -> Diagnostic {
         self.document.mistake(location, message)
+    }
+
+    fn check_script(&self, raw: &File) -> Result<(), Diagnostic> {
+        let Some(steps) = raw.steps.as_ref().filter(|_| raw.faults.is_some()) else {
+            return Ok(());
+        };
+        let message = "`steps` and `faults` exclude each other: remove one of them".to_owned();
+        Err(self.mistake(steps.place, message))
+    }
+
+    fn sizes(
+        &self,
+        written: Option<Spanned<OneOf<String>>>,
+        target: Option<&Spanned<TargetFile>>,
+    ) -> Result<Vec<u16>, Diagnostic> {
+        match (target.and_then(|target| target.value.nodes()), written) {
+            (None, written) => self.bounded(written, 5, 1..=MOST_NODES, "nodes"),
+            (Some(nodes), None) => Ok(vec![nodes]),
+            (Some(_), Some(written)) => Err(self.mistake(
+                written.place,
+                "each role has its own `nodes`: remove this key".to_owned(),
+            )),
+        }
+    }
+
+    fn keys(
+        &self,
+        written: Option<Spanned<OneOf<String>>>,
+        target: &TargetPlan,
+    ) -> Result<Vec<u16>, Diagnostic> {
+        let has_one = target.server.as_ref().is_some_and(|server| server.has_one_key());
+        let place = written.as_ref().map_or(Location::UNKNOWN, |keys| keys.place);
+        let keys = self.bounded(written, if has_one { 1 } else { 3 }, 1..=10_000, "keys")?;
+        if has_one && keys != [1] {
+            let message = "no rule of `http` has `${key}`, so there is one key: remove `keys`";
+            return Err(self.mistake(place, message.to_owned()));
+        }
+        Ok(keys)
+    }
+
+    /// Rejects an upgrade that could never happen.
+    fn check_upgrade(
+        &self,
+        faults: &[Source],
+        target: &TargetPlan,
+        nodes: u16,
+    ) -> Result<(), Diagnostic> {
+        let name = upgrade::KIND.name;
+        let can =
+            |node| target.server.as_ref().is_some_and(|server| server.exposes(NodeId(node), name));
+        let message = match (faults.iter().any(|fault| fault.kind == name), (1..=nodes).any(can)) {
+            (true, false) => {
+                "the fault `upgrade` needs the new command: add `upgrade:` beside `run:`"
+            }
+            (false, true) => "no node would be upgraded: add `- upgrade: {}` to `faults`",
+            _ => return Ok(()),
+        };
+        Err(self.mistake(Location::UNKNOWN, message.to_owned()))
     }
 
     /// The numbers of a key, at least one.
@@ -345,10 +401,12 @@ impl Loader<'_> {
 
     fn timeouts(&self, raw: &TimeoutsFile) -> Result<Timeouts, Diagnostic> {
         let or = |time: &Option<Spanned<Time>>, default| {
-            time.as_ref().map_or(Nanos::from_millis(default), |time| time.value.0)
+            time.as_ref().map_or(default, |time| time.value.0)
         };
-        let timeouts =
-            Timeouts { attempt: or(&raw.attempt, 300), operation: or(&raw.operation, 1000) };
+        let timeouts = Timeouts {
+            attempt: or(&raw.attempt, Timeouts::DEFAULT.attempt),
+            operation: or(&raw.operation, Timeouts::DEFAULT.operation),
+        };
         let written = raw.attempt.as_ref().or(raw.operation.as_ref());
         if timeouts.attempt == Nanos::ZERO || timeouts.attempt > timeouts.operation {
             let location = written.map_or(Location::UNKNOWN, |time| time.place);

@@ -4,7 +4,7 @@ use super::possible::check_size;
 use crate::notation::units::Time;
 use crate::notation::{Diagnostic, Document, Location, Spanned, did_you_mean};
 use crate::plan::TargetPlan;
-use crate::plan::server::{self, ClientRules, Mistake, ServerPlan, User};
+use crate::plan::server::{self, ClientRules, Mistake, RolePlan, ServerPlan, User};
 use crate::targets::{OptionValues, Subject, Targets};
 use chaos_node::{ConfigError, KEY_VALUE, Nanos, Options, Value};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -53,6 +53,17 @@ pub(super) struct TargetSettings {
     patience: Option<Time>,
     /// Who runs the nodes of your server, as they see it: `ordinary` for programs that refuse to run as root.
     user: Option<User>,
+    /// The command that starts a node of your server after the fault `upgrade`.
+    upgrade: Option<String>,
+    /// A command that prints the version of your server, for the report.
+    version: Option<String>,
+    /// Variables that your nodes and client programs get from the environment of chaos, such as `[TOKEN]`.
+    #[serde(default)]
+    env: Vec<String>,
+    /// Instead of `run`, if nodes differ, such as app servers and their database. Clients talk to the first
+    /// role. The last role starts first.
+    #[schemars(with = "Option<Vec<RolePlan>>")]
+    roles: Option<Spanned<Vec<RolePlan>>>,
     /// A bug of the target to switch on. `chaos list` prints all of them.
     #[schemars(with = "Option<String>")]
     mutant: Option<Spanned<String>>,
@@ -64,6 +75,14 @@ pub(super) struct TargetSettings {
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, serde_json::Value>")]
     options: BTreeMap<String, Spanned<Value>>,
+}
+
+impl TargetFile {
+    /// The number of nodes, if roles decide it.
+    pub(super) fn nodes(&self) -> Option<u16> {
+        let TargetFile::Settings(settings) = self else { return None };
+        settings.roles.as_ref()?.value.iter().map(|role| role.nodes).reduce(u16::saturating_add)
+    }
 }
 
 impl<'de> Deserialize<'de> for TargetFile {
@@ -170,6 +189,11 @@ impl TargetReader<'_> {
         let described = [&raw.run, &raw.api, &raw.leader, &raw.ready].into_iter().flatten().next();
         let described = described.map(|key| key.place);
         let described = described.or(raw.client.as_ref().map(|client| client.place));
+        let is_own = raw.roles.is_some()
+            || raw.upgrade.is_some()
+            || raw.version.is_some()
+            || !raw.env.is_empty();
+        let described = described.or(is_own.then_some(place));
         if let (Some(_), Some(described)) = (&raw.name, described) {
             let message = "a target has a `name`, or `run` and `client` for a server of your own";
             return Err(self.document.mistake(described, message.to_owned()));
@@ -186,12 +210,18 @@ impl TargetReader<'_> {
             ready: text(&raw.ready),
             patience: raw.patience.map_or(Nanos::from_secs(10), |time| time.0),
             user: raw.user.unwrap_or_default(),
+            upgrade: raw.upgrade.clone(),
+            version: raw.version.clone(),
+            env: raw.env.clone(),
+            roles: raw.roles.as_ref().map(|roles| roles.value.clone()).unwrap_or_default(),
         };
         let place_of = |key| match key {
             "api" => raw.api.as_ref().map(|api| api.place),
             "leader" => raw.leader.as_ref().map(|leader| leader.place),
             "ready" => raw.ready.as_ref().map(|ready| ready.place),
-            _ => Some(client.place),
+            "roles" => raw.roles.as_ref().map(|roles| roles.place),
+            "client" => Some(client.place),
+            _ => None,
         };
         match self.targets.server(&described) {
             Ok(_) => Ok((server::NAME.to_owned(), Some(described))),

@@ -43,10 +43,10 @@ mod value;
 
 pub use action::{Action, Ticket, Timer};
 pub use api::{
-    ACCOUNTS, APIS, Argument, BALANCES, BROADCAST, CONSENSUS, ECHO, FENCED_LOCK, GROW_COUNTER,
-    GROW_SET, KAFKA, KEY_VALUE, LOG, Operation, Profile, REGISTER_TRANSACTION,
-    REGISTER_TRANSACTIONS, Spare, TRANSACTION, TRANSACTIONS, TRANSFER, UNIQUE_IDS, UP_DOWN_COUNTER,
-    Values, is_transaction, minority,
+    ACCOUNTS, APIS, Argument, BALANCES, BANK, BROADCAST, CONSENSUS, COUNTER, ECHO, FENCED_LOCK,
+    GROW_COUNTER, GROW_SET, KAFKA, KEY_VALUE, LOCK, LOG, Operation, Profile, QUEUE,
+    REGISTER_TRANSACTION, REGISTER_TRANSACTIONS, SET, Spare, TRANSACTION, TRANSACTIONS, TRANSFER,
+    UNIQUE_IDS, UP_DOWN_COUNTER, Values, is_transaction, minority,
 };
 pub use client::{Op, OperationId, Reply, Request};
 pub use codec::{DecodeError, decode, encode};

@@ -50,6 +50,16 @@ pub trait System: Send + Sync {
     /// How to start a node. Called for every start of it.
     fn launch(&self, at: &Place) -> Launch;
 
+    /// How to start a node after the fault `upgrade`.
+    fn launch_upgraded(&self, at: &Place) -> Launch {
+        self.launch(at)
+    }
+
+    /// A process that prints the version under test in its first line.
+    fn version(&self) -> Option<Process> {
+        None
+    }
+
     /// What a line of a node's log means. `at` is the node that printed it.
     fn hear(&self, line: &str, at: &Place) -> Vec<Heard>;
 

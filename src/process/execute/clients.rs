@@ -15,38 +15,11 @@ use std::rc::Rc;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::task::JoinSet;
 use tokio::time::timeout_at;
-
-/// The clients of the plan. A client program may take long to start, so each has answered once.
-pub(super) async fn prepare(stage: &Rc<Stage>) -> Vec<(usize, Worker)> {
-    let mut starting = JoinSet::new();
-    for index in 0..stage.plan.clients.len() {
-        let mut worker = Worker::new(stage.clone(), index as u64);
-        starting.spawn_local(async move {
-            if worker.talker.has_program {
-                worker.talker.warm_up().await;
-            }
-            (index, worker)
-        });
-    }
-    starting.join_all().await
-}
-
-/// Does the operations of a client of the plan.
-pub(super) async fn work(stage: Rc<Stage>, index: usize, mut worker: Worker) {
-    for planned in &stage.plan.clients[index].operations {
-        stage.sleep_until(stage.ready() + planned.at).await;
-        if !stage.conduct(|run, now| run.is_open(now)) {
-            return;
-        }
-        worker.operation(planned).await;
-    }
-}
 
 /// A client with recorded operations.
 pub(super) struct Worker {
-    talker: Talker,
+    pub(super) talker: Talker,
     seat: Seat,
 }
 
@@ -61,6 +34,7 @@ impl Worker {
         let stage = self.talker.stage.clone();
         let (client, op) = (self.seat.client, &planned.op);
         stage.recorder.borrow_mut().invoked(stage.arena.now(), client, op);
+        self.seat.session.set_timeouts(stage.timeouts.get());
         let done = self.talker.operation(&mut self.seat.session, planned).await;
         stage.recorder.borrow_mut().completed(stage.arena.now(), client, op, &done);
         if done.kind == EventType::Info {
@@ -75,7 +49,11 @@ pub(super) struct Talker {
     stage: Rc<Stage>,
     links: BTreeMap<NodeId, Link>,
     /// The client is a program of the user's.
-    has_program: bool,
+    pub(super) has_program: bool,
+    /// How long the last attempt took.
+    pub(super) last_answer: Nanos,
+    /// Whether it got a final answer.
+    pub(super) was_answered: bool,
 }
 
 /// A way to a node.
@@ -105,20 +83,18 @@ impl Talker {
     pub(super) fn new(stage: Rc<Stage>) -> Talker {
         let system = stage.runner.system();
         let program = system.and_then(|system| system.client(stage.place(NodeId(1))));
-        Talker { has_program: program.is_some(), stage, links: BTreeMap::new() }
+        Talker {
+            has_program: program.is_some(),
+            stage,
+            links: BTreeMap::new(),
+            last_answer: Nanos::ZERO,
+            was_answered: false,
+        }
     }
 
-    /// Reads until there is an answer, or the cluster's time to start is over.
-    async fn warm_up(&mut self) {
-        let stage = self.stage.clone();
-        let Some(key) = stage.plan.final_reads.first() else { return };
-        let mut probe = Seat::new(&stage.plan, stage.clients().probe());
-        while stage.arena.now() < stage.runner.patience() {
-            let done = self.operation(&mut probe.session, &stage.plan.read_of(key)).await;
-            if done.kind == EventType::Ok {
-                return;
-            }
-        }
+    /// Closes all connections, and kills a client program.
+    pub(super) fn hang_up(&mut self) {
+        self.links.clear();
     }
 
     /// Does an operation, in as many attempts as it takes.
@@ -137,8 +113,12 @@ impl Talker {
                     session.elapsed(self.stage.arena.now().max(until))
                 }
                 Todo::Send { node, request, until } => {
+                    let began = self.stage.arena.now();
                     let attempt = self.attempt(node, request, until).await;
                     let now = self.stage.arena.now();
+                    self.last_answer = now.saturating_sub(began);
+                    self.was_answered =
+                        matches!(attempt, Attempt::Answered(Reply::Ok(_) | Reply::Fail(_)));
                     match attempt {
                         Attempt::Answered(reply) => session.answered(now, reply),
                         Attempt::Broken { sent, why: None } => session.broken(now, sent),
@@ -158,7 +138,7 @@ impl Talker {
     fn careful(&self, planned: &PlannedOperation) -> PlannedOperation {
         let profile = self.stage.runner.system().map(System::profile);
         let known = profile.map(|profile| profile.operation(&planned.op.f));
-        let writes = known.is_some_and(|known| known.is_none_or(|operation| !operation.reads));
+        let writes = known.is_some_and(|known| known.is_none_or(|it| it.once || !it.reads));
         PlannedOperation { once: planned.once || writes, ..planned.clone() }
     }
 
@@ -184,8 +164,8 @@ impl Talker {
             }
             Link::System(client) => (timeout_at(limit, client.call(&request)).await, false),
             Link::Program(program) => {
-                let place = self.stage.place(node);
-                (timeout_at(limit, program.call(&request, place)).await, true)
+                let all = &self.stage.places()[..usize::from(self.stage.plan.serving())];
+                (timeout_at(limit, program.call(&request, self.stage.place(node), all)).await, true)
             }
         };
         match answer {

@@ -63,6 +63,19 @@ pub(super) fn cut_power(stage: &Stage, node: NodeId) -> io::Result<()> {
     })
 }
 
+/// Deletes the files of a node that is down. Its folder stays, because it may be a disk.
+pub(super) fn wipe(stage: &Stage, node: NodeId) -> io::Result<()> {
+    stage.live(node, |live| live.is_new = true);
+    for entry in fs::read_dir(stage.arena.data_dir(node))? {
+        let entry = entry?;
+        match entry.file_type()?.is_dir() {
+            true => fs::remove_dir_all(entry.path())?,
+            false => fs::remove_file(entry.path())?,
+        }
+    }
+    Ok(())
+}
+
 /// A node is about to start: its disk has power, and may return a wrong bit.
 pub(super) fn begin_start(stage: &Stage, node: NodeId) -> io::Result<()> {
     stage.live(node, |live| {

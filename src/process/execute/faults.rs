@@ -178,6 +178,10 @@ fn obey(stage: &Rc<Stage>, orders: Vec<Order>) -> Result<(), String> {
                 miss(node, stage.live(node, |live| live.kill(stage.arena.now())));
                 stage.no_leader(node);
             }
+            Order::Wipe(node) => {
+                disks::wipe(stage, node).map_err(|error| format!("cannot wipe {node}: {error}"))?;
+            }
+            Order::Upgrade(node) => stage.live(node, |live| live.is_upgraded = true),
             Order::Pause(node) => miss(node, stage.live(node, |live| live.hold(Hold::Pause))),
             Order::Resume(node) => {
                 stage.live(node, |live| live.release(Hold::Pause));

@@ -11,9 +11,11 @@
 mod clients;
 mod disks;
 mod faults;
+mod holders;
 mod inside;
 mod messages;
 mod nodes;
+mod probe;
 mod program;
 mod runner;
 mod stage;
@@ -23,24 +25,22 @@ pub use inside::{Inside, Question};
 pub use runner::Runner;
 
 use crate::process::{Arena, ArenaError, Arenas};
-use chaos::client::{Completion, Seat};
+use chaos::client::Completion;
 use chaos::conductor::Conductor;
-use chaos::faults::{Outage, Trouble, outage};
+use chaos::faults::{Fault, Outage, outage};
 use chaos::network::Links;
-use chaos::plan::{Plan, PlannedOperation};
+use chaos::plan::Plan;
 use chaos::world::troubles::with_effects;
 use chaos_checker::{Event, EventType};
-use chaos_node::{Nanos, Op, Value};
+use chaos_node::Nanos;
 use chaos_property::{Execution, FaultRecord, Traffic, given_up};
 use chaos_system::System;
-use clients::Talker;
+use holders::Holder;
 use stage::Stage;
 use std::rc::Rc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 
-/// The longest attempt to complete a cluster, since a request may be lost.
-const ATTEMPT: Duration = Duration::from_secs(2);
 /// How often the tester measures how late it is.
 const GLANCE: Nanos = Nanos::from_millis(50);
 
@@ -123,22 +123,15 @@ async fn watch(stage: &Stage) {
 async fn run(stage: &Rc<Stage>) -> Result<(), String> {
     disks::prepare(stage).map_err(|error| format!("cannot make the disks of nodes: {error}"))?;
     nodes::start_all(stage).await?;
-    let served = match complete(stage).await {
-        true => match first_service(stage).await {
-            Ok(()) => trial(stage).await,
-            failed => failed,
-        },
-        false => Err("it was never complete".to_owned()),
-    };
-    if let Err(why) = served {
+    if let Err(why) = probe::serves(stage).await {
         return never_served(stage, &why);
     }
     disks::sync_all(stage).map_err(|error| format!("cannot sync the disks of nodes: {error}"))?;
-    let workers = clients::prepare(stage).await;
+    let (workers, mut reader) = probe::clients(stage).await?;
     stage.begin();
     let mut clients = JoinSet::new();
-    for (index, worker) in workers {
-        clients.spawn_local(clients::work(stage.clone(), index, worker));
+    for (index, worker) in workers.into_iter().enumerate() {
+        clients.spawn_local(work(stage.clone(), index, worker));
     }
     match stage.plan.script.is_empty() {
         true => faults::strike(stage).await?,
@@ -146,7 +139,6 @@ async fn run(stage: &Rc<Stage>) -> Result<(), String> {
     }
     let reads = stage.conduct(Conductor::healed);
     stage.sleep_until(reads).await;
-    let mut reader = clients::Worker::new(stage.clone(), stage.clients().reader());
     let recovered = answers(stage, &mut reader).await;
     // The cluster may have served again long before a slow client has its answer.
     while let Some(ended) = clients.join_next().await {
@@ -154,12 +146,24 @@ async fn run(stage: &Rc<Stage>) -> Result<(), String> {
     }
     if recovered {
         drill(stage, &mut reader).await?;
+        reader.drain().await;
     }
     Ok(())
 }
 
+/// Does the operations of a client of the plan.
+async fn work(stage: Rc<Stage>, index: usize, mut client: Holder) {
+    for planned in &stage.plan.clients[index].operations {
+        stage.sleep_until(stage.ready() + planned.at).await;
+        if !stage.conduct(|run, now| run.is_open(now)) {
+            return;
+        }
+        client.operation(planned).await;
+    }
+}
+
 /// Lets nodes die one after the other, as long as the cluster serves again after each death.
-async fn drill(stage: &Rc<Stage>, reader: &mut clients::Worker) -> Result<(), String> {
+async fn drill(stage: &Rc<Stage>, reader: &mut Holder) -> Result<(), String> {
     while faults::drill(stage)? {
         if !answers(stage, reader).await {
             return Ok(());
@@ -167,19 +171,6 @@ async fn drill(stage: &Rc<Stage>, reader: &mut clients::Worker) -> Result<(), St
     }
     stage.conduct(Conductor::drilled);
     Ok(())
-}
-
-/// Completes a cluster that runs a system's own programs. False if it takes too long.
-async fn complete(stage: &Stage) -> bool {
-    let Some(system) = stage.runner.system() else { return true };
-    while stage.arena.now() < stage.runner.patience() && !stage.crashed() {
-        let attempt = system.complete(stage.places());
-        if let Ok(Ok(true)) = tokio::time::timeout(ATTEMPT, attempt).await {
-            return true;
-        }
-        tokio::time::sleep(GLANCE.into()).await;
-    }
-    false
 }
 
 /// A cluster of nodes that chaos hosts must serve. Other software may have been started wrongly, or
@@ -202,66 +193,8 @@ fn never_served(stage: &Stage, why: &str) -> Result<(), String> {
     })
 }
 
-/// Waits until the cluster answers a read. The error says why it did not.
-async fn first_service(stage: &Rc<Stage>) -> Result<(), String> {
-    let Some(key) = stage.plan.final_reads.first() else {
-        return Ok(());
-    };
-    let mut probe = Seat::new(&stage.plan, stage.clients().probe());
-    let mut talker = Talker::new(stage.clone());
-    let mut why = "a node ended".to_owned();
-    while stage.arena.now() < stage.runner.patience() && !stage.crashed() {
-        let done = talker.operation(&mut probe.session, &stage.plan.read_of(key)).await;
-        match done.kind {
-            EventType::Ok => return Ok(()),
-            _ => why = done.error.unwrap_or_default(),
-        }
-    }
-    Err(why)
-}
-
-/// Writes a value and reads it back, if the client may be described wrongly. The error says what was
-/// wrong.
-async fn trial(stage: &Rc<Stage>) -> Result<(), String> {
-    let system = stage.runner.system().filter(|system| system.needs_trial());
-    let Some((system, write)) = system.and_then(|it| Some((it, it.profile().write?))) else {
-        return Ok(());
-    };
-    if !system.offers(write) {
-        return Ok(());
-    }
-    // No other client uses this key.
-    let (key, value) = (Value::from("k0"), Value::from("0"));
-    let read = stage.plan.read_of(&key);
-    let op = Op { f: write.to_owned(), key, value: value.clone() };
-    let write = PlannedOperation { op, ..read.clone() };
-    // The probe has got its answer, so its next session has a number of its own.
-    let mut probe = Seat::new(&stage.plan, stage.clients().probe());
-    probe.renew(&stage.plan);
-    let mut talker = Talker::new(stage.clone());
-    loop {
-        let written = talker.operation(&mut probe.session, &write).await;
-        let why = if written.kind == EventType::Ok {
-            let found = talker.operation(&mut probe.session, &read).await;
-            match found.error {
-                None if found.value == value => return Ok(()),
-                None => format!(
-                    "`{}` returned {} after `{}` of {value} was acknowledged: is the client right?",
-                    read.op.f, found.value, write.op.f
-                ),
-                Some(error) => error,
-            }
-        } else {
-            written.error.unwrap_or_default()
-        };
-        if stage.arena.now() >= stage.runner.patience() || stage.crashed() {
-            return Err(why);
-        }
-    }
-}
-
 /// Repeats each question of the conductor until it is answered. False if the time is over first.
-async fn answers(stage: &Stage, reader: &mut clients::Worker) -> bool {
+async fn answers(stage: &Stage, reader: &mut Holder) -> bool {
     let questions = stage.conduct(|run, _| run.questions(&stage.plan));
     let is_late = || stage.conduct(|run, now| run.deadline().is_some_and(|end| now >= end));
     for question in &questions {
@@ -325,10 +258,11 @@ fn arena_facts(stage: &Stage, arena: &Arena) -> (Vec<FaultRecord>, Traffic) {
 /// Says what a kill did to unsynced writes. The nodes that chaos hosts always lose them.
 fn what_survived(stage: &Stage, mut faults: Vec<FaultRecord>) -> Vec<FaultRecord> {
     for fault in faults.iter_mut().filter(|fault| outage(fault) == Some(Outage::Killed)) {
-        let planned = stage.plan.faults.get(fault.index).and_then(|it| it.fault.trouble());
+        let planned = stage.plan.faults.get(fault.index).map(|it| &it.fault);
         let Some(effect) = &mut fault.effect else { continue };
         effect.push_str(match planned {
-            Some(Trouble::PowerCut) => "; unsynced writes are lost",
+            Some(Fault::Wipe(_)) => "; all files are lost",
+            Some(Fault::PowerCut(_)) => "; unsynced writes are lost",
             _ => "; unsynced writes survive",
         });
     }

@@ -44,6 +44,9 @@ pub(super) struct Live {
     /// It runs if there are none.
     holds: BTreeSet<Hold>,
     pub(super) starts: u32,
+    /// It has not started with its present folder yet.
+    pub(super) is_new: bool,
+    pub(super) is_upgraded: bool,
     ready: bool,
     pub(super) crashed: Option<Crash>,
     pub(super) disk: Arc<Disk>,
@@ -71,6 +74,8 @@ impl Live {
             culprit: None,
             holds: BTreeSet::new(),
             starts: 0,
+            is_new: true,
+            is_upgraded: false,
             ready: false,
             crashed: None,
             disk: Arc::default(),
@@ -211,15 +216,31 @@ impl Live {
 
 /// Starts all nodes and waits until they are ready.
 pub(super) async fn start_all(stage: &Rc<Stage>) -> Result<(), String> {
-    for node in (1..=stage.plan.nodes).map(NodeId) {
+    let nodes: Vec<NodeId> = (1..=stage.plan.nodes).map(NodeId).collect();
+    let server = stage.plan.target.server.as_ref();
+    let role = |node: &NodeId| server.and_then(|server| server.role_of(*node));
+    // A role needs those after it.
+    for alike in nodes.chunk_by(|one, next| role(one) == role(next)).rev() {
+        let announces = match role(&alike[0]) {
+            Some(role) => role.ready.is_some(),
+            None => stage.runner.system().is_none_or(System::announces),
+        };
+        start_some(stage, alike, announces).await?;
+    }
+    Ok(())
+}
+
+async fn start_some(stage: &Rc<Stage>, some: &[NodeId], announces: bool) -> Result<(), String> {
+    for &node in some {
         let delay = start(stage, node)?;
         if delay > Nanos::ZERO {
             tokio::time::sleep(delay.into()).await;
         }
     }
-    if stage.runner.system().is_some_and(|system| !system.announces()) {
-        stage.nodes.borrow_mut().iter_mut().for_each(|node| node.ready = true);
+    if !announces {
+        some.iter().for_each(|node| stage.live(*node, |live| live.ready = true));
     }
+    let is_late = |node: &Live| some.contains(&node.id) && !node.ready;
     let patience = stage.runner.patience();
     loop {
         let news = stage.news.notified();
@@ -228,12 +249,12 @@ pub(super) async fn start_all(stage: &Rc<Stage>) -> Result<(), String> {
             stage.end_nodes();
             return Err(trouble);
         }
-        if stage.nodes.borrow().iter().all(|node| node.ready) {
+        if !stage.nodes.borrow().iter().any(is_late) {
             return Ok(());
         }
         if tokio::time::timeout_at(stage.instant(patience), news).await.is_err() {
             let nodes = stage.nodes.borrow();
-            let Some(late) = nodes.iter().find(|node| !node.ready) else { return Ok(()) };
+            let Some(late) = nodes.iter().find(|node| is_late(node)) else { return Ok(()) };
             let log = log_end(&late.last_words());
             let awaited = stage.runner.system().map_or("was not ready", System::awaited);
             return Err(format!("{} {awaited} within {patience}{log}", late.id));

@@ -2,7 +2,7 @@
 //! and answers on its standard output:
 //!
 //! ```text
-//! → {"id":1,"f":"put","key":"x","value":"1","node":"n2","address":"10.0.0.2:10000"}
+//! → {"id":1,"f":"put","key":"x","value":"1","node":"n2","address":"10.0.0.2:10000","addresses":[…]}
 //! ← {"id":1,"ok":null}
 //! ```
 
@@ -22,6 +22,9 @@ const LONGEST_LINE: u64 = 16 << 20;
 /// A program that does not answer for so long is replaced by a new one.
 const PATIENCE: Duration = Duration::from_secs(3);
 
+/// The same for its first answer.
+const START: Duration = Duration::from_secs(10);
+
 /// A running client program. Dropping it kills it.
 pub(super) struct ClientProgram {
     process: NodeProcess,
@@ -32,6 +35,7 @@ pub(super) struct ClientProgram {
     id: u64,
     /// Since when it owes an answer.
     busy: Option<Instant>,
+    patience: Duration,
 }
 
 impl ClientProgram {
@@ -41,18 +45,32 @@ impl ClientProgram {
         let requests = pipe::Sender::from_owned_fd(process.take_stdin().ok_or_else(missing)?)?;
         let answers = pipe::Receiver::from_owned_fd(process.take_stdout().ok_or_else(missing)?)?;
         let answers = BufReader::new(answers);
-        Ok(ClientProgram { process, requests, answers, line: Vec::new(), id: 0, busy: None })
+        Ok(ClientProgram {
+            process,
+            requests,
+            answers,
+            line: Vec::new(),
+            id: 0,
+            busy: None,
+            patience: START,
+        })
     }
 
     /// Whether it still waits for an earlier request, for example because a node is paused and the
     /// program has no timeout.
     pub(super) fn hangs(&self) -> bool {
-        self.busy.is_some_and(|since| since.elapsed() > PATIENCE)
+        self.busy.is_some_and(|since| since.elapsed() > self.patience)
     }
 
     /// Sends a request for a node and waits for the answer. After a timeout, it can be called again:
     /// it skips late answers. After an error, the program must be dropped.
-    pub(super) async fn call(&mut self, request: &Request, to: &Place) -> io::Result<Reply> {
+    pub(super) async fn call(
+        &mut self,
+        request: &Request,
+        to: &Place,
+        all: &[Place],
+    ) -> io::Result<Reply> {
+        let addresses: Vec<String> = all.iter().map(|place| place.socket(0).to_string()).collect();
         self.id += 1;
         self.busy.get_or_insert_with(Instant::now);
         let op = &request.op;
@@ -63,6 +81,7 @@ impl ClientProgram {
             "value": op.value,
             "node": to.node.to_string(),
             "address": to.socket(0).to_string(),
+            "addresses": addresses,
         });
         let operation = format!("{} {}", op.f, op.key);
         let line = format!("{line}\n");
@@ -82,6 +101,7 @@ impl ClientProgram {
                     String::from_utf8_lossy(&line).trim().chars().take(200).collect();
                 io::Error::other(format!("the client answered `{text}`: {error}"))
             })?;
+            self.patience = PATIENCE;
             if answer.id == Some(self.id) {
                 self.busy = None;
                 return Ok(answer.reply);

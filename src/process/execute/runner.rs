@@ -11,6 +11,7 @@ use std::ffi::OsString;
 use std::fs;
 use std::io;
 use std::path::PathBuf;
+use std::process::{Command, Stdio};
 use std::sync::Arc;
 
 /// How long the nodes that chaos hosts may take until they serve.
@@ -59,6 +60,29 @@ impl Runner {
         }
     }
 
+    /// The program under test with its version, as it prints it.
+    pub fn version(&self) -> Option<String> {
+        let Runner::System { system, programs } = self else { return None };
+        let process = system.version()?;
+        let path = programs.get(&process.program)?;
+        // A server may ignore the flag, and serve.
+        let printed = Command::new("timeout")
+            .args(["-sKILL", "5"])
+            .arg(path)
+            .args(&process.args)
+            .stdin(Stdio::null())
+            .output()
+            .ok()?;
+        let text = String::from_utf8_lossy(&[printed.stdout, printed.stderr].concat()).into_owned();
+        let line: String =
+            text.trim().lines().next().unwrap_or_default().chars().take(200).collect();
+        Some(match (printed.status.success(), process.program.as_str()) {
+            (false, _) => format!("an unknown version ({}): {line}", printed.status),
+            (true, "sh" | "java") => line,
+            (true, _) => format!("{line} ({})", path.display()),
+        })
+    }
+
     /// The places of all nodes, n1 first. None for nodes that chaos hosts.
     pub(super) fn places(&self, arena: &Arena, options: &chaos_node::Options) -> Vec<Place> {
         match self {
@@ -93,8 +117,11 @@ impl Runner {
             }
             Runner::System { system, programs } => {
                 let place = stage.place(node);
-                let launch = system.launch(place);
-                if starts == 1 {
+                let launch = match stage.live(node, |live| live.is_upgraded) {
+                    true => system.launch_upgraded(place),
+                    false => system.launch(place),
+                };
+                if stage.live(node, |live| std::mem::take(&mut live.is_new)) {
                     write_files(place, &launch)?;
                 }
                 let kind = Kind::System { ordinary_user: launch.ordinary_user };

@@ -1,6 +1,7 @@
 //! The state of a run, which its tasks share.
 
 use super::faults::Striker;
+use super::holders::Unfinished;
 use super::messages::MessageLog;
 use super::nodes::{Live, NodeEnd};
 use super::runner::Runner;
@@ -11,7 +12,7 @@ use chaos::conductor::Conductor;
 use chaos::faults::View;
 use chaos::nemesis::Script;
 use chaos::network::Sent;
-use chaos::plan::Plan;
+use chaos::plan::{Plan, Timeouts};
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{Crash, Execution, FaultRecord, NodeRecord, Traced, Traffic};
 use chaos_system::Place;
@@ -39,6 +40,12 @@ pub(super) struct Stage {
     /// Whether this is the machine of an exact run.
     pub(super) is_inside: bool,
     places: Vec<Place>,
+    /// Those of the plan, unless the first answers were too slow for them.
+    pub(super) timeouts: Cell<Timeouts>,
+    /// How long a read of the user's server takes without faults.
+    pub(super) read_time: Cell<Nanos>,
+    /// The messages that queues accepted and no consumer has finished.
+    pub(super) unfinished: RefCell<Unfinished>,
     pub(super) recorder: RefCell<Recorder>,
     pub(super) nodes: RefCell<Vec<Live>>,
     /// A node became ready or ended.
@@ -82,6 +89,9 @@ impl Stage {
         let conductor = RefCell::new(Conductor::new(&plan));
         let waits = RefCell::new(Waits::every(between_looks(&runner)));
         Stage {
+            timeouts: Cell::new(plan.timeouts),
+            unfinished: RefCell::default(),
+            read_time: Cell::default(),
             plan,
             arena,
             runner,

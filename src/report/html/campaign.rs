@@ -98,6 +98,7 @@ fn header(end: &CampaignEnd, stage: Stage) -> Markup {
                     " runs."
                 }
             }
+            @for version in &start.versions { p { "Under test: " (text::one_line(version)) } }
             @for warning in &start.warnings { p { "Warning: " (text::one_line(warning)) } }
             ul.tiles {
                 @for (class, name, number) in tiles {

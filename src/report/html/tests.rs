@@ -58,6 +58,7 @@ fn texts_of_nodes_and_clients_are_never_markup() {
     is_closed(&page);
     let mut end = sample::campaign();
     end.start.workload = EVIL.to_owned();
+    end.start.versions = [EVIL.to_owned()].into();
     end.start.warnings = vec![EVIL.to_owned()];
     sample::edit(&mut end, |runs| {
         for run in runs {

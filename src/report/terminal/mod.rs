@@ -79,6 +79,9 @@ impl Terminal {
             "faults: {}",
             if faults.is_empty() { "none".into() } else { text::one_line(&faults) }
         ))?;
+        for version in &start.versions {
+            self.say(&format!("under test: {}", text::one_line(version)))?;
+        }
         for warning in &start.warnings {
             self.say(&format!("warning: {}", text::one_line(warning)))?;
         }

@@ -20,6 +20,15 @@ impl Run<'_> {
                         self.die(node);
                     }
                 }
+                Order::Wipe(node) => {
+                    // It may have been about to die during its next step.
+                    if self.machine(node).is_up() {
+                        self.die(node);
+                    }
+                    self.machine(node).wipe();
+                }
+                // Simulated nodes have no commands.
+                Order::Upgrade(_) => {}
                 Order::Start(node) => self.restart(node),
                 Order::Pause(node) => self.machine(node).paused = true,
                 Order::Resume(node) => self.resume(node),

@@ -156,6 +156,11 @@ impl Machine {
         }
     }
 
+    pub(super) fn wipe(&mut self) {
+        assert!(!self.is_up(), "a node is killed before it loses its disk");
+        self.disk = SimDisk::default();
+    }
+
     pub(super) fn is_up(&self) -> bool {
         self.node.is_some()
     }

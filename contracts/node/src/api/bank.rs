@@ -1,10 +1,24 @@
 //! A bank: clients move money between accounts, and read all balances at once.
 
-use super::Operation;
+use super::{Operation, Profile};
 use crate::{Rng, Value, Values};
 
 /// How many accounts there are. Their names are 1, 2 and so on.
 pub const ACCOUNTS: u64 = 5;
+
+/// A bank whose accounts exist from the start.
+pub const BANK: Profile = Profile {
+    name: "bank",
+    operations: &[
+        Operation { weight: 50, ..TRANSFER }.without_key(),
+        Operation { weight: 50, ..BALANCES }.without_key(),
+    ],
+    read: "balances",
+    write: None,
+    model: None,
+    checks: &["constant-total", "no-crash", "recovery"],
+    spare: None,
+};
 
 /// Moves money: `[["from", 1], ["to", 2], ["amount", 3]]`. It is not repeated after doubt.
 pub const TRANSFER: Operation =

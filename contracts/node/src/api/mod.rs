@@ -7,27 +7,35 @@
 mod bank;
 mod broadcast;
 mod consensus;
+mod counter;
 mod counters;
 mod echo;
 mod fenced_lock;
 mod grow_set;
 mod kafka;
 mod key_value;
+mod lock;
 mod log;
+mod queue;
+mod set;
 mod transactions;
 mod unique_ids;
 mod values;
 
-pub use bank::{ACCOUNTS, BALANCES, TRANSFER};
+pub use bank::{ACCOUNTS, BALANCES, BANK, TRANSFER};
 pub use broadcast::BROADCAST;
 pub use consensus::CONSENSUS;
+pub use counter::COUNTER;
 pub use counters::{GROW_COUNTER, UP_DOWN_COUNTER};
 pub use echo::ECHO;
 pub use fenced_lock::FENCED_LOCK;
 pub use grow_set::GROW_SET;
 pub use kafka::KAFKA;
 pub use key_value::KEY_VALUE;
+pub use lock::LOCK;
 pub use log::LOG;
+pub use queue::QUEUE;
+pub use set::SET;
 pub use transactions::{
     REGISTER_TRANSACTION, REGISTER_TRANSACTIONS, TRANSACTION, TRANSACTIONS, is_transaction,
 };
@@ -39,6 +47,11 @@ use crate::{Options, Rng, Value};
 /// The client APIs that several systems share.
 pub const APIS: &[&Profile] = &[
     &KEY_VALUE,
+    &SET,
+    &COUNTER,
+    &QUEUE,
+    &LOCK,
+    &BANK,
     &CONSENSUS,
     &FENCED_LOCK,
     &LOG,

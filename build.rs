@@ -1,0 +1,27 @@
+//! Puts the files of `workloads` into the program: see `src/campaign/shipped.rs`.
+
+#![allow(clippy::disallowed_methods, reason = "it reads the package's own files")]
+
+use std::path::{Path, PathBuf};
+use std::{env, fs, io};
+
+fn main() -> io::Result<()> {
+    println!("cargo::rerun-if-changed=workloads");
+    let (mut folders, mut entries) = (vec![PathBuf::from("workloads")], Vec::new());
+    while let Some(folder) = folders.pop() {
+        for entry in fs::read_dir(folder)? {
+            let path = entry?.path();
+            let text = path.to_string_lossy();
+            if let Some(name) =
+                text.strip_prefix("workloads/").and_then(|it| it.strip_suffix(".yaml"))
+            {
+                entries.push(format!("({name:?}, {:?}),", fs::read_to_string(&path)?));
+            } else if path.is_dir() {
+                folders.push(path);
+            }
+        }
+    }
+    entries.sort();
+    let out = env::var_os("OUT_DIR").ok_or(io::ErrorKind::NotFound)?;
+    fs::write(Path::new(&out).join("workloads.rs"), format!("&[{}]", entries.concat()))
+}

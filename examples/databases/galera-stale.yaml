@@ -1,0 +1,25 @@
+# yaml-language-server: $schema=../../docs/workload.schema.json
+#
+# Needs `apt install mariadb-server galera-4 python3-pymysql`.
+#
+#     chaos run examples/databases/galera-stale.yaml -n 4 -j 1
+#
+about: a node of Galera answers reads before it has applied what others committed
+target:
+  run: sh examples/databases/galera.sh --wsrep-sync-wait=0
+  client: /usr/bin/python3 examples/databases/galera.py
+  version: /usr/sbin/mariadbd --version
+  ready: Synchronized with group
+  user: ordinary
+  patience: 90s
+nodes: 3
+duration: 5s
+clients: 3
+rate: 60/s
+swarm: false
+recovery: 30s
+timeouts: { attempt: 1s, operation: 2s }
+faults:
+  - slow-link: { every: 1s }
+  - pause: { victims: [one], every: 1s }
+expect: linearizable

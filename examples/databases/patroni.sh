@@ -1,0 +1,23 @@
+# Starts PostgreSQL under Patroni. The argument says whether a commit waits for a replica.
+PATH=$PATH:$(ls -d /usr/lib/postgresql/*/bin | tail -n 1)
+cd "$CHAOS_DATA"
+cat > patroni.yaml << END
+scope: chaos
+name: $CHAOS_ID
+etcd3: { host: "$CHAOS_ETCD_IPS:2379" }
+restapi: { listen: "$CHAOS_IP:8008", connect_address: "$CHAOS_IP:8008" }
+watchdog: { mode: "off" }
+bootstrap:
+  dcs: { ttl: 4, loop_wait: 1, retry_timeout: 1, synchronous_mode: $1, synchronous_mode_strict: $1 }
+  initdb: [no-sync, wal-segsize: "1"]
+postgresql:
+  listen: $CHAOS_IP:$CHAOS_PORT
+  connect_address: $CHAOS_IP:$CHAOS_PORT
+  data_dir: $PWD/db
+  authentication: { superuser: { username: postgres }, replication: { username: replica } }
+  pg_hba: [host all all all trust, host replication all all trust]
+  parameters: { unix_socket_directories: "", shared_buffers: 8MB }
+  basebackup: { checkpoint: fast }
+  use_pg_rewind: true
+END
+exec patroni patroni.yaml

@@ -1,0 +1,188 @@
+//! Services as people bring them: HTTP for each client API, roles, and the way to the first verdict.
+
+use crate::cli_support::{Ended, Home, installed, namespaces, repository};
+use serde_json::Value;
+use std::fs;
+
+const ADD: &str = r#"'POST /items/${key} {"sku": "${value}"}'"#;
+const LIST: &str = "{ request: 'GET /items/${key}', value: /all, each: /sku }";
+const REMOVE: &str = "'DELETE /items/${key}/${id}'";
+const NOTES: &str = r#"create: 'POST /notes {"text": "${value}"}', put: 'PUT /notes/${id} {"text": "${value}"}', get: { request: 'GET /notes/${id}', value: /text }"#;
+
+/// A folder with the service, if it can run here.
+fn home() -> Option<Home> {
+    let home = Home::new();
+    fs::copy(repository("tests/services/service.py"), home.path().join("server.py")).expect("room");
+    (namespaces() && installed("python3")).then_some(home)
+}
+
+fn with_token(home: &Home, args: &[&str]) -> Ended {
+    home.command(args).env("TOKEN", "secret").output().expect("the program starts").into()
+}
+
+fn describe(home: &Home, api: &str, rules: &str, more: &str) {
+    let client = format!("{{ http: {{ {rules} }}, headers: {{ Authorization: '${{TOKEN}}' }} }}");
+    let target = format!("{{ api: {api}, env: [TOKEN], patience: 60s, client: {client} }}");
+    home.write(
+        "w.yaml",
+        &format!("target: {target}\nnodes: 1\nduration: 500ms\nfaults: []\n{more}"),
+    );
+}
+
+/// The correct service is valid, and the broken one violates the property. A busy machine may leave a run
+/// undecided, or with too few operations, so runs are repeated until one decides.
+fn judges(api: &str, rules: &str, property: &str) {
+    let Some(home) = home() else { return };
+    describe(&home, api, rules, &format!("recovery: 1s\nchecks: [{property}]\n"));
+    let runs = |command| {
+        let args = ["run", "w.yaml", "--no-shrink", "--", command];
+        let home = &home;
+        (0..20).map(move |_| with_token(home, &args))
+    };
+    let decided = runs("python3 server.py").find(|ended| ended.status.code() != Some(2));
+    decided.expect("a verdict").code(0);
+    let found = runs("python3 server.py broken").find(|ended| ended.status.code() == Some(1));
+    let found = found.expect("the bug is found");
+    assert!(found.out.contains(&format!("✗ {property}")), "{found}");
+}
+
+#[test]
+fn notes_with_ids_from_the_server() {
+    judges("kv", NOTES, "linearizable");
+}
+
+#[test]
+fn carts_logs_and_counters() {
+    judges("set", &format!("add: {ADD}, remove: {REMOVE}, list: {LIST}"), "linearizable");
+    judges("log", &format!("append: {ADD}, read: {LIST}"), "linearizable");
+    let one =
+        r#"add: 'POST /items/one {"sku": 1}', read: { request: GET /items/one, value: /count }"#;
+    judges("counter", one, "linearizable");
+}
+
+#[test]
+fn queues() {
+    let next = "{ request: 'GET /next/${key}', value: /sku, id: /receipt }";
+    judges("queue", &format!("enqueue: {ADD}, dequeue: {next}, ack: {REMOVE}"), "queue-delivery");
+}
+
+#[test]
+fn locks() {
+    let rules =
+        "acquire: 'PUT /locks/a/${value}', release: 'DELETE /locks/a/${value}', holder: GET /";
+    judges("lock", rules, "linearizable");
+}
+
+#[test]
+fn banks_and_transactions() {
+    let transfer = r#"'POST /accounts {"from": "${from}", "to": "${to}", "amount": ${amount}}'"#;
+    judges("bank", &format!("transfer: {transfer}, balances: GET /accounts"), "constant-total");
+    judges("txn", "txn: POST /txn, get: GET /", "serializable");
+}
+
+#[test]
+fn timeouts_follow_a_slow_server() {
+    let Some(home) = home() else { return };
+    describe(&home, "kv", NOTES, "keys: 1\nrecovery: 30s\n");
+    let ended = with_token(&home, &["run", "w.yaml", "--", "python3 server.py slow"]);
+    assert!(home.runs("reports")[0]["operations"]["ok"].as_u64() > Some(0), "{ended}");
+}
+
+const ROLES: &str = r#"
+target:
+  roles:
+    - name: app
+      run: 'echo "db at $CHAOS_DB_IPS, files: $(ls $CHAOS_SHARED)"; python3 server.py'
+      faults: []
+    - name: db
+      run: 'sleep 0.2; touch $CHAOS_SHARED/db; echo "old, files: $(ls $CHAOS_DATA)."; touch $CHAOS_DATA/a; echo up; sleep 99'
+      upgrade: 'echo "new, files: $(ls $CHAOS_DATA)."; sleep 99'
+      ready: ^up
+  version: echo shop 1.2
+  patience: 60s
+  client: { http: { get: 'GET /${key}' } }
+duration: 300ms
+settle: 2s
+swarm: false
+faults:
+  - upgrade: { every: 50ms, lasts: 1ms }
+"#;
+
+#[test]
+fn roles_start_in_order_and_only_allowed_faults_strike_them() {
+    for (more, last) in [
+        ("", "new, files: a."),
+        ("  - wipe: { victims: [all], every: 100ms, lasts: 1ms }", "new, files: ."),
+    ] {
+        let Some(home) = home() else { return };
+        home.write("w.yaml", &format!("{ROLES}{more}"));
+        let ended = home.chaos(&["run", "w.yaml", "--seed", "1", "--keep", "--no-shrink"]);
+        assert!(ended.err.contains("under test: shop 1.2"), "{ended}");
+        let read = |file| {
+            fs::read_to_string(home.campaign("reports").join("runs/1").join(file)).expect(file)
+        };
+        let (app, db) = (read("nodes/n1/stderr.log"), read("nodes/n2/stderr.log"));
+        assert!(app.starts_with("db at 10.") && app.matches(", files: db").count() == 1, "{app}");
+        assert!(!read("history.jsonl").contains("n2"), "clients talk to the first role");
+        // A tester that is late strikes with all faults at once.
+        let verdict: Value = serde_json::from_str(&read("verdict.json")).expect("JSON");
+        assert!(
+            db.trim_end().ends_with(last) || verdict["lag"].as_u64() > Some(20_000_000),
+            "{db}"
+        );
+    }
+}
+
+#[test]
+fn a_new_project_gets_a_verdict_and_replays_from_another_folder() {
+    let Some(home) = home() else { return };
+    home.chaos(&["init", "--client", "notes"]).code(0);
+    assert!(home.chaos(&["init"]).code(64).err.contains("exists already"));
+    let text = fs::read_to_string(home.path().join("workload.yaml")).expect("a workload");
+    home.write("workload.yaml", &text.replace("duration: 5s", "duration: 300ms"));
+    home.chaos(&["run", "workload.yaml", "--seed", "1", "--keep"]).code(0);
+    let (run, elsewhere) = (home.campaign("reports").join("runs/1"), Home::new());
+    elsewhere.chaos(&["replay", run.to_str().expect("UTF-8")]).code(0);
+    assert_eq!(elsewhere.runs("reports").len(), 1);
+}
+
+#[test]
+fn every_kind_of_service_gets_a_workload_that_loads() {
+    for kind in ["kv", "notes", "cart", "counter", "queue", "lock", "redis"] {
+        let home = Home::new();
+        home.write("compose.yaml", "services: { web: { build: . }, db: { image: postgres } }");
+        home.chaos(&["init", "--client", kind, "--run", "./a: '{b}' # c"]).code(0);
+    }
+    assert!(Home::new().chaos(&["init"]).code(64).err.contains("add --run COMMAND"));
+}
+
+#[test]
+fn shipped_workloads_run_in_any_folder_and_a_file_comes_first() {
+    let home = Home::new();
+    for name in ["raft-kv", "workloads/raft-kv.yaml", "raft/basic-agree"] {
+        home.chaos(&["run", name, "--sim", "--seed", "1"]).code(0);
+    }
+    assert!(home.chaos(&["run", "raft-vk"]).code(64).err.contains("did you mean `raft-kv`?"));
+    home.write("raft-kv", "target: nonsense");
+    assert!(home.chaos(&["run", "raft-kv"]).code(64).err.contains("`nonsense`"));
+}
+
+#[test]
+fn mistakes_in_the_description_are_named() {
+    for (target, said) in [
+        ("run: x, client: { http: { get: GET /${key} } }", "quote it"),
+        ("run: x, client: { http: { get: 'GET /${kye}' } }", "unknown place `${kye}`"),
+        ("run: x, client: { http: { get: 'GET /${id}' } }", "needs a rule for `create`"),
+        ("run: x, client: { http: { add: 'PUT /' } }", "those of `api: kv`"),
+        ("run: x, client: { http: { get: 'GET /' }, value: v }", "such as `/data/value`"),
+        ("run: x, client: redis, env: [NOT_SET]", "`NOT_SET` is not set"),
+        ("run: x, client: redis, upgrade: y", "no node would be upgraded"),
+        ("run: x, client: redis, roles: [{ name: a, run: x }]", "belong to a role"),
+        ("client: redis, roles: [{ name: a, run: x, nodes: 0 }]", "at least 1 node"),
+        ("client: redis, roles: [{ name: a, run: x, faults: [kil] }]", "unknown fault `kil`"),
+    ] {
+        let ended = Home::with(&format!("target: {{ {target} }}")).chaos(&["run", "w.yaml"]);
+        assert!(ended.err.contains(said), "{said}: {ended}");
+        ended.code(64);
+    }
+}
