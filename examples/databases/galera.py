@@ -7,8 +7,12 @@ from requests_of_chaos import serve
 
 
 def connect(host: str, port: int) -> Any:
-    login = {"user": "chaos", "password": "chaos", "database": "chaos"}
-    return pymysql.connect(host=host, port=port, autocommit=True, read_timeout=1, **login).cursor()
+    cursor = pymysql.connect(host=host, port=port, user="root", autocommit=True, read_timeout=1).cursor()
+    if not cursor.execute("select 1 from information_schema.tables where table_name = 'kv'"):
+        cursor.execute("create database if not exists chaos")
+        cursor.execute("create table if not exists chaos.kv (k varchar(9) primary key, v text)")
+    cursor.execute("use chaos")
+    return cursor
 
 
 def execute(cursor: Any, f: str, key: str, value: str) -> Any:

@@ -17,6 +17,7 @@ def serve(connect: Callable[[str, int], Any], execute: Callable[[Any, str, str, 
                 connections[host] = connect(host, int(port))
             answer = {"ok": execute(connections[host], request["f"], request["key"], request["value"])}
         except Exception as error:
+            print(repr(error), file=sys.stderr)
             # Without a connection nothing was sent.
             answer = {"redirect": None} if connections.pop(host, None) is None else {"info": repr(error)}
         print(json.dumps({"id": request["id"], **answer}), flush=True)

@@ -320,7 +320,7 @@ impl Arena {
     /// If the program cannot be started.
     pub fn spawn_client(&self, command: &NodeCommand) -> io::Result<NodeProcess> {
         let (command, pool) = (command.clone(), self.pool.clone());
-        let folder = command.folder.clone().unwrap_or_default();
+        let folder = command.folder.clone().unwrap_or_else(|| self.files().to_owned());
         let process = self.pool.launcher.run(move || {
             let home = pool.base.home.clone().map(|home| (&pool.base, home));
             start(&command, &folder, &pool.stderr, home)

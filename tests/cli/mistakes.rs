@@ -176,7 +176,10 @@ const COMMAND_LINES: &[(&[&str], &str)] = &[
         "invalid value '0' for '--jobs <N>': expected a whole number, 1 or more",
     ),
     (&["run", "w.yaml", "-j", "257"], "--jobs 257: at most 128 clusters can run at once"),
-    (&["run", "nope.yaml"], "nope.yaml: No such file or directory (os error 2)"),
+    (
+        &["run", "nope.yaml"],
+        "nope.yaml: No such file, and no workload that comes with chaos: `chaos list` names them",
+    ),
     (&["run", "w.yaml", "--out", "w.yaml/x"], "--out w.yaml/x: Not a directory (os error 20)"),
     (
         &["run", "w.yaml", "--data-dir", "w.yaml/x"],
@@ -253,7 +256,8 @@ fn an_unwritable_out_folder_is_reported() {
 const PLANS: &[(&str, &str, &str)] = &[
     ("\"version\": 1,", "\"version\": 2,", "a plan of version 2, this is version 1"),
     ("\"nodes\": 3,", "\"nodes\": 0,", "nodes: expected 1 to 25, found 0"),
-    ("\"nodes\": 3,", "\"nodez\": 3,", "unknown field `nodez`, expected one of `version`,"),
+    ("\"nodes\": 3,", "\"nodez\": 3,", "missing field `nodes`"),
+    ("\"nodes\": 3,", "\"nodes\": 3, \"nodez\": 3,", "unknown field `nodez`"),
     ("\"name\": \"raft\"", "\"name\": \"rafd\"", "unknown target `rafd`"),
     ("\"model\": \"kv\"", "\"model\": \"vk\"", "unknown model `vk`, expected one of: kv"),
     (

@@ -92,6 +92,12 @@ impl Talker {
         }
     }
 
+    /// What a client program printed last, as the end of a sentence.
+    pub(super) fn complaint(&self) -> Option<String> {
+        let Link::Program(program) = self.links.values().next()? else { return None };
+        Some(format!("; the client printed: {}", program.last_error()?))
+    }
+
     /// Closes all connections, and kills a client program.
     pub(super) fn hang_up(&mut self) {
         self.links.clear();

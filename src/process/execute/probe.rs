@@ -124,7 +124,7 @@ impl<'a> Probe<'a> {
                 return Ok(done);
             }
             if !self.has_time() {
-                return Err(done.error.unwrap_or_default());
+                return Err(done.error.into_iter().chain(self.talker.complaint()).collect());
             }
             if adapts(self.stage) && done.kind == EventType::Info {
                 let most = self.stage.runner.patience() / 3;

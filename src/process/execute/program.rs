@@ -111,9 +111,12 @@ impl ClientProgram {
 
     fn last_words(&self, operation: &str) -> String {
         self.process.kill();
-        let stderr = self.process.stderr();
-        let stderr = String::from_utf8_lossy(&stderr);
-        let last = stderr.trim_end().lines().last().unwrap_or("it printed no error");
+        let last = self.last_error().unwrap_or_else(|| "it printed no error".to_owned());
         format!("the client ended on `{operation}`: {last}")
+    }
+
+    /// The last line of its standard error.
+    pub(super) fn last_error(&self) -> Option<String> {
+        String::from_utf8_lossy(&self.process.stderr()).trim_end().lines().last().map(str::to_owned)
     }
 }
