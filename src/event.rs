@@ -120,6 +120,9 @@ pub struct RunRecord {
     /// The verdict for each property.
     pub outcomes: Vec<Outcome>,
     pub operations: OperationCounts,
+    /// The operations that certainly failed, by their reason.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub refusals: BTreeMap<String, u64>,
     pub faults: FaultCounts,
     /// Which roles the victims of applied faults had.
     #[serde(default, skip_serializing_if = "Coverage::is_empty")]

@@ -27,6 +27,8 @@ const SAMPLE: usize = 200;
 pub struct Runs {
     pub tally: Tally,
     pub coverage: Coverage,
+    /// The operations that certainly failed, by their reason.
+    pub refusals: BTreeMap<String, u64>,
     pub times: Times,
     pub bill: Bill,
     /// In the order of the campaign.
@@ -142,6 +144,11 @@ impl Runs {
         run.costs.iter().for_each(|costs| self.bill.add(costs));
         for (kind, moments) in &run.coverage {
             self.coverage.entry(kind.clone()).or_default().add(moments);
+        }
+        for (reason, count) in &run.refusals {
+            if self.refusals.len() < MOST_KINDS || self.refusals.contains_key(reason) {
+                *self.refusals.entry(reason.clone()).or_default() += count;
+            }
         }
         self.parts[position].add(place, shared);
         if run.complaint.is_some() {

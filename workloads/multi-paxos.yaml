@@ -17,3 +17,4 @@ faults:
   - links: { delay: 2ms, jitter: 20ms, loss: 5%, duplicate: 10%, reorder: 20%, hold: 60ms, every: 700ms, lasts: 500ms }
 
 recovery: 3s        # how soon after the last fault the cluster must serve again
+tour: true

@@ -17,3 +17,4 @@ faults:
   - links: { delay: 5ms, jitter: 20ms, loss: 10%, duplicate: 10%, reorder: 20%, hold: 50ms, every: 500ms, lasts: 400ms }
 
 recovery: 3s        # how soon after the last fault the cluster must serve again
+tour: true

@@ -37,3 +37,4 @@ faults:
   - disk: { victims: [majority, all], kinds: [slow], sync: 40ms, every: 400ms, lasts: 300ms }   # so that more data is lost in kills
 recovery: 3s
 failover: 1500ms     # messages are held back for up to 800 ms
+tour: true

@@ -4,14 +4,16 @@
 # nodes. Each change goes through joint consensus (Raft §6).
 #
 about: members of a Raft cluster come and go, under kills and partitions
-target: { name: raft, options: { members: 3, snapshot_every: [20, 200] } }
+target:
+  name: raft
+  options: { members: 3, snapshot_every: [5, 20, 200], election_timeout: [60ms, 150ms], heartbeat: [20ms, 40ms] }
 nodes: 5
-clients: 5
+clients: [5, 10]
 rate: 100/s
 duration: 5s
-keys: 3
+keys: [1, 3]
 
-operations: { get: 35, put: 35, cas: 20, reconfigure: 10 }
+operations: [{ get: 35, put: 35, cas: 20, reconfigure: 10 }, { get: 60, put: 20, reconfigure: 20 }]
 
 faults:
   - kill: { every: 900ms, lasts: 300ms }
@@ -21,4 +23,4 @@ faults:
   - links: { loss: 10%, delay: 20ms, every: 900ms, lasts: 400ms }
 
 # Not `availability` and `leadership`: they count all five nodes, but only members elect a leader.
-checks: [linearizable, election-safety, leader-append-only, log-matching, leader-completeness, state-machine-safety, commit-rule, no-crash, recovery]
+checks: [linearizable, election-safety, leader-append-only, log-matching, leader-completeness, state-machine-safety, commit-rule, no-crash, recovery, promises, log-durability]

@@ -15,3 +15,4 @@ faults:
   - pause: { every: 900ms, lasts: 300ms }
   - partition: { every: 900ms, lasts: 400ms }
   - links: { loss: 20%, duplicate: 10%, delay: 20ms, every: 900ms, lasts: 400ms }
+tour: true

@@ -14,8 +14,9 @@ target:
   patience: 90s
 nodes: 3
 duration: 5s
-clients: 3
-rate: 60/s
+clients: 5
+keys: 1
+rate: 300/s
 swarm: false
 recovery: 30s
 timeouts: { attempt: 1s, operation: 2s }

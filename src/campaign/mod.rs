@@ -19,6 +19,7 @@ pub mod options;
 mod order;
 pub mod origin;
 mod races;
+mod refusals;
 mod regressions;
 mod replay_command;
 mod results;

@@ -4,6 +4,7 @@ use super::complaint::complaint;
 use super::coverage::{coverage, reached};
 use super::options::WorldOptions;
 use super::order::Turn;
+use super::refusals::refusals;
 use super::results::Results;
 use super::{Campaign, ReplayCommand};
 use crate::event::{CampaignEvent, FaultCounts, OperationCounts, RunRecord, Status};
@@ -131,6 +132,7 @@ impl Campaign {
             seed: plan.seed,
             status: Status::of(&outcomes),
             operations: operations(execution),
+            refusals: refusals(&execution.history),
             faults: faults(&execution.faults),
             coverage: coverage(execution),
             reached: reached(execution, self.start.marks.get(&plan.target.name)),

@@ -8,7 +8,7 @@ use super::exit::{Blame, ExitCode, Failure};
 use super::say::{complain, say};
 use super::shrink::save;
 use crate::campaign::workloads::{WorkloadText, check_mutant};
-use crate::campaign::{ReplayCommand, WorldNeeds, folders, interrupt_on_signals};
+use crate::campaign::{ReplayCommand, WorldNeeds, folders, interrupt_on_signals, shipped};
 use crate::output::print_raw;
 use anyhow::anyhow;
 use chaos::check::{Violation, check, foremost};
@@ -81,7 +81,8 @@ fn chosen(args: &MutantsArgs, targets: &Targets) -> Result<Vec<Workload>, Failur
     }
 }
 
-fn loaded((name, text): &Named, targets: &Targets) -> Result<Workload, Failure> {
+fn loaded(name: Named, targets: &Targets) -> Result<Workload, Failure> {
+    let text = shipped::text(Path::new(name)).expect("it comes with the program");
     load(&format!("{name}.yaml"), text, targets).usage()
 }
 
@@ -113,11 +114,7 @@ impl Hunt<'_> {
 
     fn one(&self, mutant: &'static str) -> Result<Row, Failure> {
         let (args, began) = (self.args, Instant::now());
-        let alone = own::alone(mutant).filter(|_| args.workload.is_empty());
-        let mut workloads = match alone {
-            None => self.workloads.clone(),
-            Some(own) => vec![loaded(&own, self.targets)?],
-        };
+        let mut workloads = self.workloads.clone();
         for workload in &mut workloads {
             workload.target.mutant = Some(mutant.to_owned());
         }

@@ -10,6 +10,7 @@
 
 mod http;
 pub mod maelstrom;
+mod promises;
 mod redis;
 mod roles;
 
@@ -21,6 +22,7 @@ use chaos_node::{
     Role, SET,
 };
 use chaos_system::{Client, Heard, Launch, Place, Process, Program, Promise, System, Witness};
+use promises::Promises;
 use regex_lite::Regex;
 use std::collections::BTreeMap;
 use std::io;
@@ -50,6 +52,7 @@ pub struct Server {
     /// The same by the name of a role.
     ready_of: BTreeMap<String, Regex>,
     ids: http::Clusters,
+    promises: Promises,
 }
 
 impl Server {
@@ -88,6 +91,8 @@ impl Server {
             leader,
             ready,
             ready_of,
+            promises: Promises::read(&plan.promises)
+                .map_err(|message| Mistake { key: "promises", message })?,
             ids: http::Clusters::default(),
         })
     }
@@ -203,7 +208,8 @@ impl System for Server {
             _ => of_role.or(self.ready.as_ref()).is_some_and(|ready| ready.is_match(line)),
         };
         let ready = ready.then_some(Heard::Ready);
-        ready.into_iter().chain(self.leads(line).map(Heard::Observed)).collect()
+        let observed = self.leads(line).into_iter().chain(self.promises.of(line));
+        ready.into_iter().chain(observed.map(Heard::Observed)).collect()
     }
 
     fn announces(&self) -> bool {

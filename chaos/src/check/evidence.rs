@@ -1,7 +1,8 @@
 //! How evidence about nodes is worded: one form for an entry, a digest, a time.
 
-use chaos_node::{Digest, Nanos, NodeId, Role};
-use chaos_property::{Fact, RoleSpan, Timeline, Traced};
+use crate::faults::wipe;
+use chaos_node::{Digest, Nanos, NodeId, Observation, Role};
+use chaos_property::{Execution, Fact, FaultRecord, OutageKind, RoleSpan, Run, Timeline, Traced};
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -53,6 +54,34 @@ impl fmt::Display for At {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:.3} s", self.0.as_secs_f64())
     }
+}
+
+/// The note of an observation as a fact, if it has this topic.
+pub(super) fn noted(traced: &Traced, wanted: &str) -> Option<Fact> {
+    match &traced.observation {
+        Observation::Note { topic, text } if topic == wanted => Some(traced.fact(text.clone())),
+        _ => None,
+    }
+}
+
+/// The deaths of a node between two of its observations, with the notes about its disk. They tell what was
+/// never synced from what the node cut off itself.
+pub(super) fn restarts(run: &Run<'_>, from: &Traced, to: &Traced) -> Vec<Fact> {
+    let is_between = |node, time| node == from.node && (from.time..=to.time).contains(&time);
+    let deaths = run.timeline.outages.iter().filter(|it| it.kind == OutageKind::Killed);
+    let starts = deaths.filter_map(|it| it.to.filter(|start| is_between(it.node, *start)));
+    let starts = starts.map(|time| Fact::of(from.node, time, "started again".to_owned()));
+    let notes = run.execution.trace.iter().filter(|it| is_between(it.node, it.time));
+    starts.chain(notes.filter_map(|it| noted(it, "disk"))).collect()
+}
+
+/// Whether a node lost all its files between two of its observations.
+pub(super) fn was_wiped(execution: &Execution, from: &Traced, to: &Traced) -> bool {
+    // The last lines of a node are read after its death.
+    let is_between =
+        |it: &FaultRecord| it.attempted <= to.time && it.ended.is_none_or(|end| end >= from.time);
+    let mut wipes = execution.faults.iter().filter(|fault| fault.kind == wipe::KIND.name);
+    wipes.any(|fault| fault.victims.contains(&from.node) && is_between(fault))
 }
 
 /// The last role that each node reported.

@@ -4,7 +4,7 @@
 //! lost the entry in a restart, deleted it, or called it committed too soon. This module finds that
 //! node in the trace.
 
-use super::evidence::{Entry, named};
+use super::evidence::{Entry, named, noted};
 use super::log::Log;
 use chaos_node::{Nanos, NodeId, Observation, Role};
 use chaos_property::{Fact, Traced};
@@ -30,6 +30,10 @@ struct Holder {
     lost: Option<(Nanos, Loss)>,
     /// When it restarted, while it still reports the log that it found on its disk.
     restarted: Option<Nanos>,
+    /// Its last vote while it had the entry.
+    vote: Option<Fact>,
+    /// What happened to its disk while it had the entry.
+    disk: Vec<Fact>,
 }
 
 /// How a node lost an entry.
@@ -85,7 +89,12 @@ impl Fates {
             Some(Fact::of(*node, holder.got?, format!("has {entry} in its log")))
         });
         let lost = self.losers().map(|(node, time, loss)| Fact::of(node, time, self.fact(loss)));
-        got.chain(lost).collect()
+        let votes = self.nodes.values().filter(|it| it.has()).filter_map(|it| it.vote.clone());
+        let votes =
+            votes.map(|vote| Fact { text: format!("has the entry: {}", vote.text), ..vote });
+        let disks =
+            self.nodes.values().filter(|it| it.lost.is_some()).flat_map(|it| it.disk.clone());
+        got.chain(disks).chain(lost).chain(votes).collect()
     }
 
     fn fact(&self, loss: Loss) -> String {
@@ -113,6 +122,10 @@ impl Fates {
 
 impl Holder {
     fn follow(&mut self, traced: &Traced, entry: Entry) {
+        if matches!(traced.observation, Observation::Note { .. }) && self.has() {
+            self.vote = noted(traced, "vote").or(self.vote.take());
+            return self.disk.extend(noted(traced, "disk"));
+        }
         // A restarted node reports its log entry by entry.
         let reloads = match traced.observation {
             Observation::Restored { .. } => true,

@@ -1,11 +1,16 @@
 //! Linearizability (Herlihy & Wing 1990): the operations could have happened one at a time, each at
 //! some instant between its call and its return. The `chaos-checker` crate decides it.
 
+use super::evidence::noted;
+use super::refusals::as_reads;
+use crate::client::Completion;
 use crate::plan::Plan;
-use chaos_checker::{Budget, Cause, Event, History, Kind, Operation, Retold, Verdict as Checked};
+use chaos_checker::{
+    Budget, Cause, Event, EventType, History, Kind, Operation, Retold, Verdict as Checked,
+};
 use chaos_node::Nanos;
 use chaos_property::{Definition, Evidence, Execution, Run, Terms, Verdict};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "linearizable",
@@ -19,27 +24,25 @@ pub(super) static PROPERTY: Definition = Definition {
 };
 
 fn check(run: &Run<'_>) -> Verdict {
-    match decide(&run.terms, run.execution, run.budget) {
+    let events = &as_reads(&run.execution.history, run.terms.model);
+    match decide(&run.terms, events, run.budget) {
         Ok(Checked::Valid(valid)) if valid.operations == 0 => {
             Verdict::Unknown("no client operation returned anything to check".to_owned())
         }
         Ok(Checked::Valid(_)) => Verdict::Valid,
         Ok(Checked::Unknown(unknown)) => Verdict::Unknown(unknown.to_string()),
-        Ok(Checked::Invalid(violation)) => {
-            Verdict::Invalid(Box::new(evidence(&violation, &run.terms, run.execution)))
-        }
+        Ok(Checked::Invalid(violation)) => Verdict::Invalid(Box::new(explained(
+            evidence(&violation, &run.terms, events),
+            run.execution,
+        ))),
         Err(reason) => Verdict::Unknown(reason),
     }
 }
 
 /// Fails if the history is malformed or the model cannot read it.
-fn decide(
-    terms: &Terms<'_>,
-    execution: &Execution,
-    budget: &Budget<'_>,
-) -> Result<Checked, String> {
+fn decide(terms: &Terms<'_>, events: &[Event], budget: &Budget<'_>) -> Result<Checked, String> {
     let kind: Kind = terms.model.parse().map_err(|error| format!("{error}"))?;
-    let events = modelled(terms, execution).map(bare);
+    let events = modelled(terms, events).map(bare);
     let history = History::from_events(events).map_err(|error| error.to_string())?;
     kind.check(&history, budget).map_err(|error| error.to_string())
 }
@@ -47,10 +50,10 @@ fn decide(
 /// The events of the operations that the model knows.
 fn modelled<'a>(
     terms: &Terms<'a>,
-    execution: &'a Execution,
+    events: &'a [Event],
 ) -> impl Iterator<Item = &'a Event> + use<'a> {
     let unmodelled = terms.unmodelled;
-    execution.history.iter().filter(|event| !unmodelled.contains(&event.f))
+    events.iter().filter(|event| !unmodelled.contains(&event.f))
 }
 
 /// A copy of the event without the fields that the checker ignores.
@@ -64,12 +67,13 @@ fn bare(event: &Event) -> Event {
 /// explanation takes too long.
 pub fn retold(plan: &Plan, execution: &Execution) -> Option<(Vec<u64>, Retold)> {
     let terms = super::terms(plan);
+    let events = &as_reads(&execution.history, terms.model);
     let budget = Budget { configurations: 100_000, ..Budget::default() };
-    let Ok(Checked::Invalid(violation)) = decide(&terms, execution, &budget) else { return None };
+    let Ok(Checked::Invalid(violation)) = decide(&terms, events, &budget) else { return None };
     let kind: Kind = plan.model.parse().ok()?;
-    let history = History::from_events(modelled(&terms, execution).map(bare)).ok()?;
+    let history = History::from_events(modelled(&terms, events).map(bare)).ok()?;
     let retold = kind.retell(&history, violation.key.as_ref(), &budget).ok()??;
-    let known: Vec<&Event> = modelled(&terms, execution).collect();
+    let known: Vec<&Event> = modelled(&terms, events).collect();
     let calls = retold.operations.iter().map(|operation| index(&known, operation.invoke_index));
     Some((calls.collect::<Option<Vec<u64>>>()?, retold))
 }
@@ -79,18 +83,14 @@ fn index(known: &[&Event], place: u64) -> Option<u64> {
     known.get(usize::try_from(place).ok()?).map(|event| event.index)
 }
 
-fn evidence(
-    violation: &chaos_checker::Violation,
-    terms: &Terms<'_>,
-    execution: &Execution,
-) -> Evidence {
+fn evidence(violation: &chaos_checker::Violation, terms: &Terms<'_>, events: &[Event]) -> Evidence {
     let wrong = std::iter::once(&violation.operation);
     let operations = violation.counterexample.iter().chain(wrong);
     let places = |operation: &Operation| {
         std::iter::once(operation.invoke_index).chain(operation.complete_index)
     };
     let places: BTreeSet<u64> = operations.flat_map(places).collect();
-    let known: Vec<&Event> = modelled(terms, execution).collect();
+    let known: Vec<&Event> = modelled(terms, events).collect();
     let flaw = match violation.cause {
         Cause::Stale => "stale-or-lost-value",
         Cause::Unwritten => "value-never-written",
@@ -105,6 +105,23 @@ fn evidence(
         start: Some(violation.start.clone()),
         ..Evidence::default()
     }
+}
+
+/// Adds what the history alone does not show: which of its reads were refusals, and which of its writes were
+/// sent more than once.
+fn explained(mut evidence: Evidence, execution: &Execution) -> Evidence {
+    let involved =
+        execution.history.iter().filter(|it| evidence.events.binary_search(&it.index).is_ok());
+    let ends: BTreeMap<u64, &Event> =
+        involved.filter(|it| it.kind != EventType::Invoke).map(|it| (it.time.0, it)).collect();
+    let blamed = evidence.time.and_then(|time| ends.get(&time.0));
+    if let Some(Event { kind: EventType::Fail, f, error: Some(reason), .. }) = blamed {
+        evidence.flaw = "wrong-refusal".to_owned();
+        evidence.summary = format!("`{f}` was refused with `{reason}`, as if {}", evidence.summary);
+    }
+    let notes = execution.trace.iter().filter(|traced| ends.contains_key(&traced.time.0));
+    evidence.facts.extend(notes.filter_map(|traced| noted(traced, Completion::RETRY)));
+    evidence
 }
 
 #[cfg(test)]

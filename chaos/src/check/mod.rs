@@ -21,14 +21,17 @@ mod lease_exclusive;
 mod lease_fencing;
 mod linearizable;
 mod log;
+mod log_durability;
 mod log_matching;
 mod no_crash;
 mod offsets;
 mod one_leader;
 mod one_value;
+mod promises;
 mod property;
 mod queue;
 mod recovery;
+mod refusals;
 mod same_answer;
 mod same_set;
 mod same_sum;
@@ -83,6 +86,8 @@ const GENERAL: &[&Definition] = &[
     &queue::DELIVERY,
     &queue::ONCE,
     &queue::ORDER,
+    &promises::PROPERTY,
+    &log_durability::PROPERTY,
 ];
 
 /// The keys of workloads that belong to properties.

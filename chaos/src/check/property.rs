@@ -1,6 +1,6 @@
 //! A property as the rest of the tool sees it: a name that workloads, plans and reports can hold.
 
-use super::{GENERAL, linearizable, script};
+use super::{GENERAL, linearizable, log_durability, promises, script};
 use chaos_property::Definition;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::Error;
@@ -34,6 +34,11 @@ impl Property {
     pub const LINEARIZABLE: Property = Property(&linearizable::PROPERTY);
     /// Every step of a workload's script holds.
     pub const SCRIPT: Property = Property(&script::PROPERTY);
+
+    /// Those that take what nodes report for promises. A program of the user's is held to them only on
+    /// request, because it may mean less.
+    pub const OF_PROMISES: [Property; 2] =
+        [Property(&promises::PROPERTY), Property(&log_durability::PROPERTY)];
 
     /// All properties, in the order in which they are reported: the general ones, then those of
     /// targets.

@@ -3,7 +3,7 @@
 //! other, and the cluster has the same time after each death to answer these reads and a write.
 
 use super::evidence::{At, last_roles, named, role};
-use chaos_node::{Nanos, NodeId};
+use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{
     Definition, Evidence, Fact, FaultRecord, OVERLOADED, RoleSpan, Run, Timeline, Verdict, is_late,
 };
@@ -75,6 +75,7 @@ fn failed(run: &Run<'_>, healed: Nanos, allowed: Nanos) -> Verdict {
     };
     let mut facts = vec![Fact::at(healed, "all faults were over".to_owned())];
     facts.extend(last_roles(run.timeline, deadline).into_values().map(role));
+    facts.extend(run.alive(deadline).filter_map(|node| standing(run, node, healed)));
     facts.push(Fact::at(deadline, over));
     facts.sort_by_key(|fact| fact.time);
     let (flaw, time) = (flaw.to_owned(), Some(deadline));
@@ -92,7 +93,8 @@ fn drilled(run: &Run<'_>, recovered: Nanos, allowed: Nanos) -> Verdict {
     if phases.end < deadline {
         return Verdict::Unknown("the run ended during the drill".to_owned());
     }
-    let dead: BTreeSet<NodeId> = deaths.iter().flat_map(|death| death.victims.clone()).collect();
+    let lasting = deaths.iter().filter(|death| death.ended.is_none());
+    let dead: BTreeSet<NodeId> = lasting.flat_map(|death| death.victims.clone()).collect();
     let left: BTreeSet<NodeId> = run.alive(deadline).filter(|node| !dead.contains(node)).collect();
     if dead.len() + left.len() < run.execution.nodes.len() {
         return Verdict::Unknown("too few nodes were left: one had ended by itself".to_owned());
@@ -104,8 +106,9 @@ fn drilled(run: &Run<'_>, recovered: Nanos, allowed: Nanos) -> Verdict {
     let mut roles = last_roles(run.timeline, deadline);
     roles.retain(|node, _| left.contains(node));
     let summary = format!(
-        "with {} dead, {} did not serve again within {}: {}{}",
+        "with {} {}, {} did not serve again within {}: {}{}",
         named(&dead),
+        if last.cut.is_empty() { "dead" } else { "cut off" },
         named(&left),
         At(allowed),
         match silent.len() {
@@ -117,10 +120,28 @@ fn drilled(run: &Run<'_>, recovered: Nanos, allowed: Nanos) -> Verdict {
     let died = |death: &&FaultRecord| Fact::at(death.attempted, format!("drill: {}", death.what));
     let mut facts: Vec<Fact> = deaths.iter().map(died).collect();
     facts.extend(roles.into_values().map(role));
+    facts.extend(left.iter().filter_map(|node| standing(run, *node, last.attempted)));
     facts.push(Fact::at(deadline, "the time to serve again was over".to_owned()));
     facts.sort_by_key(|fact| fact.time);
     let (flaw, time) = ("majority-did-not-serve".to_owned(), Some(deadline));
     Verdict::Invalid(Box::new(Evidence { flaw, summary, time, facts, ..Evidence::default() }))
+}
+
+/// Where the log of a node stopped growing, and whether the node has tried to lead since some time.
+fn standing(run: &Run<'_>, node: NodeId, since: Nanos) -> Option<Fact> {
+    let own = || run.execution.trace.iter().rev().filter(move |traced| traced.node == node);
+    let stands = |event| [Observation::CANDIDATE, "election"].contains(&event);
+    let tries = own().filter(|it| it.time >= since && stands(it.observation.event())).count();
+    let tried = if tries == 0 { "never stood for election" } else { "took part in elections" };
+    own().find_map(|traced| match traced.observation {
+        Observation::Appended { index, .. } | Observation::Installed { index, .. } => {
+            Some(traced.fact(format!(
+                "its log stopped growing at entry {index}; it {tried} after {}",
+                At(since)
+            )))
+        }
+        _ => None,
+    })
 }
 
 /// Names a node that did not follow the others into their latest term.

@@ -10,7 +10,7 @@
 
 use crate::plan::{PlannedOperation, Timeouts};
 use chaos_checker::EventType;
-use chaos_node::{Nanos, NodeId, Op, Reply, Request, Rng, Value};
+use chaos_node::{Nanos, NodeId, Observation, Op, Reply, Request, Rng, Value};
 use std::fmt;
 
 /// The pause after a node that could not answer, before the next one is asked.
@@ -39,6 +39,33 @@ pub struct Completion {
     pub error: Option<String>,
     /// The node that was asked last.
     pub node: NodeId,
+    pub remark: Option<Remark>,
+}
+
+/// What the trace should tell about an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Remark {
+    Refused,
+    /// It succeeded after an attempt that may have been executed, too.
+    Retried,
+}
+
+impl Completion {
+    /// The topic of the note about a [`Remark::Retried`].
+    pub const RETRY: &str = "retry";
+
+    /// A line for the log of the node that answered.
+    pub fn note(&self, client: u64, op: &Op) -> Option<Observation> {
+        let remark = self.remark?;
+        let what = format!("{} {} of client {client}", op.f, op.key.plain());
+        let (topic, text) = match remark {
+            Remark::Refused => ("refusal", format!("{what}: {}", self.error.as_deref()?)),
+            Remark::Retried => {
+                (Completion::RETRY, format!("answered {what}, which was sent more than once"))
+            }
+        };
+        Some(Observation::Note { topic: topic.to_owned(), text })
+    }
 }
 
 #[derive(Debug)]
@@ -240,8 +267,14 @@ impl Session {
     }
 
     fn done(&mut self, kind: EventType, value: Value, error: Option<String>) -> Todo {
-        self.operation = None;
-        Todo::Done(Completion { kind, value, error, node: self.node })
+        let remark = self.operation.take().and_then(|operation| match kind {
+            EventType::Ok if operation.doubt && operation.op.value != Value::Nil => {
+                Some(Remark::Retried)
+            }
+            EventType::Fail if operation.asked => Some(Remark::Refused),
+            _ => None,
+        });
+        Todo::Done(Completion { kind, value, error, node: self.node, remark })
     }
 }
 

@@ -16,7 +16,8 @@ use std::collections::VecDeque;
 #[derive(Debug)]
 pub(super) struct Drill {
     victims: VecDeque<NodeSpec>,
-    alive: Vec<NodeId>,
+    tour: VecDeque<Vec<NodeId>>,
+    pub(super) alive: Vec<NodeId>,
     rng: Rng,
 }
 
@@ -24,6 +25,7 @@ impl Drill {
     pub(super) fn new(plan: &Plan) -> Drill {
         Drill {
             victims: plan.drill.iter().copied().collect(),
+            tour: plan.tour.iter().cloned().collect(),
             alive: (1..=plan.serving()).map(NodeId).collect(),
             rng: Rng::stream(plan.seed, "drill victims"),
         }
@@ -43,8 +45,12 @@ impl Drill {
 }
 
 impl Nemesis {
-    /// The cluster serves again. Lets the next node die. No order means that the drill is over.
+    /// The cluster serves again. Lets the next node die, or takes the next turn of the tour.
+    /// No order means that the drill is over.
     pub fn drill(&mut self, now: Nanos, view: &View) -> Vec<Order> {
+        if let Some(majority) = self.drill.tour.pop_front() {
+            return self.turn(majority, now);
+        }
         match self.drill.next(view.leader) {
             Some(victim) => self.add(Kill { victims: NodeSpec::Node(victim) }.into(), now),
             None => Vec::new(),

@@ -72,6 +72,10 @@ pub struct Plan {
     /// death.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub drill: Vec<NodeSpec>,
+    /// Instead of the drill: the majorities that must serve one after the other, while all other nodes are cut
+    /// off.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tour: Vec<Vec<NodeId>>,
     /// The keys to read at the end.
     pub final_reads: Vec<Value>,
     /// The operation that reads a key, and shows that the cluster serves.
@@ -194,11 +198,13 @@ pub enum Moment {
 }
 
 impl Plan {
-    /// Sixteen hexadecimal digits that identify the plan: a hash of its JSON. The first rules have no part
-    /// in it, because plans did not always name them.
+    /// Sixteen hexadecimal digits that identify the plan: a hash of its JSON. The first rules and the
+    /// checks of promises have no part in it, because plans did not always name them.
     pub fn fingerprint(&self) -> String {
         let rules = if self.rules == 1 { 0 } else { self.rules };
-        let text = serde_json::to_vec(&Plan { rules, ..self.clone() });
+        let mut plan = Plan { rules, ..self.clone() };
+        plan.checks.retain(|check| !Property::OF_PROMISES.contains(check));
+        let text = serde_json::to_vec(&plan);
         let text = text.expect("a plan is plain data");
         format!("{:016x}", fnv1a(&text))
     }
@@ -301,7 +307,7 @@ impl TargetPlan {
 pub struct Size {
     /// The operations of clients and of the script, without the final reads.
     pub operations: usize,
-    /// The faults, and the deaths of the drill.
+    /// The faults, the deaths of the drill and the turns of the tour.
     pub faults: usize,
     /// The steps of the script.
     #[serde(default, skip_serializing_if = "no_steps")]
@@ -321,7 +327,7 @@ impl Size {
         let planned: usize = plan.clients.iter().map(|client| client.operations.len()).sum();
         Size {
             operations: planned + plan.submitted(),
-            faults: plan.faults.len() + plan.drill.len(),
+            faults: plan.faults.len() + plan.drill.len() + plan.tour.len(),
             steps: plan.script.len(),
             nodes: plan.nodes,
             clients: plan.clients.len(),

@@ -46,6 +46,9 @@ pub struct ServerPlan {
     /// Variables of the environment that nodes and client programs get.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub env: Vec<String>,
+    /// Regular expressions for log lines, each with the promise that such a line gives.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub promises: BTreeMap<String, String>,
     /// The kinds of nodes, if they differ. The first role has the first nodes, and clients talk to it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub roles: Vec<RolePlan>,

@@ -10,6 +10,7 @@ const SHORT: Nanos = Nanos::from_millis(1);
 /// Removes deaths from the drill, and faults.
 pub(super) fn remove(search: &mut Search<'_>) {
     search.thin(|plan| &mut plan.drill);
+    search.thin(|plan| &mut plan.tour);
     search.thin(|plan| &mut plan.faults);
 }
 

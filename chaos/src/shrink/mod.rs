@@ -29,6 +29,7 @@ mod steps;
 mod time;
 #[allow(clippy::disallowed_methods, reason = "an edge: it measures how long trials take")]
 mod trials;
+mod witness;
 
 use ddmin::ddmin;
 pub use deadline::{Deadline, Interrupt};

@@ -7,8 +7,8 @@
 //! it is tried as often once more.
 
 use super::Deadline;
-use super::{Failure, Oracle, Shrinker, reseeded};
-use crate::check::{Verdict, check, is_same_kind};
+use super::{Failure, Oracle, Shrinker, reseeded, witness};
+use crate::check::{Verdict, Violation, check, is_same_kind};
 use crate::plan::{Plan, Property};
 use crate::targets::Targets;
 use crate::world::{Batch, World};
@@ -77,15 +77,21 @@ pub fn shrink(
         false => deadline.earlier(began.elapsed()),
     };
     let expired = || search.is_over();
+    let budget = Budget { expired: &expired, ..Budget::default() };
+    let evidence =
+        violation(plan, &execution, kind, &budget).map(|it| it.evidence).unwrap_or_default();
+    let cuts = witness::candidates(plan, &execution, &evidence);
     let candidates = Candidates {
         trials: Trials { world, targets, stop: &expired },
         kind,
         tries: tries(replays),
         failing: Mutex::new(execution),
     };
+    let cut = candidates.first(cuts.len(), &|index| cuts[index].clone());
+    let (start, seen) = cut.map_or((plan, seen), |cut| (&cuts[cut.index], cut.seen));
     let promised = checks(kind) == [Property::SCRIPT];
     let shrinker = Shrinker { oracle: &candidates, expired: &expired, seen, progress, promised };
-    let found = super::search(plan, shrinker);
+    let found = super::search(start, shrinker);
     let replays = match (world.is_deterministic(), found.plan == *plan) {
         (true, _) => None,
         (false, true) => Some(replays),
@@ -174,16 +180,23 @@ fn checks(kind: &str) -> Vec<Property> {
 /// When a violation of this kind was visible in an execution, in the plan's time. None if there is
 /// none. Other properties are not checked.
 fn seen(plan: &Plan, execution: &Execution, kind: &str, budget: &Budget<'_>) -> Option<Nanos> {
-    let judged = Plan { checks: checks(kind), ..plan.clone() };
-    let outcomes = check(&judged, execution, budget);
-    let mut violations = outcomes.iter().filter_map(|outcome| match &outcome.verdict {
-        Verdict::Invalid(violation) => Some(violation),
-        Verdict::Valid | Verdict::Unknown(_) => None,
-    });
-    let violation = violations.find(|violation| is_same_kind(kind, &violation.kind()))?;
+    let violation = violation(plan, execution, kind, budget)?;
     let ready = execution.phases.ready.unwrap_or_default();
     let time = violation.time.map(|time| time.saturating_sub(ready));
     Some(time.map_or(plan.duration, |time| time.min(plan.duration)))
+}
+
+fn violation(
+    plan: &Plan,
+    execution: &Execution,
+    kind: &str,
+    budget: &Budget<'_>,
+) -> Option<Violation> {
+    let judged = Plan { checks: checks(kind), ..plan.clone() };
+    check(&judged, execution, budget).into_iter().find_map(|outcome| match outcome.verdict {
+        Verdict::Invalid(violation) if is_same_kind(kind, &violation.kind()) => Some(*violation),
+        _ => None,
+    })
 }
 
 /// Candidates of a search, tried in a world.

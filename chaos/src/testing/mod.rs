@@ -85,6 +85,7 @@ pub fn plan() -> Plan {
         faults: Vec::new(),
         script: Vec::new(),
         drill: Vec::new(),
+        tour: Vec::new(),
         final_reads: vec!["x".into(), "y".into()],
         model: "kv".to_owned(),
         checks: RAFT.iter().filter_map(|name| Property::named(name)).collect(),

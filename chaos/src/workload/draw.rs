@@ -14,10 +14,14 @@ const WANDER: u32 = 150_000;
 /// How often an option that the workload does not set differs from its default, in millionths.
 const VARIED: u32 = 500_000;
 
+/// How many runs of a swarm have the tour that their workload allows, in millionths. It takes seconds.
+const TOURS: u32 = 250_000;
+
 /// The plan of a seed.
 pub fn plan(workload: &Workload, seed: u64) -> Plan {
     let workload = &choose(workload, seed);
     let unmodelled = workload.profile.operations.iter().filter(|operation| !operation.modelled);
+    let tour = tour(workload, &mut Rng::stream(seed, "tour"));
     Plan {
         version: PLAN_VERSION,
         rules: RULES,
@@ -35,7 +39,11 @@ pub fn plan(workload: &Workload, seed: u64) -> Plan {
         network: workload.network,
         faults: strikes::plan(workload, seed),
         script: script::unroll(workload, &mut Rng::stream(seed, "steps")),
-        drill: drill(workload, &mut Rng::stream(seed, "drill")),
+        drill: match tour.is_empty() {
+            true => drill(workload, &mut Rng::stream(seed, "drill")),
+            false => Vec::new(),
+        },
+        tour,
         final_reads: match workload.read.keyless {
             true => vec![Value::Nil],
             false => Values::new(workload.nodes, workload.keys).keys().collect(),
@@ -98,6 +106,21 @@ fn drill(workload: &Workload, rng: &mut Rng) -> Vec<NodeSpec> {
     };
     let victims = if rng.chance(500_000) { NodeSpec::Leader } else { NodeSpec::One };
     vec![victims; usize::from(spare)]
+}
+
+/// Draws the majorities of a tour. Each begins with the last node of the one before.
+fn tour(workload: &Workload, rng: &mut Rng) -> Vec<Vec<NodeId>> {
+    let nodes = workload.target.serving(workload.nodes);
+    let spare = workload.profile.spare.map(|spare| spare(nodes, &workload.target.options));
+    let any_majority_serves = spare.is_none_or(|spare| spare >= NodeSpec::Minority.count(nodes));
+    if !workload.tour || !any_majority_serves || (workload.swarm && !rng.chance(TOURS)) {
+        return Vec::new();
+    }
+    let mut ring: Vec<NodeId> = (1..=nodes).map(NodeId).collect();
+    rng.shuffle(&mut ring);
+    let size = usize::from(NodeSpec::Majority.count(nodes));
+    let majority = |turn| ring.iter().copied().cycle().skip(turn * (size - 1)).take(size).collect();
+    (0..=ring.len()).map(majority).collect()
 }
 
 /// The operations of each client. They start at random times and are dealt to the clients in turn.

@@ -90,6 +90,11 @@ struct File {
     /// false for all others and without faults.
     #[schemars(with = "Option<bool>")]
     drill: Option<Spanned<bool>>,
+    /// Whether some runs end with a tour instead of the drill: one bare majority after the other must serve
+    /// while all other nodes are cut off. So each node in turn must catch up, vote and lead. One run in four
+    /// has it, or each if `swarm` is false. False by default.
+    #[schemars(with = "Option<bool>")]
+    tour: Option<Spanned<bool>>,
     /// How long after the last fault elections may go on, and nodes may differ. The final reads begin
     /// then. 0s by default, and 2s if each node answers with what it has itself, as in `broadcast`.
     settle: Option<Time>,
@@ -164,7 +169,7 @@ impl Loader<'_> {
         let duration = self.duration(raw.duration, scripted)?;
         let calm = self.calm(raw.calm, duration)?;
         let conditions = if raw.checks.is_none() { subject.conditions() } else { &[] };
-        let checks = checks(raw.checks, scripted, &settings, &profile);
+        let checks = checks(raw.checks, scripted, &settings, &profile, &target);
         let swarm = raw.swarm.unwrap_or(true);
         // A program of the user's may be older than an option, or have none of them.
         let drawn = !scripted && target.program.is_none();
@@ -185,7 +190,6 @@ impl Loader<'_> {
         let operations = self.operations(raw.operations, &profile, &subject)?;
         let read = self.read(raw.read, &profile)?;
         let settle = if read.own_state { TIME_TO_AGREE } else { Nanos::ZERO };
-        let drill = self.drill(raw.drill, scripted, nodes, read)?;
         Ok(Workload {
             name: raw.name.unwrap_or_else(|| stem(self.document.name)),
             about: raw.about.unwrap_or_default(),
@@ -200,7 +204,8 @@ impl Loader<'_> {
             faults,
             script: script::read(self.document, raw.steps, nodes, profile.write)?,
             swarm,
-            drill,
+            drill: self.drill(raw.drill, scripted, nodes, read)?,
+            tour: self.drill(raw.tour, scripted, target.serving(nodes), read)? == Some(true),
             calm,
             read,
             recovery: raw.recovery.map_or(Nanos::from_secs(3), |Time(nanos)| nanos),
@@ -497,9 +502,13 @@ fn checks(
     scripted: bool,
     settings: &Settings,
     profile: &Profile,
+    target: &TargetPlan,
 ) -> Vec<Property> {
     let mut checks = written.unwrap_or_else(|| {
         let own = profile.checks.iter().map(|name| known(name));
+        let own = own.filter(|it| target.program.is_none() || !Property::OF_PROMISES.contains(it));
+        let promises = target.server.as_ref().is_some_and(|server| !server.promises.is_empty());
+        let own = own.chain(promises.then(|| known("promises")));
         own.chain(scripted.then_some(Property::SCRIPT)).collect()
     });
     let asked: Vec<Property> = settings.checks().filter(|it| !checks.contains(it)).collect();

@@ -57,6 +57,8 @@ pub struct Workload {
     pub swarm: bool,
     /// Whether runs end with a drill. If the file does not say, the target's promise decides.
     pub drill: Option<bool>,
+    /// Whether some runs end with a tour instead.
+    pub tour: bool,
     /// The last part of the duration, in which no fault strikes.
     pub calm: Nanos,
     /// The operation that reads a key, and shows that the cluster serves.

@@ -6,7 +6,7 @@ use crate::plan::script::{MOST_STEPS, MOST_SUBMITTED, NodeRef};
 use crate::plan::{MOST_NODES, NO_MODEL, Plan, Timeouts};
 use crate::targets::{Subject, Targets};
 use chaos_checker::Kind;
-use chaos_node::Nanos;
+use chaos_node::{Nanos, NodeId};
 
 /// The longest time that a run may take.
 const LONGEST: Nanos = Nanos::from_secs(24 * 3600);
@@ -88,6 +88,13 @@ impl Plan {
     fn check_drill(&self) -> Result<(), String> {
         let checked = self.drill.iter().try_for_each(|victim| victim.check(self.nodes));
         checked.map_err(|mistake| format!("drill: {mistake}"))?;
+        let is_majority = |nodes: &Vec<NodeId>| {
+            let known = (1..=self.serving()).filter(|node| nodes.contains(&NodeId(*node)));
+            2 * known.count() > usize::from(self.serving())
+        };
+        if !self.tour.iter().all(is_majority) || !(self.tour.is_empty() || self.drill.is_empty()) {
+            return Err("tour: expected majorities of the nodes, and no `drill`".to_owned());
+        }
         match self.drill.len() {
             deaths if deaths < usize::from(self.nodes) => Ok(()),
             deaths => Err(format!("drill: {deaths} deaths leave none of {} nodes", self.nodes)),

@@ -60,6 +60,10 @@ pub(super) struct TargetSettings {
     /// Variables that your nodes and client programs get from the environment of chaos, such as `[TOKEN]`.
     #[serde(default)]
     env: Vec<String>,
+    /// Regular expressions for log lines of your nodes, each with the promise that such a line gives:
+    /// `'at term (\d+)': term >= $1`. With this key, the property `promises` is checked.
+    #[serde(default)]
+    promises: BTreeMap<String, String>,
     /// Instead of `run`, if nodes differ, such as app servers and their database. Clients talk to the first
     /// role. The last role starts first.
     #[schemars(with = "Option<Vec<RolePlan>>")]
@@ -192,7 +196,8 @@ impl TargetReader<'_> {
         let is_own = raw.roles.is_some()
             || raw.upgrade.is_some()
             || raw.version.is_some()
-            || !raw.env.is_empty();
+            || !raw.env.is_empty()
+            || !raw.promises.is_empty();
         let described = described.or(is_own.then_some(place));
         if let (Some(_), Some(described)) = (&raw.name, described) {
             let message = "a target has a `name`, or `run` and `client` for a server of your own";
@@ -213,6 +218,7 @@ impl TargetReader<'_> {
             upgrade: raw.upgrade.clone(),
             version: raw.version.clone(),
             env: raw.env.clone(),
+            promises: raw.promises.clone(),
             roles: raw.roles.as_ref().map(|roles| roles.value.clone()).unwrap_or_default(),
         };
         let place_of = |key| match key {

@@ -132,6 +132,11 @@ impl<'a> Context<'a> {
         self.observe(Observation::Follows { leader, term });
     }
 
+    /// Reports a promise. Do it after the sync that makes it durable, and again at each start.
+    pub fn promise(&mut self, promise: crate::Promise<'_>) {
+        self.observe(promise.into());
+    }
+
     /// Adds a line to the node's log.
     pub fn note(&mut self, topic: &str, text: String) {
         self.observe(Observation::Note { topic: topic.to_owned(), text });

@@ -4,8 +4,8 @@
 //! no guarantee and only cost time, messages, bytes or memory. Scripts find those. They run seldom,
 //! because each script finds few bugs, but finds them in one run.
 
-/// A workload's name and text.
-pub(super) type Named = (&'static str, &'static str);
+/// The name of a workload that comes with the program.
+pub(super) type Named = &'static str;
 
 struct Own {
     target: &'static str,
@@ -17,103 +17,59 @@ struct Own {
     simulated: &'static [Named],
 }
 
-macro_rules! named {
-    ($name:literal) => {
-        ($name, include_str!(concat!("../../../workloads/", $name, ".yaml")))
-    };
-}
-
-const SWARM: Named = named!("raft-kv-swarm");
-const READS: Named = named!("raft-kv-reads");
-const GFS: Named = named!("gfs-lease");
-const REPLICAS: Named = named!("gfs-lease-replicas");
+const SWARM: Named = "raft-kv-swarm";
+const READS: Named = "raft-kv-reads";
+const MEMBERS: Named = "raft-members";
+const PARTITIONS: Named = "raft-kv-partitions";
+const GFS: Named = "gfs-lease";
+const REPLICAS: Named = "gfs-lease-replicas";
 
 const ALL: &[Own] = &[
     Own {
         target: "raft",
-        often: &[SWARM, READS, SWARM, READS, SWARM, READS, SWARM, READS],
+        often: &[SWARM, MEMBERS, READS, PARTITIONS, SWARM, MEMBERS, READS, "raft-kv"],
         seldom: &[
-            named!("raft/rejoin"),
-            named!("raft/initial-election"),
-            named!("raft/basic-agree"),
-            named!("raft/snapshot-basic"),
-            named!("raft/snapshot-install"),
+            "raft/rejoin",
+            "raft/initial-election",
+            "raft/basic-agree",
+            "raft/snapshot-basic",
+            "raft/snapshot-install",
         ],
-        simulated: &[named!("raft/rpc-bytes"), named!("raft/count"), named!("raft-votes-again")],
+        simulated: &["raft/rpc-bytes", "raft/count", "raft-votes-again"],
     },
-    Own {
-        target: "bully",
-        often: &[named!("bully"), named!("bully-precheck")],
-        seldom: &[],
-        simulated: &[],
-    },
-    Own {
-        target: "ring",
-        often: &[named!("ring"), named!("ring-found")],
-        seldom: &[],
-        simulated: &[],
-    },
+    Own { target: "bully", often: &["bully", "bully-precheck"], seldom: &[], simulated: &[] },
+    Own { target: "ring", often: &["ring", "ring-found"], seldom: &[], simulated: &[] },
     Own {
         target: "gfs-lease",
         often: &[
             GFS,
             REPLICAS,
-            named!("gfs-lease-write"),
-            named!("gfs-lease-shadow"),
+            "gfs-lease-write",
+            "gfs-lease-shadow",
             GFS,
             REPLICAS,
-            named!("gfs-lease-machines"),
-            named!("gfs-lease-crowd"),
+            "gfs-lease-machines",
+            "gfs-lease-crowd",
         ],
         seldom: &[],
         simulated: &[],
     },
-    Own { target: "multi-paxos", often: &[named!("multi-paxos")], seldom: &[], simulated: &[] },
-    Own {
-        target: "paxos",
-        often: &[named!("paxos"), named!("paxos-restarts")],
-        seldom: &[],
-        simulated: &[],
-    },
-    Own {
-        target: "two-phase-commit",
-        often: &[named!("two-phase-commit")],
-        seldom: &[],
-        simulated: &[],
-    },
-    Own { target: "scheduler", often: &[named!("scheduler")], seldom: &[], simulated: &[] },
-    Own { target: "vmware-ft", often: &[named!("vmware-ft")], seldom: &[], simulated: &[] },
-    Own { target: "map-reduce", often: &[named!("map-reduce")], seldom: &[], simulated: &[] },
-    Own { target: "mongodb", often: &[named!("mongodb")], seldom: &[], simulated: &[] },
-    Own { target: "zab", often: &[named!("zab")], seldom: &[], simulated: &[] },
-    Own { target: "gossip", often: &[named!("gossip")], seldom: &[], simulated: &[] },
+    Own { target: "multi-paxos", often: &["multi-paxos"], seldom: &[], simulated: &[] },
+    Own { target: "paxos", often: &["paxos", "paxos-restarts"], seldom: &[], simulated: &[] },
+    Own { target: "two-phase-commit", often: &["two-phase-commit"], seldom: &[], simulated: &[] },
+    Own { target: "scheduler", often: &["scheduler"], seldom: &[], simulated: &[] },
+    Own { target: "vmware-ft", often: &["vmware-ft"], seldom: &[], simulated: &[] },
+    Own { target: "map-reduce", often: &["map-reduce"], seldom: &[], simulated: &[] },
+    Own { target: "mongodb", often: &["mongodb"], seldom: &[], simulated: &[] },
+    Own { target: "zab", often: &["zab"], seldom: &[], simulated: &[] },
+    Own { target: "gossip", often: &["gossip"], seldom: &[], simulated: &[] },
     Own {
         target: "multicast",
-        often: &[named!("multicast"), named!("multicast-total")],
+        often: &["multicast", "multicast-total"],
         seldom: &[],
         simulated: &[],
     },
 ];
-
-const PARTITIONS: Named = named!("raft-kv-partitions");
-
-/// Bugs that show in one workload only, because others never change the members of a cluster, or their
-/// partitions are shorter than an election.
-const ALONE: [(&str, Named); 8] = [
-    ("no-joint-consensus", named!("raft-members")),
-    ("single-server-change", named!("raft-members")),
-    ("members-at-commit", named!("raft-members")),
-    ("pre-vote-despite-leader", PARTITIONS),
-    ("leader-grants-pre-vote", PARTITIONS),
-    ("pre-vote-raises-term", PARTITIONS),
-    ("quorum-ever-heard", PARTITIONS),
-    ("quorum-counts-self-twice", PARTITIONS),
-];
-
-/// The only workload that shows this bug, if there is one.
-pub(super) fn alone(mutant: &str) -> Option<Named> {
-    ALONE.into_iter().find(|(name, _)| *name == mutant).map(|(_, workload)| workload)
-}
 
 /// The workloads of a target, one per run and then from the start again.
 pub(super) fn turns(target: &str, simulated: bool) -> Option<Vec<Named>> {
@@ -133,7 +89,7 @@ mod tests {
 
     #[test]
     fn scripts_run_seldom_and_some_only_in_the_simulator() {
-        let names = |simulated| turns("raft", simulated).unwrap().into_iter().map(|(name, _)| name);
+        let names = |simulated| turns("raft", simulated).unwrap().into_iter();
         assert_eq!(names(true).position(|name| name == "raft/rpc-bytes"), Some(8));
         assert_eq!((names(true).count(), names(false).count()), (72, 45));
         assert!(names(true).any(|name| name == "raft-votes-again"));

@@ -8,6 +8,7 @@ use chaos::client::{Seat, Session, Todo};
 use chaos::plan::PlannedOperation;
 use chaos_checker::EventType;
 use chaos_node::{Nanos, NodeId, Reply, Request};
+use chaos_property::Traced;
 use chaos_system::{Client, Malformed, Refused, System};
 use std::collections::BTreeMap;
 use std::io;
@@ -36,7 +37,11 @@ impl Worker {
         stage.recorder.borrow_mut().invoked(stage.arena.now(), client, op);
         self.seat.session.set_timeouts(stage.timeouts.get());
         let done = self.talker.operation(&mut self.seat.session, planned).await;
-        stage.recorder.borrow_mut().completed(stage.arena.now(), client, op, &done);
+        let time = stage.arena.now();
+        stage.recorder.borrow_mut().completed(time, client, op, &done);
+        if let Some(observation) = done.note(client, op) {
+            stage.observed(Traced { time, node: done.node, clock: time, observation }, false);
+        }
         if done.kind == EventType::Info {
             self.seat.renew(&stage.plan);
         }

@@ -429,6 +429,12 @@ fn ready(stage: &Stage, node: NodeId, start: u32) {
 /// but no fault may take the node for the leader.
 fn observed_by(stage: &Stage, start: u32, traced: Traced) {
     let is_current = stage.live(traced.node, |live| live.is_at(start));
+    // It would stand behind the newer promises of the next start.
+    if traced.observation.promise().is_some()
+        && stage.live(traced.node, |live| live.starts) != start
+    {
+        return;
+    }
     if is_current {
         faults::saw(stage, traced.node, &traced.observation);
     }

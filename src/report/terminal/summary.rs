@@ -43,6 +43,7 @@ pub(super) fn summary(end: &CampaignEnd, verbose: bool, paint: Paint) -> String 
     comeback(&mut out, end, paint);
     let _ = writeln!(out);
     never_reached(&mut out, end);
+    refusals(&mut out, end, verbose);
     refused(&mut out, &tally.operations, paint);
     costs(&mut out, &end.runs.bill);
     let _ = writeln!(out, "report   chaos open {}", shown(&end.start.out));
@@ -233,6 +234,20 @@ fn never_reached(out: &mut String, end: &CampaignEnd) {
         };
         let (runs, names) = (words::count(runs, "run"), names[..names.len().min(SHOWN)].join(", "));
         let _ = writeln!(out, "never reached in {runs}{of}: {names}{more}");
+    }
+}
+
+/// The reasons of refusals, the most frequent first. Those of less than one operation in a hundred need
+/// `verbose`.
+fn refusals(out: &mut String, end: &CampaignEnd, verbose: bool) {
+    let OperationCounts { ok, fail, info } = end.runs.tally.operations;
+    let all = ok + fail + info;
+    let mut reasons: Vec<_> =
+        end.runs.refusals.iter().filter(|(_, count)| verbose || **count * 100 >= all).collect();
+    reasons.sort_by_key(|(_, count)| Reverse(**count));
+    for (reason, count) in reasons.into_iter().take(SHOWN) {
+        let (count, all) = (words::grouped(*count), words::grouped(all));
+        let _ = writeln!(out, "refused  {count} of {all}: {}", text::one_line(reason));
     }
 }
 

@@ -2,7 +2,7 @@
 //! durable before it answers.
 
 use crate::message::{Entry, Proposal};
-use chaos_node::{Context, decode, encode};
+use chaos_node::{Context, Promise, decode, encode};
 use chaos_replicated::Journal;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -13,6 +13,8 @@ pub(crate) struct Acceptor {
     pub(crate) promised: u64,
     accepted: BTreeMap<u64, Proposal>,
     journal: Journal,
+    /// The ballot that it reported last.
+    reported: Option<u64>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -35,7 +37,16 @@ impl Acceptor {
                 }
             }
         }
+        acceptor.promise(ctx, acceptor.promised);
         acceptor
+    }
+
+    /// It takes part in no ballot below this one, and keeps what it accepted.
+    fn promise(&mut self, ctx: &mut Context<'_>, ballot: u64) {
+        if self.reported.replace(ballot) != Some(ballot) {
+            ctx.promise(Promise::AtLeast("ballot", ballot));
+            ctx.promise(Promise::AtLeast("accepted instances", self.accepted.len() as u64));
+        }
     }
 
     /// Phase 1: promises to ignore lower ballots, unless a higher one was promised. Returns all
@@ -51,6 +62,7 @@ impl Acceptor {
         }
         self.promised = ballot;
         self.journal.append(ctx, &[encode(&Record::Promised(ballot))]);
+        self.promise(ctx, ballot);
         let accepted = self.accepted.range(from..);
         Some(accepted.map(|(instance, proposal)| (*instance, proposal.clone())).collect())
     }
@@ -74,6 +86,10 @@ impl Acceptor {
         }
         if durable {
             self.journal.append(ctx, &records);
+        }
+        // Without a command, nothing was written or acknowledged.
+        if !records.is_empty() {
+            self.promise(ctx, ballot);
         }
     }
 }

@@ -65,6 +65,7 @@ impl Target for MultiPaxos {
             "no-hole",
             "no-crash",
             "recovery",
+            "promises",
         ];
         Profile { checks, spare: Some(minority), ..KEY_VALUE }
     }

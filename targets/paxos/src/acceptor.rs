@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct Acceptor {
     /// The highest ballot that it promised or accepted; 0 if there is none.
     pub(crate) promised: u64,
-    accepted: Option<Proposal>,
+    pub(crate) accepted: Option<Proposal>,
 }
 
 /// The acceptor has promised this higher ballot.

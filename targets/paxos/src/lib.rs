@@ -55,7 +55,7 @@ impl Target for Paxos {
     }
 
     fn profile(&self) -> Profile {
-        let checks = &["linearizable", "one-value", "progress", "no-crash", "recovery"];
+        let checks = &["linearizable", "one-value", "progress", "no-crash", "recovery", "promises"];
         Profile { checks, spare: Some(minority), ..CONSENSUS }
     }
 

@@ -6,8 +6,8 @@ use crate::message::{Envelope, Message, Proposal};
 use crate::mutant::Mutant;
 use crate::settings::Settings;
 use chaos_node::{
-    Context, Nanos, Node, NodeConfig, NodeId, Observation, OperationId, Reply, Request, Ticket,
-    Timer, Value, decode, encode,
+    Context, Nanos, Node, NodeConfig, NodeId, Observation, OperationId, Promise, Reply, Request,
+    Ticket, Timer, Value, decode, encode,
 };
 use chaos_replicated::Journal;
 use std::collections::BTreeMap;
@@ -121,6 +121,7 @@ impl PaxosNode {
                 if !self.settings.has(Mutant::PromiseVolatile) {
                     self.persist(ctx, at);
                 }
+                self.promise(ctx, at, ballot);
                 Message::Promise { ballot, accepted }
             }
             Err(Outbid(promised)) => Message::Reject { ballot, promised },
@@ -204,6 +205,7 @@ impl PaxosNode {
             return self.send(ctx, at, from, &Message::Reject { ballot, promised });
         }
         self.persist(ctx, at);
+        self.promise(ctx, at, ballot);
         self.broadcast(ctx, at, &Message::Accepted(proposal));
     }
 
@@ -245,6 +247,14 @@ impl PaxosNode {
         } else {
             self.prepare(ctx, at);
         }
+    }
+
+    /// The acceptor takes part in no ballot below this one, and keeps what it accepted.
+    fn promise(&self, ctx: &mut Context<'_>, at: usize, ballot: u64) {
+        let Decree { key, acceptor, .. } = &self.decrees[at];
+        let accepted = acceptor.accepted.as_ref().map_or(0, |proposal| proposal.ballot);
+        ctx.promise(Promise::AtLeast(&format!("ballot of {key}"), ballot));
+        ctx.promise(Promise::AtLeast(&format!("accepted ballot of {key}"), accepted));
     }
 
     fn persist(&mut self, ctx: &mut Context<'_>, at: usize) {
@@ -295,6 +305,9 @@ impl Node for PaxosNode {
             let (key, acceptor): (Value, Acceptor) = decode(&record).expect("an own record");
             let at = self.place(&key);
             self.decrees[at].acceptor = acceptor;
+        }
+        for (at, decree) in self.decrees.iter().enumerate() {
+            self.promise(ctx, at, decree.acceptor.promised);
         }
     }
 

@@ -67,6 +67,9 @@ impl RaftNode {
     }
 
     fn read(&mut self, ctx: &mut Context<'_>, ticket: Ticket, key: Value) {
+        if self.has(Mutant::NoSuchKeyYet) && !self.has_committed_in_term() {
+            return ctx.reply(ticket, Reply::Fail("no such key".to_owned()));
+        }
         if self.has(Mutant::DeposedLeaderRead) || self.has_sloppy_lease(ctx) {
             return ctx.reply(ticket, Reply::Ok(self.machine.get(&key)));
         }

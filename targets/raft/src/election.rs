@@ -49,6 +49,9 @@ impl RaftNode {
         {
             ctx.reached(Mark::QuorumLost);
             ctx.note("election", "step down: heard no majority".to_owned());
+            if self.has(Mutant::StepDownClearsVote) {
+                self.ballot.vote = None;
+            }
             self.become_follower(ctx, None);
         }
     }

@@ -8,7 +8,7 @@ use crate::log::Log;
 use crate::mark::Mark;
 use crate::message::{Body, Conflict, Outcome, Round};
 use crate::mutant::Mutant;
-use crate::node::{Heard, RaftNode, Role, appended};
+use crate::node::{ELECTION, Heard, RaftNode, Role, appended};
 use crate::storage::Snapshot;
 use crate::types::{Anchor, Entry, Index, Position};
 use chaos_node::{Context, NodeId, Observation};
@@ -154,7 +154,12 @@ impl RaftNode {
     fn install(&mut self, ctx: &mut Context<'_>, snapshot: Snapshot, machine: Machine) {
         self.sync(ctx);
         let Anchor { at, digest } = snapshot.last;
-        self.log = Log::after(snapshot.last, snapshot.quorum.clone());
+        let keeps = self.has(Mutant::InstallKeepsMembers);
+        let quorum = if keeps { self.log.quorum() } else { &snapshot.quorum };
+        self.log = Log::after(snapshot.last, quorum.clone());
+        if self.has(Mutant::InstallStopsTimer) {
+            ctx.disarm(ELECTION);
+        }
         self.storage.save_snapshot(ctx, &snapshot, &self.log);
         (self.snapshot, self.machine, self.commit) = (snapshot, machine, at.index);
         self.snapshot_due = Index(at.index.0 + self.settings.snapshot_every);

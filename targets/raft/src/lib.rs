@@ -94,6 +94,8 @@ impl Target for Raft {
             "recovery",
             "availability",
             "leadership",
+            "promises",
+            "log-durability",
         ];
         Profile { operations: OPERATIONS, checks, spare: Some(Settings::spare), ..KEY_VALUE }
     }

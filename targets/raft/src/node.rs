@@ -16,7 +16,9 @@ use crate::settings::Settings;
 use crate::storage::{Ballot, Growing, Snapshot, Storage};
 use crate::types::{Anchor, Index, Term};
 use crate::votes::Votes;
-use chaos_node::{Context, Nanos, Node, NodeConfig, NodeId, Observation, Request, Ticket, Timer};
+use chaos_node::{
+    Context, Nanos, Node, NodeConfig, NodeId, Observation, Promise, Request, Ticket, Timer,
+};
 use chaos_replicated::Machine;
 use std::collections::BTreeMap;
 
@@ -68,6 +70,8 @@ pub(crate) struct RaftNode {
     pub(crate) wait: Wait,
     /// The role and term that were reported last.
     pub(crate) reported: (chaos_node::Role, Term),
+    /// The ballot that was promised last.
+    promised: Option<Ballot>,
     /// The paper's commitIndex, and also lastApplied: nodes apply committed entries at once.
     pub(crate) commit: Index,
     pub(crate) machine: Machine,
@@ -96,6 +100,7 @@ impl RaftNode {
             role: Role::Follower(None),
             wait: Wait::default(),
             reported: (chaos_node::Role::Follower, Term::default()),
+            promised: None,
             commit: Index::ZERO,
             machine: Machine::default(),
             snapshot_due: Index::ZERO,
@@ -114,6 +119,12 @@ impl RaftNode {
     /// Syncs all writes, then reports the observations that waited for them.
     pub(crate) fn sync(&mut self, ctx: &mut Context<'_>) {
         self.storage.sync(ctx, self.ballot);
+        if self.promised.replace(self.ballot) != Some(self.ballot) {
+            let Ballot { term, vote } = self.ballot;
+            let vote = vote.map(|node| node.to_string());
+            ctx.promise(Promise::AtLeast("term", term.0));
+            ctx.promise(Promise::Always(&format!("vote in term {term}"), vote.as_deref()));
+        }
     }
 
     /// Borrows the leader's state together with the rest that it needs, if this node leads.
@@ -208,6 +219,9 @@ impl Node for RaftNode {
         self.snapshot_due = Index(snapshot.last.at.index.0 + self.settings.snapshot_every);
         self.report_restored(ctx, &log);
         (self.ballot, self.snapshot, self.log, self.storage) = (ballot, snapshot, log, storage);
+        if self.has(Mutant::OwnVoteForgotten) {
+            self.ballot.vote.take_if(|vote| *vote == self.id);
+        }
         self.reported = (chaos_node::Role::Follower, self.term());
         ctx.observe_role(chaos_node::Role::Follower, self.term().0);
         self.wait_for_leader(ctx);

@@ -49,6 +49,7 @@ impl ZabNode {
         if let Phase::Following(follower) = &mut self.phase {
             follower.epoch = Some(epoch);
         }
+        self.history.promise(ctx);
         self.ask_for_history(ctx, self.history.last());
     }
 
@@ -96,6 +97,7 @@ impl ZabNode {
             new.for_each(|proposal| self.history.append(proposal));
             self.history.flush(ctx);
         }
+        self.history.promise(ctx);
         self.acknowledge(ctx, epoch);
     }
 

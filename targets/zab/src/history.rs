@@ -2,7 +2,7 @@
 //! synchronized, and its history of proposals.
 
 use crate::message::{Accepted, Proposal, Zxid};
-use chaos_node::{Context, Digest, NodeId, Observation, decode, encode};
+use chaos_node::{Context, Digest, NodeId, Observation, Promise, decode, encode};
 use chaos_replicated::Journal;
 use serde::{Deserialize, Serialize};
 
@@ -54,6 +54,17 @@ impl History {
         self.facts.clear();
         ctx.observe(Observation::Restored { index: 0, term: 0, digest: Digest::EMPTY });
         (1..=self.len()).for_each(|length| ctx.observe(self.appended(length)));
+        self.promise(ctx);
+    }
+
+    /// The node follows no older leader, and holds what it got from the leader of its epoch.
+    pub(crate) fn promise(&self, ctx: &mut Context<'_>) {
+        ctx.promise(Promise::AtLeast("accepted epoch", self.accepted.epoch));
+        ctx.promise(Promise::AtLeast("current epoch", self.current));
+        ctx.promise(Promise::AtLeast(
+            &format!("proposals in epoch {}", self.current),
+            self.len() as u64,
+        ));
     }
 
     fn change(&mut self, record: Record) {

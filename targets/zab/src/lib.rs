@@ -65,6 +65,7 @@ impl Target for Zab {
             "state-machine-safety",
             "no-crash",
             "recovery",
+            "promises",
         ];
         Profile { checks, spare: Some(Settings::spare), ..KEY_VALUE }
     }

@@ -180,8 +180,11 @@ impl Run<'_> {
         let session = client.seat.number();
         if let Some(op) = client.current().filter(|_| client.recorded) {
             self.recorder.completed(now, client.seat.client, op, done);
+            if let Some(note) = done.note(client.seat.client, op) {
+                self.note(done.node, note);
+            }
         }
-        client.end(self.plan, done);
+        self.clients[index].end(self.plan, done);
         (now, session, done.kind).hash(&mut self.hash);
         if let (Some(script), Some(number)) =
             (&mut self.script, index.checked_sub(self.plan.clients.len() + 2))

@@ -5,7 +5,7 @@ use super::run::Run;
 use crate::faults::clock::Skew;
 use crate::faults::{Order, Trouble};
 use crate::network::Endpoint;
-use chaos_node::{Nanos, NodeId};
+use chaos_node::{Nanos, NodeId, Observation};
 
 impl Run<'_> {
     pub(super) fn obey(&mut self, orders: Vec<Order>) {
@@ -111,6 +111,10 @@ impl Run<'_> {
     /// Ends a node. Clients that wait for its answer see their connections break.
     pub(super) fn die(&mut self, node: NodeId) {
         let now = self.now;
+        if self.machine(node).is_unsynced() {
+            let text = "died with writes that it never synced".to_owned();
+            self.note(node, Observation::Note { topic: "disk".to_owned(), text });
+        }
         self.machine(node).kill(now);
         self.conductor.leads_no_more(node);
         self.note_crash(node);

@@ -95,7 +95,10 @@ impl Doom {
         let replaces = |action: &Action| matches!(action, Action::Rename { .. });
         match self {
             Doom::Next | Doom::ReplacesFile { among: 0 } => {
-                Some(fate.below(actions.len() as u64 + 1) as usize)
+                // A node that reports promises dies at the same places as one that does not.
+                let counts = |at: &usize| !matches!(actions.get(*at), Some(Action::Observe(it)) if it.promise().is_some());
+                let mut places = (0..=actions.len()).filter(counts);
+                places.nth(fate.below(places.clone().count() as u64) as usize)
             }
             Doom::ReplacesFile { among } if !actions.iter().any(replaces) => {
                 *among -= 1;
@@ -159,6 +162,10 @@ impl Machine {
     pub(super) fn wipe(&mut self) {
         assert!(!self.is_up(), "a node is killed before it loses its disk");
         self.disk = SimDisk::default();
+    }
+
+    pub(super) fn is_unsynced(&self) -> bool {
+        self.disk.is_unsynced()
     }
 
     pub(super) fn is_up(&self) -> bool {

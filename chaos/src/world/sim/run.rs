@@ -293,8 +293,15 @@ impl<'a> Run<'a> {
         if let Some(script) = &mut self.script {
             script.observed(node, &observation);
         }
+        if observation.promise().is_none() {
+            (self.now, node, std::mem::discriminant(&observation)).hash(&mut self.hash);
+        }
+        self.note(node, observation);
+    }
+
+    /// Adds to the trace what has no part in the course of the run.
+    pub(super) fn note(&mut self, node: NodeId, observation: Observation) {
         let time = self.now;
-        (time, node, std::mem::discriminant(&observation)).hash(&mut self.hash);
         let clock = self.machine(node).clock.at(time);
         self.trace.push(Traced { time, node, clock, observation });
     }

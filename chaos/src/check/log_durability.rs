@@ -1,0 +1,97 @@
+//! A node that reports an entry promises that the entry is on its disk. Only the leader of a later term may
+//! replace it (Raft §5.3), so the node must hold it as long as it is in the entry's term.
+//!
+//! A restarted node reports its log and then its role. A crash can hide that an entry was replaced, but then
+//! the node starts in a later term.
+
+use super::evidence::{At, Entry, restarts, was_wiped};
+use super::log::Logs;
+use chaos_node::{NodeId, Observation};
+use chaos_property::{Definition, Run, Traced, Verdict};
+use std::collections::BTreeMap;
+
+pub(super) static PROPERTY: Definition = Definition {
+    name: "log-durability",
+    about: "a node holds the entries of its present term, also after a restart",
+    demands: "A node that has reported an entry must hold it until it enters a later term, also after a \
+        restart: the leader counts on it.",
+    source: "Raft §5.3",
+    timed: false,
+    check,
+};
+
+fn check(run: &Run<'_>) -> Verdict {
+    let mut logs = Logs::default();
+    let mut latest: BTreeMap<NodeId, (Entry, &Traced)> = BTreeMap::new();
+    let mut terms = BTreeMap::new();
+    for traced in &run.execution.trace {
+        let (node, log) = (traced.node, logs.follow(traced));
+        match traced.observation {
+            Observation::Appended { index, term, digest } => {
+                if latest.get(&node).is_none_or(|(last, _)| (last.term, last.index) < (term, index))
+                {
+                    latest.insert(node, (Entry { index, term, digest }, traced));
+                }
+                continue;
+            }
+            Observation::Role { term, .. } => _ = terms.insert(node, term),
+            Observation::Truncated { .. } | Observation::Installed { .. } => {}
+            _ => continue,
+        }
+        if let Some(&(entry, got)) = latest.get(&node)
+            && terms.get(&node) == Some(&entry.term)
+            && !log.has(entry)
+            && !was_wiped(run.execution, got, traced)
+        {
+            return lost(run, entry, got, traced);
+        }
+    }
+    match latest.is_empty() {
+        true => Verdict::Unknown("no node reported an entry".to_owned()),
+        false => Verdict::Valid,
+    }
+}
+
+fn lost(run: &Run<'_>, entry: Entry, got: &Traced, without: &Traced) -> Verdict {
+    let (flaw, how) = match without.observation {
+        Observation::Role { .. } => ("lost-in-restart", "started without it"),
+        Observation::Installed { .. } => {
+            ("replaced-by-snapshot", "replaced it by an older snapshot")
+        }
+        _ => ("deleted", "deleted it"),
+    };
+    let summary = format!(
+        "{} had entry {} of term {} at {}, but {how} at {}, in the same term",
+        got.node,
+        entry.index,
+        entry.term,
+        At(got.time),
+        At(without.time)
+    );
+    let mut facts = restarts(run, got, without);
+    facts.extend([got.fact(format!("has {entry} in its log")), without.fact(how.to_owned())]);
+    Verdict::refuted(flaw, summary, facts)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::PROPERTY;
+    use crate::testing::{Trace, invalid, is_valid, judge, plan};
+    use chaos_property::Verdict;
+
+    fn after_two_entries(then: fn(&mut Trace) -> &mut Trace) -> Verdict {
+        let execution = then(Trace::new().follows(1, 1).appends(1, &[1, 1])).execution(3);
+        judge(&PROPERTY, &plan(), &execution)
+    }
+
+    #[test]
+    fn only_a_later_term_frees_a_node() {
+        is_valid(&after_two_entries(|it| it.restored_at(1, &[1, 1]).follows(1, 1)));
+        is_valid(&after_two_entries(|it| it.follows(1, 2).truncates(1, 2)));
+        is_valid(&after_two_entries(|it| it.restored(1).follows(1, 2)));
+        let flaw = |then| invalid(after_two_entries(then)).flaw;
+        assert_eq!(flaw(|it| it.restored_at(1, &[1]).follows(1, 1)), "lost-in-restart");
+        assert_eq!(flaw(|it| it.truncates(1, 2)), "deleted");
+        assert_eq!(flaw(|it| it.installs(1, &[1])), "replaced-by-snapshot");
+    }
+}

@@ -1,0 +1,29 @@
+//! Why operations were refused. No check doubts most refusals, so the reader of a summary must see them.
+
+use chaos_checker::{Event, EventType};
+use std::collections::BTreeMap;
+
+/// Reasons of a run, and words of a reason.
+const MOST: usize = 12;
+
+/// How many operations failed for each reason.
+pub(super) fn refusals(history: &[Event]) -> BTreeMap<String, u64> {
+    let mut counts = BTreeMap::new();
+    for end in history.iter().filter(|end| end.kind == EventType::Fail) {
+        let reason = general(end.error.as_deref().unwrap_or("no reason"));
+        if counts.len() < MOST || counts.contains_key(&reason) {
+            *counts.entry(reason).or_default() += 1;
+        }
+    }
+    counts
+}
+
+/// The reason without the names and numbers that differ each time.
+fn general(reason: &str) -> String {
+    let plain = |word| match str::trim_end_matches(word, |c: char| c.is_ascii_digit() || c == ':') {
+        "n" => "a node",
+        _ if word.len() > 40 || word.contains(|c: char| c.is_ascii_digit()) => "…",
+        _ => word,
+    };
+    reason.split_whitespace().take(MOST).map(plain).collect::<Vec<_>>().join(" ")
+}
