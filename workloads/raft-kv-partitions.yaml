@@ -6,7 +6,7 @@
 #     chaos run workloads/raft-kv-partitions.yaml -n 1000 --sim
 #
 about: Raft nodes under long partitions, in which a connected majority must serve
-target: raft
+target: { name: raft, options: { pre_vote: true, check_quorum: true } }   # without them, Raft does not promise it
 nodes: [3, 5]
 clients: 5
 rate: [5/s, 150/s]

@@ -29,5 +29,6 @@ faults:
   - links: { reorder: 30%, hold: 400ms, duplicate: 10%, every: 500ms, lasts: 300ms }
   - links: { reorder: 50%, hold: 1s, every: 500ms, lasts: 400ms }
   - kill: { victims: [one, majority, all, leader], every: 500ms, lasts: 50ms }
+  - kill: { victims: [one], when: { event: follower }, every: 300ms, lasts: 5ms }   # a deposed leader, while it catches up
 recovery: 3s
 failover: 2s        # messages are held back for up to 1 s

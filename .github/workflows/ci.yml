@@ -23,5 +23,14 @@ jobs:
         with:
           path: ~/.cache/chaos
           key: kernel-${{ hashFiles('kernel/*') }}
+      - run: rustup default 1.95
+      - run: pipx install mypy
       - run: .ci/run kernel
       - run: .ci/run
+  installation:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v4
+        with: { fetch-depth: 0 }
+      - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: .ci/run installation

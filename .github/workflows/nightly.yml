@@ -42,7 +42,7 @@ jobs:
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v4
-      - run: cargo run --locked --release -- mutants raft --sim --bases 3 --time 0s
+      - run: cargo run --locked --release -- mutants raft --sim -n 10000 --bases 3 --time 0s
       # Compares the checker with the definition of linearizability on many random histories of each model.
       - run: CHAOS_TEST_FACTOR=10 cargo test --locked --release -p chaos-checker --test main --test oracle
   report:

@@ -40,3 +40,52 @@ fn common_mutants_are_found_soon() {
     let table = Home::new().chaos(&args).code(0);
     assert!(table.out.contains("12 of 12 found"), "{table}");
 }
+
+/// Each bug is found by the main workload, with the words that explain it.
+#[test]
+fn bugs_are_found_before_they_do_harm() {
+    for (mutant, said) in [
+        ("own-vote-forgotten", "= nothing` at"),
+        ("ack-before-sync", "but started without it"),
+        ("no-such-key-yet", "`get` was refused with `no such key`"),
+    ] {
+        let args = [
+            "run",
+            "raft-kv",
+            "--sim",
+            "-n",
+            "40",
+            "--seed",
+            "1",
+            "--no-shrink",
+            "--mutant",
+            mutant,
+        ];
+        let ended = Home::new().chaos(&args).code(1);
+        assert!(ended.words().contains(said), "{mutant}: {ended}");
+    }
+}
+
+#[test]
+fn the_tour_finds_a_node_that_cannot_lead() {
+    let workload = "target: { name: raft, options: { snapshot_every: 5 } }\nduration: 1s\nswarm: false\n\
+                    faults: [kill: { victims: [n1], every: 500ms }]\n";
+    let run = |more: &str, mutant: &[&str]| {
+        let args = ["run", "w.yaml", "--sim", "-n", "10", "--seed", "1", "--no-shrink"];
+        Home::with(&format!("{workload}{more}")).chaos(&[&args, mutant].concat())
+    };
+    let mutant = ["--mutant", "install-stops-timer"];
+    run("", &mutant).code(0);
+    run("tour: true", &[]).code(0);
+    assert!(run("tour: true", &mutant).code(1).words().contains("cut off"));
+}
+
+#[test]
+fn refusals_are_counted_and_wiped_nodes_lose_their_data() {
+    let home = Home::with(
+        "target: raft\nnodes: 1\nswarm: false\ntimeouts: { attempt: 50ms, operation: 50ms }\nfaults: [wipe: {}]\nchecks: [linearizable]",
+    );
+    let ended =
+        home.chaos(&["run", "w.yaml", "--sim", "-n", "5", "--seed", "1", "--no-shrink"]).code(1);
+    assert!(ended.out.contains(": timed out: no connection to a node\n"), "{ended}");
+}

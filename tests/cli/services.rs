@@ -186,3 +186,14 @@ fn mistakes_in_the_description_are_named() {
         ended.code(64);
     }
 }
+
+#[test]
+fn a_line_of_a_log_can_be_a_promise() {
+    let Some(home) = home() else { return };
+    for (term, code) in [(4, 0), (2, 1)] {
+        let run = format!("echo at term 3; echo at term {term}; python3 server.py");
+        let rest = r"client: { http: { get: 'GET /${key}' } }, promises: { 'term (\d+)': term >= $1 }, patience: 60s";
+        home.write("w.yaml", &format!("target: {{ run: '{run}', {rest} }}\nnodes: 1\nduration: 100ms\nfaults: []\nchecks: [promises]"));
+        home.chaos(&["run", "w.yaml", "--no-shrink"]).code(code);
+    }
+}

@@ -76,6 +76,32 @@ fn postgres_serves_as_an_ordinary_user() {
     serves("/usr/lib/postgresql/15/bin/postgres", "workloads/postgres.yaml");
 }
 
+/// One after the other, because each needs much of the machine to start.
+#[test]
+fn applications_and_large_databases_serve_their_clients() {
+    for (program, library, workload) in [
+        ("/usr/lib/postgresql/15/bin/postgres", "psycopg2", "examples/shop/shop.yaml"),
+        ("rabbitmqctl", "pika", "rabbitmq"),
+        ("galera_recovery", "pymysql", "examples/databases/galera.yaml"),
+        ("mongod", "pymongo", "examples/databases/mongo.yaml"),
+        ("patroni", "etcd", "examples/databases/patroni.yaml"),
+    ] {
+        let library = std::path::Path::new("/usr/lib/python3/dist-packages").join(library);
+        if !namespaces() || !library.exists() || chaos_cli::process::find_program(program).is_err()
+        {
+            println!("skipped: {workload} needs {program} and {}", library.display());
+            continue;
+        }
+        // A busy machine may keep a cluster from forming.
+        let mut runs = (0..3).map(|_| {
+            let home = Home::new();
+            println!("{}", example(&home, workload, &[]));
+            home.runs("out").remove(0)
+        });
+        assert!(runs.any(|run| run["status"] == "valid"), "{workload}");
+    }
+}
+
 #[test]
 fn transactions_of_a_saved_run_are_judged_as_in_the_run() {
     if !namespaces() || !installed("/usr/lib/postgresql/15/bin/postgres") {

@@ -41,7 +41,11 @@ fn check(execution: &Execution) -> Verdict {
         return Verdict::Unknown("the faults never ended".to_owned());
     };
     let mut duels: BTreeMap<&Value, Duel<'_>> = BTreeMap::new();
-    for traced in execution.trace.iter().filter(|traced| traced.time >= healed) {
+    // In a tour, nodes are cut off again, and their ballots must fail.
+    let cuts = execution.faults.iter().filter(|fault| !fault.cut.is_empty());
+    let end = cuts.filter_map(|fault| fault.applied).filter(|at| *at > healed).min();
+    let calm = healed..end.unwrap_or(Nanos::MAX);
+    for traced in execution.trace.iter().filter(|traced| calm.contains(&traced.time)) {
         match &traced.observation {
             Observation::Ballot { decree, ballot } => {
                 let Duel(ballots) = duels.entry(decree).or_default();

@@ -253,8 +253,9 @@ impl PaxosNode {
     fn promise(&self, ctx: &mut Context<'_>, at: usize, ballot: u64) {
         let Decree { key, acceptor, .. } = &self.decrees[at];
         let accepted = acceptor.accepted.as_ref().map_or(0, |proposal| proposal.ballot);
-        ctx.promise(Promise::AtLeast(&format!("ballot of {key}"), ballot));
-        ctx.promise(Promise::AtLeast(&format!("accepted ballot of {key}"), accepted));
+        let name = ["accepted ballot of ", &key.plain()].concat();
+        ctx.promise(Promise::AtLeast(&name["accepted ".len()..], ballot));
+        ctx.promise(Promise::AtLeast(&name, accepted));
     }
 
     fn persist(&mut self, ctx: &mut Context<'_>, at: usize) {

@@ -168,7 +168,8 @@ impl Run<'_> {
             }
             Todo::Wait { until } => {
                 let ticket = client.ticket(index);
-                self.queue.push(until, Event::Elapsed { ticket });
+                // A client may learn of a broken connection just after its deadline.
+                self.queue.push(until.max(self.now), Event::Elapsed { ticket });
             }
             Todo::Done(done) => self.done(index, &done),
         }
