@@ -1,7 +1,7 @@
 //! Compares the checker with a brute-force oracle on small random histories of every model.
 //!
-//! A debug build checks few histories; `.ci/run oracle` checks 200,000 per model in a release
-//! build. `CHAOS_TEST_FACTOR` multiplies these numbers, and a filter selects models. This checks
+//! A debug build checks few histories; a release build checks 200,000 per
+//! model. `CHAOS_TEST_FACTOR` multiplies these numbers, and a filter selects models. This checks
 //! ten million histories of each kind of queue:
 //!
 //! ```sh
