@@ -145,17 +145,19 @@ static bool step(struct mm_id *mm, struct stub_data *data)
 	return data->signal == SIGTRAP && code(data) == TRAP_TRACE;
 }
 
-#define STEPS 2048
-#define LONGEST 64
+/* The most instructions of a loop: at first, and for a thread that has computed for long. One of MongoDB has 988. */
+#define SHORT 64
+#define LONG 2048
+#define STEPS(longest) (2 * (longest) + 2048)
 
-static unsigned long long states[STEPS];
+static unsigned long long states[STEPS(LONG)];
 
 /* Returns the length of the loop that the last `count` states repeat, or 0. */
-static int period(int count)
+static int period(int count, int longest)
 {
 	int length, i;
 
-	for (length = 1; length <= LONGEST; length++) {
+	for (length = 1; length <= longest; length++) {
 		for (i = length; i < count && states[i] == states[i - length]; i++)
 			;
 		if (i == count)
@@ -166,27 +168,40 @@ static int period(int count)
 
 enum thread { COMPUTES, SPINS, NEEDS_KERNEL };
 
-/* Finds out what the thread does. One that spins then stands at the one state of its loop. */
-static enum thread examine(struct mm_id *mm, struct stub_data *data)
+/* The place of a loop at which its thread stops. It differs each time, because the thread may hold a lock there. */
+static int stop(int length)
 {
-	unsigned long long least;
-	int length, i;
+	static unsigned long long spins;
+	unsigned long long hash, least = ~0ULL;
+	int place = 0, i;
 
-	for (i = 0; i < STEPS; i++) {
+	spins++;
+	for (i = 0; i < length; i++) {
+		/* One state may occur twice in a loop, but the whole loop from there on does not. */
+		hash = mix(spins, states + i, length);
+		if (hash < least)
+			least = hash, place = i;
+	}
+	return place;
+}
+
+/* Finds out what the thread does. One that spins then stands at the one state of its loop. */
+static enum thread examine(struct mm_id *mm, struct stub_data *data, int longest)
+{
+	int length, place, i;
+
+	for (i = 0; i < STEPS(longest); i++) {
 		if (!step(mm, data))
 			return NEEDS_KERNEL;
 		states[i] = state(data);
 		/* Most threads compute, and should not wait for this. */
-		if (i == 2 * LONGEST && !period(i))
+		if (i == 2 * longest && !period(i, longest))
 			return COMPUTES;
 	}
-	length = period(STEPS);
+	length = period(i, longest);
 	if (!length)
 		return COMPUTES;
-	least = states[0];
-	for (i = 1; i < length; i++)
-		least = states[i] < least ? states[i] : least;
-	while (state(data) != least)
+	for (place = stop(length); (i - 1) % length != place; i++)
 		if (!step(mm, data))
 			return NEEDS_KERNEL;
 	return SPINS;
@@ -208,7 +223,7 @@ static void run(struct mm_id *mm, struct stub_data *data)
 		else if (patience && used_by(mm) - start > patience * 1000 * MS)
 			chaos_give_up(patience);
 
-		switch (examine(mm, data)) {
+		switch (examine(mm, data, wait > 100 * MS ? LONG : SHORT)) {
 		case SPINS:
 			data->signal = SIGALRM;
 			/* It probably spins again at once. */

@@ -355,12 +355,7 @@ impl Campaign {
         results: &mut Results,
     ) {
         // On real processes a trial takes as long as the run.
-        let (kinds, limit) = match (world.is_quick(), world.is_deterministic()) {
-            (true, _) => (8, Duration::from_secs(3)),
-            // No trial is wasted on luck.
-            (false, true) => (3, Duration::from_secs(60)),
-            (false, false) => (3, Duration::from_secs(30)),
-        };
+        let kinds = if world.is_quick() { 8 } else { 3 };
         for run in results.first_of_each_kind().into_iter().take(kinds) {
             let (workload, seed) = (run.workload.clone(), run.seed);
             let mut emit = |size| {
@@ -368,7 +363,7 @@ impl Campaign {
                 results.emit(&CampaignEvent::Shrinking { workload, seed, size });
             };
             emit(None);
-            let deadline = Deadline::after(limit, interrupt);
+            let deadline = Deadline::for_shrinking(world, interrupt);
             let mut progress = |plan: &Plan| emit(Some(Size::of(plan)));
             let (shrunk, unsaved) =
                 self.shrink(run, world, targets, (&deadline, interrupt), &mut progress);

@@ -13,19 +13,8 @@ use chaos::world::World;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// How long to look for a seed that fails, and then to shrink the plan.
-#[derive(Clone, Copy)]
-pub(super) struct Limits {
-    search: Duration,
-    shrinking: Duration,
-}
-
-impl Limits {
-    const SIMULATOR: Limits =
-        Limits { search: Duration::from_secs(6), shrinking: Duration::from_secs(4) };
-    const EXACT: Limits =
-        Limits { search: Duration::from_secs(30), shrinking: Duration::from_secs(60) };
-}
+/// How long to look for a seed that fails: in the simulator, and in exact runs.
+const SEARCH: [Duration; 2] = [Duration::from_secs(6), Duration::from_secs(30)];
 
 /// A failure that was found again, and made smaller.
 pub(super) struct Again<'t> {
@@ -45,9 +34,9 @@ pub(super) fn again<'t>(
 ) -> Option<Again<'t>> {
     let simulator = WorldOptions { sim: true, ..WorldOptions::default() };
     let exact = WorldOptions { exact: true, ..WorldOptions::default() };
-    [(simulator, Limits::SIMULATOR), (exact, Limits::EXACT)].into_iter().find_map(
-        |(options, limits)| again_in(options, plan, kind, targets, (interrupt, limits), progress),
-    )
+    [simulator, exact].into_iter().zip(SEARCH).find_map(|(options, limit)| {
+        again_in(options, plan, kind, targets, (interrupt, limit), progress)
+    })
 }
 
 fn again_in<'t>(
@@ -55,7 +44,7 @@ fn again_in<'t>(
     plan: &Plan,
     kind: &str,
     targets: &'t Targets,
-    (interrupt, limits): (&Interrupt, Limits),
+    (interrupt, limit): (&Interrupt, Duration),
     progress: &mut dyn FnMut(&Plan),
 ) -> Option<Again<'t>> {
     let needs = WorldNeeds {
@@ -66,16 +55,16 @@ fn again_in<'t>(
         sizes: BTreeSet::from([plan.nodes]),
     };
     let world = needs.deterministic(targets).ok()??;
-    let search = Deadline::after(limits.search, interrupt);
+    let search = Deadline::after(limit, interrupt);
     let plan = another_seed(plan, kind, &*world, targets, &search)?;
-    let deadline = Deadline::after(limits.shrinking, interrupt);
+    let deadline = Deadline::for_shrinking(&*world, interrupt);
     let shrunk = shrink(&plan, kind, &*world, targets, &deadline, progress);
     shrunk.execution.is_some().then_some(Again { world, options, shrunk })
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Duration, Limits, WorldOptions, again_in};
+    use super::{Duration, WorldOptions, again_in};
     use crate::targets;
     use chaos::plan::Size;
     use chaos::shrink::Interrupt;
@@ -89,10 +78,10 @@ mod tests {
             let kind = "linearizable: stale-or-lost-value";
             // However busy the machine is.
             let patience = Duration::from_secs(600);
-            let limits = Limits { search: patience, shrinking: patience };
-            let limits = (&Interrupt::default(), limits);
+            let limit = Limits { search: patience, shrinking: patience };
+            let limit = (&Interrupt::default(), limit);
             let options = WorldOptions { sim: true, ..WorldOptions::default() };
-            let found = again_in(options, &plan, kind, &targets, limits, &mut |_| {})?;
+            let found = again_in(options, &plan, kind, &targets, limit, &mut |_| {})?;
             Some((plan, found.shrunk.plan))
         };
         let raft = "

@@ -98,7 +98,9 @@ impl Batch for Runs<'_> {
         let useless = self.is_useless(&execution);
         let folder = self.campaign.folders.choose(&plan, status);
         let saves = status == Status::Invalid || folder.is_some();
-        let execution = if saves { self.world.record(&plan, execution) } else { execution };
+        let stop = || self.interrupt.is_set();
+        let execution =
+            if saves { self.world.record_unless(&plan, execution, &stop) } else { execution };
         let world = &self.campaign.options.world;
         let (run, unsaved) = self.campaign.save(&plan, &execution, outcomes, folder, world);
         let mut results = self.results();

@@ -170,12 +170,21 @@ impl World for Exact {
         });
     }
 
-    /// Executes the plan again, and notes whether the same happened.
     fn record(&self, plan: &Plan, execution: Execution) -> Execution {
+        self.record_unless(plan, execution, &|| false)
+    }
+
+    /// Executes the plan again, and notes whether the same happened.
+    fn record_unless(
+        &self,
+        plan: &Plan,
+        execution: Execution,
+        stop: &dyn Fn() -> bool,
+    ) -> Execution {
         if execution.phases.ready.is_none() {
             return execution;
         }
-        let Some(again) = self.run(plan, &|| false) else { return execution };
+        let Some(again) = self.run(plan, stop) else { return execution };
         let Inventory { kernel, programs } = self.inventory.clone();
         let exact = Exactness { repeat: Repeat::of(&execution, &again), kernel, programs };
         Execution { exact: Some(exact), ..execution }

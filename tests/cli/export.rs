@@ -51,8 +51,7 @@ fn exported_histories_keep_their_verdict() {
         }
     }
     let edn = fs::read_to_string(home.path().join("bad.jepsen")).expect("the export");
-    let first = "{:type :invoke, :f :cas, :value [\"k2\" [nil \"1\"]], :process 0, \
-                 :time 170559954, :index 0}";
+    let first = r#"{:type :invoke, :f :put, :value ["k3" "\"1\\8\n\t\u001b\u2028}, :type é"], :process 0, :time 216947392, :index 0}"#;
     assert_eq!(edn.lines().next(), Some(first));
     // Knossos takes the value of a write from its completion.
     assert!(!edn.contains(":f :put, :value [\"k1\" nil]"), "{edn}");

@@ -20,7 +20,8 @@ fn campaign() -> &'static (Home, PathBuf, PathBuf) {
     static CAMPAIGN: OnceLock<(Home, PathBuf, PathBuf)> = OnceLock::new();
     CAMPAIGN.get_or_init(|| {
         let workload = fs::read_to_string(repository("workloads/raft-kv.yaml"));
-        let home = Home::with(&workload.expect("a workload"));
+        // Filters need several keys.
+        let home = Home::with(&workload.expect("a workload").replace("keys: [3, 1]", "keys: 3"));
         let mutant = ["--mutant", "deposed-leader-read", "--until-fail", "--no-shrink"];
         let run = ["run", "w.yaml", "--sim", "--seed", "22", "-j", "1"];
         home.chaos(&[&run[..], &mutant].concat()).code(1);

@@ -323,6 +323,11 @@ fn no_steps(steps: &usize) -> bool {
 }
 
 impl Size {
+    /// Whether a person can follow such a case.
+    pub fn is_readable(&self) -> bool {
+        self.operations <= 10 && self.faults <= 3
+    }
+
     pub fn of(plan: &Plan) -> Size {
         let planned: usize = plan.clients.iter().map(|client| client.operations.len()).sum();
         Size {

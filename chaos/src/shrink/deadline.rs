@@ -1,5 +1,6 @@
 //! When work has to stop.
 
+use crate::world::World;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -23,12 +24,35 @@ impl Interrupt {
 pub struct Deadline {
     /// An overflowing deadline means no deadline.
     end: Option<Instant>,
+    /// An earlier end for a case that is small enough to read.
+    enough: Option<Instant>,
     interrupt: Interrupt,
 }
 
 impl Deadline {
     pub fn after(limit: Duration, interrupt: &Interrupt) -> Deadline {
-        Deadline { end: Instant::now().checked_add(limit), interrupt: interrupt.clone() }
+        Deadline {
+            end: Instant::now().checked_add(limit),
+            enough: None,
+            interrupt: interrupt.clone(),
+        }
+    }
+
+    /// How long a campaign shrinks a failure: briefly, but on while no person could read the case.
+    pub fn for_shrinking(world: &dyn World, interrupt: &Interrupt) -> Deadline {
+        let (enough, most) = match (world.is_quick(), world.is_deterministic()) {
+            (true, _) => (3, 20),
+            (false, true) => (30, 110),
+            // More time would go to luck.
+            (false, false) => (30, 30),
+        };
+        let enough = Instant::now().checked_add(Duration::from_secs(enough));
+        Deadline { enough, ..Deadline::after(Duration::from_secs(most), interrupt) }
+    }
+
+    /// Whether the time for a small case is over.
+    pub(super) fn is_enough(&self) -> bool {
+        self.enough.is_some_and(|enough| Instant::now() >= enough)
     }
 
     /// A deadline that leaves some time for what comes after it.
@@ -36,7 +60,7 @@ impl Deadline {
     pub fn earlier(&self, by: Duration) -> Deadline {
         // An end before the first instant is over, too.
         let end = self.end.map(|end| end.checked_sub(by).unwrap_or_else(Instant::now));
-        Deadline { end, interrupt: self.interrupt.clone() }
+        Deadline { end, ..self.clone() }
     }
 
     pub fn is_over(&self) -> bool {

@@ -71,6 +71,8 @@ struct Shrinker<'a> {
     /// Whether the plan's script itself was violated. Then its steps are the promise that clusters of
     /// this size must keep, and only what follows the failure can be removed.
     promised: bool,
+    /// Whether trials are so cheap that candidates which seldom fail are worth them.
+    is_quick: bool,
 }
 
 /// The result of a search.
@@ -143,7 +145,12 @@ impl Search<'_> {
         let mut before = usize::MAX;
         while !self.shrinker.promised && size(&self.plan) < before && !self.over() {
             before = size(&self.plan);
-            time::focus(self);
+            if self.shrinker.is_quick {
+                time::focus(self);
+            } else {
+                time::end(self);
+                operations::remove(self);
+            }
             faults::remove(self);
             time::end(self);
             steps::remove(self);

@@ -85,7 +85,14 @@ fn shrunk(plan: &Plan, oracle: &dyn Oracle) -> Smallest {
 }
 
 fn shrinker<'a>(oracle: &'a dyn Oracle, progress: &'a mut dyn FnMut(&Plan)) -> Shrinker<'a> {
-    Shrinker { oracle, expired: &|| false, seen: Nanos::MAX, progress, promised: false }
+    Shrinker {
+        oracle,
+        expired: &|| false,
+        seen: Nanos::MAX,
+        progress,
+        promised: false,
+        is_quick: true,
+    }
 }
 
 fn values(plan: &Plan) -> BTreeSet<String> {

@@ -9,14 +9,14 @@
 use super::Deadline;
 use super::{Failure, Oracle, Shrinker, reseeded, witness};
 use crate::check::{Verdict, Violation, check, is_same_kind};
-use crate::plan::{Plan, Property};
+use crate::plan::{Plan, Property, Size};
 use crate::targets::Targets;
 use crate::world::{Batch, World};
 use chaos_checker::Budget;
 use chaos_node::Nanos;
 use chaos_property::Execution;
 use serde::{Deserialize, Serialize};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
@@ -76,7 +76,12 @@ pub fn shrink(
         true => deadline.clone(),
         false => deadline.earlier(began.elapsed()),
     };
-    let expired = || search.is_over();
+    let is_small = AtomicBool::new(false);
+    let expired = || search.is_over() || (is_small.load(Ordering::Relaxed) && search.is_enough());
+    let progress = &mut |plan: &Plan| {
+        is_small.store(Size::of(plan).is_readable(), Ordering::Relaxed);
+        progress(plan);
+    };
     let budget = Budget { expired: &expired, ..Budget::default() };
     let evidence =
         violation(plan, &execution, kind, &budget).map(|it| it.evidence).unwrap_or_default();
@@ -89,8 +94,16 @@ pub fn shrink(
     };
     let cut = candidates.first(cuts.len(), &|index| cuts[index].clone());
     let (start, seen) = cut.map_or((plan, seen), |cut| (&cuts[cut.index], cut.seen));
+    progress(start);
     let promised = checks(kind) == [Property::SCRIPT];
-    let shrinker = Shrinker { oracle: &candidates, expired: &expired, seen, progress, promised };
+    let shrinker = Shrinker {
+        oracle: &candidates,
+        expired: &expired,
+        seen,
+        progress,
+        promised,
+        is_quick: world.is_quick(),
+    };
     let found = super::search(start, shrinker);
     let replays = match (world.is_deterministic(), found.plan == *plan) {
         (true, _) => None,

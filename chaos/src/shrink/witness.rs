@@ -28,13 +28,11 @@ pub(super) fn candidates(plan: &Plan, execution: &Execution, evidence: &Evidence
         }
         Plan { clients, ..plan.clone() }
     };
-    let before = start.saturating_sub(5)..start;
-    let mut plans = vec![
-        with(&|_| false),
-        with(&|at| before.contains(&at)),
-        with(&|at| at >= before.start),
-        with(&|_| true),
-    ];
+    // The evidence begins with a state, which the last acknowledged writes before it made.
+    let wrote = |at: &usize| related[*at].0.ok().is_some() && related[*at].0.call.f != plan.read;
+    let writes = |count| (0..start).rev().filter(wrote).take(count).collect::<Vec<_>>();
+    let few = [0, 1, 4, 16].map(writes).map(|writes| with(&|at| writes.contains(&at)));
+    let mut plans: Vec<Plan> = few.into_iter().chain([with(&|_| true)]).collect();
     plans.dedup();
     plans
 }

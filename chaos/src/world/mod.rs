@@ -33,6 +33,16 @@ pub trait World: Sync {
 
     /// Returns the execution as it is saved: the simulator adds the messages between nodes.
     fn record(&self, plan: &Plan, execution: Execution) -> Execution;
+
+    /// The same, but gives up what takes long when `stop` says so.
+    fn record_unless(
+        &self,
+        plan: &Plan,
+        execution: Execution,
+        _stop: &dyn Fn() -> bool,
+    ) -> Execution {
+        self.record(plan, execution)
+    }
 }
 
 /// Plans to execute, and what to do with their executions.
