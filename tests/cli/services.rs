@@ -197,3 +197,30 @@ fn a_line_of_a_log_can_be_a_promise() {
         home.chaos(&["run", "w.yaml", "--no-shrink"]).code(code);
     }
 }
+
+/// Consumers die all the time, and a new one takes longer to start than an operation may take.
+#[test]
+fn the_start_of_a_client_program_does_not_count() {
+    let Some(home) = home() else { return };
+    home.write(
+        "client.py",
+        r#"
+import json, os, sys, time
+time.sleep(1.5)
+for request in map(json.loads, sys.stdin):
+    if request["f"] == "enqueue": os.makedirs("q/" + request["value"])
+    if request["f"] == "ack": os.rmdir("q/" + request["value"])
+    first = min(os.listdir("q"), default=None) if request["f"] == "dequeue" else None
+    print(json.dumps({"id": request["id"], "ok": first}), flush=True)
+"#,
+    );
+    home.write("w.yaml", "target: { run: sleep 99, client: python3 client.py, api: queue, patience: 60s }\nnodes: 1\nclients: 1\nkeys: 1\nfaults: []\noperations: { enqueue: 1, abandon: 1 }");
+    // A busy machine may delay one start more than another.
+    let mut runs = (0..5).map(|run| {
+        let _ = fs::remove_dir_all(home.path().join("q"));
+        fs::create_dir(home.path().join("q")).expect("room");
+        home.chaos(&["run", "w.yaml", "--seed", "1", "--no-shrink", "--out", &run.to_string()]);
+        home.runs(&run.to_string()).remove(0)
+    });
+    assert!(runs.any(|run| run["status"] == "valid" && run["operations"]["info"] == 0));
+}

@@ -5,7 +5,7 @@
 //! never do.
 
 use super::Workload;
-use crate::faults::{SHORTEST, Source, When};
+use crate::faults::{SHORTEST, Source, When, upgrade};
 use crate::plan::{Moment, PlannedFault};
 use chaos_node::{Nanos, Rng};
 
@@ -58,7 +58,8 @@ pub(super) fn plan(workload: &Workload, seed: u64) -> Vec<PlannedFault> {
 /// the workload says, or very briefly. Brief strikes find what a node forgets while others still
 /// remember it. Draws the same number of times in every case.
 fn strengthen(source: &Source, rng: &mut Rng) -> Option<Source> {
-    let on = rng.chance(ON);
+    // A workload with a new version is about that version.
+    let on = rng.chance(ON) || source.kind == upgrade::KIND.name;
     let every = scale(source.every, rng.within(50..=200));
     let (blink, short, long) = (rng.chance(BLINK), rng.within(2..=20), rng.within(50..=200));
     let lasts = scale(source.lasts, if blink { short } else { long });

@@ -165,6 +165,7 @@ impl HistoryBuilder {
     }
 
     /// Counts an event that is left out, so that the others keep their positions.
+    #[inline]
     pub fn skip(&mut self) {
         self.events += 1;
     }

@@ -1,4 +1,4 @@
-//! A history that does not fit in memory is read several times, and each time a part of its keys is judged. It is
+//! A history that is large for the memory is dealt by key into temporary files, and each is judged alone. It is
 //! linearizable if each key is (M. Herlihy and J. Wing, *Linearizability*, 1990, theorem 1).
 
 use super::progress::Progress;
@@ -7,30 +7,36 @@ use crate::cli::exit::{Blame, ExitCode, Failure};
 use crate::memory;
 use anyhow::Context;
 use chaos_checker::history::Events;
-use chaos_checker::{Event, EventType, Format, History, HistoryBuilder, HistoryError, Kind, Value};
+use chaos_checker::{Event, EventType, Format, History, HistoryBuilder, Kind, Nanos, Value};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
-use std::io::{BufRead, Read};
+use std::io::{BufRead, BufReader, BufWriter, Read, Seek, Write};
 use std::path::Path;
 use std::time::Instant;
 
 /// A history in memory is at most so many times as large as its file, while it grows.
 const GROWTH: u64 = 4;
 
-/// A part of this size always fits.
-const SMALL: u64 = 64 << 20;
+/// A history may take the memory that is left, within these bounds.
+const ROOM: (u64, u64) = (64 << 20, 2 << 30);
+
+/// How much of the file a part has, if keys are alike.
+const PART: u64 = 8 << 20;
+
+/// Each part is an open file.
+const MOST_PARTS: u64 = 512;
 
 /// In how many parts the history must be judged to fit in memory. Only JSON lines can have more than one.
 pub(super) fn needed(path: &Path) -> u64 {
-    let Ok(mut file) = File::open(path) else { return 1 };
+    let Ok(file) = File::open(path) else { return 1 };
     let length = file.metadata().map_or(0, |file| if file.is_file() { file.len() } else { 0 });
-    let parts = (length * GROWTH).div_ceil(memory::left().max(SMALL));
-    if parts <= 1 {
+    if length * GROWTH <= memory::left().clamp(ROOM.0, ROOM.1) {
         return 1;
     }
+    let parts = length.div_ceil(PART).min(MOST_PARTS);
     let mut start = Vec::new();
-    let is_read = file.by_ref().take(1 << 10).read_to_end(&mut start).is_ok();
+    let is_read = file.take(1 << 10).read_to_end(&mut start).is_ok();
     if is_read && Format::guess(&start) == Format::JsonLines { parts } else { 1 }
 }
 
@@ -44,16 +50,16 @@ pub(super) fn check(
 ) -> Result<Option<ExitCode>, Failure> {
     let (expired, progress) = (|| start.elapsed() > options.limit, Progress::default());
     let mut found: Option<(Kind, Answer)> = None;
-    for part in 0..parts {
-        let has = |key: Option<&Value>| key.is_none_or(|key| hash(key) % parts == part);
-        let file = source::open(path, &progress).with_context(|| path.display().to_string());
-        let Ok(history) = select(file.usage()?, &has) else { return Ok(None) };
+    let file = source::open(path, &progress).with_context(|| path.display().to_string());
+    let Some(parts) = deal(file.usage()?, parts) else { return Ok(None) };
+    for part in parts {
+        let Some(history) = collect(part) else { return Ok(None) };
         if history.is_empty() {
             continue;
         }
         progress.judging(&history);
         let model = model.map_or_else(|| detect(path, Format::JsonLines, &history), Ok);
-        let (Ok(Model::Sequential(kind)), true) = (model, all_have_keys(&history)) else {
+        let Ok(Model::Sequential(kind)) = model else {
             return Ok(None);
         };
         if !kind.has_initial() || found.as_ref().is_some_and(|(other, _)| *other != kind) {
@@ -77,42 +83,49 @@ fn hash(key: &Value) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(key)
 }
 
-fn all_have_keys(history: &History) -> bool {
-    history.operations().iter().all(|operation| operation.key.is_some())
+/// Deals the events to so many files. `None` if an operation has no key, there is no room, or the history has
+/// a mistake, which reading it whole reports.
+fn deal(file: impl BufRead, parts: u64) -> Option<Vec<File>> {
+    let files = (0..parts).map(|_| tempfile::tempfile().ok().map(BufWriter::new));
+    let (mut files, mut events) = (files.collect::<Option<Vec<_>>>()?, Events::new(file));
+    // The part of each client's open operation: completions need no key.
+    let mut open: BTreeMap<u64, u64> = BTreeMap::new();
+    for number in 0_u64.. {
+        let Some(event) = events.next() else { break };
+        let Event { index, time, process, kind, f, key, value, .. } = event.ok()?;
+        let part = match (kind, open.remove(&process)) {
+            (EventType::Invoke, Some(_)) => return None,
+            (EventType::Invoke, None) => {
+                *open.entry(process).or_insert(hash(key.as_ref()?) % parts)
+            }
+            (_, part) => part?,
+        };
+        let file = &mut files[part as usize];
+        let row = (number, events.line(), index, time.0, process, kind, f, key, value);
+        serde_json::to_writer(&mut *file, &row).ok()?;
+        file.write_all(b"\n").ok()?;
+    }
+    files.into_iter().map(|file| file.into_inner().ok()).collect()
 }
 
-/// Reads the operations with certain keys.
-fn select(
-    file: impl BufRead,
-    has: &dyn Fn(Option<&Value>) -> bool,
-) -> Result<History, HistoryError> {
-    let (mut builder, mut events) = (HistoryBuilder::default(), Events::new(file));
-    // Whether the open operation of each client is among them: completions need no key.
-    let mut open: BTreeMap<u64, bool> = BTreeMap::new();
-    while let Some(event) = events.next().transpose()? {
-        match belongs(&event, has, &mut open) {
-            true => builder.push(events.line(), event)?,
-            false => builder.skip(),
-        }
+/// Reads a part. Its events keep the numbers that they have in the whole history.
+fn collect(mut part: File) -> Option<History> {
+    part.rewind().ok()?;
+    let (mut builder, mut next) = (HistoryBuilder::default(), 0_u64);
+    for row in BufReader::new(part).lines() {
+        let (number, line, index, time, process, kind, f, key, value) =
+            serde_json::from_str(&row.ok()?).ok()?;
+        (next..number).for_each(|_| builder.skip());
+        next = number + 1;
+        let time = Nanos(time);
+        builder
+            .push(
+                line,
+                Event { index, time, process, kind, f, key, value, error: None, node: None },
+            )
+            .ok()?;
     }
-    Ok(builder.finish())
-}
-
-/// An event that contradicts another one belongs to the same part, so that the mistake is reported.
-fn belongs(
-    event: &Event,
-    has: &dyn Fn(Option<&Value>) -> bool,
-    open: &mut BTreeMap<u64, bool>,
-) -> bool {
-    match event.kind {
-        EventType::Invoke => {
-            let is_ours = has(event.key.as_ref());
-            open.insert(event.process, is_ours) == Some(true) || is_ours
-        }
-        EventType::Ok | EventType::Fail | EventType::Info => {
-            open.remove(&event.process).unwrap_or(true)
-        }
-    }
+    Some(builder.finish())
 }
 
 #[cfg(test)]
@@ -132,8 +145,8 @@ mod tests {
         ]
         .concat();
         for (key, expected, event) in [("x", "put x 1", 2), ("y", "get y → 7", 3)] {
-            let has = |found: Option<&Value>| found == Some(&Value::from(key));
-            let history = select(text.as_bytes(), &has).unwrap();
+            let mut parts = deal(text.as_bytes(), 64).unwrap();
+            let history = collect(parts.remove((hash(&key.into()) % 64) as usize)).unwrap();
             let [operation] = history.operations() else { panic!("{key}") };
             assert_eq!(
                 (operation.to_string().as_str(), operation.complete_index),
@@ -145,7 +158,6 @@ mod tests {
             &line(3, "invoke", "get", r#","key":"x""#),
             &line(3, "invoke", "get", r#","key":"y""#),
         ];
-        let x = select(twice.concat().as_bytes(), &|key| key == Some(&Value::from("x")));
-        assert!(x.unwrap_err().to_string().contains("is still open"));
+        assert!(deal(twice.concat().as_bytes(), 64).is_none());
     }
 }

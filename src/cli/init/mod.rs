@@ -133,6 +133,8 @@ target:
   # It must listen on $CHAOS_PORT, and keep its files in $CHAOS_DATA.
 {start}  # How long the start may take.
   patience: 30s
+  # Variables of your environment that nodes need.
+  # env: [TOKEN]
   api: {api}
   client:{client}{nodes}rate: 50/s
 duration: 5s

@@ -117,6 +117,11 @@ impl Project {
             part.nodes = service["deploy"]["replicas"].as_u64().unwrap_or(1);
             part.exports = exports(&service["environment"], &hosts.join("|"));
             if let Some((run, keys)) = image(service) {
+                if service["volumes"].to_string().contains("initdb") {
+                    self.notes.push(format!(
+                        "the service `{name}` starts without its scripts: add them to its `run`"
+                    ));
+                }
                 if !command.is_empty() {
                     self.notes.push(format!(
                         "the service `{name}` starts without the flags of its `command`"

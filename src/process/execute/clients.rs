@@ -32,6 +32,7 @@ impl Worker {
 
     /// Does an operation and records it.
     pub(super) async fn operation(&mut self, planned: &PlannedOperation) -> Done {
+        self.talker.revive().await;
         let stage = self.talker.stage.clone();
         let (client, op) = (self.seat.client, &planned.op);
         stage.recorder.borrow_mut().invoked(stage.arena.now(), client, op);
@@ -55,11 +56,16 @@ pub(super) struct Talker {
     links: BTreeMap<NodeId, Link>,
     /// The client is a program of the user's.
     pub(super) has_program: bool,
+    /// How long that program took to start.
+    pub(super) start: Nanos,
     /// How long the last attempt took.
     pub(super) last_answer: Nanos,
     /// Whether it got a final answer.
     pub(super) was_answered: bool,
 }
+
+/// A client program talks to all nodes.
+const ALL_NODES: NodeId = NodeId(0);
 
 /// A way to a node.
 enum Link {
@@ -92,6 +98,7 @@ impl Talker {
             has_program: program.is_some(),
             stage,
             links: BTreeMap::new(),
+            start: Nanos::ZERO,
             last_answer: Nanos::ZERO,
             was_answered: false,
         }
@@ -101,6 +108,18 @@ impl Talker {
     pub(super) fn complaint(&self) -> Option<String> {
         let Link::Program(program) = self.links.values().next()? else { return None };
         Some(format!("; the client printed: {}", program.last_error()?))
+    }
+
+    /// Starts a client program anew if it ended or hangs, and gives it its time. No operation may time out
+    /// because of that.
+    async fn revive(&mut self) {
+        if self.has_program
+            && !self.links.get(&ALL_NODES).is_some_and(Link::is_usable)
+            && let Ok(link) = self.connect(NodeId(1)).await
+        {
+            self.links.insert(ALL_NODES, link);
+            tokio::time::sleep(self.start.into()).await;
+        }
     }
 
     /// Closes all connections, and kills a client program.
@@ -155,8 +174,7 @@ impl Talker {
 
     async fn attempt(&mut self, node: NodeId, request: Request, until: Nanos) -> Attempt {
         let limit = self.stage.instant(until);
-        // A client program talks to all nodes.
-        let place = if self.has_program { NodeId(0) } else { node };
+        let place = if self.has_program { ALL_NODES } else { node };
         let mut link = match self.links.remove(&place).filter(Link::is_usable) {
             Some(link) => link,
             None => match timeout_at(limit, self.connect(node)).await {

@@ -6,7 +6,7 @@ use super::clients::Worker;
 use super::stage::Stage;
 use chaos::plan::PlannedOperation;
 use chaos_checker::EventType;
-use chaos_node::{LOCK, Nanos, NodeId, Op, QUEUE, Value};
+use chaos_node::{LOCK, Nanos, NodeId, Op, Value};
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
@@ -28,23 +28,32 @@ pub(super) struct Holder {
     worker: Worker,
     /// The release of a lock that it may still hold.
     unreleased: Option<PlannedOperation>,
+    /// It may have a message that it will not finish.
+    holds_message: bool,
 }
 
 impl Holder {
     pub(super) fn new(stage: Rc<Stage>, worker: Worker) -> Holder {
-        Holder { stage, worker, unreleased: None }
+        Holder { stage, worker, unreleased: None, holds_message: false }
     }
 
-    fn has_api(&self, name: &str) -> bool {
-        self.stage.runner.system().is_some_and(|system| system.profile().name == name)
+    fn can(&self, f: &str) -> bool {
+        self.stage
+            .runner
+            .system()
+            .is_some_and(|it| it.profile().operation(f).is_some() && it.can(f))
+    }
+
+    fn has_locks(&self) -> bool {
+        self.stage.runner.system().is_some_and(|system| system.profile().name == LOCK.name)
     }
 
     /// Does an operation and those that follow from it.
     pub(super) async fn operation(&mut self, planned: &PlannedOperation) -> Done {
         match planned.op.f.as_str() {
-            "enqueue" if self.has_api(QUEUE.name) => self.produce(planned).await,
-            "dequeue" | "abandon" if self.has_api(QUEUE.name) => self.consume(planned).await,
-            "acquire" if self.has_api(LOCK.name) => self.lock(planned).await,
+            "enqueue" if self.can("dequeue") => self.produce(planned).await,
+            "dequeue" | "abandon" if self.can("dequeue") => self.consume(planned).await,
+            "acquire" if self.has_locks() => self.lock(planned).await,
             _ => self.worker.operation(planned).await,
         }
     }
@@ -67,18 +76,27 @@ impl Holder {
             }
             _ => false,
         };
-        if !is_finished {
-            // A queue keeps a message for its consumer as long as that lives.
-            self.worker.talker.hang_up();
+        self.holds_message |= !is_finished && self.can("ack");
+        // The start of a new client must not count against the time to recover.
+        if self.stage.conduct(|run, _| run.is_under_way()) {
+            self.give_back();
         }
         done
+    }
+
+    /// Lets the consumer die if it may hold a message, because a queue keeps that for it as long as it lives.
+    /// Returns whether it died.
+    fn give_back(&mut self) -> bool {
+        if self.holds_message {
+            self.worker.talker.hang_up();
+        }
+        std::mem::take(&mut self.holds_message)
     }
 
     /// Returns whether the message may be gone from its queue.
     async fn ack(&mut self, ack: PlannedOperation, node: NodeId) -> bool {
         let ack = PlannedOperation { first: Some(node), stays: true, ..ack };
-        let has_acks = self.stage.runner.system().is_some_and(|system| system.can("ack"));
-        if has_acks && self.worker.operation(&ack).await.kind == EventType::Fail {
+        if self.can("ack") && self.worker.operation(&ack).await.kind == EventType::Fail {
             return false;
         }
         let mut messages = self.stage.unfinished.borrow_mut();
@@ -89,11 +107,13 @@ impl Holder {
 
     /// Empties all queues. Waits for missing messages until none has come for the time to recover.
     pub(super) async fn drain(&mut self) {
-        if !self.has_api(QUEUE.name) {
+        if !self.can("dequeue") {
             return;
         }
         let stage = self.stage.clone();
         let owed = || stage.unfinished.borrow().owed.len();
+        // A message that this client took along needs its time to come back, but not for ever.
+        let mut deaths = 0..3;
         let mut progress = stage.arena.now();
         for node in (1..=stage.plan.serving()).map(NodeId).cycle() {
             let (began, before, mut is_empty) = (stage.arena.now(), owed(), true);
@@ -101,7 +121,7 @@ impl Holder {
                 let read = PlannedOperation { first: Some(node), ..stage.plan.read_of(key) };
                 is_empty &= self.consume(&read).await.value == Value::Nil;
             }
-            if owed() < before {
+            if (self.give_back() && deaths.next().is_some()) || owed() < before {
                 progress = stage.arena.now();
             }
             if (is_empty && owed() == 0) || began >= progress + stage.plan.recovery {

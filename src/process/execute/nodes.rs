@@ -265,7 +265,7 @@ async fn start_some(stage: &Rc<Stage>, some: &[NodeId], announces: bool) -> Resu
 /// The end of a node's log, for a sentence about the node: the last line that names an error, if it
 /// is near the end.
 pub(super) fn log_end(last_words: &str) -> String {
-    const NEAR: usize = 20;
+    const NEAR: usize = 40;
     let mut lines = last_words.lines().rev().take(NEAR);
     let error = lines.find(|line| ["rror: ", "xception: "].iter().any(|word| line.contains(word)));
     match error.or(last_words.lines().last()) {

@@ -59,9 +59,12 @@ pub(super) async fn clients(stage: &Rc<Stage>) -> Result<(Vec<Holder>, Holder), 
         starting.spawn_local(async move {
             let mut worker = Worker::new(stage.clone(), client);
             if worker.talker.has_program {
-                let until = stage.arena.now() + stage.runner.patience();
+                let began = stage.arena.now();
+                let until = began + stage.runner.patience();
                 // The history shows what becomes of a client without an answer.
-                let _ = Probe::new(&stage, &mut worker.talker, until).read().await;
+                if Probe::new(&stage, &mut worker.talker, until).read().await.is_ok() {
+                    worker.talker.start = stage.arena.now().saturating_sub(began);
+                }
             }
             (client, Holder::new(stage, worker))
         });
@@ -124,7 +127,9 @@ impl<'a> Probe<'a> {
                 return Ok(done);
             }
             if !self.has_time() {
-                return Err(done.error.into_iter().chain(self.talker.complaint()).collect());
+                let why =
+                    done.error.unwrap_or_default() + &self.talker.complaint().unwrap_or_default();
+                return Err(why.trim_start_matches("timed out: ").to_owned());
             }
             if adapts(self.stage) && done.kind == EventType::Info {
                 let most = self.stage.runner.patience() / 3;
@@ -159,6 +164,9 @@ impl<'a> Probe<'a> {
             let op = Op { f: f.to_owned(), value: value.clone(), ..read.op.clone() };
             PlannedOperation { op, ..read.clone() }
         };
+        let has_rules =
+            self.stage.plan.target.server.as_ref().is_some_and(|it| it.http().is_some());
+        let hint = if has_rules { " A wrong path looks like a missing key" } else { "" };
         let shows = |found: &Value| match found {
             Value::List(all) => all.contains(&value),
             Value::Int(sum) => api.name == COUNTER.name && *sum > 0,
@@ -178,7 +186,7 @@ impl<'a> Probe<'a> {
             };
             if !self.has_time() {
                 return Err(format!(
-                    "{wrong} after `{f}` of {value} was acknowledged: is the client right?"
+                    "{wrong} after `{f}` of {value} was acknowledged: is the client right?{hint}"
                 ));
             }
             tokio::time::sleep(GLANCE.into()).await;

@@ -162,7 +162,7 @@ impl HttpClient {
             Some(key.plain())
         };
         let Some(id) = id else {
-            return Ok(Reply::Fail("the server has told no id for it".to_owned()));
+            return Ok(Reply::Fail("not sent: no id is known for its value".to_owned()));
         };
         let sent = Op { key, ..op.clone() };
         let template = Template::read(rule.request()).map_err(io::Error::other)?;

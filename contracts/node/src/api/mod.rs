@@ -50,6 +50,7 @@ pub const APIS: &[&Profile] = &[
     &SET,
     &COUNTER,
     &QUEUE,
+    &queue::POP_QUEUE,
     &LOCK,
     &BANK,
     &CONSENSUS,

@@ -22,3 +22,7 @@ pub const QUEUE: Profile = Profile {
     checks: &["queue-delivery", "no-crash", "recovery"],
     spare: None,
 };
+
+/// Queues without acknowledgements: `dequeue` removes its message.
+pub(super) const POP_QUEUE: Profile =
+    Profile { name: "pop-queue", operations: QUEUE.operations.split_at(2).0, ..QUEUE };
