@@ -115,14 +115,14 @@ static unsigned long long mix(unsigned long long hash, const void *from, unsigne
 	return hash;
 }
 
-/* A hash of the general registers, the flags and the vector registers. */
-static unsigned long long state(struct stub_data *data)
+/* A hash of the general registers, the vector registers, and perhaps the flags. */
+static unsigned long long state(struct stub_data *data, bool flags)
 {
 	mcontext_t *context = (mcontext_t *)&data->sigstack[data->mctx_offset];
 	unsigned long place = (unsigned long)context->fpregs & (UM_KERN_PAGE_SIZE - 1);
 	const struct _libc_fpstate *vectors = (void *)&data->sigstack[place];
 
-	return mix(mix(0, context->gregs, REG_EFL + 1), vectors->_xmm, sizeof(vectors->_xmm) / 8);
+	return mix(mix(0, context->gregs, REG_EFL + flags), vectors->_xmm, sizeof(vectors->_xmm) / 8);
 }
 
 static int code(struct stub_data *data)
@@ -145,7 +145,11 @@ static bool step(struct mm_id *mm, struct stub_data *data)
 	return data->signal == SIGTRAP && code(data) == TRAP_TRACE;
 }
 
-/* The most instructions of a loop: at first, and for a thread that has computed for long. One of MongoDB has 988. */
+/*
+ * The most instructions of a loop: at first, and for a thread that has computed for long. MongoDB waits in one of
+ * 988, whose flags do not repeat, as when it counts in memory. So a long loop may do that. If the count
+ * matters later, the second execution of the run differs, and the report says so.
+ */
 #define SHORT 64
 #define LONG 2048
 #define STEPS(longest) (2 * (longest) + 2048)
@@ -193,13 +197,13 @@ static enum thread examine(struct mm_id *mm, struct stub_data *data, int longest
 	for (i = 0; i < STEPS(longest); i++) {
 		if (!step(mm, data))
 			return NEEDS_KERNEL;
-		states[i] = state(data);
+		states[i] = state(data, longest == SHORT);
 		/* Most threads compute, and should not wait for this. */
 		if (i == 2 * longest && !period(i, longest))
 			return COMPUTES;
 	}
 	length = period(i, longest);
-	if (!length)
+	if (!length || (longest == LONG && length <= SHORT))
 		return COMPUTES;
 	for (place = stop(length); (i - 1) % length != place; i++)
 		if (!step(mm, data))
@@ -211,6 +215,7 @@ static enum thread examine(struct mm_id *mm, struct stub_data *data, int longest
 static void run(struct mm_id *mm, struct stub_data *data)
 {
 	unsigned long long start = 0;
+	enum thread thread;
 
 	wait_stub_done_seccomp(mm, 0, 0);
 	while (data->signal == SIGALRM) {
@@ -223,7 +228,10 @@ static void run(struct mm_id *mm, struct stub_data *data)
 		else if (patience && used_by(mm) - start > patience * 1000 * MS)
 			chaos_give_up(patience);
 
-		switch (examine(mm, data, wait > 100 * MS ? LONG : SHORT)) {
+		thread = examine(mm, data, SHORT);
+		if (thread == COMPUTES && wait > 100 * MS)
+			thread = examine(mm, data, LONG);
+		switch (thread) {
 		case SPINS:
 			data->signal = SIGALRM;
 			/* It probably spins again at once. */

@@ -78,8 +78,7 @@ mod tests {
             let kind = "linearizable: stale-or-lost-value";
             // However busy the machine is.
             let patience = Duration::from_secs(600);
-            let limit = Limits { search: patience, shrinking: patience };
-            let limit = (&Interrupt::default(), limit);
+            let limit = (&Interrupt::default(), patience);
             let options = WorldOptions { sim: true, ..WorldOptions::default() };
             let found = again_in(options, &plan, kind, &targets, limit, &mut |_| {})?;
             Some((plan, found.shrunk.plan))

@@ -71,6 +71,10 @@ pub fn shrink(
         let (plan, replays) = (plan.clone(), Some(replays));
         return Shrunk { plan, execution: None, replays, trials: 0, minimal: false };
     };
+    // One lost write shows as a stale or as an impossible value, by the operations around it. Slow worlds have
+    // no time to keep that.
+    let is_loose = !world.is_quick() && checks(kind) == [Property::LINEARIZABLE];
+    let kind = if is_loose { "linearizable: " } else { kind };
     // Measuring the result will take as long again.
     let search = match world.is_deterministic() {
         true => deadline.clone(),
