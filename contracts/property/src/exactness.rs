@@ -87,7 +87,9 @@ fn difference<T: PartialEq>(
     let index = (0..length).find(|index| first.get(*index) != second.get(*index))?;
     let there = [first.get(index), second.get(index)].map(|event| event.map(&told));
     let at = there.iter().flatten().map(|(at, _)| *at).min().unwrap_or_default();
-    Some((at, there.map(|event| event.map_or("nothing".to_owned(), |(_, what)| what))))
+    // Often only the time differs.
+    let timed = |(at, what): (Nanos, String)| format!("{what} at {:.9} s", at.as_secs_f64());
+    Some((at, there.map(|event| event.map_or("nothing".to_owned(), timed))))
 }
 
 #[cfg(test)]
