@@ -89,3 +89,8 @@ fn refusals_are_counted_and_wiped_nodes_lose_their_data() {
         home.chaos(&["run", "w.yaml", "--sim", "-n", "5", "--seed", "1", "--no-shrink"]).code(1);
     assert!(ended.out.contains(": timed out: no connection to a node\n"), "{ended}");
 }
+
+#[test]
+fn a_leader_may_stay_while_late_answers_arrive() {
+    Home::new().chaos(&["run", "raft-kv", "--sim", "--seed", "105699"]).code(0);
+}

@@ -109,8 +109,9 @@ fn alone(
     let RoleSpan { node, term, .. } = *leader;
     let since = starts.find(|from| {
         let span: Span = (*from, *from + time);
+        // Answers that an earlier fault held back may still arrive after the cut.
         span.1 <= leader.to
-            && connections.is_healthy(node, span)
+            && connections.is_healthy(node, (from.saturating_sub(time), span.1))
             && connections.is_alone(node, span)
     })?;
     let until = since + time;

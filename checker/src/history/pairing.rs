@@ -165,9 +165,13 @@ impl HistoryBuilder {
     }
 
     /// Counts an event that is left out, so that the others keep their positions.
-    #[inline]
     pub fn skip(&mut self) {
         self.events += 1;
+    }
+
+    /// Skips all events before the one of this number, from 0.
+    pub fn skip_to(&mut self, number: u64) {
+        self.events = self.events.max(number);
     }
 
     /// Returns the history. Operations without a completion have an unknown outcome.

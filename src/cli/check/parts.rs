@@ -2,7 +2,9 @@
 //! linearizable if each key is (M. Herlihy and J. Wing, *Linearizability*, 1990, theorem 1).
 
 use super::progress::Progress;
-use super::{Answer, Model, Object, Options, Promise, budget, detect, report, source, worse};
+use super::{
+    Answer, Model, Object, Options, Promise, budget, detect, report, source, unknown, worse,
+};
 use crate::cli::exit::{Blame, ExitCode, Failure};
 use crate::memory;
 use anyhow::Context;
@@ -53,6 +55,10 @@ pub(super) fn check(
     let file = source::open(path, &progress).with_context(|| path.display().to_string());
     let Some(parts) = deal(file.usage()?, parts) else { return Ok(None) };
     for part in parts {
+        if let Some((kind, _)) = found.as_ref().filter(|_| expired()) {
+            found = Some((*kind, unknown(&"the time was up")));
+            break;
+        }
         let Some(history) = collect(part) else { return Ok(None) };
         if history.is_empty() {
             continue;
@@ -111,12 +117,11 @@ fn deal(file: impl BufRead, parts: u64) -> Option<Vec<File>> {
 /// Reads a part. Its events keep the numbers that they have in the whole history.
 fn collect(mut part: File) -> Option<History> {
     part.rewind().ok()?;
-    let (mut builder, mut next) = (HistoryBuilder::default(), 0_u64);
+    let mut builder = HistoryBuilder::default();
     for row in BufReader::new(part).lines() {
         let (number, line, index, time, process, kind, f, key, value) =
             serde_json::from_str(&row.ok()?).ok()?;
-        (next..number).for_each(|_| builder.skip());
-        next = number + 1;
+        builder.skip_to(number);
         let time = Nanos(time);
         builder
             .push(
