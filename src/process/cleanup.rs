@@ -66,11 +66,11 @@ impl Watchdog {
         // Each round kills one generation.
         const ROUNDS: usize = 200;
         for _ in 0..ROUNDS {
-            let orphans = self.orphans(home);
-            if orphans.is_empty() {
+            // A process that ends leaves its namespace before it closes its ports and files.
+            if children(self.pid.as_raw()).into_iter().all(|pid| home.holds(pid) == Some(false)) {
                 return;
             }
-            for pid in orphans {
+            for pid in self.orphans(home) {
                 let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
             }
             sleep(Duration::from_millis(1));
@@ -80,7 +80,7 @@ impl Watchdog {
     /// The processes in this network namespace that outlived their parents.
     pub(super) fn orphans(&self, home: &Netns) -> Vec<i32> {
         let mut orphans = children(self.pid.as_raw());
-        orphans.retain(|pid| home.holds(*pid));
+        orphans.retain(|pid| home.holds(*pid) == Some(true));
         orphans
     }
 }

@@ -220,11 +220,11 @@ impl Netns {
         Ok(setns(&self.0, CloneFlags::CLONE_NEWNET)?)
     }
 
-    /// Whether there is such a process and it is in this namespace.
-    pub(super) fn holds(&self, pid: i32) -> bool {
+    /// Whether a process is in this namespace. One that is ending does not tell.
+    pub(super) fn holds(&self, pid: i32) -> Option<bool> {
         let inode = |metadata: fs::Metadata| metadata.ino();
-        let theirs = fs::metadata(format!("/proc/{pid}/ns/net")).map(inode);
-        theirs.is_ok_and(|theirs| self.0.metadata().map(inode).is_ok_and(|ours| ours == theirs))
+        let theirs = fs::metadata(format!("/proc/{pid}/ns/net")).map(inode).ok()?;
+        Some(self.0.metadata().map(inode).is_ok_and(|ours| ours == theirs))
     }
 }
 

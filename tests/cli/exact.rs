@@ -122,6 +122,19 @@ fn a_full_disk_gets_room_again_even_without_power() {
     home.chaos(&["run", "w.yaml", "--seed", "1", "-n", "4", "--no-shrink"]).code(0);
 }
 
+#[test]
+fn a_node_may_take_some_seconds_to_end_after_its_disk_failed() {
+    if !kernel() || !installed("redis-server") {
+        return;
+    }
+    let workload = redis("always", "disk: { kinds: [broken], every: 200ms }") + "\nrecovery: 30s";
+    for (seconds, code) in [(5, 0), (15, 1)] {
+        let slow = format!("always; sleep {seconds}");
+        let home = Home::with(&workload.replace("exec ", "").replace("always", &slow));
+        home.chaos(&["run", "w.yaml", "--exact", "--seed", "1", "--no-shrink"]).code(code);
+    }
+}
+
 /// One Redis, which needs room on its disk to start.
 fn redis(sync: &str, faults: &str) -> String {
     let run = "echo >$(mktemp) && exec redis-server --port $CHAOS_PORT --dir $CHAOS_DATA --protected-mode no";

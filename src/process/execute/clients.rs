@@ -82,6 +82,11 @@ impl Link {
         !matches!(self, Link::Program(program) if program.hangs())
     }
 
+    fn silence(&self) -> Option<&'static str> {
+        let Link::Program(program) = self else { return None };
+        Some(program.silence())
+    }
+
     fn unanswered(&self) -> Option<String> {
         match self {
             Link::System(client) => client.unanswered(),
@@ -214,13 +219,14 @@ impl Talker {
                     let why = format!("no answer to {request}");
                     return self.failed(node, true, &io::Error::other(why));
                 }
+                let silence = link.silence();
                 // Without numbers, a late reply could be taken for that of the next request.
                 if is_numbered {
                     self.links.insert(place, link);
                 }
-                match self.has_program {
-                    true => self.failed(node, true, &io::Error::other(SILENT)),
-                    false => Attempt::Silent,
+                match silence {
+                    Some(why) => self.failed(node, true, &io::Error::other(why)),
+                    None => Attempt::Silent,
                 }
             }
         }
@@ -267,9 +273,6 @@ enum Attempt {
     Refused(String),
     Silent,
 }
-
-/// Why a client program may not answer, although it runs.
-const SILENT: &str = "the client program did not answer in time (does it flush its output?)";
 
 /// The longest answer that is read.
 const LONGEST_LINE: u64 = 16 << 20;

@@ -139,7 +139,8 @@ pub(super) struct State {
 impl State {
     /// The disk fault that ended the node, if the disk is full or failed a moment ago.
     pub(super) fn culprit(&self) -> Option<usize> {
-        const SOON: Duration = Duration::from_secs(2);
+        // PostgreSQL waits five seconds for its processes before it ends.
+        const SOON: Duration = Duration::from_secs(10);
         let lately = self.refused.filter(|(_, when)| when.elapsed() < SOON);
         self.troubles.full_disk().or(lately.map(|(fault, _)| fault))
     }

@@ -35,7 +35,7 @@ pub(super) struct ClientProgram {
     id: u64,
     /// Since when it owes an answer.
     busy: Option<Instant>,
-    patience: Duration,
+    has_answered: bool,
 }
 
 impl ClientProgram {
@@ -52,14 +52,23 @@ impl ClientProgram {
             line: Vec::new(),
             id: 0,
             busy: None,
-            patience: START,
+            has_answered: false,
         })
     }
 
     /// Whether it still waits for an earlier request, for example because a node is paused and the
     /// program has no timeout.
     pub(super) fn hangs(&self) -> bool {
-        self.busy.is_some_and(|since| since.elapsed() > self.patience)
+        let patience = if self.has_answered { PATIENCE } else { START };
+        self.busy.is_some_and(|since| since.elapsed() > patience)
+    }
+
+    /// What to say if an answer does not come.
+    pub(super) fn silence(&self) -> &'static str {
+        match self.has_answered {
+            true => "the client program did not answer in time",
+            false => "the client program did not answer in time (does it flush its output?)",
+        }
     }
 
     /// Sends a request for a node and waits for the answer. After a timeout, it can be called again:
@@ -101,7 +110,7 @@ impl ClientProgram {
                     String::from_utf8_lossy(&line).trim().chars().take(200).collect();
                 io::Error::other(format!("the client answered `{text}`: {error}"))
             })?;
-            self.patience = PATIENCE;
+            self.has_answered = true;
             if answer.id == Some(self.id) {
                 self.busy = None;
                 return Ok(answer.reply);
