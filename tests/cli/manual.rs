@@ -1,8 +1,9 @@
 //! Help, manual, completions, schema and `chaos list`.
 
-use crate::cli_support::{Home, repository};
+use crate::cli_support::{Ended, Home, installed, program, repository};
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 #[test]
 fn help_and_version_succeed() {
@@ -74,6 +75,36 @@ fn every_workload_of_the_hunt_loads_and_is_in_a_table() {
         let name = file.strip_prefix(repository("")).expect("below").to_string_lossy();
         assert!(tables.contains(&*name), "{name}");
     }
+}
+
+#[test]
+fn the_table_of_the_hunt_is_that_of_its_ledger() {
+    if installed("python3") {
+        let page = fs::read_to_string(repository("docs/findings/hunt.md")).expect("a page");
+        let printed = search(&Home::new(), &[]).code(0);
+        assert!(printed.out.contains("**all**") && page.contains(&printed.out), "{printed}");
+    }
+}
+
+#[test]
+fn a_search_goes_on_with_new_seeds() {
+    if !installed("python3") {
+        return;
+    }
+    let home = Home::with("# hunt/with '' chaos run w.yaml\ntarget: raft\nduration: 500ms");
+    let out = home.path().join("out").display().to_string();
+    for _ in 0..2 {
+        search(&home, &["w.yaml", "--ledger", "l", "--", "--sim", "-n", "3", "--out", &out])
+            .code(0);
+    }
+    let ledger = fs::read_to_string(home.path().join("l")).expect("a ledger");
+    assert!(ledger.contains(",4,3,0,0,") && ledger.contains(",7,3,0,0,"), "{ledger}");
+}
+
+fn search(home: &Home, args: &[&str]) -> Ended {
+    let mut search = Command::new(repository("hunt/search.py"));
+    search.arg("--chaos").arg(program()).args(args).current_dir(home.path());
+    Ended::from(search.output().expect("it starts"))
 }
 
 fn loads(file: &Path, up: &str) {
