@@ -124,7 +124,7 @@ parser.add_argument("--bugs", type=argparse.FileType("rb"), default=str(ROOT / "
 parser.add_argument("--chaos", default="chaos", help="the program")
 parser.add_argument("--seed", type=int, default=1, help="of the first run")
 parser.add_argument("--shrink", default="2m", metavar="TIME", help="for each bug: 2m by default")
-parser.add_argument("--out", type=os.path.abspath, default="reports", help="the folder for results")
+parser.add_argument("--out", type=lambda path: Path(path).absolute(), default="reports", help="the folder for results")
 options = parser.parse_args()
 options.chaos = os.path.abspath(shutil.which(options.chaos) or parser.error(f"`{options.chaos}` was not found: see --chaos"))
 try:

@@ -105,4 +105,8 @@ def create(kind: type[Nats]) -> None:
 
 
 if __name__ == "__main__":
-    (create if "create" in sys.argv else serve)(Queue if "queue" in sys.argv else Bucket)
+    chosen = Queue if "queue" in sys.argv else Bucket
+    if "create" in sys.argv:
+        create(chosen)
+    else:
+        serve(chosen)
