@@ -28,6 +28,7 @@ class Bug:
     workload: str
     software: str = ""
     violates: str = "linearizable"
+    logs: str = ""
     runs: int = 20
     elusive: bool = False
 
@@ -57,14 +58,19 @@ def search(bug: Bug) -> tuple[int, Path | None]:
             print("under test:", *report["versions"], file=sys.stderr)
         done += sum(report["runs"].values())
         for failure in report["failures"]:
-            if failure["property"] == bug.violates:
-                return done, Path(report["out"], failure["folder"])
+            run = Path(report["out"], failure["folder"])
+            if failure["property"] == bug.violates and has_logged(bug, run):
+                return done, run
     return done, None
+
+
+def has_logged(bug: Bug, run: Path) -> bool:
+    return not bug.logs or any(bug.logs.encode() in log.read_bytes() for log in run.glob("nodes/*/stderr.log"))
 
 
 def smallest(bug: Bug, run: Path) -> Path:
     chaos(bug, "shrink", run, "--time", options.shrink, "--out", run)
-    return next((file.parent for file in run.glob("shrunk-*/verdict.json")), run)
+    return next((file.parent for file in run.glob("shrunk-*/verdict.json") if has_logged(bug, file.parent)), run)
 
 
 def read(file: Path) -> Any:
