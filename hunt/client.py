@@ -13,6 +13,10 @@ class Elsewhere(Exception):
     """The request certainly did not happen: chaos asks another node."""
 
 
+class Failed(Exception):
+    """The request certainly did not happen, and chaos does not ask again."""
+
+
 class Wire:
     def __init__(self, host: str, port: int, timeout: float = 0.8) -> None:
         self.socket = socket.socket()
@@ -64,6 +68,8 @@ def serve(connect: Callable[[str, int], object]) -> None:
             answer = {"ok": getattr(connections[host], request["f"])(request["key"], request["value"])}
         except Elsewhere:
             answer = {"redirect": None}
+        except Failed as reason:
+            answer = {"fail": str(reason)}
         except Exception as error:
             # Without a connection nothing was sent.
             answer = {"redirect": None} if connections.pop(host, None) is None else {"info": repr(error)}

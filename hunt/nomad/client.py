@@ -3,7 +3,7 @@
 import json
 from typing import Any
 
-from hunt.client import Elsewhere, Http, serve
+from hunt.client import Elsewhere, Failed, Http, serve
 
 
 class Nomad(Http):
@@ -26,18 +26,19 @@ class Nomad(Http):
         return found["Items"]["value"] or None
 
     def acquire(self, key: str, owner: str) -> bool:
-        granted = self.call("PUT", f"{key}?lock-acquire", Items={"owner": str(owner)}, Lock={"TTL": "1h", "LockDelay": "10s"})
-        if granted:
-            locks[owner] = granted["Lock"]["ID"]
-        return bool(granted)
+        lock = {"TTL": "1h", "LockDelay": "10s"}
+        return bool(self.call("PUT", f"{key}?lock-acquire", Items={"owner": str(owner)}, Lock=lock))
 
     def release(self, key: str, owner: str) -> None:
-        if not self.call("PUT", f"{key}?lock-release", Lock={"ID": locks[owner]}):
+        """The answer that told the id of the lock may have been lost."""
+        found = self.call("GET", key) or {}
+        if not found.get("Lock") or found["Items"]["owner"] != str(owner):
+            raise Failed("not the holder")
+        if not self.call("PUT", f"{key}?lock-release", Lock={"ID": found["Lock"]["ID"]}):
             raise OSError("refused")
 
     def holder(self, key: str, _: None) -> None:
         self.put("mark", key)
 
 
-locks: dict[str, str] = {}
 serve(Nomad)

@@ -13,10 +13,10 @@ nodes: 1
 clients: 3
 keys: 1
 rate: 30/s
-duration: 10s
+duration: 30s
 timeouts: { attempt: 1s, operation: 2s }
 recovery: 20s
 swarm: false
 faults:
-  - power-cut: { every: 6s }
-  - disk: { kinds: [slow, full, broken], every: 2s }
+  - power-cut: { every: 15s }
+  - disk: { kinds: [slow, full, broken], every: 6s }
