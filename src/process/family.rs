@@ -1,20 +1,57 @@
 //! Finds processes by their parents.
 
 use std::fs;
+use std::path::Path;
 
-/// A process with its children, their children, and so on. None on a kernel that does not list them.
+/// A process with its children, their children, and so on.
 pub(crate) fn family(pid: i32) -> Vec<i32> {
+    let tree = Tree::read();
     let mut family = vec![pid];
     let mut next = 0;
     while let Some(parent) = family.get(next) {
-        family.extend(children(*parent));
+        family.extend(tree.children(*parent));
         next += 1;
     }
     family
 }
 
-/// The children of a process. Each belongs to the thread that started it.
+/// The children of a process.
 pub(super) fn children(pid: i32) -> Vec<i32> {
+    Tree::read().children(pid)
+}
+
+enum Tree {
+    /// The kernel lists the children of each thread.
+    Listed,
+    /// Each process with its parent, where it does not, as in exact runs.
+    Scanned(Vec<(i32, i32)>),
+}
+
+impl Tree {
+    fn read() -> Tree {
+        if Path::new("/proc/thread-self/children").exists() { Tree::Listed } else { Tree::scan() }
+    }
+
+    fn scan() -> Tree {
+        let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+        let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+        Tree::Scanned(pids.filter_map(|pid| Some((pid, parent(pid)?))).collect())
+    }
+
+    fn children(&self, pid: i32) -> Vec<i32> {
+        let Tree::Scanned(all) = self else { return listed(pid) };
+        all.iter().filter(|(_, parent)| *parent == pid).map(|(child, _)| *child).collect()
+    }
+}
+
+/// The fourth field of its `stat`. The second, its name, may hold spaces and ends with the last parenthesis.
+fn parent(pid: i32) -> Option<i32> {
+    let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;
+    String::from_utf8_lossy(&stat).rsplit_once(") ")?.1.split(' ').nth(1)?.parse().ok()
+}
+
+/// Each child belongs to the thread that started it.
+fn listed(pid: i32) -> Vec<i32> {
     let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
     let lists =
         threads.filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok());

@@ -135,6 +135,17 @@ fn a_node_may_take_some_seconds_to_end_after_its_disk_failed() {
     }
 }
 
+/// If the server lived on, its next start would find the port in use.
+#[test]
+fn a_kill_reaches_a_process_that_left_its_group() {
+    if !kernel() || !installed("redis-server") {
+        return;
+    }
+    let workload = redis("always", "kill: { every: 300ms, lasts: 2ms }");
+    let home = Home::with(&workload.replace("exec ", "setsid --fork --wait "));
+    home.chaos(&["run", "w.yaml", "--exact", "--seed", "1", "--no-shrink"]).code(0);
+}
+
 /// One Redis, which needs room on its disk to start.
 fn redis(sync: &str, faults: &str) -> String {
     let run = "echo >$(mktemp) && exec redis-server --port $CHAOS_PORT --dir $CHAOS_DATA --protected-mode no";
