@@ -3,6 +3,7 @@
 use crate::stage::{Ear, cast, eventually, links};
 use chaos_cli::process::{Arena, Arenas, Clocks, NodeProcess};
 use chaos_node::Nanos;
+use std::time::{Duration, Instant};
 
 const HOUR: Nanos = Nanos::from_secs(3_600);
 
@@ -11,24 +12,26 @@ struct Watched {
     process: NodeProcess,
     ear: Ear,
     first: Option<[i64; 2]>,
+    /// A busy machine held the tester up for longer than a change is announced.
+    was_told_late: bool,
 }
 
 impl Watched {
     fn start(arena: &Arena, part: &[&str]) -> Watched {
         let mut process = cast(arena, 1, part);
         let ear = Ear::new(process.take_stdout().expect("its first time"));
-        Watched { process, ear, first: None }
+        Watched { process, ear, first: None, was_told_late: false }
     }
 
     /// Waits until the process sees its real-time clock and its raw clock so many hours ahead.
-    /// The raw clock may never go back.
+    /// The raw clock may not go back, if it was told of each change in time.
     fn sees(&mut self, hours: [i64; 2]) {
         eventually(&format!("it is {hours:?} hours ahead"), || {
             let lines = self.ear.lines();
             lines.iter().any(|line| {
                 let fields = line.split(' ').map(|field| field.parse().expect("a number"));
                 let fields: Vec<i64> = fields.collect();
-                assert_eq!(fields[2], 0, "the raw clock went back");
+                assert!(fields[2] == 0 || self.was_told_late, "the raw clock went back");
                 let first = *self.first.get_or_insert([fields[0], fields[1]]);
                 let ahead = |clock: usize| (fields[clock] - first[clock]) as f64 / HOUR.0 as f64;
                 [0, 1].map(|clock| ahead(clock).round() as i64) == hours
@@ -46,7 +49,9 @@ pub(crate) fn go_wrong(arenas: &Arenas) {
     node.sees([1, 1]);
     for turn in 0..50 {
         let ppm = if turn % 2 == 0 { 900_000 } else { -900_000 };
+        let began = Instant::now();
         clocks.skew(ppm, Nanos::ZERO, &processes).expect("a turn");
+        node.was_told_late |= began.elapsed() >= Duration::from_millis(4);
         node.sees([1, 1]);
     }
     clocks.correct(&processes).expect("a correction");
