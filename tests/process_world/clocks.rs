@@ -24,7 +24,7 @@ impl Watched {
     }
 
     /// Waits until the process sees its real-time clock and its raw clock so many hours ahead.
-    /// The raw clock may not go back, if it was told of each change in time.
+    /// The raw clock must not go back, unless the tester was late with a change.
     fn sees(&mut self, hours: [i64; 2]) {
         eventually(&format!("it is {hours:?} hours ahead"), || {
             let lines = self.ear.lines();
