@@ -41,17 +41,16 @@ fn a_property_of_the_users_own_is_checked() {
     sim(&Raft).runs(1).property(&NOBODY_LEADS).assert_violates("nobody-leads");
 }
 
-/// Not a test of its own: the next one runs it.
+/// The next test runs this one again, in a folder where that file names a mutant.
 #[test]
-#[ignore = "it fails on purpose"]
-fn fixture() {
-    sim(&Raft).workload("kv.yaml").assert_valid();
+fn a_workload_file_is_loaded() {
+    sim(&Raft).workload("tests/kv.yaml").assert_valid();
 }
 
-/// Runs the fixture in a folder of its own. Returns what it printed.
+/// Runs the test above in a folder of its own. Returns what it printed.
 fn fails(folder: &Path, seed: Option<&str>) -> String {
     let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args(["fixture", "--exact", "--ignored", "--nocapture"]).current_dir(folder);
+    command.args(["a_workload_file_is_loaded", "--exact", "--nocapture"]).current_dir(folder);
     command.env_remove("CHAOS_SEED").env_remove("CHAOS_RUNS");
     command.envs(seed.map(|seed| ("CHAOS_SEED", seed)));
     let output = command.output().unwrap();
@@ -63,13 +62,14 @@ fn fails(folder: &Path, seed: Option<&str>) -> String {
 fn a_failure_tells_its_story_and_its_seed_is_kept() {
     let folder = tempfile::tempdir().unwrap();
     let kv = "target: { name: raft, mutant: deposed-leader-read }\nnodes: 3\n";
-    fs::write(folder.path().join("kv.yaml"), kv).unwrap();
+    fs::create_dir(folder.path().join("tests")).unwrap();
+    fs::write(folder.path().join("tests/kv.yaml"), kv).unwrap();
     let first = fails(folder.path(), None);
     assert!(first.contains("raft with kv violated linearizable: "), "{first}");
     assert!(first.contains("shrunk to ") && first.contains("┃LEADER of term "), "{first}");
     let (_, replay) = first.split_once("\nCHAOS_SEED=").expect("a command to repeat it");
     let (seed, rest) = replay.split_once(' ').unwrap();
-    assert!(rest.starts_with("cargo test fixture -- --exact\n"), "{rest}");
+    assert!(rest.starts_with("cargo test a_workload_file_is_loaded -- --exact\n"), "{rest}");
     let kept = fs::read_to_string(folder.path().join("chaos-regressions.txt")).unwrap();
     assert!(kept.contains(&format!("\n{seed} raft with kv # ")), "{kept}");
 

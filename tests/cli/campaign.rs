@@ -1,8 +1,6 @@
 //! `chaos run` on real processes and in the simulator.
 
-use crate::cli_support::{
-    CALM, Ended, Home, eventually, names, namespaces, program, repository, root,
-};
+use crate::cli_support::{CALM, Ended, Home, eventually, names, program, repository};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::collections::BTreeSet;
@@ -31,9 +29,12 @@ fn a_campaign_leaves_only_its_results() {
     assert_eq!(seeds, BTreeSet::from([Some(10), Some(11), Some(12)]));
     assert_eq!(names(&home.campaign("out")), ["campaign.json", "index.html", "runs.jsonl"]);
     assert_eq!(names(home.path()), ["out", "w.yaml"]);
-    if namespaces() {
-        assert!(ended.err.contains("on processes in network namespaces"), "{ended}");
-    }
+}
+
+#[test(needs(Namespaces))]
+fn nodes_run_in_namespaces_by_default() {
+    let ended = Home::with(CALM).chaos(&["run", "w.yaml"]).code(0);
+    assert!(ended.err.contains("on processes in network namespaces"), "{ended}");
 }
 
 #[test]
@@ -228,23 +229,16 @@ fn interrupt(world: &[&str], signal: Signal) {
 }
 
 /// Mounts a small disk in a mount namespace of its own.
-#[test]
+#[test(needs(Mounts))]
 fn a_full_disk_loses_no_earlier_results() {
-    if !root() {
-        return;
-    }
     let home = Home::with(CALM);
     fs::create_dir(home.path().join("disk")).expect("a folder");
-    let words = "mount -t tmpfs -o size=600k tmpfs disk || exit 77
+    let words = "mount -t tmpfs -o size=600k tmpfs disk || exit
         \"$0\" run w.yaml -n 12 -j 1 --keep --sim --out disk; code=$?
         echo '--- runs'; cat disk/*/runs.jsonl; exit $code";
     let mut command = Command::new("unshare");
     command.args(["--mount", "sh", "-c", words]).arg(program()).current_dir(home.path());
     let ended = Ended::from(command.output().expect("unshare"));
-    if ended.status.code() == Some(77) {
-        println!("skipped: nothing can be mounted here");
-        return;
-    }
     let ended = ended.code(69);
     let (told, runs) = ended.out.split_once("--- runs\n").expect("both parts");
     assert!(told.ends_with(", without any fault\n"), "{ended}");

@@ -1,7 +1,8 @@
 //! Campaigns on a cluster of this machine alone: see `tests/slurm/cluster.sh` and
 //! `tests/kubernetes/cluster.py`.
 
-use crate::cli_support::{Ended, Home, installed, program, repository, root};
+use crate::cli_support::{Ended, Home, program, repository};
+use crate::harness::Need;
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -83,41 +84,32 @@ fn runs(home: &Home, out: &str) -> BTreeMap<u64, (String, String)> {
     by_seed
 }
 
-fn has_slurm() -> bool {
-    installed("sbatch") && installed("/usr/sbin/munged") && root()
+fn slurm() -> Result<(), String> {
+    let needs = [Need::Program("sbatch"), Need::Program("/usr/sbin/munged"), Need::Root];
+    needs.into_iter().try_for_each(Need::check)
 }
 
 /// Since 1.31, `kubectl exec` speaks WebSocket, as the cluster of the test does.
-fn has_kubernetes() -> bool {
+fn kubectl() -> Result<(), String> {
     let version = Command::new("kubectl").args(["version", "--client"]).output();
     let version = version.map(|out| String::from_utf8_lossy(&out.stdout).into_owned());
     let minor = version.ok().and_then(|text| text.split('.').nth(1)?.parse::<u32>().ok());
     let speaks = minor.is_some_and(|minor| minor >= 31);
-    if !speaks {
-        println!("skipped: it needs kubectl 1.31 or later");
-    }
-    speaks && installed("python3")
+    speaks.then_some(()).ok_or_else(|| "needs `kubectl` 1.31 or later".to_owned())
 }
 
-#[test]
+#[test(needs(Check(slurm)))]
 fn a_campaign_on_slurm_equals_the_one_on_this_machine() {
-    if has_slurm() {
-        SLURM.equals_this_machine();
-    }
+    SLURM.equals_this_machine();
 }
 
-#[test]
+#[test(needs(Check(kubectl), Python))]
 fn a_campaign_on_kubernetes_equals_the_one_on_this_machine() {
-    if has_kubernetes() {
-        KUBERNETES.equals_this_machine();
-    }
+    KUBERNETES.equals_this_machine();
 }
 
-#[test]
+#[test(needs(Check(slurm)))]
 fn a_job_that_slurm_refuses_is_explained() {
-    if !has_slurm() {
-        return;
-    }
     let args = "--sim --on slurm --shards 2 --on-args --partition=none";
     let refused =
         SLURM.run(&Home::with(UNWELL), &format!("$chaos run w.yaml -n 4 {args}")).code(69);
@@ -125,11 +117,8 @@ fn a_job_that_slurm_refuses_is_explained() {
     assert!(refused.err.contains("Invalid partition name"), "{refused}");
 }
 
-#[test]
+#[test(needs(Check(kubectl), Python))]
 fn a_pod_that_always_fails_ends_the_campaign_with_its_last_words() {
-    if !has_kubernetes() {
-        return;
-    }
     let script = "sed -i 's/, pod,/, pods,/' job.yaml
                   $chaos run w.yaml -n 4 --sim --on kubernetes --template job.yaml --shards 2";
     let failed = KUBERNETES.run(&Home::with(UNWELL), script).code(69);

@@ -1,6 +1,6 @@
-//! Exact runs. They are skipped where `chaos kernel` has not built their kernel.
+//! Exact runs.
 
-use crate::cli_support::{Ended, Home, installed, names, program, repository};
+use crate::cli_support::{Ended, Home, names, program, repository};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,16 +9,6 @@ use std::process::Command;
 /// Answers are given before they are safe, and all nodes are killed: acknowledged writes are lost.
 const FORGETFUL: &str = "target: { name: raft, mutant: ack-before-sync }\nnodes: 3\nduration: 1s\n\
                          faults:\n  - kill: { victims: [all], every: 300ms, lasts: 100ms }\n";
-
-/// Whether this machine has the kernel; prints a line if not.
-fn kernel() -> bool {
-    let said = Home::new().chaos(&["doctor"]).out;
-    let found = said.lines().any(|line| line.starts_with("ok       exact runs"));
-    if !found {
-        println!("skipped: no exact runs here, see `chaos doctor`");
-    }
-    found
-}
 
 /// The content of all files below a folder.
 fn content(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
@@ -33,11 +23,8 @@ fn content(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     files
 }
 
-#[test]
+#[test(needs(Kernel))]
 fn the_same_seed_gives_the_same_bytes_for_real_processes() {
-    if !kernel() {
-        return;
-    }
     let home = Home::with(FORGETFUL);
     let run = |out| {
         let args = ["run", "w.yaml", "--exact", "--seed", "7", "-n", "2", "--no-shrink", "--keep"];
@@ -55,11 +42,8 @@ fn the_same_seed_gives_the_same_bytes_for_real_processes() {
     assert!(first == second, "the files differ");
 }
 
-#[test]
+#[test(needs(Kernel))]
 fn a_failure_comes_back() {
-    if !kernel() {
-        return;
-    }
     let home = Home::with(FORGETFUL);
     let args = ["run", "w.yaml", "--exact", "--seed", "1", "--until-fail", "--no-shrink"];
     let found = home.chaos(&args).code(1);
@@ -73,11 +57,8 @@ fn a_failure_comes_back() {
     assert_eq!(story(&found), story(&again));
 }
 
-#[test]
+#[test(needs(Kernel))]
 fn a_node_can_be_asked_at_any_moment() {
-    if !kernel() {
-        return;
-    }
     let home = Home::with(FORGETFUL);
     let ask = |at| {
         let args = ["replay", "w.yaml", "--exact", "--seed", "7", "--until", at, "--in", "n2"];
@@ -89,11 +70,8 @@ fn a_node_can_be_asked_at_any_moment() {
     assert!((late - early - 0.5).abs() < 0.02, "{early} and {late}");
 }
 
-#[test]
+#[test(needs(Kernel, Program("redis-server")))]
 fn a_command_in_a_node_has_the_variables_of_its_server() {
-    if !kernel() || !installed("redis-server") {
-        return;
-    }
     let run = "redis-server --port $CHAOS_PORT --protected-mode no";
     let home =
         Home::with(&format!("target: {{ run: {run}, client: redis }}\nnodes: 2\nfaults: []"));
@@ -102,11 +80,8 @@ fn a_command_in_a_node_has_the_variables_of_its_server() {
     assert_eq!(home.chaos(&[&args[..], &command].concat()).code(0).out, "n2 n2\n");
 }
 
-#[test]
+#[test(needs(Kernel))]
 fn a_campaign_ends_if_its_program_is_deleted() {
-    if !kernel() {
-        return;
-    }
     let home = Home::with("target: raft\nnodes: 1\nduration: 100ms\nfaults: []");
     let script = "cp \"$0\" copy; ./copy run w.yaml --exact -n 9999 -j 1 --out out & \
                   until grep -qs seed out/*/runs.jsonl; do kill -0 $! || exit; sleep 0.1; done; \
@@ -119,11 +94,8 @@ fn a_campaign_ends_if_its_program_is_deleted() {
     assert_eq!(runs.lines().filter(|run| run.contains("was replaced")).count(), 1);
 }
 
-#[test]
+#[test(needs(Kernel, Python))]
 fn a_program_that_computes_for_ever_makes_the_run_unknown() {
-    if !kernel() || !installed("python3") {
-        return;
-    }
     let home = Home::with("target: { run: python3 count.py, client: redis }");
     home.write("count.py", "n = 0\nwhile True: n += 1\n");
     let ended = home.chaos(&["run", "w.yaml", "--exact"]).code(2);
@@ -131,32 +103,23 @@ fn a_program_that_computes_for_ever_makes_the_run_unknown() {
     assert!(ended.words().contains(why), "{ended}");
 }
 
-#[test]
+#[test(needs(Kernel, Program("redis-server")))]
 fn a_power_cut_loses_only_what_was_not_synced() {
-    if !kernel() || !installed("redis-server") {
-        return;
-    }
     for (sync, code) in [("no", 1), ("always", 0)] {
         let home = Home::with(&redis(sync, "power-cut: { every: 300ms, lasts: 20ms }"));
         home.chaos(&["run", "w.yaml", "--seed", "1", "--no-shrink"]).code(code);
     }
 }
 
-#[test]
+#[test(needs(Kernel, Program("redis-server")))]
 fn a_full_disk_gets_room_again_even_without_power() {
-    if !kernel() || !installed("redis-server") {
-        return;
-    }
     let faults = "disk: { kinds: [full], every: 200ms, lasts: 100ms }, power-cut: { every: 200ms, lasts: 200ms }";
     let home = Home::with(&redis("always", faults));
     home.chaos(&["run", "w.yaml", "--seed", "1", "-n", "4", "--no-shrink"]).code(0);
 }
 
-#[test]
+#[test(needs(Kernel, Program("redis-server")))]
 fn a_node_may_take_some_seconds_to_end_after_its_disk_failed() {
-    if !kernel() || !installed("redis-server") {
-        return;
-    }
     let workload = redis("always", "disk: { kinds: [broken], every: 200ms }") + "\nrecovery: 30s";
     for (seconds, code) in [(5, 0), (15, 1)] {
         let slow = format!("always; sleep {seconds}");
@@ -166,21 +129,15 @@ fn a_node_may_take_some_seconds_to_end_after_its_disk_failed() {
 }
 
 /// If the server lived on, its next start would find the port in use.
-#[test]
+#[test(needs(Kernel, Program("redis-server")))]
 fn a_kill_reaches_a_process_that_left_its_group() {
-    if !kernel() || !installed("redis-server") {
-        return;
-    }
     let workload = redis("always", "kill: { every: 300ms, lasts: 2ms }");
     let home = Home::with(&workload.replace("exec ", "setsid --fork --wait "));
     home.chaos(&["run", "w.yaml", "--exact", "--seed", "1", "--no-shrink"]).code(0);
 }
 
-#[test]
+#[test(needs(Kernel, Program("redis-server"), Python))]
 fn a_node_sees_its_clock_jump() {
-    if !kernel() || !installed("redis-server") || !installed("python3") {
-        return;
-    }
     let watch = "from time import *\nlead = time() - monotonic()\n\
                  while abs(time() - monotonic() - lead) < 0.01: sleep(0.02)\nprint('a jump')";
     for (fault, jumps) in [("clock: { kinds: [jump], every: 200ms }", true), ("pause: {}", false)] {
@@ -190,11 +147,8 @@ fn a_node_sees_its_clock_jump() {
     }
 }
 
-#[test]
+#[test(needs(Kernel, Program("redis-server")))]
 fn a_long_log_says_that_its_beginning_is_left_out() {
-    if !kernel() || !installed("redis-server") {
-        return;
-    }
     for (lines, start) in [(900, "first"), (3_000, "[chaos left out")] {
         let noise = format!("run: echo first; seq -f %999g {lines}; ");
         let log = log_of_a_run(&Home::with(&redis("no", "pause: {}").replace("run: ", &noise)));
@@ -216,21 +170,15 @@ fn redis(sync: &str, faults: &str) -> String {
     )
 }
 
-#[test]
+#[test(needs(Kernel))]
 fn too_little_time_to_shrink_is_not_told_as_no_violation() {
-    if !kernel() {
-        return;
-    }
     let args = ["shrink", "w.yaml", "--exact", "--seed", "1", "--time", "1ms"];
     let ended = Home::with(FORGETFUL).chaos(&args).code(2);
     assert!(ended.out.contains("try a longer --time"), "{ended}");
 }
 
-#[test]
+#[test(needs(Kernel, Program("redis-server"), Python))]
 fn the_benchmark_tells_a_found_bug_from_a_missed_one() {
-    if !kernel() || !installed("redis-server") || !installed("python3") {
-        return;
-    }
     let home = Home::new();
     let bug = |sync: &str| {
         home.write(

@@ -1,6 +1,6 @@
 //! `kill -9` of a campaign at any moment leaves only its results.
 
-use crate::cli_support::{CALM, Home, eventually, installed, names, namespaces};
+use crate::cli_support::{CALM, Home, POSTGRES, eventually, names};
 use chaos_node::Rng;
 use std::collections::BTreeSet;
 use std::fs;
@@ -13,11 +13,8 @@ const KILLS: u32 = 50;
 /// The latest time of a kill. The start takes some ten milliseconds, a run half a second.
 const LATEST: Duration = Duration::from_millis(900);
 
-#[test]
+#[test(needs(Namespaces))]
 fn a_killed_tester_leaves_no_processes_mounts_or_interfaces() {
-    if !namespaces() {
-        return;
-    }
     let (mounts, interfaces) = (mounts(), interfaces());
     let mut rng = Rng::new(2);
     let mut met_nodes = 0;
@@ -41,19 +38,10 @@ fn a_killed_tester_leaves_no_processes_mounts_or_interfaces() {
 }
 
 /// The nodes are databases: with processes that fork, shared memory and namespaces of their own.
-#[test]
+#[test(needs(Namespaces, Program("etcd"), Program("redis-server"), Program(POSTGRES)))]
 fn a_killed_tester_of_databases_leaves_nothing() {
     const KILLS: usize = 9;
-    let programs = [
-        ("etcd", "etcd"),
-        ("redis", "redis-server"),
-        ("postgres", "/usr/lib/postgresql/15/bin/postgres"),
-    ];
-    let systems: Vec<&str> =
-        programs.iter().filter(|(_, program)| installed(program)).map(|(name, _)| *name).collect();
-    if !namespaces() || systems.is_empty() {
-        return;
-    }
+    let systems = ["etcd", "redis", "postgres"];
     let segments = || fs::read_to_string("/proc/sysvipc/shm").map_or(0, |all| all.lines().count());
     let shared = || (names(Path::new("/dev/shm")), segments());
     let (mounts, memory) = (mounts(), shared());

@@ -1,6 +1,6 @@
 //! Nodes that were written for Maelstrom.
 
-use crate::cli_support::{Ended, Home, installed, namespaces, repository};
+use crate::cli_support::{Ended, Home, repository};
 
 /// Runs a workload with a command for its nodes, in the repository's folder.
 fn nodes(home: &Home, workload: &str, command: &[&str]) -> Ended {
@@ -13,9 +13,6 @@ fn nodes(home: &Home, workload: &str, command: &[&str]) -> Ended {
 
 /// Runs an example of the repository, which must be clean.
 fn is_clean(workload: &str, command: [&str; 2]) {
-    if !namespaces() || !installed(command[0]) {
-        return;
-    }
     let home = Home::new();
     let ended = nodes(&home, workload, &command);
     for run in home.runs("out") {
@@ -24,17 +21,17 @@ fn is_clean(workload: &str, command: [&str; 2]) {
     }
 }
 
-#[test]
+#[test(needs(Namespaces, Python))]
 fn a_node_in_python_spreads_values() {
     is_clean("broadcast", ["python3", "examples/maelstrom/broadcast.py"]);
 }
 
-#[test]
+#[test(needs(Namespaces, Program("node")))]
 fn a_node_in_javascript_uses_a_service() {
     is_clean("g-counter", ["node", "examples/maelstrom/counter.js"]);
 }
 
-#[test]
+#[test(needs(Namespaces, Python))]
 fn a_node_in_python_is_a_store() {
     is_clean("lin-kv", ["python3", "examples/maelstrom/lin_kv.py"]);
 }
@@ -64,19 +61,16 @@ for line in sys.stdin:
 }
 
 /// Runs `echo` with such a node for a second.
-fn echo(prepare: &str) -> Option<Ended> {
-    if !namespaces() || !installed("python3") {
-        return None;
-    }
+fn echo(prepare: &str) -> Ended {
     let home = Home::with(
         "target: { client: maelstrom, api: echo, patience: 5s }\nnodes: 1\nduration: 1s\nfaults: []\n",
     );
     let node = node(prepare);
     let args = ["run", "w.yaml", "-n", "1", "--no-shrink", "--", "python3", "-c", &node];
-    Some(home.chaos(&args))
+    home.chaos(&args)
 }
 
-#[test]
+#[test(needs(Namespaces, Python))]
 fn mistakes_of_nodes_are_explained() {
     let mistakes = [
         ("continue", "n1 did not answer `init` within 5s"),
@@ -92,19 +86,17 @@ fn mistakes_of_nodes_are_explained() {
         ),
     ];
     for (prepare, wanted) in mistakes {
-        let Some(ended) = echo(prepare) else { return };
-        let ended = ended.code(2);
+        let ended = echo(prepare).code(2);
         assert!(ended.words().contains(wanted), "{prepare}: {ended}");
     }
 }
 
-#[test]
+#[test(needs(Namespaces, Python))]
 fn a_wrong_answer_and_a_late_crash_are_violations() {
     let wrong = "answer['echo'] = body.get('echo') and 'hello'";
     let crash = "answer['echo'] = body.get('echo'); body['msg_id'] < 5 or sys.exit('enough')";
     for (prepare, wanted) in [(wrong, "same-answer"), (crash, "no-crash")] {
-        let Some(ended) = echo(prepare) else { return };
-        let ended = ended.code(1);
+        let ended = echo(prepare).code(1);
         assert!(ended.words().contains(wanted), "{prepare}: {ended}");
     }
 }

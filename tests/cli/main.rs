@@ -1,9 +1,18 @@
 //! The command line as a user sees it: each test starts the program in a folder of its own.
+//!
+//! A test declares what it requires of the machine with `#[test(needs(...))]`: see `tests/harness`.
 
 #![allow(clippy::disallowed_methods, reason = "it starts the program on real files")]
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+#![allow(unexpected_cfgs, reason = "`inventory` names a system that Rust 1.95 does not know")]
+
+#[macro_use]
+extern crate chaos_test_attribute;
 
 #[path = "../cli_support/mod.rs"]
 mod cli_support;
+#[path = "../harness/mod.rs"]
+mod harness;
 
 mod campaign;
 mod clusters;
@@ -25,7 +34,12 @@ mod reports;
 mod serve;
 mod services;
 mod shrink;
+mod skips;
 mod systems;
 mod time;
 mod workflows;
 mod workloads;
+
+fn main() -> std::process::ExitCode {
+    harness::main()
+}

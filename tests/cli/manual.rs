@@ -1,6 +1,6 @@
 //! Help, manual, completions, schema and `chaos list`.
 
-use crate::cli_support::{Ended, Home, installed, program, repository};
+use crate::cli_support::{Ended, Home, program, repository};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -77,20 +77,15 @@ fn every_workload_of_the_hunt_loads_and_is_in_a_table() {
     }
 }
 
-#[test]
+#[test(needs(Python))]
 fn the_table_of_the_hunt_is_that_of_its_ledger() {
-    if installed("python3") {
-        let page = fs::read_to_string(repository("docs/findings/hunt.md")).expect("a page");
-        let printed = search(&Home::new(), &[]).code(0);
-        assert!(printed.out.contains("**all**") && page.contains(&printed.out), "{printed}");
-    }
+    let page = fs::read_to_string(repository("docs/findings/hunt.md")).expect("a page");
+    let printed = search(&Home::new(), &[]).code(0);
+    assert!(printed.out.contains("**all**") && page.contains(&printed.out), "{printed}");
 }
 
-#[test]
+#[test(needs(Python))]
 fn a_search_goes_on_with_new_seeds() {
-    if !installed("python3") {
-        return;
-    }
     let home = Home::with("# hunt/with '' chaos run w.yaml\ntarget: raft\nduration: 500ms");
     let out = home.path().join("out").display().to_string();
     for _ in 0..2 {

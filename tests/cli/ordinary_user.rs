@@ -1,6 +1,6 @@
 //! Campaigns of an unprivileged user.
 
-use crate::cli_support::{CALM, Ended, Home, names, namespaces, program, root};
+use crate::cli_support::{CALM, Ended, Home, names, program};
 use std::fs;
 use std::os::unix::fs::chown;
 use std::os::unix::process::CommandExt;
@@ -18,22 +18,8 @@ fn home() -> (Home, PathBuf) {
     (home, copy)
 }
 
-/// Whether that user may create user namespaces; prints a line if not.
-fn user_namespaces() -> bool {
-    let mut command = Command::new("unshare");
-    command.args(["--user", "true"]).uid(NOBODY).gid(NOBODY);
-    let allowed = command.output().is_ok_and(|output| output.status.success());
-    if !allowed {
-        println!("skipped: user namespaces are refused here");
-    }
-    allowed
-}
-
-#[test]
+#[test(needs(Namespaces, UnprivilegedNamespaces))]
 fn an_unprivileged_user_gets_namespaces() {
-    if !root() || !namespaces() || !user_namespaces() {
-        return;
-    }
     let (home, chaos) = home();
     let mut command = Command::new(chaos);
     command.args(["run", "w.yaml", "-n", "2"]).current_dir(home.path()).uid(NOBODY).gid(NOBODY);
@@ -44,15 +30,20 @@ fn an_unprivileged_user_gets_namespaces() {
     assert_eq!(names(&home.campaign("reports")), ["campaign.json", "index.html", "runs.jsonl"]);
 }
 
+/// Containers mount `/proc/sys` read-only.
+fn limits_can_be_set() -> Result<(), String> {
+    let mut command = Command::new("unshare");
+    command.args(["--user", "--map-root-user", "test", "-w", "/proc/sys/user/max_user_namespaces"]);
+    let writable = command.uid(NOBODY).gid(NOBODY).status().is_ok_and(|status| status.success());
+    writable.then_some(()).ok_or_else(|| "needs a writable /proc/sys/user".to_owned())
+}
+
 /// Runs in a user namespace without privileges that allows no further ones, as on machines that forbid
 /// user namespaces.
-#[test]
+#[test(needs(UnprivilegedNamespaces, Check(limits_can_be_set)))]
 fn refused_namespaces_are_reported_with_a_remedy() {
-    if !root() || !user_namespaces() {
-        return;
-    }
     let (home, chaos) = home();
-    let words = "echo 0 > /proc/sys/user/max_user_namespaces || exit 77
+    let words = "echo 0 > /proc/sys/user/max_user_namespaces || exit
         exec setpriv --bounding-set=-all --inh-caps=-all \"$0\" \"$@\"";
     let refused = |args: &[&str]| {
         let mut command = Command::new("unshare");
@@ -60,12 +51,7 @@ fn refused_namespaces_are_reported_with_a_remedy() {
         command.current_dir(home.path()).uid(NOBODY).gid(NOBODY);
         Ended::from(command.output().expect("unshare"))
     };
-    let ended = refused(&["run", "w.yaml", "-n", "2"]);
-    if ended.status.code() == Some(77) {
-        println!("skipped: user namespaces cannot be taken away here");
-        return;
-    }
-    let ended = ended.code(0);
+    let ended = refused(&["run", "w.yaml", "-n", "2"]).code(0);
     assert!(ended.err.contains("on processes on loopback"), "{ended}");
     let warning = "warning: nodes share the loopback device, with relays between them: ";
     let told = ended.err.lines().find_map(|line| line.strip_prefix(warning));

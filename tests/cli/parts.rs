@@ -1,6 +1,6 @@
 //! Campaigns in parts: `--shard` with `chaos merge`, `--resume`, `--budget` and `--until-fail`.
 
-use crate::cli_support::{CALM, Ended, Home, names, program, root};
+use crate::cli_support::{CALM, Ended, Home, names, program};
 use chaos_node::Rng;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -173,22 +173,16 @@ fn resume_continues_with_the_original_settings() {
 }
 
 /// A file system in memory has room for some of the runs, and later for all of them.
-#[test]
+#[test(needs(Mounts))]
 fn a_full_disk_stops_a_campaign_at_once_and_with_more_room_it_goes_on() {
-    if !root() {
-        return;
-    }
     let home = Home::with(CALM);
-    let script = "mkdir small && mount -t tmpfs -o size=128k none small || exit 77
+    let script = "mkdir small && mount -t tmpfs -o size=128k none small || exit
         \"$0\" run w.yaml --sim -n 500 --seed 1 --out small; echo \"exit code $?\"
         mount -o remount,size=64m small
         \"$0\" run --resume small/*; echo \"exit code $?\"";
     let mut command = Command::new("unshare");
     command.args(["--mount", "sh", "-c", script]).arg(program()).current_dir(home.path());
     let ended = Ended::from(command.output().expect("unshare starts"));
-    if ended.status.code() == Some(77) {
-        return println!("skipped: nothing can be mounted here");
-    }
     assert_eq!(ended.err.matches("no space is left for small/").count(), 1, "{ended}");
     let (first, second) = ended.out.split_once("exit code 69\n").expect("the first is unsaved");
     assert!(first.contains("chaos run --resume small/"), "{ended}");

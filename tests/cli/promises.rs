@@ -4,7 +4,7 @@
 //! words that users may have written: options, keys, names. Never change these files. Add to them with a
 //! release. Programs in Rust are in the tests of the libraries, in their `promises.rs`.
 
-use crate::cli_support::{Ended, Home, installed, repository};
+use crate::cli_support::{Ended, Home, repository};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
@@ -90,11 +90,8 @@ fn an_interrupted_campaign_goes_on() {
     }
 }
 
-#[test]
+#[test(needs(Python))]
 fn a_node_of_the_users_own_gets_nothing_that_it_does_not_know() {
-    if !installed("python3") {
-        return;
-    }
     let home = saved("d8fd55d");
     let node = home.path().join("node.py").display().to_string();
     // With most seeds, our own Raft gets options that this node does not know.

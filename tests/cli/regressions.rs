@@ -123,7 +123,7 @@ fn shards_merge_and_resume_run_regressions_once() {
     assert!(remembered(&home).len() <= known, "what the campaign found is remembered");
 }
 
-#[test]
+#[test(needs(Program("git")))]
 fn regressions_hold_the_commit_and_must_be_valid() {
     let home = home();
     let git = |args: &[&str]| {
@@ -131,10 +131,10 @@ fn regressions_hold_the_commit_and_must_be_valid() {
         git.args(["-c", "user.name=t", "-c", "user.email=t@example.org"]).args(args);
         git.current_dir(home.path()).output().is_ok_and(|ended| ended.status.success())
     };
-    let here = git(&["init", "-q"]) && git(&["add", "."]) && git(&["commit", "-qm", "all"]);
+    assert!(git(&["init", "-q"]) && git(&["add", "."]) && git(&["commit", "-qm", "all"]));
     home.chaos(&[&KEEP[..], &["20", "--out", "first"]].concat()).code(1);
     let commit = remembered(&home)[0]["commit"].clone();
-    assert!(!here || commit.as_str().is_some_and(|commit| commit.len() == 12), "{commit}");
+    assert!(commit.as_str().is_some_and(|commit| commit.len() == 12), "{commit}");
     home.write("regressions.jsonl", "<<<<<<< HEAD\n");
     let ended = home.chaos(&["run", "w.yaml", "--sim"]).code(64);
     assert!(

@@ -1,6 +1,6 @@
 //! Services as people bring them: HTTP for each client API, roles, and the way to the first verdict.
 
-use crate::cli_support::{Ended, Home, installed, namespaces, repository};
+use crate::cli_support::{Ended, Home, repository};
 use serde_json::Value;
 use std::fs;
 
@@ -9,11 +9,11 @@ const LIST: &str = "{ request: 'GET /items/${key}', value: /all, each: /sku }";
 const REMOVE: &str = "'DELETE /items/${key}/${id}'";
 const NOTES: &str = r#"create: 'POST /notes {"text": "${value}"}', put: 'PUT /notes/${id} {"text": "${value}"}', get: { request: 'GET /notes/${id}', value: /text }"#;
 
-/// A folder with the service, if it can run here.
-fn home() -> Option<Home> {
+/// A folder with the service.
+fn home() -> Home {
     let home = Home::new();
     fs::copy(repository("tests/services/service.py"), home.path().join("server.py")).expect("room");
-    (namespaces() && installed("python3")).then_some(home)
+    home
 }
 
 fn with_token(home: &Home, args: &[&str]) -> Ended {
@@ -32,7 +32,7 @@ fn describe(home: &Home, api: &str, rules: &str, more: &str) {
 /// The correct service is valid, and the broken one violates the property. A busy machine may leave a run
 /// undecided, or with too few operations, so runs are repeated until one decides.
 fn judges(api: &str, rules: &str, property: &str) {
-    let Some(home) = home() else { return };
+    let home = home();
     describe(&home, api, rules, &format!("recovery: 1s\nchecks: [{property}]\n"));
     let runs = |command| {
         let args = ["run", "w.yaml", "--no-shrink", "--", command];
@@ -46,12 +46,12 @@ fn judges(api: &str, rules: &str, property: &str) {
     assert!(found.out.contains(&format!("✗ {property}")), "{found}");
 }
 
-#[test]
+#[test(needs(Namespaces, Python))]
 fn notes_with_ids_from_the_server() {
     judges("kv", NOTES, "linearizable");
 }
 
-#[test]
+#[test(needs(Namespaces, Python))]
 fn carts_logs_and_counters() {
     judges("set", &format!("add: {ADD}, remove: {REMOVE}, list: {LIST}"), "linearizable");
     judges("log", &format!("append: {ADD}, read: {LIST}"), "linearizable");
@@ -60,29 +60,29 @@ fn carts_logs_and_counters() {
     judges("counter", one, "linearizable");
 }
 
-#[test]
+#[test(needs(Namespaces, Python))]
 fn queues() {
     let next = "{ request: 'GET /next/${key}', value: /sku, id: /receipt }";
     judges("queue", &format!("enqueue: {ADD}, dequeue: {next}, ack: {REMOVE}"), "queue-delivery");
 }
 
-#[test]
+#[test(needs(Namespaces, Python))]
 fn locks() {
     let rules =
         "acquire: 'PUT /locks/a/${value}', release: 'DELETE /locks/a/${value}', holder: GET /";
     judges("lock", rules, "linearizable");
 }
 
-#[test]
+#[test(needs(Namespaces, Python))]
 fn banks_and_transactions() {
     let transfer = r#"'POST /accounts {"from": "${from}", "to": "${to}", "amount": ${amount}}'"#;
     judges("bank", &format!("transfer: {transfer}, balances: GET /accounts"), "constant-total");
     judges("txn", "txn: POST /txn, get: GET /", "serializable");
 }
 
-#[test]
+#[test(needs(Namespaces, Python))]
 fn timeouts_follow_a_slow_server() {
-    let Some(home) = home() else { return };
+    let home = home();
     describe(&home, "kv", NOTES, "keys: 1\nrecovery: 30s\n");
     let ended = with_token(&home, &["run", "w.yaml", "--", "python3 server.py slow"]);
     assert!(home.runs("reports")[0]["operations"]["ok"].as_u64() > Some(0), "{ended}");
@@ -108,13 +108,13 @@ faults:
   - upgrade: { every: 50ms, lasts: 1ms }
 "#;
 
-#[test]
+#[test(needs(Namespaces, Python))]
 fn roles_start_in_order_and_only_allowed_faults_strike_them() {
     for (more, last) in [
         ("", "new, files: a."),
         ("  - wipe: { victims: [all], every: 100ms, lasts: 1ms }", "new, files: ."),
     ] {
-        let Some(home) = home() else { return };
+        let home = home();
         home.write("w.yaml", &format!("{ROLES}{more}"));
         let ended = home.chaos(&["run", "w.yaml", "--seed", "1", "--keep", "--no-shrink"]);
         assert!(ended.err.contains("under test: shop 1.2"), "{ended}");
@@ -133,9 +133,9 @@ fn roles_start_in_order_and_only_allowed_faults_strike_them() {
     }
 }
 
-#[test]
+#[test(needs(Namespaces, Python))]
 fn a_new_project_gets_a_verdict_and_replays_from_another_folder() {
-    let Some(home) = home() else { return };
+    let home = home();
     home.chaos(&["init", "--client", "notes"]).code(0);
     assert!(home.chaos(&["init"]).code(64).err.contains("exists already"));
     let text = fs::read_to_string(home.path().join("workload.yaml")).expect("a workload");
@@ -187,9 +187,9 @@ fn mistakes_in_the_description_are_named() {
     }
 }
 
-#[test]
+#[test(needs(Namespaces, Python))]
 fn a_line_of_a_log_can_be_a_promise() {
-    let Some(home) = home() else { return };
+    let home = home();
     for (term, code) in [(4, 0), (2, 1)] {
         let run = format!("echo at term 3; echo at term {term}; python3 server.py");
         let rest = r"client: { http: { get: 'GET /${key}' } }, promises: { 'term (\d+)': term >= $1 }, patience: 60s";
@@ -199,9 +199,9 @@ fn a_line_of_a_log_can_be_a_promise() {
 }
 
 /// Consumers die all the time, and a new one takes longer to start than an operation may take.
-#[test]
+#[test(needs(Namespaces, Python))]
 fn the_start_of_a_client_program_does_not_count() {
-    let Some(home) = home() else { return };
+    let home = home();
     home.write(
         "client.py",
         r#"

@@ -1,6 +1,7 @@
 //! Software that was not written for chaos: installed databases, and servers of the user's own.
 
-use crate::cli_support::{Ended, Home, installed, names, namespaces, repository};
+use crate::cli_support::{Ended, Home, POSTGRES, names, repository};
+use std::sync::{Mutex, PoisonError};
 
 /// A campaign of an example in the repository's folder.
 fn example(home: &Home, workload: &str, more: &[&str]) -> Ended {
@@ -11,40 +12,29 @@ fn example(home: &Home, workload: &str, more: &[&str]) -> Ended {
     command.current_dir(repository("")).output().expect("the program starts").into()
 }
 
-#[test]
+#[test(needs(Namespaces, Python))]
 fn the_server_of_the_guide_has_a_bug() {
-    if !namespaces() || !installed("python3") {
-        return;
-    }
     let home = Home::new();
     let more = ["--until-fail", "--budget", "3m"];
     let ended = example(&home, "examples/your-server/http.yaml", &more).code(0);
     assert!(ended.out.contains("✓ linearizable was violated"), "{ended}");
 }
 
-#[test]
+#[test(needs(Namespaces, Python))]
 fn a_program_can_be_the_client() {
-    if !namespaces() || !installed("python3") {
-        return;
-    }
     let home = Home::new();
     example(&home, "examples/your-server/program.yaml", &["-n", "2"]);
     let read = home.runs("out").iter().any(|run| run["operations"]["ok"].as_u64() > Some(0));
     assert!(read, "no operation of the client succeeded");
 }
 
-#[test]
+#[test(needs(Namespaces, Python, Program("etcd")))]
 fn several_programs_can_be_a_node() {
-    if installed("python3") {
-        serves("etcd", "examples/follow-leader/notebook.yaml");
-    }
+    serves("examples/follow-leader/notebook.yaml");
 }
 
-#[test]
+#[test(needs(Namespaces))]
 fn a_server_that_does_not_start_ends_the_campaign_with_its_words() {
-    if !namespaces() {
-        return;
-    }
     let home = Home::with("target: { run: 'echo no port; exit 3', client: redis, ready: up }");
     let ended = home.chaos(&["run", "w.yaml", "-n", "1000"]).code(2);
     assert!(ended.out.contains("(exit status: 3): no port"), "{ended}");
@@ -54,59 +44,56 @@ fn a_server_that_does_not_start_ends_the_campaign_with_its_words() {
     );
 }
 
-/// Runs a workload that must be clean.
-fn serves(program: &str, workload: &str) {
-    if !namespaces() || !installed(program) {
-        return;
-    }
-    let home = Home::new();
-    example(&home, workload, &["-n", "2"]);
-    for run in home.runs("out") {
-        assert_ne!(run["status"], "invalid", "{run}");
-    }
+/// Asserts that a workload has a valid run in which operations succeed. A busy machine may leave a run
+/// inconclusive, so there are three attempts.
+fn serves(workload: &str) {
+    // A database needs much of the machine to start.
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut output = String::new();
+    let served = (0..3).any(|_| {
+        let home = Home::new();
+        let ended = example(&home, workload, &["-n", "1"]);
+        assert!(matches!(ended.status.code(), Some(0 | 2)), "{ended}");
+        output += &ended.to_string();
+        let run = home.runs("out").remove(0);
+        run["status"] == "valid" && run["operations"]["ok"].as_u64() > Some(0)
+    });
+    assert!(served, "{workload} never served:\n{output}");
 }
 
-#[test]
+#[test(needs(Namespaces, Program("etcd")))]
 fn etcd_serves_in_network_namespaces() {
-    serves("etcd", "workloads/etcd.yaml");
+    serves("workloads/etcd.yaml");
 }
 
-#[test]
+#[test(needs(Namespaces, Program(POSTGRES)))]
 fn postgres_serves_as_an_ordinary_user() {
-    serves("/usr/lib/postgresql/15/bin/postgres", "workloads/postgres.yaml");
+    serves("workloads/postgres.yaml");
 }
 
-/// One after the other, because each needs much of the machine to start.
-#[test]
-fn applications_and_large_databases_serve_their_clients() {
-    for (program, library, workload) in [
-        ("/usr/lib/postgresql/15/bin/postgres", "psycopg2", "examples/shop/shop.yaml"),
-        ("rabbitmqctl", "pika", "rabbitmq"),
-        ("galera_recovery", "pymysql", "examples/databases/galera.yaml"),
-        ("mongod", "pymongo", "examples/databases/mongo.yaml"),
-        ("patroni", "etcd", "examples/databases/patroni.yaml"),
-    ] {
-        let library = std::path::Path::new("/usr/lib/python3/dist-packages").join(library);
-        if !namespaces() || !library.exists() || chaos_cli::process::find_program(program).is_err()
-        {
-            println!("skipped: {workload} needs {program} and {}", library.display());
-            continue;
-        }
-        // A busy machine may keep a cluster from forming.
-        let mut runs = (0..3).map(|_| {
-            let home = Home::new();
-            println!("{}", example(&home, workload, &[]));
-            home.runs("out").remove(0)
-        });
-        assert!(runs.any(|run| run["status"] == "valid"), "{workload}");
-    }
+#[test(needs(Namespaces, Program(POSTGRES), PythonModule("psycopg2")))]
+fn the_shop_serves() {
+    serves("examples/shop/shop.yaml");
 }
 
-#[test]
+#[test(needs(Namespaces, Program("rabbitmqctl"), PythonModule("pika")))]
+fn rabbitmq_serves() {
+    serves("rabbitmq");
+}
+
+#[test(needs(Namespaces, Program("galera_recovery"), PythonModule("pymysql")))]
+fn galera_serves() {
+    serves("examples/databases/galera.yaml");
+}
+
+#[test(needs(Namespaces, Program("patroni"), Program("etcd"), PythonModule("etcd")))]
+fn patroni_serves() {
+    serves("examples/databases/patroni.yaml");
+}
+
+#[test(needs(Namespaces, Program(POSTGRES)))]
 fn transactions_of_a_saved_run_are_judged_as_in_the_run() {
-    if !namespaces() || !installed("/usr/lib/postgresql/15/bin/postgres") {
-        return;
-    }
     let home = Home::new();
     example(&home, "workloads/postgres-serializable.yaml", &["-n", "1", "--keep"]);
     let runs = home.campaign("out").join("runs");

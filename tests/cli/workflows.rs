@@ -147,15 +147,13 @@ fn the_action_installs_a_release_and_runs_a_campaign() {
 }
 
 /// The fourth of six commits introduces a bug.
-#[test]
+#[test(needs(Program("git")))]
 fn git_bisect_finds_the_first_bad_commit() {
     let home = Home::new();
     let name = ["GIT_AUTHOR_NAME", "GIT_AUTHOR_EMAIL", "GIT_COMMITTER_NAME", "GIT_COMMITTER_EMAIL"];
     let names = name.map(|name| (name, "t@example.org"));
     let git = |command: &str| shell(&home, command, &names);
-    if git("git init -q -b main").status.code() != Some(0) {
-        return println!("skipped: no git here");
-    }
+    git("git init -q -b main").code(0);
     let good = "target: raft\nnodes: 3\nduration: 1s\nfaults:\n  \
                 - kill: { victims: [all], every: 600ms, lasts: 100ms }\n";
     let bad = good.replace("raft\n", "{ name: raft, mutant: ack-before-sync }\n");

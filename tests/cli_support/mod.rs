@@ -14,6 +14,9 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 /// A short workload without faults.
 pub(crate) const CALM: &str = "target: raft\nnodes: 3\nduration: 300ms\nfaults: []\n";
 
+/// The PostgreSQL server of Debian 12.
+pub(crate) const POSTGRES: &str = "/usr/lib/postgresql/15/bin/postgres";
+
 /// A temporary folder in which a test starts the program.
 pub(crate) struct Home(TempDir);
 
@@ -160,32 +163,4 @@ pub(crate) fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
         assert!(began.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
         std::thread::sleep(Duration::from_millis(5));
     }
-}
-
-/// Whether this machine allows network namespaces; prints a line if not.
-pub(crate) fn namespaces() -> bool {
-    let said = Home::new().chaos(&["doctor"]).out;
-    let refused = said.lines().any(|line| line.starts_with("missing  namespaces"));
-    if refused {
-        println!("skipped: namespaces are refused here");
-    }
-    !refused
-}
-
-/// Whether the test runs as root; prints a line if not.
-pub(crate) fn root() -> bool {
-    let root = nix::unistd::geteuid().is_root();
-    if !root {
-        println!("skipped: needs root");
-    }
-    root
-}
-
-/// Whether a program is installed; prints a line if not.
-pub(crate) fn installed(program: &str) -> bool {
-    let found = Command::new(program).arg("--version").output().is_ok();
-    if !found {
-        println!("skipped: {program} is not installed");
-    }
-    found
 }

@@ -8,6 +8,5 @@
 mod clients;
 mod disk;
 mod exits;
-mod measure;
 mod peers;
 mod support;

@@ -19,9 +19,9 @@ fn column(tab: &mut Tab, number: usize) -> Vec<f64> {
     serde_json::from_value(tab.evaluate(&cells)).expect("numbers")
 }
 
-#[test]
+#[test(needs(Browser))]
 fn the_table_sorts_by_keyboard_and_filters() {
-    let Some(mut tab) = Tab::new() else { return };
+    let mut tab = Tab::new();
     tab.open_file(&campaign().1);
     tab.evaluate("document.querySelectorAll('#all th button')[7].focus()");
     tab.key("Enter");
@@ -41,9 +41,9 @@ fn the_table_sorts_by_keyboard_and_filters() {
     tab.is_silent();
 }
 
-#[test]
+#[test(needs(Browser))]
 fn the_page_of_a_running_campaign_reloads_itself() {
-    let Some(mut tab) = Tab::new() else { return };
+    let mut tab = Tab::new();
     let ended = campaign().1.parent().expect("a folder");
     let folder = tempfile::tempdir().expect("room");
     let text = fs::read_to_string(ended.join("campaign.json")).expect("a beginning");

@@ -4,11 +4,11 @@ use crate::campaign;
 use crate::tab::Tab;
 use serde_json::json;
 
-fn opened() -> Option<Tab> {
-    let mut tab = Tab::new()?;
+fn opened() -> Tab {
+    let mut tab = Tab::new();
     tab.open_file(&campaign().2.join("report.html"));
     tab.evaluate("document.querySelectorAll('.panel')[1].focus()");
-    Some(tab)
+    tab
 }
 
 /// The visible part of the run, in seconds.
@@ -27,9 +27,9 @@ fn count(tab: &mut Tab) -> [u64; 4] {
     numbers.try_into().unwrap_or_else(|_| panic!("{text}"))
 }
 
-#[test]
+#[test(needs(Browser))]
 fn time_zooms_pans_and_is_selected_with_a_brush() {
-    let Some(mut tab) = opened() else { return };
+    let mut tab = opened();
     let violation = seen(&mut tab);
     tab.key("0");
     let whole = seen(&mut tab);
@@ -61,9 +61,9 @@ fn time_zooms_pans_and_is_selected_with_a_brush() {
     tab.is_silent();
 }
 
-#[test]
+#[test(needs(Browser))]
 fn filters_apply_to_all_panels() {
-    let Some(mut tab) = opened() else { return };
+    let mut tab = opened();
     assert_eq!(tab.text(".explorer .count"), "");
     tab.fill("[data-filter=key]", "k1");
     let [keys, all, messages, of] = count(&mut tab);
@@ -115,9 +115,9 @@ fn walked(tab: &mut Tab, is: impl Fn(&str) -> bool) {
     assert!(told.len() > 1, "{told:?}");
 }
 
-#[test]
+#[test(needs(Browser))]
 fn keys_reach_every_lane() {
-    let Some(mut tab) = opened() else { return };
+    let mut tab = opened();
     tab.evaluate("document.querySelector('.panel.overview').focus()");
     tab.key("Tab");
     let focused = tab.evaluate("document.activeElement.getAttribute('aria-label')");
@@ -143,9 +143,9 @@ fn keys_reach_every_lane() {
     tab.is_silent();
 }
 
-#[test]
+#[test(needs(Browser))]
 fn a_selected_operation_leads_to_its_messages_and_back() {
-    let Some(mut tab) = opened() else { return };
+    let mut tab = opened();
     // Walks along the lanes until an operation was carried by messages.
     let found = tab.evaluate(
         "(() => { const panel = document.querySelectorAll('.panel')[1]; \
@@ -172,9 +172,9 @@ fn a_selected_operation_leads_to_its_messages_and_back() {
     tab.is_silent();
 }
 
-#[test]
+#[test(needs(Browser))]
 fn the_item_below_the_pointer_is_described() {
-    let Some(mut tab) = opened() else { return };
+    let mut tab = opened();
     let [left, top, width, height] = tab.place(".panel:not(.overview)");
     let mut told = std::collections::BTreeSet::new();
     for step in 0..40 {

@@ -1,12 +1,19 @@
-//! The pages in a real browser, headless Chromium. Without Chromium the tests are skipped.
+//! The pages in a real browser, headless Chromium.
 
 #![allow(clippy::disallowed_methods, reason = "it starts programs on real files")]
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+#![allow(unexpected_cfgs, reason = "`inventory` names a system that Rust 1.95 does not know")]
+
+#[macro_use]
+extern crate chaos_test_attribute;
 
 mod browser;
 mod campaign;
 #[path = "../cli_support/mod.rs"]
 mod cli_support;
 mod explorer;
+#[path = "../harness/mod.rs"]
+mod harness;
 mod sound;
 mod tab;
 
@@ -14,6 +21,10 @@ use cli_support::{Home, names, repository};
 use std::fs;
 use std::path::PathBuf;
 use std::sync::OnceLock;
+
+fn main() -> std::process::ExitCode {
+    harness::main()
+}
 
 /// A campaign that ended with a failure: its home, its page, and the folder of the failing run.
 fn campaign() -> &'static (Home, PathBuf, PathBuf) {

@@ -28,9 +28,9 @@ fn is_sound(tab: &mut Tab) -> Value {
     found
 }
 
-#[test]
+#[test(needs(Browser))]
 fn pages_are_legible_in_both_colour_schemes_at_any_width_and_on_paper() {
-    let Some(mut tab) = Tab::new() else { return };
+    let mut tab = Tab::new();
     let (_, index, run) = campaign();
     let report = run.join("report.html");
     for page in [index, &report] {
@@ -55,9 +55,9 @@ fn pages_are_legible_in_both_colour_schemes_at_any_width_and_on_paper() {
     tab.media("screen", "light");
 }
 
-#[test]
+#[test(needs(Browser))]
 fn the_violation_is_visible_without_scrolling() {
-    let Some(mut tab) = Tab::new() else { return };
+    let mut tab = Tab::new();
     let (_, _, run) = campaign();
     tab.open_file(&run.join("report.html"));
     let found = is_sound(&mut tab);
@@ -69,9 +69,9 @@ fn the_violation_is_visible_without_scrolling() {
     assert!(drawn > 0.0 && drawn <= 800.0, "the counterexample ends at {drawn}");
 }
 
-#[test]
+#[test(needs(Browser))]
 fn pages_are_useful_without_scripts() {
-    let Some(mut tab) = Tab::new() else { return };
+    let mut tab = Tab::new();
     let (home, index, run) = campaign();
     let plain = |page: &Path| {
         let text = fs::read_to_string(page).expect("a page");
@@ -92,9 +92,9 @@ fn pages_are_useful_without_scripts() {
 const EVIL: &str =
     "</script><img src=x onerror=\"window.evil=1\">\u{1b}[2J\u{202e}\u{2028}'\"&amp;\0";
 
-#[test]
+#[test(needs(Browser))]
 fn texts_of_nodes_clients_and_files_are_not_markup() {
-    let Some(mut tab) = Tab::new() else { return };
+    let mut tab = Tab::new();
     let (home, _, run) = campaign();
     let mut saved = folder::read(run).expect("a run");
     let evil = |text: &mut String| text.push_str(EVIL);

@@ -2,7 +2,7 @@
 
 use crate::browser::Browser;
 use serde_json::{Value, json};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use tempfile::TempDir;
 
 pub(crate) struct Tab {
@@ -10,26 +10,15 @@ pub(crate) struct Tab {
     _profile: TempDir,
 }
 
-fn chromium() -> Option<PathBuf> {
-    let folders = std::env::var_os("PATH").unwrap_or_default();
-    let places: Vec<PathBuf> = std::env::split_paths(&folders).collect();
-    let found = ["chromium", "chromium-browser", "google-chrome"]
-        .iter()
-        .find_map(|name| places.iter().map(|place| place.join(name)).find(|place| place.is_file()));
-    if found.is_none() {
-        println!("skipped: no chromium");
-    }
-    found
-}
-
 impl Tab {
-    /// 1280 × 800 pixels, or nothing if there is no browser.
-    pub(crate) fn new() -> Option<Tab> {
+    /// 1280 × 800 pixels.
+    pub(crate) fn new() -> Tab {
         let profile = tempfile::tempdir().expect("room for a profile");
-        let browser = Browser::start(&chromium()?, profile.path()).expect("the browser starts");
+        let program = crate::harness::browser().expect("the test declares `needs(Browser)`");
+        let browser = Browser::start(&program, profile.path()).expect("the browser starts");
         let mut tab = Tab { browser, _profile: profile };
         tab.resize(1280, 800);
-        Some(tab)
+        tab
     }
 
     pub(crate) fn call(&mut self, method: &str, params: &Value) -> Value {

@@ -116,9 +116,6 @@ pub(crate) fn endless(arenas: &Arenas) {
 
 /// Runs a few scenes as an ordinary user, with a copy of the program that this user can read.
 pub(crate) fn an_ordinary_user_may() {
-    if !nix::unistd::geteuid().is_root() {
-        return;
-    }
     const NOBODY: u32 = 54_321;
     let folder = folder();
     let program = folder.path().join("program");
@@ -132,7 +129,7 @@ pub(crate) fn an_ordinary_user_may() {
         "clients_reach_nodes",
         "a_cut_is_one_way",
         "the_end_of_a_run_ends_all",
-        "streams_are_fast",
+        "a_large_stream_arrives_whole",
         "a_clock_leaps_and_is_set_right",
         "a_slow_disk_delays_syncs",
     ];
@@ -144,9 +141,7 @@ pub(crate) fn an_ordinary_user_may() {
             .gid(NOBODY)
             .env("TMPDIR", &home)
             .current_dir(&home);
-        let code = tester.status().expect("a tester").code();
-        println!("{scene} as an ordinary user: {code:?}");
-        assert!(matches!(code, Some(0 | 77)));
+        assert!(tester.status().expect("a tester").success(), "{scene} as an ordinary user");
     }
 }
 

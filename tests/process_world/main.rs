@@ -8,25 +8,25 @@
 
 mod clocks;
 mod deaths;
+#[path = "../harness/mod.rs"]
+mod harness;
+mod load;
 mod network;
 mod nodes;
 mod processes;
-mod speed;
 mod stage;
 mod troubles;
 
 use chaos_cli::process::Isolation::{Loopback, Namespaces};
+use harness::Need;
+use libtest_mimic::{Arguments, Failed};
 use stage::Scene::{self, Alone, On};
 use std::process::{Command, ExitCode};
 
-/// The exit code of a scene that this machine cannot run.
-const SKIPPED: u8 = 77;
-
 const SCENES: &[(&str, Scene)] = &[
-    ("arenas_are_made_fast_and_reused", On(Namespaces, speed::arenas_are_made_fast_and_reused)),
-    ("round_trips_are_short", On(Namespaces, speed::round_trips_are_short)),
-    ("streams_are_fast", On(Namespaces, speed::streams_are_fast)),
-    ("many_clusters_cost_little", On(Namespaces, speed::many_clusters_cost_little)),
+    ("arenas_are_reused", On(Namespaces, load::arenas_are_reused)),
+    ("a_large_stream_arrives_whole", On(Namespaces, load::a_large_stream_arrives_whole)),
+    ("many_clusters_run_at_once", On(Namespaces, load::many_clusters_run_at_once)),
     ("a_cut_is_one_way", On(Namespaces, network::a_cut_is_one_way)),
     ("delays_are_exact", On(Namespaces, network::delays_are_exact)),
     ("losses_copies_and_reordering_are_as_configured", On(Namespaces, network::as_configured)),
@@ -82,8 +82,7 @@ fn main() -> ExitCode {
     match words[..] {
         ["node", part, ref rest @ ..] => nodes::play(part, rest),
         ["scene", name] => stage::play(scene(name)),
-        ["--list", ..] => ExitCode::SUCCESS,
-        _ => run_all(words.iter().find(|word| !word.starts_with('-')).copied()),
+        _ => run_all(),
     }
 }
 
@@ -92,25 +91,31 @@ fn scene(name: &str) -> Scene {
     all.find(|(known, _)| *known == name).expect("a scene of that name").1
 }
 
-/// Runs all scenes with the filter in their name.
-fn run_all(filter: Option<&str>) -> ExitCode {
-    let mut failed = 0;
-    for (name, _) in SCENES {
-        if filter.is_none_or(|filter| name.contains(filter)) {
-            failed += u32::from(!run(name));
-        }
-    }
-    if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+/// Runs the scenes that the command line selects. By default they run one at a time, because some
+/// measure delays.
+fn run_all() -> ExitCode {
+    let mut arguments = Arguments::from_args();
+    arguments.test_threads.get_or_insert(1);
+    let trials = SCENES
+        .iter()
+        .map(|&(name, scene)| harness::trial(&arguments, name, needs(name, scene), || run(name)));
+    libtest_mimic::run(&arguments, trials.collect()).exit_code()
 }
 
-fn run(name: &str) -> bool {
-    let program = std::env::current_exe().expect("a test knows its program");
-    let status = Command::new(program).args(["scene", name]).status();
-    let word = match status.ok().and_then(|status| status.code()) {
-        Some(0) => "ok",
-        Some(code) if code == i32::from(SKIPPED) => "skipped: namespaces are refused here",
-        _ => "FAILED",
-    };
-    println!("scene {name} ... {word}");
-    word != "FAILED"
+fn needs(name: &str, scene: Scene) -> &'static [Need] {
+    match (name, scene) {
+        (_, On(Namespaces, _)) | ("killed_testers_leave_nothing", _) => &[Need::Namespaces],
+        ("an_ordinary_user_may", _) => &[Need::Namespaces, Need::UnprivilegedNamespaces],
+        _ => &[],
+    }
+}
+
+fn run(name: &str) -> Result<(), Failed> {
+    // A file, because a pipe would stay open in any process that a failed scene leaves behind.
+    let log = tempfile::NamedTempFile::new()?;
+    let mut scene = Command::new(std::env::current_exe()?);
+    scene.args(["scene", name]).stdout(log.as_file().try_clone()?);
+    let status = scene.stderr(log.as_file().try_clone()?).status()?;
+    let output = String::from_utf8_lossy(&std::fs::read(log.path())?).into_owned();
+    if status.success() { Ok(()) } else { Err(format!("{status}\n{output}").into()) }
 }

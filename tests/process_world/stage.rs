@@ -1,14 +1,11 @@
 //! Shared parts of the scenes.
 
-use crate::SKIPPED;
 use chaos::network::{LinkParams, Links};
 use chaos_cli::host::true_time;
-use chaos_cli::process::{
-    Arena, Arenas, EnterError, Isolation, Kind, NodeCommand, NodeProcess, enter,
-};
+use chaos_cli::process::{Arena, Arenas, Isolation, Kind, NodeCommand, NodeProcess, enter};
 use chaos_node::{Nanos, NodeId};
 use std::fs::File;
-use std::io::{ErrorKind, Read};
+use std::io::Read;
 use std::os::fd::OwnedFd;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -29,16 +26,9 @@ pub(crate) enum Scene {
 pub(crate) fn play(scene: Scene) -> ExitCode {
     match scene {
         Scene::Alone(scene) => scene(),
-        Scene::On(isolation, scene) => match enter(isolation, None) {
-            Ok(arenas) => scene(&arenas),
-            Err(EnterError::Refused { what, source, .. })
-                if source.kind() == ErrorKind::PermissionDenied =>
-            {
-                println!("{what}: {source}");
-                return ExitCode::from(SKIPPED);
-            }
-            Err(error) => panic!("{error}"),
-        },
+        Scene::On(isolation, scene) => {
+            scene(&enter(isolation, None).unwrap_or_else(|error| panic!("{error}")));
+        }
     }
     ExitCode::SUCCESS
 }

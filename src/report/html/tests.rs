@@ -3,7 +3,7 @@ use crate::event::{RunRecord, Status, WorkloadStart};
 use crate::report::sample;
 use chaos::check::Verdict;
 use chaos::plan::Property;
-use chaos::testing::{self, Sample};
+use chaos::testing::{self};
 use std::fs;
 use std::path::PathBuf;
 
@@ -135,16 +135,12 @@ fn the_worst_workload_comes_first() {
     assert!(places.is_sorted(), "{places:?}");
 }
 
-/// Writes pages for people: `cargo test -- --ignored pages_to_look_at`.
 #[test]
-#[ignore = "writes files for people"]
-fn pages_to_look_at() {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("target/pages");
-    let write = |name: &str, sample: &Sample| {
-        crate::report::folder::write(&folder.join(name), &sample.run()).unwrap();
-    };
-    write("seed-17", &testing::stale_read());
-    write("seed-19", &testing::two_leaders());
-    write("hostile", &testing::hostile(EVIL));
-    fs::write(folder.join("index.html"), index_page(&sample::campaign())).unwrap();
+fn saved_reports_are_self_contained() {
+    for sample in [testing::stale_read(), testing::two_leaders(), testing::hostile(EVIL)] {
+        let folder = tempfile::tempdir().unwrap();
+        let run = folder.path().join("run");
+        crate::report::folder::write(&run, &sample.run()).unwrap();
+        is_closed(&fs::read_to_string(run.join("report.html")).unwrap());
+    }
 }

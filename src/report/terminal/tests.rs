@@ -107,22 +107,25 @@ fn a_campaign_can_be_interrupted_before_its_first_run() {
     assert!(out.contains("no run has finished, interrupted after"), "{out}");
 }
 
-/// Shows a campaign of some seconds on this terminal: `cargo test -- --ignored --nocapture to_look`.
 #[test]
-#[ignore = "writes for people"]
-fn a_campaign_to_look_at() {
-    let end = sample::campaign();
-    let mut terminal = Terminal::new(false);
-    terminal.event(&CampaignEvent::Started(end.start.clone())).unwrap();
-    for run in sample::runs(&end) {
-        let (workload, seed) = (run.workload.clone(), run.seed);
-        terminal.event(&CampaignEvent::RunStarted { workload, seed }).unwrap();
-    }
-    for run in sample::runs(&end) {
-        std::thread::sleep(std::time::Duration::from_millis(400));
-        terminal.event(&CampaignEvent::RunEnded(Box::new(run.clone()))).unwrap();
-    }
-    terminal.event(&CampaignEvent::Ended(Box::new(end))).unwrap();
+fn the_summary_does_not_depend_on_the_order_in_which_runs_end() {
+    let summary = |reversed: bool| {
+        let end = sample::campaign();
+        let mut runs = sample::runs(&end);
+        let mut events = vec![CampaignEvent::Started(end.start.clone())];
+        for run in &runs {
+            let (workload, seed) = (run.workload.clone(), run.seed);
+            events.push(CampaignEvent::RunStarted { workload, seed });
+        }
+        if reversed {
+            runs.reverse();
+        }
+        events.extend(runs.into_iter().map(|run| CampaignEvent::RunEnded(Box::new(run.clone()))));
+        events.push(CampaignEvent::Ended(Box::new(end)));
+        tell(&events).1
+    };
+    assert!(summary(false).contains(" violated"), "{}", summary(false));
+    assert_eq!(summary(false), summary(true));
 }
 
 #[test]

@@ -1,12 +1,15 @@
-//! What hosting costs. Run by hand, in release:
-//!
-//! ```text
-//! cargo test --release --test host_process -- --ignored --nocapture measure
-//! ```
+//! Measures what hosting a Rust node in a process costs: `cargo bench --bench host`.
 
-use crate::support::{Cluster, Probe, eventually};
+#![allow(clippy::disallowed_methods, reason = "it measures real processes")]
+#![allow(clippy::unwrap_used, reason = "a measurement that cannot go on fails")]
+
+#[allow(dead_code, reason = "the tests use the rest")]
+#[path = "../tests/host_process/support.rs"]
+mod support;
+
 use chaos_node::{Reply, Value};
 use std::time::Instant;
+use support::{Cluster, Probe, eventually};
 
 fn bounces(node: &Probe) -> i64 {
     match node.ask("bounces", "", "") {
@@ -53,17 +56,14 @@ fn ping_pong(balls: i64, times: i64) {
     );
 }
 
-#[test]
-#[ignore = "a measurement"]
-fn measure_ping_pong() {
+fn main() {
     ping_pong(1, 200_000);
     ping_pong(10, 100_000);
     ping_pong(100, 50_000);
+    idle();
 }
 
-#[test]
-#[ignore = "a measurement"]
-fn measure_rest() {
+fn idle() {
     let cluster = Cluster::new(5);
     let start = Instant::now();
     let nodes: Vec<Probe> = (1..=5).map(|id| cluster.start(id)).collect();

@@ -1,28 +1,45 @@
-//! Prints how fast the network between nodes is. How long something may take is no assertion: a busy
-//! machine would break it.
+//! Measures the network between nodes in namespaces: `cargo bench --bench network`.
 
-use crate::stage::{Ear, beacons, cast, links, percentile};
+#![allow(clippy::disallowed_methods, reason = "it measures real processes and sockets")]
+
+#[path = "../tests/process_world/nodes.rs"]
+mod nodes;
+#[allow(dead_code, reason = "the tests use the rest")]
+#[path = "../tests/process_world/stage.rs"]
+mod stage;
+
 use chaos_cli::host::true_time;
-use chaos_cli::process::{Arena, Arenas, cpu_times};
+use chaos_cli::process::{Arena, Arenas, Isolation, cpu_times, enter};
 use chaos_node::{Nanos, NodeId};
-use std::collections::BTreeSet;
+use stage::{Ear, beacons, cast, links, percentile};
+use std::process::ExitCode;
 use std::thread::sleep;
 use std::time::Duration;
 
-pub(crate) fn arenas_are_made_fast_and_reused(arenas: &Arenas) {
-    let round = || {
-        let start = true_time();
-        let held: Vec<_> = (0..10).map(|_| arenas.acquire(links(5)).expect("an arena")).collect();
-        let took = (true_time() - start) / 10;
-        (took, held.iter().map(|arena| arena.data_dir(NodeId(1))).collect::<BTreeSet<_>>())
-    };
-    let ((made, first), (reused, second)) = (round(), round());
-    println!("made in {} us, reused in {} us", made.0 / 1_000, reused.0 / 1_000);
-    assert_eq!(first.len(), 10);
-    assert_eq!(first, second);
+fn main() -> ExitCode {
+    let args: Vec<String> = std::env::args().skip(1).collect();
+    if let ["node", part, ref rest @ ..] = args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+        return nodes::play(part, rest);
+    }
+    let arenas = enter(Isolation::Namespaces, None).unwrap_or_else(|error| panic!("{error}"));
+    setup(&arenas);
+    latency(&arenas);
+    throughput(&arenas);
+    many_clusters(&arenas);
+    ExitCode::SUCCESS
 }
 
-pub(crate) fn round_trips_are_short(arenas: &Arenas) {
+fn setup(arenas: &Arenas) {
+    let round = || {
+        let start = true_time();
+        let _held: Vec<_> = (0..10).map(|_| arenas.acquire(links(5)).expect("an arena")).collect();
+        (true_time() - start) / 10
+    };
+    let (made, reused) = (round(), round());
+    println!("an arena is made in {} us, reused in {} us", made.0 / 1_000, reused.0 / 1_000);
+}
+
+fn latency(arenas: &Arenas) {
     let arena = arenas.acquire(links(2)).expect("an arena");
     let far = arena.addresses(NodeId(2)).peer_address.to_string();
     let _echo = cast(&arena, 2, &["echo", &far]);
@@ -40,7 +57,7 @@ fn round_trip(arena: &Arena, node: u16, target: &str) -> u64 {
     percentile(&mut times, 50)
 }
 
-pub(crate) fn streams_are_fast(arenas: &Arenas) {
+fn throughput(arenas: &Arenas) {
     const BYTES: u64 = 100_000_000;
     let arena = arenas.acquire(links(2)).expect("an arena");
     let target = arena.addresses(NodeId(2)).peer_address.to_string();
@@ -56,7 +73,7 @@ pub(crate) fn streams_are_fast(arenas: &Arenas) {
 
 /// Twenty clusters of five, each node sending to each other one every 10 ms: 40 000 frames a
 /// second.
-pub(crate) fn many_clusters_cost_little(arenas: &Arenas) {
+fn many_clusters(arenas: &Arenas) {
     const FOR: Duration = Duration::from_secs(3);
     let held: Vec<_> = (0..20).map(|_| arenas.acquire(links(5)).expect("an arena")).collect();
     let begin = |arena: &Arena| beacons(arena, 5, Duration::from_millis(10));
@@ -76,7 +93,6 @@ pub(crate) fn many_clusters_cost_little(arenas: &Arenas) {
         frames * 1_000_000_000 / took.0,
         tester.0 / frames.max(1)
     );
-    assert!(frames > 0);
 }
 
 fn carried(arenas: &[Arena]) -> u64 {

@@ -1,0 +1,3 @@
+target: raft
+nodes: 3
+duration: 500ms
