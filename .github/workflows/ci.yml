@@ -8,25 +8,31 @@ jobs:
   all:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
+    # Debian 12 has the databases that the tests need. They run as root, create namespaces and mount.
+    container:
+      image: rust:1.95-bookworm
+      options: --init --privileged --tmpfs /dev/shm:exec,size=4g
     steps:
       - uses: actions/checkout@v4
-      - uses: docker://rhysd/actionlint:1.7.7
-      # Allows unprivileged users to create the network namespaces in which nodes run.
-      - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # Some tests create namespaces as an unprivileged user.
+      - run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
       - uses: actions/cache@v4
         with:
           path: |
-            ~/.cargo/registry
+            /usr/local/cargo/registry
             target
-          key: ci-${{ runner.os }}-${{ hashFiles('Cargo.lock') }}
+          key: ci-bookworm-${{ hashFiles('Cargo.lock') }}
       - uses: actions/cache@v4
         with:
           path: ~/.cache/chaos
-          key: kernel-${{ hashFiles('kernel/*') }}
-      - run: rustup default 1.95
-      - run: pipx install mypy
-      - run: .ci/run kernel
+          key: kernel-bookworm-${{ hashFiles('kernel/*') }}
       - run: .ci/run
+  workflows:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v4
+      - uses: docker://rhysd/actionlint:1.7.7
   installation:
     runs-on: ubuntu-24.04
     steps:

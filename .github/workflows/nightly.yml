@@ -45,6 +45,18 @@ jobs:
       - run: cargo run --locked --release -- mutants raft --sim -n 10000 --bases 3 --time 0s
       # Compares the checker with the definition of linearizability on many random histories of each model.
       - run: CHAOS_TEST_FACTOR=10 cargo test --locked --release -p chaos-checker --test main --test oracle
+  api:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v4
+        with: { fetch-depth: 0 }
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/chaos-ci
+          key: semver-checks-${{ hashFiles('.ci/api') }}
+      # cargo-semver-checks reads the rustdoc JSON of certain versions of Rust only.
+      - run: rustup default 1.95
+      - run: .ci/run api
   known-bugs:
     runs-on: ubuntu-24.04
     timeout-minutes: 240
@@ -69,6 +81,9 @@ jobs:
       - run: hunt/known.py --bugs "hunt/$BUGS.toml" --chaos target/release/chaos >> "$GITHUB_STEP_SUMMARY"
         env:
           BUGS: ${{ matrix.bugs }}
+      # Debian has no MongoDB, so `cargo test` does not cover this example.
+      - if: ${{ !cancelled() && matrix.bugs == 'known' }}
+        run: hunt/with mongodb-8.3.7 target/release/chaos run examples/databases/mongo.yaml -n 1
       - uses: actions/upload-artifact@v4
         if: always()
         with:

@@ -31,7 +31,8 @@ struct Step {
 }
 
 /// Steps that this test leaves out.
-const ELSEWHERE: [&str; 5] = ["rustup ", "pipx ", "sudo sysctl ", "cargo build ", ".ci/run"];
+const ELSEWHERE: [&str; 5] =
+    ["git config ", "echo 0 >/proc/sys/", "sudo sysctl ", "cargo build ", ".ci/run"];
 
 /// The other commands of a job.
 fn steps(file: &str, job: &str) -> Vec<String> {
