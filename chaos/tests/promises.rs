@@ -189,3 +189,26 @@ fn a_library_is_tested() {
     sim(&library::MyLog).yaml("nodes: 3\nfaults: [kill: {}]\n").runs(10).assert_valid();
     sim(&library::MyLog).yaml("nodes: 3").mutant("forget").assert_violates("linearizable");
 }
+
+/// The test of a user's own property builds an execution, with all fields of 210cc40.
+#[test]
+fn an_execution_is_built_by_a_literal() {
+    let execution = chaos::property::Execution {
+        history: vec![],
+        trace: vec![],
+        reached: Default::default(),
+        messages: None,
+        faults: vec![],
+        script: None,
+        traffic: Default::default(),
+        nodes: vec![],
+        phases: Default::default(),
+        node_cpu: Default::default(),
+        lag: Default::default(),
+        lost: 0,
+        trace_hash: None,
+        exact: None,
+        trouble: None,
+    };
+    assert_eq!(execution.messages_sent(), None);
+}

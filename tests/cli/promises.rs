@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-const VERSIONS: [&str; 1] = ["cf0f6e1"];
+const VERSIONS: [&str; 2] = ["cf0f6e1", "210cc40"];
 
 /// A home with a copy of what a version wrote.
 fn saved(version: &str) -> Home {
@@ -58,6 +58,35 @@ fn saved_failures_come_back() {
         let ended = home.chaos(&args).code(1);
         assert!(ended.out.contains("\n1 known failure, 1 still failing\n"), "{version}: {ended}");
     }
+}
+
+#[test]
+fn saved_runs_of_real_processes_can_be_read() {
+    let home = saved("210cc40");
+    for run in ["real-time", "exact"] {
+        assert!(home.chaos(&["logs", run]).code(0).out.contains("leader"), "{run}");
+        let history = home.chaos(&["export", run, "--as", "jepsen"]).code(0);
+        assert!(history.out.contains(":invoke"), "{history}");
+        assert!(home.chaos(&["check", run]).code(1).out.contains("NOT linearizable"), "{run}");
+    }
+}
+
+/// In real time the violation may or may not reproduce, but the plan must run.
+#[test]
+fn the_plan_of_a_saved_real_time_run_is_executed() {
+    let home = saved("210cc40");
+    let ended = home.chaos(&["replay", "real-time", "-n", "1", "--out", "out"]);
+    assert!(matches!(ended.status.code(), Some(1..=3)), "{ended}");
+    let run = home.runs("out").remove(0);
+    assert!(run["seed"] == 12 && run["operations"]["ok"].as_u64() > Some(0), "{run}");
+}
+
+/// The program and the kernel are not those that were recorded, so the schedule may differ. This violation
+/// does not depend on it: all nodes are killed right after a write.
+#[test(needs(Kernel))]
+fn a_saved_exact_run_reproduces() {
+    let ended = saved("210cc40").chaos(&["replay", "exact"]).code(1);
+    assert!(ended.out.contains("✗ log-durability") && ended.out.contains("--exact"), "{ended}");
 }
 
 /// Its plan takes another course than in that version.
