@@ -26,12 +26,37 @@ pub struct SavedFailure {
     /// A hash of its events, if its world always takes the same course.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trace_hash: Option<TraceHash>,
+    /// How the inputs of an exact run have changed since, if it recorded them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changes: Option<Vec<String>>,
+}
+
+/// Joins the first few of a list that can be as long as a library has files.
+pub(crate) fn listed(items: &[String]) -> String {
+    const SHOWN: usize = 10;
+    match items.split_at_checked(SHOWN) {
+        Some((shown, rest @ [_, ..])) => format!("{}, and {} more", shown.join(", "), rest.len()),
+        _ => items.join(", "),
+    }
 }
 
 impl SavedFailure {
     /// The kind. Old ones have no flaw, which leaves the property alone.
     fn name(&self) -> &str {
         self.kind.trim_end_matches(": ")
+    }
+
+    /// Why an exact replay shows no failure any more.
+    fn exact_cause(&self) -> String {
+        match self.changes.as_deref() {
+            None => "an exact run reproduces only with the same programs, kernel and build of chaos"
+                .to_owned(),
+            Some([]) => "no recorded file changed. Possible causes: a new file, another value of a \
+                         variable in `env`, another CPU model, or random numbers from RDRAND or RDSEED \
+                         (`std::random_device` in C++), which the seed does not control"
+                .to_owned(),
+            Some(changes) => format!("since the run was saved, {}", listed(changes)),
+        }
     }
 }
 
@@ -62,10 +87,7 @@ impl CampaignEnd {
                 let why = format!("the run was saved from `{before}` and repeated on `{now}`");
                 (why, Some(format!("chaos replay {folder}")))
             }
-            _ if saved.world == EXACT => {
-                let why = "an exact run takes another course with another program, kernel or version of chaos";
-                (why.to_owned(), None)
-            }
+            _ if saved.world == EXACT => (saved.exact_cause(), None),
             _ => {
                 let runs = tally.valid.saturating_mul(10).max(100);
                 let why = "the kernel schedules real processes differently each time";

@@ -3,10 +3,10 @@
 use super::exit::{Blame, Failure};
 use crate::campaign::WorldNeeds;
 use crate::campaign::options::WorldOptions;
-use crate::exact::inside::{FOLDER, Order, report, switch_off};
+use crate::exact::inside::{FOLDER, Order, Task, report, switch_off};
 use crate::process::execute::Inside;
 use anyhow::{Context, anyhow};
-use chaos::plan::Plan;
+use chaos::plan::{Plan, TargetPlan};
 use chaos::targets::Targets;
 use chaos::world::{Batch, World};
 use chaos_property::Execution;
@@ -38,21 +38,35 @@ fn carry_out(targets: &Targets) -> Result<(), Failure> {
     let order = Order::read(&folder).context("read the order").unavailable()?;
     let question = Order::question(&folder).context("read the question").unavailable()?;
     let inside = Inside { links: order.chance.links(), question, ..Inside::default() };
-    order.settle().context("prepare the machine").unavailable()?;
-    let execution =
-        order.plan.as_ref().map(|plan| execute(plan, inside.clone(), targets)).transpose()?;
-    let answer = inside.answer.lock().unwrap_or_else(PoisonError::into_inner);
-    report(&folder, execution.as_ref(), &answer).context("report").unavailable()
+    let opened = order.settle().context("prepare the machine").unavailable()?;
+    let options = WorldOptions::default();
+    let (execution, answer) = match &order.task {
+        Task::Boot => (None, Vec::new()),
+        Task::Execute(plan) => {
+            let needs = needs(&options, &plan.target, plan.nodes);
+            let execution = execute(plan, &needs, inside.clone(), targets)?;
+            (Some(execution), inside.answer.lock().unwrap_or_else(PoisonError::into_inner).clone())
+        }
+    };
+    report(&folder, execution.as_ref(), &answer, opened).context("report").unavailable()
 }
 
-fn execute(plan: &Plan, inside: Inside, targets: &Targets) -> Result<Execution, Failure> {
-    let needs = WorldNeeds {
-        options: &WorldOptions::default(),
+fn needs<'a>(options: &'a WorldOptions, target: &'a TargetPlan, nodes: u16) -> WorldNeeds<'a> {
+    WorldNeeds {
+        options,
         jobs: NonZeroUsize::new(1),
         run_timeout: None,
-        systems: vec![&plan.target],
-        sizes: BTreeSet::from([plan.nodes]),
-    };
+        systems: vec![target],
+        sizes: BTreeSet::from([nodes]),
+    }
+}
+
+fn execute(
+    plan: &Plan,
+    needs: &WorldNeeds<'_>,
+    inside: Inside,
+    targets: &Targets,
+) -> Result<Execution, Failure> {
     let world = needs.open_inside(targets, inside)?;
     let one = One { plan: Mutex::new(Some(plan.clone())), execution: Mutex::default() };
     world.execute(&one);

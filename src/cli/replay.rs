@@ -4,26 +4,32 @@ use super::args::ReplayArgs;
 use super::exit::{Blame, ExitCode, Failure};
 use super::logs::{LogsSink, look};
 use super::say::complain;
-use crate::campaign::{Campaign, CampaignOptions, WorldNeeds, workloads};
-use crate::event::Sink;
+use crate::campaign::options::WorldOptions;
+use crate::campaign::{Campaign, CampaignOptions, WorldNeeds, quoted, workloads};
+use crate::comeback::listed;
+use crate::event::{CampaignEnd, Sink};
+use crate::exact::Environment;
 use crate::process::execute::Question;
-use crate::report::folder::read_without_messages;
+use crate::report::folder::{SavedRun, read_environment, read_origin, read_without_messages};
 use anyhow::anyhow;
 use chaos::plan::Plan;
 use chaos::targets::Targets;
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
 use std::io::{self, Write};
+use std::path::Path;
 
 pub(super) fn replay(args: ReplayArgs, targets: &Targets) -> Result<ExitCode, Failure> {
+    restore_environment(&args.what, &args.world);
     if let Some(at) = args.until {
         return ask(&args, at, targets);
     }
     let (mutant, node_args) = (args.mutant.as_deref(), &args.node_args);
     let plan = workloads::plan(&args.what, args.seed, mutant, node_args, targets)?;
-    if args.world.exact {
-        name_differences(&args, &plan, targets)?;
-    }
+    let saved = saved_exact_run(&args);
+    name_changes(saved.as_ref(), &args, &plan, targets)?;
+    // Older runs list only the programs that the tester started.
+    let complete = saved.filter(|_| read_environment(&args.what).is_some());
     let trace = args.trace.then(|| Box::new(LogsSink(look(&args.look))) as Box<dyn Sink>);
     let options = CampaignOptions {
         workloads: vec![args.what],
@@ -39,19 +45,66 @@ pub(super) fn replay(args: ReplayArgs, targets: &Targets) -> Result<ExitCode, Fa
         world: args.world,
         ..CampaignOptions::default()
     };
-    Ok(ExitCode::of(&Campaign::replay(plan, options).run(targets, trace)?))
+    let finished = Campaign::replay(plan, options).run(targets, trace)?;
+    if let Some(saved) = &complete {
+        name_new_files(saved, &finished.end);
+    }
+    Ok(ExitCode::of(&finished))
 }
 
-/// Says why an exact replay may take another course than the saved run.
-fn name_differences(args: &ReplayArgs, plan: &Plan, targets: &Targets) -> Result<(), Failure> {
-    let saved = args.what.is_dir().then(|| read_without_messages(&args.what).ok()).flatten();
-    let Some(saved) = saved.and_then(|saved| saved.execution.exact) else { return Ok(()) };
-    let differences = needs(args, plan).exact(targets)?.inventory.differences(&saved);
-    if !differences.is_empty() {
-        let differences = differences.join(", ");
-        complain(&format!("this replay may take another course: the saved run had {differences}"));
+/// Gives this process the `PATH` of a saved exact run. There must be no other thread.
+pub(super) fn restore_environment(what: &Path, world: &WorldOptions) {
+    if world.exact && read_environment(what).is_some_and(Environment::restore) {
+        let plan = what.join("plan.json");
+        complain(&format!(
+            "using the PATH of the saved run; for your current one, pass {} --exact",
+            quoted(&plan.to_string_lossy())
+        ));
     }
-    Ok(())
+}
+
+fn saved_exact_run(args: &ReplayArgs) -> Option<SavedRun> {
+    (args.world.exact && args.what.is_dir()).then(|| read_without_messages(&args.what).ok())?
+}
+
+/// Prints and returns the inputs of a saved run that have changed. None if it has no record of them.
+fn name_changes(
+    saved: Option<&SavedRun>,
+    args: &ReplayArgs,
+    plan: &Plan,
+    targets: &Targets,
+) -> Result<Option<Vec<String>>, Failure> {
+    let Some(saved) = saved.and_then(|saved| saved.execution.exact.as_ref()) else {
+        return Ok(None);
+    };
+    let inventory = needs(args, plan).exact(targets)?.inventory;
+    let changes = inventory.changes(saved, read_origin(&args.what).as_deref());
+    let changes: Vec<String> = changes.iter().map(ToString::to_string).collect();
+    if !changes.is_empty() {
+        complain(&format!("this replay may differ from the saved run: {}", listed(&changes)));
+    }
+    Ok(Some(changes))
+}
+
+/// If a replay diverged, names the files that only it opened: a new program earlier in `PATH`, the new target of a
+/// link, or a cache.
+fn name_new_files(saved: &SavedRun, end: &CampaignEnd) {
+    let folder = end.runs.shown().into_iter().find_map(|run| run.folder.clone());
+    let replayed = folder.and_then(|it| read_without_messages(&end.start.out.join(it)).ok());
+    let Some(replayed) = replayed.filter(|it| it.execution.history != saved.execution.history)
+    else {
+        return;
+    };
+    let (Some(before), Some(now)) = (&saved.execution.exact, &replayed.execution.exact) else {
+        return;
+    };
+    let known: BTreeSet<_> = before.programs.iter().flat_map(|it| [&it.path, &it.hash]).collect();
+    let new =
+        now.programs.iter().filter(|it| !known.contains(&it.path) && !known.contains(&it.hash));
+    let new: Vec<_> = new.map(|file| format!("`{}`", file.path)).collect();
+    if !new.is_empty() {
+        complain(&format!("the replay used files that the saved run did not: {}", listed(&new)));
+    }
 }
 
 fn needs<'a>(args: &'a ReplayArgs, plan: &'a Plan) -> WorldNeeds<'a> {
@@ -78,6 +131,7 @@ fn ask(args: &ReplayArgs, at: Nanos, targets: &Targets) -> Result<ExitCode, Fail
         let what = args.what.display();
         return Err(anyhow!("{what}: only exact runs can be stopped: add --exact")).usage();
     }
+    name_changes(saved_exact_run(args).as_ref(), args, &plan, targets)?;
     let printed =
         needs(args, &plan).exact(targets)?.ask(&plan, &question).map_err(|why| anyhow!(why));
     // It is the output of the user's own command, so it stays as it is.

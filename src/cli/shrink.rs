@@ -2,6 +2,7 @@
 
 use super::args::ShrinkArgs;
 use super::exit::{Blame, ExitCode, Failure};
+use super::replay::restore_environment;
 use super::say::{complain, say};
 use crate::campaign::{ReplayCommand, WorldNeeds, folders, interrupt_on_signals, workloads};
 use crate::event::Replays;
@@ -26,6 +27,7 @@ const PACE: Duration = Duration::from_millis(500);
 const ATTEMPTS: usize = 10;
 
 pub(super) fn shrink(args: &ShrinkArgs, targets: &Targets) -> Result<ExitCode, Failure> {
+    restore_environment(&args.what, &args.world);
     let plan =
         workloads::plan(&args.what, args.seed, args.mutant.as_deref(), &args.node_args, targets)?;
     let needs = WorldNeeds {

@@ -1,54 +1,112 @@
-//! The environment of a run. It is as small as possible, because whatever programs see can change their course: a
-//! longer `PATH` makes a shell search longer.
+//! The environment of an exact run: `PATH`, and the variables that the workload names.
+//!
+//! `PATH` is an input of the run, because a shell makes a system call for each of its entries. So a saved run stores
+//! it, and a replay restores it. The other variables may be secrets, and only their names are stored.
 
-use chaos::plan::Plan;
+use chaos::plan::TargetPlan;
 use chaos::plan::server::ServerPlan;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::env;
-use std::path::{Path, PathBuf};
+use std::ffi::OsStr;
+use std::fs;
+use std::path::PathBuf;
+use std::sync::OnceLock;
 
-/// Where every machine has programs.
-const STANDARD: [&str; 6] =
-    ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
+/// The `PATH` of all guests of this process.
+static PATH: OnceLock<String> = OnceLock::new();
 
-/// The variables that the tester has inside. `programs` are those that it starts itself.
-pub(super) fn variables(plan: Option<&Plan>, programs: &[PathBuf]) -> Vec<(String, String)> {
-    let server = plan.and_then(|plan| plan.target.server.as_ref());
-    let named = server.into_iter().flat_map(ServerPlan::variables);
-    let value = |name: &str| Some((name.to_owned(), env::var(name).ok()?));
-    // Only a command of the user's may need all of the user's programs.
-    let own = server.and_then(|_| env::var_os("PATH")).unwrap_or_default();
-    let own = env::split_paths(&own).filter(|folder| folder.is_dir());
-    // Chaos itself is not looked for, and everybody has it elsewhere.
-    let chaos = env::current_exe().ok();
-    let folders = programs.iter().filter(|program| chaos.as_ref() != Some(program));
-    let folders = folders.filter_map(|program| program.parent().map(Path::to_owned));
-    let path = path(folders.chain(own));
-    [("PATH".to_owned(), path)].into_iter().chain(named.filter_map(value)).collect()
+/// What a saved run stores of its environment.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Environment {
+    /// The guest's `PATH`.
+    pub path: String,
+    /// The names of the other variables. Their values always come from the caller.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub variables: BTreeSet<String>,
 }
 
-/// These folders, and then those of every machine.
-fn path(folders: impl Iterator<Item = PathBuf>) -> String {
-    let mut path: Vec<String> = Vec::new();
-    for folder in folders.map(|folder| folder.to_string_lossy().into_owned()) {
-        let is_standard = STANDARD.contains(&&*folder) || folder.ends_with("/games");
-        if !is_standard && !path.contains(&folder) {
-            path.push(folder);
+impl Environment {
+    /// The environment that this process gives to runs of a target.
+    pub fn of(target: &TargetPlan) -> Environment {
+        Environment {
+            path: path().to_owned(),
+            variables: names(target).map(str::to_owned).collect(),
         }
     }
-    path.extend(STANDARD.map(str::to_owned));
-    path.join(":")
+
+    /// Makes the saved `PATH` that of this process and its guests, and returns whether it differs from the caller's.
+    /// There must be no other thread, and no guest may have started.
+    pub fn restore(self) -> bool {
+        let differs = self.path != callers_path();
+        #[allow(unsafe_code, reason = "a variable is shared by all threads")]
+        // SAFETY: there is no other thread yet.
+        unsafe {
+            env::set_var("PATH", &self.path);
+        }
+        PATH.set(self.path).expect("`PATH` is restored before its first use");
+        differs
+    }
+
+    /// Whether the operating system accepts it. The file that it comes from may have been edited.
+    pub fn is_valid(&self) -> bool {
+        !self.path.contains('\0')
+    }
+}
+
+/// The guest's `PATH`.
+pub(super) fn path() -> &'static str {
+    PATH.get_or_init(callers_path)
+}
+
+/// The names and values of the variables that the tester has in the guest.
+pub(super) fn variables(target: Option<&TargetPlan>) -> Vec<(String, String)> {
+    let value = |name: &str| Some((name.to_owned(), env::var(name).ok()?));
+    let named = target.into_iter().flat_map(names).filter_map(value);
+    [("PATH".to_owned(), path().to_owned())].into_iter().chain(named).collect()
+}
+
+fn names(target: &TargetPlan) -> impl Iterator<Item = &str> {
+    target.server.iter().flat_map(ServerPlan::variables).filter(|name| *name != "PATH")
+}
+
+fn callers_path() -> String {
+    normalize(&env::var_os("PATH").unwrap_or_default())
+}
+
+/// Removes the entries that can never match: missing, empty and repeated directories. So they do not change what a
+/// seed does. Relative entries stay, because each process resolves them in its own working directory.
+fn normalize(path: &OsStr) -> String {
+    let mut seen = BTreeSet::new();
+    let can_match = |entry: &PathBuf| {
+        let is_empty = || fs::read_dir(entry).is_ok_and(|mut all| all.next().is_none());
+        entry.is_relative()
+            || (entry.is_dir() && !is_empty() && seen.insert(entry.canonicalize().ok()))
+    };
+    let entries = env::split_paths(path).filter(can_match);
+    entries.map(|entry| entry.to_string_lossy().into_owned()).collect::<Vec<_>>().join(":")
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{STANDARD, path};
-    use std::path::PathBuf;
+    use super::normalize;
+    use std::fs;
+    use std::os::unix::fs::symlink;
 
     #[test]
-    fn two_users_with_the_same_programs_have_the_same_path() {
-        let of = |folders: &[&str]| path(folders.iter().map(PathBuf::from));
-        let standard = STANDARD.join(":");
-        assert_eq!(of(&["/usr/bin", "/bin", "/usr/games"]), standard);
-        assert_eq!(of(&["/opt/db", "/bin", "/opt/db"]), format!("/opt/db:{standard}"));
+    fn the_order_stays_and_entries_that_cannot_match_are_removed() {
+        let root = tempfile::tempdir().unwrap();
+        let path = |name: &str| root.path().join(name).display().to_string();
+        for name in ["a", "b", "empty"] {
+            fs::create_dir(path(name)).unwrap();
+        }
+        fs::write(path("a/server"), "").unwrap();
+        fs::write(path("b/server"), "").unwrap();
+        symlink("a", path("link")).unwrap();
+        let joined = |names: &[&str]| names.iter().map(|it| path(it)).collect::<Vec<_>>().join(":");
+        let noisy = joined(&["empty", "b", "missing", "a", "link", "b"]);
+        assert_eq!(normalize(noisy.as_ref()), joined(&["b", "a"]));
+        let standard_first = format!("/usr/bin:{}:node_modules/.bin:", path("a"));
+        assert_eq!(normalize(standard_first.as_ref()), standard_first);
     }
 }

@@ -1,10 +1,10 @@
 //! What this computer gives to the machines of exact runs.
 
 use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu};
-use nix::sys::statvfs::statvfs;
+use nix::sys::statvfs::{FsFlags, statvfs};
 use nix::unistd::Pid;
 use std::env;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::thread;
 
 /// The memory that a machine with three databases uses at most, in bytes.
@@ -21,8 +21,8 @@ pub struct Host {
 /// No place has enough memory for one machine.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "an exact run needs 512 MB of memory, and neither /dev/shm nor the folder for temporary files ({}) has \
-     that much room: in a container, raise `--shm-size`, or set TMPDIR",
+    "an exact run needs 512 MB in /dev/shm or in the temporary directory (`{}`), and both are too small or \
+     mounted `noexec`: set TMPDIR to another directory",
     env::temp_dir().display()
 )]
 pub struct TooSmall;
@@ -33,7 +33,7 @@ impl Host {
     /// # Errors
     /// If there is too little memory.
     pub fn look(jobs: Option<usize>) -> Result<Host, TooSmall> {
-        // Shared memory is faster than a disk, but a container often has 64 MB of it.
+        // Shared memory is faster than a disk, but a container often has 64 MB of it, mounted `noexec`.
         let places = [PathBuf::from("/dev/shm"), env::temp_dir()];
         let rooms = places.map(|place| (machines(&place), place));
         let best = rooms.into_iter().reduce(|shared, disk| match shared.0 {
@@ -47,9 +47,11 @@ impl Host {
     }
 }
 
-/// How many machines fit in a file system.
-fn machines(place: &PathBuf) -> usize {
-    let free = statvfs(place).map(|found| found.blocks_available() * found.fragment_size());
+/// How many machines fit in a file system. The kernel maps its memory as executable, which `noexec` forbids.
+fn machines(place: &Path) -> usize {
+    let unfit = FsFlags::ST_NOEXEC | FsFlags::ST_RDONLY;
+    let usable = statvfs(place).ok().filter(|found| !found.flags().intersects(unfit));
+    let free = usable.map(|found| found.blocks_available() * found.fragment_size());
     usize::try_from(free.unwrap_or(0) / MACHINE).unwrap_or(usize::MAX)
 }
 

@@ -2,10 +2,12 @@
 //! what happened.
 //!
 //! The host's files are the machine's own, but nothing that is written reaches them: writes go into
-//! memory. Folders for passing files are empty, because what other programs of the host leave there
-//! changes from run to run.
+//! memory, and the kernel lets no other process mount the host's files. Temporary directories are
+//! [hidden](super::hidden).
 
 use super::chance::Chance;
+use super::hidden::HIDDEN;
+use super::opened::Opened;
 use crate::process::execute::Question;
 use chaos::plan::Plan;
 use chaos_property::Execution;
@@ -15,6 +17,7 @@ use nix::unistd::{chdir, pivot_root, sethostname};
 use serde::{Deserialize, Serialize};
 use std::fs;
 use std::io;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
 /// What to do, in the machine's folder.
@@ -23,6 +26,8 @@ pub(super) const ORDER: &str = "order.json";
 pub(super) const QUESTION: &str = "question.json";
 /// What the command of the question printed, in the machine's folder.
 pub(super) const ANSWER: &str = "answer";
+/// The host files that were opened, in the machine's folder.
+pub(super) const OPENED: &str = "opened.json";
 /// What happened, in the machine's folder.
 pub(super) const EXECUTION: &str = "execution.json";
 
@@ -33,22 +38,26 @@ pub(super) const PROGRAM: &str = "chaos";
 /// process of the host. Its name is the same in every run.
 pub const FOLDER: &str = "/proc/self/cwd";
 
-/// The folders that are empty inside.
-const EMPTY: [&str; 3] = ["tmp", "run", "var/tmp"];
+/// What a machine does.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Task {
+    /// Nothing, to see whether it starts.
+    Boot,
+    Execute(Box<Plan>),
+}
 
 /// What a machine is told.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Order {
-    /// The plan to execute. None to see whether a machine starts.
-    pub plan: Option<Plan>,
+    pub task: Task,
     /// What the machine itself draws.
     pub chance: Chance,
     /// The variables of the environment that the run needs.
     pub variables: Vec<(String, String)>,
     /// The folder in which chaos was started.
     pub folder: PathBuf,
-    /// Files and folders that the run needs, wherever they are.
-    pub needed: Vec<PathBuf>,
+    /// The entries of hidden directories that stay visible.
+    pub visible: Vec<PathBuf>,
 }
 
 impl Order {
@@ -69,11 +78,12 @@ impl Order {
         Ok(serde_json::from_slice(&fs::read(folder.join(QUESTION))?)?)
     }
 
-    /// Gives the machine its files, and this process its place in them. There must be no other thread.
+    /// Gives the machine its files, and this process its place in them, and starts to record which are opened.
+    /// There must be no other thread.
     ///
     /// # Errors
     /// If the kernel refuses a step.
-    pub fn settle(&self) -> io::Result<()> {
+    pub fn settle(&self) -> io::Result<Opened> {
         // SAFETY of the order: `/tmp` exists on every machine, and nothing needs it yet.
         let stage = Path::new("/tmp");
         memory(stage)?;
@@ -83,15 +93,17 @@ impl Order {
         }
         let layers = format!("lowerdir=/,upperdir={},workdir={}", upper.display(), work.display());
         mount(Some("files"), &root, Some("overlay"), MsFlags::empty(), Some(layers.as_str()))?;
-        empty_folders(&root, &kept, &self.needed)?;
+        for directory in HIDDEN {
+            hide(Path::new(directory), &root, &kept, &self.visible)?;
+        }
         // For the files of nodes, at the same place on every host.
         fs::create_dir_all(root.join("nodes"))?;
         for (kind, place) in [("proc", "proc"), ("sysfs", "sys"), ("devtmpfs", "dev")] {
             mount(Some(kind), &root.join(place), Some(kind), MsFlags::empty(), None::<&str>)?;
         }
-        fs::create_dir_all(root.join("dev/shm"))?;
-        memory(&root.join("dev/shm"))?;
+        complete_devices(&root.join("dev"))?;
         name_machine(&root)?;
+        let opened = Opened::watch_root()?;
         chdir(&root)?;
         // The old root lies below the new one, until it is gone.
         pivot_root(".", ".")?;
@@ -102,7 +114,7 @@ impl Order {
             // SAFETY: there is no other thread yet.
             unsafe { std::env::set_var(name, value) };
         }
-        Ok(())
+        Ok(opened)
     }
 }
 
@@ -110,13 +122,20 @@ impl Order {
 ///
 /// # Errors
 /// If the host's folder cannot be written.
-pub fn report(folder: &Path, execution: Option<&Execution>, answer: &[u8]) -> io::Result<()> {
+pub fn report(
+    folder: &Path,
+    execution: Option<&Execution>,
+    answer: &[u8],
+    opened: Opened,
+) -> io::Result<()> {
+    let opened = serde_json::to_vec(&opened.paths()?)?;
     let bytes = serde_json::to_vec(&execution)?;
     let out = Path::new("/run/out");
     fs::create_dir_all(out)?;
     let place = folder.to_str().ok_or(io::ErrorKind::InvalidInput)?;
     mount(Some("none"), out, Some("hostfs"), MsFlags::empty(), Some(place))?;
     fs::write(out.join(ANSWER), answer)?;
+    fs::write(out.join(OPENED), opened)?;
     // A part of an execution must not look like a whole one.
     let part = out.join("part");
     fs::write(&part, bytes)?;
@@ -132,37 +151,40 @@ fn memory(place: &Path) -> io::Result<()> {
     Ok(mount(Some("memory"), place, Some("tmpfs"), MsFlags::empty(), None::<&str>)?)
 }
 
-/// Hides what the host keeps in some folders, except for what the run needs.
-fn empty_folders(root: &Path, kept: &Path, needed: &[PathBuf]) -> io::Result<()> {
-    let hidden = |path: &&PathBuf| EMPTY.iter().any(|it| path.starts_with(Path::new("/").join(it)));
-    let needed: Vec<&PathBuf> = needed.iter().filter(hidden).collect();
-    let below = |place: &Path, path: &Path| place.join(path.strip_prefix("/").unwrap_or(path));
-    for (number, path) in needed.iter().enumerate() {
-        let (from, to) = (below(root, path), kept.join(number.to_string()));
-        make_place(&from, &to)?;
-        bind(&from, &to)?;
+/// Adds what an init system adds to a bare `devtmpfs`.
+fn complete_devices(dev: &Path) -> io::Result<()> {
+    symlink("/proc/self/fd", dev.join("fd"))?;
+    for (number, name) in ["stdin", "stdout", "stderr"].into_iter().enumerate() {
+        symlink(format!("/proc/self/fd/{number}"), dev.join(name))?;
     }
-    for folder in EMPTY {
-        let place = root.join(folder);
-        fs::create_dir_all(&place)?;
-        memory(&place)?;
-        fs::set_permissions(&place, std::os::unix::fs::PermissionsExt::from_mode(0o1777))?;
-    }
-    for (number, path) in needed.iter().enumerate() {
-        let (from, to) = (kept.join(number.to_string()), below(root, path));
-        make_place(&from, &to)?;
-        bind(&from, &to)?;
-    }
-    Ok(())
+    let (terminals, shared) = (dev.join("pts"), dev.join("shm"));
+    fs::create_dir_all(&terminals)?;
+    mount(Some("devpts"), &terminals, Some("devpts"), MsFlags::empty(), Some("ptmxmode=0666"))?;
+    fs::create_dir_all(&shared)?;
+    memory(&shared)
 }
 
-/// Makes an empty file or folder to mount another on.
-fn make_place(like: &Path, place: &Path) -> io::Result<()> {
-    if like.is_dir() {
-        return fs::create_dir_all(place);
+/// Covers a directory of the host with an empty one, in which only its `visible` entries appear. `kept` is a spare
+/// mount point.
+fn hide(directory: &Path, root: &Path, kept: &Path, visible: &[PathBuf]) -> io::Result<()> {
+    if visible.iter().any(|path| path == directory) {
+        return Ok(());
     }
-    place.parent().map_or(Ok(()), fs::create_dir_all)?;
-    fs::write(place, "")
+    let place = root.join(directory.strip_prefix("/").unwrap_or(directory));
+    fs::create_dir_all(&place)?;
+    bind(&place, kept)?;
+    memory(&place)?;
+    fs::set_permissions(&place, PermissionsExt::from_mode(0o1777))?;
+    for name in visible.iter().filter_map(|path| path.strip_prefix(directory).ok()) {
+        let (from, to) = (kept.join(name), place.join(name));
+        if let Ok(target) = fs::read_link(&from) {
+            symlink(target, to)?;
+        } else if from.exists() {
+            if from.is_dir() { fs::create_dir(&to) } else { fs::write(&to, "") }?;
+            bind(&from, &to)?;
+        }
+    }
+    Ok(umount2(kept, MntFlags::MNT_DETACH)?)
 }
 
 fn bind(from: &Path, to: &Path) -> io::Result<()> {

@@ -1,13 +1,15 @@
 //! One Linux for one run, as a process of this machine.
 
 use super::chance::Chance;
-use super::inside::{ANSWER, EXECUTION, FOLDER, ORDER, Order, PROGRAM, QUESTION};
+use super::inside::{ANSWER, EXECUTION, FOLDER, OPENED, ORDER, Order, PROGRAM, QUESTION};
 use super::kernel::Kernel;
 use crate::process::die_with_parent;
 use crate::process::execute::Question;
+use chaos_property::Execution;
 use nix::sched::{CpuSet, sched_setaffinity};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
+use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, symlink};
@@ -33,10 +35,20 @@ const CONSOLE: &str = "console";
 /// The kernel's exit code when a program computes for so long that the run cannot go on.
 const GAVE_UP: i32 = 75;
 
+/// What a machine hands back.
+#[derive(Default)]
+pub(super) struct Output {
+    /// Empty unless it executed a plan.
+    pub(super) execution: Execution,
+    /// What the question's command printed, or the version.
+    pub(super) answer: Vec<u8>,
+    /// The host files that it opened.
+    pub(super) opened: BTreeSet<PathBuf>,
+}
+
 /// How a machine ended.
 pub(super) enum End {
-    /// With an execution, and the answer to the question, both as bytes.
-    Executed(Vec<u8>, Vec<u8>),
+    Finished(Box<Output>),
     Cancelled,
     TimedOut,
     /// Without a result. The text says why, as far as the machine printed it.
@@ -71,7 +83,10 @@ pub(super) fn run(
         sleep(POLL);
     };
     match fs::read(folder.0.join(EXECUTION)) {
-        Ok(bytes) => Ok(End::Executed(bytes, fs::read(folder.0.join(ANSWER))?)),
+        Ok(execution) => Ok(match output(&execution, &folder.0) {
+            Ok(output) => End::Finished(Box::new(output)),
+            Err(error) => End::Failed(format!("cannot parse the guest's result: {error}")),
+        }),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             let console = fs::read(folder.0.join(CONSOLE)).unwrap_or_default();
             let said = last_words(&String::from_utf8_lossy(&console));
@@ -87,6 +102,14 @@ pub(super) fn run(
         }
         Err(error) => Err(error),
     }
+}
+
+fn output(execution: &[u8], folder: &Path) -> io::Result<Output> {
+    Ok(Output {
+        execution: serde_json::from_slice::<Option<_>>(execution)?.unwrap_or_default(),
+        answer: fs::read(folder.join(ANSWER))?,
+        opened: serde_json::from_slice(&fs::read(folder.join(OPENED))?)?,
+    })
 }
 
 fn start(

@@ -15,12 +15,15 @@
 
 mod chance;
 mod environment;
+mod hidden;
 mod host;
 pub mod inside;
 mod inventory;
 pub mod kernel;
 mod machine;
+mod opened;
 mod world;
 
+pub use environment::Environment;
 pub use host::{Host, TooSmall};
 pub use world::{EXACT, Exact};

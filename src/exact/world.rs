@@ -1,16 +1,18 @@
 //! Exact runs as a [`World`].
 
 use super::chance::Chance;
-use super::environment::variables;
+use super::environment;
+use super::hidden::Visible;
 use super::host::Host;
-use super::inside::Order;
+use super::inside::{Order, Task};
 use super::inventory::Inventory;
 use super::kernel::Kernel;
-use super::machine::{self, End};
+use super::machine::{self, End, Output};
 use crate::process::execute::Question;
-use chaos::plan::Plan;
+use chaos::plan::{Plan, TargetPlan};
 use chaos::world::{Batch, World};
-use chaos_property::{Exactness, Execution, Repeat, given_up};
+use chaos_property::{Execution, Repeat, given_up};
+use std::env;
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
@@ -30,10 +32,8 @@ pub struct Exact {
     run_timeout: Option<Duration>,
     /// What the runs depend on.
     pub inventory: Inventory,
-    /// Those that the tester starts.
-    programs: Vec<PathBuf>,
-    /// Paths that all runs need.
-    needed: Vec<PathBuf>,
+    /// What all runs see of the hidden directories.
+    visible: Visible,
     /// Set by the first run that cannot start, and says why.
     breakdown: OnceLock<String>,
 }
@@ -47,12 +47,16 @@ impl Exact {
         run_timeout: Option<Duration>,
     ) -> Exact {
         let inventory = Inventory::of(&kernel, programs);
-        let programs = programs.to_owned();
         let (jobs, free) = (host.processors.len(), Mutex::new(host.processors));
-        let own = [std::env::current_exe(), std::env::current_dir()];
-        let needed = own.into_iter().filter_map(Result::ok).collect();
+        let mut visible = Visible::default();
+        for program in programs.iter().cloned().chain(env::current_exe()) {
+            visible.add_file(&program);
+        }
+        for directory in env::split_paths(environment::path()).chain(env::current_dir()) {
+            visible.add_directory(&directory);
+        }
         let (memory, breakdown) = (host.memory, OnceLock::new());
-        Exact { kernel, memory, jobs, free, run_timeout, inventory, programs, needed, breakdown }
+        Exact { kernel, memory, jobs, free, run_timeout, inventory, visible, breakdown }
     }
 
     /// Starts a machine without a plan.
@@ -60,25 +64,57 @@ impl Exact {
     /// # Errors
     /// Why this computer cannot run machines.
     pub fn rehearse(&self) -> Result<(), String> {
-        self.machine(None, None, &|| false).map(|_| ())
+        self.machine(Task::Boot, None, &|| false).map(|_| ())
     }
 
-    fn order(&self, plan: Option<&Plan>) -> Order {
+    fn order(&self, task: Task) -> Order {
+        let (target, seed) = match &task {
+            Task::Boot => (None, 0),
+            Task::Execute(plan) => (Some(&plan.target), plan.seed),
+        };
         Order {
-            chance: Chance::of(plan.map_or(0, |plan| plan.seed)),
-            plan: plan.cloned(),
-            variables: variables(plan, &self.programs),
-            folder: std::env::current_dir().unwrap_or_else(|_| PathBuf::from("/")),
-            needed: self.needed.clone(),
+            chance: Chance::of(seed),
+            variables: environment::variables(target),
+            folder: env::current_dir().unwrap_or_else(|_| PathBuf::from("/")),
+            visible: self.visible(target).into_paths(),
+            task,
         }
     }
 
+    fn visible(&self, target: Option<&TargetPlan>) -> Visible {
+        let mut visible = self.visible.clone();
+        if let Some(target) = target {
+            let variables = environment::variables(Some(target));
+            visible.add_named(target, variables.iter().map(|(_, value)| value));
+        }
+        visible
+    }
+
     /// Executes a plan. None if it was cancelled.
-    fn run(&self, plan: &Plan, cancelled: &dyn Fn() -> bool) -> Option<Execution> {
-        let executed =
-            self.machine(Some(plan), None, cancelled).transpose()?.map(|(execution, _)| execution);
-        let failed = |trouble| Execution { trouble: Some(trouble), ..Execution::default() };
-        Some(executed.unwrap_or_else(failed))
+    fn run(&self, plan: &Plan, cancelled: &dyn Fn() -> bool) -> Option<Output> {
+        let task = Task::Execute(Box::new(plan.clone()));
+        let mut output = self.machine(task, None, cancelled).unwrap_or_else(|trouble| {
+            let execution = Execution { trouble: Some(trouble), ..Execution::default() };
+            Some(Output { execution, ..Output::default() })
+        })?;
+        self.name_hidden_path(&plan.target, &mut output.execution);
+        Some(output)
+    }
+
+    /// If a cluster never served and complains of a path that only the host has, says why.
+    fn name_hidden_path(&self, target: &TargetPlan, execution: &mut Execution) {
+        let (None, Some(trouble)) = (execution.phases.ready, &mut execution.trouble) else {
+            return;
+        };
+        let visible = self.visible(Some(target));
+        let mut logs = execution.nodes.iter().map(|node| &node.stderr);
+        if let Some(path) = logs.find_map(|log| visible.first_hidden(log)) {
+            *trouble = format!(
+                "exact runs hide `{}`, like most of /tmp, /run and /var/tmp: move it, or add its \
+                 directory to PATH; {trouble}",
+                path.display()
+            );
+        }
     }
 
     /// Executes a plan up to the moment of a question, and returns what its command prints.
@@ -86,8 +122,9 @@ impl Exact {
     /// # Errors
     /// Why there is no answer.
     pub fn ask(&self, plan: &Plan, question: &Question) -> Result<Vec<u8>, String> {
-        let answered = self.machine(Some(plan), Some(question), &|| false)?;
-        let (execution, answer) = answered.unwrap_or_default();
+        let task = Task::Execute(Box::new(plan.clone()));
+        let answered = self.machine(task, Some(question), &|| false)?;
+        let Output { execution, answer, .. } = answered.unwrap_or_default();
         match execution.trouble {
             Some(trouble) => Err(trouble),
             None if execution.phases.end < question.at => {
@@ -97,20 +134,20 @@ impl Exact {
         }
     }
 
-    /// Carries out a plan in a machine. None if it was cancelled. The error says why there is no result.
+    /// Carries out a task in a machine. None if it was cancelled. The error says why there is no result.
     fn machine(
         &self,
-        plan: Option<&Plan>,
+        task: Task,
         question: Option<&Question>,
         cancelled: &dyn Fn() -> bool,
-    ) -> Result<Option<(Execution, Vec<u8>)>, String> {
+    ) -> Result<Option<Output>, String> {
         if is_replaced() {
             let why = || "the program chaos was replaced or deleted while it ran".to_owned();
             return Err(self.breakdown.get_or_init(why).clone());
         }
         // There are as many threads as processors, so one is free.
         let processor = self.free().pop().unwrap_or_default();
-        let task = (&self.order(plan), question);
+        let task = (&self.order(task), question);
         let end = machine::run(
             (&self.kernel, &self.memory, processor),
             task,
@@ -119,12 +156,7 @@ impl Exact {
         );
         self.free().push(processor);
         match end {
-            Ok(End::Executed(bytes, answer)) => match serde_json::from_slice(&bytes) {
-                Ok(execution) => {
-                    Ok(Some((Option::<Execution>::unwrap_or_default(execution), answer)))
-                }
-                Err(error) => Err(format!("the machine answered nonsense: {error}")),
-            },
+            Ok(End::Finished(output)) => Ok(Some(*output)),
             Ok(End::Cancelled) => Ok(None),
             Ok(End::TimedOut) => Err(given_up(self.run_timeout.unwrap_or_default().into())),
             Ok(End::Failed(why)) => Err(why),
@@ -139,8 +171,8 @@ impl Exact {
     fn work(&self, first: (usize, Plan), batch: &dyn Batch) {
         let mut job = Some(first);
         while let Some((number, plan)) = job {
-            if let Some(execution) = self.run(&plan, &|| batch.is_cancelled(number)) {
-                batch.ended(number, plan, execution);
+            if let Some(output) = self.run(&plan, &|| batch.is_cancelled(number)) {
+                batch.ended(number, plan, output.execution);
             }
             job = if self.breakdown.get().is_some() { None } else { batch.next() };
         }
@@ -149,7 +181,7 @@ impl Exact {
 
 /// Each machine starts this program from its file, which a build or an update takes away.
 fn is_replaced() -> bool {
-    std::env::current_exe().is_ok_and(|path| !path.exists())
+    env::current_exe().is_ok_and(|path| !path.exists())
 }
 
 impl World for Exact {
@@ -190,7 +222,7 @@ impl World for Exact {
         self.record_unless(plan, execution, &|| false)
     }
 
-    /// Executes the plan again, and notes whether the same happened.
+    /// Executes the plan again, and notes whether the same happened and which files it depends on.
     fn record_unless(
         &self,
         plan: &Plan,
@@ -201,8 +233,7 @@ impl World for Exact {
             return execution;
         }
         let Some(again) = self.run(plan, stop) else { return execution };
-        let Inventory { kernel, programs } = self.inventory.clone();
-        let exact = Exactness { repeat: Repeat::of(&execution, &again), kernel, programs };
+        let exact = self.inventory.record(Repeat::of(&execution, &again.execution), &again.opened);
         Execution { exact: Some(exact), ..execution }
     }
 }

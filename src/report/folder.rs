@@ -16,6 +16,7 @@ use super::file::{self, MOST_JSON, MOST_LINES};
 use super::{html, words};
 use crate::comeback::SavedFailure;
 use crate::event::{ShrunkRun, Status};
+use crate::exact::{EXACT, Environment};
 use chaos::check::{Outcome, foremost};
 use chaos::client::{self, Clients};
 use chaos::plan::{PLAN_VERSION, Plan};
@@ -93,6 +94,9 @@ struct VerdictFile {
     /// The folder in which the user's commands ran.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     origin: Option<String>,
+    /// That of an exact run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    environment: Option<Environment>,
     status: Status,
     outcomes: Vec<Outcome>,
     trouble: Option<String>,
@@ -193,8 +197,11 @@ fn put(
 fn verdict(run: &Run<'_>) -> VerdictFile {
     let line = |node: &NodeRecord| NodeLine { starts: node.starts, crashed: node.crashed.clone() };
     let is_own = run.plan.target.server.is_some() || run.plan.target.program.is_some();
+    // A guest mounts its working directory if that is in `/tmp`, which changes the run.
+    let origin = std::env::current_dir().ok().filter(|_| is_own || run.world == EXACT);
     VerdictFile {
-        origin: std::env::current_dir().ok().filter(|_| is_own).map(|it| it.display().to_string()),
+        origin: origin.map(|it| it.display().to_string()),
+        environment: (run.world == EXACT).then(|| Environment::of(&run.plan.target)),
         version: FOLDER_VERSION,
         chaos: env!("CARGO_PKG_VERSION").to_owned(),
         world: run.world.to_owned(),
@@ -314,6 +321,12 @@ pub fn read_origin(folder: &Path) -> Option<PathBuf> {
     read_json::<VerdictFile>(&folder.join("verdict.json")).ok()?.origin.map(PathBuf::from)
 }
 
+/// Reads the environment of an exact run, if it was saved.
+pub fn read_environment(folder: &Path) -> Option<Environment> {
+    let verdict = read_json::<VerdictFile>(&folder.join("verdict.json")).ok()?;
+    verdict.environment.filter(Environment::is_valid)
+}
+
 /// Reads how a run failed. None if it was valid, or if this is not the folder of a run.
 pub fn read_failure(folder: &Path, plan: &Plan) -> Option<SavedFailure> {
     #[derive(Deserialize)]
@@ -329,6 +342,7 @@ pub fn read_failure(folder: &Path, plan: &Plan) -> Option<SavedFailure> {
         world: verdict.world,
         rules: plan.rules,
         trace_hash: verdict.trace_hash,
+        changes: None,
     })
 }
 

@@ -17,6 +17,7 @@ mod harness;
 mod campaign;
 mod clusters;
 mod exact;
+mod exact_inputs;
 mod export;
 mod histories;
 mod leaves_nothing;

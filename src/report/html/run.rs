@@ -151,7 +151,9 @@ fn repeated(repeat: &Repeat) -> String {
     match repeat {
         Repeat::Alike => "This run was executed twice, and every event was the same.".to_owned(),
         Repeat::Differs { at, events: [first, second] } => format!(
-            "This run was executed twice, and differed from {} on. The first time: {}. The second time: {}.",
+            "This run was executed twice, and differed from {} on. The first time: {}. The second time: {}. \
+             One possible cause is random numbers from RDRAND or RDSEED (std::random_device in C++), which the \
+             seed does not control.",
             words::at(*at),
             text::one_line(first),
             text::one_line(second),
