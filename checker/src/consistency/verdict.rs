@@ -91,7 +91,7 @@ impl Finding {
 }
 
 impl Anomaly {
-    pub(super) fn without_cycle(sentence: String) -> Anomaly {
+    pub(crate) fn without_cycle(sentence: String) -> Anomaly {
         Anomaly { sentence, cycle: Vec::new() }
     }
 }

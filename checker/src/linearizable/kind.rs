@@ -6,10 +6,12 @@ use std::str::FromStr;
 use thiserror::Error;
 
 use super::check::check_in;
+use super::duplicates::{Adds, Duplicate, same_id};
+use super::search::partition::split;
 use super::search::space::Space;
 use super::story::retell::retell_in;
 use super::{Budget, Retold, Verdict};
-use crate::consistency::{self, Consistency, Finding};
+use crate::consistency::{self, Anomaly, Consistency, Finding};
 use crate::history::{Brief, Format, History, Operation, Outcome, Value};
 use crate::rules::{
     Consensus, Counter, Directory, FencedLock, KeyValue, Log, Membership, Mutex, Namespace,
@@ -32,7 +34,7 @@ pub enum Kind {
     Knossos,
     /// [`Counter`].
     Counter,
-    /// [`Set`].
+    /// [`Set`]. A `read` must not return an element more often than it was added.
     Set,
     /// [`Queue`].
     Queue,
@@ -127,7 +129,7 @@ impl Kind {
     /// # Errors
     /// [`NotInModel`] if the model does not have one of the operations.
     pub fn check(self, history: &History, budget: &Budget<'_>) -> Result<Verdict, NotInModel> {
-        self.with_space(None, &|f| has(history, f), |space| check_in(&space, history, budget))
+        self.linearize(None, history, budget)
     }
 
     /// Like [`check`](Kind::check), for registers and key/value stores that hold a value at first.
@@ -140,8 +142,35 @@ impl Kind {
         history: &History,
         budget: &Budget<'_>,
     ) -> Result<Verdict, NotInModel> {
+        self.linearize(Some(initial), history, budget)
+    }
+
+    fn linearize(
+        self,
+        initial: Option<&Value>,
+        history: &History,
+        budget: &Budget<'_>,
+    ) -> Result<Verdict, NotInModel> {
+        if let Some(duplicate) = self.duplicate(history, Adds::Earlier)? {
+            return Ok(Verdict::Invalid(Box::new(duplicate.violation())));
+        }
         let check = |space: Space<'_>| check_in(&space, history, budget);
-        self.with_space(Some(initial), &|f| has(history, f), check)
+        Ok(match self.with_space(initial, &|f| has(history, f), check)? {
+            Verdict::Invalid(found) if self == Kind::UniqueIds => {
+                Verdict::Invalid(same_id(history, &found).map_or(found, Box::new))
+            }
+            verdict => verdict,
+        })
+    }
+
+    /// The first read of a set that returned an element too often.
+    fn duplicate(self, history: &History, adds: Adds) -> Result<Option<Duplicate<'_>>, NotInModel> {
+        let found = (self == Kind::Set).then(|| Duplicate::find(history, adds)).flatten();
+        if found.is_some() {
+            // An operation that the model lacks could explain the copy.
+            split(&Space::new(&Set), history)?;
+        }
+        Ok(found)
     }
 
     /// Whether the objects can hold a value at first.
@@ -164,6 +193,10 @@ impl Kind {
         key: Option<&Value>,
         budget: &Budget<'_>,
     ) -> Result<Option<Retold>, NotInModel> {
+        let duplicate = self.duplicate(history, Adds::Earlier)?;
+        if let Some(duplicate) = duplicate.filter(|duplicate| duplicate.key() == key) {
+            return Ok(Some(duplicate.retold()));
+        }
         self.with_space(None, &|f| has(history, f), |space| retell_in(&space, history, key, budget))
     }
 
@@ -192,8 +225,10 @@ impl Kind {
         level: Consistency,
         budget: &Budget<'_>,
     ) -> Result<Finding, NotInModel> {
-        let check = |space: Space<'_>| check_in(&space, history, budget);
-        if self.with_space(initial, &|f| has(history, f), check)?.is_valid() {
+        if let Some(duplicate) = self.duplicate(history, Adds::All)? {
+            return Ok(Finding::Invalid(Box::new(Anomaly::without_cycle(duplicate.sentence()))));
+        }
+        if self.linearize(initial, history, budget)?.is_valid() {
             return Ok(Finding::Valid);
         }
         self.with_space(initial, &|f| has(history, f), |space| {

@@ -26,6 +26,7 @@
 //!    order it, `retell` shows them.
 
 mod check;
+mod duplicates;
 mod kind;
 mod remark;
 mod search;

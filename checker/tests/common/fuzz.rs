@@ -141,7 +141,8 @@ fn compare<M: Rules>(kind: Kind, model: &M, events: &[Event]) {
         return;
     }
     check_hints(model, history.operations());
-    let expected = models::agree(model, 0, &history);
+    let repeats = kind == Kind::Set && has_extra_copy(history.operations());
+    let expected = models::agree(model, 0, &history) && !repeats;
     let found = kind.check(&history, &Budget::default()).expect("in the model");
     assert_eq!(found.is_valid(), expected, "{kind}: {found}");
     for level in Consistency::ALL {
@@ -149,6 +150,21 @@ fn compare<M: Rules>(kind: Kind, model: &M, events: &[Event]) {
         let found = found.expect("in the model");
         assert!(!(expected && found.is_invalid()), "{kind}, {level}: {found}");
     }
+}
+
+/// Whether a read returned an element more often than it was added before.
+fn has_extra_copy(operations: &[Operation]) -> bool {
+    operations.iter().filter(|read| read.f == "read").any(|read| {
+        let elements = read.output.as_list().unwrap_or_default();
+        elements.iter().any(|element| {
+            let adds = operations.iter().filter(|add| {
+                (add.f.as_str(), &add.key, &add.input) == ("add", &read.key, element)
+                    && add.outcome != Outcome::Fail
+                    && Some(add.invoke_index) < read.complete_index
+            });
+            elements.iter().filter(|other| *other == element).count() > adds.count()
+        })
+    })
 }
 
 /// Audits the hints of all actions, in the initial state and in all states one action later.

@@ -329,7 +329,7 @@ fn impossible(states: &[String], difference: Option<&str>) -> String {
 }
 
 /// A time, if the history has times.
-struct At(Option<Nanos>);
+pub(crate) struct At(pub(crate) Option<Nanos>);
 
 impl std::fmt::Display for At {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
