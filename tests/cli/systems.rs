@@ -51,9 +51,9 @@ fn serves(workload: &str) {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     let mut output = String::new();
-    let served = (0..3).any(|_| {
+    let served = ["1", "2", "3"].into_iter().any(|seed| {
         let home = Home::new();
-        let ended = example(&home, workload, &["-n", "1"]);
+        let ended = example(&home, workload, &["-n", "1", "--seed", seed]);
         assert!(matches!(ended.status.code(), Some(0 | 2)), "{ended}");
         output += &ended.to_string();
         let run = home.runs("out").remove(0);

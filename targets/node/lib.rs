@@ -1,0 +1,3 @@
+//! This crate has moved to `contracts/node`.
+
+pub use contract::*;

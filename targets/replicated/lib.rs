@@ -1,0 +1,3 @@
+//! This crate has moved to `contracts/replicated`.
+
+pub use contract::*;
