@@ -27,6 +27,8 @@ pub mod clock;
 #[doc(hidden)]
 pub mod conductor;
 #[doc(hidden)]
+pub mod crash_reports;
+#[doc(hidden)]
 pub mod faults;
 #[doc(hidden)]
 pub mod nemesis;

@@ -1,6 +1,8 @@
 //! Simulated runs in a unit test.
 
-use crate::check::{Outcome, Property, Status, Verdict, Violation, check, foremost};
+use crate::check::{
+    Outcome, Property, Status, UNNOTICED, Verdict, Violation, check, foremost, noticed,
+};
 use crate::plan::{Plan, Size};
 use crate::seeds::{FILE, Seeds};
 use crate::shrink::{Deadline, Interrupt, Trials, shrink};
@@ -76,8 +78,16 @@ impl Simulation {
         Simulation { mutant: Some(name.to_owned()), ..self }
     }
 
-    /// Checks a property of your own as well.
+    /// Checks a property of your own as well. It replaces a built-in property of the same name.
+    ///
+    /// # Panics
+    /// If another of your properties has this name.
+    #[track_caller]
     pub fn property(mut self, property: &'static Definition) -> Simulation {
+        self.properties.retain(|known| !std::ptr::eq(*known, property));
+        let name = property.name;
+        let is_new = self.properties.iter().all(|known| known.name != name);
+        assert!(is_new, "two properties are named `{name}`: rename one");
         self.properties.push(property);
         self
     }
@@ -120,7 +130,8 @@ impl Simulation {
     pub fn assert_violates(self, property: &str) {
         let mut runs = self.prepare();
         let property = Property::parse(property).unwrap_or_else(|mistake| panic!("{mistake}"));
-        runs.workload.checks = vec![property];
+        let own = runs.workload.checks.iter().find(|check| **check == property);
+        runs.workload.checks = vec![*own.unwrap_or(&property)];
         match runs.first_violation(&Seeds::none()) {
             Some((plan, violation)) => println!("seed {}: {}", plan.seed, violation.summary),
             None => panic!("{} did not violate {property}: {}", runs.name(), runs.summary()),
@@ -142,7 +153,11 @@ impl Simulation {
             Ok(workload) => workload,
             Err(mistake) => panic!("{mistake}"),
         };
-        let own = self.properties.iter().filter_map(|own| Property::named(own.name));
+        // Properties are equal if their names are.
+        let own: Vec<Property> =
+            self.properties.iter().copied().map(Property::defined_by).collect();
+        workload.checks.retain(|check| !own.contains(check));
+        workload.conditions.retain(|(check, _)| !own.contains(check));
         workload.checks.extend(own);
         workload.target.mutant = self.mutant.or(workload.target.mutant);
         if let Err(mistake) = draw::plan(&workload, 0).check(&targets) {
@@ -179,6 +194,8 @@ struct Totals {
     runs: AtomicU64,
     operations: AtomicU64,
     faults: AtomicU64,
+    /// Runs in which the cluster noticed a fault.
+    noticed: AtomicU64,
     /// The first run that could not be judged, and why.
     unknown: Mutex<Option<(u64, String)>>,
 }
@@ -191,14 +208,25 @@ impl Runs {
 
     /// The first plan with a violation. That is the same on any number of threads.
     fn first_violation(&self, known: &Seeds) -> Option<(Plan, Violation)> {
-        let seeds: Vec<u64> = match self.only {
-            Some(seed) => vec![seed],
-            None => known.seeds().iter().copied().chain(0..self.runs).collect(),
+        let (saved, new) = match &self.only {
+            Some(seed) => (std::slice::from_ref(seed), 0),
+            None => (known.seeds(), self.runs as usize),
         };
-        let plan = |index: usize| draw::plan(&self.workload, seeds[index]);
+        // A saved seed does not say which release sampled its faults.
+        let plans = |seed: &u64| {
+            let mut plans =
+                vec![draw::plan(&self.workload, *seed), draw::first_plan(&self.workload, *seed)];
+            plans.dedup();
+            plans
+        };
+        let saved: Vec<Plan> = saved.iter().flat_map(plans).collect();
+        let plan = |index: usize| match saved.get(index) {
+            Some(plan) => plan.clone(),
+            None => draw::plan(&self.workload, (index - saved.len()) as u64),
+        };
         let world = self.simulator();
         let trials = Trials { world: &world, targets: &self.targets, stop: &|| false };
-        let found = trials.first(seeds.len(), &plan, &|plan, execution| {
+        let found = trials.first(saved.len() + new, &plan, &|plan, execution| {
             let outcomes = check(plan, execution, &Budget::default());
             self.totals.add(plan, execution, &outcomes);
             foremost(&outcomes).cloned()
@@ -220,6 +248,7 @@ impl Runs {
         let (runs, operations) = (number(runs, "run"), number(operations, "operation"));
         let faults = match faults.load(Ordering::Relaxed) {
             0 => "no fault took effect, which proves little".to_owned(),
+            _ if self.totals.noticed.load(Ordering::Relaxed) == 0 => UNNOTICED.to_owned(),
             some => format!("{} took effect", words::count(some, "fault")),
         };
         format!("{runs} and {operations}; {faults}")
@@ -248,6 +277,7 @@ impl Totals {
         self.runs.fetch_add(1, Ordering::Relaxed);
         self.operations.fetch_add(execution.history.len() as u64 / 2, Ordering::Relaxed);
         self.faults.fetch_add(faults as u64, Ordering::Relaxed);
+        self.noticed.fetch_add(u64::from(noticed(execution) == Some(true)), Ordering::Relaxed);
         let unknown = outcomes.iter().find_map(|outcome| match &outcome.verdict {
             Verdict::Unknown(reason) => Some(reason),
             Verdict::Valid | Verdict::Invalid(_) => None,

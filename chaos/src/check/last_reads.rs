@@ -2,8 +2,9 @@
 //! from its own state.
 
 use super::evidence::At;
+use chaos_checker::Value;
 use chaos_node::Nanos;
-use chaos_property::{Operation, Run};
+use chaos_property::{Operation, Run, Timeline};
 use std::collections::BTreeMap;
 
 pub(super) struct LastReads<'a> {
@@ -36,7 +37,26 @@ pub(super) fn last_reads<'a>(run: &Run<'a>) -> Result<LastReads<'a>, String> {
     })
 }
 
-impl LastReads<'_> {
+/// The operations on each key. Every key is an object of its own.
+pub(super) fn by_key<'a>(timeline: &Timeline<'a>) -> BTreeMap<Value, Vec<Operation<'a>>> {
+    let mut keys: BTreeMap<Value, Vec<Operation<'a>>> = BTreeMap::new();
+    for operation in &timeline.operations {
+        keys.entry(operation.key()).or_default().push(*operation);
+    }
+    keys
+}
+
+impl<'a> LastReads<'a> {
+    /// Those among the operations on one key, or why there are none.
+    pub(super) fn of_key(&self, key: &Value) -> Result<LastReads<'a>, String> {
+        let reads: Vec<_> =
+            self.reads.iter().filter(|(_, read)| read.key() == *key).copied().collect();
+        match reads.is_empty() {
+            true => Err(format!("no node answered a read of {key} after the last fault")),
+            false => Ok(LastReads { reads, ..*self }),
+        }
+    }
+
     /// When they happened, in words.
     pub(super) fn when(&self) -> String {
         format!("{} after the last fault", At(self.settle))

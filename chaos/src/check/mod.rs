@@ -24,6 +24,7 @@ mod log;
 mod log_durability;
 mod log_matching;
 mod no_crash;
+mod noticed;
 mod offsets;
 mod one_leader;
 mod one_value;
@@ -46,6 +47,7 @@ mod validity;
 pub use chaos_property::{Evidence, Fact};
 pub use efficiency::{Costs, Span};
 pub use linearizable::retold;
+pub use noticed::{UNNOTICED, noticed};
 pub use property::Property;
 pub use settings::Settings;
 

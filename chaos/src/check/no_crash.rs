@@ -1,13 +1,15 @@
 //! No node crashes. A node that panics because it finds its own state broken is a finding. Nodes
-//! that the tester kills do not count.
+//! that the tester kills do not count. A crash that a running node [logs](crate::crash_reports) does.
 
+use crate::crash_reports::{Report, STILL_RUNNING};
+use crate::story::text::shortened;
 use chaos_node::NodeId;
 use chaos_property::{Crash, Definition, Evidence, Fact, NodeRecord, Verdict};
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "no-crash",
-    about: "no node stops by itself",
-    demands: "No node may stop by itself.",
+    about: "no node exits by itself or logs a crash",
+    demands: "No node may exit by itself, or log a crash such as a panic.",
     source: "",
     timed: false,
     check: |run| check(&run.execution.nodes),
@@ -18,11 +20,25 @@ fn check(nodes: &[NodeRecord]) -> Verdict {
     let mut crashes: Vec<_> = (1..).map(NodeId).zip(nodes).filter_map(crashed).collect();
     crashes.sort_by_key(|(_, crash)| crash.time);
     let Some((node, first)) = crashes.first() else { return Verdict::Valid };
-    let place = first.place().map_or(String::new(), |place| format!(" at {place}"));
-    let line = first.telling_line().map_or(" without a message".to_owned(), |l| format!(": {l}"));
-    let summary = format!("{node} stopped by itself ({}{place}){line}", first.status);
+    let summary = match logged(first) {
+        Some(report) => {
+            let (noun, headline) = (report.form.noun, report.headline());
+            format!("{node} logged {noun} and kept running: {}", shortened(&headline, 300))
+        }
+        None => {
+            let place = first.place().map_or(String::new(), |place| format!(" at {place}"));
+            let line =
+                first.telling_line().map_or(" without a message".to_owned(), |l| format!(": {l}"));
+            format!("{node} stopped by itself ({}{place}){line}", first.status)
+        }
+    };
     let fact = |(node, crash): &(NodeId, Crash)| {
-        Fact::of(*node, crash.time, format!("stopped by itself: {}", crash.status))
+        let exited = || format!("stopped by itself: {}", crash.status);
+        Fact::of(
+            *node,
+            crash.time,
+            logged(crash).map_or_else(exited, |it| format!("logged {}", it.form.noun)),
+        )
     };
     Verdict::Invalid(Box::new(Evidence {
         flaw: flaw(first),
@@ -34,13 +50,18 @@ fn check(nodes: &[NodeRecord]) -> Verdict {
     }))
 }
 
+/// The report of a crash that the node survived.
+fn logged(crash: &Crash) -> Option<Report<'_>> {
+    Report::all(&crash.last_words).next().filter(|_| crash.status == STILL_RUNNING)
+}
+
 /// The file of the panic, if it was one: panics in different files are mostly different bugs. The
 /// line is left out because it moves with every change.
 fn flaw(crash: &Crash) -> String {
     let panic = crash.last_words.split_once("panicked at ");
     let flaw = match panic.and_then(|(_, place)| place.split(':').next()) {
         Some(file) => format!("panic-in-{file}"),
-        None => crash.status.clone(),
+        None => logged(crash).map_or_else(|| crash.status.clone(), |it| it.form.name.to_owned()),
     };
     flaw.chars().take(100).map(|c| if c.is_whitespace() { '-' } else { c }).collect()
 }
@@ -78,6 +99,15 @@ mod tests {
         assert_eq!(violation.flaw, "panic-in-raft/src/log.rs");
         assert_eq!(violation.facts.len(), 2);
         assert_eq!(violation.story.len(), 3);
+    }
+
+    #[test]
+    fn a_logged_crash_is_not_called_an_exit() {
+        let mut node = crashed(1, "WARNING: DATA RACE\nWrite at 0x1 by goroutine 7:");
+        node.crashed.as_mut().unwrap().status = super::STILL_RUNNING.to_owned();
+        let violation = invalid(check(&[node]));
+        assert_eq!(violation.summary, "n1 logged a data race and kept running: WARNING: DATA RACE");
+        assert_eq!(violation.flaw, "data-race");
     }
 
     #[test]

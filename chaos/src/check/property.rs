@@ -57,6 +57,11 @@ impl Property {
         }
     }
 
+    /// The property with exactly this definition, even if a known one has the same name.
+    pub(crate) fn defined_by(definition: &'static Definition) -> Property {
+        Property(definition)
+    }
+
     /// The name in workloads and reports.
     pub fn name(self) -> &'static str {
         self.0.name

@@ -3,7 +3,7 @@
 
 use super::evidence::At;
 use super::evidence::listed;
-use super::last_reads::{LastReads, last_reads};
+use super::last_reads::{LastReads, by_key, last_reads};
 use chaos_checker::Value;
 use chaos_node::Nanos;
 use chaos_property::{Definition, Operation, Run, Timeline, Verdict};
@@ -21,29 +21,53 @@ pub(super) static PROPERTY: Definition = Definition {
 };
 
 fn check(run: &Run<'_>) -> Verdict {
-    let added = added(run.timeline);
-    if let Some(refuted) = reads(run.timeline).find_map(|read| strange(&read, &added)) {
-        return refuted;
+    let keys = by_key(run.timeline);
+    for operations in keys.values() {
+        let added = added(operations);
+        if let Some(refuted) = reads(operations).find_map(|read| strange(&read, &added)) {
+            return refuted;
+        }
     }
     let last = match last_reads(run) {
         Ok(last) => last,
         Err(reason) => return Verdict::Unknown(reason),
     };
-    let known = known(run.timeline, last.healed);
+    let mut verdict = match run.timeline.operations.iter().any(is_add) {
+        true => Verdict::Valid,
+        false => Verdict::Unknown("no client added a value".to_owned()),
+    };
+    for (key, operations) in &keys {
+        match last.of_key(key).map(|last| first_lost(operations, &last)) {
+            Ok(Some(refuted)) => return refuted,
+            Ok(None) => {}
+            Err(reason) => verdict = Verdict::Unknown(reason),
+        }
+    }
+    verdict
+}
+
+/// Refutes the last reads of one key if one lacks a value.
+fn first_lost(operations: &[Operation<'_>], last: &LastReads<'_>) -> Option<Verdict> {
+    let mut known = known(operations, last.healed);
+    // A value that a client may have removed need not be there.
+    for remove in operations.iter().filter(|it| it.call.f == "remove" && !it.failed()) {
+        known.remove(&remove.call.value);
+    }
     let sets: Vec<FxHashSet<&Value>> =
         last.reads.iter().map(|(_, read)| values(read).iter().collect()).collect();
     let is_lost = |value: &&&Value| sets.iter().any(|set| !set.contains(**value));
     let mut lost: Vec<&Value> = known.keys().filter(is_lost).copied().collect();
     lost.sort_unstable_by_key(|value| (known[*value], *value));
-    match lost.first().and_then(|value| added.get(*value)) {
-        Some(add) => missing(add, &sets, &last, lost.len() - 1),
-        None if added.is_empty() => Verdict::Unknown("no client added a value".to_owned()),
-        None => Verdict::Valid,
-    }
+    let add = *added(operations).get(*lost.first()?)?;
+    Some(missing(&add, &sets, last, lost.len() - 1))
 }
 
-fn reads<'a>(timeline: &'a Timeline<'a>) -> impl Iterator<Item = Operation<'a>> {
-    let reads = timeline.operations.iter().filter(|operation| operation.call.f == "read");
+fn is_add(operation: &Operation<'_>) -> bool {
+    operation.call.f != "read" && operation.call.f != "remove"
+}
+
+fn reads<'a>(operations: &[Operation<'a>]) -> impl Iterator<Item = Operation<'a>> {
+    let reads = operations.iter().filter(|operation| operation.call.f == "read");
     reads.filter(|read| read.ok().is_some()).copied()
 }
 
@@ -52,19 +76,18 @@ fn values<'a>(read: &Operation<'a>) -> &'a [Value] {
 }
 
 /// The operation that adds each value. Each one is added once.
-fn added<'a>(timeline: &'a Timeline<'a>) -> FxHashMap<&'a Value, Operation<'a>> {
-    let adds = timeline.operations.iter().filter(|operation| operation.call.f != "read");
-    adds.map(|add| (&add.call.value, *add)).collect()
+fn added<'a>(operations: &[Operation<'a>]) -> FxHashMap<&'a Value, Operation<'a>> {
+    operations.iter().filter(|it| is_add(it)).map(|add| (&add.call.value, *add)).collect()
 }
 
 /// When clients first knew of each value.
-fn known<'a>(timeline: &'a Timeline<'a>, until: Nanos) -> BTreeMap<&'a Value, Nanos> {
+fn known<'a>(operations: &[Operation<'a>], until: Nanos) -> BTreeMap<&'a Value, Nanos> {
     let mut known = BTreeMap::new();
-    for operation in &timeline.operations {
+    for operation in operations {
         let Some(end) = operation.ok().filter(|end| end.time.0 <= until.0) else { continue };
-        let shown = match operation.call.f == "read" {
-            true => values(operation),
-            false => std::slice::from_ref(&operation.call.value),
+        let shown = match is_add(operation) {
+            true => std::slice::from_ref(&operation.call.value),
+            false => values(operation),
         };
         for value in shown {
             let first = known.entry(value).or_insert(Nanos(end.time.0));
@@ -76,9 +99,13 @@ fn known<'a>(timeline: &'a Timeline<'a>, until: Nanos) -> BTreeMap<&'a Value, Na
 
 /// For each value that was acknowledged, how long some read still lacked it.
 pub(super) fn until_everywhere(timeline: &Timeline<'_>) -> Vec<Nanos> {
-    let known = known(timeline, Nanos::MAX);
+    by_key(timeline).values().flat_map(|operations| lacked(operations)).collect()
+}
+
+fn lacked(operations: &[Operation<'_>]) -> Vec<Nanos> {
+    let known = known(operations, Nanos::MAX);
     let mut lacked: Vec<Nanos> = vec![Nanos::ZERO; known.len()];
-    for read in reads(timeline) {
+    for read in reads(operations) {
         let set: FxHashSet<&Value> = values(&read).iter().collect();
         let time = Nanos(read.call.time.0);
         for ((value, since), lacked) in known.iter().zip(&mut lacked) {
@@ -243,6 +270,39 @@ mod tests {
         assert_eq!(flaw(&[1, 3]), ("failed-value".into(), failed.into()));
         let twice = "n2 returned 1 twice in one read";
         assert_eq!(flaw(&[1, 2, 1]), ("duplicate-value".into(), twice.into()));
+    }
+
+    /// Adds 1 to the key `a` and 2 to `b`, and reads both at the end.
+    fn two_keys(a: &[i64], b: Option<&[i64]>) -> chaos_property::Verdict {
+        judged(&PROPERTY, |clients| {
+            clients.did(0, (10, 20), ("add", "a", 1.into()), Ok(Value::Nil)).by(1);
+            clients.did(0, (30, 40), ("add", "b", 2.into()), Ok(Value::Nil)).by(1);
+            clients.did(9, (1_200, 1_201), ("read", "a", Value::Nil), list(a)).by(1);
+            if let Some(b) = b {
+                clients.did(9, (1_300, 1_301), ("read", "b", Value::Nil), list(b)).by(1);
+            }
+        })
+    }
+
+    #[test]
+    fn each_key_is_a_set_of_its_own() {
+        is_valid(&two_keys(&[1], Some(&[2])));
+        assert_eq!(invalid(two_keys(&[1], Some(&[]))).flaw, "lost-value");
+        assert_eq!(invalid(two_keys(&[1, 2], Some(&[2]))).flaw, "invented-value");
+        is_unknown(&two_keys(&[1], None), "no node answered a read of \"b\" after the last fault");
+    }
+
+    #[test]
+    fn a_removed_value_is_not_lost() {
+        let after = |removal| {
+            judged(&PROPERTY, |clients| {
+                add(clients).did(0, (70, 80), ("remove", "", 1.into()), removal).by(1);
+                read(clients, 1_200, 1, &[]);
+            })
+        };
+        is_valid(&after(Ok(Value::Bool(true))));
+        is_valid(&after(Err(EventType::Info)));
+        assert_eq!(invalid(after(Err(EventType::Fail))).flaw, "lost-value");
     }
 
     #[test]

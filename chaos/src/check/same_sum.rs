@@ -1,7 +1,7 @@
 //! Counters that every node may increase: in the end every node knows the sum of all additions. One that is
 //! in doubt may count or not.
 
-use super::last_reads::last_reads;
+use super::last_reads::{LastReads, by_key, last_reads};
 use chaos_checker::EventType;
 use chaos_property::{Definition, Operation, Run, Verdict};
 use std::collections::BTreeSet;
@@ -24,12 +24,25 @@ fn check(run: &Run<'_>) -> Verdict {
         Ok(last) => last,
         Err(reason) => return Verdict::Unknown(reason),
     };
-    let adds: Vec<&Operation<'_>> =
-        run.timeline.operations.iter().filter(|operation| operation.call.f == "add").collect();
-    let sums = Sums::of(&adds);
-    if sums.acknowledged == 0 {
+    let is_acknowledged = |it: &Operation<'_>| it.call.f == "add" && it.ok().is_some();
+    if !run.timeline.operations.iter().any(is_acknowledged) {
         return Verdict::Unknown("no addition was acknowledged".to_owned());
     }
+    let mut verdict = Verdict::Valid;
+    for (key, operations) in &by_key(run.timeline) {
+        match last.of_key(key).map(|last| wrong_sum(operations, &last)) {
+            Ok(Some(refuted)) => return refuted,
+            Ok(None) => {}
+            Err(reason) => verdict = Verdict::Unknown(reason),
+        }
+    }
+    verdict
+}
+
+/// Refutes the last reads of one key if one has an impossible sum.
+fn wrong_sum(operations: &[Operation<'_>], last: &LastReads<'_>) -> Option<Verdict> {
+    let adds: Vec<&Operation<'_>> = operations.iter().filter(|it| it.call.f == "add").collect();
+    let sums = Sums::of(&adds);
     for (node, read) in &last.reads {
         let Some(found) = read.ok().map(|end| &end.value) else { continue };
         if found.as_int().is_some_and(|sum| sums.allows(sum)) {
@@ -41,9 +54,9 @@ fn check(run: &Run<'_>) -> Verdict {
             Some(false) => "sum-too-high",
             None => "no-number",
         };
-        return Verdict::contradicted(flaw, summary, &[read]);
+        return Some(Verdict::contradicted(flaw, summary, &[read]));
     }
-    Verdict::Valid
+    None
 }
 
 /// What a counter may show.
@@ -129,6 +142,20 @@ mod tests {
                 clients.did(9, (at, at + 5), ("read", "", Value::Nil), Ok(found.into())).by(node);
             }
         })
+    }
+
+    #[test]
+    fn each_key_is_a_counter_of_its_own() {
+        let with = |b: i64| {
+            judged(&PROPERTY, |clients| {
+                clients.did(0, (10, 20), ("add", "a", 1.into()), Ok(Value::Nil)).by(1);
+                clients.did(0, (30, 40), ("add", "b", 2.into()), Ok(Value::Nil)).by(1);
+                clients.did(9, (1_200, 1_201), ("read", "a", Value::Nil), Ok(1.into())).by(1);
+                clients.did(9, (1_300, 1_301), ("read", "b", Value::Nil), Ok(b.into())).by(1);
+            })
+        };
+        is_valid(&with(2));
+        assert_eq!(invalid(with(3)).flaw, "sum-too-high");
     }
 
     #[test]

@@ -40,7 +40,7 @@ pub use victims::NodeSpec;
 pub(crate) use victims::names;
 
 use crate::notation::Diagnostic;
-use chaos_node::Nanos;
+use chaos_node::{Nanos, NodeId};
 use chaos_property::FaultRecord;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -148,6 +148,23 @@ impl Fault {
     pub fn is_possible(&self, nodes: u16) -> bool {
         let victims = self.clone().victims_mut().copied();
         victims.is_none_or(|victims| victims.count(nodes) > 0) && self.strikes().is_possible(nodes)
+    }
+
+    /// Whether it finds victims if only these nodes allow it.
+    pub(crate) fn can_hit(&self, eligible: &[NodeId]) -> bool {
+        let count = eligible.len() as u16;
+        let needs_a_link = self.facts().outage.is_none() && self.trouble().is_none();
+        let has_victims = match self.clone().victims_mut() {
+            Some(NodeSpec::Node(node)) => eligible.contains(node),
+            Some(victims) => victims.count(count) > 0,
+            None => true,
+        };
+        count > u16::from(needs_a_link) && has_victims && self.strikes().is_possible(count)
+    }
+
+    /// Whether its victims are unreachable while it lasts, so that their peers time out.
+    pub(crate) fn silences(&self) -> bool {
+        self.facts().outage.is_some() || matches!(self, Fault::Partition(_))
     }
 
     /// Milder forms for the shrinker to try, the mildest first.

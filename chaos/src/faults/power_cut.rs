@@ -2,7 +2,8 @@
 //! disks when the fault ends.
 //!
 //! For nodes written for chaos, each kill is a power cut. Other software needs an exact run, where each of
-//! its nodes has a disk of its own.
+//! its nodes has a disk of its own. There the machine is also silent: it closes no connection and refuses none,
+//! so its peers keep half-open connections until they send on them after its restart.
 
 use super::source::{Draw, Keys, Reader, Victims, keys, one_of};
 use super::strike::{Strike, Struck};

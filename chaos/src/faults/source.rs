@@ -25,6 +25,8 @@ pub struct Source {
     pub(crate) every: Nanos,
     /// The mean time that a strike lasts.
     pub(crate) lasts: Nanos,
+    /// Whether the workload leaves `lasts` to chaos.
+    pub(crate) has_default_length: bool,
     /// `None` if each strike draws it.
     pub(crate) when: Option<When>,
 }
@@ -99,7 +101,7 @@ macro_rules! keys {
             /// The mean time from one strike to the next: 800ms by default.
             #[schemars(with = "Option<crate::notation::units::Time>")]
             every: Option<$crate::notation::Spanned<$crate::notation::units::Time>>,
-            #[doc = concat!("The mean time that a strike lasts: ", $lasts, "ms by default.")]
+            #[doc = concat!("The mean duration of the fault: ", $lasts, "ms by default, and in some runs of a swarm once for longer than the system's timeouts.")]
             lasts: Option<$crate::notation::units::Time>,
         }
 
@@ -107,7 +109,8 @@ macro_rules! keys {
             pub(super) fn timing(&self) -> $crate::faults::source::Timing {
                 let lasts = self.lasts.map_or(chaos_node::Nanos::from_millis($lasts), |time| time.0);
                 let (every, when) = (self.every.clone(), self.when.clone());
-                $crate::faults::source::Timing { every, lasts, when }
+                let has_default_length = self.lasts.is_none();
+                $crate::faults::source::Timing { every, lasts, has_default_length, when }
             }
         }
     };
@@ -118,6 +121,7 @@ pub(super) use keys;
 pub(super) struct Timing {
     pub(super) every: Option<Spanned<Time>>,
     pub(super) lasts: Nanos,
+    pub(super) has_default_length: bool,
     pub(super) when: Option<When>,
 }
 
@@ -215,8 +219,8 @@ impl Reader<'_> {
 
 impl Source {
     pub(super) fn new(kind: &'static str, timing: Timing, draw: Draw) -> Source {
-        let Timing { every, lasts, when } = timing;
+        let Timing { every, lasts, has_default_length, when } = timing;
         let every = every.map_or(Nanos::from_millis(800), |time| time.value.0);
-        Source { kind, draw, every, lasts, when }
+        Source { kind, draw, every, lasts, has_default_length, when }
     }
 }

@@ -101,6 +101,23 @@ impl Links {
         }
     }
 
+    /// Drops all messages from and to an endpoint whose machine has no power, those of clients too.
+    pub fn power_off(&mut self, machine: Endpoint) {
+        for other in (0..self.endpoints).map(Endpoint).filter(|other| *other != machine) {
+            let rule = Rule { cause: Cause::Base, action: Action::NoPower(machine) };
+            self.link_mut(machine, other).rules.push(rule.clone());
+            self.link_mut(other, machine).rules.push(rule);
+        }
+    }
+
+    /// Takes back [`Links::power_off`].
+    pub fn power_on(&mut self, machine: Endpoint) {
+        for link in &mut self.links {
+            link.rules
+                .retain(|rule| !matches!(rule.action, Action::NoPower(off) if off == machine));
+        }
+    }
+
     /// Decides about a message that is sent now.
     pub fn judge(&mut self, from: Endpoint, to: Endpoint, now: Nanos) -> Fate {
         let counted = from != self.clients() && to != self.clients();
@@ -215,6 +232,7 @@ struct Rule {
 #[derive(Clone, Debug)]
 enum Action {
     Cut,
+    NoPower(Endpoint),
     Shape { params: LinkParams, rng: TimedRng },
 }
 
@@ -244,7 +262,7 @@ impl Rule {
     /// Decides about one message. `None` drops it.
     fn draw(&mut self, moment: Nanos) -> Option<Passage> {
         match &mut self.action {
-            Action::Cut => None,
+            Action::Cut | Action::NoPower(_) => None,
             Action::Shape { params, rng } => draw(params, rng.at(moment)),
         }
     }

@@ -4,6 +4,7 @@
 //! before, such as which node leads when a fault strikes. For these the plan has a rule and the seed of
 //! its draw, so that removing one fault changes no other.
 
+mod logged_crashes;
 pub mod script;
 pub mod server;
 
@@ -16,6 +17,7 @@ use server::ServerPlan;
 use std::fmt;
 
 pub use crate::check::{Property, Settings};
+pub use logged_crashes::LoggedCrashes;
 
 /// The version of the plan's format.
 pub const PLAN_VERSION: u32 = 1;
@@ -93,6 +95,8 @@ pub struct Plan {
     /// The name of the sequential specification, or [`NO_MODEL`].
     pub model: String,
     pub checks: Vec<Property>,
+    #[serde(default, skip_serializing_if = "LoggedCrashes::is_default")]
+    pub logged_crashes: LoggedCrashes,
 }
 
 fn get() -> String {

@@ -32,6 +32,9 @@ pub struct ServerPlan {
     /// Matches the log line of a node that serves.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready: Option<String>,
+    /// The port for clients, if the server does not take it from `CHAOS_PORT`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub port: Option<u16>,
     /// How long a cluster may take until it serves.
     pub patience: Nanos,
     /// Who its nodes believe to be.
@@ -59,13 +62,16 @@ pub struct ServerPlan {
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Role")]
 pub struct RolePlan {
-    /// Its name. All nodes find the addresses of the role `db` in `CHAOS_DB_IPS`.
+    /// Its name. All nodes find the addresses of the role `db` in `CHAOS_DB_IPS`, and under the host name `db`.
     pub name: String,
     /// The command that starts a node.
     pub run: String,
     /// The number of its nodes: 1 by default.
     #[serde(default = "one")]
     pub nodes: u16,
+    /// The port on which its nodes serve: the target's `port` by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub port: Option<u16>,
     /// A regular expression that matches the log line of a node that serves. The roles above it start then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready: Option<String>,
@@ -95,6 +101,25 @@ impl ServerPlan {
     pub fn role_of(&self, node: NodeId) -> Option<&RolePlan> {
         let mut each = self.roles.iter().flat_map(|role| repeat_n(role, role.nodes.into()));
         each.nth(usize::from(node.0) - 1)
+    }
+
+    /// The port on which a node serves, if the workload states it.
+    pub fn port_of(&self, node: NodeId) -> Option<u16> {
+        self.role_of(node).and_then(|role| role.port).or(self.port)
+    }
+
+    /// All ports that the workload states.
+    pub fn ports(&self) -> impl Iterator<Item = u16> {
+        self.roles.iter().filter_map(|role| role.port).chain(self.port)
+    }
+
+    /// The host names of a node: its own, and that of its role if resolvers accept it.
+    pub fn host_names(&self, node: NodeId) -> impl Iterator<Item = String> {
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
+        let role = self.role_of(node).map(|role| role.name.clone());
+        role.filter(|name| !name.is_empty() && name.chars().all(is_plain))
+            .into_iter()
+            .chain([node.to_string()])
     }
 
     /// The command that starts a node after its upgrade.

@@ -85,7 +85,7 @@ pub fn lines(run: &Run<'_>, look: &Look) -> Vec<String> {
         [what, topics].iter().map(|line| text::one_line(line).into_owned()).collect();
     lines.extend(told(run, &items, look));
     lines.extend(foot(run, look));
-    lines
+    lines.iter().map(|line| text::without_ci_commands(line)).collect()
 }
 
 /// What happened in a run, and nothing else.

@@ -18,6 +18,17 @@ pub fn lines(text: &str) -> Cow<'_, str> {
     escaped(text, |c| harmful(c) && c != '\n' && c != '\t')
 }
 
+/// Escapes what CI runners would execute as a command in a program's output: `::` at the start of a line, and
+/// `##[` or `##vso[` anywhere. For text that is broken into lines already.
+pub fn without_ci_commands(text: &str) -> String {
+    let line = |line: &str| match line.trim_start().starts_with("::") {
+        true => line.replacen(':', "\\x3a", 1),
+        false => line.to_owned(),
+    };
+    let text: String = text.split_inclusive('\n').map(line).collect();
+    text.replace("##[", "#\\x23[").replace("##vso[", "#\\x23vso[")
+}
+
 /// The first characters, with `…` if there are more.
 pub fn shortened(text: &str, most: usize) -> Cow<'_, str> {
     match text.char_indices().nth(most) {
@@ -140,6 +151,13 @@ mod tests {
         assert_eq!(one_line(escape), "a\\x1b[2Jb\\x0d\\n\\tc\\u{202e}d\\u{9b}");
         assert_eq!(lines(escape), "a\\x1b[2Jb\\x0d\n\tc\\u{202e}d\\u{9b}");
         assert_eq!(one_line("größer → 7"), "größer → 7");
+    }
+
+    #[test]
+    fn commands_for_ci_runners_are_escaped() {
+        let log = "std::vec at ::1\n  ::error::boom\nsaid ##[error]boom";
+        let escaped = "std::vec at ::1\n  \\x3a:error::boom\nsaid #\\x23[error]boom";
+        assert_eq!(super::without_ci_commands(log), escaped);
     }
 
     #[test]

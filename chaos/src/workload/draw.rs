@@ -2,7 +2,7 @@
 //!
 //! Each concern draws from a random stream of its own, so that one more fault changes no operation.
 
-use super::{Workload, script, strikes};
+use super::{Sampling, Workload, long_fault, script, strikes};
 use crate::faults::NodeSpec;
 use crate::plan::{ClientPlan, PLAN_VERSION, Plan, PlannedOperation, Property, RULES};
 use chaos_node::{Nanos, NodeId, Op, Operation, Rng, Value, Values};
@@ -19,7 +19,15 @@ const TOURS: u32 = 250_000;
 
 /// The plan of a seed.
 pub fn plan(workload: &Workload, seed: u64) -> Plan {
-    let workload = &choose(workload, seed);
+    let mut workload = choose(workload, seed);
+    let mut faults = strikes::plan(&workload, seed);
+    let growth = match workload.sampling {
+        Sampling::V1 => Nanos::ZERO,
+        Sampling::V2 => long_fault::lengthen(&workload, seed, &mut faults),
+    };
+    let faults = faults.into_iter().map(|sampled| sampled.planned).collect();
+    workload.duration += growth;
+    let workload = &workload;
     let unmodelled = workload.profile.operations.iter().filter(|operation| !operation.modelled);
     let tour = tour(workload, &mut Rng::stream(seed, "tour"));
     Plan {
@@ -37,7 +45,7 @@ pub fn plan(workload: &Workload, seed: u64) -> Plan {
         timeouts: workload.timeouts,
         clients: clients(workload, &mut Rng::stream(seed, "operations")),
         network: workload.network,
-        faults: strikes::plan(workload, seed),
+        faults,
         script: script::unroll(workload, &mut Rng::stream(seed, "steps")),
         drill: match tour.is_empty() {
             true => drill(workload, &mut Rng::stream(seed, "drill")),
@@ -54,7 +62,19 @@ pub fn plan(workload: &Workload, seed: u64) -> Plan {
         unmodelled: unmodelled.map(|operation| operation.f.to_owned()).collect(),
         model: workload.model.clone(),
         checks: checks(workload),
+        logged_crashes: workload.logged_crashes.clone(),
     }
+}
+
+/// The plan that the first releases made of a seed.
+pub fn first_plan(workload: &Workload, seed: u64) -> Plan {
+    plan(&Workload { sampling: Sampling::V1, ..workload.clone() }, seed)
+}
+
+/// The plan of a seed that was saved with this fingerprint. None if the workload has changed.
+pub fn saved_plan(workload: &Workload, seed: u64, fingerprint: &str) -> Option<Plan> {
+    let mut plans = [plan, first_plan].into_iter().map(|sample| sample(workload, seed));
+    plans.find(|plan| plan.fingerprint() == fingerprint)
 }
 
 /// The checks without those that need an option of the target that is off.
@@ -168,7 +188,7 @@ fn weighted(mix: &[(&'static Operation, u32)], rng: &mut Rng) -> &'static Operat
 
 #[cfg(test)]
 mod tests {
-    use super::plan;
+    use super::{first_plan, plan, saved_plan};
     use crate::plan::Plan;
     use crate::targets::Targets;
     use crate::workload::{Workload, load};
@@ -211,6 +231,18 @@ mod tests {
         };
         assert!(options("").contains("batch_bytes"));
         assert_eq!(options(", program: [./my-node]"), BTreeSet::from(["max_batch".to_owned()]));
+    }
+
+    #[test]
+    fn a_saved_seed_keeps_its_plan() {
+        let (same, other) =
+            (workload("target: raft\nfaults: [kill: {}]"), workload("target: raft"));
+        let differs = |seed: &u64| first_plan(&same, *seed) != plan(&same, *seed);
+        let seed = (0..20).find(differs).expect("the first rules had many fault-free runs");
+        for saved in [first_plan(&same, seed), plan(&same, seed)] {
+            assert_eq!(saved_plan(&other, seed, &saved.fingerprint()), None);
+            assert_eq!(saved_plan(&same, seed, &saved.fingerprint()), Some(saved));
+        }
     }
 
     #[test]

@@ -6,12 +6,12 @@
 use super::possible::known_model;
 use super::script::{self, StepFile, Steps};
 use super::target::{TargetFile, TargetReader};
-use super::{Choices, Mix, Workload};
+use super::{Choices, Mix, Sampling, Workload};
 use crate::check::Settings;
 use crate::faults::{self, FaultFile, Source, upgrade};
 use crate::notation::units::{OneOf, Rate, Time};
 use crate::notation::{Diagnostic, Document, LinksFile, Location, Misfit, Spanned, Tree, unknown};
-use crate::plan::{MOST_NODES, NO_MODEL, Property, TargetPlan, Timeouts};
+use crate::plan::{LoggedCrashes, MOST_NODES, NO_MODEL, Property, TargetPlan, Timeouts};
 use crate::targets::{Subject, Targets};
 use chaos_node::{Nanos, NodeId, Operation, Profile};
 use schemars::JsonSchema;
@@ -20,7 +20,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 /// The most operations that clients may start in a run.
-const MOST_OPERATIONS: u64 = 1_000_000;
+pub(super) const MOST_OPERATIONS: u64 = 1_000_000;
+
+const RECOVERY: Nanos = Nanos::from_secs(3);
 
 /// How long nodes that answer with what they have themselves may differ after the last fault.
 const TIME_TO_AGREE: Nanos = Nanos::from_secs(2);
@@ -43,7 +45,7 @@ struct File {
     /// The number of clients that work at once: 1 to 100, 5 by default.
     #[schemars(with = "Option<OneOf<u16>>")]
     clients: Option<Spanned<OneOf<String>>>,
-    /// For how long clients work and faults strike: 2500ms by default.
+    /// For how long clients work and faults are injected: by default 2500ms, plus the time of a long fault.
     #[schemars(with = "Option<Time>")]
     duration: Option<Spanned<Time>>,
     /// The rate at which all clients together start operations: 150/s by default.
@@ -114,6 +116,11 @@ struct File {
     model: Option<Spanned<String>>,
     /// The properties to check: the target's own by default.
     checks: Option<Vec<Property>>,
+    /// Whether a crash in the log of a node that keeps running violates `no-crash`, such as a panic of one
+    /// thread or a sanitizer report: true by default. With false it is only a warning. `{ allow: [REGEX] }`
+    /// ignores those whose message or stack trace matches.
+    #[schemars(with = "Option<LoggedCrashes>")]
+    logged_crashes: Option<Spanned<LoggedCrashes>>,
 }
 
 /// The timeouts of clients.
@@ -170,6 +177,7 @@ impl Loader<'_> {
         profile.write = profile.write.filter(|write| subject.can(write));
         let scripted = raw.steps.is_some();
         let place = raw.duration.as_ref().map_or(Location::UNKNOWN, |time| time.place);
+        let has_default_duration = raw.duration.is_none();
         let duration = self.duration(raw.duration, scripted)?;
         let calm = self.calm(raw.calm, duration)?;
         let conditions = if raw.checks.is_none() { subject.conditions() } else { &[] };
@@ -194,12 +202,18 @@ impl Loader<'_> {
         let operations = self.operations(raw.operations, &profile, &subject)?;
         let read = self.read(raw.read, &profile)?;
         let settle = if read.own_state { TIME_TO_AGREE } else { Nanos::ZERO };
+        let recovery = raw.recovery.map_or(RECOVERY, |Time(nanos)| nanos);
         Ok(Workload {
             name: raw.name.unwrap_or_else(|| stem(self.document.name)),
             about: raw.about.unwrap_or_default(),
             nodes: sizes[0],
             clients: clients[0],
             duration,
+            has_default_duration,
+            // A system that recovers within this time has no longer timeout.
+            assumed_timeout: (subject.system().is_some() || recovery > RECOVERY)
+                .then_some(recovery),
+            sampling: Sampling::CURRENT,
             every: every[0],
             keys: keys[0],
             hot_keys: self.hot_keys(raw.hot_keys, &keys)?,
@@ -214,10 +228,11 @@ impl Loader<'_> {
                 == Some(true),
             calm,
             read,
-            recovery: raw.recovery.map_or(Nanos::from_secs(3), |Time(nanos)| nanos),
+            recovery,
             settle: raw.settle.map_or(settle, |Time(nanos)| nanos),
             failover: raw.failover.map(|Time(nanos)| nanos),
             settings,
+            logged_crashes: self.logged_crashes(raw.logged_crashes)?,
             expect: self.expect(raw.expect, &checks)?,
             model: self.model(raw.model, &profile)?,
             checks,
@@ -231,6 +246,15 @@ impl Loader<'_> {
 
     fn mistake(&self, location: Location, message: String) -> Diagnostic {
         self.document.mistake(location, message)
+    }
+
+    fn logged_crashes(
+        &self,
+        written: Option<Spanned<LoggedCrashes>>,
+    ) -> Result<LoggedCrashes, Diagnostic> {
+        let Some(Spanned { value, place }) = written else { return Ok(LoggedCrashes::default()) };
+        value.allowed().map_err(|message| self.mistake(place, message))?;
+        Ok(value)
     }
 
     fn check_script(&self, raw: &File) -> Result<(), Diagnostic> {
@@ -559,6 +583,8 @@ mod tests {
     /// A mistake and a part of its message. Places are tested with the command line.
     const MISTAKES: &[(&str, &str)] = &[
         ("nodes: [3, 26]", "expected 1 to 25 nodes, found 26"),
+        ("logged_crashes: { allow: ['('] }", "`(` is not a regular expression"),
+        ("logged_crashes: { alow: [x] }", "expected true, false, or `allow`"),
         ("nodes: []", "at least one value"),
         ("clients: [5, x]", "found `x`"),
         ("hot_keys: 4", "expected 1 to 3 hot keys, because `keys` is 3, found `4`"),

@@ -10,6 +10,7 @@
 
 pub mod draw;
 mod file;
+mod long_fault;
 mod possible;
 mod script;
 mod strikes;
@@ -21,10 +22,11 @@ pub use file::{load, schema};
 use crate::check::Settings;
 use crate::faults::Source;
 use crate::network::LinkParams;
-use crate::plan::{Property, TargetPlan, Timeouts};
+use crate::plan::{LoggedCrashes, Property, TargetPlan, Timeouts};
 use crate::targets::OptionValues;
 use chaos_node::{Nanos, Operation, Profile};
 use script::Part;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// A valid workload.
@@ -39,6 +41,11 @@ pub struct Workload {
     pub clients: u16,
     /// For how long clients work and faults strike.
     pub duration: Nanos,
+    /// Whether the workload leaves `duration` to chaos, which then extends runs with a long fault.
+    pub has_default_duration: bool,
+    /// An upper bound of the system's timeouts, if its options may not state them.
+    pub assumed_timeout: Option<Nanos>,
+    pub sampling: Sampling,
     /// The mean time between the starts of two operations, over all clients.
     pub every: Nanos,
     /// The number of keys.
@@ -72,6 +79,7 @@ pub struct Workload {
     /// How soon a connected majority must have a leader while faults last, if the file says so.
     pub failover: Option<Nanos>,
     pub settings: Settings,
+    pub logged_crashes: LoggedCrashes,
     /// The known weakness that the workload demonstrates.
     pub expect: Option<Property>,
     /// The name of the sequential specification.
@@ -83,6 +91,26 @@ pub struct Workload {
     /// The target's settings that are not in the file, with values that seeds draw instead of the
     /// defaults.
     pub variety: OptionValues,
+}
+
+/// The rules by which a seed becomes a schedule of faults. Campaigns and `regressions.jsonl` store seeds, so the
+/// rules of every release stay available.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Sampling {
+    /// Faults are sampled independently, so a run may have none that finds a victim.
+    V1,
+    /// As `V1`, but victims are eligible, at most one run in ten is fault-free, and some faults are long.
+    V2,
+}
+
+impl Sampling {
+    pub const CURRENT: Sampling = Sampling::V2;
+
+    /// For stored data that names none.
+    pub fn first() -> Sampling {
+        Sampling::V1
+    }
 }
 
 /// Operations with their weights. At least one weight is not 0.

@@ -4,10 +4,10 @@
 //! on and how hard they strike. Runs with few kinds of faults reach states that runs with all of them
 //! never do.
 
-use super::Workload;
-use crate::faults::{SHORTEST, Source, When, upgrade};
+use super::{Sampling, Workload};
+use crate::faults::{Fault, SHORTEST, Source, When, upgrade};
 use crate::plan::{Moment, PlannedFault};
-use chaos_node::{Nanos, Rng};
+use chaos_node::{Nanos, NodeId, Rng};
 
 /// How likely a source is on in a run of a swarm, in millionths.
 const ON: u32 = 550_000;
@@ -25,45 +25,119 @@ const AT_EVENTS: u64 = 550_000;
 /// recover.
 const LATEST: u64 = 4;
 
+/// Of so many consecutive seeds of a swarm, one may be fault-free. Such a run shows what fails without faults.
+const FAULT_FREE_EVERY: u64 = 10;
+
+/// How often a fault is sampled again until it finds eligible victims.
+const TRIES: usize = 64;
+
+/// A planned fault and where it comes from.
+pub(super) struct Sampled<'a> {
+    pub(super) source: &'a Source,
+    pub(super) planned: PlannedFault,
+}
+
+impl Sampled<'_> {
+    fn can_hit(&self, workload: &Workload) -> bool {
+        self.planned.fault.can_hit(&eligible(workload, self.source))
+    }
+
+    /// Whether it is injected whatever the cluster does. An awaited event may never happen.
+    pub(super) fn is_certain(&self, workload: &Workload) -> bool {
+        self.planned.when == Moment::Anytime && self.can_hit(workload)
+    }
+}
+
 /// All faults of a seed, in order of time.
-pub(super) fn plan(workload: &Workload, seed: u64) -> Vec<PlannedFault> {
+pub(super) fn plan(workload: &Workload, seed: u64) -> Vec<Sampled<'_>> {
     let mut swarm = Rng::stream(seed, "swarm");
     let mut faults = Vec::new();
     for (index, source) in workload.faults.iter().enumerate() {
-        let source = match workload.swarm {
-            true => strengthen(source, &mut swarm),
-            false => {
-                let when = source.when.clone().or(Some(When::Anytime));
-                Some(Source { when, ..source.clone() })
-            }
-        };
-        if let Some(source) = source {
+        let (is_on, varied) = vary(workload, source, &mut swarm);
+        if is_on {
             // Each source has a stream of its own, so that removing one changes no other.
             let mut rng = Rng::stream(seed, &format!("schedule {index}"));
-            let end = workload.duration.saturating_sub(workload.calm);
-            let first = faults.len();
-            strikes(&source, end, &mut rng, &mut faults);
+            let first = rng.time(Nanos::ZERO..=varied.every);
+            let mut planned = strikes(workload, &varied, first, &mut rng);
             if workload.swarm {
                 let times = lateness(&mut Rng::stream(seed, &format!("lateness {index}")));
                 let most = (workload.settle + workload.recovery) / LATEST;
-                faults[first..].iter_mut().for_each(|planned| planned.fault.delay(times, most));
+                planned.iter_mut().for_each(|planned| planned.fault.delay(times, most));
             }
+            faults.extend(planned.into_iter().map(|planned| Sampled { source, planned }));
         }
     }
-    faults.sort_by_key(|fault| (fault.at, fault.draw));
+    let may_be_fault_free = workload.swarm && seed % FAULT_FREE_EVERY == FAULT_FREE_EVERY - 1;
+    if workload.sampling != Sampling::V1 && !may_be_fault_free {
+        ensure_one(workload, &mut faults, &mut Rng::stream(seed, "certain fault"));
+    }
+    faults.sort_by_key(|Sampled { planned, .. }| (planned.at, planned.draw));
     faults
+}
+
+/// Makes sure that a fault is injected, if the workload has one that can be.
+fn ensure_one<'a>(workload: &'a Workload, faults: &mut Vec<Sampled<'a>>, rng: &mut Rng) {
+    if faults.iter().any(|fault| fault.is_certain(workload)) {
+        return;
+    }
+    let need_not_wait = |source: &Source| matches!(source.when, None | Some(When::Anytime));
+    let can_start = |fault: &Sampled<'_>| need_not_wait(fault.source) && fault.can_hit(workload);
+    if !faults.iter().any(can_start) {
+        let mut sources: Vec<&Source> = workload.faults.iter().collect();
+        sources.retain(|source| hitting(source, &eligible(workload, source), rng).is_some());
+        if sources.iter().any(|source| need_not_wait(source)) {
+            sources.retain(|source| need_not_wait(source));
+        } else if faults.iter().any(|fault| fault.can_hit(workload)) {
+            return;
+        }
+        let Some(&source) = rng.pick(&sources) else { return };
+        let (_, varied) = vary(workload, source, rng);
+        let first = rng.time(Nanos::ZERO..=varied.every.min(end(workload) / 2));
+        let planned = strikes(workload, &varied, first, rng);
+        faults.extend(planned.into_iter().map(|planned| Sampled { source, planned }));
+    }
+    if let Some(first) = faults.iter_mut().find(|fault| can_start(fault)) {
+        first.planned.when = Moment::Anytime;
+    }
+}
+
+/// The nodes whose roles allow a fault.
+fn eligible(workload: &Workload, source: &Source) -> Vec<NodeId> {
+    let server = workload.target.server.as_ref();
+    let allows = |node: &NodeId| server.is_none_or(|server| server.exposes(*node, source.kind));
+    (1..=workload.nodes).map(NodeId).filter(allows).collect()
+}
+
+/// Samples a fault that finds victims among these nodes.
+fn hitting(source: &Source, eligible: &[NodeId], rng: &mut Rng) -> Option<Fault> {
+    (0..TRIES).map(|_| source.draw.fault(rng)).find(|fault| fault.can_hit(eligible))
+}
+
+/// When all faults are over.
+pub(super) fn end(workload: &Workload) -> Nanos {
+    workload.duration.saturating_sub(workload.calm)
+}
+
+/// Whether a source is on in this run, and its timing.
+fn vary(workload: &Workload, source: &Source, rng: &mut Rng) -> (bool, Source) {
+    match workload.swarm {
+        true => strengthen(source, rng),
+        false => {
+            (true, Source { when: source.when.clone().or(Some(When::Anytime)), ..source.clone() })
+        }
+    }
 }
 
 /// Draws whether the source is on, and then how often and how long it strikes: half to double of what
 /// the workload says, or very briefly. Brief strikes find what a node forgets while others still
 /// remember it. Draws the same number of times in every case.
-fn strengthen(source: &Source, rng: &mut Rng) -> Option<Source> {
+fn strengthen(source: &Source, rng: &mut Rng) -> (bool, Source) {
     // A workload with a new version is about that version.
     let on = rng.chance(ON) || source.kind == upgrade::KIND.name;
     let every = scale(source.every, rng.within(50..=200));
     let (blink, short, long) = (rng.chance(BLINK), rng.within(2..=20), rng.within(50..=200));
     let lasts = scale(source.lasts, if blink { short } else { long });
-    on.then(|| Source { every, lasts, ..source.clone() })
+    (on, Source { every, lasts, ..source.clone() })
 }
 
 /// Draws how many times longer than the workload says a source delays messages: not at all in half of
@@ -77,16 +151,22 @@ fn scale(time: Nanos, percent: u64) -> Nanos {
 }
 
 /// All strikes of one source. All are over at the end, because recovery is checked then.
-fn strikes(source: &Source, end: Nanos, rng: &mut Rng, faults: &mut Vec<PlannedFault>) {
-    let mut at = rng.time(Nanos::ZERO..=source.every);
+fn strikes(workload: &Workload, source: &Source, first: Nanos, rng: &mut Rng) -> Vec<PlannedFault> {
+    let (end, eligible) = (end(workload), eligible(workload, source));
+    let (mut faults, mut at) = (Vec::new(), first);
     while at < end {
         let lasts = scale(source.lasts, rng.within(50..=150));
         let lasts = lasts.min(end.saturating_sub(at));
-        let fault = source.draw.fault(rng);
-        let when = moment(source.when.clone(), rng);
-        faults.push(PlannedFault { at, when, lasts, fault, draw: rng.next_u64() });
+        let mut fault = source.draw.fault(rng);
+        let (when, draw) = (moment(source.when.clone(), rng), rng.next_u64());
+        if workload.sampling != Sampling::V1 && !fault.can_hit(&eligible) {
+            // One that cannot hit stays in the plan, so that its record says why.
+            fault = hitting(source, &eligible, &mut Rng::stream(draw, "victims")).unwrap_or(fault);
+        }
+        faults.push(PlannedFault { at, when, lasts, fault, draw });
         at += scale(source.every, rng.within(50..=150)).max(SHORTEST);
     }
+    faults
 }
 
 /// Draws what a strike waits for. Draws the same number of times in every case.
@@ -125,7 +205,40 @@ mod tests {
 
     fn strikes(text: &str) -> Vec<PlannedFault> {
         let workload = load("w.yaml", text, &Targets::own()).expect("it is valid");
-        (0..100).flat_map(|seed| plan(&workload, seed)).collect()
+        (0..100).flat_map(|seed| plan(&workload, seed)).map(|fault| fault.planned).collect()
+    }
+
+    #[test]
+    fn at_most_one_run_in_ten_is_fault_free() {
+        let cases = [
+            "faults: [pause: {}]",
+            "faults: [kill: { every: 1h }]",
+            "faults: [kill: { every: 1h }]\nswarm: false",
+            "faults: [kill: { when: election }, pause: {}]",
+            "nodes: 1\nfaults: [links: {}, kill: {}]",
+            "",
+        ];
+        for case in cases {
+            let workload =
+                load("w.yaml", &format!("target: raft\n{case}"), &Targets::own()).unwrap();
+            let is_free = |seed| !plan(&workload, seed).iter().any(|it| it.is_certain(&workload));
+            let free: Vec<bool> = (0..500).map(is_free).collect();
+            assert!(
+                free.windows(10).all(|ten| ten.iter().filter(|it| **it).count() <= 1),
+                "{case}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_fault_that_must_wait_is_on_but_keeps_waiting() {
+        let workload = "target: raft\nfaults: [kill: { when: election }]";
+        let workload = load("w.yaml", workload, &Targets::own()).unwrap();
+        for seed in 0..9 {
+            let faults = plan(&workload, seed);
+            assert!(!faults.is_empty());
+            assert!(faults.iter().all(|it| matches!(it.planned.when, Moment::Election { .. })));
+        }
     }
 
     #[test]

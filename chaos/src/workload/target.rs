@@ -49,6 +49,10 @@ pub(super) struct TargetSettings {
     /// answer to a first read shows that.
     #[schemars(with = "Option<String>")]
     ready: Option<Spanned<String>>,
+    /// The port on which your server listens for clients, if it is fixed: by default chaos chooses one. Nodes get
+    /// it as `CHAOS_PORT`.
+    #[schemars(with = "Option<u16>")]
+    port: Option<Spanned<u16>>,
     /// How long a cluster of your server may take until it serves: 10s by default.
     patience: Option<Time>,
     /// Who runs the nodes of your server, as they see it: `ordinary` for programs that refuse to run as root.
@@ -194,6 +198,7 @@ impl TargetReader<'_> {
         let described = described.map(|key| key.place);
         let described = described.or(raw.client.as_ref().map(|client| client.place));
         let is_own = raw.roles.is_some()
+            || raw.port.is_some()
             || raw.upgrade.is_some()
             || raw.version.is_some()
             || !raw.env.is_empty()
@@ -213,6 +218,7 @@ impl TargetReader<'_> {
             api: text(&raw.api).unwrap_or_else(|| KEY_VALUE.name.to_owned()),
             leader: text(&raw.leader),
             ready: text(&raw.ready),
+            port: raw.port.as_ref().map(|port| port.value),
             patience: raw.patience.map_or(Nanos::from_secs(10), |time| time.0),
             user: raw.user.unwrap_or_default(),
             upgrade: raw.upgrade.clone(),
@@ -225,6 +231,7 @@ impl TargetReader<'_> {
             "api" => raw.api.as_ref().map(|api| api.place),
             "leader" => raw.leader.as_ref().map(|leader| leader.place),
             "ready" => raw.ready.as_ref().map(|ready| ready.place),
+            "port" => raw.port.as_ref().map(|port| port.place),
             "roles" => raw.roles.as_ref().map(|roles| roles.place),
             "client" => Some(client.place),
             _ => None,

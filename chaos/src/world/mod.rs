@@ -17,6 +17,11 @@ pub trait World: Sync {
     /// What the user should know about this world on this machine.
     fn warning(&self) -> Option<String>;
 
+    /// Why it starts fewer runs at once than usual, if it does.
+    fn throttled(&self) -> Option<String> {
+        None
+    }
+
     /// Whether a plan gives the same execution each time.
     fn is_deterministic(&self) -> bool;
 

@@ -1,0 +1,63 @@
+//! Whether the cluster or its clients noticed any fault. A pause that is shorter than every timeout takes effect,
+//! but exercises no code that handles failures.
+
+use crate::client::Completion;
+use chaos_checker::{Event, EventType};
+use chaos_node::{Nanos, Observation, Role};
+use chaos_property::Execution;
+use std::collections::BTreeSet;
+
+/// What a summary says if no run noticed a fault.
+pub const UNNOTICED: &str = "no fault caused a failed request, a retry or a leader change, so failure handling \
+    was not tested. Set `lasts` of a fault above the system's timeouts, and `duration` above that";
+
+/// Whether a request failed or was retried, or a leader was elected, from the first fault on. None if no fault
+/// took effect.
+pub fn noticed(execution: &Execution) -> Option<bool> {
+    let effective = execution.faults.iter().filter(|fault| fault.effect.is_some());
+    let first = effective.filter_map(|fault| fault.applied).min()?;
+    let mut later = execution.trace.iter().filter(|traced| traced.time >= first);
+    let reacted = later.any(|traced| match &traced.observation {
+        Observation::Role { role, .. } => *role == Role::Leader,
+        Observation::Note { topic, .. } => topic == Completion::RETRY,
+        _ => false,
+    });
+    Some(reacted || has_failed_request(&execution.history, first))
+}
+
+/// A node that refuses a request by the rules of its API, such as a sale without stock, does so without faults, too.
+fn has_failed_request(history: &[Event], since: Nanos) -> bool {
+    let (before, after) = history.split_at(history.partition_point(|event| event.time.0 < since.0));
+    let usual: BTreeSet<_> = before.iter().filter_map(refusal).collect();
+    let is_new = |reason: String| !usual.contains(&reason);
+    after.iter().any(|event| event.kind == EventType::Info || refusal(event).is_some_and(is_new))
+}
+
+/// The reason of a definite failure, without the numbers that differ each time.
+fn refusal(event: &Event) -> Option<String> {
+    let reason = event.error.as_deref().unwrap_or_default();
+    (event.kind == EventType::Fail).then(|| reason.replace(|c: char| c.is_ascii_digit(), ""))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::noticed;
+    use crate::plan::Plan;
+    use crate::targets::Targets;
+    use crate::workload::{draw, load};
+    use crate::world::sim::execute;
+
+    fn with(faults: &str) -> Option<bool> {
+        let text =
+            format!("target: raft\nswarm: false\ndrill: false\nduration: 1s\nfaults: [{faults}]");
+        let plan: Plan = draw::plan(&load("w.yaml", &text, &Targets::own()).unwrap(), 1);
+        noticed(&execute(&plan, &Targets::own()))
+    }
+
+    #[test]
+    fn only_a_fault_that_outlasts_a_timeout_is_noticed() {
+        assert_eq!(with(""), None);
+        assert_eq!(with("pause: { victims: [leader], every: 200ms, lasts: 2ms }"), Some(false));
+        assert_eq!(with("pause: { victims: [leader], every: 200ms, lasts: 600ms }"), Some(true));
+    }
+}
