@@ -124,6 +124,9 @@ pub struct RunRecord {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub refusals: BTreeMap<String, u64>,
     pub faults: FaultCounts,
+    /// Whether a fault caused a failed request, a retry or a leader change. None if no fault took effect.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub noticed: Option<bool>,
     /// The faults that its world cannot make, each with the world that can.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub left_out: BTreeSet<String>,
@@ -290,6 +293,16 @@ impl CampaignEnd {
             }));
         }
         marks
+    }
+
+    /// The workloads without a violation whose faults took effect, but were never noticed.
+    pub fn unnoticed(&self) -> Vec<&str> {
+        let is_unnoticed = |name: &&str| {
+            self.runs
+                .part(name)
+                .is_some_and(|it| it.noticed == Some(false) && it.tally.invalid == 0)
+        };
+        self.start.workloads.iter().map(|own| own.name.as_str()).filter(is_unnoticed).collect()
     }
 
     /// The workloads with an expected violation, and whether it was found.

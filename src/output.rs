@@ -20,5 +20,5 @@ pub fn print_raw(text: &str) -> io::Result<()> {
 
 /// Prints a line to standard error, if it is open.
 pub fn print_error(line: &str) {
-    let _ = writeln!(io::stderr(), "{}", text::lines(line));
+    let _ = writeln!(io::stderr(), "{}", text::without_ci_commands(&text::lines(line)));
 }

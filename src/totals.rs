@@ -55,6 +55,8 @@ pub struct Part {
     name: String,
     pub tally: Tally,
     pub properties: BTreeMap<Property, Findings>,
+    /// Whether any run [noticed](RunRecord::noticed) a fault.
+    pub noticed: Option<bool>,
     /// How many runs reached each mark.
     pub reached: BTreeMap<String, u64>,
     /// Failed runs by the [kind](Violation::kind) of their first violation.
@@ -230,6 +232,7 @@ impl Part {
     fn add(&mut self, place: Place, shared: &Shared<'_>) {
         let run = shared.run;
         self.tally.add(run);
+        self.noticed = self.noticed.max(run.noticed);
         for mark in &run.reached {
             match self.reached.get_mut(mark) {
                 Some(runs) => *runs += 1,

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::{Component, Path, PathBuf};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 /// Creates a new folder for results in `out`.
@@ -44,6 +45,9 @@ pub(super) fn inside(path: &Path) -> bool {
     path.components().all(|part| matches!(part, Component::Normal(_)))
 }
 
+/// So many valid runs are saved because of an error in their logs. Some servers log one in every run.
+const WITH_LOGGED_ERRORS: usize = 100;
+
 /// Decides which runs are saved, and where.
 pub(super) struct RunFolders {
     /// Whether valid runs are saved too.
@@ -52,12 +56,20 @@ pub(super) struct RunFolders {
     pub(super) several: bool,
     /// How often each folder was chosen: a replay repeats one seed.
     pub(super) chosen: Mutex<BTreeMap<PathBuf, u64>>,
+    /// The number of valid runs with an error in their logs.
+    pub(super) logged_errors: AtomicUsize,
 }
 
 impl RunFolders {
     /// The run's folder, relative to the campaign's, if it is to be saved.
-    pub(super) fn choose(&self, plan: &Plan, status: Status) -> Option<PathBuf> {
-        if status == Status::Valid && !self.keep {
+    pub(super) fn choose(
+        &self,
+        plan: &Plan,
+        status: Status,
+        logged_error: bool,
+    ) -> Option<PathBuf> {
+        let has_room = || self.logged_errors.fetch_add(1, Ordering::Relaxed) < WITH_LOGGED_ERRORS;
+        if status == Status::Valid && !self.keep && !(logged_error && has_room()) {
             return None;
         }
         let mut folder = PathBuf::from("runs");

@@ -141,6 +141,7 @@ fn same(first: &Part, journal: &Journal, saved: &SavedOptions) -> bool {
     let (one, other) = (&first.saved.options, &saved.options);
     let of = |options: &CampaignOptions| options.shard.map(Shard::of);
     first.saved.workloads == saved.workloads
+        && first.saved.sampling == saved.sampling
         && first.journal.start.world == journal.start.world
         && first.journal.start.regressions == journal.start.regressions
         && (one.seed, &one.mutant, one.runs) == (other.seed, &other.mutant, other.runs)

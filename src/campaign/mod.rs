@@ -49,7 +49,7 @@ use chaos::check::{check, foremost};
 use chaos::plan::{Plan, Size, TargetPlan};
 use chaos::shrink::{self, Deadline, Interrupt, Shrunk};
 use chaos::targets::Targets;
-use chaos::workload::{Workload, draw};
+use chaos::workload::{Sampling, Workload, draw};
 use chaos::world::World;
 use chaos_checker::Budget;
 use chaos_property::{Exactness, Repeat};
@@ -99,14 +99,25 @@ pub struct SavedOptions {
     #[serde(rename = "args")]
     pub options: CampaignOptions,
     pub workloads: Vec<WorkloadText>,
+    #[serde(default = "Sampling::first")]
+    pub sampling: Sampling,
+    /// The directory in which the user's commands were started, if the workloads have any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<String>,
 }
 
 impl Campaign {
     /// A new campaign.
     pub fn new(options: &CampaignOptions, targets: &Targets) -> Result<Campaign, Failure> {
         let workloads = workloads::read(&options.workloads)?;
-        let mut saved = SavedOptions { options: options.clone(), workloads };
+        let mut saved = SavedOptions {
+            options: options.clone(),
+            workloads,
+            sampling: Sampling::CURRENT,
+            origin: None,
+        };
         let loaded = saved.load(targets)?;
+        saved.origin = origin::here(&loaded);
         saved.options.world.suit(&loaded, targets)?;
         let single = options.runs.is_none_or(|runs| runs.get() == 1)
             && options.budget.is_none()
@@ -144,8 +155,12 @@ impl Campaign {
         saved.options.verbose = options.verbose;
         saved.options.keep_regressions |= options.keep_regressions;
         let recipe = Some(serde_json::to_value(&saved).usage()?);
-        let start = CampaignStart { out: folder.to_owned(), recipe, ..journal.start.clone() };
         let (source, files) = (Source::Workloads(saved.load(targets)?), saved.files());
+        let origin = saved.origin.clone().map(PathBuf::from);
+        let origin = origin.or_else(|| origin::above(folder, &journal.start.out));
+        let mut out = folder.to_owned();
+        origin::enter_for(origin.as_deref(), &source.systems(), &mut [&mut out])?;
+        let start = CampaignStart { out, recipe, ..journal.start.clone() };
         if !saved.options.engine.is_local() {
             // The journals of the shards have all runs.
             return Ok(Campaign::of(saved.options, source, files, start, BTreeSet::new()));
@@ -159,7 +174,7 @@ impl Campaign {
     /// A shard of a campaign that runs on several machines. Goes on if it was interrupted.
     pub fn shard(folder: &Path, index: u64, targets: &Targets) -> Result<Campaign, Failure> {
         let start = begun(folder).usage()?;
-        let SavedOptions { options, workloads } = SavedOptions::of(&start, folder)?;
+        let SavedOptions { options, workloads, sampling, .. } = SavedOptions::of(&start, folder)?;
         let of = options.engine.shards.map_or(1, NonZeroU64::get);
         let shard = Shard::new(index, of).ok_or_else(|| anyhow!("shard {index} of {of}"));
         let out = folder.join(engine::pod::folder(index));
@@ -179,7 +194,8 @@ impl Campaign {
             no_shrink: true,
             ..options
         };
-        let saved = SavedOptions { options, workloads };
+        // A job starts in the directory that its cluster gives it.
+        let saved = SavedOptions { options, workloads, sampling, origin: None };
         let recipe = Some(serde_json::to_value(&saved).usage()?);
         let (source, files) = (Source::Workloads(saved.load(targets)?), saved.files());
         let start = CampaignStart { out, recipe, ..start };
@@ -208,7 +224,8 @@ impl Campaign {
         let order = start.order(&options, done);
         start.runs = order.total();
         let (keep, several) = (options.keep, start.workloads.len() > 1);
-        let folders = RunFolders { keep, several, chosen: Mutex::default() };
+        let folders =
+            RunFolders { keep, several, chosen: Mutex::default(), logged_errors: 0.into() };
         Campaign { options, source, files, start, order, resumed: None, folders }
     }
 
@@ -307,7 +324,8 @@ impl Campaign {
         self.start.out = out;
         self.start.jobs = world.jobs();
         self.start.world = world.name().to_owned();
-        self.start.warnings = world.warning().into_iter().collect();
+        let throttled = world.throttled().filter(|_| self.start.runs.is_none_or(|runs| runs > 2));
+        self.start.warnings = world.warning().into_iter().chain(throttled).collect();
         self.start.marks = coverage::marks(&self.source.systems(), targets);
         Ok(world)
     }
@@ -340,7 +358,11 @@ impl Campaign {
         match &self.source {
             Source::Workloads(workloads) => {
                 let seed = self.start.seed.wrapping_add(turn.number);
-                draw::plan(&workloads[turn.workload], seed)
+                let workload = &workloads[turn.workload];
+                let mut saved = self.start.regressions.iter().map(|tried| &tried.regression);
+                let saved = saved.find(|it| it.seed == seed && it.workload == workload.name);
+                let saved = saved.and_then(|saved| draw::saved_plan(workload, seed, &saved.plan));
+                saved.unwrap_or_else(|| draw::plan(workload, seed))
             }
             Source::Plan(plan) => Plan::clone(plan),
         }
@@ -499,7 +521,8 @@ impl SavedOptions {
     fn load(&self, targets: &Targets) -> Result<Vec<Workload>, Failure> {
         let CampaignOptions { mutant, node_args, .. } = &self.options;
         let load = |own: &WorkloadText| own.load(mutant.as_deref(), node_args, targets);
-        let loaded = self.workloads.iter().map(load).collect::<Result<Vec<_>, _>>()?;
+        let mut loaded = self.workloads.iter().map(load).collect::<Result<Vec<_>, _>>()?;
+        loaded.iter_mut().for_each(|workload| workload.sampling = self.sampling);
         workloads::check_names(&self.workloads, &loaded)?;
         Ok(loaded)
     }

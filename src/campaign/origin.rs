@@ -1,19 +1,52 @@
-//! The folder in which a saved run began. The commands of a user's server name their files from there.
+//! The folder in which a saved run or campaign began. The commands of a user's server name their files from there.
 
 use super::failure::{Blame, Failure};
 use crate::output::print_error;
 use crate::report::folder::{read_origin, read_plan};
+use chaos::plan::TargetPlan;
+use chaos::workload::Workload;
 use std::env;
 use std::path::{Path, PathBuf, absolute};
 
-/// Goes to that folder if it has files of the run's commands that are not here. So a project that was moved
-/// or copied runs its own files. `run` and `out` keep their meaning.
+/// The working directory, if a workload has commands of the user's.
+pub(super) fn here(workloads: &[Workload]) -> Option<String> {
+    let is_needed = workloads.iter().any(|workload| has_commands(&workload.target));
+    env::current_dir().ok().filter(|_| is_needed).map(|here| here.display().to_string())
+}
+
+/// The origin of a campaign that does not record it: where the relative path `out` leads to its folder.
+pub(super) fn above(folder: &Path, out: &Path) -> Option<PathBuf> {
+    let folder =
+        folder.canonicalize().ok().filter(|folder| out.is_relative() && folder.ends_with(out))?;
+    folder.ancestors().nth(out.components().count()).map(Path::to_owned)
+}
+
+fn has_commands(target: &TargetPlan) -> bool {
+    target.server.is_some() || target.program.is_some()
+}
+
+/// Goes to the origin of a saved run, if necessary. `run` and `out` keep their meaning.
 pub fn enter(run: &mut PathBuf, out: &mut PathBuf) -> Result<(), Failure> {
     let (Some(origin), Ok(plan)) = (read_origin(run), read_plan(&run.join("plan.json"))) else {
         return Ok(());
     };
-    let commands = plan.target.server.iter().flat_map(|server| server.commands());
-    let commands = commands.chain(plan.target.program.iter().flatten());
+    enter_for(Some(&origin), &[&plan.target], &mut [run, out])
+}
+
+/// Goes to the origin if it has files of the targets' commands that are not here. So a project that was moved
+/// or copied runs its own files. The paths keep their meaning.
+pub(super) fn enter_for(
+    origin: Option<&Path>,
+    targets: &[&TargetPlan],
+    paths: &mut [&mut PathBuf],
+) -> Result<(), Failure> {
+    let Some(origin) = origin.filter(|_| targets.iter().any(|target| has_commands(target))) else {
+        return Ok(());
+    };
+    let commands = targets.iter().flat_map(|target| {
+        let commands = target.server.iter().flat_map(|server| server.commands());
+        commands.chain(target.program.iter().flatten())
+    });
     let words = commands.flat_map(|command| command.split([' ', '\n', '=', ';', '"', '\'']));
     // Commands such as `npm start` name no file.
     let words = words.chain(["package.json", "Cargo.toml", "go.mod", "pyproject.toml", "Makefile"]);
@@ -25,8 +58,10 @@ pub fn enter(run: &mut PathBuf, out: &mut PathBuf) -> Result<(), Failure> {
         _ => known.iter().all(|word| Path::new(word).exists()),
     };
     if !is_here {
-        (*run, *out) = (absolute(&*run).usage()?, absolute(&*out).usage()?);
-        env::set_current_dir(&origin).unavailable()?;
+        for path in paths {
+            **path = absolute(&**path).usage()?;
+        }
+        env::set_current_dir(origin).unavailable()?;
         print_error(&format!("nodes start in {}, where the run began", origin.display()));
     }
     Ok(())

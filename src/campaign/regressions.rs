@@ -28,7 +28,7 @@ pub(super) fn known(saved: &SavedOptions, workloads: &[Workload]) -> Result<Vec<
                 && regression.mutant.as_deref() == mutant
         };
         let tried = |regression: &Regression| Tried {
-            changed: draw::plan(workload, regression.seed).fingerprint() != regression.plan,
+            changed: draw::saved_plan(workload, regression.seed, &regression.plan).is_none(),
             regression: regression.clone(),
         };
         known.extend(files[&path].iter().filter(own).map(tried));

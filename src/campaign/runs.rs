@@ -10,7 +10,7 @@ use super::{Campaign, ReplayCommand};
 use crate::event::{CampaignEvent, FaultCounts, OperationCounts, RunRecord, Status};
 use crate::exact::EXACT;
 use crate::report;
-use chaos::check::{Costs, Outcome, Violation, check, foremost};
+use chaos::check::{Costs, Outcome, Violation, check, foremost, noticed};
 use chaos::plan::Plan;
 use chaos::shrink::Interrupt;
 use chaos::story::Run;
@@ -96,7 +96,8 @@ impl Batch for Runs<'_> {
         }
         let status = Status::of(&outcomes);
         let useless = self.is_useless(&execution);
-        let folder = self.campaign.folders.choose(&plan, status);
+        let folder =
+            self.campaign.folders.choose(&plan, status, complaint(&plan, &execution).is_some());
         let saves = status == Status::Invalid || folder.is_some();
         let stop = || self.interrupt.is_set();
         let execution =
@@ -136,6 +137,7 @@ impl Campaign {
             operations: operations(execution),
             refusals: refusals(&execution.history),
             faults: faults(&execution.faults),
+            noticed: noticed(execution),
             left_out: left_out(&execution.faults),
             coverage: coverage(execution),
             reached: reached(execution, self.start.marks.get(&plan.target.name)),
@@ -143,7 +145,7 @@ impl Campaign {
             costs: execution.trace_hash.is_none().then(|| Costs::of(plan, execution)).flatten(),
             cluster_time: execution.phases.end,
             trace_hash: execution.trace_hash,
-            complaint: complaint(execution),
+            complaint: complaint(plan, execution),
             replay: self.replay_command(plan, folder.as_deref(), world),
             folder,
             kind: foremost(&outcomes).map(Violation::kind),

@@ -4,7 +4,7 @@ use super::failure::{Blame, Failure};
 use super::options::{IsolationOption, WorldOptions};
 use crate::exact::{EXACT, Exact, Host, kernel};
 use crate::process::execute::{Inside, Runner};
-use crate::process::{MOST_SLOTS, Processes, Throttle, enter, find_program};
+use crate::process::{Load, MOST_SLOTS, Processes, Throttle, enter, find_program};
 use crate::report::folder::read_world;
 use anyhow::{Context, anyhow};
 use chaos::plan::TargetPlan;
@@ -135,7 +135,14 @@ impl WorldNeeds<'_> {
     ) -> Result<(Processes, PathBuf), Failure> {
         let runners = self.runners(targets)?;
         let systems: Vec<_> = runners.iter().filter_map(|(_, runner)| runner.system()).collect();
-        let throttle = self.throttle(&systems)?;
+        let mut throttle = self.throttle(&systems)?;
+        // Spinning takes no time in a guest.
+        if self.jobs.is_none()
+            && inside.is_none()
+            && let Some(load) = Load::measure()
+        {
+            throttle = throttle.under(&load);
+        }
         let data_dir = self.options.data_dir.as_deref();
         if let Some(dir) = data_dir {
             let place = || format!("--data-dir {}", dir.display());

@@ -22,7 +22,7 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 /// A pool of arenas. Cloning it is cheap.
 #[derive(Clone, Debug)]
@@ -41,6 +41,8 @@ pub struct Arena {
     ports: Ports,
     relays: Option<Relays>,
     bodies: Mutex<Vec<Arc<Body>>>,
+    /// The file that nodes see as `/etc/hosts`.
+    hosts: OnceLock<PathBuf>,
 }
 
 /// Why there is no arena.
@@ -130,9 +132,9 @@ impl Arenas {
         let ports = Ports::of_run(pool.runs.fetch_add(1, Ordering::Relaxed));
         let prepared = pool.make_folders(&slot);
         let epoch = slot.links.open(links);
-        let bodies = Mutex::default();
+        let (bodies, hosts) = (Mutex::default(), OnceLock::new());
         // From here on, whatever fails: the drop gives the slot back.
-        let mut arena = Arena { pool, slot: Some(slot), epoch, ports, relays: None, bodies };
+        let mut arena = Arena { pool, slot: Some(slot), epoch, ports, relays: None, bodies, hosts };
         prepared.map_err(ArenaError::system("make the nodes' folders"))?;
         arena.relays = arena.relay().map_err(ArenaError::system("relay between nodes"))?;
         Ok(arena)
@@ -293,6 +295,20 @@ impl Arena {
         self.pool.folder(self.slot().number).join(self.known(node).to_string())
     }
 
+    /// Lets nodes that start from now on resolve these names, before those of the machine's `/etc/hosts`.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn name_nodes(&self, names: &[(NodeId, String)]) -> io::Result<()> {
+        let own = names.iter().map(|(node, name)| format!("{} {name}\n", self.address(*node)));
+        let mut text = own.collect::<String>().into_bytes();
+        text.extend(fs::read("/etc/hosts").unwrap_or_default());
+        fs::write(
+            self.hosts.get_or_init(|| self.pool.folder(self.slot().number).join("hosts")),
+            text,
+        )
+    }
+
     /// Starts a node: in its network, with its data folder as working directory, as the leader of a
     /// process group, with nothing on its standard input.
     ///
@@ -302,14 +318,21 @@ impl Arena {
         let command = command.clone();
         let folder = command.folder.clone().unwrap_or_else(|| self.data_dir(node));
         let (pool, own) = (self.pool.clone(), self.slot().homes.get(index(node)).cloned());
+        let hosts = self.hosts.get().cloned();
         let process = self.pool.launcher.run(move || match (&pool.base.home, own) {
             (Some(home), Some(own)) => {
                 own.enter()?;
-                let process = start(&command, &folder, &pool.stderr, Some((&pool.base, own)));
+                let process = start(
+                    &command,
+                    &folder,
+                    hosts.as_deref(),
+                    &pool.stderr,
+                    Some((&pool.base, own)),
+                );
                 home.enter()?;
                 process
             }
-            _ => start(&command, &folder, &pool.stderr, None),
+            _ => start(&command, &folder, None, &pool.stderr, None),
         })?;
         self.bodies().push(process.body());
         Ok(process)
@@ -324,7 +347,7 @@ impl Arena {
         let folder = command.folder.clone().unwrap_or_else(|| self.files().to_owned());
         let process = self.pool.launcher.run(move || {
             let home = pool.base.home.clone().map(|home| (&pool.base, home));
-            start(&command, &folder, &pool.stderr, home)
+            start(&command, &folder, None, &pool.stderr, home)
         })?;
         self.bodies().push(process.body());
         Ok(process)

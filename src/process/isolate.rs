@@ -5,6 +5,8 @@
 //! what it would find after the restart of a machine. It also gets a `/proc` of its own, or it would not find
 //! itself there: nodes have other process numbers than the machine.
 //!
+//! Its `/etc/hosts` may be replaced by one that names the nodes of its cluster.
+//!
 //! Some programs refuse to run as root. Such a process gets a user namespace in which the tester's
 //! user has another number. This needs no second user, and works for every tester.
 
@@ -17,22 +19,26 @@ use nix::sched::{CloneFlags, unshare};
 use nix::sys::stat::Mode;
 use nix::sys::statfs::{TMPFS_MAGIC, statfs};
 use nix::unistd::{getegid, geteuid, write};
-use std::ffi::CStr;
+use std::ffi::{CStr, CString};
 use std::io;
+use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::Command;
 
 /// The user that an ordinary user is, as it sees itself.
 const USER: u32 = 1000;
 
 /// Isolates the process that a command will start.
-pub(super) fn isolate(command: &mut Command, ordinary_user: bool) {
+pub(super) fn isolate(command: &mut Command, ordinary_user: bool, hosts: Option<&Path>) {
+    let hosts = hosts.and_then(|path| CString::new(path.as_os_str().as_bytes()).ok());
     let (user, group) = (geteuid(), getegid());
     let user_map = format!("{USER} {user} 1");
     let group_map = format!("{USER} {group} 1");
     let enter = move || -> io::Result<()> {
         unshare(CloneFlags::CLONE_NEWIPC | CloneFlags::CLONE_NEWNS)?;
         empty_shared_memory()?;
+        hosts.as_deref().map_or(Ok(()), replace_hosts)?;
         own_processes()?;
         if ordinary_user {
             unshare(CloneFlags::CLONE_NEWUSER)?;
@@ -44,6 +50,14 @@ pub(super) fn isolate(command: &mut Command, ordinary_user: bool) {
     };
     // SAFETY: between fork and exec it only makes system calls, and allocates nothing.
     unsafe { command.pre_exec(enter) };
+}
+
+fn replace_hosts(hosts: &CStr) -> io::Result<()> {
+    match mount(Some(hosts), c"/etc/hosts", None::<&CStr>, MsFlags::MS_BIND, None::<&CStr>) {
+        // There is no file to mount on, so nodes only have their addresses.
+        Err(Errno::ENOENT) => Ok(()),
+        other => Ok(other?),
+    }
 }
 
 fn empty_shared_memory() -> io::Result<()> {

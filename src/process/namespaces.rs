@@ -236,10 +236,12 @@ impl AsFd for Netns {
 
 /// Settings of each network namespace. A kernel that lacks one, or a container that forbids it,
 /// works with its default.
-const SETTINGS: [(&str, &str); 5] = [
+const SETTINGS: [(&str, &str); 6] = [
     // Its chatter would only cost time.
     ("ipv6/conf/all/disable_ipv6", "1"),
     ("ipv6/conf/default/disable_ipv6", "1"),
+    // Servers bind to ::1.
+    ("ipv6/conf/lo/disable_ipv6", "0"),
     // A cluster's recovery must not wait for TCP's back-off: after a long cut TCP retries at least
     // every second.
     ("ipv4/tcp_rto_max_ms", "1000"),

@@ -106,6 +106,7 @@ struct Ended {
 pub(super) fn start(
     command: &NodeCommand,
     folder: &Path,
+    hosts: Option<&Path>,
     stderr: &StderrThread,
     home: Option<(&Arc<Base>, Arc<Netns>)>,
 ) -> io::Result<NodeProcess> {
@@ -123,7 +124,7 @@ pub(super) fn start(
         die_with_parent(&mut builder);
     }
     if let Kind::System { ordinary_user } = command.kind {
-        isolate(&mut builder, ordinary_user);
+        isolate(&mut builder, ordinary_user, hosts);
     }
     let syncs = command.intercepted.then(|| intercept(&mut builder)).transpose()?;
     let mut child = builder.spawn()?;

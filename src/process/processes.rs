@@ -133,6 +133,10 @@ impl World for Processes {
         ))
     }
 
+    fn throttled(&self) -> Option<String> {
+        self.throttle().warning()
+    }
+
     fn is_deterministic(&self) -> bool {
         false
     }

@@ -3,6 +3,7 @@
 //! Additive increase, multiplicative decrease (Chiu & Jain 1989), controlled by how late the tester was
 //! for its planned actions.
 
+use super::Load;
 use chaos_node::Nanos;
 
 /// A longer delay in a run means that the machine is overloaded.
@@ -18,20 +19,41 @@ pub struct Throttle {
     fixed: bool,
     /// So many of the next runs to end started before the last change, and are ignored.
     settling: usize,
+    warning: Option<String>,
 }
 
 impl Throttle {
     /// Always allows this many.
     pub fn fixed(jobs: usize) -> Throttle {
         assert!(jobs > 0, "a campaign needs at least one run at a time");
-        Throttle { allowed: jobs, most: jobs, least: jobs, fixed: true, settling: 0 }
+        Throttle { allowed: jobs, most: jobs, least: jobs, fixed: true, settling: 0, warning: None }
     }
 
     /// Starts with most of what the machine can bear, as the target estimates it.
     pub fn adaptive(clusters: usize, places: usize) -> Throttle {
         let most = clusters.clamp(2, places.max(2));
         let least = (clusters / 3).clamp(1, most);
-        Throttle { allowed: (most * 5).div_ceil(6), most, least, fixed: false, settling: 0 }
+        Throttle {
+            allowed: (most * 5).div_ceil(6),
+            most,
+            least,
+            fixed: false,
+            settling: 0,
+            warning: None,
+        }
+    }
+
+    /// Starts with the part that the other programs of a busy machine leave.
+    #[must_use]
+    pub fn under(self, load: &Load) -> Throttle {
+        let allowed = (self.allowed * load.share as usize / 100).max(1);
+        let warning = Some(load.warning(allowed, self.allowed));
+        Throttle { allowed, least: allowed.div_ceil(3), settling: allowed, warning, ..self }
+    }
+
+    /// Why it started with fewer runs than usual, if it did.
+    pub fn warning(&self) -> Option<String> {
+        self.warning.clone()
     }
 
     pub fn allowed(&self) -> usize {
@@ -76,6 +98,18 @@ mod tests {
         }
         assert_eq!(throttle.allowed(), throttle.most());
         assert!(start < throttle.most());
+    }
+
+    #[test]
+    fn starts_fewer_runs_on_a_busy_machine_and_names_the_load() {
+        let load = super::Load { share: 10, average: Some("19.3".to_owned()) };
+        let mut throttle = Throttle::adaptive(24, 256).under(&load);
+        assert_eq!(throttle.allowed(), 2);
+        assert!(throttle.warning().is_some_and(|it| it.contains("load average 19.3")));
+        (0..9).for_each(|_| throttle.ended(Nanos::from_secs(1)));
+        assert_eq!(throttle.allowed(), 1);
+        (0..200).for_each(|_| throttle.ended(Nanos::ZERO));
+        assert_eq!(throttle.allowed(), 24);
     }
 
     #[test]

@@ -71,6 +71,10 @@ struct CampaignReport {
     failures: Vec<FailureReport>,
     /// Unknown runs by reason; at most 100.
     unknown: Vec<UnknownReport>,
+    /// The number of runs in which a node that kept running logged an exception or a crash.
+    logged_errors: u64,
+    /// Why the runs may have tested less than it seems, such as faults that no node or client noticed.
+    warnings: Vec<String>,
     /// The rare paths that targets mark, and how many runs reached them.
     marks: Vec<MarkReport>,
     /// Known failures of `regressions.jsonl`, which were run first.
@@ -190,6 +194,8 @@ impl CampaignReport {
             workloads: start.workloads.iter().map(workload).collect(),
             failures: failures.iter().take(MOST).map(|cluster| failure(cluster, end)).collect(),
             unknown: unknown(end),
+            logged_errors: end.runs.complaints.runs,
+            warnings: start.warnings.iter().cloned().chain(words::caveats(end)).collect(),
             marks: end.marks().iter().map(mark).collect(),
             regressions: end.recurrences().into_iter().map(regression).collect(),
         }

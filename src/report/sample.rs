@@ -122,6 +122,7 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
         outcomes,
         operations: OperationCounts { ok: 400 + seed, fail: 3, info: 7 },
         faults: FaultCounts { attempted: 9, applied: 8, effective: 7 },
+        noticed: None,
         left_out: Default::default(),
         refusals: Default::default(),
         coverage: [("kill".to_owned(), Moments { leader: 1, others: 7, ..Moments::default() })]

@@ -2,8 +2,10 @@
 
 use crate::event::{CampaignEnd, Replays, RunRecord, ShrunkRun};
 use crate::regression::{Recurrence, Regression, Tried, World};
+use chaos::check::UNNOTICED;
 use chaos::story::text;
 pub(crate) use chaos::story::words::{at, count, fault, grouped, note, role, span, status};
+use chaos_property::OVERLOADED;
 
 /// A run's name: its seed, with the workload if there are several.
 pub(crate) fn run(workload: &str, seed: u64, several: bool) -> String {
@@ -76,4 +78,21 @@ pub(crate) fn shrunk(shrunk: &ShrunkRun) -> String {
             format!("{case}; it came back in {failed} of {}", replays(of))
         }
     }
+}
+
+/// Why the runs of a campaign may have tested less than it seems, and what to change.
+pub(super) fn caveats(end: &CampaignEnd) -> Vec<String> {
+    let mut caveats = Vec::new();
+    let unnoticed = end.unnoticed();
+    if !unnoticed.is_empty() {
+        caveats.push(match end.start.workloads.len() {
+            1 => UNNOTICED.to_owned(),
+            _ => format!("{}: {UNNOTICED}", text::shortened(&unnoticed.join(", "), 200)),
+        });
+    }
+    if end.runs.undecided().keys().any(|reason| reason.contains(OVERLOADED)) {
+        let advice = "stop other programs, or run fewer clusters at once with `-j`";
+        caveats.push(format!("some runs are unknown because they waited for a CPU: {advice}"));
+    }
+    caveats
 }

@@ -29,6 +29,8 @@ use std::io;
 
 /// The port between nodes.
 const PEERS: u16 = 1;
+/// The first choice for that port if the workload fixes others. It is below those that chaos assigns.
+const FIXED_PEER_PORT: u16 = 9_901;
 
 /// `kv`, for servers that also say which node leads.
 const KEY_VALUE_AND_WHO: Profile = Profile {
@@ -84,6 +86,7 @@ impl Server {
                 format!("the variable `{name}` is not set: export it before you start chaos");
             return Err(Mistake { key: "env", message });
         }
+        check_ports(plan).map_err(|message| Mistake { key: "port", message })?;
         let ready_of = roles::read(plan).map_err(|message| Mistake { key: "roles", message })?;
         Ok(Server {
             plan: plan.clone(),
@@ -107,7 +110,16 @@ impl Server {
             .env("CHAOS_IP", at.ip().to_string())
             .env("CHAOS_DATA", at.data.to_string_lossy())
             .env("CHAOS_SHARED", at.drive.to_string_lossy());
-        let user = self.plan.role_of(at.node).map_or(self.plan.user, |role| role.user);
+        let role = self.plan.role_of(at.node);
+        let reads_log = self.ready.is_some()
+            || self.leader.is_some()
+            || role.is_some_and(|it| it.ready.is_some());
+        // Python holds back what it prints into a pipe. The output of a Maelstrom node is its protocol.
+        let node = match reads_log && self.plan.client != ClientRules::Maelstrom {
+            true => node.env("PYTHONUNBUFFERED", "1"),
+            false => node,
+        };
+        let user = role.map_or(self.plan.user, |role| role.user);
         Launch { processes: vec![node], ordinary_user: user == User::Ordinary, ..Launch::default() }
     }
 
@@ -116,12 +128,18 @@ impl Server {
         let mut process = Process::new("sh")
             .args(["-c", &direct(command)])
             .env("CHAOS_PORT", at.port(0).to_string())
-            .env("CHAOS_PEER_PORT", at.port(PEERS).to_string());
+            .env("CHAOS_PEER_PORT", self.peer_port(at).to_string());
         process.env.extend(roles::addresses(&self.plan, at));
         process
             .env
             .extend(self.plan.env.iter().filter_map(|name| Some((name.clone(), variable(name)?))));
         Process { beside_chaos: true, ..process }
+    }
+
+    /// The same on all nodes, even if their roles serve on different ports.
+    fn peer_port(&self, at: &Place) -> u16 {
+        let mut unused = (FIXED_PEER_PORT..).filter(|port| self.plan.ports().all(|it| it != *port));
+        self.plan.ports().next().and_then(|_| unused.next()).unwrap_or_else(|| at.port(PEERS))
     }
 
     /// Whether log lines tell the terms of leaders.
@@ -145,6 +163,18 @@ impl Server {
 )]
 fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
+}
+
+fn check_ports(plan: &ServerPlan) -> Result<(), String> {
+    match plan.ports().next() {
+        Some(_) if plan.client == ClientRules::Maelstrom => {
+            Err("nodes for Maelstrom have no `port`".to_owned())
+        }
+        _ if plan.ports().any(|port| port == 0) => {
+            Err("expected a port from 1 to 65535, found 0".to_owned())
+        }
+        _ => Ok(()),
+    }
 }
 
 fn pattern(key: &'static str, text: &Option<String>) -> Result<Option<Regex>, Mistake> {

@@ -38,6 +38,7 @@ mod shrink;
 mod skips;
 mod systems;
 mod time;
+mod verdicts;
 mod workflows;
 mod workloads;
 

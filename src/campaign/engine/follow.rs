@@ -5,6 +5,7 @@ use crate::campaign::ReplayCommand;
 use crate::campaign::failure::{Blame, Failure};
 use crate::campaign::folders::inside;
 use crate::campaign::options::WorldOptions;
+use crate::campaign::quoted;
 use crate::campaign::results::Results;
 use crate::event::RunRecord;
 use crate::output::print_error;
@@ -124,7 +125,7 @@ impl Follower<'_> {
             return self.cancel(shards, results);
         }
         results.left();
-        let folder = self.campaign.display();
+        let folder = quoted(&self.campaign.to_string_lossy());
         print_error(&format!("the jobs go on; to come back: chaos run --resume {folder}"));
         Ok(())
     }
@@ -228,7 +229,8 @@ impl Shards<'_> {
             shard.tries += 1;
             if shard.tries > TRIES {
                 let words = engine.last_words(*number).unwrap_or_else(|| "no output".to_owned());
-                let (folder, campaign) = (shard.folder.display(), self.campaign.display());
+                let (folder, campaign) =
+                    (shard.folder.display(), quoted(&self.campaign.to_string_lossy()));
                 let failed = format!("{folder} failed {TRIES} times: {words}");
                 let ended = "the other jobs were ended, too";
                 return Err(anyhow!("{failed}\n{ended}; to go on: chaos run --resume {campaign}"))

@@ -6,6 +6,7 @@ use super::nodes::{self, Hold};
 use super::stage::Stage;
 use super::troubles;
 use crate::process::Signalled;
+use crate::process::sockets::abort_on_exit;
 use chaos::conductor::Conductor;
 use chaos::faults::{self, Limits, Order};
 use chaos::nemesis::{Nemesis, Wish};
@@ -14,6 +15,7 @@ use chaos::plan::{Plan, PlannedOperation};
 use chaos_checker::EventType;
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::FaultRecord;
+use std::io;
 use std::rc::Rc;
 use tokio::task::JoinSet;
 
@@ -164,6 +166,18 @@ impl Misses {
     }
 }
 
+/// A machine without power sends nothing, not even a FIN or an RST, and forgets its connections.
+fn silence(stage: &Stage, node: NodeId) -> io::Result<()> {
+    if stage.runner.system().is_none() {
+        return Ok(());
+    }
+    stage.arena.with_links(|links, _| links.power_off(Endpoint::of(node)));
+    stage.live(node, |live| {
+        live.freeze();
+        live.processes().into_iter().try_for_each(abort_on_exit)
+    })
+}
+
 fn obey(stage: &Rc<Stage>, orders: Vec<Order>) -> Result<(), String> {
     let miss = |node, signalled| stage.striker.borrow_mut().misses.note(node, signalled);
     for order in orders {
@@ -173,7 +187,8 @@ fn obey(stage: &Rc<Stage>, orders: Vec<Order>) -> Result<(), String> {
                 stage.no_leader(node);
             }
             Order::CutPower(node) => {
-                disks::cut_power(stage, node)
+                silence(stage, node)
+                    .and_then(|()| disks::cut_power(stage, node))
                     .map_err(|error| format!("cannot cut the power of {node}: {error}"))?;
                 miss(node, stage.live(node, |live| live.kill(stage.arena.now())));
                 stage.no_leader(node);

@@ -19,6 +19,7 @@ mod probe;
 mod program;
 mod runner;
 mod stage;
+mod startup;
 mod troubles;
 
 pub use inside::{Inside, Question};
@@ -124,7 +125,7 @@ async fn run(stage: &Rc<Stage>) -> Result<(), String> {
     disks::prepare(stage).map_err(|error| format!("cannot make the disks of nodes: {error}"))?;
     nodes::start_all(stage).await?;
     if let Err(why) = probe::serves(stage).await {
-        return never_served(stage, &why);
+        return startup::never_served(stage, &why);
     }
     disks::sync_all(stage).map_err(|error| format!("cannot sync the disks of nodes: {error}"))?;
     let (workers, mut reader) = probe::clients(stage).await?;
@@ -171,26 +172,6 @@ async fn drill(stage: &Rc<Stage>, reader: &mut Holder) -> Result<(), String> {
     }
     stage.conduct(Conductor::drilled);
     Ok(())
-}
-
-/// A cluster of nodes that chaos hosts must serve. Other software may have been started wrongly, or
-/// too slowly for this machine, so nothing was tested.
-fn never_served(stage: &Stage, why: &str) -> Result<(), String> {
-    if stage.runner.system().is_none() {
-        return Ok(());
-    }
-    let ends = stage.end_nodes();
-    let log = |index: usize| nodes::log_end(ends[index].record.stderr.trim_end());
-    Err(match ends.iter().position(|end| end.record.crashed.is_some()) {
-        Some(crashed) => {
-            let node = crashed + 1;
-            format!("n{node} ended before the cluster served{}", log(crashed))
-        }
-        None => {
-            let patience = stage.runner.patience();
-            format!("the cluster did not serve within {patience}: {why}; n1 runs{}", log(0))
-        }
-    })
 }
 
 /// Repeats each question of the conductor until it is answered. False if the time is over first.

@@ -4,8 +4,12 @@ use super::GLANCE;
 use super::disks::{self, Disk};
 use super::faults;
 use super::stage::Stage;
+use super::startup;
 use crate::host::{Observed, PREFIX, REACHED, READY, SENT};
 use crate::process::{NodeProcess, Signalled, Volume};
+use chaos::crash_reports::CrashScanner;
+use chaos::network::Endpoint;
+use chaos::plan::Plan;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::{Crash, NodeRecord, Traced};
 use chaos_system::{Heard, System};
@@ -58,6 +62,8 @@ pub(super) struct Live {
     pub(super) awaits_disk: bool,
     /// The end of its standard error, or of its log.
     stderr: Vec<u8>,
+    /// Looks for a crash that the node's process survives.
+    scanner: CrashScanner,
     cpu: Nanos,
     /// Bytes of observations that it printed.
     pub(super) observed: usize,
@@ -69,7 +75,7 @@ pub(super) struct NodeEnd {
 }
 
 impl Live {
-    pub(super) fn new(id: NodeId) -> Live {
+    pub(super) fn new(id: NodeId, plan: &Plan) -> Live {
         Live {
             id,
             processes: Vec::new(),
@@ -84,6 +90,7 @@ impl Live {
             volume: None,
             awaits_disk: false,
             stderr: Vec::new(),
+            scanner: CrashScanner::new(&plan.logged_crashes),
             cpu: Nanos::ZERO,
             observed: 0,
         }
@@ -131,7 +138,7 @@ impl Live {
         // All at once, or one would see the end of another and end by itself.
         processes.iter().for_each(NodeProcess::strike);
         let signalled: Vec<Signalled> = processes.iter().map(NodeProcess::kill).collect();
-        processes.iter().for_each(|process| self.keep(process));
+        processes.iter().for_each(|process| self.keep(process, now));
         self.ready = false;
         let dead = signalled.iter().position(|signalled| *signalled == Signalled::Dead);
         let Some(dead) = self.culprit.take().or(dead) else { return Signalled::Alive };
@@ -146,20 +153,24 @@ impl Live {
         self.kill(now);
         let record = NodeRecord {
             starts: self.starts,
-            crashed: self.crashed.take(),
+            crashed: self.crashed.take().or(self.scanner.take()),
             stderr: String::from_utf8_lossy(&self.stderr).into_owned(),
         };
         NodeEnd { record, cpu: self.cpu }
     }
 
     /// Keeps the CPU time and the standard error of a process.
-    fn keep(&mut self, process: &NodeProcess) {
+    fn keep(&mut self, process: &NodeProcess, now: Nanos) {
         self.cpu += process.cpu();
-        self.log(&process.stderr());
+        self.log(&process.stderr(), now);
     }
 
     /// Keeps the end of what the node prints.
-    fn log(&mut self, bytes: &[u8]) {
+    fn log(&mut self, bytes: &[u8], now: Nanos) {
+        for line in String::from_utf8_lossy(bytes).lines() {
+            // To panic is a right response to a failed fsync.
+            self.scanner.line(now, line, || self.disk.state().culprit().is_some());
+        }
         self.stderr.extend(bytes);
         // Not for each line, since it moves the rest.
         if self.stderr.len() > 2 * MOST_LOG {
@@ -199,7 +210,7 @@ impl Live {
             return None;
         }
         let processes = std::mem::take(&mut self.processes);
-        processes.iter().for_each(|process| self.keep(process));
+        processes.iter().for_each(|process| self.keep(process, now));
         let culprit = self.culprit.take().unwrap_or(0);
         processes.get(culprit).map(|process| self.crash(process, now))
     }
@@ -221,6 +232,12 @@ pub(super) async fn start_all(stage: &Rc<Stage>) -> Result<(), String> {
     let nodes: Vec<NodeId> = (1..=stage.plan.nodes).map(NodeId).collect();
     let server = stage.plan.target.server.as_ref();
     let role = |node: &NodeId| server.and_then(|server| server.role_of(*node));
+    if let Some(server) = server {
+        let names =
+            nodes.iter().flat_map(|&node| server.host_names(node).map(move |name| (node, name)));
+        let named = stage.arena.name_nodes(&names.collect::<Vec<_>>());
+        named.map_err(|error| format!("cannot write the host names of the nodes: {error}"))?;
+    }
     // A role needs those after it.
     for alike in nodes.chunk_by(|one, next| role(one) == role(next)).rev() {
         let announces = match role(&alike[0]) {
@@ -255,24 +272,9 @@ async fn start_some(stage: &Rc<Stage>, some: &[NodeId], announces: bool) -> Resu
             return Ok(());
         }
         if tokio::time::timeout_at(stage.instant(patience), news).await.is_err() {
-            let nodes = stage.nodes.borrow();
-            let Some(late) = nodes.iter().find(|node| is_late(node)) else { return Ok(()) };
-            let log = log_end(&late.last_words());
-            let awaited = stage.runner.system().map_or("was not ready", System::awaited);
-            return Err(format!("{} {awaited} within {patience}{log}", late.id));
+            let late = stage.nodes.borrow().iter().find(|node| is_late(node)).map(|node| node.id);
+            return late.map_or(Ok(()), |node| Err(startup::not_ready(stage, node)));
         }
-    }
-}
-
-/// The end of a node's log, for a sentence about the node: the last line that names an error, if it
-/// is near the end.
-pub(super) fn log_end(last_words: &str) -> String {
-    const NEAR: usize = 40;
-    let mut lines = last_words.lines().rev().take(NEAR);
-    let error = lines.find(|line| ["rror: ", "xception: "].iter().any(|word| line.contains(word)));
-    match error.or(last_words.lines().last()) {
-        Some(line) => format!("; its log ends: {line}"),
-        None => "; it printed nothing".to_owned(),
     }
 }
 
@@ -296,6 +298,7 @@ pub(super) fn start(stage: &Rc<Stage>, node: NodeId) -> Result<Nanos, String> {
         live.starts
     });
     disks::begin_start(stage, node).map_err(|error| format!("the disk of {node}: {error}"))?;
+    stage.arena.with_links(|links, _| links.power_on(Endpoint::of(node)));
     let commands = stage.runner.commands(stage, node, starts);
     let (commands, delay) = commands.map_err(|error| format!("cannot prepare {node}: {error}"))?;
     for mut command in commands {
@@ -408,7 +411,7 @@ fn read_line(stage: &Stage, node: NodeId, start: u32, line: &[u8]) {
 
 /// Reads a line in the log of software that was not written for chaos.
 fn hear(stage: &Stage, system: &dyn System, node: NodeId, start: u32, line: &[u8]) {
-    stage.live(node, |live| live.log(line));
+    stage.live(node, |live| live.log(line, stage.arena.now()));
     let text = String::from_utf8_lossy(line);
     for heard in system.hear(text.trim_end(), stage.place(node)) {
         match heard {

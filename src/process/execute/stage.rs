@@ -78,8 +78,12 @@ pub(super) struct Stage {
 
 impl Stage {
     pub(super) fn new(plan: Rc<Plan>, arena: Arena, runner: Runner, is_inside: bool) -> Stage {
-        let places = runner.places(&arena, &plan.target.options);
-        let nodes = (1..=plan.nodes).map(|number| Live::new(NodeId(number))).collect();
+        let mut places = runner.places(&arena, &plan.target.options);
+        for place in &mut places {
+            let fixed = plan.target.server.as_ref().and_then(|server| server.port_of(place.node));
+            place.first_port = fixed.unwrap_or(place.first_port);
+        }
+        let nodes = (1..=plan.nodes).map(|number| Live::new(NodeId(number), &plan)).collect();
         let striker = RefCell::new(Striker::new(
             &plan,
             troubles::limits(runner.system().is_some(), is_inside),
@@ -167,6 +171,12 @@ impl Stage {
     /// run counts as well.
     fn lag(&self) -> Nanos {
         self.lag.get().max(self.conduct(|run, _| run.phases().end).saturating_sub(self.look.get()))
+    }
+
+    /// The longest wait for a CPU so far.
+    pub(super) fn longest_wait(&self) -> Nanos {
+        self.note_waits();
+        self.lag.get()
     }
 
     /// Converts a time of the run for tokio's timers.

@@ -99,7 +99,16 @@ fn header(end: &CampaignEnd, stage: Stage) -> Markup {
                 }
             }
             @for version in &start.versions { p { "Under test: " (text::one_line(version)) } }
-            @for warning in &start.warnings { p { "Warning: " (text::one_line(warning)) } }
+            @for warning in start.warnings.iter().chain(&words::caveats(end)) {
+                p { "Warning: " (text::one_line(warning)) }
+            }
+            @if let Some(run) = end.runs.complaints.first() {
+                p {
+                    "Warning: errors in the logs of " (words::count(end.runs.complaints.runs, "run"))
+                    ", such as " (linked(run, &name(run, end))) ": "
+                    (text::one_line(run.complaint.as_deref().unwrap_or_default()))
+                }
+            }
             ul.tiles {
                 @for (class, name, number) in tiles {
                     li.zero[number == 0] {

@@ -147,6 +147,7 @@ impl Terminal {
 
     /// Prints a line above the progress.
     fn say(&mut self, line: &str) -> io::Result<()> {
+        let line = &text::without_ci_commands(line);
         match &mut self.face {
             Face::Bar(bar) => bar.suspend(|| writeln!(io::stderr(), "{line}")),
             Face::Lines(lines) => lines.say(line),

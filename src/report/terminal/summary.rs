@@ -1,5 +1,6 @@
 //! The summary at the end of a campaign, and the table of its workloads, the worst first.
 
+use crate::campaign::quoted;
 use crate::comeback::Missed;
 use crate::event::{
     CampaignEnd, Expectation, OperationCounts, RunRecord, ShrunkRun, WorkloadStart,
@@ -45,13 +46,18 @@ pub(super) fn summary(end: &CampaignEnd, verbose: bool, paint: Paint) -> String 
     never_reached(&mut out, end);
     refusals(&mut out, end, verbose);
     refused(&mut out, &tally.operations, paint);
+    for caveat in words::caveats(end) {
+        for line in text::wrapped(&text::one_line(&caveat), WIDTH) {
+            let _ = writeln!(out, "{}", paint.doubtful(&line));
+        }
+    }
     costs(&mut out, &end.runs.bill);
     let _ = writeln!(out, "report   chaos open {}", shown(&end.start.out));
     if end.interrupted && end.start.recipe.is_some() {
         let _ = writeln!(out, "go on    chaos run --resume {}", shown(&end.start.out));
     }
     let _ = writeln!(out, "{}", sums(tally, end, paint));
-    out
+    text::without_ci_commands(&out)
 }
 
 fn expectations(out: &mut String, end: &CampaignEnd, paint: Paint) {
@@ -161,6 +167,9 @@ fn complaints(out: &mut String, end: &CampaignEnd, paint: Paint) {
         let (count, example) = (words::count(runs, "run"), words::named(run, end));
         let text = format!("{count}, such as {example}: {}", text::one_line(complaint));
         let _ = writeln!(out, "\n{} in {text}", paint.doubtful("errors in logs"));
+        if let Some(folder) = &run.folder {
+            let _ = writeln!(out, "    look    chaos open {}", shown(&end.start.out.join(folder)));
+        }
     }
     let operations = end.runs.tally.operations;
     if operations.ok == 0 && operations != OperationCounts::default() {
@@ -355,9 +364,9 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd, expected: bool, paint: Pain
     out
 }
 
-/// A path, escaped.
+/// A path as an argument of a printed command.
 fn shown(path: &Path) -> String {
-    text::one_line(&path.to_string_lossy()).into_owned()
+    text::one_line(&quoted(&path.to_string_lossy())).into_owned()
 }
 
 /// The last line: how many runs are valid, and whether that means anything.
@@ -375,8 +384,7 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
         (0, true) => "without any fault".to_owned(),
         (0, false) if *invalid > 0 => "no fault took effect".to_owned(),
         (0, false) if faults.attempted == 0 => {
-            "but no fault struck: that proves little, and `swarm: false` turns all of them on"
-                .to_owned()
+            "but no fault was injected: that proves little, so do more runs".to_owned()
         }
         (0, false) => "but no fault took effect: that proves little".to_owned(),
         (faults, _) => format!("{} took effect", words::count(faults, "fault")),
@@ -395,7 +403,7 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
         }
         (_, 0) => {
             let line = format!("✓ {}{of} valid {time}, {faults}", words::count(runs, "run"));
-            let proves = tally.faults.effective > 0 || no_faults;
+            let proves = (tally.faults.effective > 0 || no_faults) && end.unnoticed().is_empty();
             if proves && !end.interrupted { paint.good(&line) } else { paint.doubtful(&line) }
         }
         _ => format!(

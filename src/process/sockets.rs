@@ -1,0 +1,82 @@
+//! The TCP sockets of a node's processes.
+
+#![allow(unsafe_code, reason = "pidfd_getfd has no safe interface")]
+
+use nix::errno::Errno;
+use socket2::{Socket, Type};
+use std::collections::BTreeSet;
+use std::fs;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
+use std::time::Duration;
+
+/// The addresses on which anything listens in the network namespace of a process.
+pub(super) fn listeners(pid: i32) -> BTreeSet<SocketAddr> {
+    let table = |name| fs::read_to_string(format!("/proc/{pid}/net/{name}")).unwrap_or_default();
+    (table("tcp") + &table("tcp6")).lines().filter_map(listener).collect()
+}
+
+/// Reads `0: 0100007F:2329 00000000:0000 0A …`. The address is printed as words in the machine's byte order.
+fn listener(row: &str) -> Option<SocketAddr> {
+    const LISTEN: &str = "0A";
+    let fields: Vec<&str> = row.split_whitespace().collect();
+    let [_, local, _, LISTEN, ..] = fields[..] else { return None };
+    let (address, port) = local.split_once(':')?;
+    let word =
+        |at: usize| Some(u32::from_str_radix(address.get(at..at + 8)?, 16).ok()?.to_ne_bytes());
+    let ip = match address.len() {
+        8 => IpAddr::from(word(0)?),
+        _ => IpAddr::from(
+            <[u8; 16]>::try_from([word(0)?, word(8)?, word(16)?, word(24)?].concat()).ok()?,
+        ),
+    };
+    Some(SocketAddr::new(ip.to_canonical(), u16::from_str_radix(port, 16).ok()?))
+}
+
+/// Makes the kernel forget the connections of a stopped process when it exits. Otherwise it would keep them, and
+/// retransmit their FIN and unsent data until the peer responds. It sends one RST for each instead.
+pub(super) fn abort_on_exit(pid: i32) -> io::Result<()> {
+    // SAFETY: the call takes numbers only.
+    let process = match descriptor(unsafe { libc::syscall(libc::SYS_pidfd_open, pid, 0) }) {
+        Err(Errno::ESRCH) => return Ok(()),
+        process => process?,
+    };
+    for entry in fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten() {
+        let is_socket =
+            fs::read_link(entry.path()).is_ok_and(|it| it.to_string_lossy().starts_with("socket:"));
+        let number = entry.file_name().to_str().and_then(|name| name.parse::<i32>().ok());
+        let Some(number) = number.filter(|_| is_socket) else { continue };
+        // SAFETY: the call takes numbers only.
+        let copy = unsafe { libc::syscall(libc::SYS_pidfd_getfd, process.as_raw_fd(), number, 0) };
+        let socket = match descriptor(copy) {
+            Err(Errno::ESRCH | Errno::EBADF) => continue,
+            copy => Socket::from(copy?),
+        };
+        if socket.r#type()? == Type::STREAM {
+            socket.set_linger(Some(Duration::ZERO))?;
+        }
+    }
+    Ok(())
+}
+
+/// Takes the result of a system call that returns a new descriptor.
+fn descriptor(result: libc::c_long) -> Result<OwnedFd, Errno> {
+    // SAFETY: the descriptor is new, so nothing else owns it.
+    Errno::result(result).map(|number| unsafe { OwnedFd::from_raw_fd(number as i32) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::listeners;
+    use std::net::{TcpListener, TcpStream};
+
+    #[test]
+    fn only_listening_sockets_are_found() {
+        let server = TcpListener::bind("127.0.0.1:0").unwrap();
+        let client = TcpStream::connect(server.local_addr().unwrap()).unwrap();
+        let found = listeners(std::process::id() as i32);
+        assert!(found.contains(&server.local_addr().unwrap()), "{found:?}");
+        assert!(!found.contains(&client.local_addr().unwrap()), "{found:?}");
+    }
+}
