@@ -111,6 +111,10 @@ impl Sampling {
     pub fn first() -> Sampling {
         Sampling::V1
     }
+
+    pub fn is_first(&self) -> bool {
+        *self == Sampling::V1
+    }
 }
 
 /// Operations with their weights. At least one weight is not 0.
