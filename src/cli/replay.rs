@@ -9,9 +9,11 @@ use crate::campaign::{Campaign, CampaignOptions, WorldNeeds, quoted, workloads};
 use crate::comeback::listed;
 use crate::event::{CampaignEnd, Sink};
 use crate::exact::Environment;
+use crate::exact::kernel::has_write_cache;
 use crate::process::execute::Question;
 use crate::report::folder::{SavedRun, read_environment, read_origin, read_without_messages};
 use anyhow::anyhow;
+use chaos::faults::Trouble;
 use chaos::plan::Plan;
 use chaos::targets::Targets;
 use chaos_node::Nanos;
@@ -82,6 +84,15 @@ fn name_changes(
     let changes: Vec<String> = changes.iter().map(ToString::to_string).collect();
     if !changes.is_empty() {
         complain(&format!("this replay may differ from the saved run: {}", listed(&changes)));
+    }
+    let mut troubles = plan.faults.iter().filter_map(|planned| planned.fault.trouble());
+    if !has_write_cache(&saved.kernel)
+        && troubles.any(|trouble| matches!(trouble, Trouble::PowerCut | Trouble::Disk(_)))
+    {
+        complain(
+            "this replay cannot follow the disks of the saved run, which had no write cache: its power cuts and \
+             disk faults act as they do now. To reproduce it exactly, use the version of chaos that saved it",
+        );
     }
     Ok(Some(changes))
 }

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// The version of our additions. Increase it when an older kernel would no longer do.
-pub const VERSION: u32 = 1;
+pub const VERSION: u32 = 2;
 
 /// The name of the kernel beside the program.
 const NAME: &str = "chaos-linux";
@@ -56,6 +56,11 @@ pub fn find(chosen: Option<&Path>) -> Result<Kernel, KernelError> {
         Some(path) => open(&path),
         None => first(&places()),
     }
+}
+
+/// Whether the disks of this release have a volatile write cache. Those of the first version had none.
+pub fn has_write_cache(release: &str) -> bool {
+    !release.ends_with("-chaos1")
 }
 
 /// Linux can only be a program here.

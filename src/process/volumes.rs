@@ -1,10 +1,31 @@
-//! Disks that can lose power or fill up, for nodes that know nothing of it: a file system of its own for
-//! each node, in a file. Only root may mount one, and inside the machine of an exact run chaos is root.
+//! The disk of a node in an exact run: ext4 on a device with a volatile write cache. The node's files are in a
+//! folder of that file system, so it sees nothing but them.
 //!
-//! The node's files are in a folder of the file system, so a node sees nothing but them.
+//! # Fault model
+//!
+//! A **power cut** may
+//! * lose any dirty page, or have written it back before, with or without a commit of the journal;
+//! * lose any sector (512 bytes) that was written since the last flush, and keep any other. So writes tear and
+//!   reorder, and neither `O_DIRECT` nor `sync_file_range` makes them durable;
+//! * lose a new file or directory that was fsynced, if the directory that holds it was not. POSIX allows that, but
+//!   ext4 never does it, so the [`PowerLoss`] names these entries.
+//!
+//! A **broken** disk fails each write of file data at the block layer. Linux then reports the error once and marks
+//! the pages clean, so a second fsync succeeds without them. The fsync of a directory fails, too.
+//!
+//! A disk **never**
+//! * loses or changes what was flushed, tears a sector, or returns bytes that were not written to that place;
+//! * tears or fails a write of the file system's metadata, so it always mounts and never turns read-only;
+//! * shows a restarted node cached pages whose write-back has failed, or tells it of that failure.
 
-#![allow(unsafe_code, reason = "loop devices and the end of a file system have no safe interface")]
+#![allow(unsafe_code, reason = "the shutdown of a file system has no safe interface")]
 
+mod device;
+
+pub(crate) use device::{Device, Settings, Status};
+
+use chaos_node::Rng;
+use device::Pattern;
 use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, fallocate};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
@@ -12,13 +33,15 @@ use nix::sys::statvfs::statvfs;
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsRawFd;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
 use std::thread::sleep;
 use std::time::Duration;
 
 /// The size of a disk. Only what is written takes memory.
-const SIZE: u64 = 1 << 30;
+const SIZE: usize = 1 << 30;
 
 /// Lets unmounts reach the mount namespaces of nodes. Each begins with a copy of the tester's mounts, and would
 /// otherwise keep the disks of all nodes in use. `above` is the mount that holds the folders of nodes.
@@ -26,67 +49,165 @@ pub fn share_mounts(above: &Path) -> io::Result<()> {
     Ok(mount(None::<&str>, above, None::<&str>, MsFlags::MS_SHARED, None::<&str>)?)
 }
 
+/// What a power cut did to data that was not durable.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct PowerLoss {
+    /// Dirty pages that were written back just before.
+    pub(crate) pages_written: u64,
+    /// Dirty pages that never reached the disk.
+    pub(crate) pages_lost: u64,
+    /// Changed sectors of files in the write cache.
+    pub(crate) sectors_kept: u64,
+    pub(crate) sectors_lost: u64,
+    /// Directory entries that only POSIX allows to be lost, relative to the node's folder. They are known when the
+    /// power is back.
+    pub(crate) entries_lost: Vec<PathBuf>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Power {
+    On,
+    Off { loses_entries: bool },
+}
+
 /// A node's disk.
 #[derive(Debug)]
 pub struct Volume {
-    /// Such as `loop3`.
-    device: String,
+    device: Arc<Device>,
     /// Where the whole file system is mounted.
     whole: PathBuf,
     /// Where the node has its files.
     place: PathBuf,
-    has_power: bool,
+    power: Power,
 }
 
 impl Volume {
-    /// Makes an empty disk for the folder `place`. Its files are beside that folder.
+    /// Makes an empty disk for the folder `place`, and mounts it beside that folder.
     pub fn create(place: &Path) -> io::Result<Volume> {
         let whole = place.with_extension("volume");
-        let image = place.with_extension("image");
-        File::create_new(&image)?.set_len(SIZE)?;
-        make_file_system(&image)?;
+        let device = Arc::new(Device::create(SIZE)?);
+        make_file_system(&device.path)?;
         fs::create_dir_all(&whole)?;
-        let device = attach(&image)?;
-        let volume = Volume { device, whole, place: place.to_owned(), has_power: true };
+        let volume = Volume { device, whole, place: place.to_owned(), power: Power::On };
         volume.mount_whole()?;
         fs::create_dir(volume.files())?;
         volume.mount_place()?;
         Ok(volume)
     }
 
-    /// Syncs all files.
+    pub(crate) fn device(&self) -> Arc<Device> {
+        self.device.clone()
+    }
+
+    /// Makes all files durable.
     pub fn sync(&self) -> io::Result<()> {
         Ok(nix::unistd::syncfs(File::open(&self.whole)?)?)
     }
 
-    /// From now on nothing reaches the disk. What was synced is there.
-    pub fn cut_power(&mut self) -> io::Result<()> {
-        /// `EXT4_IOC_SHUTDOWN`.
-        const SHUTDOWN: libc::c_ulong = 0x8004_587d;
-        /// Not even the journal is written.
-        static NO_FLUSH: u32 = 2;
-        self.has_power = false;
-        let whole = File::open(&self.whole)?;
-        // SAFETY: the call reads one number.
-        let result = unsafe { libc::ioctl(whole.as_raw_fd(), SHUTDOWN, &raw const NO_FLUSH) };
-        Errno::result(result)?;
-        Ok(())
+    /// Commits the journal, which also flushes the write cache.
+    fn commit(&self) -> io::Result<()> {
+        File::open(&self.whole)?.sync_all()
     }
 
-    /// Mounts the disk again if it has lost its power. No process may use it.
-    pub fn power_on(&mut self, is_full: bool) -> io::Result<()> {
-        if self.has_power {
-            return Ok(());
+    /// Cuts the power: nothing more reaches the disk. The node must not run meanwhile.
+    pub(crate) fn cut_power(&mut self, mut rng: Rng) -> io::Result<PowerLoss> {
+        use Pattern::{Pages, Prefix, Sectors};
+        let Power::On = self.power else { return Ok(PowerLoss::default()) };
+        let root = File::open(&self.whole)?;
+        let (commits, writes_back) = (rng.below(5) < 2, rng.below(5) < 2);
+        let mut pages_written = 0;
+        // Appended data shows only after a commit. Linux writes a file back from its first dirty page on.
+        if commits {
+            pages_written += self.device.write_back(&root, Prefix, rng.next_u64())?;
+            self.commit()?;
         }
-        umount2(&self.place, MntFlags::empty())?;
-        umount2(&self.whole, MntFlags::empty())?;
-        self.await_end()?;
-        self.mount_whole()?;
-        self.mount_place()?;
-        self.has_power = true;
-        // Without power the filler could not change, and its last change may be lost.
-        self.free()?;
-        if is_full { self.fill() } else { Ok(()) }
+        if writes_back {
+            let pattern = [Prefix, Pages][rng.below(2) as usize];
+            pages_written += self.device.write_back(&root, pattern, rng.next_u64())?;
+        }
+        let kept = [Pattern::None, Prefix, Pages, Sectors][rng.below(4) as usize];
+        let cut = self.device.cut_power(&root, kept, rng.next_u64())?;
+        self.power = Power::Off { loses_entries: rng.below(2) == 0 };
+        shut_down(&root)?;
+        Ok(PowerLoss {
+            pages_written,
+            pages_lost: cut.pages,
+            sectors_kept: cut.sectors_kept,
+            sectors_lost: cut.sectors_lost,
+            entries_lost: Vec::new(),
+        })
+    }
+
+    /// Prepares the disk for a start of its node, and mounts it again if it has lost its power. No process may
+    /// use it. Returns the [`PowerLoss::entries_lost`].
+    pub(crate) fn start(&mut self, is_full: bool) -> io::Result<Vec<PathBuf>> {
+        let mut lost = Vec::new();
+        if let Power::Off { loses_entries } = self.power {
+            umount2(&self.place, MntFlags::empty())?;
+            umount2(&self.whole, MntFlags::empty())?;
+            self.power_on()?;
+            self.mount_whole()?;
+            self.mount_place()?;
+            // Without power the filler could not change, and its last change may be lost.
+            self.free()?;
+            if loses_entries {
+                lost = self.remove_unsynced_entries()?;
+            }
+            if is_full {
+                self.fill()?;
+            }
+        }
+        self.device.start(&File::open(&self.whole)?)?;
+        Ok(lost)
+    }
+
+    /// Waits until the kernel has closed the file system: it does so a moment after the last process of the
+    /// node has exited.
+    fn power_on(&mut self) -> io::Result<()> {
+        const TRIES: u32 = 2_000;
+        for _ in 0..TRIES {
+            if self.device.power_on()? {
+                self.power = Power::On;
+                return Ok(());
+            }
+            sleep(Duration::from_millis(1));
+        }
+        Err(io::Error::other("a process still uses the disk that lost its power"))
+    }
+
+    fn remove_unsynced_entries(&self) -> io::Result<Vec<PathBuf>> {
+        let (mut folders, mut lost) = (vec![PathBuf::new()], Vec::new());
+        let mut without_opening = File::options();
+        without_opening.read(true).custom_flags(libc::O_PATH | libc::O_NOFOLLOW);
+        while let Some(folder) = folders.pop() {
+            for entry in fs::read_dir(self.files().join(&folder))? {
+                let entry = entry?;
+                let (path, name) = (entry.path(), folder.join(entry.file_name()));
+                let is_folder = entry.file_type()?.is_dir();
+                if self.device.is_unsynced(&without_opening.open(&path)?)? {
+                    if is_folder { fs::remove_dir_all(path) } else { fs::remove_file(path) }?;
+                    lost.push(name);
+                } else if is_folder {
+                    folders.push(name);
+                }
+            }
+        }
+        // Or the next power cut would bring them back.
+        if !lost.is_empty() {
+            self.commit()?;
+        }
+        lost.sort();
+        Ok(lost)
+    }
+
+    /// Begins to look for state that the node of this process keeps elsewhere.
+    pub(crate) fn watch(&self, process: i32) -> io::Result<()> {
+        self.device.watch(process)
+    }
+
+    /// The files elsewhere that the node wrote while it served and read after a power cut. Each is returned once.
+    pub(crate) fn take_outside(&self) -> io::Result<Vec<PathBuf>> {
+        std::iter::from_fn(|| self.device.outside().transpose()).collect()
     }
 
     /// Takes all room that is left.
@@ -126,38 +247,36 @@ impl Volume {
     }
 
     fn mount_whole(&self) -> io::Result<()> {
-        let device = Path::new("/dev").join(&self.device);
         // Tables that are made in the background would only cost time.
-        let options = Some("noinit_itable");
-        Ok(mount(Some(&device), &self.whole, Some("ext4"), MsFlags::MS_NOATIME, options)?)
+        let (device, options) = (Some(&self.device.path), Some("noinit_itable"));
+        Ok(mount(device, &self.whole, Some("ext4"), MsFlags::MS_NOATIME, options)?)
     }
 
     fn mount_place(&self) -> io::Result<()> {
         let bind = MsFlags::MS_BIND;
         Ok(mount(Some(&self.files()), &self.place, None::<&str>, bind, None::<&str>)?)
     }
-
-    /// Waits until the kernel has closed the file system: it does so a moment after the last process of the
-    /// node has ended. Mounted earlier, it would still be the one without power.
-    fn await_end(&self) -> io::Result<()> {
-        const TRIES: u32 = 2_000;
-        let open = Path::new("/proc/fs/ext4").join(&self.device);
-        for _ in 0..TRIES {
-            if !open.exists() {
-                return Ok(());
-            }
-            sleep(Duration::from_millis(1));
-        }
-        Err(io::Error::other("a process still uses the disk that lost its power"))
-    }
 }
 
-fn make_file_system(image: &Path) -> io::Result<()> {
-    const OPTIONS: [&str; 8] = [
+/// Tells ext4 that its disk is gone, so that it tries no more writes.
+fn shut_down(root: &File) -> io::Result<()> {
+    /// `EXT4_IOC_SHUTDOWN`.
+    const SHUTDOWN: libc::Ioctl = 0x8004_587d;
+    /// Not even the journal is written.
+    static NO_FLUSH: u32 = 2;
+    // SAFETY: the call reads one number.
+    let result = unsafe { libc::ioctl(root.as_raw_fd(), SHUTDOWN, &raw const NO_FLUSH) };
+    Ok(Errno::result(result).map(drop)?)
+}
+
+fn make_file_system(device: &Path) -> io::Result<()> {
+    const OPTIONS: [&str; 10] = [
         "-q",
         "-F",
         "-t",
         "ext4",
+        "-b",
+        "4096",
         "-m",
         "0",
         "-E",
@@ -166,24 +285,9 @@ fn make_file_system(image: &Path) -> io::Result<()> {
     let program =
         ["/sbin/mke2fs", "/usr/sbin/mke2fs"].into_iter().find(|path| Path::new(path).exists());
     let missing = || io::Error::other("the program `mke2fs` was not found: install e2fsprogs");
-    let made = Command::new(program.ok_or_else(missing)?).args(OPTIONS).arg(image).output()?;
+    let made = Command::new(program.ok_or_else(missing)?).args(OPTIONS).arg(device).output()?;
     match made.status.success() {
         true => Ok(()),
         false => Err(io::Error::other(String::from_utf8_lossy(&made.stderr).trim().to_owned())),
     }
-}
-
-/// Makes a block device of a file.
-fn attach(image: &Path) -> io::Result<String> {
-    const GET_FREE: libc::c_ulong = 0x4C82;
-    const SET_FILE: libc::c_ulong = 0x4C00;
-    let control = File::open("/dev/loop-control")?;
-    // SAFETY: the call takes no argument.
-    let number = Errno::result(unsafe { libc::ioctl(control.as_raw_fd(), GET_FREE) })?;
-    let device = format!("loop{number}");
-    let open = |path: &Path| File::options().read(true).write(true).open(path);
-    let (device_file, image) = (open(&Path::new("/dev").join(&device))?, open(image)?);
-    // SAFETY: both descriptors are open.
-    Errno::result(unsafe { libc::ioctl(device_file.as_raw_fd(), SET_FILE, image.as_raw_fd()) })?;
-    Ok(device)
 }

@@ -28,6 +28,7 @@ mod noticed;
 mod offsets;
 mod one_leader;
 mod one_value;
+mod posix_only;
 mod promises;
 mod property;
 mod queue;
@@ -206,7 +207,8 @@ fn judge(property: Property, run: &Run<'_>) -> Verdict {
         chaos_property::Verdict::Valid => Verdict::Valid,
         chaos_property::Verdict::Unknown(reason) => Verdict::Unknown(reason),
         chaos_property::Verdict::Invalid(evidence) => {
-            Verdict::Invalid(Box::new(Violation { property, evidence: *evidence }))
+            let evidence = posix_only::label(*evidence, run.execution);
+            Verdict::Invalid(Box::new(Violation { property, evidence }))
         }
     };
     match (&run.execution.trouble, &verdict) {

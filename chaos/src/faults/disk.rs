@@ -4,8 +4,8 @@
 //! must not continue, because it cannot know what a failed write left on the disk (Rebello et al., *Can
 //! Applications Recover from fsync Failures?*, ATC 2020).
 //!
-//! Real processes have slow disks and broken ones. Their syncs are intercepted, so a program that never
-//! syncs notices nothing.
+//! In real time, processes have slow disks and broken ones. Their syncs are intercepted, so a program that
+//! never syncs notices nothing. In exact runs a broken disk fails writes at the block layer.
 
 use super::source::{Draw, Keys, Reader, Victims, keys, one_of};
 use super::strike::{Strike, Struck, Trouble};
@@ -24,6 +24,9 @@ pub(super) const KIND: Kind = Kind {
     by_default: false,
     outage: None,
 };
+
+/// The topic of a note that says that a node found its disk in a state which POSIX allows but ext4 never produces.
+pub const POSIX_ONLY: &str = "posix-only";
 
 keys! {
     /// Makes disks go wrong. Third-party software notices only if it syncs what it writes.

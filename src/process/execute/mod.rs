@@ -241,11 +241,11 @@ fn what_survived(stage: &Stage, mut faults: Vec<FaultRecord>) -> Vec<FaultRecord
     for fault in faults.iter_mut().filter(|fault| outage(fault) == Some(Outage::Killed)) {
         let planned = stage.plan.faults.get(fault.index).map(|it| &it.fault);
         let Some(effect) = &mut fault.effect else { continue };
-        effect.push_str(match planned {
-            Some(Fault::Wipe(_)) => "; all files are lost",
-            Some(Fault::PowerCut(_)) => "; unsynced writes are lost",
-            _ => "; unsynced writes survive",
-        });
+        match planned {
+            Some(Fault::Wipe(_)) => effect.push_str("; all files are lost"),
+            Some(Fault::PowerCut(_)) => disks::describe_power_cut(stage, fault),
+            _ => effect.push_str("; unsynced writes survive"),
+        }
     }
     faults
 }

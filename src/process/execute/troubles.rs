@@ -80,7 +80,7 @@ pub(super) fn begin(stage: &Rc<Stage>, fault: usize, node: NodeId, trouble: Trou
         Trouble::Clock(skew) => drop(tasks.spawn_local(disturb(run, fault, node, skew))),
         Trouble::Disk(kind) => {
             stage.live(node, |live| {
-                live.disk.state().troubles.add(fault, trouble);
+                live.disk.state().add(fault, kind);
                 // A disk that cannot be filled has no effect, and the fault's record says so.
                 let filled = kind == DiskTrouble::Full
                     && live.volume.as_ref().is_some_and(|it| it.fill().is_ok());

@@ -1,0 +1,110 @@
+//! Answers the intercepted syncs of a node: late on a slow disk, and with EIO on a broken one. What the node has
+//! written is still there after such an error, unlike on a volume.
+
+use super::{Disk, State};
+use crate::process::syncs::{Interrupted, Subject};
+use crate::process::{Sync, Syncs};
+use chaos::faults::disk::DiskTrouble;
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::{Builder, sleep};
+use std::time::{Duration, Instant};
+
+/// How long a program may take to exit after EINTR.
+const REACTION: Duration = Duration::from_secs(1);
+
+/// The syncs of one process and its children.
+struct Answers {
+    disk: Arc<Disk>,
+    syncs: Syncs,
+    /// Those that are being delayed, by thread.
+    held: Mutex<BTreeMap<u32, Sync>>,
+}
+
+/// The end of a delay.
+struct Release {
+    at: Instant,
+    thread: u32,
+    fault: usize,
+}
+
+impl Disk {
+    /// Answers the syncs of a process until it has exited.
+    pub(in crate::process::execute) fn serve(self: Arc<Disk>, syncs: Syncs) -> io::Result<()> {
+        let receiver = Arc::new(Answers { disk: self, syncs, held: Mutex::default() });
+        let (releaser, (later, due)) = (receiver.clone(), channel());
+        Builder::new().name("chaos-disk".to_owned()).spawn(move || receiver.receive(&later))?;
+        Builder::new().name("chaos-slow-disk".to_owned()).spawn(move || releaser.release(due))?;
+        Ok(())
+    }
+}
+
+impl Answers {
+    fn receive(&self, later: &Sender<Release>) {
+        self.syncs.receive_promptly();
+        while let Some(next) = self.syncs.next() {
+            let mut state = self.disk.state();
+            match next {
+                Ok(sync) => self.answer(sync, &mut state, later),
+                Err(Interrupted) => state.interruptible_until = Some(Instant::now() + REACTION),
+            }
+        }
+    }
+
+    fn answer(&self, sync: Sync, state: &mut State, later: &Sender<Release>) {
+        // The node has got over an interruption, if there was one.
+        state.interruptible_until = None;
+        match state.troubles.disk().filter(|_| state.is_ours(&sync)) {
+            Some((fault, DiskTrouble::Slow { sync: delay })) => {
+                let at = Instant::now() + Duration::from(delay);
+                if self.syncs.are_interruptible {
+                    state.interruptible_until = Some(at + REACTION);
+                }
+                // A thread that a signal has interrupted asks again, and does not wait from the beginning.
+                if self.held().insert(sync.thread, sync).is_none() {
+                    let _ = later.send(Release { at, thread: sync.thread, fault });
+                }
+            }
+            Some((fault, DiskTrouble::Broken)) => {
+                state.harm.entry(fault).or_default().failed += 1;
+                state.refused = Some((fault, Instant::now()));
+                self.syncs.refuse(sync);
+            }
+            _ => drop(self.syncs.allow(sync)),
+        }
+    }
+
+    fn release(&self, due: Receiver<Release>) {
+        for Release { at, thread, fault } in due {
+            sleep(at.saturating_duration_since(Instant::now()));
+            let sync = self.held().remove(&thread);
+            let mut state = self.disk.state();
+            if sync.is_some_and(|sync| self.syncs.allow(sync)) {
+                state.harm.entry(fault).or_default().syncs += 1;
+                if self.held().is_empty() {
+                    state.interruptible_until = None;
+                }
+            }
+        }
+    }
+
+    fn held(&self) -> MutexGuard<'_, BTreeMap<u32, Sync>> {
+        self.held.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    /// Whether a fault applies to this sync here: not if the file is shared, nor if the volume does it.
+    fn is_ours(&self, sync: &Sync) -> bool {
+        let path = sync.path().unwrap_or_default();
+        let is_shared = self.shared.as_ref().is_some_and(|shared| path.starts_with(shared));
+        let volume_does_it = match sync.subject {
+            Subject::File(_) => path.starts_with(&self.folder),
+            Subject::Mapping => true,
+            Subject::FileSystem(_) => false,
+        };
+        !(is_shared || (self.device.is_some() && volume_does_it))
+    }
+}

@@ -1,0 +1,164 @@
+//! A block device with a volatile write cache, in the kernel of exact runs. `kernel/disk.h` has the same numbers
+//! and structures. All its state is in that kernel.
+
+#![allow(unsafe_code, reason = "ioctls have no safe interface")]
+
+use chaos_node::Nanos;
+use nix::errno::Errno;
+use std::ffi::OsString;
+use std::fs::File;
+use std::io;
+use std::os::fd::AsRawFd;
+use std::os::unix::ffi::OsStringExt;
+use std::path::PathBuf;
+use std::time::Duration;
+
+#[derive(Clone, Copy)]
+enum Request {
+    Create = 0xc400,
+    Watch,
+    Configure,
+    Status,
+    WriteBack,
+    CutPower,
+    PowerOn,
+    IsUnsynced,
+    Start,
+    NextOutside,
+}
+
+/// How the device behaves.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Settings {
+    /// The time that a flush of the write cache takes.
+    pub(crate) flush: Nanos,
+    /// The delay before each fsync of a node, also one that `O_SYNC`, `msync` or io_uring causes.
+    pub(crate) fsync: Nanos,
+    /// Writes of file data fail, and so does the fsync of a directory.
+    pub(crate) is_broken: bool,
+}
+
+/// What the [`Settings`] have caused since the device was created.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Status {
+    pub(crate) delayed: u64,
+    pub(crate) failed: u64,
+    /// The time since a write last failed, or since a node was told so. None if neither happened since its start.
+    pub(crate) error_age: Option<Duration>,
+}
+
+/// Which of some dirty pages, or of the writes in the cache, are chosen.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Pattern {
+    None,
+    /// The first ones.
+    Prefix,
+    /// Each page with a probability of one half.
+    Pages,
+    /// Each sector with a probability of one half. Only for the cache.
+    Sectors,
+}
+
+/// `struct chaos_choice`.
+#[repr(C)]
+#[derive(Default)]
+pub(super) struct Choice {
+    seed: u64,
+    pattern: u64,
+    fd: u64,
+    pub(super) pages: u64,
+    pub(super) sectors_lost: u64,
+    pub(super) sectors_kept: u64,
+}
+
+#[derive(Debug)]
+pub(crate) struct Device {
+    control: File,
+    /// Such as `/dev/chaos3`.
+    pub(super) path: PathBuf,
+}
+
+impl Device {
+    pub(super) fn create(bytes: usize) -> io::Result<Device> {
+        let mut device = Device { control: File::open("/dev/chaos-disk")?, path: PathBuf::new() };
+        device.path = format!("/dev/chaos{}", device.call(Request::Create, bytes)?).into();
+        Ok(device)
+    }
+
+    /// Watches the files that the processes in the network namespace of this one use: see [`Device::outside`].
+    pub(super) fn watch(&self, process: i32) -> io::Result<()> {
+        self.call(Request::Watch, process as usize).map(drop)
+    }
+
+    pub(crate) fn configure(&self, settings: Settings) -> io::Result<()> {
+        let mut words = [settings.flush.0, settings.fsync.0, u64::from(settings.is_broken)];
+        self.exchange(Request::Configure, &mut words).map(drop)
+    }
+
+    pub(crate) fn status(&self) -> io::Result<Status> {
+        let mut words = [0u64; 3];
+        self.exchange(Request::Status, &mut words)?;
+        let [delayed, failed, age] = words;
+        let error_age = (age != u64::MAX).then(|| Duration::from_nanos(age));
+        Ok(Status { delayed, failed, error_age })
+    }
+
+    /// Writes some dirty pages of each file to the cache, and returns how many. `root` is the mounted file system.
+    pub(super) fn write_back(&self, root: &File, pattern: Pattern, seed: u64) -> io::Result<u64> {
+        Ok(self.choose(Request::WriteBack, root, pattern, seed)?.pages)
+    }
+
+    /// Keeps the chosen part of the cache, and fails all requests from now on. Counts the pages that are still dirty.
+    pub(super) fn cut_power(&self, root: &File, kept: Pattern, seed: u64) -> io::Result<Choice> {
+        self.choose(Request::CutPower, root, kept, seed)
+    }
+
+    /// False while the file system that lost power still has the device open.
+    pub(super) fn power_on(&self) -> io::Result<bool> {
+        match self.call(Request::PowerOn, 0) {
+            Err(error) if error.kind() == io::ErrorKind::ResourceBusy => Ok(false),
+            result => result.map(|_| true),
+        }
+    }
+
+    /// Whether a file was fsynced before the power cut, but the directory that it was created in was not.
+    pub(super) fn is_unsynced(&self, file: &File) -> io::Result<bool> {
+        Ok(self.call(Request::IsUnsynced, file.as_raw_fd() as usize)? != 0)
+    }
+
+    /// The node is about to start. If writes have failed, the page cache is dropped with its errors.
+    pub(super) fn start(&self, root: &File) -> io::Result<()> {
+        self.call(Request::Start, root.as_raw_fd() as usize).map(drop)
+    }
+
+    /// The next file on another file system that the node wrote while it served, and read after a power cut.
+    pub(super) fn outside(&self) -> io::Result<Option<PathBuf>> {
+        let mut path = [0u8; libc::PATH_MAX as usize];
+        let length = self.exchange(Request::NextOutside, &mut path)?;
+        Ok((length > 0).then(|| OsString::from_vec(path[..length].to_vec()).into()))
+    }
+
+    fn choose(
+        &self,
+        what: Request,
+        root: &File,
+        pattern: Pattern,
+        seed: u64,
+    ) -> io::Result<Choice> {
+        let (pattern, fd) = (pattern as u64, root.as_raw_fd() as u64);
+        let mut choice = Choice { seed, pattern, fd, ..Choice::default() };
+        self.exchange(what, &mut choice)?;
+        Ok(choice)
+    }
+
+    fn exchange<T>(&self, request: Request, data: &mut T) -> io::Result<usize> {
+        self.call(request, std::ptr::from_mut(data).expose_provenance())
+    }
+
+    fn call(&self, request: Request, argument: usize) -> io::Result<usize> {
+        // SAFETY: each request gets the number, or the address of the live data, that it expects.
+        let result =
+            unsafe { libc::ioctl(self.control.as_raw_fd(), request as libc::Ioctl, argument) };
+        Ok(Errno::result(result)? as usize)
+    }
+}
