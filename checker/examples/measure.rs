@@ -13,7 +13,7 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use chaos_checker::{Budget, Event, History, HistoryBuilder, Kind, Verdict, read};
+use chaos_checker::{Budget, Event, History, HistoryBuilder, Kind, Verdict};
 
 #[path = "../tests/common/mod.rs"]
 mod common;
@@ -49,7 +49,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// Prints CPU time and peak memory for each history whose name contains the filter.
 fn speed(filter: &str, largest: u64) {
     println!("{:<52} {:>12} {:>10} verdict", "history", "CPU", "peak");
-    recorded(filter);
     for operations in [1_000, 10_000, 100_000, 1_000_000].into_iter().filter(|n| *n <= largest) {
         for unknown in [0, 1, 5] {
             unique(filter, operations, unknown);
@@ -74,35 +73,6 @@ fn speed(filter: &str, largest: u64) {
         let load = Load { operations, clients: 50, keys: 1, unknown: 0 };
         let name = format!("cas5 c50 {operations}");
         simulated(filter, &name, Kind::CasRegister, || history(cas_register(7, &load, 5)));
-    }
-}
-
-fn recorded(filter: &str) {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/testdata");
-    let load = |name: &str| {
-        let bytes = fs::read(format!("{folder}/{name}")).expect("a file");
-        let (format, history) = read(&bytes[..]).expect("a history");
-        (Kind::detect(format, &history).expect("a model"), history)
-    };
-    let logs: Vec<_> = (0..104)
-        .step_by(2)
-        .map(|number| format!("jepsen-etcd/etcd_{number:03}.log"))
-        .filter(|name| fs::exists(format!("{folder}/{name}")).unwrap_or(false))
-        .map(|name| load(&name))
-        .collect();
-    let name = format!("{} etcd logs", logs.len());
-    if name.contains(filter) {
-        measure(&name, || {
-            let all = logs.iter().map(|(kind, history)| kind.check(history, &Budget::default()));
-            let bad = all.filter(|verdict| verdict.as_ref().is_ok_and(Verdict::is_invalid)).count();
-            format!("{bad} invalid")
-        });
-    }
-    for name in ["porcupine-kv/c10-ok.txt", "porcupine-kv/c10-bad.txt"] {
-        let (kind, history) = load(name);
-        if name.contains(filter) {
-            measure(name, || summary(kind, &history));
-        }
     }
 }
 

@@ -59,7 +59,7 @@ pub use consistency::{Consistency, Finding};
 pub use history::{Event, EventType, Format, History, HistoryBuilder, HistoryError, Nanos};
 pub use history::{Operation, Outcome, Text, Value, read, read_jsonl, write_jsonl};
 pub use linearizable::{Attempt, Placed, Retold};
-pub use linearizable::{Budget, Cause, Kind, Verdict, Violation};
+pub use linearizable::{Budget, Cause, Kind, Online, Standing, Verdict, Violation};
 pub use model::{Model, Specification};
 pub use recorder::{Call, Recorder, assert_linearizable};
 pub use rules::NotInModel;

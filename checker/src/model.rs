@@ -6,12 +6,15 @@ use std::hash::Hash;
 use crate::history::{History, Operation, Value};
 use crate::linearizable::{Budget, Kind, Retold, Verdict, check, retell};
 use crate::recorder::{Call, Entry, Recorder};
-use crate::rules::{NotInModel, Rules};
+use crate::rules::Rules;
 
 /// Earlier programs name the built-in models so. New ones use [`Kind`].
 pub use crate::rules::{
-    Counter, Directory, FencedLock, KeyValue, Log, Membership, Mutex, Namespace, PriorityQueue,
-    Queue, Register as CasRegister, Register, Semaphore, Set, Stack, UniqueIds,
+    CellAction, CollectionAction, Counter, CounterAction, Directory, DirectoryAction, Discipline,
+    Fence, FenceAction, FencedLock, Grown, Growth, Hint, IdAction, KeyValue, LockAction, Log,
+    LogAction, Makes, Membership, Mutex, NameAction, NameState, Namespace, Needs, NotInModel,
+    PriorityQueue, Queue, Register as CasRegister, Register, Semaphore, Set, SetAction, Stack,
+    UniqueIds, audit_hints,
 };
 
 /// A model of your object, as plain sequential code.

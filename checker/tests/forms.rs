@@ -148,12 +148,12 @@ fn what_would_change_the_verdict_is_named() {
         ("\"key\"", "\"obj\"", "unknown field `obj`"),
         ("\"key\"", "\"key_\"", "unknown field `key_`"),
         ("\"key\"", "\"bucket\"", "unknown field `bucket`"),
-        ("\"process\"", "\"client\"", "unknown field `client`"),
+        ("\"process\"", "\"porcess\"", "unknown field `porcess`"),
+        ("\"process\"", "\"thread\":2,\"client\"", "both `thread` and `client`"),
         ("\"type\"", "\"kind\"", "unknown field `kind`"),
-        ("\"f\"", "\"op\"", "unknown field `op`"),
+        ("\"f\"", "\"verb\"", "`--rename verb=FIELD`"),
         ("\"ok\"", "\"return\"", "expected the `type` invoke, ok, fail or info, found `return`"),
         (",\"value\":1}\n{", "}\n{", "`put` needs a `value`"),
-        (":2}", ":2.5}", "found `2.5`"),
     ];
     assert!(read(text.as_bytes()).is_ok());
     for (from, to, expected) in cases {

@@ -8,7 +8,7 @@ use chaos_checker::rules::{
 };
 use chaos_checker::{Recorder, Value};
 
-use crate::common::audit::audit_hints;
+use chaos_checker::rules::audit_hints;
 
 fn values() -> Vec<Value> {
     vec![Value::Nil, Value::Bool(false), Value::Int(7), "a".into(), Value::list([Value::Nil])]

@@ -13,6 +13,8 @@ mod forms;
 mod fuzz;
 mod hints;
 mod laws;
+mod online;
+mod operations;
 mod promises;
 mod recorded;
 mod unknown_outcomes;

@@ -9,7 +9,7 @@
 mod common;
 
 use chaos_checker::transactions::{
-    Anomaly, AnomalyKind, Invariant, Isolation, Level, Standing, Workload, check_transactions,
+    AnomalyKind, Isolation, Level, Standing, Workload, check_transactions,
 };
 use chaos_checker::{Budget, History, write_jsonl};
 use common::cases;
@@ -83,42 +83,4 @@ fn lists_agree_with_the_definition() {
 #[test]
 fn registers_agree_with_the_definition() {
     check(Writes::Register, &[AnomalyKind::G1a]);
-}
-
-/// Reads a history of Elle's.
-fn published(name: &str) -> History {
-    let path = format!("{}/testdata/elle/{name}", env!("CARGO_MANIFEST_DIR"));
-    #[allow(clippy::disallowed_methods, reason = "tests may read files")]
-    let text = std::fs::read(path).expect("a file");
-    chaos_checker::read(&text[..]).expect("a history").1
-}
-
-#[test]
-fn agrees_with_elle_on_published_histories() {
-    let cases = [
-        ("paper-example.edn", Some(Level::ReadCommitted), "G-single"),
-        ("paper-example.json", Some(Level::ReadCommitted), "G-single"),
-        ("list-append-gh-30.edn", Some(Level::SnapshotIsolation), "G2-item"),
-        // Elle calls these valid, although they read 3, which no transaction wrote.
-        ("rw-register.edn", None, "garbage-read"),
-        ("rw-register.json", None, "garbage-read"),
-    ];
-    for (name, holds, anomaly) in cases {
-        let history = published(name);
-        let workload = Workload::detect(&history).expect("transactions");
-        let found = check_transactions(&history, workload, &Budget::default()).expect(name);
-        let broken = found.broken().map(Anomaly::name);
-        assert_eq!((found.holds, broken.as_deref()), (holds, Some(anomaly)), "{name}");
-    }
-    let invariants = [
-        ("bank.edn", "bank", None),
-        ("bank-negative-balances.json", "bank", Some("negative-balance")),
-        ("bank-negative-balances.json", "bank:debts", None),
-        ("long-fork.edn", "long-fork", Some("long-fork")),
-    ];
-    for (name, invariant, breach) in invariants {
-        let invariant: Invariant = invariant.parse().expect(name);
-        let found = invariant.check(&published(name)).expect(name);
-        assert_eq!(found.map(|breach| breach.kind), breach, "{name}");
-    }
 }

@@ -299,6 +299,10 @@ pub(super) struct CheckArgs {
     /// The value that registers or keys hold at first, such as 0
     #[arg(long, value_name = "VALUE")]
     pub(super) initial: Option<String>,
+    /// Translate a name of an operation, a field or an outcome, such as increment=add or
+    /// account=key; FROM=ignore drops a field
+    #[arg(long, value_delimiter = ',', value_name = "FROM=TO")]
+    pub(super) rename: Vec<String>,
     /// Consistency levels to check: linearizable, sequential, causal, read-your-writes,
     /// monotonic-reads, monotonic-writes, writes-follow-reads, or session for the last five
     #[arg(long, default_value = "linearizable", value_delimiter = ',', value_name = "LEVELS")]

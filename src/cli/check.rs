@@ -12,10 +12,10 @@ use crate::memory::when_exhausted;
 use crate::report::folder::read_plan;
 use anyhow::{Context, anyhow};
 use chaos::plan::{NO_MODEL, Plan};
-use chaos_checker::history::Events;
+use chaos_checker::history::{Events, Renames, read_renamed};
 use chaos_checker::transactions::{Level, SessionLevel};
 use chaos_checker::{Budget, Consistency, Finding, Format, History, HistoryBuilder, HistoryError};
-use chaos_checker::{Event, Kind, Operation, Outcome, Value, Verdict, read};
+use chaos_checker::{Event, Kind, Operation, Outcome, Value, Verdict};
 use chaos_node::{BALANCES, is_transaction};
 use progress::Progress;
 use std::fmt;
@@ -30,6 +30,7 @@ pub(super) fn check(args: &CheckArgs) -> Result<ExitCode, Failure> {
         promises: promises(&args.consistency)?,
         model: named_model(&args.model)?,
         initial: args.initial.as_deref().map(initial),
+        renames: renames(&args.rename)?,
         limit: Duration::from(args.timeout),
     };
     let judge = |worst: ExitCode, path: &PathBuf| {
@@ -49,7 +50,14 @@ struct Options {
     promises: Vec<Promise>,
     model: Option<Model>,
     initial: Option<Value>,
+    renames: Renames,
     limit: Duration,
+}
+
+fn renames(all: &[String]) -> Result<Renames, Failure> {
+    let mut renames = Renames::standard();
+    all.iter().try_for_each(|rename| renames.add(rename)).context("--rename").usage()?;
+    Ok(renames)
 }
 
 /// `0` is a number, and `"0"` or `x` are text.
@@ -58,7 +66,7 @@ fn initial(text: &str) -> Value {
 }
 
 fn one(path: &Path, options: &Options) -> Result<ExitCode, Failure> {
-    let (start, limit) = (Instant::now(), options.limit);
+    let start = Instant::now();
     let plan = plan(path)?;
     let named = match options.model {
         Some(model) => Some(model),
@@ -74,29 +82,54 @@ fn one(path: &Path, options: &Options) -> Result<ExitCode, Failure> {
         return Ok(code);
     }
     let progress = Progress::default();
-    let (format, history) = history(path, plan.as_ref(), named, &progress)?;
+    let (format, history) = history(path, plan.as_ref(), named, &options.renames, &progress)?;
     progress.judging(&history);
-    let kind = match named.map_or_else(|| detect(path, format, &history), Ok)? {
+    let model = named.map_or_else(|| detect(path, format, &history), Ok)?;
+    let judge = |history, start| verdicts(path, plan.as_ref(), model, history, options, start);
+    let mut found = judge(&history, start)?;
+    if let Some((other, question)) = history.alternative() {
+        for (one, other) in found.iter_mut().zip(judge(other, Instant::now())?) {
+            match (one.0, other.0) {
+                (ExitCode::Unknown, _) => {}
+                (_, ExitCode::Unknown) => *one = other,
+                (one, other) if one == other => {}
+                _ => return Err(anyhow!("{}: {question}", path.display())).usage(),
+            }
+        }
+    }
+    found.iter().try_for_each(|(_, text)| say(text))?;
+    history.notes().iter().try_for_each(|note| say(&format!("  note: {note}\n")))?;
+    Ok(found.iter().map(|(code, _)| *code).fold(ExitCode::Valid, worse))
+}
+
+/// The verdict on each consistency level, with its whole text.
+fn verdicts(
+    path: &Path,
+    plan: Option<&Plan>,
+    model: Model,
+    history: &History,
+    options: &Options,
+    start: Instant,
+) -> Result<Vec<Answer>, Failure> {
+    let kind = match model {
         Model::Sequential(kind) => kind,
         Model::Transactions(subject) => {
-            let levels = levels(&options.promises, plan.as_ref(), &history)?;
-            return subject.check(path, &history, &levels, limit, start);
+            let levels = levels(&options.promises, plan, history)?;
+            return subject.check(path, history, &levels, options.limit, start);
         }
     };
     if kind.has_initial() {
-        check_keys(path, &history)?;
+        check_keys(path, history)?;
     }
-    let mut worst = ExitCode::Valid;
-    for (number, promise) in options.promises.iter().enumerate() {
+    let verdict = |(number, promise): (usize, &Promise)| {
         let began = Instant::now();
         // Reading the file counts too.
         let since = if number == 0 { start } else { began };
-        let expired = || since.elapsed() > limit;
-        let object = Object { path, kind, initial: options.initial.as_ref(), history: &history };
-        let answer = object.judge(*promise, &budget(&expired))?;
-        worst = worse(worst, report(path, kind, *promise, began, answer)?);
-    }
-    Ok(worst)
+        let expired = || since.elapsed() > options.limit;
+        let object = Object { path, kind, initial: options.initial.as_ref(), history };
+        Ok(report(path, kind, *promise, began, object.judge(*promise, &budget(&expired))?))
+    };
+    options.promises.iter().enumerate().map(verdict).collect()
 }
 
 /// How a history is judged.
@@ -139,6 +172,7 @@ impl Object<'_> {
     fn judge(&self, promise: Promise, budget: &Budget<'_>) -> Result<Answer, Failure> {
         let Object { path, kind, initial, history } = *self;
         let place = || path.display().to_string();
+        let misfit = |error| anyhow!("{}: {error}{}", place(), suggestion(history));
         if initial.is_some() && !kind.has_initial() {
             let model = kind.name();
             return Err(anyhow!("--initial: a {model} always begins in the same state")).usage();
@@ -149,7 +183,7 @@ impl Object<'_> {
                     Some(initial) => kind.check_from(initial, history, budget),
                     None => kind.check(history, budget),
                 };
-                let verdict = verdict.with_context(place).usage()?;
+                let verdict = verdict.map_err(misfit).usage()?;
                 let succeeded = |one: &Operation| one.outcome == Outcome::Ok;
                 let (code, why) = match &verdict {
                     Verdict::Valid(_) if !history.operations().iter().any(succeeded) => {
@@ -165,7 +199,7 @@ impl Object<'_> {
             }
             Promise::Less(level) => {
                 let finding = kind.check_consistency_from(initial, history, level, budget);
-                match finding.with_context(place).usage()? {
+                match finding.map_err(misfit).usage()? {
                     Finding::Valid => valid(),
                     Finding::Invalid(why) => violated(&why),
                     Finding::Unknown(why) => unknown(&why),
@@ -181,33 +215,20 @@ impl Object<'_> {
     }
 }
 
-/// Prints the verdict.
-fn report(
-    path: &Path,
-    kind: Kind,
-    promise: Promise,
-    began: Instant,
-    (code, why): Answer,
-) -> Result<ExitCode, Failure> {
-    let said = match code {
+/// Puts the file and the level before the answer.
+fn report(path: &Path, kind: Kind, promise: Promise, began: Instant, answer: Answer) -> Answer {
+    let said = match answer.0 {
         ExitCode::Valid => promise.to_string(),
         ExitCode::Violation => format!("NOT {promise}"),
         _ if promise == Promise::Linearizable => "unknown".to_owned(),
         _ => format!("unknown whether {promise}"),
     };
-    print(path, &said, kind.name(), began, (code, why))
+    headed(path, &said, kind.name(), began, answer)
 }
 
-fn print(
-    path: &Path,
-    said: &str,
-    model: &str,
-    began: Instant,
-    (code, why): Answer,
-) -> Result<ExitCode, Failure> {
+fn headed(path: &Path, said: &str, model: &str, began: Instant, (code, why): Answer) -> Answer {
     let millis = began.elapsed().as_secs_f64() * 1e3;
-    say(&format!("{}: {said} ({model}, {millis:.1} ms){why}", path.display()))?;
-    Ok(code)
+    (code, format!("{}: {said} ({model}, {millis:.1} ms){why}", path.display()))
 }
 
 /// The plan in the folder of a run. It says which operations the model contains.
@@ -220,13 +241,14 @@ fn history(
     path: &Path,
     plan: Option<&Plan>,
     model: Option<Model>,
+    renames: &Renames,
     progress: &Progress,
 ) -> Result<(Format, History), Failure> {
     let place = || path.display().to_string();
     let file = source::open(&source::file(path), progress).with_context(place).usage()?;
     let transactions = |event: &Event| is_transaction(&event.f) || event.f == BALANCES.f;
     let judged: &dyn Fn(&Event) -> bool = match model {
-        _ if plan.is_none() => return read(file).with_context(place).usage(),
+        _ if plan.is_none() => return read_renamed(file, renames).with_context(place).usage(),
         Some(Model::Transactions(_)) => &transactions,
         _ => &|event| is_modelled(event, plan),
     };
@@ -288,11 +310,17 @@ fn detect(path: &Path, format: Format, history: &History) -> Result<Model, Failu
     let unclear = || match Kind::misfit(format, history) {
         Some(why) => anyhow!("{place}: no model fits: {why}. Add --model, see `chaos list`"),
         None => anyhow!(
-            "{place}: the operations {} fit no model or several models: add --model",
-            names(history)
+            "{place}: the operations {} fit no model or several models: add --model{}",
+            names(history),
+            suggestion(history)
         ),
     };
     Kind::detect(format, history).map(Model::Sequential).ok_or_else(unclear).usage()
+}
+
+/// A line about `--rename`, if an operation has a name that no model has.
+fn suggestion(history: &History) -> String {
+    Renames::suggest(history).map_or_else(String::new, |fix| format!("\n  help: {fix}"))
 }
 
 /// The names of the operations, or the first of them.

@@ -1,6 +1,6 @@
 //! `chaos check` on histories as people and other tools save them.
 
-use crate::cli_support::{Home, repository};
+use crate::cli_support::Home;
 use flate2::{Compression, write::GzEncoder};
 use std::fs;
 use std::io::Write;
@@ -99,6 +99,60 @@ const HISTORIES: &[(&str, &str, i32, &str)] = &[
         "but no operation succeeded",
     ),
     (
+        "an element is read twice",
+        r#"{"process":1,"type":"invoke","f":"add","value":"a"}
+{"process":1,"type":"ok","f":"add"}
+{"process":2,"type":"invoke","f":"read"}
+{"process":2,"type":"ok","f":"read","value":["a","a"]}"#,
+        1,
+        r#""a" was added once and read twice"#,
+    ),
+    (
+        "thread by thread, with a read before its write",
+        "thread,type,f,value,time_ms\n1,invoke,write,2,50\n1,ok,write,2,51\n\
+         2,invoke,read,,10\n2,ok,read,2,11\n",
+        1,
+        "returned 2 at 0.011 s",
+    ),
+    (
+        "the lines and the times give different verdicts",
+        "client,type,f,value,time\n1,invoke,write,2,10\n1,ok,write,2,20\n\
+         2,invoke,read,,19\n2,ok,read,,30\n",
+        64,
+        "`--rename time=ignore`",
+    ),
+    (
+        "Jepsen's lines give the order",
+        "{:type :invoke, :f :write, :value 1, :process 0, :time 5000000000}
+{:type :ok, :f :write, :value 1, :process 0, :time 6000000000}
+{:type :invoke, :f :read, :process 1, :time 1000000000}
+{:type :ok, :f :read, :value 1, :process 1, :time 2000000000}",
+        0,
+        ": linearizable (",
+    ),
+    (
+        "operations within an object",
+        r#"{"meta": {"clients": 2}, "ops": [
+{"client": 0, "op": "set", "key": "k", "value": 1.5, "call_us": 1, "return_us": 2, "result": {"type": "ok"}},
+{"client": 1, "op": "get", "key": "k", "value": null, "call_us": 3, "return_us": 4, "result": {"type": "nil"}}
+]}"#,
+        1,
+        "get k by client 1 returned nil at 4000 ns",
+    ),
+    (
+        "a counter that does not exist yet",
+        "f,value,call,return\nread,,1,2\nadd,3,3,4\nread,3,5,6\n",
+        0,
+        ": linearizable (counter, ",
+    ),
+    (
+        "a drain misses an element",
+        "1\t:invoke\t:enqueue\t7\n1\t:ok\t:enqueue\t7\n1\t:invoke\t:enqueue\t8\n1\t:info\t:enqueue\t8\n\
+         2\t:invoke\t:drain\tnil\n2\t:ok\t:drain\t[]\n",
+        1,
+        "note: 7 is lost",
+    ),
+    (
         "another form",
         "2026-05-01 12:00:01 INFO put x=1\n",
         64,
@@ -177,6 +231,31 @@ fn an_initial_value_can_be_named() {
         home.chaos(&["check", "h.jsonl"]).code(1);
         home.chaos(&["check", "--initial", initial, "h.jsonl"]).code(code);
     }
-    let queue = repository("checker/testdata/porcupine-kv/c10-ok.txt").display().to_string();
-    home.chaos(&["check", "--model", "queue", "--initial", "1", &queue]).code(64);
+    home.chaos(&["check", "--model", "queue", "--initial", "1", "h.jsonl"]).code(64);
+}
+
+#[test]
+fn the_error_suggests_the_rename_that_makes_a_history_readable() {
+    let home = Home::new();
+    let counter = |sum: u64| format!("op,by,output,start,end\nincrement,2,,1,2\nread,,{sum},3,4\n");
+    home.write("h.csv", &counter(2));
+    let field = home.chaos(&["check", "h.csv"]).code(64);
+    assert!(field.err.contains("`--rename by=FIELD`"), "{field}");
+    let operation = home.chaos(&["check", "h.csv", "--rename", "by=value"]).code(64);
+    assert!(operation.err.contains("`--rename increment=add`"), "{operation}");
+    let renamed = ["check", "--rename", "by=value,increment=add", "h.csv"];
+    home.chaos(&renamed).code(0);
+    home.write("h.csv", &counter(4));
+    home.chaos(&renamed).code(1);
+    let typo = home.chaos(&["check", "h.csv", "--rename", "increment=ad"]).code(64);
+    assert!(typo.err.contains("`ad` is not an operation"), "{typo}");
+
+    let set = "0\t:invoke\t:insert-one\t1\n0\t:ok\t:insert-one\t1\n\
+               1\t:invoke\t:find\tnil\n1\t:ok\t:find\t[]\n";
+    home.write("h.txt", set);
+    for model in ["auto", "set"] {
+        let refused = home.chaos(&["check", "h.txt", "--model", model]).code(64);
+        assert!(refused.err.contains("`--rename insert-one=NAME`"), "{refused}");
+    }
+    home.chaos(&["check", "h.txt", "--rename", "insert-one=add", "--rename", "find=read"]).code(1);
 }

@@ -318,15 +318,15 @@ fn invalid_histories_are_reported_with_their_line() {
 
 #[test]
 fn each_verdict_has_its_exit_code() {
-    let history = |name: &str| repository("checker/testdata").join(name).display().to_string();
-    let (good, bad) = (history("porcupine-kv/c10-ok.txt"), history("porcupine-kv/c10-bad.txt"));
     let home = Home::new();
-    let valid = home.chaos(&["check", &good]).code(0);
+    home.write("good.jsonl", &history_of(&GOES_BACK[..3]));
+    home.write("bad.jsonl", &history_of(&GOES_BACK));
+    let valid = home.chaos(&["check", "good.jsonl"]).code(0);
     assert!(valid.out.contains(": linearizable ("), "{valid}");
-    let invalid = home.chaos(&["check", &good, &bad]).code(1);
-    assert!(invalid.out.contains("c10-bad.txt: NOT linearizable ("), "{invalid}");
-    let unknown = home.chaos(&["check", "--timeout", "0s", &good]).code(2);
-    assert!(unknown.out.contains("c10-ok.txt: unknown ("), "{unknown}");
+    let invalid = home.chaos(&["check", "good.jsonl", "bad.jsonl"]).code(1);
+    assert!(invalid.out.contains("bad.jsonl: NOT linearizable ("), "{invalid}");
+    let unknown = home.chaos(&["check", "--timeout", "0s", "good.jsonl"]).code(2);
+    assert!(unknown.out.contains("good.jsonl: unknown ("), "{unknown}");
 }
 
 /// Client 1 reads the second write and then the first.

@@ -1,7 +1,6 @@
 //! Checks records and turns them into events, by the same rules for all forms of histories.
 //!
-//! * The order of the events is that of the file. Programs read the clock before they write an event, so a time
-//!   may be a little earlier than the one before. With an index, times do not matter at all.
+//! * An event without an index or a time follows the one before it.
 //! * Clients are numbers or names.
 //! * A field with an unknown name is an error if it may be the client, the key or the value: without them, a stale
 //!   read could pass, or a correct system look wrong.
@@ -9,14 +8,9 @@
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::edn::Form;
-use super::record::{Client, Field, Record};
+use super::record::{Client, NAMED, Record};
+use super::vocabulary::{may_be_key, plain, reads, writes};
 use super::{Event, EventType, Malformed, Nanos, Text};
-
-/// The largest accepted decrease of time between two events without an index, in nanoseconds.
-const JITTER: u64 = 100_000_000;
-
-/// The numbers of clients with names start here.
-const NAMED: u64 = 1 << 63;
 
 #[derive(Debug, Default)]
 pub(super) struct Clerk {
@@ -42,15 +36,13 @@ impl Clerk {
             return Err(missing(&record, "a `type`: invoke, ok, fail or info"));
         };
         if record.process.is_none() {
-            let client = |name: &&String| is_like(&plain(name), "process", &CLIENTS);
+            let client = |name: &&String| is_like(&plain(name), "process", &[]);
             record.unknown.iter().find(client).map_or(Ok(()), |name| Err(unknown(name)))?;
         }
         let Some(process) = self.process(record.process.as_ref(), kind) else { return Ok(None) };
         let f = name(&record, kind)?;
         check_fields(&record, kind, &f, self.strict)?;
-        let time = Nanos(record.time.unwrap_or(self.time.0));
-        let late = self.time.0.saturating_sub(time.0);
-        let time = if record.index.is_some() || late < JITTER { time.max(self.time) } else { time };
+        let time = record.time.map_or(self.time, |time| time.nanos());
         let index = record.index.unwrap_or(self.next_index);
         (self.time, self.next_index) = (time, index.saturating_add(1));
         let value = record.value.map(Form::value).transpose()?.unwrap_or_default();
@@ -100,44 +92,9 @@ fn name(record: &Record, kind: EventType) -> Result<String, Malformed> {
     }
 }
 
-/// Operations that need an argument.
-const WRITES: [&str; 9] =
-    ["put", "write", "append", "cas", "add", "enqueue", "enq", "push", "insert"];
-/// Operations that return something.
-const READS: [&str; 8] = ["get", "read", "dequeue", "deq", "pop", "poll", "peek", "contains"];
-
 /// Operations on one of several objects.
 const KEYED: [&str; 3] = ["put", "get", "delete"];
-/// Names that programs give to the client.
-const CLIENTS: [&str; 8] =
-    ["client", "clientid", "proc", "pid", "processid", "thread", "worker", "session"];
-/// Names that programs give to the key and to the value.
-const KEYS: [&str; 24] = [
-    "k",
-    "keys",
-    "obj",
-    "object",
-    "register",
-    "reg",
-    "var",
-    "variable",
-    "item",
-    "account",
-    "bucket",
-    "topic",
-    "table",
-    "row",
-    "path",
-    "file",
-    "name",
-    "doc",
-    "document",
-    "resource",
-    "entity",
-    "cell",
-    "slot",
-    "partition",
-];
+/// Names that programs give to the value.
 const VALUES: [&str; 16] = [
     "v", "val", "values", "arg", "args", "argument", "input", "in", "output", "out", "result",
     "res", "ret", "return", "returned", "response",
@@ -161,14 +118,14 @@ const NOTES: [&str; 14] = [
 ];
 
 fn check_fields(record: &Record, kind: EventType, f: &str, strict: bool) -> Result<(), Malformed> {
-    let writes = kind == EventType::Invoke && WRITES.contains(&f);
+    let writes = kind == EventType::Invoke && writes(f);
     if record.unknown.is_empty() {
         return match writes && record.value.is_none() {
             true => Err(Malformed::Json(format!("`{f}` needs a `value`"))),
             false => Ok(()),
         };
     }
-    let returns = kind == EventType::Ok && READS.contains(&f);
+    let returns = kind == EventType::Ok && reads(f);
     let lacks_key = record.key.is_none() && (strict || KEYED.contains(&f));
     let needs_key = lacks_key && strict && KEYED.contains(&f);
     let no_value = record.value.as_ref().is_none_or(|value| *value == Form::Nil);
@@ -176,7 +133,7 @@ fn check_fields(record: &Record, kind: EventType, f: &str, strict: bool) -> Resu
         let word = plain(name);
         let noted = NOTES.contains(&word.as_str());
         let value = no_value && (writes || returns) && is_like(&word, "value", &VALUES);
-        let key = lacks_key && is_like(&word, "key", &KEYS);
+        let key = lacks_key && (may_be_key(&word) || is_like(&word, "key", &[]));
         let either = record.value.is_none() && (writes || returns) || needs_key;
         value || key || either && !noted
     };
@@ -187,10 +144,6 @@ fn check_fields(record: &Record, kind: EventType, f: &str, strict: bool) -> Resu
         }
         None => Ok(()),
     }
-}
-
-fn plain(name: &str) -> String {
-    name.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }
 
 /// Whether the word is one of the others, or the field with letters in the wrong order.
@@ -204,8 +157,7 @@ fn is_like(word: &str, field: &str, others: &[&str]) -> bool {
 }
 
 fn unknown(name: &str) -> Malformed {
-    let known = Field::ALL.map(|(name, _)| name).join(", ");
-    Malformed::Json(format!("unknown field `{name}`, expected one of {known}"))
+    Malformed::unknown_field(name, "process, type, f, key, value, time, call, return")
 }
 
 /// The error for an event without a field that it needs.

@@ -1,44 +1,156 @@
-//! Collects the records of a file to a history.
+//! Collects the records of a file to a history. The first record decides whether they are events or whole
+//! operations.
 
 use super::clerk::Clerk;
 use super::edn::Form;
+use super::operation_log::OperationLog;
+use super::operation_record::is_operation;
 use super::queue::Queue;
-use super::record::Record;
+use super::record::{Fields, Record, pairs};
+use super::renames::{IGNORE, Renames};
+use super::timeline::Timeline;
+use super::vocabulary::{Role, plain};
 use super::{Event, EventType, History, HistoryBuilder, HistoryError, Malformed, Operation, Value};
 
-#[derive(Debug, Default)]
-pub(super) struct Collector {
+#[derive(Debug)]
+pub(super) struct Collector<'r> {
+    renames: &'r Renames,
+    is_strict: bool,
+    records: Option<Records>,
+}
+
+#[derive(Debug)]
+enum Records {
+    Events(Box<EventLog>),
+    Operations(Box<OperationLog>),
+}
+
+impl<'r> Collector<'r> {
+    /// For forms that people and their programs write.
+    pub(super) fn strict(renames: &'r Renames) -> Collector<'r> {
+        Collector { renames, is_strict: true, records: None }
+    }
+
+    /// For Jepsen, which adds fields as it likes, and whose lines give the order.
+    pub(super) fn jepsen(renames: &'r Renames) -> Collector<'r> {
+        Collector { renames, is_strict: false, records: None }
+    }
+
+    /// Adds the record in a map.
+    pub(super) fn map(&mut self, line: u64, form: Form) -> Result<(), HistoryError> {
+        let Form::Map(forms) = form else {
+            let reason = Malformed::expected("a map", form.kind());
+            return Err(HistoryError::Malformed { line, reason });
+        };
+        self.add(line, pairs(forms))
+    }
+
+    /// Adds a record, or the list of records that a program saved with other data, as in `{"history": […]}`.
+    pub(super) fn add(&mut self, line: u64, mut fields: Fields<'_>) -> Result<(), HistoryError> {
+        if let Some(at) = self.wrapped(&fields) {
+            let Form::List(records) = fields.swap_remove(at).1 else { return Ok(()) };
+            return records.into_iter().try_for_each(|record| self.map(line, record));
+        }
+        let records =
+            self.records.get_or_insert_with(|| match is_operation(&fields, self.renames) {
+                true => Records::Operations(Box::default()),
+                false => Records::Events(Box::new(EventLog::new(self.is_strict))),
+            });
+        match records {
+            Records::Events(log) => log.add(line, fields, self.renames),
+            Records::Operations(log) => log.add(line, fields, self.renames),
+        }
+    }
+
+    /// The field that holds the records: the only list of maps, or the only one with a usual name.
+    fn wrapped(&self, fields: &Fields<'_>) -> Option<usize> {
+        let lists = fields.iter().enumerate().filter(|(_, (name, form))| {
+            matches!(form, Form::List(forms) if matches!(forms.first(), Some(Form::Map(_))))
+                && self.renames.field(name) != Some(IGNORE)
+        });
+        let lists: Vec<_> = lists.map(|(at, (name, _))| (at, self.names_records(name))).collect();
+        let mut named = lists.iter().filter(|(_, is_named)| *is_named);
+        let ((Some(&(at, _)), None, _) | (_, _, &[(at, _)])) =
+            (named.next(), named.next(), &lists[..])
+        else {
+            return None;
+        };
+        (!fields.iter().any(|(name, _)| self.marks_record(name))).then_some(at)
+    }
+
+    /// Whether a list of this name holds the history.
+    pub(super) fn names_records(&self, name: &str) -> bool {
+        const NAMES: [&str; 6] = ["history", "events", "ops", "operations", "records", "entries"];
+        self.renames.field(name).is_none() && NAMES.contains(&plain(name).as_str())
+    }
+
+    /// Whether an object with this field is a record itself.
+    pub(super) fn marks_record(&self, name: &str) -> bool {
+        matches!(
+            Role::of(self.renames.field(name).unwrap_or(name)),
+            Some(Role::Client | Role::Name)
+        )
+    }
+
+    pub(super) fn finish(self) -> Result<History, HistoryError> {
+        let history = match self.records {
+            None => History::default(),
+            Some(Records::Events(log)) => log.finish()?,
+            Some(Records::Operations(log)) => log.finish()?,
+        };
+        if !history.has_real_time() {
+            return Ok(history);
+        }
+        Ok(history.in_each_reading(|one| super::drain::expand(super::independent::split(one))))
+    }
+}
+
+#[derive(Debug)]
+struct EventLog {
     clerk: Clerk,
     queue: Queue,
     builder: HistoryBuilder,
+    /// `None` if the lines or the indexes give the order, whatever the times say.
+    timeline: Option<Timeline>,
+    /// The file's name for the time.
+    time_field: Option<String>,
     /// Transactions without an invocation, in files that have none at all: databases log what they committed.
     alone: Vec<Operation>,
 }
 
-impl Collector {
-    /// For forms that people and their programs write. Jepsen adds fields as it likes.
-    pub(super) fn strict() -> Collector {
-        Collector { clerk: Clerk::strict(), ..Collector::default() }
+impl EventLog {
+    fn new(is_strict: bool) -> EventLog {
+        EventLog {
+            clerk: if is_strict { Clerk::strict() } else { Clerk::default() },
+            queue: Queue::default(),
+            builder: HistoryBuilder::with_any_times(),
+            timeline: is_strict.then(Timeline::default),
+            time_field: None,
+            alone: Vec::new(),
+        }
     }
 
-    /// Adds the event of an operation map.
-    pub(super) fn map(&mut self, line: u64, form: Form) -> Result<(), HistoryError> {
-        let record = Record::of(form);
-        self.add(line, record.map_err(|reason| HistoryError::Malformed { line, reason })?)
-    }
-
-    pub(super) fn add(&mut self, line: u64, record: Record) -> Result<(), HistoryError> {
-        let index = record.index;
-        let event = self.clerk.event(record);
-        match event.map_err(|reason| HistoryError::Malformed { line, reason })? {
-            Some(event) => match self.queue.add(line, event) {
-                Some(event) => self.event(line, event),
-                None => self.release(false),
-            },
-            None => {
-                index.into_iter().for_each(|index| self.queue.skip(index));
-                Ok(())
-            }
+    fn add(
+        &mut self,
+        line: u64,
+        fields: Fields<'_>,
+        renames: &Renames,
+    ) -> Result<(), HistoryError> {
+        let malformed = |reason| HistoryError::Malformed { line, reason };
+        let mut record = Record::of(fields, renames).map_err(malformed)?;
+        let (index, time) = (record.index, record.time);
+        self.time_field = record.time_field.take().or(self.time_field.take());
+        let Some(event) = self.clerk.event(record).map_err(malformed)? else {
+            index.into_iter().for_each(|index| self.queue.skip(index));
+            return Ok(());
+        };
+        match &mut self.timeline {
+            Some(timeline) if index.is_none() => timeline.push(line, time),
+            timeline => *timeline = None,
+        }
+        match self.queue.add(line, event) {
+            Some(event) => self.event(line, event),
+            None => self.release(false),
         }
     }
 
@@ -69,12 +181,16 @@ impl Collector {
         self.builder.push(line, event)
     }
 
-    pub(super) fn finish(mut self) -> Result<History, HistoryError> {
+    fn finish(mut self) -> Result<History, HistoryError> {
         self.release(true)?;
-        Ok(match self.alone.is_empty() {
-            true => super::independent::split(self.builder.finish()),
-            false => History::of_sessions(self.alone),
-        })
+        if !self.alone.is_empty() {
+            return Ok(History::of_sessions(self.alone));
+        }
+        let (lines, field) = (self.builder.finish(), self.time_field.as_deref().unwrap_or("time"));
+        match self.timeline {
+            Some(timeline) => timeline.order(lines, field),
+            None => Ok(lines),
+        }
     }
 }
 

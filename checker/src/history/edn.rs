@@ -10,7 +10,7 @@ use std::io::BufRead;
 
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 
-use super::{HistoryError, Malformed, Value};
+use super::{HistoryError, Malformed, Value, number};
 
 const MAX_DEPTH: usize = 128;
 /// The longest form, in bytes. In memory a list of small numbers is sixteen times as large.
@@ -87,6 +87,46 @@ impl<R: BufRead> Forms<R> {
             None => Err(self.fail(Malformed::Truncated("the list is not closed".into()))),
             Some(_) => self.form(0).map(Some),
         }
+    }
+
+    /// If a map comes next in a file that is no list, enters it and returns `true`.
+    pub(super) fn enter_map(&mut self) -> Result<bool, HistoryError> {
+        self.length = 0;
+        self.enter(b'{')
+    }
+
+    /// The next key of the entered map, or `None` at its end.
+    pub(super) fn key(&mut self) -> Result<Option<Form>, HistoryError> {
+        if self.enter(b'}')? { Ok(None) } else { self.form(1).map(Some) }
+    }
+
+    /// The value after a [`key`](Self::key).
+    pub(super) fn value(&mut self) -> Result<Form, HistoryError> {
+        self.form(1)
+    }
+
+    /// If the value after a key is a list, passes its elements to `work` one by one, so that it may have any length.
+    pub(super) fn each(
+        &mut self,
+        mut work: impl FnMut(u64, Form) -> Result<(), HistoryError>,
+    ) -> Result<bool, HistoryError> {
+        let is_list = self.enter(b'[')?;
+        while is_list && !self.enter(b']')? {
+            self.length = 0;
+            let form = self.form(2)?;
+            work(self.line, form)?;
+        }
+        Ok(is_list)
+    }
+
+    /// Consumes the bracket if it comes next.
+    fn enter(&mut self, bracket: u8) -> Result<bool, HistoryError> {
+        self.skip_blank(0)?;
+        let is_next = self.peek()? == Some(bracket);
+        if is_next {
+            self.bump();
+        }
+        Ok(is_next)
     }
 
     fn form(&mut self, depth: usize) -> Result<Form, HistoryError> {
@@ -343,7 +383,7 @@ impl Form {
     }
 
     /// Converts keywords to text, sets to sorted lists, and maps to lists of pairs, sorted by their keys.
-    /// Rejects symbols and fractions.
+    /// Rejects symbols. For decimals see [`number::value`].
     pub(super) fn value(self) -> Result<Value, Malformed> {
         let values = |forms: Vec<Form>| -> Result<Vec<Value>, Malformed> {
             forms.into_iter().map(Form::value).collect()
@@ -353,13 +393,14 @@ impl Form {
             Form::Bool(value) => Value::Bool(value),
             Form::Int(value) => Value::Int(value),
             Form::Text(value) | Form::Keyword(value) => Value::from(value),
-            Form::Other(found) => match found.trim_end_matches('M').parse().ok().and_then(whole) {
-                Some(value) => Value::Int(value),
-                None => {
-                    let expected = "nil, a boolean, an integer, text or a list of these";
-                    return Err(Malformed::unexpected(expected, &found));
-                }
-            },
+            Form::Other(found) => {
+                number::value(found.trim_end_matches(['M', 'N'])).ok_or_else(|| {
+                    Malformed::unexpected(
+                        "nil, a boolean, a number, text or a list of these",
+                        &found,
+                    )
+                })?
+            }
             Form::List(forms) => Value::from(values(forms)?),
             Form::Set(forms) => {
                 let mut elements = values(forms)?;
@@ -375,12 +416,6 @@ impl Form {
             }
         })
     }
-}
-
-/// The integer that a program wrote with a point, such as `1.0`. Larger ones may have been rounded.
-fn whole(number: f64) -> Option<i64> {
-    const EXACT: f64 = (1_u64 << 53) as f64;
-    (number.fract() == 0.0 && number.abs() < EXACT).then_some(number as i64)
 }
 
 /// Reads any JSON.

@@ -47,7 +47,10 @@ pub enum HistoryError {
 const ACCEPTED: &str = r#"  a history has one event a line, such as
     {"process":1,"type":"invoke","f":"put","key":"x","value":1}
     {"process":1,"type":"ok","f":"put","key":"x","value":1}
+  or one operation a line, such as
+    {"process":1,"f":"put","key":"x","value":1,"call":10,"return":25}
   or the same as a JSON list, as EDN or as CSV with these names in its first row;
+  `--rename FROM=TO` translates other names;
   histories of Jepsen, Porcupine, etcd, Plume and DBCop are read, too"#;
 
 impl HistoryError {
@@ -164,9 +167,29 @@ pub enum Malformed {
         /// What the file contains: a description, or its text in backticks.
         found: String,
     },
+    /// The meaning of a record is not certain, and a guess could change the verdict.
+    #[error("{}: {}", Short(problem), Cut(fix, 240))]
+    #[non_exhaustive]
+    Unclear {
+        /// What is not certain.
+        problem: String,
+        /// How to settle it.
+        fix: String,
+    },
 }
 
 impl Malformed {
+    pub(super) fn unclear(problem: impl Into<String>, fix: impl Into<String>) -> Malformed {
+        Malformed::Unclear { problem: problem.into(), fix: fix.into() }
+    }
+
+    /// `known` lists the fields that it may be.
+    pub(super) fn unknown_field(name: &str, known: &str) -> Malformed {
+        let rename = super::renames::flag(name, "FIELD");
+        let fix = format!("add {rename}, where FIELD is {known} or ignore");
+        Malformed::unclear(format!("unknown field `{name}`"), fix)
+    }
+
     pub(super) fn expected(expected: &'static str, found: impl Into<String>) -> Malformed {
         Malformed::Expected { expected, found: found.into() }
     }
@@ -187,8 +210,16 @@ struct Short<'a>(&'a str);
 
 impl fmt::Display for Short<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const LIMIT: usize = 120;
-        let mut room = LIMIT;
+        Cut(self.0, 120).fmt(f)
+    }
+}
+
+/// Like [`Short`], with the greatest width.
+struct Cut<'a>(&'a str, usize);
+
+impl fmt::Display for Cut<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut room = self.1;
         for letter in self.0.chars() {
             let escaped = letter.is_control().then(|| letter.escape_default());
             let width = escaped.as_ref().map_or(1, |escaped| escaped.len());

@@ -16,7 +16,7 @@ pub struct Nanos(pub u64);
 impl fmt::Display for Nanos {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (seconds, rest) = (self.0 / 1_000_000_000, self.0 % 1_000_000_000);
-        if (1..1_000).contains(&self.0) {
+        if (1..1_000_000).contains(&self.0) {
             write!(f, "{} ns", self.0)
         } else if rest.is_multiple_of(1_000_000) {
             write!(f, "{seconds}.{:03} s", rest / 1_000_000)

@@ -3,20 +3,20 @@
 use std::fmt;
 use std::io::{self, BufRead, Read};
 
+use super::collector::Collector;
+use super::edn::Forms;
 use super::etcd::read_etcd_log;
-use super::intervals::read_intervals;
-use super::jepsen::{read_edn, read_json};
-use super::jsonl::{is_remark, read_jsonl};
+use super::jsonl::{is_remark, read_lines};
 use super::operations::read_operations;
 use super::sessions::{read_dbcop, read_plume};
 use super::table::{delimiter, read_csv, read_history_txt};
-use super::{History, HistoryError};
+use super::{History, HistoryError, Malformed, Renames, intervals, jepsen};
 
 /// A format of histories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Format {
-    /// One JSON event per line, as in `history.jsonl`.
+    /// One JSON event or operation per line, as in `history.jsonl`.
     JsonLines,
     /// Jepsen's operation maps in a JSON list.
     Json,
@@ -42,12 +42,16 @@ impl Format {
     /// Guesses the format from the first bytes of a file.
     #[must_use]
     pub fn guess(start: &[u8]) -> Format {
+        Format::guess_renamed(start, &Renames::default())
+    }
+
+    fn guess_renamed(start: &[u8], renames: &Renames) -> Format {
         let text = after_remarks(start);
         let after_first = text.get(1..).unwrap_or_default().trim_ascii_start();
         let first_line = text.split(|byte| *byte == b'\n').next().unwrap_or_default();
         match (text.first(), after_first.first()) {
-            (Some(b'{' | b'['), _) if names(text, "Input") => Format::EtcdOperations,
-            (Some(b'{'), _) if names(text, "data") => Format::DbCop,
+            (Some(b'{' | b'['), _) if is_etcd(text) => Format::EtcdOperations,
+            (Some(b'{'), _) if is_dbcop(text) => Format::DbCop,
             (Some(b'{'), Some(b'"')) if is_around_list(text) => Format::Json,
             // An object that goes on in the next line was formatted for people.
             (Some(b'{'), Some(b'"')) if first_line.trim_ascii_end().ends_with(b"}") => {
@@ -60,7 +64,7 @@ impl Format {
             _ if contains(first_line, b"jepsen.util - ") => Format::EtcdLog,
             _ if contains(first_line, b"\t:") => Format::HistoryTxt,
             (Some(b'r' | b'w' | b'R' | b'W'), Some(b'(')) => Format::Plume,
-            _ if delimiter(text).is_some() => Format::Csv,
+            _ if delimiter(text, renames).is_some() => Format::Csv,
             (Some(first), _) if first.is_ascii_alphabetic() => Format::Intervals,
             _ => Format::JsonLines,
         }
@@ -72,14 +76,22 @@ impl Format {
     /// [`HistoryError`], with the line, if the text is malformed or the events contradict each
     /// other.
     pub fn read(self, source: impl BufRead) -> Result<History, HistoryError> {
+        self.read_renamed(source, &Renames::default())
+    }
+
+    fn read_renamed(
+        self,
+        source: impl BufRead,
+        renames: &Renames,
+    ) -> Result<History, HistoryError> {
         match self {
-            Format::JsonLines => read_jsonl(source),
-            Format::Json => read_json(source),
-            Format::Edn => read_edn(source),
+            Format::JsonLines => read_lines(source, renames),
+            Format::Json => jepsen::read(Forms::json(source), Collector::strict(renames)),
+            Format::Edn => jepsen::read(Forms::edn(source), Collector::jepsen(renames)),
             Format::EtcdLog => read_etcd_log(source),
-            Format::Intervals => read_intervals(source),
-            Format::Csv => read_csv(source),
-            Format::HistoryTxt => read_history_txt(source),
+            Format::Intervals => intervals::read(source, renames),
+            Format::Csv => read_csv(source, renames),
+            Format::HistoryTxt => read_history_txt(source, renames),
             Format::EtcdOperations => read_operations(source),
             Format::Plume => read_plume(source),
             Format::DbCop => read_dbcop(source),
@@ -99,24 +111,35 @@ impl Format {
 ///
 /// # Errors
 /// [`HistoryError`], with the line, if the text is malformed or the events contradict each other.
-pub fn read(mut source: impl BufRead) -> Result<(Format, History), HistoryError> {
+pub fn read(source: impl BufRead) -> Result<(Format, History), HistoryError> {
+    read_renamed(source, &Renames::default())
+}
+
+/// Like [`read`], for a file with names of its own.
+///
+/// # Errors
+/// [`HistoryError`], with the line, if the text is malformed or the events contradict each other.
+pub fn read_renamed(
+    mut source: impl BufRead,
+    renames: &Renames,
+) -> Result<(Format, History), HistoryError> {
     let io = |source| HistoryError::Io { line: 1, source };
     let start = peek(&mut source).map_err(io)?;
-    let Some(decode) = utf16(&start) else { return read_text(&start, source) };
+    let Some(decode) = utf16(&start) else { return read_text(&start, source, renames) };
     let mut bytes = start;
     source.read_to_end(&mut bytes).map_err(io)?;
     let pairs = bytes[2..].chunks_exact(2).map(|pair| decode([pair[0], pair[1]]));
     let text: String = char::decode_utf16(pairs)
         .map(|letter| letter.unwrap_or(char::REPLACEMENT_CHARACTER))
         .collect();
-    read_text(b"", text.as_bytes())
+    read_text(b"", text.as_bytes(), renames)
 }
 
 /// The format is guessed from so many bytes.
 const PEEKED: u64 = 8 << 10;
 
 /// Takes the start of a source, which may come in small pieces.
-pub(super) fn peek(source: &mut impl BufRead) -> io::Result<Vec<u8>> {
+fn peek(source: &mut impl BufRead) -> io::Result<Vec<u8>> {
     let mut start = Vec::new();
     source.take(PEEKED).read_to_end(&mut start)?;
     Ok(start)
@@ -132,21 +155,27 @@ fn utf16(start: &[u8]) -> Option<fn([u8; 2]) -> u16> {
 }
 
 /// Reads UTF-8, of which `start` was taken.
-fn read_text(start: &[u8], mut source: impl BufRead) -> Result<(Format, History), HistoryError> {
+fn read_text(
+    start: &[u8],
+    mut source: impl BufRead,
+    renames: &Renames,
+) -> Result<(Format, History), HistoryError> {
     let mut start = start.to_vec();
     if start.is_empty() {
         start = peek(&mut source).map_err(|source| HistoryError::Io { line: 1, source })?;
     }
     let text = start.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&start);
-    let format = Format::guess(text);
+    let format = Format::guess_renamed(text, renames);
     let remarks = &text[..text.len() - after_remarks(text).len()];
     let first = 1 + remarks.iter().filter(|byte| **byte == b'\n').count() as u64;
-    let history = format.read(text.chain(source)).map_err(|error| match error {
-        HistoryError::Malformed { line, reason } if line <= first => {
-            HistoryError::Unrecognized { line, reason }
-        }
-        error => error,
-    })?;
+    let history =
+        format.read_renamed(text.chain(source), renames).map_err(|error| match error {
+            error @ HistoryError::Malformed { reason: Malformed::Unclear { .. }, .. } => error,
+            HistoryError::Malformed { line, reason } if line <= first => {
+                HistoryError::Unrecognized { line, reason }
+            }
+            error => error,
+        })?;
     Ok((format, history))
 }
 
@@ -171,6 +200,19 @@ fn after_remarks(mut text: &[u8]) -> &[u8] {
 /// Whether this is a field in JSON that is not made of events.
 fn names(text: &[u8], field: &str) -> bool {
     contains(text, format!("\"{field}\"").as_bytes()) && !contains(text, b"\"process\"")
+}
+
+/// Other users of Porcupine have an `Input`, too.
+fn is_etcd(text: &[u8]) -> bool {
+    let requests = ["Txn", "Range", "LeaseGrant", "LeaseRevoke", "Defragment"];
+    names(text, "Input") && requests.iter().any(|request| names(text, request))
+}
+
+/// Whether `data` holds a list for each client.
+fn is_dbcop(text: &[u8]) -> bool {
+    let dense: Vec<u8> = text.iter().copied().filter(|byte| !byte.is_ascii_whitespace()).collect();
+    names(text, "data")
+        && [&b"\"data\":[["[..], b"\"data\":[]"].iter().any(|it| contains(&dense, it))
 }
 
 /// Whether the events are a list within this object.

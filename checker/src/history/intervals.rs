@@ -9,13 +9,17 @@ use std::io::BufRead;
 
 use super::jsonl::{malformed, read_line};
 use super::whole::{Whole, history};
-use super::{Dishonest, History, HistoryError, Malformed, Value};
+use super::{Dishonest, History, HistoryError, Malformed, Renames, Value};
 
 /// Reads a file of intervals.
 ///
 /// # Errors
 /// [`HistoryError`], with the line, if the text is malformed or an interval ends before it starts.
-pub fn read_intervals(mut source: impl BufRead) -> Result<History, HistoryError> {
+pub fn read_intervals(source: impl BufRead) -> Result<History, HistoryError> {
+    read(source, &Renames::default())
+}
+
+pub(super) fn read(mut source: impl BufRead, renames: &Renames) -> Result<History, HistoryError> {
     let mut intervals = Vec::new();
     let (mut buffer, mut line) = (Vec::new(), 0);
     while read_line(&mut source, &mut buffer, line + 1)? {
@@ -25,7 +29,7 @@ pub fn read_intervals(mut source: impl BufRead) -> Result<History, HistoryError>
         if text.is_empty() || text.starts_with('#') {
             continue;
         }
-        let interval = interval(text, intervals.len() as u64).map_err(malformed)?;
+        let interval = interval(text, intervals.len() as u64, renames).map_err(malformed)?;
         if let Some(ret) = interval.end.filter(|end| *end < interval.start) {
             let reason = Dishonest::ReturnBeforeCall { call: interval.start, ret };
             return Err(HistoryError::Dishonest { line, reason });
@@ -35,12 +39,13 @@ pub fn read_intervals(mut source: impl BufRead) -> Result<History, HistoryError>
     Ok(history(intervals))
 }
 
-fn interval(text: &str, process: u64) -> Result<Whole, Malformed> {
+fn interval(text: &str, process: u64, renames: &Renames) -> Result<Whole, Malformed> {
     let words: Vec<&str> = text.split_ascii_whitespace().collect();
     let (f, value, start, end) = match words[..] {
         [f, value, start, end] => (f, value, start, end),
         _ => return Err(Malformed::unexpected("a name, a value, a start and an end", text)),
     };
+    let f = &*renames.operation(f);
     let number =
         |word: &str| word.parse::<i64>().map_err(|_| Malformed::unexpected("an integer", word));
     let (start, end) = (number(start)?, Some(number(end)?));

@@ -9,16 +9,16 @@
 use std::io::BufRead;
 
 use super::collector::Collector;
-use super::edn::{Form, Forms};
-use super::record::Field;
-use super::{History, HistoryError};
+use super::edn::Forms;
+use super::record::pairs;
+use super::{History, HistoryError, Malformed, Renames};
 
 /// Reads a history in EDN.
 ///
 /// # Errors
 /// [`HistoryError`], with the line, if the text is malformed or the events contradict each other.
 pub fn read_edn(source: impl BufRead) -> Result<History, HistoryError> {
-    read(Forms::edn(source), Collector::default())
+    read(Forms::edn(source), Collector::jepsen(&Renames::default()))
 }
 
 /// Reads a history in JSON: a list of operation maps, or one map after another.
@@ -26,31 +26,51 @@ pub fn read_edn(source: impl BufRead) -> Result<History, HistoryError> {
 /// # Errors
 /// [`HistoryError`], with the line, if the text is malformed or the events contradict each other.
 pub fn read_json(source: impl BufRead) -> Result<History, HistoryError> {
-    read(Forms::json(source), Collector::strict())
+    read(Forms::json(source), Collector::strict(&Renames::default()))
 }
 
-fn read(mut forms: Forms<impl BufRead>, mut collector: Collector) -> Result<History, HistoryError> {
-    forms.enter_list()?;
+pub(super) fn read(
+    mut forms: Forms<impl BufRead>,
+    mut collector: Collector<'_>,
+) -> Result<History, HistoryError> {
+    if !forms.enter_list()? && forms.enter_map()? {
+        first_map(&mut forms, &mut collector)?;
+    }
     while let Some(form) = forms.next()? {
-        for event in events(form) {
-            collector.map(forms.line, event)?;
-        }
+        collector.map(forms.line, form)?;
     }
     collector.finish()
 }
 
-/// The event itself, or the list of events that a program saved with other data, as in `{"history": […]}`.
-fn events(form: Form) -> Vec<Form> {
-    let is_map = |form: &Form| matches!(form, Form::Map(_));
-    let is_list =
-        |form: &&Form| matches!(form, Form::List(forms) if forms.first().is_some_and(is_map));
-    let Form::Map(parts) = &form else { return vec![form] };
-    let is_event = parts.iter().filter_map(Form::name).any(|name| Field::named(name).is_some());
-    let mut lists = parts.iter().filter(is_list);
-    match (lists.next(), lists.next()) {
-        (Some(Form::List(events)), None) if !is_event => events.clone(),
-        _ => vec![form],
+/// Reads a record, or streams the records of an object such as `{"history": […]}`.
+fn first_map(
+    forms: &mut Forms<impl BufRead>,
+    collector: &mut Collector<'_>,
+) -> Result<(), HistoryError> {
+    let (mut others, mut is_record, mut list) = (Vec::new(), false, None::<String>);
+    while let Some(key) = forms.key()? {
+        let name = key.name().unwrap_or_default();
+        is_record |= list.is_none() && collector.marks_record(name);
+        if !is_record && collector.names_records(name) {
+            let mut count = 0;
+            let add = |line, form| {
+                count += 1;
+                let Some(first) = &list else { return collector.map(line, form) };
+                let problem = format!("both `{first}` and `{name}` may hold the history");
+                let fix = format!("drop one, as with {}", super::renames::flag(name, "ignore"));
+                Err(HistoryError::Malformed { line, reason: Malformed::unclear(problem, fix) })
+            };
+            if forms.each(add)? {
+                list = list.or((count > 0).then(|| name.to_owned()));
+                continue;
+            }
+        }
+        others.extend([key, forms.value()?]);
     }
+    if list.is_some() || others.is_empty() {
+        return Ok(());
+    }
+    collector.add(forms.line, pairs(others))
 }
 
 #[cfg(test)]

@@ -8,8 +8,9 @@ use std::io::{BufRead, Read, Write};
 
 use super::clerk::Clerk;
 use super::collector::Collector;
-use super::record::Record;
-use super::{Event, History, HistoryError, Malformed};
+use super::edn::{Form, Forms};
+use super::record::{Fields, Object, Record, pairs};
+use super::{Dishonest, Event, History, HistoryError, Malformed, Nanos, Renames};
 
 /// Bounds the memory that one line can take.
 const LONGEST_LINE: usize = 16 << 20;
@@ -19,25 +20,43 @@ const LONGEST_LINE: usize = 16 << 20;
 /// # Errors
 /// [`HistoryError`], with the line, if the text is malformed or the events contradict each other.
 pub fn read_jsonl(source: impl BufRead) -> Result<History, HistoryError> {
-    let (mut lines, mut collector) = (Lines::new(source), Collector::strict());
-    while let Some(record) = lines.next() {
-        collector.add(lines.line, record?)?;
+    read_lines(source, &Renames::default())
+}
+
+pub(super) fn read_lines(source: impl BufRead, renames: &Renames) -> Result<History, HistoryError> {
+    let (mut lines, mut collector) = (Lines::new(source), Collector::strict(renames));
+    while lines.advance()? {
+        collector.add(lines.line, parse(&lines.buffer, lines.line)?)?;
     }
     collector.finish()
 }
 
 /// Iterates over the events of a file in JSON lines, for histories that do not fit in memory.
+///
+/// It cannot sort, so a time that decreases is an error, unless the event has an index. Then the event gets the time
+/// of the one before.
 #[derive(Debug)]
 pub struct Events<R> {
     lines: Lines<R>,
     clerk: Clerk,
+    renames: Renames,
+    /// The latest time, exactly and as in an event.
+    ticks: Option<i128>,
+    time: Nanos,
 }
 
 impl<R: BufRead> Events<R> {
     /// Starts at the beginning of `source`.
     #[must_use]
     pub fn new(source: R) -> Events<R> {
-        Events { lines: Lines::new(source), clerk: Clerk::strict() }
+        Events::renamed(source, Renames::default())
+    }
+
+    /// Like [`new`](Events::new), for a file with names of its own.
+    #[must_use]
+    pub fn renamed(source: R, renames: Renames) -> Events<R> {
+        let (lines, clerk) = (Lines::new(source), Clerk::strict());
+        Events { lines, clerk, renames, ticks: None, time: Nanos(0) }
     }
 
     /// The line of the last event, counted from 1.
@@ -45,21 +64,31 @@ impl<R: BufRead> Events<R> {
     pub fn line(&self) -> u64 {
         self.lines.line
     }
+
+    fn read(&mut self) -> Result<Option<Event>, HistoryError> {
+        while self.lines.advance()? {
+            let line = self.lines.line;
+            let malformed = |reason| HistoryError::Malformed { line, reason };
+            let record = Record::of(parse(&self.lines.buffer, line)?, &self.renames);
+            let record = record.map_err(malformed)?;
+            let ticks = record.time.filter(|_| record.index.is_none()).map(|time| time.ticks);
+            let Some(event) = self.clerk.event(record).map_err(malformed)? else { continue };
+            if ticks.is_some() && ticks < self.ticks {
+                let reason = Dishonest::TimeBackwards { before: self.time, now: event.time };
+                return Err(HistoryError::Dishonest { line, reason });
+            }
+            (self.ticks, self.time) = (self.ticks.max(ticks), self.time.max(event.time));
+            return Ok(Some(Event { time: self.time, ..event }));
+        }
+        Ok(None)
+    }
 }
 
 impl<R: BufRead> Iterator for Events<R> {
     type Item = Result<Event, HistoryError>;
 
     fn next(&mut self) -> Option<Result<Event, HistoryError>> {
-        loop {
-            let event = self.lines.next()?.and_then(|record| {
-                let malformed = |reason| HistoryError::Malformed { line: self.lines.line, reason };
-                self.clerk.event(record).map_err(malformed)
-            });
-            if let Some(event) = event.transpose() {
-                return Some(event);
-            }
-        }
+        self.read().transpose()
     }
 }
 
@@ -76,17 +105,15 @@ impl<R: BufRead> Lines<R> {
         Lines { source, buffer: Vec::new(), line: 0 }
     }
 
-    fn next(&mut self) -> Option<Result<Record, HistoryError>> {
-        loop {
-            match read_line(&mut self.source, &mut self.buffer, self.line + 1) {
-                Ok(true) => self.line += 1,
-                Ok(false) => return None,
-                Err(error) => return Some(Err(error)),
-            }
+    /// Reads the next line with a record into the buffer. Returns `false` at the end.
+    fn advance(&mut self) -> Result<bool, HistoryError> {
+        while read_line(&mut self.source, &mut self.buffer, self.line + 1)? {
+            self.line += 1;
             if !is_remark(&self.buffer) {
-                return Some(parse(&self.buffer, self.line));
+                return Ok(true);
             }
         }
+        Ok(false)
     }
 }
 
@@ -130,14 +157,28 @@ pub(super) fn read_line(
     Ok(read > 0)
 }
 
-fn parse(buffer: &[u8], number: u64) -> Result<Record, HistoryError> {
-    serde_json::from_slice(buffer).map_err(|error| {
+fn parse(buffer: &[u8], number: u64) -> Result<Fields<'_>, HistoryError> {
+    let Object(fields) = serde_json::from_slice(buffer).map_err(|error| {
         // The parser saw a single line, so its line number is always 1.
         let message = error.to_string();
         let message = message.rsplit_once(" at line ").map_or(message.as_str(), |(text, _)| text);
         let reason = Malformed::Json(format!("{message}, column {}", error.column()));
         malformed(buffer, number, reason)
-    })
+    })?;
+    // `serde_json` rounds decimals to 64 bits, which could make different numbers equal.
+    if fields.iter().any(|(_, form)| has_decimal(form))
+        && let Ok(Some(Form::Map(exact))) = Forms::json(buffer).next()
+    {
+        return Ok(pairs(exact));
+    }
+    Ok(fields)
+}
+
+fn has_decimal(form: &Form) -> bool {
+    match form {
+        Form::List(forms) | Form::Map(forms) => forms.iter().any(has_decimal),
+        form => matches!(form, Form::Other(_)),
+    }
 }
 
 /// The error for a malformed line: cut off, if the line does not end in a newline.
@@ -150,7 +191,7 @@ pub(super) fn malformed(buffer: &[u8], line: u64, reason: Malformed) -> HistoryE
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::{EventType, Nanos, Value};
+    use crate::history::{EventType, Value};
 
     const LINE: &str =
         r#"{"index":0,"time":12345,"process":3,"type":"invoke","f":"write","key":"x","value":7}"#;
@@ -199,11 +240,10 @@ mod tests {
     }
 
     #[test]
-    fn rejects_fractions_and_integers_over_64_bits() {
-        for number in ["1.5", "9223372036854775808"] {
+    fn reads_decimals_and_long_integers_without_rounding() {
+        for number in ["1.5", "0.10000000000000000001", "92233720368547758080000000001"] {
             let text = LINE.replace(":7}", &format!(":{number}}}"));
-            let error = read_jsonl(text.as_bytes()).unwrap_err().to_string();
-            assert!(error.starts_with("line 1: "), "{error}");
+            assert_eq!(read_jsonl(text.as_bytes()).unwrap().operations()[0].input, number.into());
         }
     }
 

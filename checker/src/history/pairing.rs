@@ -56,6 +56,8 @@ pub struct History {
     operations: Vec<Operation>,
     moments: Vec<Moment>,
     without_time: bool,
+    notes: Vec<String>,
+    alternative: Option<Box<(History, String)>>,
 }
 
 impl History {
@@ -73,7 +75,7 @@ impl History {
 
     /// A history of operations whose calls and returns happened in the order of `moments`.
     pub(crate) fn of(operations: Vec<Operation>, moments: Vec<Moment>) -> History {
-        History { operations, moments, without_time: false }
+        History { operations, moments, ..History::default() }
     }
 
     /// A history that tells only in which order each client did what. No operation ends before another begins,
@@ -89,13 +91,45 @@ impl History {
         let acknowledged = |number: &usize| operations[*number].outcome == Outcome::Ok;
         let returns = (0..operations.len()).filter(acknowledged).map(Moment::ret);
         let moments = calls.chain(returns).collect();
-        History { operations, moments, without_time: true }
+        History { without_time: true, ..History::of(operations, moments) }
     }
 
     /// Changes each operation. Its outcome and its place must stay.
     pub(super) fn map(mut self, change: impl FnMut(&mut Operation)) -> History {
         self.operations.iter_mut().for_each(change);
         self
+    }
+
+    pub(super) fn with_operations_of(self, other: History) -> History {
+        History { operations: other.operations, moments: other.moments, ..self }
+    }
+
+    pub(super) fn with_note(mut self, note: String) -> History {
+        self.notes.push(note);
+        self
+    }
+
+    pub(super) fn with_alternative(self, other: History, question: String) -> History {
+        History { alternative: Some(Box::new((other, question))), ..self }
+    }
+
+    /// Changes the history and its alternative.
+    pub(super) fn in_each_reading(mut self, change: impl Fn(History) -> History) -> History {
+        let alternative = self.alternative.take().map(|other| Box::new((change(other.0), other.1)));
+        History { alternative, ..change(self) }
+    }
+
+    /// What the reader of a verdict should know about how the file was read.
+    #[must_use]
+    pub fn notes(&self) -> &[String] {
+        &self.notes
+    }
+
+    /// Another way to read the same file, if the file leaves the order of events or the meaning of an outcome open.
+    /// A verdict is certain only if both get it. The text is the error for when they do not.
+    #[must_use]
+    pub fn alternative(&self) -> Option<(&History, &str)> {
+        self.alternative.as_deref().map(|(other, question)| (other, question.as_str()))
     }
 
     /// Whether the history tells which operations ended before others began. A log of completed transactions does
@@ -147,6 +181,11 @@ pub struct HistoryBuilder {
 }
 
 impl HistoryBuilder {
+    /// A builder that accepts decreasing times.
+    pub(super) fn with_any_times() -> HistoryBuilder {
+        HistoryBuilder { order: Order { last: None, any_times: true }, ..Default::default() }
+    }
+
     /// Gives the client a name for messages.
     pub(super) fn name(&mut self, process: u64, name: &Text) {
         self.clients.entry(process).or_insert_with(|| name.clone());
@@ -222,14 +261,15 @@ impl HistoryBuilder {
 
 /// Checks that times and indexes increase.
 #[derive(Debug, Default)]
-struct Order {
+pub(crate) struct Order {
     last: Option<(u64, Nanos)>,
+    any_times: bool,
 }
 
 impl Order {
-    fn check(&mut self, event: &Event) -> Result<(), Dishonest> {
+    pub(crate) fn check(&mut self, event: &Event) -> Result<(), Dishonest> {
         if let Some((index, time)) = self.last {
-            if event.time < time {
+            if event.time < time && !self.any_times {
                 return Err(Dishonest::TimeBackwards { before: time, now: event.time });
             }
             if event.index <= index {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Event, Nanos};
+use super::Event;
 
 /// The most events that wait for a missing index. It may never come: some files hold a part of a history.
 const WINDOW: usize = 10_000;
@@ -14,7 +14,6 @@ pub(super) struct Queue {
     waiting: BTreeMap<u64, Option<(u64, Event)>>,
     /// The index after the last event that left.
     next: u64,
-    time: Nanos,
 }
 
 impl Queue {
@@ -23,7 +22,6 @@ impl Queue {
         let is_next = self.waiting.is_empty() && event.index == self.next;
         if is_next || event.index < self.next || self.waiting.contains_key(&event.index) {
             self.next = self.next.max(event.index.saturating_add(1));
-            self.time = event.time;
             return Some(event);
         }
         self.waiting.insert(event.index, Some((line, event)));
@@ -43,11 +41,8 @@ impl Queue {
                 return None;
             }
             self.next = self.next.max(first.saturating_add(1));
-            if let Some((line, mut event)) = self.waiting.remove(&first)? {
-                // The index gives the order, not the time.
-                event.time = event.time.max(self.time);
-                self.time = event.time;
-                return Some((line, event));
+            if let Some(waited) = self.waiting.remove(&first)? {
+                return Some(waited);
             }
         }
     }

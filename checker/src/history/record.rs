@@ -4,10 +4,31 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use serde::de::{Deserialize, Deserializer, Error, IgnoredAny, MapAccess, Visitor};
+use serde::de::{Deserialize, Deserializer, Error, MapAccess, Visitor};
 
 use super::edn::Form;
+use super::number::Stamp;
+use super::operation_record::spelled;
+use super::renames::{IGNORE, Renames, flag};
+use super::vocabulary::{self, Role};
 use super::{EventType, Malformed, Value};
+
+/// The fields of a record, with their names as the file spells them.
+pub(super) type Fields<'a> = Vec<(Cow<'a, str>, Form)>;
+
+/// The fields of a map: keys and values, alternating.
+pub(super) fn pairs(forms: Vec<Form>) -> Fields<'static> {
+    let (mut fields, mut forms) = (Vec::with_capacity(forms.len() / 2), forms.into_iter());
+    while let (Some(key), Some(found)) = (forms.next(), forms.next()) {
+        if let Form::Text(name) | Form::Keyword(name) = key {
+            fields.push((name.into(), found));
+        }
+    }
+    fields
+}
+
+/// The numbers of clients with names start here.
+pub(super) const NAMED: u64 = 1 << 63;
 
 /// The client of an event.
 #[derive(Clone, Debug, PartialEq)]
@@ -20,10 +41,14 @@ pub(super) enum Client {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Record {
     pub(super) index: Option<u64>,
-    pub(super) time: Option<u64>,
+    pub(super) time: Option<Stamp>,
+    /// The name of the time, unless it is `time`.
+    pub(super) time_field: Option<String>,
     pub(super) process: Option<Client>,
     pub(super) kind: Option<EventType>,
     pub(super) f: String,
+    /// Whether the operation is an increment, which needs no value.
+    adds_one: bool,
     pub(super) key: Option<Value>,
     /// Not converted yet: the nemesis of Jepsen has values that no client has.
     pub(super) value: Option<Form>,
@@ -34,7 +59,7 @@ pub(super) struct Record {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Field {
+enum Field {
     Index,
     Time,
     Process,
@@ -47,7 +72,7 @@ pub(super) enum Field {
 }
 
 impl Field {
-    pub(super) const ALL: [(&'static str, Field); 9] = [
+    const ALL: [(&'static str, Field); 9] = [
         ("index", Field::Index),
         ("time", Field::Time),
         ("process", Field::Process),
@@ -60,7 +85,7 @@ impl Field {
     ];
 
     /// Programs and spreadsheets also write `Type` or `TYPE`.
-    pub(super) fn named(name: &str) -> Option<Field> {
+    fn named(name: &str) -> Option<Field> {
         let name = name.trim().trim_start_matches(':');
         let found = Field::ALL.iter().find(|(known, _)| name.eq_ignore_ascii_case(known));
         found.map(|(_, field)| *field)
@@ -68,13 +93,83 @@ impl Field {
 }
 
 impl Record {
-    pub(super) fn set(&mut self, field: Field, found: Form) -> Result<(), Malformed> {
+    pub(super) fn of(fields: Fields<'_>, renames: &Renames) -> Result<Record, Malformed> {
+        let (mut record, mut seen, mut later) = (Record::default(), 0_u16, Vec::new());
+        for (name, found) in fields {
+            match (renames.field(&name), Field::named(&name)) {
+                (Some(IGNORE), _) => {}
+                (None, Some(field)) if seen & 1 << field as u16 != 0 => {
+                    return Err(Malformed::Json(format!("duplicate field `{name}`")));
+                }
+                (None, Some(field)) => {
+                    seen |= 1 << field as u16;
+                    record.set(field, &name, found, renames)?;
+                }
+                (renamed, _) => later.push((renamed.and_then(Field::named), name, found)),
+            }
+        }
+        // A renamed field wins over one of the standard name, and that over other spellings.
+        later.sort_by_key(|(renamed, ..)| renamed.is_none());
+        let mut client: Option<Cow<'_, str>> = None;
+        for (renamed, name, found) in later {
+            let field = renamed.or_else(|| record.spelled_otherwise(&name, &found, renames));
+            match (field, &client) {
+                (Some(Field::Value), _) if found == Form::Nil && record.value.is_some() => {}
+                (Some(field), _) => {
+                    record.set(field, &name, found, renames)?;
+                    if field == Field::Process && renamed.is_none() {
+                        client = Some(name);
+                    }
+                }
+                (None, Some(first)) if Role::of(&name) == Some(Role::Client) => {
+                    let problem = format!("both `{first}` and `{name}` may be the client");
+                    let fix = format!("choose one, as with {}", flag(&name, "process"));
+                    return Err(Malformed::unclear(problem, fix));
+                }
+                (None, _) => record.unknown.push(name.into_owned()),
+            }
+        }
+        if record.adds_one && record.value.as_ref().is_none_or(|value| *value == Form::Nil) {
+            let may_be_amount = |name: &String| Role::of(name).is_none_or(Role::is_argument);
+            record.value = (!record.unknown.iter().any(may_be_amount)).then_some(Form::Int(1));
+        }
+        Ok(record)
+    }
+
+    /// The missing field for which this is another usual name.
+    fn spelled_otherwise(&self, name: &str, found: &Form, renames: &Renames) -> Option<Field> {
+        let is_operation = |f| vocabulary::is_operation(&renames.standard_operation(f));
+        let is_call = self.kind == Some(EventType::Invoke);
+        match Role::of(name)? {
+            Role::Client if self.process.is_none() => Some(Field::Process),
+            Role::Time if self.time.is_none() => Stamp::parse(found, None).map(|_| Field::Time),
+            Role::Name if self.f.is_empty() => {
+                found.name().filter(|f| is_call || is_operation(f)).map(|_| Field::F)
+            }
+            _ => None,
+        }
+    }
+
+    fn set(
+        &mut self,
+        field: Field,
+        name: &str,
+        found: Form,
+        renames: &Renames,
+    ) -> Result<(), Malformed> {
         match field {
             Field::Index => self.index = natural("an `index` from 0", &found)?,
-            Field::Time => self.time = time(&found)?,
+            Field::Time => {
+                self.time_field = (name != "time").then(|| name.to_owned());
+                self.time = time(&found, self.time_field.as_deref().and_then(vocabulary::unit))?;
+            }
             Field::Process => self.process = client(found)?,
-            Field::Type => self.kind = Some(event_type(word("a `type`", &found)?)?),
-            Field::F => self.f = word("the name of an operation as `f`", &found)?.to_owned(),
+            Field::Type => self.kind = Some(event_type(&word("a `type`", &found)?, renames)?),
+            Field::F => {
+                let f = word("the name of an operation as `f`", &found)?;
+                self.f = renames.operation(&f).into_owned();
+                self.adds_one = self.f == "add" && vocabulary::increments(&f);
+            }
             Field::Key => self.key = Some(found.value()?).filter(|key| !key.is_nil()),
             Field::Value => self.value = Some(found),
             // In the words of the client, which are not always text.
@@ -83,24 +178,10 @@ impl Record {
         }
         Ok(())
     }
-
-    /// The record of an operation map.
-    pub(super) fn of(form: Form) -> Result<Record, Malformed> {
-        let Form::Map(forms) = form else { return Err(Malformed::expected("a map", form.kind())) };
-        let (mut record, mut forms) = (Record::default(), forms.into_iter());
-        while let (Some(key), Some(found)) = (forms.next(), forms.next()) {
-            match key.name().map(|name| (name, Field::named(name))) {
-                Some((_, Some(field))) => record.set(field, found)?,
-                Some((name, None)) => record.unknown.push(name.to_owned()),
-                None => {}
-            }
-        }
-        Ok(record)
-    }
 }
 
-fn event_type(name: &str) -> Result<EventType, Malformed> {
-    let word = name.trim().trim_start_matches(':');
+fn event_type(name: &str, renames: &Renames) -> Result<EventType, Malformed> {
+    let word = renames.outcome(name.trim().trim_start_matches(':'));
     let known = [
         ("invoke", EventType::Invoke),
         ("ok", EventType::Ok),
@@ -108,12 +189,18 @@ fn event_type(name: &str) -> Result<EventType, Malformed> {
         ("info", EventType::Info),
     ];
     let found = known.into_iter().find(|(known, _)| word.eq_ignore_ascii_case(known));
-    let refuse = || Malformed::unexpected("the `type` invoke, ok, fail or info", name);
-    found.map(|(_, kind)| kind).ok_or_else(refuse)
+    found.map(|(_, kind)| kind).ok_or_else(|| {
+        Malformed::unclear(
+            format!("expected the `type` invoke, ok, fail or info, found `{name}`"),
+            format!("say which it is with {}", flag(word, "TYPE")),
+        )
+    })
 }
 
-fn word<'f>(expected: &'static str, form: &'f Form) -> Result<&'f str, Malformed> {
-    form.name().ok_or_else(|| Malformed::expected(expected, form.kind()))
+/// A name, or the number that stands for one.
+fn word<'f>(expected: &'static str, form: &'f Form) -> Result<Cow<'f, str>, Malformed> {
+    let word = form.name().map(Cow::Borrowed).or_else(|| spelled(form).map(Cow::Owned));
+    word.ok_or_else(|| Malformed::expected(expected, form.kind()))
 }
 
 fn natural(expected: &'static str, form: &Form) -> Result<Option<u64>, Malformed> {
@@ -130,21 +217,16 @@ fn natural(expected: &'static str, form: &Form) -> Result<Option<u64>, Malformed
     }
 }
 
-/// Times appear in messages alone, and tell whether the events are in order. So a rounded one does no harm.
-fn time(form: &Form) -> Result<Option<u64>, Malformed> {
-    let fraction = match form {
-        Form::Other(text) | Form::Text(text) => text.trim().parse::<f64>().ok(),
-        Form::Int(time) => return Ok(Some(u64::try_from(*time).unwrap_or(0))),
-        _ => None,
+fn time(form: &Form, unit: Option<u8>) -> Result<Option<Stamp>, Malformed> {
+    let refuse = || {
+        let found = spelled(form).unwrap_or_else(|| form.kind().to_owned());
+        Malformed::unexpected("a `time` in nanoseconds", &found)
     };
-    match fraction {
-        Some(time) => Ok(Some(time as u64)),
-        None => natural("a `time` in nanoseconds", form),
-    }
+    (*form != Form::Nil).then(|| Stamp::parse(form, unit).ok_or_else(refuse)).transpose()
 }
 
 /// A client is a number or a name; `"3"` is the client 3.
-fn client(form: Form) -> Result<Option<Client>, Malformed> {
+pub(super) fn client(form: Form) -> Result<Option<Client>, Malformed> {
     const EXPECTED: &str = "a `process`: a number from 0, or a name";
     Ok(match form {
         Form::Text(name) | Form::Keyword(name) if name.trim().parse::<u64>().is_err() => {
@@ -162,42 +244,30 @@ fn told(value: Value) -> Option<String> {
     }
 }
 
-/// Reads a JSON object.
-impl<'de> Deserialize<'de> for Record {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Record, D::Error> {
-        struct Object;
+/// A JSON object.
+pub(super) struct Object<'de>(pub(super) Fields<'de>);
 
-        impl<'de> Visitor<'de> for Object {
-            type Value = Record;
+impl<'de> Deserialize<'de> for Object<'de> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Object<'de>, D::Error> {
+        struct Entries;
+
+        impl<'de> Visitor<'de> for Entries {
+            type Value = Object<'de>;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("an event")
             }
 
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Record, A::Error> {
-                let (mut record, mut seen) = (Record::default(), 0_u16);
-                while let Some(Word(name)) = map.next_key()? {
-                    let Some(field) = Field::named(&name) else {
-                        map.next_value::<IgnoredAny>()?;
-                        record.unknown.push(name.into_owned());
-                        continue;
-                    };
-                    if seen & 1 << field as u16 != 0 {
-                        return Err(A::Error::custom(format_args!("duplicate field `{name}`")));
-                    }
-                    seen |= 1 << field as u16;
-                    if field == Field::Type {
-                        let Word(kind) = map.next_value()?;
-                        record.kind = Some(event_type(&kind).map_err(A::Error::custom)?);
-                        continue;
-                    }
-                    record.set(field, map.next_value()?).map_err(A::Error::custom)?;
+            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Object<'de>, A::Error> {
+                let mut fields = Vec::with_capacity(Field::ALL.len());
+                while let Some((Word(name), found)) = map.next_entry()? {
+                    fields.push((name, found));
                 }
-                Ok(record)
+                Ok(Object(fields))
             }
         }
 
-        deserializer.deserialize_map(Object)
+        deserializer.deserialize_map(Entries)
     }
 }
 

@@ -1,7 +1,8 @@
 //! The values that clients of a data store exchange.
 //!
 //! They map to JSON directly: `null`, `true`, `7`, `"x"`, `[…]`. Numbers are 64-bit integers;
-//! fractions and larger integers are rejected, because rounding could make different values equal.
+//! the readers of histories keep decimals and larger integers as text, because rounding could make
+//! different values equal.
 
 use std::fmt;
 use std::ops::Deref;

@@ -12,7 +12,7 @@ use super::search::space::Space;
 use super::story::retell::retell_in;
 use super::{Budget, Retold, Verdict};
 use crate::consistency::{self, Anomaly, Consistency, Finding};
-use crate::history::{Brief, Format, History, Operation, Outcome, Value};
+use crate::history::{Brief, Event, EventType, Format, History, Operation, Outcome, Value};
 use crate::rules::{
     Consensus, Counter, Directory, FencedLock, KeyValue, Log, Membership, Mutex, Namespace,
     NotInModel, PriorityQueue, Queue, Register, Semaphore, Set, Stack, UniqueIds,
@@ -309,8 +309,8 @@ impl FromStr for Kind {
 
 /// What the suggestion of a model depends on: the names of the operations and a few of their
 /// results.
-#[derive(Default)]
-struct Traits {
+#[derive(Clone, Debug, Default)]
+pub struct Traits {
     names: Vec<String>,
     /// A `read` returned a list, or something else than a list or nil.
     lists: bool,
@@ -326,7 +326,9 @@ struct Traits {
 }
 
 impl Traits {
-    fn of(history: &History) -> Traits {
+    /// The traits of a history.
+    #[must_use]
+    pub fn of(history: &History) -> Traits {
         let mut traits = Traits::default();
         for operation in history.operations() {
             traits.called(&operation.f);
@@ -336,6 +338,15 @@ impl Traits {
             }
         }
         traits
+    }
+
+    /// Adds the next event.
+    pub fn note(&mut self, event: &Event) {
+        match event.kind {
+            EventType::Invoke => self.called(&event.f),
+            EventType::Ok => self.returned(&event.f, &event.value),
+            EventType::Fail | EventType::Info => {}
+        }
     }
 
     fn called(&mut self, f: &str) {
@@ -368,7 +379,8 @@ impl Traits {
     }
 
     /// Suggests a model for a history in this format.
-    fn suggest(&self, format: Format) -> Option<Kind> {
+    #[must_use]
+    pub fn suggest(&self, format: Format) -> Option<Kind> {
         let has = |f: &str| self.has(f);
         let any = |names: &[&str]| names.iter().any(|f| has(f));
         let is_jepsens = matches!(format, Format::Edn | Format::HistoryTxt);
@@ -420,6 +432,18 @@ impl Traits {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn events_suggest_a_model_one_by_one() {
+        let mut traits = Traits::default();
+        let mut suggest = |kind, f, value| {
+            traits.note(&crate::testing::event(0, 0, kind, f, value));
+            traits.suggest(Format::JsonLines)
+        };
+        suggest(EventType::Invoke, "add", Value::Int(1));
+        assert_eq!(suggest(EventType::Invoke, "read", Value::Nil), Some(Kind::Counter));
+        assert_eq!(suggest(EventType::Ok, "read", Value::list([])), Some(Kind::Set));
+    }
 
     #[test]
     fn every_name_reads_back() {

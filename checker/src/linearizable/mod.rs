@@ -28,6 +28,7 @@
 mod check;
 mod duplicates;
 mod kind;
+mod online;
 mod remark;
 mod search;
 mod shortcuts;
@@ -35,7 +36,8 @@ mod story;
 mod verdict;
 
 pub use check::{Budget, check};
-pub use kind::{Kind, UnknownModel};
+pub use kind::{Kind, Traits, UnknownModel};
+pub use online::{FollowError, Online, OnlineError, Refuted, Standing};
 pub use search::partition::{Partition, partitions};
 pub(crate) use search::space::{Code, Make, Need, Space, StateId};
 pub(crate) use story::retell::retell;

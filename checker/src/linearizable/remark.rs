@@ -1,7 +1,9 @@
 //! What a verdict does not say, although its reader has to know it.
 
+use rustc_hash::FxHashSet;
+
 use super::{Budget, Cause, Kind, Verdict, Violation};
-use crate::history::{Bare, Brief, History, Operation, Outcome, Value};
+use crate::history::{Bare, Brief, History, Operation, Outcome, Value, brief_elements};
 
 impl Kind {
     /// Remarks on the verdict that [`check`](Kind::check) gave, each in a sentence.
@@ -9,6 +11,9 @@ impl Kind {
     pub fn remarks(self, history: &History, verdict: &Verdict, budget: &Budget<'_>) -> Vec<String> {
         let remarks = match verdict {
             Verdict::Valid(_) if self == Kind::Knossos => vec![nil_decides(history, budget)],
+            Verdict::Invalid(why) if self == Kind::Queue => {
+                vec![lost(history, why), looks_alike(history, why)]
+            }
             Verdict::Invalid(why) => {
                 vec![looks_alike(history, why), starts_with(self, history, why, budget)]
             }
@@ -32,6 +37,30 @@ fn nil_decides(history: &History, budget: &Budget<'_>) -> Option<String> {
          this is a violation: {}. Check it with `--model cas-register`",
         why.sentence
     ))
+}
+
+/// The elements that were enqueued before the queue was found empty, and never dequeued.
+fn lost(history: &History, why: &Violation) -> Option<String> {
+    let all = history.operations().iter().filter(|one| one.key == why.operation.key);
+    let dequeues = all.clone().filter(|one| matches!(one.f.as_str(), "dequeue" | "deq"));
+    if dequeues.clone().any(|one| one.outcome == Outcome::Info) {
+        return None;
+    }
+    let dequeues = dequeues.filter(|one| one.outcome == Outcome::Ok);
+    let empty = dequeues.clone().rfind(|one| one.output.is_nil())?;
+    let taken: FxHashSet<&Value> = dequeues.map(|one| &one.output).collect();
+    let enqueues = all.filter(|one| matches!(one.f.as_str(), "enqueue" | "enq"));
+    let earlier = enqueues
+        .filter(|one| one.outcome == Outcome::Ok && one.complete_index < Some(empty.invoke_index));
+    let lost: Vec<&Value> =
+        earlier.map(|one| &one.input).filter(|it| !taken.contains(it)).collect();
+    let verb = if lost.len() == 1 { "is" } else { "are" };
+    (!lost.is_empty()).then(|| {
+        let lost = brief_elements(lost.into_iter());
+        format!(
+            "{lost} {verb} lost: enqueued and never dequeued, although the queue was empty later"
+        )
+    })
 }
 
 /// Whether a value was written as a number and read as text, or the other way round.

@@ -65,6 +65,8 @@ pub enum Reason {
         /// How many are supported.
         limit: usize,
     },
+    /// The object of an operation showed only in its result. No check gives up for this reason any more.
+    LatePartition,
 }
 
 impl Verdict {
@@ -127,6 +129,9 @@ impl fmt::Display for Reason {
             Reason::Configurations { limit } => write!(f, "more than {limit} configurations"),
             Reason::Bytes { limit } => write!(f, "more than {limit} bytes of memory"),
             Reason::Unconfirmed => f.write_str("a violation was found but could not be confirmed"),
+            Reason::LatePartition => {
+                f.write_str("only its result names the object of an operation")
+            }
             Reason::Time => f.write_str("the time was up"),
             Reason::Concurrency { pending, limit } => {
                 write!(

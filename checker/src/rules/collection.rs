@@ -2,7 +2,7 @@
 //! next, and in the operations' names.
 
 use super::{Hint, Makes, Needs, NotInModel, Rules, result_of};
-use crate::history::{Brief, Operation, Value, brief_elements};
+use crate::history::{Brief, Operation, Value, brief_elements, is_decimal};
 
 /// A FIFO queue, initially empty: `enqueue`, `dequeue`, and `peek`, which returns the next element
 /// without removing it. `dequeue` and `peek` return nil if the queue is empty.
@@ -57,6 +57,10 @@ macro_rules! collection_model {
             }
 
             fn action(&self, operation: &Operation) -> Result<CollectionAction, NotInModel> {
+                if $discipline == Discipline::Priority && is_decimal(&operation.input) {
+                    let reason = "decimals would be ordered as text: scale them to integers";
+                    return Err(NotInModel::new("priority-queue", operation, reason));
+                }
                 $discipline.names().action(operation)
             }
 

@@ -3,7 +3,8 @@
 use super::{Hint, Makes, Needs, NotInModel, Rules, result_of};
 use crate::history::{Operation, Value};
 
-/// A counter, initially 0: `add` takes an integer, `read` returns the sum.
+/// A counter, initially 0: `add` takes an integer, `read` returns the sum. Nil is 0: the counter
+/// does not exist yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counter;
 
@@ -33,6 +34,7 @@ impl Rules for Counter {
             ("add", _, _) => refuse("add takes an integer"),
             ("read", _, None) => Ok(CounterAction::Nothing),
             ("read", _, Some(Value::Int(sum))) => Ok(CounterAction::Read(*sum)),
+            ("read", _, Some(Value::Nil)) => Ok(CounterAction::Read(0)),
             ("read", _, Some(_)) => refuse("read returns an integer"),
             _ => refuse("expected add or read"),
         }

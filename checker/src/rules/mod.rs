@@ -9,6 +9,7 @@
 //! prunes its search with them. A wrong fact makes verdicts wrong, so this trait is for the built-in models
 //! alone, and `tests/hints.rs` compares them with the steps. For any other object there is [`Model`](crate::Model).
 
+mod audit;
 mod collection;
 mod consensus;
 mod counter;
@@ -26,6 +27,7 @@ use std::hash::Hash;
 
 use thiserror::Error;
 
+pub use audit::audit_hints;
 pub use collection::{CollectionAction, Discipline, PriorityQueue, Queue, Stack};
 pub use consensus::{Consensus, ConsensusAction};
 pub use counter::{Counter, CounterAction};

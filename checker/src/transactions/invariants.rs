@@ -9,7 +9,7 @@ use std::str::FromStr;
 use thiserror::Error;
 
 use super::log::parts;
-use crate::history::{Bare, Brief, By, History, Operation, Outcome, Value};
+use crate::history::{Bare, Brief, By, History, Operation, Outcome, Value, is_decimal};
 
 /// What transactions must not change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -66,6 +66,12 @@ impl Invariant {
         match self {
             Invariant::Bank { debts } => {
                 let known = known.filter(|one| one.f.as_str() != TRANSFER);
+                let accounts = known.clone().filter_map(|one| one.output.as_list()).flatten();
+                if accounts.filter_map(Value::as_pair).any(|(_, balance)| is_decimal(balance)) {
+                    return Err(NothingRead(
+                        "balances that can be added up: scale decimals to integers",
+                    ));
+                }
                 let reads: Vec<_> = known.filter_map(|one| Some((one, balances(one)?))).collect();
                 if reads.is_empty() {
                     return Err(NothingRead("the balances of accounts"));

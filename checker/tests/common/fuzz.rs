@@ -5,29 +5,29 @@ use std::any::type_name;
 use std::io::BufReader;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use chaos_checker::history::{Events, Format};
+use chaos_checker::history::{Events, Format, Renames, read_renamed};
 use chaos_checker::rules::{
     Consensus, Counter, FencedLock, KeyValue, Log, Mutex, Namespace, PriorityQueue, Queue,
-    Register, Semaphore, Set, Stack, UniqueIds,
+    Register, Semaphore, Set, Stack, UniqueIds, audit_hints,
 };
 use chaos_checker::{
     Budget, Consistency, Event, EventType, History, HistoryError, Kind, Nanos, Operation, Outcome,
     Rules, Value, check_consistency, read, write_jsonl,
 };
 
-use super::audit::audit_hints;
 use super::models;
 
 /// The name of a target, and its function.
 pub type Target = (&'static str, fn(&[u8]));
 
-pub const TARGETS: [Target; 7] = [
+pub const TARGETS: [Target; 8] = [
     ("json_lines", json_lines),
     ("jepsen_edn", |bytes| read_format(Format::Edn, bytes)),
     ("jepsen_json", |bytes| read_format(Format::Json, bytes)),
     ("etcd_log", |bytes| read_format(Format::EtcdLog, bytes)),
     ("intervals", |bytes| read_format(Format::Intervals, bytes)),
     ("any_format", any_format),
+    ("operations", operations),
     ("checker", checker),
 ];
 
@@ -77,6 +77,23 @@ fn any_format(bytes: &[u8]) {
             assert!(message.len() < 1_000, "a message of {} bytes", message.len());
         }
         (one, other) => panic!("{one:?}, but with a small buffer {other:?}"),
+    }
+}
+
+/// A history that was ordered by its times is well-formed in each of its readings.
+fn operations(bytes: &[u8]) {
+    any_format(bytes);
+    let mut renames = Renames::standard();
+    for rename in ["incr=add", "who=process", "503=info"] {
+        renames.add(rename).expect("a rename");
+    }
+    let Ok((_, history)) = read_renamed(bytes, &renames) else { return };
+    for history in history.alternative().map(|(other, _)| other).into_iter().chain([&history]) {
+        assert!(history.operations().is_sorted_by(|a, b| a.invoke_index < b.invoke_index));
+        for one in history.operations().iter().filter(|one| one.outcome == Outcome::Ok) {
+            assert!(one.complete_index > Some(one.invoke_index), "{one}");
+        }
+        check_with_all_models(history);
     }
 }
 

@@ -2,7 +2,6 @@
 
 #![allow(dead_code, unreachable_pub, reason = "each binary uses a part")]
 
-pub mod audit;
 pub mod fuzz;
 pub mod hard;
 pub mod models;

@@ -6,9 +6,10 @@ use super::{
     Answer, Model, Object, Options, Promise, budget, detect, report, source, unknown, worse,
 };
 use crate::cli::exit::{Blame, ExitCode, Failure};
+use crate::cli::say::say;
 use crate::memory;
 use anyhow::Context;
-use chaos_checker::history::Events;
+use chaos_checker::history::{Events, Renames};
 use chaos_checker::{Event, EventType, Format, History, HistoryBuilder, Kind, Nanos, Value};
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -53,7 +54,7 @@ pub(super) fn check(
     let (expired, progress) = (|| start.elapsed() > options.limit, Progress::default());
     let mut found: Option<(Kind, Answer)> = None;
     let file = source::open(path, &progress).with_context(|| path.display().to_string());
-    let Some(parts) = deal(file.usage()?, parts) else { return Ok(None) };
+    let Some(parts) = deal(file.usage()?, parts, &options.renames) else { return Ok(None) };
     for part in parts {
         if let Some((kind, _)) = found.as_ref().filter(|_| expired()) {
             found = Some((*kind, unknown(&"the time was up")));
@@ -81,19 +82,22 @@ pub(super) fn check(
             break;
         }
     }
-    let told = |(kind, answer)| report(path, kind, Promise::Linearizable, start, answer);
-    found.map(told).transpose()
+    let Some((kind, answer)) = found else { return Ok(None) };
+    let (code, text) = report(path, kind, Promise::Linearizable, start, answer);
+    say(&text)?;
+    Ok(Some(code))
 }
 
 fn hash(key: &Value) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(key)
 }
 
-/// Deals the events to so many files. `None` if an operation has no key, there is no room, or the history has
-/// a mistake, which reading it whole reports.
-fn deal(file: impl BufRead, parts: u64) -> Option<Vec<File>> {
+/// Deals the events to so many files. `None` if an operation has no key, there is no room, or the history
+/// must be sorted or has an error, which reading it whole reports.
+fn deal(file: impl BufRead, parts: u64, renames: &Renames) -> Option<Vec<File>> {
     let files = (0..parts).map(|_| tempfile::tempfile().ok().map(BufWriter::new));
-    let (mut files, mut events) = (files.collect::<Option<Vec<_>>>()?, Events::new(file));
+    let mut files = files.collect::<Option<Vec<_>>>()?;
+    let mut events = Events::renamed(file, renames.clone());
     // The part of each client's open operation: completions need no key.
     let mut open: BTreeMap<u64, u64> = BTreeMap::new();
     for number in 0_u64.. {
@@ -150,7 +154,7 @@ mod tests {
         ]
         .concat();
         for (key, expected, event) in [("x", "put x 1", 2), ("y", "get y → 7", 3)] {
-            let mut parts = deal(text.as_bytes(), 64).unwrap();
+            let mut parts = deal(text.as_bytes(), 64, &Renames::default()).unwrap();
             let history = collect(parts.remove((hash(&key.into()) % 64) as usize)).unwrap();
             let [operation] = history.operations() else { panic!("{key}") };
             assert_eq!(
@@ -163,6 +167,12 @@ mod tests {
             &line(3, "invoke", "get", r#","key":"x""#),
             &line(3, "invoke", "get", r#","key":"y""#),
         ];
-        assert!(deal(twice.concat().as_bytes(), 64).is_none());
+        assert!(deal(twice.concat().as_bytes(), 64, &Renames::default()).is_none());
+        // Each part alone would be in order.
+        let by_thread = [
+            line(1, "invoke", "get", r#","key":"x","time":5"#),
+            line(2, "invoke", "get", r#","key":"y","time":4"#),
+        ];
+        assert!(deal(by_thread.concat().as_bytes(), 64, &Renames::default()).is_none());
     }
 }

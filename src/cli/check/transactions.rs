@@ -1,7 +1,7 @@
 //! Checks histories of transactions: their isolation, or an invariant.
 
-use super::{Answer, Promise, print, unknown, valid, violated, worse};
-use crate::cli::exit::{Blame, ExitCode, Failure};
+use super::{Answer, Promise, headed, unknown, valid, violated};
+use crate::cli::exit::{Blame, Failure};
 use anyhow::{Context, anyhow};
 use chaos::plan::{Plan, Property};
 use chaos_checker::transactions::{
@@ -57,7 +57,7 @@ impl Subject {
         isolation.or_else(|| Invariant::detect(history).map(Subject::Invariant))
     }
 
-    /// Judges a history and prints the verdict for each level.
+    /// Judges a history at each level.
     pub(super) fn check(
         self,
         path: &Path,
@@ -65,22 +65,22 @@ impl Subject {
         levels: &[Wanted],
         limit: Duration,
         start: Instant,
-    ) -> Result<ExitCode, Failure> {
+    ) -> Result<Vec<Answer>, Failure> {
         let expired = || start.elapsed() > limit;
         let budget = Budget { expired: &expired, ..Budget::default() };
         let place = || path.display().to_string();
-        let say = |said: &str, answer| print(path, said, &self.to_string(), start, answer);
+        let say = |said: &str, answer| headed(path, said, &self.to_string(), start, answer);
         match self {
             Subject::Invariant(invariant) => {
-                match invariant.check(history).with_context(place).usage()? {
+                Ok(vec![match invariant.check(history).with_context(place).usage()? {
                     None => say("valid", valid()),
                     Some(breach) => say("NOT valid", violated(&format!("{breach}\n"))),
-                }
+                }])
             }
             Subject::Isolation(workload) => {
                 let isolation = check_transactions(history, workload, &budget);
                 let isolation = isolation.with_context(place).usage()?;
-                levels.iter().try_fold(ExitCode::Valid, |worst, level| {
+                let verdicts = levels.iter().map(|level| {
                     let (said, answer) = match level {
                         Wanted::Isolation(level) => judged(&isolation, *level),
                         Wanted::Sessions(level) => {
@@ -88,8 +88,9 @@ impl Subject {
                             kept_in_sessions(*level, kept.with_context(place).usage()?)
                         }
                     };
-                    Ok(worse(worst, say(&said, answer)?))
-                })
+                    Ok(say(&said, answer))
+                });
+                verdicts.collect()
             }
         }
     }

@@ -1,0 +1,73 @@
+//! Jepsen's `drain` dequeues until the queue is empty, and returns the list of what it got. It is read as those
+//! dequeues.
+
+use std::collections::BTreeMap;
+
+use super::timeline::arrange;
+use super::{History, Operation, Outcome, Value};
+
+/// Replaces each `drain` of a queue with dequeues.
+pub(super) fn expand(history: History) -> History {
+    let all = history.operations();
+    if !all.iter().any(is_drain) || !all.iter().any(|one| matches!(&*one.f, "enqueue" | "enq")) {
+        return history;
+    }
+    let mut left = left_over(all);
+    let (mut operations, mut events, mut overlaps) = (Vec::new(), Vec::new(), false);
+    for one in all {
+        let results = match one.outcome {
+            _ if !is_drain(one) => None,
+            Outcome::Ok => Some([drained(one), &[Value::Nil]].concat()),
+            Outcome::Fail => Some(vec![Value::Nil]),
+            // It may have taken all that was never seen. Later ones could take no more.
+            Outcome::Info => Some(vec![Value::Nil; left.remove(&one.key).unwrap_or(0)]),
+        };
+        // If nothing happens meanwhile, the dequeues can follow each other. Otherwise that would also order them
+        // among the other operations, which the file does not.
+        let is_alone = one.complete_index == Some(one.invoke_index + 1);
+        overlaps |= !is_alone && results.is_some() && !drained(one).is_empty();
+        let dequeue =
+            |output| Operation { f: "dequeue".into(), input: Value::Nil, output, ..one.clone() };
+        let parts =
+            results.map_or_else(|| vec![one.clone()], |all| all.into_iter().map(dequeue).collect());
+        for part in parts {
+            let number = operations.len();
+            events.push((one.invoke_index, number, false));
+            let ret = one.complete_index.map(|ret| if is_alone { one.invoke_index } else { ret });
+            events.extend(ret.map(|ret| (ret, number, true)));
+            operations.push(part);
+        }
+    }
+    events.sort_unstable();
+    let events = events.into_iter().map(|(_, number, is_return)| (number, is_return));
+    let expanded = history.with_operations_of(arrange(operations, events));
+    match overlaps {
+        true => expanded.with_note(
+            "the order within a `drain` that overlaps other operations is not checked".to_owned(),
+        ),
+        false => expanded,
+    }
+}
+
+fn is_drain(one: &Operation) -> bool {
+    one.f == "drain" && (one.output.is_nil() || one.output.as_list().is_some())
+}
+
+fn drained(one: &Operation) -> &[Value] {
+    one.output.as_list().unwrap_or_default()
+}
+
+/// How many elements of each queue may have been enqueued and were never returned.
+fn left_over(all: &[Operation]) -> BTreeMap<&Option<Value>, usize> {
+    let mut counts = BTreeMap::<_, (usize, usize)>::new();
+    for one in all.iter().filter(|one| one.outcome != Outcome::Fail) {
+        let (added, taken) = counts.entry(&one.key).or_default();
+        match one.f.as_str() {
+            "enqueue" | "enq" => *added += 1,
+            "dequeue" | "deq" => *taken += usize::from(!one.output.is_nil()),
+            "drain" => *taken += drained(one).len(),
+            _ => {}
+        }
+    }
+    counts.into_iter().map(|(key, (added, taken))| (key, added.saturating_sub(taken))).collect()
+}

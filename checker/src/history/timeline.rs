@@ -1,0 +1,195 @@
+//! Orders operations by their timestamps, for files whose lines are not in real-time order.
+//!
+//! Equal times of different clients prove no order, so those operations are concurrent, as in Porcupine. A client's
+//! own operations keep their order. If several clients return and call at the same time, a single order of events
+//! can express that for only one of them; the history then gets a note.
+
+use std::collections::BTreeMap;
+
+use super::number::{Scale, Stamp};
+use super::{History, HistoryError, Malformed, Moment, Operation, Outcome};
+
+/// An operation with the ticks of its call and of its return. One of unknown outcome has no return.
+#[derive(Clone, Debug)]
+pub(super) struct Timed {
+    pub(super) operation: Operation,
+    pub(super) call: i128,
+    pub(super) ret: Option<i128>,
+}
+
+impl Timed {
+    fn span(&self) -> (i128, i128) {
+        (self.call, self.ret.unwrap_or(self.call).max(self.call))
+    }
+}
+
+/// The history of operations in the order of a file.
+pub(super) fn sort(mut all: Vec<Timed>) -> History {
+    let (mut last, mut unsorted) = (BTreeMap::new(), BTreeMap::new());
+    for timed in &all {
+        let before = last.insert(timed.operation.process, timed.span());
+        *unsorted.entry(timed.operation.process).or_default() |= before > Some(timed.span());
+    }
+    all.sort_by_key(Timed::span);
+    let (owners, tied) = owners_of_ties(&all, &unsorted);
+    let mut events = Vec::with_capacity(2 * all.len());
+    for (number, timed) in all.iter().enumerate() {
+        let (call, ret) = timed.span();
+        // At one time: the calls, then the owner's events in its order, then the returns.
+        let owns = |time| owners.get(&time) == Some(&timed.operation.process);
+        events.push((call, u8::from(owns(call)), number, false));
+        events.extend(timed.ret.map(|_| (ret, 2 - u8::from(owns(ret)), number, true)));
+    }
+    events.sort_unstable();
+    let events = events.into_iter().map(|(_, _, number, is_return)| (number, is_return));
+    let history = arrange(all.into_iter().map(|timed| timed.operation).collect(), events);
+    match tied {
+        0 => history,
+        _ => history.with_note(format!(
+            "the clock is too coarse to order {tied} of the operations after the previous one of \
+             the same client, so a violation between them would be missed: record finer times"
+        )),
+    }
+}
+
+/// For each time at which a client returns and calls again, the client that keeps its order; and how often another
+/// one loses it.
+fn owners_of_ties(all: &[Timed], unsorted: &BTreeMap<u64, bool>) -> (BTreeMap<i128, u64>, usize) {
+    let mut clients = BTreeMap::<u64, Vec<&Timed>>::new();
+    all.iter().for_each(|timed| clients.entry(timed.operation.process).or_default().push(timed));
+    let mut ties = Vec::new();
+    for (process, own) in &clients {
+        let pairs = || own.iter().zip(&own[1..]);
+        // Threads may share the name of a client.
+        let overlaps = pairs().any(|(one, next)| one.span().1 > next.call);
+        let is_shuffled = unsorted[process] && pairs().any(|(one, next)| one.span() == next.span());
+        if !overlaps && !is_shuffled {
+            let tied = pairs().filter(|(one, next)| one.ret == Some(next.call));
+            ties.extend(
+                tied.map(|(one, next)| {
+                    (one.operation.key != next.operation.key, next.call, *process)
+                }),
+            );
+        }
+    }
+    // The order of operations on the same key matters most.
+    ties.sort_unstable();
+    let mut owners = BTreeMap::new();
+    let lost = ties.iter().filter(|(_, time, own)| owners.entry(*time).or_insert(*own) != own);
+    let lost = lost.count();
+    (owners, lost)
+}
+
+/// The history in which the operations are called (`false`) and return (`true`) in this order.
+pub(super) fn arrange(
+    mut operations: Vec<Operation>,
+    events: impl IntoIterator<Item = (usize, bool)>,
+) -> History {
+    let (mut places, mut called, mut moments) = (vec![0; operations.len()], 0, Vec::new());
+    for (index, (number, is_return)) in (0..).zip(events) {
+        let operation = &mut operations[number];
+        if is_return {
+            operation.complete_index = Some(index);
+            moments.extend((operation.outcome == Outcome::Ok).then(|| Moment::ret(places[number])));
+        } else {
+            (operation.invoke_index, operation.complete_index) = (index, None);
+            moments.push(Moment::call(called));
+            (places[number], called) = (called, called + 1);
+        }
+    }
+    operations.sort_unstable_by_key(|operation| operation.invoke_index);
+    History::of(operations, moments)
+}
+
+/// The times of the events of a file without indexes.
+#[derive(Debug, Default)]
+pub(super) struct Timeline {
+    /// By the position of the event, up to the last one that has a time.
+    ticks: Vec<i128>,
+    events: usize,
+    scale: Scale,
+    latest: Option<i128>,
+    /// The first line whose time is earlier than one above it.
+    fall: Option<u64>,
+}
+
+const UNTIMED: i128 = i128::MIN;
+
+/// A return may be stamped this many ticks (0.1 s) before its call: clocks are adjusted.
+const JITTER: i128 = 100_000_000 * 1_000_000_000;
+
+impl Timeline {
+    pub(super) fn push(&mut self, line: u64, stamp: Option<Stamp>) {
+        if let Some(stamp) = stamp {
+            self.ticks.resize(self.events, UNTIMED);
+            self.ticks.push(stamp.ticks);
+            self.scale.note(stamp);
+            self.fall = self.fall.or((Some(stamp.ticks) < self.latest).then_some(line));
+            self.latest = self.latest.max(Some(stamp.ticks));
+        }
+        self.events += 1;
+    }
+
+    fn at(&self, event: u64) -> Option<i128> {
+        self.ticks.get(event as usize).copied().filter(|ticks| *ticks != UNTIMED)
+    }
+
+    fn timed(&self, operation: &Operation) -> Option<Timed> {
+        let ret = match operation.outcome {
+            Outcome::Info => None,
+            Outcome::Ok | Outcome::Fail => Some(self.at(operation.complete_index?)?),
+        };
+        Some(Timed { operation: operation.clone(), call: self.at(operation.invoke_index)?, ret })
+    }
+
+    /// Orders a history that was built line by line. `field` is the file's name for the time.
+    pub(super) fn order(&self, lines: History, field: &str) -> Result<History, HistoryError> {
+        let nanos = |event| self.at(event).map(|ticks| self.scale.nanos(ticks));
+        let lines = lines.map(|one| {
+            one.call = nanos(one.invoke_index).unwrap_or(one.call);
+            one.ret = one.ret.map(|ret| one.complete_index.and_then(nanos).unwrap_or(ret));
+        });
+        let Some(line) = self.fall else { return Ok(lines) };
+        let ignore = super::renames::flag(field, super::renames::IGNORE);
+        let fix = format!("if the lines are in real-time order, add {ignore}");
+        let refuse = |why: &str| {
+            let reason = Malformed::unclear(format!("the time decreases, and {why}"), fix.clone());
+            HistoryError::Malformed { line, reason }
+        };
+        let all = lines.operations().iter().map(|one| self.timed(one)).collect::<Option<Vec<_>>>();
+        let all = all.ok_or_else(|| refuse("the events cannot be sorted, as some have no time"))?;
+        if all.iter().any(|one| one.ret.is_some_and(|ret| one.call - ret >= JITTER)) {
+            return Err(refuse("an operation returns before it is called"));
+        }
+        if is_written_afterwards(&all) {
+            let note = format!("the events were sorted by time, which decreases in line {line}");
+            return Ok(sort(all).with_note(note));
+        }
+        let question = format!(
+            "the time decreases in line {line}, and the order of the lines gives another verdict \
+             than that of the times: if all clients read the same clock, sort the lines by time; {fix}"
+        );
+        Ok(sort(all).with_alternative(lines, question))
+    }
+}
+
+/// Whether the lines certainly say nothing about real time. Then no client's clock goes back, and no operations
+/// overlap in the lines. An early timestamp on a call looks the same, so the times must also show more: a list
+/// client by client whose returns are out of order, or many overlaps.
+fn is_written_afterwards(all: &[Timed]) -> bool {
+    const MANY: usize = 10;
+    let (mut ends, mut by_client, mut previous) = (BTreeMap::new(), true, None);
+    let (mut overlaps, mut latest) = (0, None);
+    for timed in all {
+        let Operation { process, invoke_index, complete_index, .. } = timed.operation;
+        let end = ends.insert(process, timed.span().1);
+        let goes_back = end > Some(timed.call) || timed.ret.is_some_and(|ret| ret < timed.call);
+        if goes_back || complete_index.is_some_and(|index| index != invoke_index + 1) {
+            return false;
+        }
+        by_client &= end.is_none() || previous == Some(process);
+        overlaps += usize::from(latest > Some(timed.call));
+        (previous, latest) = (Some(process), latest.max(timed.ret));
+    }
+    overlaps >= MANY || by_client && !all.iter().filter_map(|timed| timed.ret).is_sorted()
+}
