@@ -60,12 +60,12 @@ pub(super) fn read_csv(
         let is_cas = cells.iter().any(|cell| renames.standard_operation(cell.trim()) == "cas");
         let mut fields = Vec::with_capacity(cells.len());
         for (((name, role), cell), is_quoted) in header.columns.iter().zip(cells).zip(quoted) {
-            let is_data = matches!(
-                role,
-                Some(Role::Value | Role::Input | Role::Output | Role::Expected | Role::New)
-            );
-            let keeps_spaces = is_data && appends_text && !header.is_padded;
-            let cell = if is_quoted && is_data || keeps_spaces { cell } else { unpadded(cell) };
+            let is_data = holds_data(*role);
+            let cell = match (is_data, appends_text) {
+                (true, _) if is_quoted => cell,
+                (true, true) => header.text(cells, cell),
+                _ => unpadded(cell),
+            };
             let form = match role {
                 _ if cell.is_empty() && *role == Some(Role::Expected) => Ok(Form::Nil),
                 _ if cell.is_empty() && matches!(role, Some(Role::Error | Role::Return)) => {
@@ -135,17 +135,33 @@ fn rows(
     }
 }
 
+fn holds_data(role: Option<Role>) -> bool {
+    matches!(role, Some(Role::Value | Role::Input | Role::Output | Role::Expected | Role::New))
+}
+
 struct Header {
     columns: Vec<(String, Option<Role>)>,
-    /// Whether the author puts spaces around cells.
-    is_padded: bool,
 }
 
 impl Header {
     fn of(cells: &StringRecord, renames: &Renames) -> Header {
         let column = |name: &str| (name.to_owned(), column(renames.field(name).unwrap_or(name)));
         let columns = cells.iter().map(unpadded).map(column).collect();
-        Header { columns, is_padded: cells.iter().any(|cell| cell != cell.trim()) }
+        Header { columns }
+    }
+
+    /// The text of a value without quotes. It loses only the padding that the other cells of its row have, too.
+    fn text<'c>(&self, row: &StringRecord, cell: &'c str) -> &'c str {
+        let others = self.columns.iter().zip(row).filter(|((_, role), _)| !holds_data(*role));
+        let others = others.map(|(_, other)| other).filter(|other| !other.trim().is_empty());
+        let is_aligned =
+            others.clone().any(|other| other.ends_with(' ') || other.starts_with("  "));
+        let is_padded = others.clone().any(|other| other.starts_with(' '));
+        match cell.strip_prefix(' ') {
+            _ if is_aligned || is_padded && cell.trim_start().starts_with('"') => unpadded(cell),
+            Some(rest) if is_padded => rest,
+            _ => cell,
+        }
     }
 
     /// Whether another file begins here, with the same columns in any order.
