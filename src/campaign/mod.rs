@@ -39,6 +39,7 @@ pub use replay_command::{ReplayCommand, quoted};
 pub use results::Finished;
 pub use world::WorldNeeds;
 
+use crate::comeback::SavedFailure;
 use crate::event::{CampaignEvent, CampaignStart, RunRecord, ShrunkRun, Sink, WorkloadStart};
 use crate::report::folder::{SHRUNK, link_shrunk, read_failure};
 use crate::report::{
@@ -202,11 +203,11 @@ impl Campaign {
         Ok(Campaign::of(saved.options, source, files, start, BTreeSet::new()))
     }
 
-    /// Repeats a plan as often as the options say.
-    pub fn replay(plan: Plan, options: CampaignOptions) -> Campaign {
+    /// Repeats a plan as often as the options say. `changes` are those of a saved exact run's inputs.
+    pub fn replay(plan: Plan, options: CampaignOptions, changes: Option<Vec<String>>) -> Campaign {
         let workload = format!("replay-{}", plan.workload);
         let repeats = options.workloads.first().and_then(|folder| read_failure(folder, &plan));
-        let repeats = repeats.map(Box::new);
+        let repeats = repeats.map(|saved| Box::new(SavedFailure { changes, ..saved }));
         let start =
             CampaignStart { workload, seed: plan.seed, repeats, ..CampaignStart::default() };
         let files = options.workloads.clone();

@@ -30,19 +30,26 @@ pub fn enter(run: &mut PathBuf, out: &mut PathBuf) -> Result<(), Failure> {
     let (Some(origin), Ok(plan)) = (read_origin(run), read_plan(&run.join("plan.json"))) else {
         return Ok(());
     };
-    enter_for(Some(&origin), &[&plan.target], &mut [run, out])
+    go_to(&origin, &[&plan.target], &mut [run, out])
 }
 
-/// Goes to the origin if it has files of the targets' commands that are not here. So a project that was moved
-/// or copied runs its own files. The paths keep their meaning.
+/// Goes to the origin of a campaign, if its targets have commands and need it. The paths keep their meaning.
 pub(super) fn enter_for(
     origin: Option<&Path>,
     targets: &[&TargetPlan],
     paths: &mut [&mut PathBuf],
 ) -> Result<(), Failure> {
-    let Some(origin) = origin.filter(|_| targets.iter().any(|target| has_commands(target))) else {
-        return Ok(());
-    };
+    let origin = origin.filter(|_| targets.iter().any(|target| has_commands(target)));
+    origin.map_or(Ok(()), |origin| go_to(origin, targets, paths))
+}
+
+/// Goes to the origin if it has files of the targets' commands that are not here. So a project that was moved
+/// or copied runs its own files.
+fn go_to(
+    origin: &Path,
+    targets: &[&TargetPlan],
+    paths: &mut [&mut PathBuf],
+) -> Result<(), Failure> {
     let commands = targets.iter().flat_map(|target| {
         let commands = target.server.iter().flat_map(|server| server.commands());
         commands.chain(target.program.iter().flatten())

@@ -161,9 +161,18 @@ impl WorldNeeds<'_> {
         Ok((world.unavailable()?, folder))
     }
 
-    /// The versions of the programs under test that are installed.
-    pub(super) fn versions(&self, targets: &Targets) -> Vec<String> {
-        self.systems.iter().filter_map(|plan| runner(plan, targets).ok()?.version()).collect()
+    /// The versions of the programs under test that are installed. Exact runs ask them in a guest.
+    pub fn versions(&self, targets: &Targets) -> Vec<String> {
+        if !self.options.exact {
+            let version = |plan: &&TargetPlan| runner(plan, targets).ok()?.version();
+            return self.systems.iter().filter_map(version).collect();
+        }
+        // Opening the world reports this error.
+        let Ok(exact) = self.exact(targets) else { return Vec::new() };
+        let mut plans = self.systems.clone();
+        plans.retain(|plan| system(plan, targets).is_some_and(|it| it.version().is_some()));
+        plans.dedup_by_key(|plan| (&plan.name, &plan.server));
+        plans.into_iter().filter_map(|plan| exact.version(plan)).collect()
     }
 
     fn runners(&self, targets: &Targets) -> Result<Vec<(TargetPlan, Runner)>, Failure> {

@@ -42,6 +42,9 @@ fn carry_out(targets: &Targets) -> Result<(), Failure> {
     let options = WorldOptions::default();
     let (execution, answer) = match &order.task {
         Task::Boot => (None, Vec::new()),
+        Task::Version(target) => {
+            (None, needs(&options, target, 1).versions(targets).concat().into_bytes())
+        }
         Task::Execute(plan) => {
             let needs = needs(&options, &plan.target, plan.nodes);
             let execution = execute(plan, &needs, inside.clone(), targets)?;

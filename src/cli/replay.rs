@@ -29,7 +29,7 @@ pub(super) fn replay(args: ReplayArgs, targets: &Targets) -> Result<ExitCode, Fa
     let (mutant, node_args) = (args.mutant.as_deref(), &args.node_args);
     let plan = workloads::plan(&args.what, args.seed, mutant, node_args, targets)?;
     let saved = saved_exact_run(&args);
-    name_changes(saved.as_ref(), &args, &plan, targets)?;
+    let changes = name_changes(saved.as_ref(), &args, &plan, targets)?;
     // Older runs list only the programs that the tester started.
     let complete = saved.filter(|_| read_environment(&args.what).is_some());
     let trace = args.trace.then(|| Box::new(LogsSink(look(&args.look))) as Box<dyn Sink>);
@@ -47,7 +47,7 @@ pub(super) fn replay(args: ReplayArgs, targets: &Targets) -> Result<ExitCode, Fa
         world: args.world,
         ..CampaignOptions::default()
     };
-    let finished = Campaign::replay(plan, options).run(targets, trace)?;
+    let finished = Campaign::replay(plan, options, changes).run(targets, trace)?;
     if let Some(saved) = &complete {
         name_new_files(saved, &finished.end);
     }

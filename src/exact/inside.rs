@@ -9,7 +9,7 @@ use super::chance::Chance;
 use super::hidden::HIDDEN;
 use super::opened::Opened;
 use crate::process::execute::Question;
-use chaos::plan::Plan;
+use chaos::plan::{Plan, TargetPlan};
 use chaos_property::Execution;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sys::reboot::{RebootMode, reboot};
@@ -43,6 +43,8 @@ pub const FOLDER: &str = "/proc/self/cwd";
 pub enum Task {
     /// Nothing, to see whether it starts.
     Boot,
+    /// Answers with the version of a target's program.
+    Version(Box<TargetPlan>),
     Execute(Box<Plan>),
 }
 

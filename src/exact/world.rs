@@ -67,9 +67,18 @@ impl Exact {
         self.machine(Task::Boot, None, &|| false).map(|_| ())
     }
 
+    /// The version of a target's program, as it prints it in a guest.
+    pub fn version(&self, target: &TargetPlan) -> Option<String> {
+        match self.machine(Task::Version(Box::new(target.clone())), None, &|| false) {
+            Ok(output) => String::from_utf8(output?.answer).ok().filter(|text| !text.is_empty()),
+            Err(why) => Some(format!("an unknown version: {why}")),
+        }
+    }
+
     fn order(&self, task: Task) -> Order {
         let (target, seed) = match &task {
             Task::Boot => (None, 0),
+            Task::Version(target) => (Some(&**target), 0),
             Task::Execute(plan) => (Some(&plan.target), plan.seed),
         };
         Order {

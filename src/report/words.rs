@@ -54,7 +54,9 @@ pub(crate) fn shrunk(shrunk: &ShrunkRun) -> String {
     };
     let comes_back = match shrunk.exact {
         Some(true) => "; it comes back exactly",
-        Some(false) => "; a second run differed, so it may not come back: its page says where",
+        Some(false) => {
+            "; a second run differed, so it may not reproduce: its report says where, and RDRAND is one possible cause"
+        }
         None => "",
     };
     let case = match shrunk.unshrunk {

@@ -1,6 +1,6 @@
 //! Exact runs execute the programs that the user named, record what they depend on, and leave the host alone.
 
-use crate::cli_support::{Ended, Home, program};
+use crate::cli_support::{Ended, Home, names, program};
 use serde_json::Value;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt, symlink};
@@ -70,6 +70,7 @@ fn a_program_in_tmp_runs_with_its_prefix_and_its_version_comes_from_the_guest() 
     symlink(server, links.path().join("my-server")).unwrap();
     let home = calm("my-server", "version: echo 1.2 on $(uname -n)");
     let ended = with_path(&home, &format!("{}:{}", links.path().display(), own_path()), &RUN);
+    assert!(ended.err.contains("under test: 1.2 on chaos"), "{ended}");
     ended.code(0);
     let is_listed =
         |it: &TempDir| log(&home).contains(it.path().file_name().unwrap().to_str().unwrap());
@@ -150,6 +151,7 @@ fn a_replay_names_the_script_that_changed() {
     home.write("options", "--appendonly yes");
     home.write("unused.sh", "true");
     let replay = home.shell(failed.replay()).code(3);
+    assert!(replay.words().contains("since the run was saved, `start.sh` changed"), "{replay}");
     assert!(replay.err.contains("from the saved run: `start.sh` changed\n"), "{replay}");
     let new = replay.err.lines().find(|line| line.contains("files that the saved run did not"));
     assert!(new.is_some_and(|line| line.contains("/options`")), "{replay}");
@@ -164,6 +166,30 @@ fn a_node_has_the_usual_devices() {
     home.write("start.sh", &format!("{checks}exec {REDIS}"));
     home.chaos(&RUN).code(0);
     assert!(log(&home).starts_with("substituted\npiped\nto-stdout\nto-stderr\n"), "{}", log(&home));
+}
+
+#[test(needs(Kernel, Program("redis-server")))]
+fn a_node_cannot_write_to_the_host() {
+    let home = calm("sh start.sh", "");
+    let own = home.path().join("own");
+    fs::create_dir(&own).unwrap();
+    let own_text = own.display();
+    home.write(
+        "start.sh",
+        &format!(
+            "cd $CHAOS_DATA; mkdir memory host\n\
+             mount -t tmpfs none memory && echo mounted tmpfs\n\
+             mount -t hostfs -o {own_text} none host || echo hostfs was refused\n\
+             mount -o remount,rw /\n\
+             touch host/through-a-mount {own_text}/directly && echo wrote\n\
+             exec {REDIS}"
+        ),
+    );
+    home.chaos(&RUN).code(0);
+    assert_eq!(names(&own), Vec::<String>::new());
+    for line in ["mounted tmpfs\n", "hostfs was refused\n", "wrote\n"] {
+        assert!(log(&home).contains(line), "{}", log(&home));
+    }
 }
 
 #[test(needs(Kernel, Mounts))]
