@@ -1,5 +1,7 @@
 //! Exact runs.
 
+mod disks;
+
 use crate::cli_support::{Ended, Home, names, program, repository};
 use std::collections::BTreeMap;
 use std::fs;

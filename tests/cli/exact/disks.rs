@@ -119,7 +119,8 @@ fn a_slow_disk_delays_all_kinds_of_sync_and_no_signal_interrupts_one() {
 #[test(needs(Namespaces, Program("cc")))]
 fn no_signal_interrupts_a_slow_sync_in_real_time() {
     let home = store("timer", &[SLOW]);
-    let ended = home.chaos(&["run", "w.yaml", "--seed", "1", "--no-shrink", "--keep", "--out", "out"]);
+    let ended =
+        home.chaos(&["run", "w.yaml", "--seed", "1", "--no-shrink", "--keep", "--out", "out"]);
     // A busy machine may leave the run inconclusive.
     assert!(matches!(ended.status.code(), Some(0 | 2)), "{ended}");
     // An interrupted sync is not counted as late.
@@ -134,7 +135,8 @@ fn a_replay_says_that_it_cannot_follow_a_disk_without_a_cache() {
     let folder = replay.split(' ').nth(2).unwrap();
     let verdict = home.path().join(folder).join("verdict.json");
     let release = format!("-chaos{}\"", chaos_cli::exact::kernel::VERSION);
-    fs::write(&verdict, fs::read_to_string(&verdict).unwrap().replace(&release, "-chaos1\"")).unwrap();
+    fs::write(&verdict, fs::read_to_string(&verdict).unwrap().replace(&release, "-chaos1\""))
+        .unwrap();
     let ended = home.shell(&replay);
     let said = ended.err.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(said.contains("cannot follow the disks of the saved run"), "{ended}");
