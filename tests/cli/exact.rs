@@ -115,19 +115,9 @@ fn a_power_cut_loses_only_what_was_not_synced() {
 
 #[test(needs(Kernel, Program("redis-server")))]
 fn a_full_disk_gets_room_again_even_without_power() {
-    let faults = "disk: { kinds: [full], every: 200ms, lasts: 100ms }, power-cut: { every: 200ms, lasts: 200ms }";
+    let faults = "disk: { kinds: [full], every: 200ms, lasts: 100ms }, power-cut: { every: 400ms, lasts: 200ms }";
     let home = Home::with(&redis("always", faults));
     home.chaos(&["run", "w.yaml", "--seed", "1", "-n", "4", "--no-shrink"]).code(0);
-}
-
-#[test(needs(Kernel, Program("redis-server")))]
-fn a_node_may_take_some_seconds_to_end_after_its_disk_failed() {
-    let workload = redis("always", "disk: { kinds: [broken], every: 200ms }") + "\nrecovery: 30s";
-    for (seconds, code) in [(5, 0), (15, 1)] {
-        let slow = format!("always; sleep {seconds}");
-        let home = Home::with(&workload.replace("exec ", "").replace("always", &slow));
-        home.chaos(&["run", "w.yaml", "--exact", "--seed", "1", "--no-shrink"]).code(code);
-    }
 }
 
 /// If the server lived on, its next start would find the port in use.

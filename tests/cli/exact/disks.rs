@@ -141,3 +141,16 @@ fn a_replay_says_that_it_cannot_follow_a_disk_without_a_cache() {
     let said = ended.err.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(said.contains("cannot follow the disks of the saved run"), "{ended}");
 }
+
+#[test(needs(Kernel, Program("cc")))]
+fn a_node_may_take_some_seconds_to_exit_after_its_disk_failed() {
+    let home = store("", &["disk: { kinds: [broken], every: 1s }"]);
+    let workload = fs::read_to_string(home.path().join("w.yaml")).unwrap() + "recovery: 30s\n";
+    for (seconds, code) in [(5, 0), (15, 1)] {
+        home.write(
+            "w.yaml",
+            &workload.replace("exec ./store", &format!("./store; sleep {seconds}")),
+        );
+        run(&home, "1").code(code);
+    }
+}
