@@ -212,3 +212,10 @@ fn an_execution_is_built_by_a_literal() {
     };
     assert_eq!(execution.messages_sent(), None);
 }
+
+#[test]
+fn names_of_d8fd55d_remain() {
+    assert_eq!(chaos_raft::describe(&[]), None);
+    assert_eq!(chaos_node::Profile::KEY_VALUE.model, Some("kv"));
+    assert_eq!(chaos_node::Profile::FENCED_LOCK.read, "holder");
+}

@@ -89,3 +89,8 @@ impl Target for Bully {
         message::Message::parse(message).map(|message| message.to_string())
     }
 }
+
+/// Describes a message between nodes, for a trace. `None` if the bytes are not a message.
+pub fn describe(message: &[u8]) -> Option<String> {
+    Bully.describe(message)
+}

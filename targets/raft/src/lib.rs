@@ -131,3 +131,8 @@ impl Target for Raft {
         message::Message::parse(message).map_or(Vec::new(), |message| message.requests())
     }
 }
+
+/// Describes a message between nodes, for a trace. `None` if the bytes are not a message.
+pub fn describe(message: &[u8]) -> Option<String> {
+    Raft.describe(message)
+}

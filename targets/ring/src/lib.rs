@@ -66,3 +66,8 @@ impl Target for Ring {
         message::Message::parse(message).map(|message| message.to_string())
     }
 }
+
+/// Describes a message between nodes, for a trace. `None` if the bytes are not a message.
+pub fn describe(message: &[u8]) -> Option<String> {
+    Ring.describe(message)
+}
