@@ -27,6 +27,8 @@ use regex_lite::Regex;
 use std::collections::BTreeMap;
 use std::io;
 
+/// The key that is written and read back before a run. No other client uses it.
+pub(crate) const TRIAL_KEY: &str = "k0";
 /// The port between nodes.
 const PEERS: u16 = 1;
 /// The first choice for that port if the workload fixes others. It is below those that chaos assigns.
@@ -271,7 +273,9 @@ impl System for Server {
 
     fn connect<'a>(&'a self, to: &'a Place) -> Promise<'a, io::Result<Box<dyn Client>>> {
         match &self.plan.client {
-            ClientRules::Http(rules) => http::connect(rules, self.api, self.ids.of(to), to),
+            ClientRules::Http(rules) => {
+                http::connect(&self.plan, rules, self.api, self.ids.of(to), to)
+            }
             ClientRules::Redis => redis::connect(to),
             ClientRules::Maelstrom => maelstrom::connect(self.api, to),
             ClientRules::Program(_) => {

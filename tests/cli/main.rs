@@ -20,6 +20,7 @@ mod exact;
 mod exact_inputs;
 mod export;
 mod histories;
+mod http;
 mod leaves_nothing;
 mod maelstrom;
 mod manual;

@@ -15,6 +15,9 @@ use std::iter::repeat_n;
 /// The name of such a target in plans and reports.
 pub const NAME: &str = "server";
 
+/// The parts of an operation that HTTP rules and headers can name, as in `${key}`.
+pub const PLACEHOLDERS: [&str; 6] = ["key", "value", "from", "to", "amount", "id"];
+
 /// What a workload says about the user's server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -163,7 +166,13 @@ impl ServerPlan {
         let names_key = |(f, rule): (&String, &Rule)| {
             f == "create" || is_transaction(f) || rule.request().contains("${key}")
         };
-        self.http().is_some_and(|rules| !rules.http.iter().any(names_key))
+        // A header that reads do not get, such as an idempotency key, cannot select the object.
+        let selects = |header: &String| {
+            PLACEHOLDERS.iter().all(|it| header.contains(&format!("${{{it}}}")) == (*it == "key"))
+        };
+        self.http().is_some_and(|rules| {
+            !rules.http.iter().any(names_key) && !rules.headers.values().any(selects)
+        })
     }
 }
 
@@ -280,7 +289,8 @@ pub struct HttpRules {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused: Vec<u16>,
     /// Headers of all requests, such as `Authorization: Bearer ${TOKEN}`, where `TOKEN` is a variable of the
-    /// environment in which chaos was started.
+    /// environment in which chaos was started. A header with `${value}`, `${from}` or another part of an
+    /// operation is sent only with operations that have it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub headers: BTreeMap<String, String>,
     /// The place of a read's result in an answer of JSON, such as `/value`. By default the whole
@@ -335,6 +345,15 @@ impl Rule {
 impl HttpRules {
     /// The variables of the environment that headers name.
     pub fn variables(&self) -> impl Iterator<Item = &str> {
+        self.names_in_headers().filter(|name| !PLACEHOLDERS.contains(name))
+    }
+
+    /// Whether a header has this one of the [`PLACEHOLDERS`].
+    pub fn has_in_header(&self, placeholder: &str) -> bool {
+        self.names_in_headers().any(|name| name == placeholder)
+    }
+
+    fn names_in_headers(&self) -> impl Iterator<Item = &str> {
         self.headers
             .values()
             .flat_map(|text| text.split("${").skip(1))

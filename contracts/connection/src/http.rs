@@ -61,7 +61,8 @@ impl Connection {
         self.send_with(method, path, &[], body).await
     }
 
-    /// Sends a request with these headers and waits for the whole answer.
+    /// Sends a request with these headers and waits for the whole answer. A `Host` header replaces the
+    /// default, which is the server's address.
     ///
     /// # Errors
     /// As for [`send`](Connection::send).
@@ -72,10 +73,13 @@ impl Connection {
         headers: &[(String, String)],
         body: Vec<u8>,
     ) -> io::Result<Answer> {
+        // A server must reject a request with two `Host` lines (RFC 9112, section 3.2).
+        let (hosts, others): (Vec<_>, Vec<_>) =
+            headers.iter().partition(|(name, _)| name.eq_ignore_ascii_case(HOST.as_str()));
+        let host = hosts.first().map_or_else(|| self.host.to_string(), |(_, host)| host.clone());
+        let request = Request::builder().method(method).uri(path).header(HOST, host);
         let request =
-            Request::builder().method(method).uri(path).header(HOST, self.host.to_string());
-        let request =
-            headers.iter().fold(request, |request, (name, value)| request.header(name, value));
+            others.into_iter().fold(request, |request, (name, value)| request.header(name, value));
         let request = request.body(Full::new(Bytes::from(body))).map_err(io::Error::other)?;
         // Many servers close the connection after each answer. Nothing was sent yet.
         if self.sender.ready().await.is_err() {
@@ -84,10 +88,10 @@ impl Connection {
         }
         let (head, body) = self.sender.send_request(request).await.map_err(failed)?.into_parts();
         let body = Limited::new(body, LONGEST).collect().await.map_err(io::Error::other)?;
-        let location = head.headers.get(LOCATION).and_then(|value| value.to_str().ok());
+        let location = head.headers.get(LOCATION);
         Ok(Answer {
             status: head.status.as_u16(),
-            location: location.map(str::to_owned),
+            location: location.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned()),
             body: body.to_bytes(),
         })
     }

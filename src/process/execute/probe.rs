@@ -5,6 +5,7 @@ use super::clients::{Talker, Worker};
 use super::holders::Holder;
 use super::stage::Stage;
 use super::{Done, GLANCE};
+use crate::server::TRIAL_KEY;
 use chaos::client::Seat;
 use chaos::plan::{PlannedOperation, Timeouts};
 use chaos_checker::EventType;
@@ -158,8 +159,7 @@ impl<'a> Probe<'a> {
             None if api.name == COUNTER.name => ("add", Value::Int(1)),
             _ => return Ok(Nanos::ZERO),
         };
-        // No other client uses this key.
-        let read = self.stage.plan.read_of(&Value::from("k0"));
+        let read = self.stage.plan.read_of(&Value::from(TRIAL_KEY));
         let write = |f: &str| {
             let op = Op { f: f.to_owned(), value: value.clone(), ..read.op.clone() };
             PlannedOperation { op, ..read.clone() }

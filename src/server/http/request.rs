@@ -1,9 +1,12 @@
 //! A request with places for an operation's key and value: `PUT /kv/${key} {"v": "${value}"}`.
 
+use chaos::plan::server::PLACEHOLDERS;
 use chaos_connection::http::Method;
 use chaos_node::{Op, Value};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-const NAMES: [&str; 6] = ["key", "value", "from", "to", "amount", "id"];
+/// All but the unreserved characters of RFC 3986.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 pub(super) struct Template<'a> {
     pub(super) method: Method,
@@ -14,23 +17,28 @@ pub(super) struct Template<'a> {
 impl Template<'_> {
     pub(super) fn read(text: &str) -> Result<Template<'_>, String> {
         const FORM: &str = "expected a method and a path, such as `GET /kv/${key}`";
+        const HTTPS: &str = "HTTPS is not supported yet: let the server accept plain HTTP, and write only the path, or use a client program";
+        const ABSOLUTE: &str = "chaos chooses the node, so write only the path; a host name goes into `headers: { Host: … }`";
         let (method, rest) = text.trim().split_once(' ').ok_or(FORM)?;
         let method = Method::from_bytes(method.as_bytes()).map_err(|_| FORM)?;
         let (path, body) = rest.trim().split_once(char::is_whitespace).unwrap_or((rest.trim(), ""));
         let writes = [Method::PUT, Method::POST, Method::PATCH].contains(&method);
         let body = if body.is_empty() && writes { "${value}" } else { body.trim_start() };
         let mut names = text.split("${").skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
-        match names.find(|name| !NAMES.contains(name)) {
+        match names.find(|name| !PLACEHOLDERS.contains(name)) {
+            _ if path.to_ascii_lowercase().starts_with("https://") => Err(HTTPS.to_owned()),
+            _ if path.to_ascii_lowercase().starts_with("http://") => Err(ABSOLUTE.to_owned()),
             _ if !path.starts_with('/') => Err(FORM.to_owned()),
-            Some(name) => {
-                Err(format!("unknown place `${{{name}}}`, expected one of: {}", NAMES.join(", ")))
-            }
+            Some(name) => Err(format!(
+                "unknown place `${{{name}}}`, expected one of: {}",
+                PLACEHOLDERS.join(", ")
+            )),
             None => Ok(Template { method, path, body }),
         }
     }
 
     pub(super) fn path(&self, op: &Op, id: &str) -> String {
-        filled(self.path, |name| encoded(&part(name, op, id)))
+        filled(self.path, |name| utf8_percent_encode(&part(name, op, id), RESERVED).to_string())
     }
 
     pub(super) fn body(&self, op: &Op, id: &str) -> String {
@@ -48,7 +56,7 @@ impl Template<'_> {
 }
 
 /// Replaces each `${name}`. What is put in is not searched again.
-pub(super) fn filled(template: &str, value: impl Fn(&str) -> String) -> String {
+pub(super) fn filled(template: &str, mut value: impl FnMut(&str) -> String) -> String {
     let mut parts = template.split("${");
     let first = parts.next().unwrap_or_default().to_owned();
     parts.fold(first, |text, part| match part.split_once('}') {
@@ -57,7 +65,7 @@ pub(super) fn filled(template: &str, value: impl Fn(&str) -> String) -> String {
     })
 }
 
-fn part(name: &str, op: &Op, id: &str) -> String {
+pub(super) fn part(name: &str, op: &Op, id: &str) -> String {
     let nth = |at: usize| match &op.value {
         Value::List(parts) => match parts.get(at) {
             // A transfer names its parts: `["from", 1]`.
@@ -81,16 +89,6 @@ fn part(name: &str, op: &Op, id: &str) -> String {
 fn escaped(text: &str) -> String {
     let quoted = serde_json::Value::from(text).to_string();
     quoted[1..quoted.len() - 1].to_owned()
-}
-
-/// Encodes text for a path or a query.
-fn encoded(text: &str) -> String {
-    let keeps = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-    let encode = |byte: u8| match keeps(byte) {
-        true => char::from(byte).to_string(),
-        false => format!("%{byte:02X}"),
-    };
-    text.bytes().map(encode).collect()
 }
 
 #[cfg(test)]

@@ -65,6 +65,12 @@ impl Shape {
         }))
     }
 
+    /// Whether an acknowledgement without a body is a complete response.
+    pub(super) fn needs_no_body(self) -> bool {
+        use Shape::{Anything, Nothing, Removed, Returned, Whether};
+        matches!(self, Nothing | Anything | Removed | Returned | Whether)
+    }
+
     /// The reply if the server's state does not allow the operation.
     pub(super) fn conflict(self) -> Option<Reply> {
         match self {

@@ -1,0 +1,78 @@
+//! Looks up the rule of an operation, and validates the rules when a workload is loaded.
+
+use super::headers;
+use super::request::Template;
+use chaos::notation::unknown;
+use chaos::plan::server::{HttpRules, Rule};
+use chaos_node::{KEY_VALUE, LOCK, Profile};
+
+/// The rule that makes the object of a key.
+pub(super) const CREATE: &str = "create";
+/// Operations whose answer has the id of an element, a message or a lock, each with the one that needs it.
+pub(super) const HANDLES: [(&str, &str); 3] =
+    [("add", "remove"), ("dequeue", "ack"), ("acquire", "release")];
+
+pub(super) fn rule<'a>(rules: &'a HttpRules, f: &str) -> Option<&'a Rule> {
+    rules.http.get(f).or_else(|| rules.http.get("list").filter(|_| f == "read"))
+}
+
+pub(in crate::server) fn offers(rules: &HttpRules, f: &str) -> bool {
+    rule(rules, if f == "abandon" { "ack" } else { f }).is_some()
+}
+
+/// Whether `${id}` in the rule of this operation is one of the [`HANDLES`], and not the id of the key.
+pub(super) fn needs_handle(rules: &HttpRules, f: &str) -> bool {
+    let has = |place| rule(rules, f).is_some_and(|rule| rule.request().contains(place));
+    let names_handle = match offers(rules, CREATE) {
+        true => has("${id}") && has("${key}"),
+        false => has("${id}") || (offers(rules, f) && rules.has_in_header("id")),
+    };
+    names_handle && HANDLES.iter().any(|(_, needs)| *needs == f)
+}
+
+/// Checks the rules for a client API.
+pub(in crate::server) fn check(rules: &HttpRules, api: &Profile) -> Result<(), String> {
+    let known = api.operations.iter().map(|known| known.f).filter(|f| *f != "abandon");
+    let known: Vec<&str> =
+        known.chain(api.operation("read").map(|_| "list")).chain([CREATE]).collect();
+    for (f, rule) in &rules.http {
+        let request = rule.request();
+        if !known.contains(&f.as_str()) {
+            return Err(format!(
+                "{}; these are those of `api: {}`",
+                unknown("operation", f, &known),
+                api.name
+            ));
+        }
+        Template::read(request).map_err(|mistake| format!("`{f}: {request}`: {mistake}"))?;
+        if request.contains("${id}") && !needs_handle(rules, f) && !offers(rules, CREATE) {
+            return Err(format!("`{f}` has an `${{id}}`, so `http` needs a rule for `{CREATE}`"));
+        }
+    }
+    headers::check(&rules.headers)?;
+    let has_ids =
+        offers(rules, CREATE) || HANDLES.iter().any(|(_, needs)| needs_handle(rules, needs));
+    if rules.has_in_header("id") && !has_ids {
+        return Err(format!("a header has an `${{id}}`, so `http` needs a rule for `{CREATE}`"));
+    }
+    let details = rules.http.values().filter_map(Rule::details);
+    let places = details.flat_map(|rule| [&rule.value, &rule.each, &rule.id]).chain([&rules.value]);
+    if let Some(place) = places.flatten().find(|place| !place.is_empty() && !place.starts_with('/'))
+    {
+        return Err(format!("expected a place such as `/data/value`, found `{place}`"));
+    }
+    let needs_none = ["delete", "append"].into_iter().find(|f| offers(rules, f));
+    if let Some(f) = needs_none.filter(|_| offers(rules, CREATE) && api.name == KEY_VALUE.name) {
+        return Err(format!(
+            "with `{CREATE}` each key always has a value: remove the rule for `{f}`"
+        ));
+    }
+    let of_locks: &[&str] = if api.name == LOCK.name { &["acquire", "release"] } else { &[] };
+    if let Some(f) = [api.read].iter().chain(of_locks).find(|f| !offers(rules, f)) {
+        return Err(format!("`http` needs a rule for `{f}`"));
+    }
+    match api.operations.iter().any(|known| known.weight > 0 && offers(rules, known.f)) {
+        true => Ok(()),
+        false => Err(format!("`http` needs a rule for `{}`", api.operations[0].f)),
+    }
+}

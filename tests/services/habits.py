@@ -1,0 +1,93 @@
+"""A key/value store with one HTTP habit, which the first argument names. The second may add a bug."""
+
+import itertools
+import os
+import sys
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.parse import quote, unquote
+
+HABIT, BROKEN = sys.argv[1], "broken" in sys.argv
+PORT = int(os.environ["CHAOS_PORT"])
+store, lock = {}, threading.Lock()
+turns, ids = itertools.count(1), itertools.count(1)
+
+
+def sometimes(key):
+    """Never in the trial before the run."""
+    return key != "k0" and next(turns) % 3 == 0
+
+
+def cas(key, expected, value):
+    if HABIT in ("busy-409", "both-409") and sometimes(key):
+        return 409, "busy"
+    if store.get(key) != expected or (BROKEN and sometimes(key)):
+        return (409, f"it is {store.get(key)}") if HABIT in ("only-409", "both-409") else (412, "")
+    store[key] = value
+    return 204, ""
+
+
+def redirect(method, path, key):
+    """A redirect of a request that is not executed."""
+    match HABIT.split(":", 2):
+        case ["slash", status] if not path.endswith("/"):
+            return int(status), "", f"{key}/"
+        case ["leader", status] if os.environ["CHAOS_ID"] != "n1":
+            return int(status), "", f"http://n1:{PORT}{path}"
+        case ["forward"] if os.environ["CHAOS_ID"] != "n1":
+            return 307, "", f"//n1:{PORT}/v2{path}"
+        case ["login", status, page] if key.startswith("k") and store and sometimes(key):
+            return int(status), "", page
+        case ["always", status, page] if method == "PUT":
+            return int(status), "", page.replace("PATH", path)
+    return None
+
+
+def respond(method, path, headers, body):
+    key = unquote(path.rstrip("/").split("/")[-1])
+    if key in ("login", "welcome", "thanks"):
+        return 200, "a page"
+    if moved := redirect(method, path, key):
+        return moved
+    if HABIT == "headers":
+        value = f"v{body}" if method == "PUT" else None
+        found = headers.get_all("Host"), headers["X-Key"], headers["X-Value"]
+        if "If-Match" not in headers and found != (["shop.example"], key, value):
+            return 400, repr(found)
+    if method == "GET":
+        return (200, store[key]) if key in store else (404, "")
+    if method == "POST":
+        store[key := f"n:{next(ids)}"] = body
+        return int(HABIT.split(":")[1]), "", f"/notes/{quote(key)}?new"
+    if "If-Match" in headers:
+        return cas(key, headers["If-Match"].strip('"'), body)
+    if not (BROKEN and HABIT.startswith("see") and sometimes(key)):
+        store[key] = body
+    if HABIT.startswith("see"):
+        _, status, page = HABIT.split(":")
+        return int(status), "", page.replace("PATH", path)
+    return 204, ""
+
+
+class Handler(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    wbufsize = -1
+
+    def answer(self):
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
+        with lock:
+            status, text, *location = respond(self.command, self.path, self.headers, body)
+        self.send_response(status)
+        if location:
+            self.send_header("Location", location[0])
+        self.send_header("Content-Length", str(len(text)))
+        self.end_headers()
+        self.wfile.write(text.encode())
+
+    do_GET = do_PUT = do_POST = answer
+
+
+ThreadingHTTPServer.request_queue_size = 64
+server = ThreadingHTTPServer((os.environ["CHAOS_IP"], PORT), Handler)
+print("listening", flush=True)
+server.serve_forever()
