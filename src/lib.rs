@@ -18,6 +18,8 @@ mod cli;
 #[doc(hidden)]
 pub mod comeback;
 #[doc(hidden)]
+pub mod compose;
+#[doc(hidden)]
 pub mod event;
 #[doc(hidden)]
 #[allow(clippy::disallowed_methods, reason = "an edge: it runs clusters in a Linux of their own")]

@@ -21,6 +21,7 @@ mod exact_inputs;
 mod export;
 mod histories;
 mod http;
+mod init;
 mod leaves_nothing;
 mod maelstrom;
 mod manual;

@@ -1,15 +1,21 @@
 //! `chaos init`: a first workload for the service in this folder.
 
+mod paths;
 mod project;
+mod script;
+mod services;
 
 use super::args::InitArgs;
 use super::exit::{Blame, ExitCode, Failure};
 use super::say::say;
 use anyhow::{Context, anyhow};
 use chaos::notation::unknown;
+use chaos::story::text::one_line;
 use chaos::targets::Targets;
 use chaos::workload::load;
 use project::{Part, Project};
+use script::FINISHED;
+use serde_json::Value;
 use std::fs::File;
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
@@ -64,10 +70,14 @@ pub(super) fn init(args: &InitArgs, targets: &Targets) -> Result<ExitCode, Failu
         return Err(anyhow!("{FILE} exists already: run it with `chaos run {FILE}`, or remove it"))
             .usage();
     }
-    let mut project = Project::of(Path::new(".")).usage()?;
-    let server = &mut project.server;
-    server.run = answer(args.run.as_deref(), "Which command starts your server?", &server.run)?;
-    if server.run.is_empty() {
+    let given = args.run.as_deref().map(str::trim).filter(|run| !run.is_empty());
+    let mut project = Project::of(Path::new("."), given).usage()?;
+    let guess = project.server.script.command();
+    let run = answer(args.run.as_deref(), "Which command starts your server?", guess)?;
+    if run != guess {
+        project = Project::of(Path::new("."), Some(&run)).usage()?;
+    }
+    if run.is_empty() {
         return Err(anyhow!(
             "nothing in this folder says how your server starts: add --run COMMAND"
         ))
@@ -78,13 +88,16 @@ pub(super) fn init(args: &InitArgs, targets: &Targets) -> Result<ExitCode, Failu
     let kind = answer(args.client.as_deref(), &question, kinds[0])?;
     let found = KINDS.iter().find(|(known, ..)| *known == kind);
     let (_, api, rules) = found.ok_or_else(|| unknown("kind", &kind, &kinds)).usage()?;
-    let text = workload(&project, api, rules);
-    load(FILE, &text, targets).usage()?;
+    // Variables need not be set until the workload runs.
+    load(FILE, &workload(&project, api, rules, &[]), targets).usage()?;
+    let text =
+        workload(&project, api, rules, &Vec::from_iter(project.secrets.variables.iter().cloned()));
     File::create_new(FILE)
         .and_then(|mut file| file.write_all(text.as_bytes()))
         .context(FILE)
         .unavailable()?;
-    let notes: String = project.notes.iter().map(|note| format!("{note}\n")).collect();
+    let notes: String =
+        project.notes.iter().map(|note| format!("note     {}\n", one_line(note))).collect();
     say(&format!(
         "wrote {FILE}: compare its `client` with your server\n{notes}next     chaos run {FILE} -n 10\n"
     ))?;
@@ -95,24 +108,24 @@ pub(super) fn init(args: &InitArgs, targets: &Targets) -> Result<ExitCode, Failu
 fn answer(given: Option<&str>, question: &str, guess: &str) -> Result<String, Failure> {
     let mut line = given.unwrap_or_default().to_owned();
     if given.is_none() && io::stdin().is_terminal() {
-        eprint!("{question} [{}] ", chaos::story::text::one_line(guess));
+        eprint!("{question} [{}] ", one_line(guess));
         io::stdin().read_line(&mut line).usage()?;
     }
     Ok(if line.trim().is_empty() { guess } else { line.trim() }.to_owned())
 }
 
-fn workload(project: &Project, api: &str, rules: &[&str]) -> String {
+fn workload(project: &Project, api: &str, rules: &[&str], variables: &[String]) -> String {
     let Project { server, others, .. } = project;
-    let (start, nodes) = match others[..] {
-        [] => (
-            command(server, "  "),
+    let (target, nodes) = match others[..] {
+        [] if !project.needs_role => (
+            start(server, "  "),
             format!("# If nodes share their data, try 3.\nnodes: {}\n", server.nodes),
         ),
         _ => {
             let roles: String = [server].into_iter().chain(others).map(role).collect();
             (
                 format!(
-                    "  # Clients talk to the first role. The last one starts first.\n  roles:\n{roles}"
+                    "  # Clients talk to the first role. The last one starts first. Their names are host names.\n  roles:\n{roles}"
                 ),
                 String::new(),
             )
@@ -126,15 +139,19 @@ fn workload(project: &Project, api: &str, rules: &[&str]) -> String {
             rules.join("\n      ")
         ),
     };
+    let env = match variables {
+        [] => "# env: [TOKEN]".to_owned(),
+        _ => format!("env: {}", Value::from(variables)),
+    };
     format!(
         "# chaos run {FILE} -n 10
 target:
   # Each node has an address of its own, $CHAOS_IP, and those of its kind are in $CHAOS_IPS.
   # It must listen on $CHAOS_PORT, and keep its files in $CHAOS_DATA.
-{start}  # How long the start may take.
+{target}  # How long the start may take.
   patience: 30s
   # Variables of your environment that nodes need.
-  # env: [TOKEN]
+  {env}
   api: {api}
   client:{client}{nodes}rate: 50/s
 duration: 5s
@@ -147,15 +164,28 @@ faults: []
 }
 
 fn role(part: &Part) -> String {
-    let keys: String = part.keys.iter().map(|key| format!("      {key}\n")).collect();
-    let name = serde_json::Value::from(&*part.name);
-    format!("    - name: {name}\n      nodes: {}\n{}{keys}", part.nodes, command(part, "      "))
+    let mut keys: String = part.keys.iter().map(|key| format!("      {key}\n")).collect();
+    if part.script.runs_once {
+        keys += &format!(
+            "      # It runs once, and the roles above wait for it.\n      ready: {FINISHED}\n      faults: []\n"
+        );
+    }
+    let name = Value::from(&*part.name);
+    format!("    - name: {name}\n      nodes: {}\n{}{keys}", part.nodes, start(part, "      "))
 }
 
-/// A block of YAML, in which no character has a meaning.
-fn command(part: &Part, indent: &str) -> String {
-    let exports = part.exports.iter().map(|export| format!("export {export}"));
-    let script = exports.chain([part.run.clone()]).collect::<Vec<_>>().join("\n");
-    let lines: String = script.trim().lines().map(|line| format!("{indent}  {line}\n")).collect();
-    format!("{indent}run: |\n{lines}")
+/// The keys `run` and `port`. In a block of YAML no character has a meaning, but it cannot hold all of them.
+fn start(part: &Part, indent: &str) -> String {
+    let script = part.script.text();
+    let is_special = |c: char| (c.is_control() && c != '\n' && c != '\t') || c == '\u{feff}';
+    let run = if script.contains(is_special) {
+        let escape = |c: char| {
+            if is_special(c) { format!("\\u{:04x}", u32::from(c)) } else { c.to_string() }
+        };
+        Value::from(script).to_string().chars().map(escape).collect::<String>() + "\n"
+    } else {
+        script.lines().fold("|\n".to_owned(), |block, line| block + indent + "  " + line + "\n")
+    };
+    let port = part.port.map(|port| format!("{indent}port: {port}\n")).unwrap_or_default();
+    format!("{indent}run: {run}{port}")
 }

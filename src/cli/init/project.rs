@@ -1,144 +1,143 @@
 //! What the files of a project say about how it starts.
 
+use super::script::{Script, Secrets};
+use super::services::Services;
 use crate::campaign::quoted;
-use crate::server::addresses_of;
-use anyhow::Context;
-use chaos::notation::{Document, Tree};
-use regex_lite::{Captures, Regex, escape};
+use crate::compose;
+use anyhow::{Context, anyhow};
+use chaos::story::text::one_line;
+use regex_lite::Regex;
 use serde_json::Value;
-use std::fs;
+use std::fs::{self, File};
+use std::io::{self, Read};
 use std::path::Path;
 
-const COMPOSE: [&str; 4] =
-    ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
-
-/// Images whose programs can start without a container: a name, a command, and more keys of the role.
-const IMAGES: [(&str, &str, &[&str]); 2] = [
-    (
-        "redis",
-        r#"redis-server --dir "$CHAOS_DATA" --protected-mode no"#,
-        &["ready: Ready to accept"],
-    ),
-    ("postgres", include_str!("postgres.sh"), &["ready: ready to accept", "user: ordinary"]),
-];
+/// The largest file of a Compose project, in bytes.
+const LARGEST: u64 = 1 << 20;
+/// The most services of a Compose project. Only some of them become roles.
+const MOST_SERVICES: usize = 500;
 
 pub(super) struct Project {
     /// The part that clients talk to. Its command is empty if no file tells it.
     pub(super) server: Part,
+    /// In the order of roles: the last one starts first.
     pub(super) others: Vec<Part>,
+    /// The server names itself as a host, so it needs a role even if it is alone.
+    pub(super) needs_role: bool,
+    pub(super) secrets: Secrets,
     /// What is left to the user.
     pub(super) notes: Vec<String>,
 }
 
 pub(super) struct Part {
     pub(super) name: String,
-    pub(super) run: String,
+    pub(super) script: Script,
     pub(super) nodes: u64,
-    /// `NAME=value`, for a shell.
-    pub(super) exports: Vec<String>,
+    pub(super) port: Option<u16>,
     pub(super) keys: &'static [&'static str],
 }
 
 impl Part {
     fn new(name: &str, run: &str) -> Part {
         Part {
-            name: name.to_owned(),
-            run: run.trim().to_owned(),
+            name: name.trim().to_owned(),
+            script: Script::of(run),
             nodes: 1,
-            exports: Vec::new(),
+            port: None,
             keys: &[],
         }
     }
 }
 
 impl Project {
-    pub(super) fn of(folder: &Path) -> anyhow::Result<Project> {
-        let mut project =
-            Project { server: Part::new("app", ""), others: Vec::new(), notes: Vec::new() };
-        project.server.run = project.command(folder)?.unwrap_or_default();
-        if let Some((name, text)) =
-            COMPOSE.iter().find_map(|name| Some((name, read(folder, name)?)))
-        {
-            let file = Tree::parse(&text).and_then(|tree| tree.read::<Value>());
-            project.compose(&file.map_err(|misfit| Document { name, text: &text }.misfit(misfit))?);
+    /// `run` is the user's command for the server.
+    pub(super) fn of(folder: &Path, run: Option<&str>) -> anyhow::Result<Project> {
+        let mut project = Project {
+            server: Part::new("app", run.unwrap_or_default()),
+            others: Vec::new(),
+            needs_role: false,
+            secrets: Secrets::default(),
+            notes: Vec::new(),
+        };
+        let environment = std::env::vars_os().filter_map(|(name, value)| {
+            Some((name.into_string().ok()?, value.into_string().ok()?))
+        });
+        let compose =
+            compose::Project::load(&|path| limited(&folder.join(path)), &environment.collect());
+        if let Some(compose) = compose.map_err(|why| anyhow!("{}", one_line(&why)))? {
+            if compose.services.len() + compose.disabled.len() > MOST_SERVICES {
+                return Err(anyhow!(
+                    "the project has more than {MOST_SERVICES} services: write the workload by hand"
+                ));
+            }
+            Services { folder, compose: &compose, run }.add_to(&mut project)?;
         } else if let Some(text) = read(folder, "Procfile") {
-            let others = processes(&text).filter(|part| !["web", "release"].contains(&&*part.name));
-            project.others.extend(others);
+            project.procfile(&text);
+            if folder.join(".env").is_file() {
+                project.notes.push(
+                    ".env is not read: export its variables, and list them in `env`".to_owned(),
+                );
+            }
         }
-        project.server.exports.push("HOST=$CHAOS_IP PORT=$CHAOS_PORT".to_owned());
+        if project.server.script.command().is_empty() {
+            let found = guess(folder, &mut project.notes)?.unwrap_or_default();
+            project.server.script.command = Script::of(&found).command;
+        }
+        project.server.script.add_address();
+        project.notes.extend(std::mem::take(&mut project.secrets.notes));
         Ok(project)
     }
 
-    fn command(&mut self, folder: &Path) -> anyhow::Result<Option<String>> {
-        if let Some(web) =
-            read(folder, "Procfile").and_then(|it| processes(&it).find(|it| it.name == "web"))
-        {
-            return Ok(Some(web.run));
-        }
-        if let Some(text) = read(folder, "package.json") {
-            let package: Value = serde_json::from_str(&text).context("package.json")?;
-            match (package["scripts"]["start"].as_str(), package["main"].as_str()) {
-                // npm itself takes longer to start than most servers.
-                (Some(start), _) if start.starts_with("node ") => {
-                    return Ok(Some(start.to_owned()));
-                }
-                (Some(_), _) => return Ok(Some("npm start".to_owned())),
-                (None, Some(main)) => return Ok(Some(format!("node {}", quoted(main)))),
-                (None, None) => {}
+    fn procfile(&mut self, text: &str) {
+        for mut part in processes(text).filter(|part| part.name != "web") {
+            part.script.runs_once = part.name == "release";
+            part.script.add_address();
+            if part.name == self.server.name {
+                self.server.name = "web".to_owned();
             }
+            self.others.push(part);
         }
-        let name = Regex::new(r#"(?m)^name *= *"([\w-]+)""#)?;
-        if let Some(name) =
-            read(folder, "Cargo.toml").and_then(|it| Some(name.captures(&it)?[1].to_owned()))
-        {
-            self.notes.push("first    cargo build --release".to_owned());
-            return Ok(Some(format!("target/release/{name}")));
-        }
-        let scripts = [("node", "server.js"), ("python3", "server.py"), ("python3", "app.py")];
-        let found = scripts.iter().find(|(_, file)| folder.join(file).is_file());
-        Ok(found.map(|(program, file)| format!("{program} {file}")))
+        self.others.sort_by_key(|part| part.script.runs_once);
     }
+}
 
-    fn compose(&mut self, file: &Value) {
-        let Some(services) = file["services"].as_object() else { return };
-        let hosts: Vec<String> = services.keys().map(|name| escape(name)).collect();
-        let rank =
-            |it: &Value| (image(it).is_none(), !it["build"].is_null(), !it["ports"].is_null());
-        let front =
-            services.iter().rev().max_by_key(|(_, service)| rank(service)).map(|(name, _)| name);
-        for (name, service) in services {
-            let command = match &service["command"] {
-                Value::Array(words) => {
-                    words.iter().map(|it| quoted(&plain(it))).collect::<Vec<_>>().join(" ")
-                }
-                text => plain(text),
-            };
-            let mut part = Part::new(name, &command);
-            part.nodes = service["deploy"]["replicas"].as_u64().unwrap_or(1);
-            part.exports = exports(&service["environment"], &hosts.join("|"));
-            if let Some((run, keys)) = image(service) {
-                if service["volumes"].to_string().contains("initdb") {
-                    self.notes.push(format!(
-                        "the service `{name}` starts without its scripts: add them to its `run`"
-                    ));
-                }
-                if !command.is_empty() {
-                    self.notes.push(format!(
-                        "the service `{name}` starts without the flags of its `command`"
-                    ));
-                }
-                self.others.push(Part { run: run.to_owned(), keys, ..part });
-            } else if Some(name) == front {
-                let run = if part.run.is_empty() { &self.server.run } else { &part.run }.clone();
-                self.server = Part { run, ..part };
-            } else if part.run.is_empty() || service["build"].is_null() {
-                self.notes.push(format!(
-                    "the service `{name}` is left out: chaos starts programs, not images"
-                ));
-            } else {
-                self.others.insert(0, part);
+/// The command that starts the server, by the files of a directory.
+pub(super) fn guess(folder: &Path, notes: &mut Vec<String>) -> anyhow::Result<Option<String>> {
+    if let Some(web) =
+        read(folder, "Procfile").and_then(|it| processes(&it).find(|it| it.name == "web"))
+    {
+        return Ok(Some(web.script.command().to_owned()));
+    }
+    if let Some(text) = read(folder, "package.json") {
+        let package: Value = serde_json::from_str(&text).context("package.json")?;
+        match (package["scripts"]["start"].as_str(), package["main"].as_str()) {
+            // npm itself takes longer to start than most servers.
+            (Some(start), _) if start.starts_with("node ") => {
+                return Ok(Some(start.to_owned()));
             }
+            (Some(_), _) => return Ok(Some("npm start".to_owned())),
+            (None, Some(main)) => return Ok(Some(format!("node {}", quoted(main)))),
+            (None, None) => {}
         }
+    }
+    let name = Regex::new(r#"(?m)^name *= *"([\w-]+)""#)?;
+    if let Some(name) =
+        read(folder, "Cargo.toml").and_then(|it| Some(name.captures(&it)?[1].to_owned()))
+    {
+        notes.push("run `cargo build --release` first".to_owned());
+        return Ok(Some(format!("target/release/{name}")));
+    }
+    let scripts = [("node", "server.js"), ("python3", "server.py"), ("python3", "app.py")];
+    let found = scripts.iter().find(|(_, file)| folder.join(file).is_file());
+    Ok(found.map(|(program, file)| format!("{program} {file}")))
+}
+
+fn limited(path: &Path) -> io::Result<String> {
+    let mut bytes = Vec::new();
+    File::open(path)?.take(LARGEST + 1).read_to_end(&mut bytes)?;
+    match bytes.len() as u64 > LARGEST {
+        true => Err(io::Error::other(format!("it is larger than {} MiB", LARGEST >> 20))),
+        false => Ok(String::from_utf8_lossy(&bytes).into_owned()),
     }
 }
 
@@ -153,58 +152,9 @@ fn processes(text: &str) -> impl Iterator<Item = Part> {
     lines.filter_map(|line| line.split_once(':')).map(|(name, run)| Part::new(name, run))
 }
 
-fn image(service: &Value) -> Option<(&'static str, &'static [&'static str])> {
-    let name = service["image"].as_str()?.rsplit('/').next()?.split([':', '@']).next()?;
-    IMAGES.iter().find(|(known, ..)| *known == name).map(|(_, run, keys)| (*run, *keys))
-}
-
-fn plain(value: &Value) -> String {
-    match value {
-        Value::Null => String::new(),
-        Value::String(text) => text.clone(),
-        other => other.to_string(),
-    }
-}
-
-/// The variables of a service, with addresses where they name other services.
-fn exports(environment: &Value, hosts: &str) -> Vec<String> {
-    let pairs: Vec<String> = match environment {
-        Value::Object(all) => {
-            all.iter().map(|(name, value)| format!("{name}={}", plain(value))).collect()
-        }
-        Value::Array(all) => all.iter().map(plain).collect(),
-        _ => Vec::new(),
-    };
-    // In `postgres://postgres:secret@postgres/postgres`, only one is a host.
-    let in_url = Regex::new(&format!(r"(^|//|@|host=)({hosts})((?::\d+)?(?:$|[/ ?]))"))
-        .expect("names are escaped");
-    let export = |pair: &String| {
-        let (name, value) = pair.split_once('=')?;
-        let text = value.replace('\'', r"'\''");
-        let address =
-            |it: &Captures<'_>| format!("{}'${}'{}", &it[1], addresses_of(&it[2]), &it[3]);
-        let is_address = name.contains("HOST") || value.contains([':', '=']);
-        let text = if is_address { in_url.replace_all(&text, address).into_owned() } else { text };
-        Some(format!("{}='{text}'", quoted(name)))
-    };
-    pairs.iter().filter_map(export).collect()
-}
-
 #[cfg(test)]
 mod tests {
-    use super::{Project, exports};
-    use serde_json::json;
-
-    #[test]
-    fn only_hosts_become_addresses() {
-        let variables = json!(["URL=db://db:it's@db:5432/db", "USER=db", "PGHOST=db"]);
-        let wanted = [
-            r"URL='db://db:it'\''s@'$CHAOS_DB_IPS':5432/db'",
-            "USER='db'",
-            "PGHOST=''$CHAOS_DB_IPS''",
-        ];
-        assert_eq!(exports(&variables, "db"), wanted);
-    }
+    use super::Project;
 
     #[test]
     fn each_kind_of_project_tells_its_command() {
@@ -222,8 +172,12 @@ mod tests {
         ] {
             let folder = tempfile::tempdir().unwrap();
             std::fs::write(folder.path().join(file), text).unwrap();
-            let project = Project::of(folder.path()).unwrap();
-            assert_eq!((&*project.server.run, project.others.len()), (run, others), "{file}");
+            let project = Project::of(folder.path(), None).unwrap();
+            assert_eq!(
+                (project.server.script.command(), project.others.len()),
+                (run, others),
+                "{file}"
+            );
         }
     }
 }

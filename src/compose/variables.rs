@@ -1,0 +1,133 @@
+//! Interpolation: `$NAME`, `${NAME}`, `${NAME:-default}`, `${NAME:+other}`, `${NAME:?error}` and `$$`.
+
+use super::Problems;
+use super::text::Text;
+use std::collections::BTreeMap;
+
+/// How deep defaults may nest.
+const DEEPEST: usize = 32;
+/// The total size of all files, substituted values and inherited definitions. A value can double in size with
+/// each line of a file.
+const MOST_BYTES: usize = 16 << 20;
+
+pub(super) type Variables = BTreeMap<String, Text>;
+
+/// The state of interpolation across all files of a project.
+#[derive(Default)]
+pub(super) struct Interpolator {
+    spent: usize,
+    pub(super) problems: Problems,
+}
+
+/// The length of the variable name that `text` starts with.
+pub(super) fn name_length(text: &str) -> usize {
+    match text.starts_with(|c: char| c.is_ascii_digit()) {
+        true => 0,
+        false => text.bytes().take_while(|c| c.is_ascii_alphanumeric() || *c == b'_').count(),
+    }
+}
+
+/// The position of the brace that closes the one that `text` starts with.
+pub(super) fn closing_brace(text: &str) -> Option<usize> {
+    let mut open = 0_isize;
+    text.bytes().position(|c| {
+        open += isize::from(c == b'{') - isize::from(c == b'}');
+        open == 0
+    })
+}
+
+impl Interpolator {
+    /// A variable has the value of the first scope that defines it.
+    pub(super) fn expand(&mut self, template: &str, scopes: &[&Variables]) -> Result<Text, String> {
+        self.nested(template, scopes, 0)
+    }
+
+    /// The value of a variable, which counts towards the limit.
+    pub(super) fn lookup(
+        &mut self,
+        name: &str,
+        scopes: &[&Variables],
+    ) -> Result<Option<Text>, String> {
+        let value = scopes.iter().find_map(|scope| scope.get(name));
+        let pieces = value.into_iter().flat_map(Text::pieces);
+        self.spend(pieces.map(|piece| piece.text.len() + size_of_val(piece)).sum())?;
+        Ok(value.cloned())
+    }
+
+    pub(super) fn spent(&self) -> usize {
+        self.spent
+    }
+
+    pub(super) fn spend(&mut self, bytes: usize) -> Result<(), String> {
+        self.spent += bytes;
+        match self.spent > MOST_BYTES {
+            true => Err(format!("the project expands to more than {} MiB", MOST_BYTES >> 20)),
+            false => Ok(()),
+        }
+    }
+
+    fn nested(
+        &mut self,
+        template: &str,
+        scopes: &[&Variables],
+        depth: usize,
+    ) -> Result<Text, String> {
+        if depth > DEEPEST {
+            return Err(format!("variables are nested more than {DEEPEST} deep"));
+        }
+        let (mut text, mut rest) = (Text::default(), template);
+        while let Some((before, after)) = rest.split_once('$') {
+            text.push_str(before);
+            let (expression, length) = match name_length(after) {
+                0 if after.starts_with('{') => {
+                    let end = closing_brace(after).or_else(|| after.rfind('}'));
+                    let end = end.ok_or("`${` is not closed; write `$$` for a dollar sign")?;
+                    (&after[1..end], end + 1)
+                }
+                0 => {
+                    text.push('$');
+                    rest = after.strip_prefix('$').unwrap_or(after);
+                    continue;
+                }
+                length => (&after[..length], length),
+            };
+            text.append(self.substitute(expression, scopes, depth)?.pieces());
+            rest = &after[length..];
+        }
+        text.push_str(rest);
+        Ok(text)
+    }
+
+    fn substitute(
+        &mut self,
+        expression: &str,
+        scopes: &[&Variables],
+        depth: usize,
+    ) -> Result<Text, String> {
+        let (name, modifier) = expression.split_at(name_length(expression));
+        let value = self.lookup(name, scopes)?;
+        let value = value.filter(|value| !(modifier.starts_with(':') && value.is_empty()));
+        let mut argument = modifier.strip_prefix(':').unwrap_or(modifier).chars();
+        let invalid =
+            || format!("`${{{expression}}}` is not a variable; write `$$` for a dollar sign");
+        match (argument.next(), value) {
+            _ if name.is_empty() || modifier == ":" => Err(invalid()),
+            (None | Some('-' | '?'), Some(value)) => Ok(value),
+            (Some('-'), None) | (Some('+'), Some(_)) => {
+                self.nested(argument.as_str(), scopes, depth + 1)
+            }
+            (Some('+'), None) => Ok(Text::default()),
+            (None, None) => {
+                self.problems
+                    .warnings
+                    .insert(format!("the variable `{name}` is not set, so it is empty"));
+                Ok(Text::default())
+            }
+            (Some('?'), None) => {
+                self.problems.errors.insert(format!("the required variable `{name}` is not set"));
+                Ok(Text::of_environment(name, ""))
+            }
+            (Some(_), _) => Err(invalid()),
+        }
+    }
+}
