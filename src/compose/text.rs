@@ -112,7 +112,7 @@ impl Text {
                             'n' => '\n',
                             't' => '\t',
                             _ => c,
-                        })
+                        });
                     }
                     (None | Some('"'), '\\') => escaped = true,
                     (None, '\'' | '"' | '`')

@@ -56,7 +56,7 @@ impl Node {
             Value::Null => {}
             Value::Scalar(text) => *text = with.expand(&text.to_string(), &[scope])?,
             Value::List(all) => {
-                all.iter_mut().try_for_each(|node| node.interpolate(scope, with))?
+                all.iter_mut().try_for_each(|node| node.interpolate(scope, with))?;
             }
             Value::Map(all) => all.iter_mut().try_for_each(|(key, node)| {
                 node.interpolate(scope, with).map_err(|why| format!("{key}: {why}"))

@@ -235,7 +235,7 @@ impl<'a> Services<'a> {
         for (name, value) in &service.environment {
             match value.as_ref().filter(|_| database.variables.contains(&name.as_str())) {
                 Some(value) => {
-                    script.variables.push((name.clone(), layout.word(value, &mut project.secrets)))
+                    script.variables.push((name.clone(), layout.word(value, &mut project.secrets)));
                 }
                 None => unused.push(name.as_str()),
             }

@@ -10,7 +10,7 @@ use chaos::plan::server::{HttpRules, Rule, ServerPlan};
 use chaos_connection::http::{Answer, Connection, Method};
 use chaos_node::{Op, Profile, Reply, Request, Value};
 use chaos_system::{Client, Place, Promise, Refused};
-use std::collections::BTreeMap;
+use std::collections::btree_map::{BTreeMap, Entry};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -248,9 +248,9 @@ impl HttpClient {
             return unknown(why);
         }
         exchange.executed |= acknowledges;
-        if !self.connections.contains_key(&to.address) {
+        if let Entry::Vacant(entry) = self.connections.entry(to.address) {
             match Connection::open(to.address).await {
-                Ok(connection) => self.connections.insert(to.address, connection),
+                Ok(connection) => entry.insert(connection),
                 Err(_) if is_handover => return handover,
                 Err(error) => {
                     return unknown(&format!("cannot connect to {}: {error}", to.address));
