@@ -37,6 +37,15 @@ static NOBODY_LEADS: Definition = Definition {
 };
 
 #[test]
+fn a_property_of_the_users_own_replaces_a_built_in_one_of_its_name() {
+    static AGREEMENT: Definition = Definition { name: "agreement", ..NOBODY_LEADS };
+    static HOLDS: Definition = Definition { check: |_| Verdict::Valid, ..AGREEMENT };
+    let calm = || sim(&Raft).yaml("faults: []\nchecks: [agreement]").runs(1);
+    calm().property(&AGREEMENT).assert_violates("agreement");
+    calm().property(&HOLDS).assert_valid();
+}
+
+#[test]
 fn a_property_of_the_users_own_is_checked() {
     sim(&Raft).runs(1).property(&NOBODY_LEADS).assert_violates("nobody-leads");
 }

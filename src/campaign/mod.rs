@@ -100,7 +100,7 @@ pub struct SavedOptions {
     #[serde(rename = "args")]
     pub options: CampaignOptions,
     pub workloads: Vec<WorkloadText>,
-    #[serde(default = "Sampling::first")]
+    #[serde(default = "Sampling::first", skip_serializing_if = "Sampling::is_first")]
     pub sampling: Sampling,
     /// The directory in which the user's commands were started, if the workloads have any.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -12,7 +12,7 @@ use crate::faults::{self, FaultFile, Source, upgrade};
 use crate::notation::units::{OneOf, Rate, Time};
 use crate::notation::{Diagnostic, Document, LinksFile, Location, Misfit, Spanned, Tree, unknown};
 use crate::plan::{LoggedCrashes, MOST_NODES, NO_MODEL, Property, TargetPlan, Timeouts};
-use crate::targets::{Subject, Targets};
+use crate::targets::{OptionValues, Subject, Targets};
 use chaos_node::{Nanos, NodeId, Operation, Profile};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -183,10 +183,7 @@ impl Loader<'_> {
         let conditions = if raw.checks.is_none() { subject.conditions() } else { &[] };
         let checks = checks(raw.checks, scripted, &settings, &profile, &target);
         let swarm = raw.swarm.unwrap_or(true);
-        // A program of the user's may be older than an option, or have none of them.
-        let drawn = !scripted && target.program.is_none();
-        let mut variety = if drawn { subject.variety() } else { Vec::new() };
-        variety.retain(|(key, _)| !target.options.0.contains_key(key));
+        let variety = if scripted { Vec::new() } else { variety(&subject, &target) };
         let leaders = subject.system().is_none_or(|system| system.tells_leaders());
         let mut reader =
             faults::Reader { document: self.document, nodes, duration, leaders, place };
@@ -543,6 +540,14 @@ impl Loader<'_> {
         }
         Ok(mix)
     }
+}
+
+/// The options that seeds sample because the workload does not set them.
+fn variety(subject: &Subject, target: &TargetPlan) -> OptionValues {
+    // A program of the user's may be older than an option, or have none of them.
+    let mut variety = if target.program.is_none() { subject.variety() } else { Vec::new() };
+    variety.retain(|(key, _)| !target.options.0.contains_key(key));
+    variety
 }
 
 /// The properties to check: those of the file, or those of the target.
