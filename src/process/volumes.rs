@@ -16,7 +16,7 @@
 //! A disk **never**
 //! * loses or changes what was flushed, tears a sector, or returns bytes that were not written to that place;
 //! * tears or fails a write of the file system's metadata, so it always mounts and never turns read-only;
-//! * shows a restarted node cached pages whose write-back has failed, or tells it of that failure.
+//! * shows a restarted node cached pages whose write-back has failed, or reports that failure to it.
 
 #![allow(unsafe_code, reason = "the shutdown of a file system has no safe interface")]
 
@@ -258,7 +258,7 @@ impl Volume {
     }
 }
 
-/// Tells ext4 that its disk is gone, so that it tries no more writes.
+/// Shuts ext4 down, so that it tries no more writes.
 fn shut_down(root: &File) -> io::Result<()> {
     /// `EXT4_IOC_SHUTDOWN`.
     const SHUTDOWN: libc::Ioctl = 0x8004_587d;

@@ -40,7 +40,7 @@ impl Script {
         text
     }
 
-    /// Tells the server where to listen, unless the project does.
+    /// Passes the address to listen on to the server, unless the project does.
     pub(super) fn add_address(&mut self) {
         for (name, value) in [("HOST", r#""$CHAOS_IP""#), ("PORT", r#""$CHAOS_PORT""#)] {
             if self.variables.iter().all(|(own, _)| own != name) {

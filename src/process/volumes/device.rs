@@ -43,7 +43,7 @@ pub(crate) struct Settings {
 pub(crate) struct Status {
     pub(crate) delayed: u64,
     pub(crate) failed: u64,
-    /// The time since a write last failed, or since a node was told so. None if neither happened since its start.
+    /// The time since a write last failed, or since that was reported to a node. None if neither happened since its start.
     pub(crate) error_age: Option<Duration>,
 }
 
