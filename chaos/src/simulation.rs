@@ -277,7 +277,8 @@ impl Totals {
         self.runs.fetch_add(1, Ordering::Relaxed);
         self.operations.fetch_add(execution.history.len() as u64 / 2, Ordering::Relaxed);
         self.faults.fetch_add(faults as u64, Ordering::Relaxed);
-        self.noticed.fetch_add(u64::from(noticed(execution) == Some(true)), Ordering::Relaxed);
+        self.noticed
+            .fetch_add(u64::from(noticed(plan, execution) == Some(true)), Ordering::Relaxed);
         let unknown = outcomes.iter().find_map(|outcome| match &outcome.verdict {
             Verdict::Unknown(reason) => Some(reason),
             Verdict::Valid | Verdict::Invalid(_) => None,

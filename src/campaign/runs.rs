@@ -137,7 +137,7 @@ impl Campaign {
             operations: operations(execution),
             refusals: refusals(&execution.history),
             faults: faults(&execution.faults),
-            noticed: noticed(execution),
+            noticed: noticed(plan, execution),
             left_out: left_out(&execution.faults),
             coverage: coverage(execution),
             reached: reached(execution, self.start.marks.get(&plan.target.name)),

@@ -2,9 +2,10 @@
 //! but exercises no code that handles failures.
 
 use crate::client::Completion;
+use crate::plan::Plan;
 use chaos_checker::{Event, EventType};
 use chaos_node::{Nanos, Observation, Role};
-use chaos_property::Execution;
+use chaos_property::{Execution, Operation, Timeline};
 use std::collections::BTreeSet;
 
 /// What a summary says if no run noticed a fault.
@@ -13,7 +14,7 @@ pub const UNNOTICED: &str = "no fault caused a failed request, a retry or a lead
 
 /// Whether a request failed or was retried, or a leader was elected, from the first fault on. None if no fault
 /// took effect.
-pub fn noticed(execution: &Execution) -> Option<bool> {
+pub fn noticed(plan: &Plan, execution: &Execution) -> Option<bool> {
     let effective = execution.faults.iter().filter(|fault| fault.effect.is_some());
     let first = effective.filter_map(|fault| fault.applied).min()?;
     let mut later = execution.trace.iter().filter(|traced| traced.time >= first);
@@ -22,7 +23,19 @@ pub fn noticed(execution: &Execution) -> Option<bool> {
         Observation::Note { topic, .. } => topic == Completion::RETRY,
         _ => false,
     });
-    Some(reacted || has_failed_request(&execution.history, first))
+    let has_timed_out = || has_slow_request(execution, first, plan.timeouts.attempt);
+    Some(reacted || has_failed_request(&execution.history, first) || has_timed_out())
+}
+
+/// The history does not show the retry of a read, but it takes longer than an attempt. A server that is so slow
+/// without faults has longer timeouts.
+fn has_slow_request(execution: &Execution, since: Nanos, attempt: Nanos) -> bool {
+    let end_if_slow = |operation: &Operation<'_>| {
+        let end = operation.end?.time.0;
+        (end.saturating_sub(operation.call.time.0) >= attempt.0).then_some(end)
+    };
+    let first = Timeline::of(execution).operations.iter().filter_map(end_if_slow).min();
+    first.is_some_and(|end| end >= since.0)
 }
 
 /// A node that refuses a request by the rules of its API, such as a sale without stock, does so without faults, too.
@@ -51,7 +64,7 @@ mod tests {
         let text =
             format!("target: raft\nswarm: false\ndrill: false\nduration: 1s\nfaults: [{faults}]");
         let plan: Plan = draw::plan(&load("w.yaml", &text, &Targets::own()).unwrap(), 1);
-        noticed(&execute(&plan, &Targets::own()))
+        noticed(&plan, &execute(&plan, &Targets::own()))
     }
 
     #[test]
