@@ -199,6 +199,8 @@ impl Journal {
         cut(&mut file).map_err(refused)?;
         let ended = end.as_ref().is_some_and(|end| !end.interrupted);
         let (shrunk, took) = end.map(|end| (end.shrunk, end.took)).unwrap_or_default();
+        // A resumed campaign may change the working directory.
+        let path = std::path::absolute(&path).map_err(refused)?;
         Ok((Journal { start, shrunk, ended, took, path }, file))
     }
 

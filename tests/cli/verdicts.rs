@@ -1,6 +1,6 @@
 //! A valid verdict must mean something, and a correct server must not be blamed.
 
-use crate::cli_support::{Ended, Home, repository};
+use crate::cli_support::{Ended, Home, names, repository};
 use serde_json::Value;
 use std::fs;
 
@@ -133,13 +133,10 @@ fn a_campaign_resumes_from_another_directory() {
     let home = home("run: python3 quirks.py, patience: 60s", &format!("nodes: 1\n{CALM}"));
     let out = home.path().join("o").display().to_string();
     home.chaos(&["run", "w.yaml", "-n", "2", "--out", &out, "--budget", "1ns"]).code(2);
-    let elsewhere = Home::new();
-    let ended = elsewhere.chaos(&[
-        "run",
-        "--resume",
-        home.campaign("o").to_str().unwrap(),
-        "--budget",
-        "1h",
-    ]);
+    let elsewhere = home.path().join("elsewhere");
+    fs::create_dir(&elsewhere).unwrap();
+    let campaign = format!("../o/{}", names(&home.path().join("o"))[0]);
+    let mut resume = home.command(&["run", "--resume", &campaign, "--budget", "1h"]);
+    let ended = Ended::from(resume.current_dir(elsewhere).output().unwrap());
     assert!(ended.code(0).last_line().starts_with("✓ 2 runs valid"));
 }
