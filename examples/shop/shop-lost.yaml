@@ -23,6 +23,7 @@ target:
       list: GET /carts/${key}
     value: /items
   patience: 30s
+duration: 2500ms    # a longer history of a set with many unknown outcomes may stay undecided
 recovery: 10s
 faults:
   - kill: { victims: [one], every: 2s }

@@ -13,6 +13,8 @@ use chaos_node::{Nanos, Rng, Value};
 const SHARE: u32 = 500_000;
 /// Default faults outlast timeouts up to this one anyway.
 const SHORT: Nanos = Nanos::from_millis(500);
+/// Between the planned end of earlier faults and the long one. In real time they end a little late.
+const GAP: Nanos = Nanos::from_millis(100);
 /// Limits a long fault to a minute.
 const LONGEST_TIMEOUT: Nanos = Nanos::from_secs(20);
 
@@ -30,13 +32,20 @@ pub(super) fn lengthen(workload: &Workload, seed: u64, faults: &mut Vec<Sampled<
     let Some(&chosen) = chosen else { return Nanos::ZERO };
     // From half of the timeout to three times it, shorter times more often.
     let wanted = timeout * rng.within(100..=300) / (100 << rng.below(2));
+    // A node that an earlier fault still holds would be missing from the long one's record.
+    let quiet = faults[..chosen].iter().map(|it| it.planned.at + it.planned.lasts + GAP).max();
     let (end, long) = (end(workload), &mut faults[chosen].planned);
+    let wait = quiet.unwrap_or_default().saturating_sub(long.at);
     let room = match workload.has_default_duration {
         true => (workload.every * MOST_OPERATIONS).saturating_sub(workload.duration),
         false => end.saturating_sub(long.at),
     };
-    let postponed = wanted.min(room);
-    long.lasts = long.lasts.max(postponed);
+    let lasts = wanted.min(room.saturating_sub(wait));
+    if lasts <= long.lasts {
+        return Nanos::ZERO;
+    }
+    (long.at, long.lasts) = (long.at + wait, lasts);
+    let postponed = wait + lasts;
     let growth = if workload.has_default_duration { postponed } else { Nanos::ZERO };
     let end = end + growth;
     for Sampled { planned, .. } in &mut faults[chosen + 1..] {
@@ -112,13 +121,17 @@ mod tests {
     }
 
     #[test]
-    fn no_fault_begins_during_a_long_one_and_clients_keep_working() {
+    fn no_fault_overlaps_a_long_one_and_clients_keep_working() {
         for plan in plans(SLOW) {
             let Some(long) = plan.faults.iter().find(|it| it.lasts > Nanos::from_secs(2)) else {
                 continue;
             };
             let end = long.at + long.lasts;
-            assert!(plan.faults.iter().all(|it| it.at <= long.at || it.at >= end));
+            assert!(
+                plan.faults
+                    .iter()
+                    .all(|it| it == long || it.at + it.lasts < long.at || it.at >= end)
+            );
             let late = plan.duration - Nanos::from_millis(100);
             assert!(plan.clients.iter().flat_map(|it| &it.operations).any(|it| it.at > late));
         }
