@@ -22,7 +22,9 @@ def cas(key, expected, value):
     if HABIT in ("busy-409", "both-409") and sometimes(key):
         return 409, "busy"
     if store.get(key) != expected or (BROKEN and sometimes(key)):
-        return (409, f"it is {store.get(key)}") if HABIT in ("only-409", "both-409") else (412, "")
+        # A missing key gets the same form of response: that mismatch needs no race between clients.
+        found = f"it is {store.get(key, 0)}"
+        return (409, found) if HABIT in ("only-409", "both-409") else (412, "")
     store[key] = value
     return 204, ""
 
