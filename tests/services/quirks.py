@@ -1,5 +1,6 @@
 """A correct key/value store in memory. Its arguments add habits of real servers."""
 
+import contextlib
 import http.server
 import os
 import socket
@@ -11,6 +12,11 @@ store = {}
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
+    def handle(self):
+        # On a busy machine clients time out and disconnect. That must not log a traceback.
+        with contextlib.suppress(ConnectionError):
+            super().handle()
+
     def respond(self, status, body=b""):
         self.send_response(status)
         self.send_header("Content-Length", str(len(body)))
