@@ -38,10 +38,12 @@ mod regression;
 #[allow(clippy::disallowed_methods, reason = "an edge: it writes files and to the terminal")]
 pub mod report;
 pub mod server;
+#[allow(clippy::disallowed_methods, reason = "an edge: it makes system calls")]
+mod sys;
 #[doc(hidden)]
 pub mod targets;
 #[doc(hidden)]
 pub mod totals;
 
 pub use cli::{ExitCode, main};
-pub use memory::Allocator;
+pub use sys::allocator::Allocator;

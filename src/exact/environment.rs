@@ -3,6 +3,7 @@
 //! `PATH` is an input of the run, because a shell makes a system call for each of its entries. So a saved run stores
 //! it, and a replay restores it. The other variables may be secrets, and only their names are stored.
 
+use crate::sys::process::set_env;
 use chaos::plan::TargetPlan;
 use chaos::plan::server::ServerPlan;
 use serde::{Deserialize, Serialize};
@@ -39,11 +40,7 @@ impl Environment {
     /// There must be no other thread, and no guest may have started.
     pub fn restore(self) -> bool {
         let differs = self.path != callers_path();
-        #[allow(unsafe_code, reason = "a variable is shared by all threads")]
-        // SAFETY: there is no other thread yet.
-        unsafe {
-            env::set_var("PATH", &self.path);
-        }
+        set_env([("PATH", &*self.path)]).expect("`PATH` is restored before a thread starts");
         PATH.set(self.path).expect("`PATH` is restored before its first use");
         differs
     }

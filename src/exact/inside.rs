@@ -9,6 +9,7 @@ use super::chance::Chance;
 use super::hidden::HIDDEN;
 use super::opened::Opened;
 use crate::process::execute::Question;
+use crate::sys::process::set_env;
 use chaos::plan::{Plan, TargetPlan};
 use chaos_property::Execution;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
@@ -111,11 +112,7 @@ impl Order {
         pivot_root(".", ".")?;
         umount2(".", MntFlags::MNT_DETACH)?;
         chdir(&self.folder)?;
-        #[allow(unsafe_code, reason = "a variable is shared by all threads")]
-        for (name, value) in &self.variables {
-            // SAFETY: there is no other thread yet.
-            unsafe { std::env::set_var(name, value) };
-        }
+        set_env(self.variables.iter().map(|(name, value)| (&**name, &**value)))?;
         Ok(opened)
     }
 }

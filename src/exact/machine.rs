@@ -3,10 +3,9 @@
 use super::chance::Chance;
 use super::inside::{ANSWER, EXECUTION, FOLDER, OPENED, ORDER, Order, PROGRAM, QUESTION};
 use super::kernel::Kernel;
-use crate::process::die_with_parent;
 use crate::process::execute::Question;
+use crate::sys::process::{die_with_parent, pin_to_cpu};
 use chaos_property::Execution;
-use nix::sched::{CpuSet, sched_setaffinity};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use std::collections::BTreeSet;
@@ -130,14 +129,8 @@ fn start(
     command.current_dir(folder).process_group(0);
     // A tester that is killed cannot end its machines.
     die_with_parent(&mut command);
-    let mut only = CpuSet::new();
-    only.set(processor)?;
     // Across two processors, a switch between the kernel and its processes costs several times as much.
-    #[allow(unsafe_code, reason = "code between fork and exec has no safe interface")]
-    // SAFETY: it makes one system call and allocates nothing.
-    unsafe {
-        command.pre_exec(move || Ok(sched_setaffinity(Pid::from_raw(0), &only)?));
-    }
+    pin_to_cpu(&mut command, processor)?;
     command.spawn().map(Linux)
 }
 

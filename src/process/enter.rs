@@ -5,8 +5,9 @@ use super::cleanup::Watchdog;
 use super::doctor::remedy;
 use super::namespaces::{self, Netns, Refusal};
 use crate::host::true_time;
+use crate::sys::process::thread_count;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
-use std::fs::{self, DirBuilder};
+use std::fs::DirBuilder;
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
@@ -58,7 +59,7 @@ pub(super) struct Base {
 /// If other threads exist already, or `isolation` is [`Isolation::Namespaces`] and they are
 /// refused.
 pub fn enter(isolation: Isolation, data_dir: Option<&Path>) -> Result<Arenas, EnterError> {
-    let threads = fs::read_dir("/proc/self/task").map_or(1, Iterator::count);
+    let threads = thread_count();
     if threads > 1 {
         return Err(EnterError::Threads(threads));
     }

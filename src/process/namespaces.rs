@@ -4,16 +4,15 @@
 //! child process first tries all steps, down to a link between two devices, and reports the first
 //! that fails. The tester itself takes only steps that the child could take.
 
-#![allow(unsafe_code, reason = "forking has no safe interface")]
-
-use super::packet::PacketSocket;
 use super::rtnl::{End, LOOPBACK, Rtnl};
 use super::wire::FIRST_DEVICE;
+use crate::sys::packet::PacketSocket;
+use crate::sys::process::{exit_now, fork};
 use nix::errno::Errno;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::wait::waitpid;
-use nix::unistd::{ForkResult, fork, getgid, getuid};
+use nix::unistd::{getgid, getuid};
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
@@ -88,21 +87,15 @@ pub(super) fn enter() -> Result<&'static Path, Refusal> {
 /// Tries all steps in a child process. There must be no other thread.
 pub(super) fn rehearse() -> io::Result<Result<(), Refusal>> {
     let (mut read, mut write) = io::pipe()?;
-    // SAFETY: the caller is the only thread, so the child may do whatever it could.
-    match unsafe { fork() }? {
-        ForkResult::Child => {
-            let _ = write.write_all(&encode(try_all()));
-            // SAFETY: ends this process at once, without the tester's exit handlers.
-            unsafe { libc::_exit(0) }
-        }
-        ForkResult::Parent { child } => {
-            drop(write);
-            let mut answer = Vec::new();
-            read.read_to_end(&mut answer)?;
-            waitpid(child, None)?;
-            decode(&answer)
-        }
-    }
+    let Some(child) = fork(false)? else {
+        let _ = write.write_all(&encode(try_all()));
+        exit_now(0)
+    };
+    drop(write);
+    let mut answer = Vec::new();
+    read.read_to_end(&mut answer)?;
+    waitpid(child, None)?;
+    decode(&answer)
 }
 
 /// Whether this process needs no user namespace: it has CAP_NET_ADMIN, CAP_NET_RAW and

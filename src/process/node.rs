@@ -5,18 +5,15 @@
 //! another process as soon as the kernel has reported the end of the first (`wait4`). So the group
 //! is killed while its dead leader still holds the number, and gets no signal after that.
 
-#![allow(unsafe_code, reason = "wait4, which also reports CPU time, has no safe interface")]
-
-use super::cleanup::die_with_parent;
 use super::enter::Base;
 use super::family::family;
-use super::isolate::isolate;
 use super::namespaces::Netns;
 use super::stat::cpu_of;
 use super::stderr::{StderrThread, Tail, lock, set_nonblocking};
 use super::syncs::{Syncs, intercept};
+use crate::sys::isolate::isolate;
+use crate::sys::process::{die_with_parent, reap};
 use chaos_node::Nanos;
-use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::Pid;
@@ -303,7 +300,8 @@ impl Leader {
         let pid = self.pid;
         *self.ended.get_or_insert_with(|| {
             let _ = killpg(pid, Signal::SIGKILL);
-            reap(pid)
+            let (status, cpu) = reap(pid);
+            Ended { status, cpu }
         })
     }
 
@@ -318,23 +316,4 @@ impl Leader {
         let own = self.ended.map_or_else(|| cpu_of(self.pid).unwrap_or_default(), |it| it.cpu);
         own + self.descendants
     }
-}
-
-/// Waits for a child that has ended or is about to.
-fn reap(pid: Pid) -> Ended {
-    let mut status = 0;
-    // SAFETY: plain data of C, for which zeros are valid.
-    let mut usage = unsafe { std::mem::zeroed::<libc::rusage>() };
-    loop {
-        // SAFETY: both pointers are to live data of the right kind.
-        let result = unsafe { libc::wait4(pid.as_raw(), &raw mut status, 0, &raw mut usage) };
-        if Errno::result(result) != Err(Errno::EINTR) {
-            break;
-        }
-    }
-    let time = |value: libc::timeval| {
-        Nanos::from_secs(value.tv_sec as u64) + Nanos::from_micros(value.tv_usec as u64)
-    };
-    let cpu = time(usage.ru_utime) + time(usage.ru_stime);
-    Ended { status: ExitStatus::from_raw(status), cpu }
 }

@@ -1,14 +1,12 @@
 //! The TCP sockets of a node's processes.
 
-#![allow(unsafe_code, reason = "pidfd_getfd has no safe interface")]
-
+use crate::sys::process::PidFd;
 use nix::errno::Errno;
 use socket2::{Socket, Type};
 use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::time::Duration;
 
 /// The addresses on which anything listens in the network namespace of a process.
@@ -37,8 +35,7 @@ fn listener(row: &str) -> Option<SocketAddr> {
 /// Makes the kernel forget the connections of a stopped process when it exits. Otherwise it would keep them, and
 /// retransmit their FIN and unsent data until the peer responds. It sends one RST for each instead.
 pub(super) fn abort_on_exit(pid: i32) -> io::Result<()> {
-    // SAFETY: the call takes numbers only.
-    let process = match descriptor(unsafe { libc::syscall(libc::SYS_pidfd_open, pid, 0) }) {
+    let process = match PidFd::open(pid) {
         Err(Errno::ESRCH) => return Ok(()),
         process => process?,
     };
@@ -47,9 +44,7 @@ pub(super) fn abort_on_exit(pid: i32) -> io::Result<()> {
             fs::read_link(entry.path()).is_ok_and(|it| it.to_string_lossy().starts_with("socket:"));
         let number = entry.file_name().to_str().and_then(|name| name.parse::<i32>().ok());
         let Some(number) = number.filter(|_| is_socket) else { continue };
-        // SAFETY: the call takes numbers only.
-        let copy = unsafe { libc::syscall(libc::SYS_pidfd_getfd, process.as_raw_fd(), number, 0) };
-        let socket = match descriptor(copy) {
+        let socket = match process.duplicate(number) {
             Err(Errno::ESRCH | Errno::EBADF) => continue,
             copy => Socket::from(copy?),
         };
@@ -58,12 +53,6 @@ pub(super) fn abort_on_exit(pid: i32) -> io::Result<()> {
         }
     }
     Ok(())
-}
-
-/// Takes the result of a system call that returns a new descriptor.
-fn descriptor(result: libc::c_long) -> Result<OwnedFd, Errno> {
-    // SAFETY: the descriptor is new, so nothing else owns it.
-    Errno::result(result).map(|number| unsafe { OwnedFd::from_raw_fd(number as i32) })
 }
 
 #[cfg(test)]

@@ -6,12 +6,11 @@
 //! was received, so no frame arrives before its delay is over. What is due leaves before new frames
 //! are judged by the same clock, so each link keeps its order.
 
-#![allow(unsafe_code, reason = "a thread's priority has no safe interface")]
-
-use super::addresses::destination;
-use super::packet::{BATCH, Batch, Outgoing, PacketSocket};
+use super::addresses::{LONGEST_FRAME, destination};
 use super::wire::{device, endpoint};
 use crate::host::true_time;
+use crate::sys::packet::{BATCH, Batch, Outgoing, PacketSocket};
+use crate::sys::process::{niceness, schedule_promptly};
 use chaos::network::{Endpoint, Fate, Links};
 use chaos_node::Nanos;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
@@ -21,7 +20,6 @@ use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFl
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 use std::io;
-use std::mem::{size_of, zeroed};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -185,7 +183,8 @@ impl Machine {
         epoll.add(&*wake, EpollEvent::new(EpollFlags::EPOLLIN, WAKE))?;
         // By edge: then a timer that went off needs no reading.
         epoll.add(&timer, EpollEvent::new(EpollFlags::EPOLLIN | EpollFlags::EPOLLET, TIMER))?;
-        let (ports, held, batch) = (BTreeMap::new(), HeldFrames::default(), Batch::new());
+        let (ports, held, batch) =
+            (BTreeMap::new(), HeldFrames::default(), Batch::new(LONGEST_FRAME));
         Ok(Machine { epoll, timer, armed: None, wake, inbox, ports, held, batch })
     }
 
@@ -407,24 +406,8 @@ impl HeldFrames {
 fn prefer_this_thread() {
     const AHEAD: i32 = 10;
     const BEST: i32 = -20;
-    // SAFETY: it reads this thread's own priority, which is that of the nodes.
-    let same = unsafe { libc::getpriority(libc::PRIO_PROCESS, 0) };
-    let _ = prefer((same - AHEAD).max(BEST)) || prefer(same);
-}
-
-/// False if it is not allowed.
-fn prefer(nice: i32) -> bool {
-    /// How long the thread runs before another one has its turn, in nanoseconds. This is the least
-    /// that the kernel accepts; a thread that asks for little is served soon.
-    const SLICE: u64 = 100_000;
-    // SAFETY: plain data of C, for which zeros are valid.
-    let mut wish = unsafe { zeroed::<libc::sched_attr>() };
-    wish.size = size_of::<libc::sched_attr>() as u32;
-    wish.sched_policy = libc::SCHED_OTHER as u32;
-    wish.sched_nice = nice;
-    wish.sched_runtime = SLICE;
-    // SAFETY: it changes nothing but how this thread is scheduled; where refused, nothing at all.
-    unsafe { libc::syscall(libc::SYS_sched_setattr, 0, &raw const wish, 0) == 0 }
+    let same = niceness();
+    let _ = schedule_promptly((same - AHEAD).max(BEST)).or_else(|_| schedule_promptly(same));
 }
 
 #[cfg(test)]

@@ -18,21 +18,16 @@
 //! * tears or fails a write of the file system's metadata, so it always mounts and never turns read-only;
 //! * shows a restarted node cached pages whose write-back has failed, or reports that failure to it.
 
-#![allow(unsafe_code, reason = "the shutdown of a file system has no safe interface")]
+pub(crate) use crate::sys::disk::{Device, Settings, Status};
 
-mod device;
-
-pub(crate) use device::{Device, Settings, Status};
-
+use crate::sys::disk::{Pattern, shut_down};
 use chaos_node::Rng;
-use device::Pattern;
 use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, fallocate};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sys::statvfs::statvfs;
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::AsRawFd;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -256,17 +251,6 @@ impl Volume {
         let bind = MsFlags::MS_BIND;
         Ok(mount(Some(&self.files()), &self.place, None::<&str>, bind, None::<&str>)?)
     }
-}
-
-/// Shuts ext4 down, so that it tries no more writes.
-fn shut_down(root: &File) -> io::Result<()> {
-    /// `EXT4_IOC_SHUTDOWN`.
-    const SHUTDOWN: libc::Ioctl = 0x8004_587d;
-    /// Not even the journal is written.
-    static NO_FLUSH: u32 = 2;
-    // SAFETY: the call reads one number.
-    let result = unsafe { libc::ioctl(root.as_raw_fd(), SHUTDOWN, &raw const NO_FLUSH) };
-    Ok(Errno::result(result).map(drop)?)
 }
 
 fn make_file_system(device: &Path) -> io::Result<()> {

@@ -2,8 +2,8 @@
 
 use super::addresses::{MOST_NODES, of_endpoint};
 use super::namespaces::Netns;
-use super::packet::PacketSocket;
 use super::rtnl::{End, LOOPBACK, Rtnl};
+use crate::sys::packet::PacketSocket;
 use chaos::network::Endpoint;
 use std::io;
 use std::os::fd::AsFd;

@@ -2,7 +2,7 @@
 //!
 //! Programs ask for the time by functions that the kernel maps into every process: the *vDSO*. Each
 //! process gets a copy of its own when somebody writes to it. So the tester stops the process for a
-//! moment, replaces the functions by its own ([`code`]), and lets it go on. These make a system call
+//! moment, replaces the functions by its own ([`clock_shim`]), and lets it go on. These make a system call
 //! for the true time, and add what a [`Table`] beside them says. The tester writes to that table
 //! whenever a fault begins or ends. Children inherit all of it.
 //!
@@ -20,13 +20,12 @@
 //! [`Clocks::tend`] finds it. A program that makes a system call for the time gets the true time, but
 //! few programs do that.
 
-mod code;
 mod face;
 mod stop;
 mod vdso;
 
+use crate::sys::clock_shim::{self, EXTRA, LATEST, MARK, SEGMENTS};
 use chaos_node::Nanos;
-use code::{EXTRA, LATEST, MARK, SEGMENTS};
 use face::{Face, Pair};
 use nix::time::{ClockId, clock_gettime};
 use std::io;
@@ -156,7 +155,7 @@ impl Clocks {
         // The raw clock of the process goes on from where it is, whatever those of others show.
         let extra = [0, -self.face.shift(now())[1]].map(i64::to_le_bytes).concat();
         // We are its tracer already. If this is refused, nothing helps.
-        table.memory.write(table.start, code::bytes())?;
+        table.memory.write(table.start, clock_shim::bytes())?;
         table.write(EXTRA, &extra)?;
         table.prepare(&self.face)?;
         table.turn(&self.face)?;

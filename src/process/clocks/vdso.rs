@@ -1,7 +1,7 @@
 //! The vDSO: functions that the kernel maps into every process, so that it can ask for the time
 //! without a system call. Static programs use it, too.
 
-use super::code;
+use crate::sys::clock_shim;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -40,7 +40,7 @@ impl Layout {
         memory.read(memory.vdso, &mut image)?;
         let functions = functions(&image).ok_or_else(unknown)?;
         let room = end.next_multiple_of(64);
-        if room + code::bytes().len() > image.len() {
+        if room + clock_shim::bytes().len() > image.len() {
             return Err(io::Error::other("the vDSO has no room for other functions"));
         }
         Ok(Layout { image, room, functions })
@@ -114,7 +114,7 @@ fn functions(image: &[u8]) -> Option<Vec<(usize, usize)>> {
         };
         offset((symbols..strings).step_by(SYMBOL).find(is_it)? + 8)
     };
-    code::functions().iter().map(|(name, ours)| Some((place(name)?, *ours))).collect()
+    clock_shim::functions().iter().map(|(name, ours)| Some((place(name)?, *ours))).collect()
 }
 
 struct Segment {

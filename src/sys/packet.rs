@@ -7,9 +7,9 @@
 
 #![allow(unsafe_code, reason = "recvmmsg, sendmmsg and packet options have no safe interface")]
 
-use super::addresses::LONGEST_FRAME;
 use chaos_node::Nanos;
 use nix::errno::Errno;
+use nix::sys::socket::{setsockopt, sockopt};
 use nix::sys::time::TimeSpec;
 use nix::time::{ClockId, clock_gettime};
 use socket2::{Domain, Socket, Type};
@@ -19,7 +19,7 @@ use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 use std::time::Duration;
 
 /// How many frames are received or sent at once.
-pub(super) const BATCH: usize = 32;
+pub const BATCH: usize = 32;
 
 /// The size of the kernel's buffers. An ordinary user gets what `net.core.rmem_max` allows.
 const BUFFER: usize = 8 << 20;
@@ -27,11 +27,12 @@ const IPV4: u16 = (libc::ETH_P_IP as u16).to_be();
 
 /// A packet socket for all devices of one namespace.
 #[derive(Debug)]
-pub(super) struct PacketSocket(Socket);
+pub struct PacketSocket(Socket);
 
 /// Room for a batch of frames.
-pub(super) struct Batch {
+pub struct Batch {
     room: Box<[u8]>,
+    longest_frame: usize,
     frames: Vec<Received>,
     waited: Nanos,
 }
@@ -44,41 +45,44 @@ struct Received {
 
 /// A frame to send.
 #[derive(Clone, Copy)]
-pub(super) struct Outgoing<'a> {
-    pub(super) device: u32,
-    pub(super) frame: &'a [u8],
+pub struct Outgoing<'a> {
+    pub device: u32,
+    pub frame: &'a [u8],
 }
 
 impl PacketSocket {
     /// Serves the namespace of the calling thread.
-    pub(super) fn open() -> io::Result<PacketSocket> {
+    pub fn open() -> io::Result<PacketSocket> {
         // Protocol 0 receives nothing yet. Otherwise the first frames would lack the header.
         let socket = Socket::new(Domain::PACKET, Type::RAW, None)?;
         socket.set_nonblocking(true)?;
-        let socket = PacketSocket(socket);
-        socket.set(libc::SOL_PACKET, libc::PACKET_VNET_HDR, 1)?;
-        socket.set(libc::SOL_SOCKET, libc::SO_TIMESTAMPNS, 1)?;
-        socket.enlarge(libc::SO_RCVBUFFORCE, libc::SO_RCVBUF)?;
-        socket.enlarge(libc::SO_SNDBUFFORCE, libc::SO_SNDBUF)?;
-        socket.listen()?;
-        Ok(socket)
+        let (fd, on): (_, libc::c_int) = (socket.as_raw_fd(), 1);
+        let (value, length) = ((&raw const on).cast(), size_of_val(&on) as libc::socklen_t);
+        // SAFETY: the option's value is an int, and that is its length.
+        Errno::result(unsafe {
+            libc::setsockopt(fd, libc::SOL_PACKET, libc::PACKET_VNET_HDR, value, length)
+        })?;
+        setsockopt(&socket, sockopt::ReceiveTimestampns, &true)?;
+        // Only real root may force the size.
+        setsockopt(&socket, sockopt::RcvBufForce, &BUFFER)
+            .or_else(|_| socket.set_recv_buffer_size(BUFFER))?;
+        setsockopt(&socket, sockopt::SndBufForce, &BUFFER)
+            .or_else(|_| socket.set_send_buffer_size(BUFFER))?;
+        let address = link_address(0);
+        let length = size_of_val(&address) as libc::socklen_t;
+        // SAFETY: the address is a sockaddr_ll of that length.
+        Errno::result(unsafe { libc::bind(fd, (&raw const address).cast(), length) })?;
+        Ok(PacketSocket(socket))
     }
 
     /// Receives what there is, up to a batch. True if there may be more.
     ///
     /// # Errors
     /// If a device is gone.
-    pub(super) fn receive(&self, batch: &mut Batch) -> io::Result<bool> {
+    pub fn receive(&self, batch: &mut Batch) -> io::Result<bool> {
         batch.frames.clear();
-        // SAFETY: all three are plain data of C, for which zeros are valid.
-        let (mut messages, mut vectors, mut origins) = unsafe {
-            (
-                zeroed::<[libc::mmsghdr; BATCH]>(),
-                zeroed::<[libc::iovec; BATCH]>(),
-                zeroed::<[libc::sockaddr_ll; BATCH]>(),
-            )
-        };
-        for (i, room) in batch.room.chunks_exact_mut(LONGEST_FRAME).enumerate() {
+        let (mut messages, mut vectors, mut origins) = headers();
+        for (i, room) in batch.room.chunks_exact_mut(batch.longest_frame).enumerate() {
             vectors[i] = libc::iovec { iov_base: room.as_mut_ptr().cast(), iov_len: room.len() };
             point(&mut messages[i].msg_hdr, &mut origins[i], &mut vectors[i]);
         }
@@ -97,7 +101,7 @@ impl PacketSocket {
     }
 
     /// How many frames the kernel had no room for since the last call.
-    pub(super) fn overflows(&self) -> u64 {
+    pub fn overflows(&self) -> u64 {
         // SAFETY: plain data of C, for which zeros are valid.
         let mut statistics = unsafe { zeroed::<libc::tpacket_stats>() };
         let mut length = size_of::<libc::tpacket_stats>() as libc::socklen_t;
@@ -112,16 +116,9 @@ impl PacketSocket {
     ///
     /// # Panics
     /// If there are more than a batch.
-    pub(super) fn send(&self, frames: &[Outgoing<'_>]) -> u64 {
+    pub fn send(&self, frames: &[Outgoing<'_>]) -> u64 {
         assert!(frames.len() <= BATCH, "a batch is {BATCH} frames");
-        // SAFETY: all three are plain data of C, for which zeros are valid.
-        let (mut messages, mut vectors, mut targets) = unsafe {
-            (
-                zeroed::<[libc::mmsghdr; BATCH]>(),
-                zeroed::<[libc::iovec; BATCH]>(),
-                zeroed::<[libc::sockaddr_ll; BATCH]>(),
-            )
-        };
+        let (mut messages, mut vectors, mut targets) = headers();
         for (i, outgoing) in frames.iter().enumerate() {
             let frame = outgoing.frame;
             vectors[i] =
@@ -173,29 +170,6 @@ impl PacketSocket {
             unsafe { libc::sendmmsg(self.0.as_raw_fd(), messages.as_mut_ptr(), count, flags) };
         Errno::result(sent).map(|sent| sent as usize)
     }
-
-    fn listen(&self) -> io::Result<()> {
-        let address = link_address(0);
-        let length = size_of::<libc::sockaddr_ll>() as libc::socklen_t;
-        // SAFETY: the address is a sockaddr_ll of that length.
-        let result = unsafe { libc::bind(self.0.as_raw_fd(), (&raw const address).cast(), length) };
-        Ok(Errno::result(result).map(drop)?)
-    }
-
-    /// Enlarges a buffer: by force, which only real root may do, or as far as it is allowed.
-    fn enlarge(&self, force: libc::c_int, ask: libc::c_int) -> io::Result<()> {
-        let size = BUFFER as libc::c_int;
-        self.set(libc::SOL_SOCKET, force, size).or_else(|_| self.set(libc::SOL_SOCKET, ask, size))
-    }
-
-    fn set(&self, level: libc::c_int, name: libc::c_int, value: libc::c_int) -> io::Result<()> {
-        let length = size_of::<libc::c_int>() as libc::socklen_t;
-        let fd = self.0.as_raw_fd();
-        // SAFETY: the option's value is an int, and that is its length.
-        let result =
-            unsafe { libc::setsockopt(fd, level, name, (&raw const value).cast(), length) };
-        Ok(Errno::result(result).map(drop)?)
-    }
 }
 
 impl AsFd for PacketSocket {
@@ -205,24 +179,24 @@ impl AsFd for PacketSocket {
 }
 
 impl Batch {
-    pub(super) fn new() -> Batch {
-        let room = vec![0; BATCH * LONGEST_FRAME].into_boxed_slice();
-        Batch { room, frames: Vec::with_capacity(BATCH), waited: Nanos::ZERO }
+    pub fn new(longest_frame: usize) -> Batch {
+        let room = vec![0; BATCH * longest_frame].into_boxed_slice();
+        Batch { room, longest_frame, frames: Vec::with_capacity(BATCH), waited: Nanos::ZERO }
     }
 
     /// How long the oldest frame had waited for the tester.
-    pub(super) fn waited(&self) -> Nanos {
+    pub fn waited(&self) -> Nanos {
         self.waited
     }
 
     /// The frames that were received last, each with the device that it came from. A frame that did
     /// not fit is empty.
-    pub(super) fn frames(&self) -> impl Iterator<Item = (u32, &[u8])> {
+    pub fn frames(&self) -> impl Iterator<Item = (u32, &[u8])> {
         let frame = |(received, room): (&Received, _)| {
             let room: &[u8] = room;
             (received.device, room.get(..received.length).unwrap_or_default())
         };
-        self.frames.iter().zip(self.room.chunks_exact(LONGEST_FRAME)).map(frame)
+        self.frames.iter().zip(self.room.chunks_exact(self.longest_frame)).map(frame)
     }
 }
 
@@ -239,6 +213,11 @@ fn age(header: &libc::msghdr) -> Nanos {
     let at = unsafe { libc::CMSG_DATA(stamp).cast::<libc::timespec>().read_unaligned() };
     let now = clock_gettime(ClockId::CLOCK_REALTIME).map_or(Duration::ZERO, Duration::from);
     now.saturating_sub(TimeSpec::from(at).into()).into()
+}
+
+fn headers() -> ([libc::mmsghdr; BATCH], [libc::iovec; BATCH], [libc::sockaddr_ll; BATCH]) {
+    // SAFETY: all three are plain data of C, for which zeros are valid.
+    unsafe { zeroed() }
 }
 
 fn link_address(device: u32) -> libc::sockaddr_ll {

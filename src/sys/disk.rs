@@ -29,27 +29,27 @@ enum Request {
 
 /// How the device behaves.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Settings {
+pub struct Settings {
     /// The time that a flush of the write cache takes.
-    pub(crate) flush: Nanos,
+    pub flush: Nanos,
     /// The delay before each fsync of a node, also one that `O_SYNC`, `msync` or io_uring causes.
-    pub(crate) fsync: Nanos,
+    pub fsync: Nanos,
     /// Writes of file data fail, and so does the fsync of a directory.
-    pub(crate) is_broken: bool,
+    pub is_broken: bool,
 }
 
 /// What the [`Settings`] have caused since the device was created.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Status {
-    pub(crate) delayed: u64,
-    pub(crate) failed: u64,
+pub struct Status {
+    pub delayed: u64,
+    pub failed: u64,
     /// The time since a write last failed, or since that was reported to a node. None if neither happened since its start.
-    pub(crate) error_age: Option<Duration>,
+    pub error_age: Option<Duration>,
 }
 
 /// Which of some dirty pages, or of the writes in the cache, are chosen.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Pattern {
+pub enum Pattern {
     None,
     /// The first ones.
     Prefix,
@@ -62,40 +62,40 @@ pub(super) enum Pattern {
 /// `struct chaos_choice`.
 #[repr(C)]
 #[derive(Default)]
-pub(super) struct Choice {
+pub struct Choice {
     seed: u64,
     pattern: u64,
     fd: u64,
-    pub(super) pages: u64,
-    pub(super) sectors_lost: u64,
-    pub(super) sectors_kept: u64,
+    pub pages: u64,
+    pub sectors_lost: u64,
+    pub sectors_kept: u64,
 }
 
 #[derive(Debug)]
-pub(crate) struct Device {
+pub struct Device {
     control: File,
     /// Such as `/dev/chaos3`.
-    pub(super) path: PathBuf,
+    pub path: PathBuf,
 }
 
 impl Device {
-    pub(super) fn create(bytes: usize) -> io::Result<Device> {
+    pub fn create(bytes: usize) -> io::Result<Device> {
         let mut device = Device { control: File::open("/dev/chaos-disk")?, path: PathBuf::new() };
         device.path = format!("/dev/chaos{}", device.call(Request::Create, bytes)?).into();
         Ok(device)
     }
 
     /// Watches the files that the processes in the network namespace of this one use: see [`Device::outside`].
-    pub(super) fn watch(&self, process: i32) -> io::Result<()> {
+    pub fn watch(&self, process: i32) -> io::Result<()> {
         self.call(Request::Watch, process as usize).map(drop)
     }
 
-    pub(crate) fn configure(&self, settings: Settings) -> io::Result<()> {
+    pub fn configure(&self, settings: Settings) -> io::Result<()> {
         let mut words = [settings.flush.0, settings.fsync.0, u64::from(settings.is_broken)];
         self.exchange(Request::Configure, &mut words).map(drop)
     }
 
-    pub(crate) fn status(&self) -> io::Result<Status> {
+    pub fn status(&self) -> io::Result<Status> {
         let mut words = [0u64; 3];
         self.exchange(Request::Status, &mut words)?;
         let [delayed, failed, age] = words;
@@ -104,17 +104,17 @@ impl Device {
     }
 
     /// Writes some dirty pages of each file to the cache, and returns how many. `root` is the mounted file system.
-    pub(super) fn write_back(&self, root: &File, pattern: Pattern, seed: u64) -> io::Result<u64> {
+    pub fn write_back(&self, root: &File, pattern: Pattern, seed: u64) -> io::Result<u64> {
         Ok(self.choose(Request::WriteBack, root, pattern, seed)?.pages)
     }
 
     /// Keeps the chosen part of the cache, and fails all requests from now on. Counts the pages that are still dirty.
-    pub(super) fn cut_power(&self, root: &File, kept: Pattern, seed: u64) -> io::Result<Choice> {
+    pub fn cut_power(&self, root: &File, kept: Pattern, seed: u64) -> io::Result<Choice> {
         self.choose(Request::CutPower, root, kept, seed)
     }
 
     /// False while the file system that lost power still has the device open.
-    pub(super) fn power_on(&self) -> io::Result<bool> {
+    pub fn power_on(&self) -> io::Result<bool> {
         match self.call(Request::PowerOn, 0) {
             Err(error) if error.kind() == io::ErrorKind::ResourceBusy => Ok(false),
             result => result.map(|_| true),
@@ -122,17 +122,17 @@ impl Device {
     }
 
     /// Whether a file was fsynced before the power cut, but the directory that it was created in was not.
-    pub(super) fn is_unsynced(&self, file: &File) -> io::Result<bool> {
+    pub fn is_unsynced(&self, file: &File) -> io::Result<bool> {
         Ok(self.call(Request::IsUnsynced, file.as_raw_fd() as usize)? != 0)
     }
 
     /// The node is about to start. If writes have failed, the page cache is dropped with its errors.
-    pub(super) fn start(&self, root: &File) -> io::Result<()> {
+    pub fn start(&self, root: &File) -> io::Result<()> {
         self.call(Request::Start, root.as_raw_fd() as usize).map(drop)
     }
 
     /// The next file on another file system that the node wrote while it served, and read after a power cut.
-    pub(super) fn outside(&self) -> io::Result<Option<PathBuf>> {
+    pub fn outside(&self) -> io::Result<Option<PathBuf>> {
         let mut path = [0u8; libc::PATH_MAX as usize];
         let length = self.exchange(Request::NextOutside, &mut path)?;
         Ok((length > 0).then(|| OsString::from_vec(path[..length].to_vec()).into()))
@@ -161,4 +161,15 @@ impl Device {
             unsafe { libc::ioctl(self.control.as_raw_fd(), request as libc::Ioctl, argument) };
         Ok(Errno::result(result)? as usize)
     }
+}
+
+/// Shuts ext4 down, so that it tries no more writes.
+pub fn shut_down(root: &File) -> io::Result<()> {
+    /// `EXT4_IOC_SHUTDOWN`.
+    const SHUTDOWN: libc::Ioctl = 0x8004_587d;
+    /// Not even the journal is written.
+    static NO_FLUSH: u32 = 2;
+    // SAFETY: the call reads one number.
+    let result = unsafe { libc::ioctl(root.as_raw_fd(), SHUTDOWN, &raw const NO_FLUSH) };
+    Ok(Errno::result(result).map(drop)?)
 }

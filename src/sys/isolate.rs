@@ -30,7 +30,7 @@ use std::process::Command;
 const USER: u32 = 1000;
 
 /// Isolates the process that a command will start.
-pub(super) fn isolate(command: &mut Command, ordinary_user: bool, hosts: Option<&Path>) {
+pub fn isolate(command: &mut Command, ordinary_user: bool, hosts: Option<&Path>) {
     let hosts = hosts.and_then(|path| CString::new(path.as_os_str().as_bytes()).ok());
     let (user, group) = (geteuid(), getegid());
     let user_map = format!("{USER} {user} 1");

@@ -1,23 +1,23 @@
 //! The code that answers a process that asks for the time, and the data that it reads.
 //!
 //! It is copied into the process, so it refers to nothing outside itself. It asks the kernel by a
-//! system call, and then adds what the [`Face`](super::Face) says.
+//! system call, and then adds what the current segment says.
 
 #![allow(unsafe_code, reason = "this is machine code for other processes")]
 
 use std::arch::global_asm;
 
 /// The first bytes of the data, which tell a patched process from others.
-pub(super) const MARK: [u8; 8] = *b"chaosclk";
+pub const MARK: [u8; 8] = *b"chaosclk";
 /// The number of the latest segment, in one byte.
-pub(super) const LATEST: usize = 8;
+pub const LATEST: usize = 8;
 /// What the process adds to each clock.
-pub(super) const EXTRA: usize = 16;
+pub const EXTRA: usize = 16;
 /// The segments. Each holds `since`, `shift` and `rate`, for both clocks.
-pub(super) const SEGMENTS: usize = 32;
-pub(super) const SEGMENT: usize = 48;
+pub const SEGMENTS: usize = 32;
+pub const SEGMENT: usize = 48;
 /// How many segments there are: a power of two.
-pub(super) const COUNT: usize = 8;
+pub const COUNT: usize = 8;
 
 global_asm!(
     ".pushsection .rodata.chaos_clock, \"a\", @progbits",
@@ -137,7 +137,7 @@ unsafe extern "C" {
 }
 
 /// The data, all zeros, and the code behind it.
-pub(super) fn bytes() -> &'static [u8] {
+pub fn bytes() -> &'static [u8] {
     let length = offset(&raw const chaos_clock_end);
     // SAFETY: the assembler put this many constant bytes between the two labels.
     unsafe { std::slice::from_raw_parts(&raw const chaos_clock_data, length) }
@@ -145,7 +145,7 @@ pub(super) fn bytes() -> &'static [u8] {
 
 /// The functions of the vDSO that are replaced, each with the place of its replacement in
 /// [`bytes`].
-pub(super) fn functions() -> [(&'static [u8], usize); 3] {
+pub fn functions() -> [(&'static [u8], usize); 3] {
     [
         (b"__vdso_clock_gettime", offset(&raw const chaos_clock_gettime)),
         (b"__vdso_gettimeofday", offset(&raw const chaos_clock_gettimeofday)),

@@ -1,0 +1,54 @@
+//! The allocator, which prints a message instead of aborting when memory is exhausted.
+
+use super::process::exit_now;
+use mimalloc::MiMalloc;
+use std::alloc::{GlobalAlloc, Layout};
+use std::sync::{Mutex, PoisonError};
+
+/// The allocator of the program. Simulated nodes and their messages come and go by the million.
+#[derive(Debug)]
+pub struct Allocator;
+
+/// What to print on standard output when the memory is exhausted, and the exit code.
+static LAST_WORDS: Mutex<Option<(String, u8)>> = Mutex::new(None);
+
+/// Prints this and exits, if the memory does not suffice for what follows.
+pub(crate) fn when_exhausted(words: String, code: u8) {
+    *LAST_WORDS.lock().unwrap_or_else(PoisonError::into_inner) = Some((words, code));
+}
+
+/// Returns the pointer, unless it is null and there are last words. It must not allocate.
+fn checked(pointer: *mut u8) -> *mut u8 {
+    if pointer.is_null()
+        // Other threads that need memory wait here for the exit.
+        && let Some((words, code)) = &*LAST_WORDS.lock().unwrap_or_else(PoisonError::into_inner)
+    {
+        // SAFETY: the pointer and the length are those of `words`.
+        unsafe { libc::write(libc::STDOUT_FILENO, words.as_ptr().cast(), words.len()) };
+        exit_now(*code);
+    }
+    pointer
+}
+
+// SAFETY: `MiMalloc` does the work.
+unsafe impl GlobalAlloc for Allocator {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: the caller keeps the contract, which is the same.
+        checked(unsafe { MiMalloc.alloc(layout) })
+    }
+
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: as above.
+        checked(unsafe { MiMalloc.alloc_zeroed(layout) })
+    }
+
+    unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        // SAFETY: as above.
+        checked(unsafe { MiMalloc.realloc(pointer, layout, size) })
+    }
+
+    unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
+        // SAFETY: as above.
+        unsafe { MiMalloc.dealloc(pointer, layout) }
+    }
+}
