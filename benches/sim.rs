@@ -10,7 +10,7 @@ use chaos::check::check;
 use chaos::workload::{draw, load};
 use chaos::world::sim;
 use chaos_checker::Budget;
-use chaos_cli::event::Status;
+use chaos_cli::record::Status;
 use chaos_cli::targets::builtin;
 use chaos_node::{
     ConfigError, Context, Mutant, Nanos, Node, NodeConfig, NodeId, Reply, Request, Rng, Target,

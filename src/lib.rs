@@ -16,11 +16,7 @@ mod campaign;
 #[allow(clippy::disallowed_methods, reason = "an edge: it reads the user's files")]
 mod cli;
 #[doc(hidden)]
-pub mod comeback;
-#[doc(hidden)]
 pub mod compose;
-#[doc(hidden)]
-pub mod event;
 #[doc(hidden)]
 #[allow(clippy::disallowed_methods, reason = "an edge: it runs clusters in a Linux of their own")]
 pub mod exact;
@@ -33,7 +29,8 @@ mod output;
 #[doc(hidden)]
 #[allow(clippy::disallowed_methods, reason = "an edge: it runs clusters of real processes")]
 pub mod process;
-mod regression;
+#[doc(hidden)]
+pub mod record;
 #[doc(hidden)]
 #[allow(clippy::disallowed_methods, reason = "an edge: it writes files and to the terminal")]
 pub mod report;
@@ -42,8 +39,8 @@ pub mod server;
 mod sys;
 #[doc(hidden)]
 pub mod targets;
-#[doc(hidden)]
-pub mod totals;
 
 pub use cli::{ExitCode, main};
+use record as event;
+use record as comeback;
 pub use sys::allocator::Allocator;

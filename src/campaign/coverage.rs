@@ -3,7 +3,7 @@
 //! A kill that never strikes a leader has not tested a change of leader. So each applied fault is
 //! counted by its kind and by the leader just before, as far as nodes report their roles.
 
-use crate::event::{Coverage, Marks, Moments};
+use crate::record::{Coverage, Marks, VictimRoles};
 use chaos::plan::TargetPlan;
 use chaos::targets::Targets;
 use chaos_node::{Nanos, NodeId, Target};
@@ -38,7 +38,7 @@ pub(super) fn coverage(execution: &Execution) -> Coverage {
     coverage
 }
 
-fn count(moments: &mut Moments, timeline: &Timeline<'_>, fault: &FaultRecord, applied: Nanos) {
+fn count(moments: &mut VictimRoles, timeline: &Timeline<'_>, fault: &FaultRecord, applied: Nanos) {
     let leaders: Vec<NodeId> = timeline.leaders_before(applied).collect();
     match () {
         () if timeline.roles.iter().all(|span| span.from >= applied) => moments.untold += 1,
@@ -51,7 +51,7 @@ fn count(moments: &mut Moments, timeline: &Timeline<'_>, fault: &FaultRecord, ap
 #[cfg(test)]
 mod tests {
     use super::coverage;
-    use crate::event::Moments;
+    use crate::record::VictimRoles;
     use chaos_node::{Nanos, NodeId};
     use chaos_property::testing::Trace;
     use chaos_property::{Execution, FaultRecord, Phases};
@@ -98,9 +98,10 @@ mod tests {
         let phases = Phases { end: Nanos::from_millis(10), ..Phases::default() };
         let execution = Execution { faults, phases, ..trace.execution(3) };
         let coverage = coverage(&execution);
-        let expected = Moments { leader: 1, leaderless: 1, ..Moments::default() };
+        let expected = VictimRoles { leader: 1, leaderless: 1, ..VictimRoles::default() };
         assert_eq!(coverage["kill"], expected, "a leader that was killed leads no more");
-        let expected = Moments { others: 1, leaderless: 1, untold: 1, ..Moments::default() };
+        let expected =
+            VictimRoles { others: 1, leaderless: 1, untold: 1, ..VictimRoles::default() };
         assert_eq!(coverage["pause"], expected);
     }
 }

@@ -1,7 +1,7 @@
 //! The folder of a campaign, and in it the folders of its runs.
 
 use super::failure::{Blame, Failure};
-use crate::event::Status;
+use crate::record::Status;
 use anyhow::Context;
 use chaos::plan::Plan;
 use std::collections::BTreeMap;

@@ -6,9 +6,8 @@ use super::regressions::RegressionSink;
 use super::{
     CampaignOptions, Finished, ReplayCommand, SavedOptions, Shard, check_junit, folders, summaries,
 };
-use crate::event::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, ShrunkRun, Sink};
+use crate::record::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, Runs, ShrunkRun, Sink};
 use crate::report::{IndexPage, Journal, RunsFile, Terminal, Took};
-use crate::totals::Runs;
 use anyhow::{Context, anyhow};
 use clap::Args;
 use std::collections::{BTreeMap, BTreeSet};

@@ -2,18 +2,18 @@
 //!
 //! [`Campaign::run`] is the whole story. A [`World`] executes the plans in the campaign's [`Order`],
 //! several at once. Each execution is checked, saved if it is worth it (`runs`), and reported as an
-//! [event](crate::event). At the end the first failure of each kind is [shrunk](shrink).
+//! [event](CampaignEvent). At the end the first failure of each kind is [shrunk](shrink).
 //!
 //! [`CampaignOptions`] describe a campaign once: the command line fills them in, the campaign follows
 //! them, and `campaign.json` keeps them with the text of the workloads ([`SavedOptions`]), so that
 //! `--resume` and `chaos merge` work even if the workload files have changed.
 
-mod complaint;
 mod coverage;
 pub mod engine;
 mod failure;
 pub mod folders;
 mod interrupt;
+mod logged_error;
 mod merge;
 pub mod options;
 mod order;
@@ -24,8 +24,6 @@ mod regressions;
 mod replay_command;
 mod results;
 mod runs;
-#[cfg(test)]
-mod scenarios;
 pub mod shipped;
 pub mod workloads;
 mod world;
@@ -39,8 +37,9 @@ pub use replay_command::{ReplayCommand, quoted};
 pub use results::Finished;
 pub use world::WorldNeeds;
 
-use crate::comeback::SavedFailure;
-use crate::event::{CampaignEvent, CampaignStart, RunRecord, ShrunkRun, Sink, WorkloadStart};
+use crate::record::{
+    CampaignEvent, CampaignStart, RunRecord, SavedFailure, ShrunkRun, Sink, WorkloadStart,
+};
 use crate::report::folder::{SHRUNK, link_shrunk, read_failure};
 use crate::report::{
     GitHub, IndexPage, Journal, Json, JunitFile, RunsFile, Terminal, begun, is_running,

@@ -6,6 +6,7 @@
 
 use super::WorldNeeds;
 use super::options::WorldOptions;
+use chaos::check::ViolationKind;
 use chaos::plan::Plan;
 use chaos::shrink::{Deadline, Interrupt, Shrunk, another_seed, shrink};
 use chaos::targets::Targets;
@@ -27,7 +28,7 @@ pub(super) struct Again<'t> {
 /// shows the failure in time.
 pub(super) fn again<'t>(
     plan: &Plan,
-    kind: &str,
+    kind: &ViolationKind,
     targets: &'t Targets,
     interrupt: &Interrupt,
     progress: &mut dyn FnMut(&Plan),
@@ -42,7 +43,7 @@ pub(super) fn again<'t>(
 fn again_in<'t>(
     options: WorldOptions,
     plan: &Plan,
-    kind: &str,
+    kind: &ViolationKind,
     targets: &'t Targets,
     (interrupt, limit): (&Interrupt, Duration),
     progress: &mut dyn FnMut(&Plan),
@@ -75,7 +76,7 @@ mod tests {
         let targets = targets::builtin();
         let again = |text: &str| {
             let plan = draw::plan(&load("w", text, &targets).unwrap(), 19);
-            let kind = "linearizable: stale-or-lost-value";
+            let kind = &"linearizable: stale-or-lost-value".to_owned().into();
             // However busy the machine is.
             let patience = Duration::from_secs(600);
             let limit = (&Interrupt::default(), patience);

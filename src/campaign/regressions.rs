@@ -3,9 +3,8 @@
 use super::SavedOptions;
 use super::failure::{Blame, Failure};
 use super::options::{CampaignOptions, WorldOptions};
-use crate::event::{CampaignEvent, Sink};
 use crate::output::print_error;
-use crate::regression::{Regression, Tried, World};
+use crate::record::{CampaignEvent, Regression, Sink, Tried, World};
 use crate::report::{REGRESSIONS, read_regressions, write_regressions};
 use chaos::workload::{Workload, draw};
 use std::collections::BTreeMap;
@@ -82,7 +81,7 @@ impl Sink for RegressionSink {
             found.iter_mut().for_each(|own| own.commit.clone_from(&commit));
             // Read it again: another campaign may have changed it.
             let known = read_regressions(path).map_err(io::Error::other)?;
-            let all = end.remembered(&known, found);
+            let all = end.merge_regressions(&known, found);
             if all != known {
                 write_regressions(path, &all)?;
                 let new = all.iter().filter(|own| !known.contains(own)).count();

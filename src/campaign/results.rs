@@ -1,10 +1,9 @@
 //! The results of a campaign so far. Every report hears of them through events.
 
-use crate::event::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, ShrunkRun, Sink};
 use crate::output::print_error;
 use crate::process::cpu_times;
+use crate::record::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, Runs, ShrunkRun, Sink};
 use crate::report::Took;
-use crate::totals::Runs;
 use chaos_node::Nanos;
 use std::collections::BTreeMap;
 use std::io;
@@ -122,7 +121,7 @@ impl Results {
     /// The failure of each kind with the lowest seed, in order of seeds and workloads.
     pub(super) fn first_of_each_kind(&self) -> Vec<RunRecord> {
         let place = |run: &RunRecord| (run.seed, self.start.position(&run.workload));
-        let mut first: BTreeMap<&str, &RunRecord> = BTreeMap::new();
+        let mut first: BTreeMap<_, &RunRecord> = BTreeMap::new();
         for run in self.runs.failures().filter_map(|mut kind| kind.next()) {
             let Some(kind) = &run.kind else { continue };
             let known = first.entry(kind).or_insert(run);

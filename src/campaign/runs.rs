@@ -1,14 +1,14 @@
 //! The runs of a campaign, from the next plan to the saved record.
 
-use super::complaint::complaint;
 use super::coverage::{coverage, reached};
+use super::logged_error::logged_error;
 use super::options::WorldOptions;
 use super::order::Turn;
 use super::refusals::{left_out, refusals};
 use super::results::Results;
 use super::{Campaign, ReplayCommand};
-use crate::event::{CampaignEvent, FaultCounts, OperationCounts, RunRecord, Status};
 use crate::exact::EXACT;
+use crate::record::{CampaignEvent, FaultCounts, OperationCounts, RunRecord, Status};
 use crate::report;
 use chaos::check::{Costs, Outcome, Violation, check, foremost, noticed};
 use chaos::plan::Plan;
@@ -96,8 +96,8 @@ impl Batch for Runs<'_> {
         }
         let status = Status::of(&outcomes);
         let useless = self.is_useless(&execution);
-        let folder =
-            self.campaign.folders.choose(&plan, status, complaint(&plan, &execution).is_some());
+        let logged_error = logged_error(&plan, &execution);
+        let folder = self.campaign.folders.choose(&plan, status, logged_error.is_some());
         let saves = status == Status::Invalid || folder.is_some();
         let stop = || self.interrupt.is_set();
         let execution =
@@ -105,7 +105,7 @@ impl Batch for Runs<'_> {
         let world = &self.campaign.options.world;
         let (run, unsaved) = self.campaign.save(&plan, &execution, outcomes, folder, world);
         let mut results = self.results();
-        results.ended(run, execution.node_cpu, unsaved);
+        results.ended(RunRecord { logged_error, ..run }, execution.node_cpu, unsaved);
         let stops = useless
             || results.is_full()
             || (status == Status::Invalid && self.campaign.stops_at_violation());
@@ -114,8 +114,8 @@ impl Batch for Runs<'_> {
 }
 
 impl Campaign {
-    /// Saves a run if it has a folder, relative to the campaign's. Returns its record, and why it could
-    /// not be saved.
+    /// Saves a run if it has a folder, relative to the campaign's. Returns its record, without a logged
+    /// error, and why it could not be saved.
     pub(super) fn save(
         &self,
         plan: &Plan,
@@ -145,7 +145,7 @@ impl Campaign {
             costs: execution.trace_hash.is_none().then(|| Costs::of(plan, execution)).flatten(),
             cluster_time: execution.phases.end,
             trace_hash: execution.trace_hash,
-            complaint: complaint(plan, execution),
+            logged_error: None,
             replay: self.replay_command(plan, folder.as_deref(), world),
             folder,
             kind: foremost(&outcomes).map(Violation::kind),

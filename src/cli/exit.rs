@@ -1,8 +1,8 @@
 //! How the program ends.
 
 use crate::campaign::Finished;
-use crate::event::Status;
 use crate::output::print_error;
+use crate::record::Status;
 use std::io;
 use std::process;
 

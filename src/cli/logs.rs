@@ -3,7 +3,7 @@
 use super::args::{ColourArg, LogsArgs, LookArgs};
 use super::exit::{Blame, ExitCode, Failure};
 use super::pager::page;
-use crate::event::{CampaignEvent, Sink, Status};
+use crate::record::{CampaignEvent, Sink, Status};
 use crate::report::folder;
 use anyhow::{Context, anyhow};
 use chaos::story::columns::{self, Look};

@@ -11,7 +11,7 @@ use crate::campaign::workloads::{WorkloadText, check_mutant};
 use crate::campaign::{ReplayCommand, WorldNeeds, folders, interrupt_on_signals, shipped};
 use crate::output::print_raw;
 use anyhow::anyhow;
-use chaos::check::{Violation, check, foremost};
+use chaos::check::{Violation, ViolationKind, check, foremost};
 use chaos::plan::{Plan, Size};
 use chaos::shrink::{Deadline, Interrupt, Trials, shrink};
 use chaos::targets::Targets;
@@ -158,7 +158,7 @@ impl Hunt<'_> {
         Some((plan(found.index), found.index, found.what))
     }
 
-    fn shrink(&self, row: &mut Row, plan: &Plan, kind: &str) -> Result<(), Failure> {
+    fn shrink(&self, row: &mut Row, plan: &Plan, kind: &ViolationKind) -> Result<(), Failure> {
         let (began, folder) = (Instant::now(), self.out.join(row.mutant));
         let deadline = Deadline::after(self.args.time.into(), &self.interrupt);
         let found = shrink(plan, kind, self.world, self.targets, &deadline, &mut |_| {});

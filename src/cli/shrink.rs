@@ -5,10 +5,10 @@ use super::exit::{Blame, ExitCode, Failure};
 use super::replay::restore_environment;
 use super::say::{complain, say};
 use crate::campaign::{ReplayCommand, WorldNeeds, folders, interrupt_on_signals, workloads};
-use crate::event::Replays;
+use crate::record::Replays;
 use crate::report::folder;
 use anyhow::anyhow;
-use chaos::check::{check, foremost};
+use chaos::check::{ViolationKind, check, foremost};
 use chaos::plan::{Plan, Size};
 use chaos::shrink::{self, Deadline, Trials};
 use chaos::story::Run;
@@ -89,7 +89,7 @@ fn violation(
     world: &dyn World,
     targets: &Targets,
     deadline: &Deadline,
-) -> Option<String> {
+) -> Option<ViolationKind> {
     let attempts = if world.is_deterministic() { 1 } else { ATTEMPTS };
     let stop = || deadline.is_over();
     let judge = |plan: &Plan, execution: &Execution| {

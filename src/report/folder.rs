@@ -14,9 +14,8 @@
 
 use super::file::{self, MOST_JSON, MOST_LINES};
 use super::{html, words};
-use crate::comeback::SavedFailure;
-use crate::event::{ShrunkRun, Status};
 use crate::exact::{EXACT, Environment};
+use crate::record::{SavedFailure, ShrunkRun, Status};
 use chaos::check::{Outcome, foremost};
 use chaos::client::{self, Clients};
 use chaos::plan::{PLAN_VERSION, Plan};

@@ -5,8 +5,7 @@
 //! no text from a run is read as Markdown.
 
 use super::words;
-use crate::event::{CampaignEnd, CampaignEvent, Sink, Status};
-use crate::totals::Cluster;
+use crate::record::{CampaignEnd, CampaignEvent, Cluster, Sink, Status};
 use chaos::story::text;
 use maud::html;
 use std::fs::OpenOptions;
@@ -62,7 +61,7 @@ fn annotations(end: &CampaignEnd, clusters: &[Cluster<'_>]) -> String {
         lines += &command("error", "more failures", &more);
     }
     for (workload, expectation) in end.expectations() {
-        if let crate::event::Expectation::Missed { property } = expectation {
+        if let crate::record::Expectation::Missed { property } = expectation {
             let body = format!("{property} was expected to be violated, but no run violated it");
             lines += &command("error", &text::one_line(&workload.name), &body);
         }

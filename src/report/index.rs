@@ -1,8 +1,7 @@
 //! `index.html`, the page of a campaign: rewritten while the campaign runs, complete when it has ended.
 
 use super::{file, html};
-use crate::event::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, Sink};
-use crate::totals::Runs;
+use crate::record::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, Runs, Sink};
 use chaos_node::Nanos;
 use std::io;
 use std::time::{Duration, Instant};
@@ -95,7 +94,7 @@ impl Sink for IndexPage {
 #[cfg(test)]
 mod tests {
     use super::IndexPage;
-    use crate::event::{CampaignEvent, Sink};
+    use crate::record::{CampaignEvent, Sink};
     use crate::report::sample;
     use std::fs;
     use std::time::Duration;

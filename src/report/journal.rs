@@ -5,8 +5,7 @@
 //! may lose the last seconds.
 
 use super::file::{self, MOST_JSON};
-use crate::event::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, ShrunkRun, Sink};
-use crate::totals::Tally;
+use crate::record::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, ShrunkRun, Sink, Tally};
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -308,7 +307,7 @@ fn cut(file: &mut File) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::{Journal, JournalError, RunsFile};
-    use crate::event::{CampaignEvent, RunRecord, Sink};
+    use crate::record::{CampaignEvent, RunRecord, Sink};
     use crate::report::sample;
     use std::fs;
     use std::io::Write;

@@ -3,9 +3,10 @@
 //! Its JSON Schema is committed as `docs/report.schema.json`. An incompatible change gets a new version.
 
 use super::words;
-use crate::event::{CampaignEnd, CampaignEvent, MarkCount, RunRecord, Sink};
-use crate::regression::{Recurrence, Regression, Tried};
-use crate::totals::{Cluster, Tally};
+use crate::record::{
+    CampaignEnd, CampaignEvent, Cluster, MarkCount, Recurrence, Regression, RunRecord, Sink, Tally,
+    Tried,
+};
 use chaos::plan::Property;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -173,7 +174,7 @@ struct RegressionReport {
 impl CampaignReport {
     fn of(end: &CampaignEnd) -> CampaignReport {
         let start = &end.start;
-        let workload = |own: &crate::event::WorkloadStart| WorkloadReport {
+        let workload = |own: &crate::record::WorkloadStart| WorkloadReport {
             name: own.name.clone(),
             expect: own.expect,
             runs: Counts::of(end.runs.part(&own.name).map(|part| &part.tally)),
@@ -194,7 +195,7 @@ impl CampaignReport {
             workloads: start.workloads.iter().map(workload).collect(),
             failures: failures.iter().take(MOST).map(|cluster| failure(cluster, end)).collect(),
             unknown: unknown(end),
-            logged_errors: end.runs.complaints.runs,
+            logged_errors: end.runs.logged_errors.runs,
             warnings: start.warnings.iter().cloned().chain(words::caveats(end)).collect(),
             marks: end.marks().iter().map(mark).collect(),
             regressions: end.recurrences().into_iter().map(regression).collect(),
@@ -214,7 +215,7 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd) -> FailureReport {
     let seed =
         |(run, _): &(&RunRecord, _)| SeedReport { workload: run.workload.clone(), seed: run.seed };
     FailureReport {
-        kind: violation.kind(),
+        kind: violation.kind().into(),
         property: violation.property,
         sentence: violation.summary.clone(),
         runs: cluster.runs,
@@ -235,7 +236,7 @@ fn mark(mark: &MarkCount<'_>) -> MarkReport {
 fn regression((tried, now): (&Tried, Recurrence)) -> RegressionReport {
     let Regression { workload, seed, commit, kind, .. } = tried.regression.clone();
     let now = words::recurrence(tried, now);
-    RegressionReport { workload, seed, commit, kind, now, changed: tried.changed }
+    RegressionReport { workload, seed, commit, kind: kind.into(), now, changed: tried.changed }
 }
 
 fn unknown(end: &CampaignEnd) -> Vec<UnknownReport> {

@@ -5,9 +5,10 @@
 //! another test case, named by its kind. Unknown is an error, never a success.
 
 use super::{file, words};
-use crate::event::{CampaignEnd, CampaignEvent, Expectation, RunRecord, Sink, WorkloadStart};
-use crate::totals::{Findings, Group};
-use chaos::check::Verdict;
+use crate::record::{
+    CampaignEnd, CampaignEvent, Expectation, Findings, Group, RunRecord, Sink, WorkloadStart,
+};
+use chaos::check::{Verdict, ViolationKind};
 use chaos::plan::Property;
 use chaos::story::text;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
@@ -110,9 +111,9 @@ fn judged(property: Property, findings: &Findings, end: &CampaignEnd) -> Vec<Tes
     if kinds.is_empty() {
         return vec![TestCase::new(name, undecided(property, findings))];
     }
-    let case = |(place, (kind, group)): (usize, (&String, &Group<1>))| {
-        let kind = text::one_line(kind);
-        let name = if place == 0 { name.as_str() } else { kind.as_ref() };
+    let case = |(place, (kind, group)): (usize, (&ViolationKind, &Group<1>))| {
+        let kind = text::one_line(&String::from(kind.clone())).into_owned();
+        let name = if place == 0 { name.as_str() } else { &kind };
         Some(TestCase::new(name, failure(property, group.runs, group.first()?, end)))
     };
     kinds.into_iter().enumerate().filter_map(case).collect()
@@ -160,7 +161,7 @@ fn failure(property: Property, runs: u64, run: &RunRecord, end: &CampaignEnd) ->
 #[cfg(test)]
 mod tests {
     use super::JunitFile;
-    use crate::event::{CampaignEnd, CampaignEvent, Sink};
+    use crate::record::{CampaignEnd, CampaignEvent, Sink};
     use crate::report::sample;
     use chaos::plan::Property;
     use std::fs;

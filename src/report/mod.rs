@@ -2,7 +2,7 @@
 //!
 //! * [`folder`] writes and reads the folder of one run.
 //! * [`Terminal`], [`RunsFile`], [`IndexPage`], [`JunitFile`], [`GitHub`] and [`Json`] are
-//!   [sinks](crate::event::Sink) of a campaign's events.
+//!   [sinks](crate::record::Sink) of a campaign's events.
 //! * [`html`] makes the pages.
 
 pub(crate) mod file;

@@ -2,7 +2,7 @@
 //! beside the workloads and merged like any text.
 
 use super::file;
-use crate::regression::Regression;
+use crate::record::Regression;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -54,7 +54,7 @@ pub fn write(path: &Path, all: &[Regression]) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::{RegressionsError, read, write};
-    use crate::regression::World;
+    use crate::record::World;
     use crate::report::sample;
     use std::fs;
 

@@ -1,9 +1,10 @@
 //! A campaign for the tests of reports.
 
-use crate::event::{CampaignEnd, CampaignStart, FaultCounts, Moments, OperationCounts};
-use crate::event::{Replays, RunRecord, ShrunkRun, Status, WorkloadStart};
+use crate::record::{
+    CampaignEnd, CampaignStart, FaultCounts, OperationCounts, Replays, RunRecord, Runs, ShrunkRun,
+    Status, VictimRoles, WorkloadStart,
+};
 use crate::targets;
-use crate::totals::Runs;
 use chaos::check::{Outcome, Verdict, Violation, foremost};
 use chaos::plan::{Property, Size};
 use chaos::testing::{self, plan, stale_read, two_leaders};
@@ -23,7 +24,7 @@ fn shrunk() -> ShrunkRun {
         unshrunk: false,
         workload: "raft-kv".to_owned(),
         seed: 17,
-        kind: "linearizable: stale-or-lost-value".to_owned(),
+        kind: "linearizable: stale-or-lost-value".to_owned().into(),
         size,
         replays: Some(Replays { failed: 9, of: 10 }),
         simulated: false,
@@ -125,13 +126,16 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
         noticed: None,
         left_out: Default::default(),
         refusals: Default::default(),
-        coverage: [("kill".to_owned(), Moments { leader: 1, others: 7, ..Moments::default() })]
-            .into(),
+        coverage: [(
+            "kill".to_owned(),
+            VictimRoles { leader: 1, others: 7, ..VictimRoles::default() },
+        )]
+        .into(),
         reached: ["conflict".to_owned()].into(),
         costs: None,
         cluster_time: Nanos::from_millis(4_000 + seed * 10),
         trace_hash: None,
-        complaint: None,
+        logged_error: None,
         folder: (status != Status::Valid).then(|| format!("seed-{seed}").into()),
         replay: format!("chaos replay reports/raft-kv/seed-{seed}"),
         kind,

@@ -1,11 +1,11 @@
 //! Phrases about campaigns.
 
-use crate::event::{CampaignEnd, Replays, RunRecord, ShrunkRun};
-use crate::regression::{Recurrence, Regression, Tried, World};
-use chaos::check::UNNOTICED;
+use crate::record::{
+    CampaignEnd, Recurrence, Regression, Replays, RunRecord, ShrunkRun, Tried, World,
+};
+use chaos::check::{UNNOTICED, UnknownCause};
 use chaos::story::text;
 pub(crate) use chaos::story::words::{at, count, fault, grouped, note, role, span, status};
-use chaos_property::OVERLOADED;
 
 /// A run's name: its seed, with the workload if there are several.
 pub(crate) fn run(workload: &str, seed: u64, several: bool) -> String {
@@ -92,7 +92,7 @@ pub(super) fn caveats(end: &CampaignEnd) -> Vec<String> {
             _ => format!("{}: {UNNOTICED}", text::shortened(&unnoticed.join(", "), 200)),
         });
     }
-    if end.runs.undecided().keys().any(|reason| reason.contains(OVERLOADED)) {
+    if end.runs.unknown_causes.contains(&UnknownCause::Overloaded) {
         let advice = "stop other programs, or run fewer clusters at once with `-j`";
         caveats.push(format!("some runs are unknown because they waited for a CPU: {advice}"));
     }

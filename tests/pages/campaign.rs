@@ -3,9 +3,8 @@
 use crate::campaign;
 use crate::cli_support::eventually;
 use crate::tab::Tab;
-use chaos_cli::event::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, Sink};
+use chaos_cli::record::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, Runs, Sink};
 use chaos_cli::report::IndexPage;
-use chaos_cli::totals::Runs;
 use chaos_node::Nanos;
 use serde_json::{Value, json};
 use std::fs;

@@ -13,6 +13,7 @@ mod efficiency;
 mod election_safety;
 mod evidence;
 mod fate;
+mod kind;
 mod last_reads;
 mod leader_append_only;
 mod leader_completeness;
@@ -47,6 +48,7 @@ mod validity;
 
 pub use chaos_property::{Evidence, Fact};
 pub use efficiency::{Costs, Span};
+pub use kind::{UnknownCause, ViolationKind};
 pub use linearizable::retold;
 pub use noticed::{UNNOTICED, noticed};
 pub use property::Property;
@@ -125,22 +127,8 @@ impl DerefMut for Violation {
 }
 
 impl Violation {
-    /// The property and the flaw, by which failures are grouped: `election-safety:
-    /// two-leaders-in-a-term`.
-    pub fn kind(&self) -> String {
-        format!("{}: {}", self.property, self.flaw)
-    }
-}
-
-/// Whether a violation of this kind is the one that was remembered with that kind.
-///
-/// Old kinds have no flaw, or the shape of a sentence. Such a kind matches every violation of its property.
-pub fn is_same_kind(remembered: &str, kind: &str) -> bool {
-    match remembered.split_once(": ") {
-        Some((property, flaw)) if flaw.is_empty() || flaw.contains(' ') => {
-            kind.split_once(": ").is_some_and(|(of, _)| of == property)
-        }
-        _ => remembered == kind,
+    pub fn kind(&self) -> ViolationKind {
+        ViolationKind::new(self.property.name(), &self.flaw)
     }
 }
 
@@ -233,7 +221,7 @@ pub fn foremost(outcomes: &[Outcome]) -> Option<&Violation> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Status, Verdict, check, foremost, is_same_kind};
+    use super::{Status, Verdict, check, foremost};
     use crate::testing::{Clients, RAFT, Trace, plan};
     use chaos_checker::Budget;
     use chaos_node::Nanos;
@@ -323,18 +311,11 @@ mod tests {
             let outcomes = check(&plan(), &trace.execution(5), &Budget::default());
             foremost(&outcomes).map(super::Violation::kind)
         };
-        assert_eq!(kind([1, 2], 4).as_deref(), Some("election-safety: two-leaders-in-a-term"));
+        assert_eq!(
+            kind([1, 2], 4).map(String::from).as_deref(),
+            Some("election-safety: two-leaders-in-a-term")
+        );
         assert_eq!(kind([1, 2], 4), kind([3, 5], 17));
-    }
-
-    #[test]
-    fn a_remembered_sentence_matches_every_violation_of_its_property() {
-        let new = "election-safety: two-leaders-in-a-term";
-        assert!(is_same_kind(new, new));
-        assert!(is_same_kind("election-safety: · were both elected leader in term ·", new));
-        assert!(is_same_kind("election-safety: ", new));
-        assert!(!is_same_kind("log-matching: · both have entry ·", new));
-        assert!(!is_same_kind("election-safety: another", new));
     }
 
     #[test]

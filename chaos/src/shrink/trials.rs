@@ -8,7 +8,7 @@
 
 use super::Deadline;
 use super::{Failure, Oracle, Shrinker, reseeded, witness};
-use crate::check::{Verdict, Violation, check, is_same_kind};
+use crate::check::{Verdict, Violation, ViolationKind, check};
 use crate::plan::{Plan, Property, Size};
 use crate::targets::Targets;
 use crate::world::{Batch, World};
@@ -56,10 +56,10 @@ pub struct Shrunk {
     pub minimal: bool,
 }
 
-/// Shrinks a plan that shows a violation of this [kind](crate::check::Violation::kind).
+/// Shrinks a plan that shows a violation of this kind.
 pub fn shrink(
     plan: &Plan,
-    kind: &str,
+    kind: &ViolationKind,
     world: &dyn World,
     targets: &Targets,
     deadline: &Deadline,
@@ -73,8 +73,8 @@ pub fn shrink(
     };
     // One lost write shows as a stale or as an impossible value, by the operations around it. Slow worlds have
     // no time to keep that.
-    let is_loose = !world.is_quick() && checks(kind) == [Property::LINEARIZABLE];
-    let kind = if is_loose { "linearizable: " } else { kind };
+    let is_loose = !world.is_quick() && kind.property() == Some(Property::LINEARIZABLE);
+    let kind = if is_loose { &ViolationKind::any(Property::LINEARIZABLE) } else { kind };
     // Measuring the result will take as long again.
     let search = match world.is_deterministic() {
         true => deadline.clone(),
@@ -100,7 +100,7 @@ pub fn shrink(
     let cut = candidates.first(cuts.len(), &|index| cuts[index].clone());
     let (start, seen) = cut.map_or((plan, seen), |cut| (&cuts[cut.index], cut.seen));
     progress(start);
-    let promised = checks(kind) == [Property::SCRIPT];
+    let promised = kind.property() == Some(Property::SCRIPT);
     let shrinker = Shrinker {
         oracle: &candidates,
         expired: &expired,
@@ -127,7 +127,7 @@ pub fn shrink(
 /// The plan with another seed, so that it shows a violation of this kind. None if no seed does in time.
 pub fn another_seed(
     plan: &Plan,
-    kind: &str,
+    kind: &ViolationKind,
     world: &dyn World,
     targets: &Targets,
     deadline: &Deadline,
@@ -143,7 +143,7 @@ pub fn another_seed(
 /// Measures how often a plan shows a violation of this kind.
 pub fn measure(
     plan: &Plan,
-    kind: &str,
+    kind: &ViolationKind,
     world: &dyn World,
     targets: &Targets,
     deadline: &Deadline,
@@ -155,7 +155,7 @@ pub fn measure(
 /// was visible. Stops after `enough` failures. One execution suffices in the simulator.
 fn replays(
     plan: &Plan,
-    kind: &str,
+    kind: &ViolationKind,
     world: &dyn World,
     targets: &Targets,
     deadline: &Deadline,
@@ -189,15 +189,14 @@ fn tries(replays: Replays) -> usize {
     (1..MAX_TRIES as u32).find(surely).map_or(MAX_TRIES, |tries| tries as usize)
 }
 
-/// The properties with violations of this kind.
-fn checks(kind: &str) -> Vec<Property> {
-    let property = |property: &Property| kind.starts_with(&format!("{property}:"));
-    Property::all().iter().copied().filter(property).collect()
-}
-
 /// When a violation of this kind was visible in an execution, in the plan's time. None if there is
 /// none. Other properties are not checked.
-fn seen(plan: &Plan, execution: &Execution, kind: &str, budget: &Budget<'_>) -> Option<Nanos> {
+fn seen(
+    plan: &Plan,
+    execution: &Execution,
+    kind: &ViolationKind,
+    budget: &Budget<'_>,
+) -> Option<Nanos> {
     let violation = violation(plan, execution, kind, budget)?;
     let ready = execution.phases.ready.unwrap_or_default();
     let time = violation.time.map(|time| time.saturating_sub(ready));
@@ -207,12 +206,12 @@ fn seen(plan: &Plan, execution: &Execution, kind: &str, budget: &Budget<'_>) -> 
 fn violation(
     plan: &Plan,
     execution: &Execution,
-    kind: &str,
+    kind: &ViolationKind,
     budget: &Budget<'_>,
 ) -> Option<Violation> {
-    let judged = Plan { checks: checks(kind), ..plan.clone() };
+    let judged = Plan { checks: vec![kind.property()?], ..plan.clone() };
     check(&judged, execution, budget).into_iter().find_map(|outcome| match outcome.verdict {
-        Verdict::Invalid(violation) if is_same_kind(kind, &violation.kind()) => Some(*violation),
+        Verdict::Invalid(violation) if kind.matches(&violation.kind()) => Some(*violation),
         _ => None,
     })
 }
@@ -220,7 +219,7 @@ fn violation(
 /// Candidates of a search, tried in a world.
 struct Candidates<'a> {
     trials: Trials<'a>,
-    kind: &'a str,
+    kind: &'a ViolationKind,
     tries: usize,
     /// The execution of the last plan that failed.
     failing: Mutex<Execution>,
@@ -338,7 +337,7 @@ impl<T: Send> Batch for FirstOf<'_, T> {
 mod tests {
     use super::super::{Deadline, Interrupt};
     use super::{MAX_TRIES, REPLAYS, Replays, Trials, shrink, tries};
-    use crate::check::{check, foremost};
+    use crate::check::{ViolationKind, check, foremost};
     use crate::plan::Plan;
     use crate::targets::Targets;
     use crate::workload::{draw, load};
@@ -421,7 +420,7 @@ mod tests {
     }
 
     /// A plan that fails without luck, and its kind of violation.
-    fn failing(targets: &Targets) -> (Plan, String) {
+    fn failing(targets: &Targets) -> (Plan, ViolationKind) {
         let text = "target: raft\nnodes: 3\nsteps:\n  - await-leader: { within: 5s }\n  \
                     - submit: { count: 3 }\n  - no-commit: 500ms\n  - wait: 1s\n  - heal\n";
         let plan = draw::plan(&load("w.yaml", text, targets).unwrap(), 1);

@@ -7,7 +7,7 @@
 use super::parcel::{Parcel, unpack};
 use crate::campaign::failure::{Blame, Failure};
 use crate::campaign::folders::inside;
-use crate::event::RunRecord;
+use crate::record::RunRecord;
 use anyhow::{Context, anyhow};
 use chaos::shrink::Interrupt;
 use clap::Subcommand;

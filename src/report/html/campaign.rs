@@ -3,13 +3,13 @@
 
 use super::counterexample::percent;
 use super::{Stage, page};
-use crate::event::{
-    CampaignEnd, Coverage, Expectation, Moments, RunRecord, ShrunkRun, Status, WorkloadStart,
+use crate::record::{
+    CampaignEnd, Cluster, Coverage, Expectation, RunRecord, Runs, ShrunkRun, Status, Tally,
+    VictimRoles, WorkloadStart,
 };
 use crate::report::folder::PAGE;
 use crate::report::regressions::REGRESSIONS;
 use crate::report::words;
-use crate::totals::{Cluster, Runs, Tally};
 use chaos::story::text;
 use chaos_node::Nanos;
 use maud::{Markup, PreEscaped, html};
@@ -102,11 +102,11 @@ fn header(end: &CampaignEnd, stage: Stage) -> Markup {
             @for warning in start.warnings.iter().chain(&words::caveats(end)) {
                 p { "Warning: " (text::one_line(warning)) }
             }
-            @if let Some(run) = end.runs.complaints.first() {
+            @if let Some(run) = end.runs.logged_errors.first() {
                 p {
-                    "Warning: errors in the logs of " (words::count(end.runs.complaints.runs, "run"))
+                    "Warning: errors in the logs of " (words::count(end.runs.logged_errors.runs, "run"))
                     ", such as " (linked(run, &name(run, end))) ": "
-                    (text::one_line(run.complaint.as_deref().unwrap_or_default()))
+                    (text::one_line(run.logged_error.as_deref().unwrap_or_default()))
                 }
             }
             ul.tiles {
@@ -444,7 +444,7 @@ fn distribution(runs: &Runs) -> Markup {
 /// What the victims of faults were at that moment.
 fn coverage(sums: &Coverage) -> Markup {
     let untold = sums.values().any(|moments| moments.untold > 0);
-    let row = |moments: &Moments| {
+    let row = |moments: &VictimRoles| {
         let cells = [moments.leader, moments.others, moments.leaderless, moments.untold];
         cells.into_iter().take(if untold { 4 } else { 3 })
     };

@@ -4,7 +4,7 @@
 use super::counterexample::{counterexample, culprit};
 use super::data::Data;
 use super::{Stage, page};
-use crate::event::Status;
+use crate::record::Status;
 use crate::report::words;
 use chaos::check::{Fact, Outcome, Verdict, Violation};
 use chaos::story::{self, Operation, nodes, outages, roles};

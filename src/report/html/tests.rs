@@ -1,5 +1,5 @@
 use super::{index_page, run_page};
-use crate::event::{RunRecord, Status, WorkloadStart};
+use crate::record::{RunRecord, Status, WorkloadStart};
 use crate::report::sample;
 use chaos::check::Verdict;
 use chaos::plan::Property;

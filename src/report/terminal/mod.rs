@@ -7,8 +7,7 @@
 mod summary;
 
 use super::words;
-use crate::event::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, Sink, Status};
-use crate::totals::Tally;
+use crate::record::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, Sink, Status, Tally};
 use chaos::plan::Size;
 use chaos::story::text;
 use chaos::story::text::Paint;

@@ -1,13 +1,11 @@
 //! The summary at the end of a campaign, and the table of its workloads, the worst first.
 
 use crate::campaign::quoted;
-use crate::comeback::Missed;
-use crate::event::{
-    CampaignEnd, Expectation, OperationCounts, RunRecord, ShrunkRun, WorkloadStart,
+use crate::record::{
+    CampaignEnd, Cluster, Expectation, Group, NotReproduced, OperationCounts, Recurrence,
+    RunRecord, ShrunkRun, Spans, Tally, TotalCosts, WorkloadStart,
 };
-use crate::regression::Recurrence;
 use crate::report::words;
-use crate::totals::{Bill, Cluster, Group, Spans, Tally};
 use chaos::story::text;
 use chaos::story::text::Paint;
 use chaos_node::Nanos;
@@ -39,9 +37,9 @@ pub(super) fn summary(end: &CampaignEnd, verbose: bool, paint: Paint) -> String 
     expectations(&mut out, end, paint);
     failures(&mut out, end, paint);
     unknowns(&mut out, end, paint);
-    complaints(&mut out, end, paint);
+    logged_errors(&mut out, end, paint);
     regressions(&mut out, end, paint);
-    comeback(&mut out, end, paint);
+    reproduction(&mut out, end, paint);
     let _ = writeln!(out);
     never_reached(&mut out, end);
     refusals(&mut out, end, verbose);
@@ -51,7 +49,7 @@ pub(super) fn summary(end: &CampaignEnd, verbose: bool, paint: Paint) -> String 
             let _ = writeln!(out, "{}", paint.doubtful(&line));
         }
     }
-    costs(&mut out, &end.runs.bill);
+    costs(&mut out, &end.runs.costs);
     let _ = writeln!(out, "report   chaos open {}", shown(&end.start.out));
     if end.interrupted && end.start.recipe.is_some() {
         let _ = writeln!(out, "go on    chaos run --resume {}", shown(&end.start.out));
@@ -160,12 +158,12 @@ fn ratio(tester: Nanos, nodes: Nanos) -> String {
 }
 
 /// Errors that nodes survived, and operations that never succeed, may mean that little was tested.
-fn complaints(out: &mut String, end: &CampaignEnd, paint: Paint) {
-    let Group { runs, .. } = end.runs.complaints;
-    let first = end.runs.complaints.first();
-    if let Some((run, complaint)) = first.and_then(|run| Some((run, run.complaint.as_ref()?))) {
+fn logged_errors(out: &mut String, end: &CampaignEnd, paint: Paint) {
+    let Group { runs, .. } = end.runs.logged_errors;
+    let first = end.runs.logged_errors.first();
+    if let Some((run, error)) = first.and_then(|run| Some((run, run.logged_error.as_ref()?))) {
         let (count, example) = (words::count(runs, "run"), words::named(run, end));
-        let text = format!("{count}, such as {example}: {}", text::one_line(complaint));
+        let text = format!("{count}, such as {example}: {}", text::one_line(error));
         let _ = writeln!(out, "\n{} in {text}", paint.doubtful("errors in logs"));
         if let Some(folder) = &run.folder {
             let _ = writeln!(out, "    look    chaos open {}", shown(&end.start.out.join(folder)));
@@ -207,13 +205,13 @@ fn regressions(out: &mut String, end: &CampaignEnd, paint: Paint) {
     }
 }
 
-/// What became of a saved failure, unless it came back.
-fn comeback(out: &mut String, end: &CampaignEnd, paint: Paint) {
+/// What became of a saved failure, unless it reproduced.
+fn reproduction(out: &mut String, end: &CampaignEnd, paint: Paint) {
     if let Some(kind) = end.differs() {
         let text = format!("this is another failure than the saved one: {kind}");
         let _ = writeln!(out, "\n{}", paint.doubtful(&text::one_line(&text)));
     }
-    let Some(Missed { kind, why, retry }) = end.missed() else { return };
+    let Some(NotReproduced { kind, why, retry }) = end.missed() else { return };
     let text = format!("the saved failure did not come back: {kind}");
     let _ = writeln!(out, "\n{}", paint.doubtful(&text::one_line(&text)));
     for line in text::wrapped(&text::one_line(&why), WIDTH - 2) {
@@ -281,12 +279,12 @@ fn refused(out: &mut String, operations: &OperationCounts, paint: Paint) {
 }
 
 /// How many messages nodes sent, and how long clients waited.
-fn costs(out: &mut String, bill: &Bill) {
-    if bill.operations == 0 {
+fn costs(out: &mut String, costs: &TotalCosts) {
+    if costs.operations == 0 {
         return;
     }
-    if bill.messages > 0 {
-        let each = bill.messages as f64 / bill.operations as f64;
+    if costs.messages > 0 {
+        let each = costs.messages as f64 / costs.operations as f64;
         let _ = writeln!(out, "messages {each:.1} between nodes for an operation");
     }
     let times = |spans: &Spans| {
@@ -296,12 +294,12 @@ fn costs(out: &mut String, bill: &Bill) {
             words::span(spans.longest)
         )
     };
-    let _ = writeln!(out, "latency  {}", times(&bill.latency));
-    if bill.until_everywhere.longest > Nanos::ZERO {
+    let _ = writeln!(out, "latency  {}", times(&costs.latency));
+    if costs.until_everywhere.longest > Nanos::ZERO {
         let _ = writeln!(
             out,
             "spread   {} until every node had a value",
-            times(&bill.until_everywhere)
+            times(&costs.until_everywhere)
         );
     }
 }

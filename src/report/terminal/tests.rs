@@ -1,6 +1,5 @@
 use super::{Face, Plain, Progress, Terminal};
-use crate::event::{CampaignEvent, Sink};
-use crate::regression::{Tried, World};
+use crate::record::{CampaignEvent, Sink, Tried, World};
 use crate::report::sample;
 use chaos::story::text::Paint;
 use std::io::{self, Write};

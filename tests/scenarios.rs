@@ -1,15 +1,14 @@
 //! The Raft scenarios hold for the correct target, and each fails for one of its mutants.
 
-use crate::event::Status;
-use crate::targets::builtin;
-use chaos::check::check;
+use chaos::check::{Status, check};
 use chaos::workload::{draw, load};
 use chaos::world::sim;
 use chaos_checker::Budget;
+use chaos_cli::targets::builtin;
 
 macro_rules! scenario {
     ($name:literal) => {
-        ($name, include_str!(concat!("../../workloads/raft/", $name, ".yaml")))
+        ($name, include_str!(concat!("../workloads/raft/", $name, ".yaml")))
     };
 }
 
@@ -75,7 +74,7 @@ const ALL: [((&str, &str), &str, u64); 40] = [
 
 /// For the simulator only, because TCP makes no progress with so much loss.
 const VOTES_AGAIN: ((&str, &str), &str, u64) =
-    (("raft-votes-again", include_str!("../../workloads/raft-votes-again.yaml")), "no-regrant", 5);
+    (("raft-votes-again", include_str!("../workloads/raft-votes-again.yaml")), "no-regrant", 5);
 
 /// These take too long for a test.
 const LONG: [&str; 4] = ["figure-8", "figure-8-unreliable", "reliable-churn", "unreliable-churn"];

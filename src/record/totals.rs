@@ -3,8 +3,11 @@
 //! A campaign may have ten million runs, so the size is bounded. And machines finish runs in any order,
 //! so the result does not depend on it: what is kept is chosen by workload, seed and time alone.
 
-use crate::event::{CampaignStart, Coverage, FaultCounts, OperationCounts, RunRecord};
-use chaos::check::{Costs, Property, Span, Status, Verdict, Violation, foremost};
+use super::run::{Coverage, FaultCounts, OperationCounts, RunRecord};
+use super::start::CampaignStart;
+use chaos::check::{
+    Costs, Property, Span, Status, UnknownCause, Verdict, Violation, ViolationKind, foremost,
+};
 use chaos_node::{Nanos, fnv1a};
 use serde::Serialize;
 use std::cmp::Reverse;
@@ -32,11 +35,13 @@ pub struct Runs {
     /// The faults that the world cannot make.
     pub left_out: BTreeSet<String>,
     pub times: Times,
-    pub bill: Bill,
+    pub costs: TotalCosts,
+    /// Why runs are unknown.
+    pub unknown_causes: BTreeSet<UnknownCause>,
     /// In the order of the campaign.
     parts: Vec<Part>,
     /// Runs with an error in the log of a node.
-    pub complaints: Group<1>,
+    pub logged_errors: Group<1>,
     /// The known failures that were repeated.
     known: BTreeMap<(usize, u64), Option<Arc<RunRecord>>>,
     not_valid: Chosen<NOT_VALID>,
@@ -60,7 +65,7 @@ pub struct Part {
     /// How many runs reached each mark.
     pub reached: BTreeMap<String, u64>,
     /// Failed runs by the [kind](Violation::kind) of their first violation.
-    failures: BTreeMap<String, Group<EACH_KIND>>,
+    failures: BTreeMap<ViolationKind, Group<EACH_KIND>>,
     /// Unknown runs by reason.
     reasons: BTreeMap<String, Group<1>>,
 }
@@ -70,7 +75,7 @@ pub struct Part {
 pub struct Findings {
     pub runs: u64,
     /// Violations by kind.
-    pub violations: BTreeMap<String, Group<1>>,
+    pub violations: BTreeMap<ViolationKind, Group<1>>,
     pub unknown: Group<1>,
 }
 
@@ -145,7 +150,7 @@ impl Runs {
         let shared = &Shared { run, copy: Default::default() };
         self.tally.add(run);
         self.times.add(run.cluster_time);
-        run.costs.iter().for_each(|costs| self.bill.add(costs));
+        run.costs.iter().for_each(|costs| self.costs.add(costs));
         for (kind, moments) in &run.coverage {
             self.coverage.entry(kind.clone()).or_default().add(moments);
         }
@@ -156,8 +161,11 @@ impl Runs {
         }
         self.left_out.extend(run.left_out.iter().cloned());
         self.parts[position].add(place, shared);
-        if run.complaint.is_some() {
-            self.complaints.add(place, shared);
+        if run.status == Status::Unknown {
+            self.unknown_causes.extend(run.unknown().map(UnknownCause::of));
+        }
+        if run.logged_error.is_some() {
+            self.logged_errors.add(place, shared);
         }
         if let Some(known) = self.known.get_mut(&(position, run.seed)) {
             *known = Some(shared.get());
@@ -168,7 +176,7 @@ impl Runs {
             Status::Invalid | Status::Unknown => self.not_valid.offer(0, place, shared),
         }
         self.slowest.offer(u64::MAX - run.cluster_time.0, place, shared);
-        // A hash is as good as a draw, and does not depend on the order.
+        // A hash is as good as a random number, and does not depend on the order.
         self.sample.offer(fnv1a(&run.seed.to_le_bytes()), place, shared);
     }
 
@@ -199,7 +207,7 @@ impl Runs {
 
     /// The failed runs by their first violation, the largest cluster first.
     pub fn clusters(&self) -> Vec<Cluster<'_>> {
-        let mut by_kind: BTreeMap<&str, Cluster<'_>> = BTreeMap::new();
+        let mut by_kind: BTreeMap<&ViolationKind, Cluster<'_>> = BTreeMap::new();
         for (kind, group) in self.parts.iter().flat_map(|part| &part.failures) {
             let cluster = by_kind.entry(kind).or_insert(Cluster { runs: 0, failures: Vec::new() });
             cluster.runs += group.runs;
@@ -246,7 +254,7 @@ impl Part {
                 Verdict::Valid => {}
                 Verdict::Unknown(_) => findings.unknown.add(place, shared),
                 Verdict::Invalid(violation) => {
-                    count(&mut findings.violations, &violation.kind(), place, shared);
+                    count(&mut findings.violations, violation.kind(), place, shared);
                 }
             }
         }
@@ -254,11 +262,11 @@ impl Part {
             Status::Valid => {}
             Status::Invalid => {
                 let kind = foremost(&run.outcomes).map(Violation::kind).unwrap_or_default();
-                count(&mut self.failures, &kind, place, shared);
+                count(&mut self.failures, kind, place, shared);
             }
             Status::Unknown => {
                 let reason = run.unknown().unwrap_or("no reason given");
-                count(&mut self.reasons, reason, place, shared);
+                count(&mut self.reasons, reason.to_owned(), place, shared);
             }
         }
     }
@@ -270,17 +278,17 @@ impl Part {
     }
 }
 
-fn count<const MOST: usize>(
-    groups: &mut BTreeMap<String, Group<MOST>>,
-    name: &str,
+fn count<K: Ord, const MOST: usize>(
+    groups: &mut BTreeMap<K, Group<MOST>>,
+    key: K,
     place: Place,
     run: &Shared<'_>,
 ) {
-    if !groups.contains_key(name) && groups.len() == MOST_KINDS {
+    if !groups.contains_key(&key) && groups.len() == MOST_KINDS {
         // The tally counts it all the same.
         return;
     }
-    groups.entry(name.to_owned()).or_default().add(place, run);
+    groups.entry(key).or_default().add(place, run);
 }
 
 /// Failures of one [kind](Violation::kind): three hundred failing seeds may be three bugs.
@@ -372,7 +380,7 @@ impl<'a> FromIterator<&'a RunRecord> for Tally {
 
 /// The messages and latencies of all runs that know them.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Bill {
+pub struct TotalCosts {
     pub messages: u64,
     pub operations: u64,
     pub latency: Spans,
@@ -386,7 +394,7 @@ pub struct Spans {
     pub longest: Nanos,
 }
 
-impl Bill {
+impl TotalCosts {
     fn add(&mut self, costs: &Costs) {
         self.messages += costs.messages;
         self.operations += costs.operations;
@@ -439,7 +447,7 @@ impl Times {
 #[cfg(test)]
 mod tests {
     use super::{NOT_VALID, Runs, SAMPLE, SAVED, SLOWEST, Tally};
-    use crate::event::{RunRecord, Status};
+    use crate::record::{RunRecord, Status};
     use crate::report::sample;
     use chaos_node::Nanos;
 

@@ -11,7 +11,7 @@ use chaos_property::Execution;
 const MOST: usize = 200;
 
 /// The first error that the workload does not allow: `n2 printed: KeyError: 'x'`.
-pub(super) fn complaint(plan: &Plan, execution: &Execution) -> Option<String> {
+pub(super) fn logged_error(plan: &Plan, execution: &Execution) -> Option<String> {
     let allowed = plan.logged_crashes.allowed().unwrap_or_default();
     let nodes = (1..).map(NodeId).zip(&execution.nodes);
     let mut survivors = nodes.filter(|(_, record)| record.crashed.is_none());

@@ -1,0 +1,116 @@
+//! The types by which verdicts are told apart, and the only code that reads them from text.
+
+use super::Property;
+use chaos_property::OVERLOADED;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// A property and a flaw, by which failures are grouped. Stored as `election-safety: two-leaders-in-a-term`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
+pub struct ViolationKind {
+    /// A stored kind may name a property that this program does not have.
+    property: String,
+    flaw: Flaw,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum Flaw {
+    #[default]
+    Any,
+    Named(String),
+    /// What old versions stored. It depends on their wording, so it matches any flaw.
+    Sentence(String),
+}
+
+impl ViolationKind {
+    pub(super) fn new(property: &str, flaw: &str) -> ViolationKind {
+        let flaw = match flaw {
+            "" => Flaw::Any,
+            sentence if sentence.contains(' ') => Flaw::Sentence(sentence.to_owned()),
+            name => Flaw::Named(name.to_owned()),
+        };
+        ViolationKind { property: property.to_owned(), flaw }
+    }
+
+    /// Matches every violation of a property.
+    pub fn any(property: Property) -> ViolationKind {
+        ViolationKind { property: property.name().to_owned(), flaw: Flaw::Any }
+    }
+
+    pub fn property(&self) -> Option<Property> {
+        Property::named(&self.property)
+    }
+
+    /// Whether a violation of the kind `found` counts as one of this kind.
+    pub fn matches(&self, found: &ViolationKind) -> bool {
+        match self.flaw {
+            Flaw::Named(_) => self == found,
+            Flaw::Any | Flaw::Sentence(_) => self.property == found.property,
+        }
+    }
+}
+
+impl fmt::Display for ViolationKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.flaw {
+            Flaw::Any => f.write_str(&self.property),
+            Flaw::Named(flaw) | Flaw::Sentence(flaw) => write!(f, "{}: {flaw}", self.property),
+        }
+    }
+}
+
+impl From<String> for ViolationKind {
+    fn from(stored: String) -> ViolationKind {
+        let (property, flaw) = stored.split_once(": ").unwrap_or((&stored, ""));
+        ViolationKind::new(property, flaw)
+    }
+}
+
+impl From<ViolationKind> for String {
+    fn from(kind: ViolationKind) -> String {
+        if kind.flaw == Flaw::Any { format!("{kind}: ") } else { kind.to_string() }
+    }
+}
+
+/// Why a verdict is unknown, as far as any code depends on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum UnknownCause {
+    /// The tester or a node waited too long for a CPU.
+    Overloaded,
+    Other,
+}
+
+impl UnknownCause {
+    /// The contract of properties and the stored runs have a reason only as text, which names overload by a constant.
+    pub fn of(reason: &str) -> UnknownCause {
+        if reason.contains(OVERLOADED) { UnknownCause::Overloaded } else { UnknownCause::Other }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stored_kinds_round_trip_and_old_ones_match_every_flaw_of_their_property() {
+        let found = ViolationKind::new("election-safety", "two-leaders-in-a-term");
+        for (stored, matches) in [
+            ("election-safety: two-leaders-in-a-term", true),
+            ("election-safety: · were both elected leader in term ·", true),
+            ("election-safety: ", true),
+            ("log-matching: · both have entry ·", false),
+            ("election-safety: another", false),
+        ] {
+            let kind = ViolationKind::from(stored.to_owned());
+            assert_eq!((kind.matches(&found), &*String::from(kind)), (matches, stored));
+        }
+    }
+
+    #[test]
+    fn overload_is_recognized_in_stored_reasons() {
+        let late = "step 3 did not hold, but the machine was overloaded";
+        assert_eq!(UnknownCause::of(late), UnknownCause::Overloaded);
+        assert_eq!(UnknownCause::of("the faults never ended"), UnknownCause::Other);
+    }
+}

@@ -1,0 +1,470 @@
+//! What follows from the runs of a campaign: its status, whether saved failures reproduced, and which to save.
+
+use super::run::{RunRecord, ShrunkRun};
+use super::start::{CampaignStart, Regression, SavedFailure, Tried, WorkloadStart, World};
+use super::totals::Runs;
+use crate::exact::EXACT;
+use chaos::check::{Property, Status, Verdict, ViolationKind};
+use chaos::plan::RULES;
+use chaos_node::Nanos;
+
+/// The end of a campaign.
+#[derive(Clone, Debug, PartialEq)]
+pub struct CampaignEnd {
+    pub start: CampaignStart,
+    pub runs: Runs,
+    /// The first failure of each kind, shrunk.
+    pub shrunk: Vec<ShrunkRun>,
+    /// Whether it was stopped before its end.
+    pub interrupted: bool,
+    /// Real time.
+    pub elapsed: Nanos,
+    /// CPU time of chaos itself, network switch included.
+    pub tester_cpu: Nanos,
+    /// CPU time of the nodes.
+    pub node_cpu: Nanos,
+}
+
+/// A mark of a target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MarkCount<'a> {
+    pub target: &'a str,
+    pub name: &'a str,
+    pub about: &'a str,
+    /// The runs that reached it.
+    pub runs: u64,
+    /// All runs of the target.
+    pub of: u64,
+}
+
+/// Whether a workload violated the property that it is expected to violate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Expectation {
+    /// This many runs violated the property, and no run violated only others.
+    Met { property: Property, runs: u64 },
+    /// No run violated anything.
+    Missed { property: Property },
+    /// This many runs violated only other properties.
+    Other { property: Property, runs: u64 },
+}
+
+/// Whether a saved failure still fails.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Recurrence {
+    StillFails,
+    /// It fails with another kind of violation.
+    FailsOtherwise,
+    Passes,
+    Unknown,
+    /// It belongs to another shard, or the campaign ended before it.
+    NotMade,
+}
+
+/// A saved failure that did not reproduce.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NotReproduced<'a> {
+    pub kind: &'a ViolationKind,
+    /// The reason, as a sentence.
+    pub why: String,
+    /// A command that may reproduce it.
+    pub retry: Option<String>,
+}
+
+impl CampaignEnd {
+    /// The shrunk run of this kind of failure.
+    pub fn shrunk(&self, kind: &ViolationKind) -> Option<&ShrunkRun> {
+        self.shrunk.iter().find(|shrunk| shrunk.kind == *kind)
+    }
+
+    /// The marks of each target, and how many runs reached them.
+    pub fn marks(&self) -> Vec<MarkCount<'_>> {
+        let mut marks = Vec::new();
+        for (target, known) in &self.start.marks {
+            let own = self.start.workloads.iter().filter(|workload| workload.target == *target);
+            let parts: Vec<_> = own.filter_map(|own| self.runs.part(&own.name)).collect();
+            let of = parts.iter().map(|part| part.tally.runs()).sum();
+            marks.extend(known.iter().map(|(name, about)| {
+                let runs = parts.iter().filter_map(|part| part.reached.get(name)).sum();
+                MarkCount { target, name, about, runs, of }
+            }));
+        }
+        marks
+    }
+
+    /// The workloads without a violation whose faults took effect, but were never noticed.
+    pub fn unnoticed(&self) -> Vec<&str> {
+        let is_unnoticed = |name: &&str| {
+            self.runs
+                .part(name)
+                .is_some_and(|it| it.noticed == Some(false) && it.tally.invalid == 0)
+        };
+        self.start.workloads.iter().map(|own| own.name.as_str()).filter(is_unnoticed).collect()
+    }
+
+    /// The workloads with an expected violation, and whether it was found.
+    pub fn expectations(&self) -> Vec<(&WorkloadStart, Expectation)> {
+        let all = self.start.workloads.iter();
+        all.filter_map(|own| Some((own, self.expectation(own)?))).collect()
+    }
+
+    /// None if the workload expects nothing, if it has no finished run, or if there was no violation but
+    /// some run could not be judged.
+    pub fn expectation(&self, workload: &WorkloadStart) -> Option<Expectation> {
+        let (property, part) = (workload.expect?, self.runs.part(&workload.name)?);
+        let found = part.violated(property);
+        match (found, part.tally.invalid - found) {
+            (0, 0) => {
+                let missed = part.tally.valid > 0 && part.tally.unknown == 0;
+                missed.then_some(Expectation::Missed { property })
+            }
+            (runs, 0) => Some(Expectation::Met { property, runs }),
+            (_, runs) => Some(Expectation::Other { property, runs }),
+        }
+    }
+
+    /// The worst result of all workloads.
+    pub fn status(&self) -> Status {
+        let all = self.start.workloads.iter();
+        all.map(|workload| self.status_of(workload)).max().unwrap_or(Status::Valid)
+    }
+
+    /// The result of a workload. An expected violation that is missing is a failure, unless there was no
+    /// time to find it.
+    pub fn status_of(&self, workload: &WorkloadStart) -> Status {
+        match self.expectation(workload) {
+            Some(Expectation::Met { .. }) => Status::Valid,
+            Some(Expectation::Missed { .. }) if self.interrupted => Status::Unknown,
+            Some(Expectation::Missed { .. } | Expectation::Other { .. }) => Status::Invalid,
+            None => {
+                let part = self.runs.part(&workload.name);
+                part.map_or(Status::Valid, |part| part.tally.status())
+            }
+        }
+    }
+
+    /// Whether the failures of this workload are expected.
+    pub fn is_expected(&self, workload: &str) -> bool {
+        let mut all = self.start.workloads.iter();
+        let workload = all.find(|own| own.name == workload);
+        let found = workload.and_then(|workload| self.expectation(workload));
+        matches!(found, Some(Expectation::Met { .. }))
+    }
+
+    /// The repeated failures and their results.
+    pub fn recurrences(&self) -> Vec<(&Tried, Recurrence)> {
+        let all = self.start.regressions.iter();
+        all.map(|tried| (tried, self.recurrence(&tried.regression))).collect()
+    }
+
+    fn recurrence(&self, known: &Regression) -> Recurrence {
+        let position = self.start.position(&known.workload);
+        let Some(run) = self.runs.repeated(position, known.seed) else {
+            return Recurrence::NotMade;
+        };
+        match run.status {
+            Status::Valid => Recurrence::Passes,
+            Status::Unknown => Recurrence::Unknown,
+            Status::Invalid if run.kind.as_ref().is_some_and(|kind| known.kind.matches(kind)) => {
+                Recurrence::StillFails
+            }
+            Status::Invalid => Recurrence::FailsOtherwise,
+        }
+    }
+
+    /// The failures to save: the first of each kind of each workload, without expected violations.
+    pub fn failures(
+        &self,
+        world: World,
+        mutant: Option<&str>,
+        commit: Option<&str>,
+    ) -> Vec<Regression> {
+        let regression = |run: &RunRecord| {
+            Some(Regression {
+                workload: run.workload.clone(),
+                world,
+                mutant: mutant.map(str::to_owned),
+                seed: run.seed,
+                plan: run.plan.clone()?,
+                commit: commit.map(str::to_owned),
+                kind: run.kind.clone()?,
+                violation: run.violation()?.summary.clone(),
+            })
+        };
+        let first = self.runs.failures().filter_map(|mut kind| kind.find(|run| !self.expects(run)));
+        first.filter_map(regression).collect()
+    }
+
+    fn expects(&self, run: &RunRecord) -> bool {
+        let own = self.start.workloads.iter().find(|own| own.name == run.workload);
+        let verdict = own.and_then(|own| run.verdict(own.expect?));
+        matches!(verdict, Some(Verdict::Invalid(_)))
+    }
+
+    /// Merges new failures into those that are already saved, and sorts them.
+    ///
+    /// A saved failure stays even if it passes now; the user may delete it. A new failure of the same kind is
+    /// added only if all saved ones pass now. It replaces those that are stale.
+    pub fn merge_regressions(
+        &self,
+        known: &[Regression],
+        found: Vec<Regression>,
+    ) -> Vec<Regression> {
+        let mut all = known.to_vec();
+        for new in found {
+            let alike = |old: &Regression| {
+                (&old.workload, old.world, &old.mutant) == (&new.workload, new.world, &new.mutant)
+                    && old.kind.matches(&new.kind)
+            };
+            if all
+                .iter()
+                .any(|old| alike(old) && (old.seed == new.seed || self.may_still_fail(old)))
+            {
+                continue;
+            }
+            all.retain(|old| !(alike(old) && self.is_stale(old)));
+            all.push(new);
+        }
+        all.sort();
+        all
+    }
+
+    fn may_still_fail(&self, known: &Regression) -> bool {
+        !self.is_stale(known) && self.recurrence(known) != Recurrence::Passes
+    }
+
+    /// Whether its seed gives a different plan now, which does not fail in the same way.
+    fn is_stale(&self, known: &Regression) -> bool {
+        let tried = self.start.regressions.iter().find(|tried| tried.regression == *known);
+        tried.is_some_and(|tried| tried.changed) && self.recurrence(known) != Recurrence::StillFails
+    }
+
+    /// The saved failure that all runs repeated and none showed, unless a run is unknown.
+    ///
+    /// That does not prove it fixed: the kernel schedules real processes differently each time, and another version
+    /// of chaos may have saved the run. So it has an exit code of its own, and the report names the reason.
+    pub fn missed(&self) -> Option<NotReproduced<'_>> {
+        let saved = self.start.repeats.as_ref()?;
+        let tally = &self.runs.tally;
+        if tally.status() != Status::Valid || tally.valid == 0 || self.interrupted {
+            return None;
+        }
+        let folder = saved.folder.display();
+        let repeated = self.runs.shown().first().and_then(|run| run.trace_hash);
+        let (why, retry) = match (saved.trace_hash, repeated) {
+            (Some(before), Some(now)) => (self.sim_cause(saved, before == now), None),
+            _ if saved.world != self.start.world => {
+                let (before, now) = (&saved.world, &self.start.world);
+                let why = format!("the run was saved from `{before}` and repeated on `{now}`");
+                (why, Some(format!("chaos replay {folder}")))
+            }
+            _ if saved.world == EXACT => (exact_cause(saved), None),
+            _ => {
+                let runs = tally.valid.saturating_mul(10).max(100);
+                let why = "the kernel schedules real processes differently each time";
+                (why.to_owned(), Some(format!("chaos replay {folder} -n {runs} --fail-fast")))
+            }
+        };
+        Some(NotReproduced { kind: &saved.kind, why, retry })
+    }
+
+    /// Why a run of the simulator shows no failure any more.
+    fn sim_cause(&self, saved: &SavedFailure, same_trace: bool) -> String {
+        let target = self.start.workloads.first().map_or("", |workload| workload.target.as_str());
+        match saved.rules {
+            _ if same_trace => {
+                "the run took the same course as before, so the check has changed since".to_owned()
+            }
+            // Plans of the first versions name no rules.
+            0 | RULES => format!(
+                "the run took another course than before, so `{target}` or chaos has changed since. If that \
+                 was the fix, the failure is gone"
+            ),
+            rules => format!(
+                "its plan was made for the rules {rules} of the simulator, and this chaos follows the rules \
+                 {RULES}, so the run took another course. Search for the failure again with `chaos run … --sim \
+                 --until-fail`"
+            ),
+        }
+    }
+
+    /// The kind of a saved failure, if runs violated something, but not that.
+    pub fn differs(&self) -> Option<&ViolationKind> {
+        let saved = self.start.repeats.as_ref()?;
+        let first = self.runs.failures().filter_map(|mut runs| runs.next());
+        let mut kinds = first.filter_map(|run: &RunRecord| run.kind.as_ref()).peekable();
+        kinds.peek()?;
+        (!kinds.any(|kind| saved.kind.matches(kind))).then_some(&saved.kind)
+    }
+}
+
+/// Why an exact replay shows no failure any more.
+fn exact_cause(saved: &SavedFailure) -> String {
+    match saved.changes.as_deref() {
+            None => "an exact run reproduces only with the same programs, kernel and build of chaos"
+                .to_owned(),
+            Some([]) => "no recorded file changed. Possible causes: a new file, another value of a \
+                         variable in `env`, another CPU model, or random numbers from RDRAND or RDSEED \
+                         (`std::random_device` in C++), which the seed does not control"
+                .to_owned(),
+            Some(changes) => format!("since the run was saved, {}", listed(changes)),
+        }
+}
+
+/// Joins the first few of a list that can be as long as a library has files.
+pub(crate) fn listed(items: &[String]) -> String {
+    const SHOWN: usize = 10;
+    match items.split_at_checked(SHOWN) {
+        Some((shown, rest @ [_, ..])) => format!("{}, and {} more", shown.join(", "), rest.len()),
+        _ => items.join(", "),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::sample;
+
+    fn campaign(expect: Option<Property>) -> CampaignEnd {
+        let mut end = sample::campaign();
+        end.start.workloads[0].expect = expect;
+        end
+    }
+
+    fn violates(run: &RunRecord, property: Property) -> bool {
+        matches!(run.verdict(property), Some(Verdict::Invalid(_)))
+    }
+
+    fn expectation(end: &CampaignEnd) -> Option<Expectation> {
+        end.expectations().first().map(|(_, expectation)| *expectation)
+    }
+
+    #[test]
+    fn a_workload_without_expectation_fails_by_any_violation() {
+        assert_eq!(expectation(&campaign(None)), None);
+        assert_eq!(campaign(None).status(), Status::Invalid);
+    }
+
+    #[test]
+    fn an_expected_violation_is_found_missing_or_another() {
+        let property = Property::LINEARIZABLE;
+        let mut end = campaign(Some(property));
+        sample::edit(&mut end, |runs| {
+            runs.retain(|run| run.violation().is_none() || violates(run, property));
+        });
+        let runs =
+            sample::runs(&end).into_iter().filter(|run| violates(run, property)).count() as u64;
+        assert!(runs > 0, "the sample has such a run");
+        assert_eq!(expectation(&end), Some(Expectation::Met { property, runs }));
+        assert_eq!(end.status(), Status::Valid);
+        end.start.workloads[0].expect = Property::named("stability");
+        let property = Property::named("stability").unwrap();
+        assert_eq!(expectation(&end), Some(Expectation::Other { property, runs }));
+        assert_eq!(end.status(), Status::Invalid);
+        sample::edit(&mut end, |runs| runs.retain(|run| run.status == Status::Valid));
+        assert_eq!(expectation(&end), Some(Expectation::Missed { property }));
+        assert_eq!(end.status(), Status::Invalid);
+    }
+
+    #[test]
+    fn a_missing_violation_is_unknown_if_runs_could_not_be_judged() {
+        let mut end = campaign(Property::named("stability"));
+        sample::edit(&mut end, |runs| runs.retain(|run| run.status != Status::Invalid));
+        assert_eq!((expectation(&end), end.status()), (None, Status::Unknown));
+        sample::edit(&mut end, |runs| runs.retain(|run| run.status == Status::Valid));
+        end.interrupted = true;
+        assert_eq!(end.status(), Status::Unknown, "there was no time to find it");
+        sample::edit(&mut end, Vec::clear);
+        assert_eq!((expectation(&end), end.status()), (None, Status::Valid));
+    }
+
+    #[test]
+    fn the_worst_of_several_workloads_counts() {
+        let mut end = campaign(Some(Property::LINEARIZABLE));
+        sample::edit(&mut end, |runs| {
+            runs.retain(|run| run.violation().is_none() || violates(run, Property::LINEARIZABLE));
+        });
+        let quiet = WorkloadStart { name: "quiet".to_owned(), ..end.start.workloads[0].clone() };
+        end.start.workloads.push(quiet);
+        assert_eq!(end.status(), Status::Valid, "no run of it, no violation in it");
+        let mut unknown = sample::runs(&sample::campaign())[6].clone();
+        unknown.workload = "quiet".to_owned();
+        sample::edit(&mut end, |runs| runs.push(unknown));
+        assert_eq!(end.status(), Status::Unknown);
+    }
+
+    fn found(end: &CampaignEnd) -> Vec<Regression> {
+        end.failures(World::Sim, None, Some("39317c8"))
+    }
+
+    fn trying(known: Vec<Regression>, changed: bool) -> CampaignEnd {
+        let mut end = sample::campaign();
+        let tried = |regression| Tried { regression, changed };
+        end.start.regressions = known.into_iter().map(tried).collect();
+        sample::edit(&mut end, |_| ());
+        end
+    }
+
+    #[test]
+    fn only_the_first_failure_of_each_kind_is_saved() {
+        let mut end = sample::campaign();
+        let mut again = sample::runs(&end)[3].clone();
+        again.seed = 3;
+        sample::edit(&mut end, |runs| runs.push(again));
+        let seeds: Vec<u64> = found(&end).iter().map(|own| own.seed).collect();
+        assert_eq!(seeds.len(), 2, "two kinds");
+        assert!(seeds.contains(&3) && seeds.contains(&19), "{seeds:?}");
+        end.start.workloads[0].expect = Some(Property::LINEARIZABLE);
+        assert!(
+            found(&end).iter().all(|own| own.seed != 3),
+            "an expected violation is no regression"
+        );
+    }
+
+    #[test]
+    fn each_repeated_failure_has_a_result() {
+        let known = found(&sample::campaign());
+        let seeds = |seeds: [u64; 2]| {
+            let mut known = known.clone();
+            known.iter_mut().zip(seeds).for_each(|(own, seed)| own.seed = seed);
+            trying(known, false).recurrences().iter().map(|(_, now)| *now).collect::<Vec<_>>()
+        };
+        let as_found = [known[0].seed, known[1].seed];
+        assert_eq!(seeds(as_found), [Recurrence::StillFails; 2]);
+        assert_eq!(seeds([known[1].seed, known[0].seed]), [Recurrence::FailsOtherwise; 2]);
+        assert_eq!(seeds([14, 20]), [Recurrence::Passes, Recurrence::Unknown]);
+        assert_eq!(seeds([1, 2]), [Recurrence::NotMade; 2]);
+    }
+
+    #[test]
+    fn a_saved_failure_is_not_saved_twice() {
+        let end = sample::campaign();
+        let new = found(&end);
+        let mut sorted = new.clone();
+        sorted.sort();
+        assert_eq!(end.merge_regressions(&[], new.clone()), sorted);
+        assert_eq!(end.merge_regressions(&sorted, new.clone()), sorted, "the same seeds");
+        let mut other = sorted.clone();
+        other.iter_mut().for_each(|own| own.seed = 1);
+        other.sort();
+        assert_eq!(end.merge_regressions(&other, new.clone()), other, "they were not repeated");
+        other.iter_mut().for_each(|own| own.world = World::Processes);
+        assert_eq!(
+            end.merge_regressions(&other, new).len(),
+            4,
+            "failures of another world are different"
+        );
+    }
+
+    #[test]
+    fn a_bug_that_returns_with_another_seed_is_saved_too() {
+        let mut known = found(&sample::campaign());
+        known.iter_mut().for_each(|own| own.seed = 14);
+        let passing = trying(known.clone(), false);
+        let all = passing.merge_regressions(&known, found(&passing));
+        assert_eq!(all.len(), 4, "{all:#?}");
+        let changed = trying(known.clone(), true);
+        let all = changed.merge_regressions(&known, found(&changed));
+        assert_eq!(all.len(), 2, "stale failures are replaced: {all:#?}");
+        assert!(all.iter().all(|own| own.seed != 14), "{all:#?}");
+    }
+}

@@ -1,0 +1,35 @@
+//! The campaign emits events, and every report is a [`Sink`] of them.
+
+use super::end::CampaignEnd;
+use super::run::RunRecord;
+use super::start::CampaignStart;
+use chaos::plan::Size;
+
+#[derive(Clone, Debug)]
+pub enum CampaignEvent {
+    Started(CampaignStart),
+    /// A run starts. Not emitted for simulated runs, which take milliseconds.
+    RunStarted {
+        workload: String,
+        seed: u64,
+    },
+    /// A resumed campaign has finished this run before.
+    Recalled(Box<RunRecord>),
+    /// A run is checked, and its folder is written if it has one.
+    RunEnded(Box<RunRecord>),
+    /// A failing run is being shrunk, and this is the smallest case so far.
+    Shrinking {
+        workload: String,
+        seed: u64,
+        size: Option<Size>,
+    },
+    /// The user pressed Ctrl-C: runs in progress are cancelled.
+    Interrupted,
+    Ended(Box<CampaignEnd>),
+}
+
+/// A report that is written while a campaign runs: to the terminal, a file or a page.
+pub trait Sink: Send {
+    /// Called for every event, in order. An error is reported at the end of the campaign, which goes on.
+    fn event(&mut self, event: &CampaignEvent) -> std::io::Result<()>;
+}

@@ -1,0 +1,18 @@
+//! The record of a campaign: what it set out to run, each run, the totals, and the conclusions.
+//!
+//! Each file imports only from those before it: `start`, `run`, `totals`, `end`, `event`.
+
+mod end;
+mod event;
+mod run;
+mod start;
+mod totals;
+
+pub use chaos::check::Status;
+pub use chaos::shrink::Replays;
+pub(crate) use end::listed;
+pub use end::{CampaignEnd, Expectation, MarkCount, NotReproduced, Recurrence};
+pub use event::{CampaignEvent, Sink};
+pub use run::{Coverage, FaultCounts, OperationCounts, RunRecord, ShrunkRun, VictimRoles};
+pub use start::{CampaignStart, Marks, Regression, SavedFailure, Tried, WorkloadStart, World};
+pub use totals::{Cluster, Findings, Group, Runs, Spans, Tally, TotalCosts};

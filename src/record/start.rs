@@ -1,0 +1,131 @@
+//! What a campaign sets out to run: workloads, and the failures of earlier campaigns.
+
+use chaos::check::{Property, ViolationKind};
+use chaos_property::TraceHash;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+/// The beginning of a campaign.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct CampaignStart {
+    /// The campaign's name: that of its workload if there is only one.
+    pub workload: String,
+    /// The workloads, in the order in which they take turns.
+    pub workloads: Vec<WorkloadStart>,
+    /// The number of runs of all workloads together. None if only time or a failure ends the campaign.
+    pub runs: Option<u64>,
+    /// The most runs at once.
+    pub jobs: usize,
+    /// The first seed of each workload. Each following run adds 1.
+    pub seed: u64,
+    /// Where it runs: `simulation`, `processes in network namespaces` or `processes on loopback`.
+    pub world: String,
+    /// Warnings, such as why namespaces are not used.
+    pub warnings: Vec<String>,
+    /// The programs under test, as they print their versions.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub versions: BTreeSet<String>,
+    /// The folder of the results.
+    pub out: PathBuf,
+    /// The marks of each target.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub marks: BTreeMap<String, Marks>,
+    /// Saved failures of earlier campaigns, which run first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub regressions: Vec<Tried>,
+    /// The saved failure that all runs repeat.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repeats: Option<Box<SavedFailure>>,
+    /// The options and the text of the workloads, for `--resume` and `chaos merge`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recipe: Option<serde_json::Value>,
+}
+
+impl CampaignStart {
+    /// The place of a workload among the others.
+    pub fn position(&self, workload: &str) -> usize {
+        let position = self.workloads.iter().position(|own| own.name == workload);
+        position.unwrap_or(self.workloads.len())
+    }
+}
+
+/// The [marks](chaos_node::Mark) of a target by name, with what happens there.
+pub type Marks = BTreeMap<String, String>;
+
+/// A workload of a campaign.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct WorkloadStart {
+    /// Unique in the campaign.
+    pub name: String,
+    /// The name of its target.
+    #[serde(default)]
+    pub target: String,
+    /// The property that the workload is expected to violate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expect: Option<Property>,
+    /// The names of the faults that may be injected.
+    #[serde(default)]
+    pub faults: BTreeSet<String>,
+}
+
+/// A saved failure, which later campaigns run first: a line of `regressions.jsonl`, which is sorted.
+///
+/// It is saved as its seed, with the [fingerprint](chaos::plan::Plan::fingerprint) of its plan. If the workload has
+/// changed, the seed gives a different plan, and a valid run proves nothing.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Regression {
+    /// The workload's name.
+    pub workload: String,
+    pub world: World,
+    /// The mutant that the command line enabled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mutant: Option<String>,
+    pub seed: u64,
+    /// The plan's fingerprint.
+    pub plan: String,
+    /// The commit in which it was found, if it is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commit: Option<String>,
+    /// The kind of the first violation.
+    pub kind: ViolationKind,
+    /// The first violation in a sentence.
+    pub violation: String,
+}
+
+/// Where a run was executed. A seed that fails in one world may be valid in the other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum World {
+    Sim,
+    Exact,
+    Processes,
+}
+
+/// A saved failure that a campaign repeats.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tried {
+    pub regression: Regression,
+    /// Whether the seed gives a different plan now.
+    pub changed: bool,
+}
+
+/// The failure of a saved run that a campaign repeats.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SavedFailure {
+    /// The run's folder.
+    pub folder: PathBuf,
+    /// The kind of its first violation.
+    pub kind: ViolationKind,
+    /// Where it ran.
+    pub world: String,
+    /// The rules of its plan.
+    pub rules: u32,
+    /// A hash of its events, if its world is deterministic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trace_hash: Option<TraceHash>,
+    /// How the inputs of an exact run have changed since, if it recorded them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changes: Option<Vec<String>>,
+}
