@@ -25,9 +25,9 @@ pub mod client;
 #[doc(hidden)]
 pub mod clock;
 #[doc(hidden)]
-pub mod conductor;
-#[doc(hidden)]
 pub mod crash_reports;
+#[doc(hidden)]
+pub mod driver;
 #[doc(hidden)]
 pub mod faults;
 #[doc(hidden)]

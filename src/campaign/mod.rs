@@ -50,7 +50,7 @@ use chaos::plan::{Plan, Size, TargetPlan};
 use chaos::shrink::{self, Deadline, Interrupt, Shrunk};
 use chaos::targets::Targets;
 use chaos::workload::{Sampling, Workload, draw};
-use chaos::world::World;
+use chaos::world::{World, WorldKind};
 use chaos_checker::Budget;
 use chaos_property::{Exactness, Repeat};
 use engine::{Engine, EngineOptions, Follower, Problems};
@@ -377,7 +377,7 @@ impl Campaign {
         results: &mut Results,
     ) {
         // On real processes a trial takes as long as the run.
-        let kinds = if world.is_quick() { 8 } else { 3 };
+        let kinds = if world.kind().is_quick() { 8 } else { 3 };
         for run in results.first_of_each_kind().into_iter().take(kinds) {
             let (workload, seed) = (run.workload.clone(), run.seed);
             let mut emit = |size| {
@@ -406,7 +406,7 @@ impl Campaign {
     ) -> (ShrunkRun, Option<io::Error>) {
         let plan = self.plan(self.start.turn(&run.workload, run.seed));
         let kind = run.kind.clone().unwrap_or_default();
-        if !world.is_deterministic()
+        if !world.kind().is_deterministic()
             && let Some(again) = races::again(&plan, &kind, targets, interrupt, progress)
         {
             let replays = Some(shrink::measure(&plan, &kind, world, targets, deadline));
@@ -436,7 +436,8 @@ impl Campaign {
             unshrunk,
             size,
             replays: found.replays,
-            simulated: options.sim && !self.options.world.sim,
+            simulated: world.kind() == WorldKind::Sim
+                && self.options.world.kind() != WorldKind::Sim,
             exact: None,
             folder: None,
             replay,

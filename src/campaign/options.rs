@@ -5,6 +5,7 @@ use super::engine::EngineOptions;
 use super::order::Shard;
 use super::replay_command::quoted;
 use crate::process::Isolation;
+use chaos::world::WorldKind;
 use chaos_node::Nanos;
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
@@ -160,6 +161,17 @@ impl From<IsolationOption> for Isolation {
             IsolationOption::Auto => Isolation::Auto,
             IsolationOption::Namespaces => Isolation::Namespaces,
             IsolationOption::Loopback => Isolation::Loopback,
+        }
+    }
+}
+
+impl WorldOptions {
+    /// The world that the flags name.
+    pub fn kind(&self) -> WorldKind {
+        match (self.sim, self.exact) {
+            (true, _) => WorldKind::Sim,
+            (_, true) => WorldKind::Exact,
+            _ => WorldKind::Processes,
         }
     }
 }

@@ -2,11 +2,12 @@
 
 use super::SavedOptions;
 use super::failure::{Blame, Failure};
-use super::options::{CampaignOptions, WorldOptions};
+use super::options::CampaignOptions;
 use crate::output::print_error;
-use crate::record::{CampaignEvent, Regression, Sink, Tried, World};
+use crate::record::{CampaignEvent, Regression, Sink, Tried};
 use crate::report::{REGRESSIONS, read_regressions, write_regressions};
 use chaos::workload::{Workload, draw};
+use chaos::world::WorldKind;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -14,7 +15,7 @@ use std::process::{Command, Stdio};
 
 /// The saved failures that a campaign can repeat: those of its workloads, world and mutant.
 pub(super) fn known(saved: &SavedOptions, workloads: &[Workload]) -> Result<Vec<Tried>, Failure> {
-    let (world, mutant) = (world(&saved.options), saved.options.mutant.as_deref());
+    let (world, mutant) = (saved.options.world.kind(), saved.options.mutant.as_deref());
     let (mut files, mut known) = (BTreeMap::new(), Vec::new());
     for (own, workload) in saved.workloads.iter().zip(workloads) {
         let path = beside(&own.file);
@@ -43,19 +44,11 @@ fn beside(workload: &Path) -> PathBuf {
     }
 }
 
-fn world(options: &CampaignOptions) -> World {
-    match options.world {
-        WorldOptions { sim: true, .. } => World::Sim,
-        WorldOptions { exact: true, .. } => World::Exact,
-        _ => World::Processes,
-    }
-}
-
 /// Saves new failures when a campaign is over.
 pub struct RegressionSink {
     /// The file for each workload.
     files: BTreeMap<String, PathBuf>,
-    world: World,
+    world: WorldKind,
     mutant: Option<String>,
 }
 
@@ -63,7 +56,7 @@ impl RegressionSink {
     /// `workloads` are names with their files.
     pub fn new(workloads: BTreeMap<String, PathBuf>, options: &CampaignOptions) -> RegressionSink {
         let files = workloads.into_iter().map(|(name, file)| (name, beside(&file))).collect();
-        RegressionSink { files, world: world(options), mutant: options.mutant.clone() }
+        RegressionSink { files, world: options.world.kind(), mutant: options.mutant.clone() }
     }
 }
 

@@ -7,15 +7,13 @@ use super::order::Turn;
 use super::refusals::{left_out, refusals};
 use super::results::Results;
 use super::{Campaign, ReplayCommand};
-use crate::exact::EXACT;
 use crate::record::{CampaignEvent, FaultCounts, OperationCounts, RunRecord, Status};
 use crate::report;
 use chaos::check::{Costs, Outcome, Violation, check, foremost, noticed};
 use chaos::plan::Plan;
 use chaos::shrink::Interrupt;
 use chaos::story::Run;
-use chaos::world::sim::SIMULATION;
-use chaos::world::{Batch, World};
+use chaos::world::{Batch, World, WorldKind};
 use chaos_checker::{Budget, EventType};
 use chaos_property::{Execution, FaultRecord};
 use std::fs;
@@ -51,7 +49,7 @@ impl Runs<'_> {
     /// Whether more runs would be in vain: no cluster has ever served, in several runs.
     fn is_useless(&self, execution: &Execution) -> bool {
         const ENOUGH: usize = 5;
-        if self.world.is_quick() {
+        if self.world.kind().is_quick() {
             return false;
         }
         let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
@@ -72,7 +70,7 @@ impl Batch for Runs<'_> {
         }
         let turn = self.turns.lock().unwrap_or_else(PoisonError::into_inner).next()?;
         let plan = self.campaign.plan(turn);
-        if !self.world.is_quick() {
+        if !self.world.kind().is_quick() {
             // Simulated runs are over before anyone could read of their start.
             let (workload, seed) = (plan.workload.clone(), plan.seed);
             self.results().emit(&CampaignEvent::RunStarted { workload, seed });
@@ -142,7 +140,7 @@ impl Campaign {
             coverage: coverage(execution),
             reached: reached(execution, self.start.marks.get(&plan.target.name)),
             // Simulated systems are compared by other means.
-            costs: execution.trace_hash.is_none().then(|| Costs::of(plan, execution)).flatten(),
+            costs: (world.kind() != WorldKind::Sim).then(|| Costs::of(plan, execution)).flatten(),
             cluster_time: execution.phases.end,
             trace_hash: execution.trace_hash,
             logged_error: None,
@@ -172,10 +170,9 @@ impl Campaign {
             _ => {}
         }
         let replay = self.replay_command(plan, Some(folder), world);
-        let world = match (world.sim, world.exact) {
-            (true, _) => SIMULATION,
-            (_, true) => EXACT,
-            _ => &self.start.world,
+        let world = match world.kind() {
+            WorldKind::Processes => &self.start.world,
+            kind => kind.name(),
         };
         let run = Run { plan, execution, outcomes, replay: &replay, world };
         report::folder::write(&path, &run).map_err(io::Error::from)

@@ -2,26 +2,22 @@
 
 use super::failure::{Blame, Failure};
 use super::options::{IsolationOption, WorldOptions};
-use crate::exact::{EXACT, Exact, Host, kernel};
-use crate::process::execute::{Inside, Runner};
-use crate::process::{Load, MOST_SLOTS, Processes, Throttle, enter, find_program};
+use crate::exact::{Exact, Host, kernel};
+use crate::process::launcher::{LaunchError, launcher, storage, unsimulated};
+use crate::process::{Launchers, Load, MOST_SLOTS, Processes, Throttle, enter};
 use crate::report::folder::read_world;
 use anyhow::{Context, anyhow};
+use chaos::faults::Trouble;
 use chaos::plan::TargetPlan;
 use chaos::targets::Targets;
 use chaos::workload::Workload;
-use chaos::world::World;
-use chaos::world::sim::{SIMULATION, Simulator};
-use chaos_system::{Program, System};
+use chaos::world::sim::Simulator;
+use chaos::world::{World, WorldKind};
 use std::collections::BTreeSet;
 use std::fs;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
-
-/// How many clusters of the nodes that chaos hosts a processor can run at once: they mostly wait.
-const HOSTED_CLUSTERS: usize = 12;
 
 /// What a command needs from a world.
 pub struct WorldNeeds<'a> {
@@ -37,9 +33,9 @@ impl WorldOptions {
     /// A saved run is repeated in its own world, unless the options name one.
     pub fn follow(&mut self, what: &Path) {
         let named = self.isolation != IsolationOption::Auto || self.data_dir.is_some();
-        let known = read_world(what).filter(|_| !named && !self.sim && !self.exact);
-        self.sim |= known.as_deref() == Some(SIMULATION);
-        self.exact |= known.as_deref() == Some(EXACT);
+        let known = read_world(what).filter(|_| !named && self.kind() == WorldKind::Processes);
+        self.sim |= known == Some(WorldKind::Sim);
+        self.exact |= known == Some(WorldKind::Exact);
     }
 
     /// Workloads that cut the power of other software get exact runs without being asked.
@@ -48,11 +44,12 @@ impl WorldOptions {
         workloads: &[Workload],
         targets: &Targets,
     ) -> Result<(), Failure> {
-        if self.sim || self.exact || self.isolation != IsolationOption::Auto {
+        if self.kind() != WorldKind::Processes || self.isolation != IsolationOption::Auto {
             return Ok(());
         }
         let cuts_power = |own: &&Workload| {
-            own.fault_names().contains("power-cut") && system(&own.target, targets).is_some()
+            let limits = WorldKind::Processes.limits(storage(&own.target, targets));
+            own.fault_names().contains("power-cut") && limits(Trouble::PowerCut).is_some()
         };
         let exact: Vec<_> = workloads.iter().filter(cuts_power).collect();
         match exact[..] {
@@ -80,7 +77,7 @@ impl WorldNeeds<'_> {
         if let Some(world) = self.deterministic(targets)? {
             return Ok((world, folder()?));
         }
-        let (processes, folder) = self.processes(targets, None, folder)?;
+        let (processes, folder) = self.processes(targets, folder)?;
         Ok((Box::new(processes), folder))
     }
 
@@ -89,39 +86,27 @@ impl WorldNeeds<'_> {
         &self,
         targets: &'t Targets,
     ) -> Result<Option<Box<dyn World + 't>>, Failure> {
-        Ok(match (self.options.sim, self.options.exact) {
-            (true, _) => Some(Box::new(self.simulator(targets)?)),
-            (false, true) => Some(Box::new(self.exact(targets)?)),
-            (false, false) => None,
+        Ok(match self.options.kind() {
+            WorldKind::Sim => Some(Box::new(self.simulator(targets)?)),
+            WorldKind::Exact => Some(Box::new(self.exact(targets)?)),
+            WorldKind::Processes => None,
         })
     }
 
     /// Opens the world of exact runs.
     pub fn exact(&self, targets: &Targets) -> Result<Exact, Failure> {
         // What is missing is said before the first run.
-        let runners = self.runners(targets)?;
-        let programs: Vec<PathBuf> = runners.iter().flat_map(|(_, it)| it.programs()).collect();
+        let launchers = self.launchers(targets)?;
+        let programs: Vec<PathBuf> =
+            launchers.iter().flat_map(|(_, it)| it.software().programs()).collect();
         let kernel = kernel::find(None).unavailable()?;
         let host = Host::look(self.jobs.map(NonZeroUsize::get)).unavailable()?;
         Ok(Exact::new(kernel, host, &programs, self.run_timeout))
     }
 
-    /// Opens the world of real processes inside a machine of an exact run.
-    pub fn open_inside(&self, targets: &Targets, inside: Inside) -> Result<Processes, Failure> {
-        Ok(self.processes(targets, Some(inside), || Ok(PathBuf::new()))?.0)
-    }
-
     pub(super) fn simulator<'t>(&self, targets: &'t Targets) -> Result<Simulator<'t>, Failure> {
-        if let Some(program) = self.systems.iter().find_map(|system| system.program.as_ref()) {
-            let program = program.first().map_or("", String::as_str);
-            return Err(anyhow!(
-                "--sim cannot run the target's program {program}: leave --sim out"
-            ))
-            .usage();
-        }
-        if let Some(system) = self.systems.iter().find_map(|plan| system(plan, targets)) {
-            let name = system.name();
-            return Err(anyhow!("--sim cannot run {name}: leave --sim out")).usage();
+        if let Some(what) = self.systems.iter().find_map(|plan| unsimulated(plan, targets)) {
+            return Err(anyhow!("--sim cannot run {what}: leave --sim out")).usage();
         }
         let threads = self.jobs.map_or_else(processors, NonZeroUsize::get);
         Ok(Simulator { targets, threads, run_timeout: self.run_timeout })
@@ -130,15 +115,13 @@ impl WorldNeeds<'_> {
     fn processes(
         &self,
         targets: &Targets,
-        inside: Option<Inside>,
         folder: impl FnOnce() -> Result<PathBuf, Failure>,
     ) -> Result<(Processes, PathBuf), Failure> {
-        let runners = self.runners(targets)?;
-        let systems: Vec<_> = runners.iter().filter_map(|(_, runner)| runner.system()).collect();
-        let mut throttle = self.throttle(&systems)?;
-        // Spinning takes no time in a guest.
+        let launchers = self.launchers(targets)?;
+        let software = || launchers.iter().map(|(_, launcher)| launcher.software());
+        let mut throttle =
+            self.throttle(software().map(|it| it.habits().clusters_per_cpu).min())?;
         if self.jobs.is_none()
-            && inside.is_none()
             && let Some(load) = Load::measure()
         {
             throttle = throttle.under(&load);
@@ -149,38 +132,44 @@ impl WorldNeeds<'_> {
             fs::create_dir_all(dir).with_context(place).usage()?;
         }
         let arenas = enter(self.options.isolation.into(), data_dir).unavailable()?;
-        if let (Some(why), Some(system)) = (arenas.loopback(), systems.first()) {
-            let name = system.name();
+        if let (Some(why), Some(name)) =
+            (arenas.loopback(), software().find_map(|it| it.needs_namespaces()))
+        {
             return Err(anyhow!(
                 "{name} needs network namespaces: {why} (`chaos doctor` shows details)"
             ))
             .unavailable();
         }
         let folder = folder()?;
-        let world = Processes::new(arenas, runners, throttle, self.run_timeout, inside);
+        let world = Processes::new(arenas, launchers, throttle, self.run_timeout);
         Ok((world.unavailable()?, folder))
     }
 
     /// The versions of the programs under test that are installed. Exact runs ask them in a guest.
     pub fn versions(&self, targets: &Targets) -> Vec<String> {
-        if !self.options.exact {
-            let version = |plan: &&TargetPlan| runner(plan, targets).ok()?.version();
+        if self.options.kind() != WorldKind::Exact {
+            let version = |plan: &&TargetPlan| launcher(plan, targets).ok()?.software().version();
             return self.systems.iter().filter_map(version).collect();
         }
         // Opening the world reports this error.
         let Ok(exact) = self.exact(targets) else { return Vec::new() };
         let mut plans = self.systems.clone();
-        plans.retain(|plan| system(plan, targets).is_some_and(|it| it.version().is_some()));
+        plans.retain(|plan| launcher(plan, targets).is_ok_and(|it| it.software().has_version()));
         plans.dedup_by_key(|plan| (&plan.name, &plan.server));
         plans.into_iter().filter_map(|plan| exact.version(plan)).collect()
     }
 
-    fn runners(&self, targets: &Targets) -> Result<Vec<(TargetPlan, Runner)>, Failure> {
-        self.systems.iter().map(|plan| Ok(((*plan).clone(), runner(plan, targets)?))).collect()
+    fn launchers(&self, targets: &Targets) -> Result<Launchers, Failure> {
+        let open = |plan: &&TargetPlan| match launcher(plan, targets) {
+            Ok(launcher) => Ok(((*plan).clone(), launcher)),
+            Err(error @ LaunchError::Missing(_)) => Err(error).unavailable(),
+            Err(error) => Err(error).usage(),
+        };
+        self.systems.iter().map(open).collect()
     }
 
     /// Rejects `--jobs` above the number of places for clusters.
-    fn throttle(&self, systems: &[&dyn System]) -> Result<Throttle, Failure> {
+    fn throttle(&self, per_cpu: Option<usize>) -> Result<Throttle, Failure> {
         // Each size of cluster has places of its own. Shrinking tries smaller clusters.
         let largest = self.sizes.last().copied().unwrap_or(1);
         let sizes: BTreeSet<u16> =
@@ -191,49 +180,11 @@ impl WorldNeeds<'_> {
                 Err(anyhow!("--jobs {jobs}: at most {places} clusters can run at once")).usage()
             }
             Some(jobs) => Ok(Throttle::fixed(jobs)),
-            None => {
-                let few = systems.iter().map(|system| system.clusters_per_processor()).min();
-                Ok(Throttle::adaptive(processors() * few.unwrap_or(HOSTED_CLUSTERS), places))
-            }
+            None => Ok(Throttle::adaptive(processors() * per_cpu.unwrap_or(1), places)),
         }
     }
 }
 
 fn processors() -> usize {
     std::thread::available_parallelism().map_or(1, NonZeroUsize::get)
-}
-
-fn system(plan: &TargetPlan, targets: &Targets) -> Option<Arc<dyn System>> {
-    targets.of(plan).ok()?.system()
-}
-
-/// How the nodes of a target are run: by its own programs, by the program that the workload names, or
-/// by this one.
-fn runner(plan: &TargetPlan, targets: &Targets) -> Result<Runner, Failure> {
-    if let Some(system) = system(plan, targets) {
-        let programs = system.programs().into_iter().map(installed);
-        return Ok(Runner::System { system, programs: programs.collect::<Result<_, _>>()? });
-    }
-    let Some(words) = &plan.program else {
-        let path = std::env::current_exe().context("the path of chaos itself").unavailable()?;
-        return Ok(Runner::Host { path, args: Vec::new() });
-    };
-    let empty = || anyhow!("the target's program is empty");
-    let (word, args) = words.split_first().ok_or_else(empty).usage()?;
-    let path =
-        find_program(word).with_context(|| format!("the target's program {word}")).usage()?;
-    Ok(Runner::Host { path, args: args.to_vec() })
-}
-
-/// The path of a program, or how to install it.
-fn installed(program: Program) -> Result<(String, PathBuf), Failure> {
-    let Program { name, package, folders } = program;
-    let elsewhere = folders.iter().map(|folder| folder.join(&name)).find(|path| path.is_file());
-    let Some(path) = find_program(&name).ok().or(elsewhere) else {
-        let install =
-            package.map(|package| format!(": install it, on Debian by `apt install {package}`"));
-        let install = install.unwrap_or_default();
-        return Err(anyhow!("the program `{name}` was not found{install}")).unavailable();
-    };
-    Ok((name, path))
 }

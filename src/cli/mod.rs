@@ -7,7 +7,6 @@ mod doctor;
 mod exit;
 mod export;
 mod init;
-mod inside;
 mod kernel;
 mod list;
 mod logs;
@@ -57,7 +56,14 @@ pub fn main(more: &[&'static dyn chaos_node::Target]) -> process::ExitCode {
         return node::maelstrom(command);
     }
     if matches!(cli.command, Command::Inside) {
-        return inside::inside(&targets);
+        if process::id() != 1 {
+            complain(
+                "`chaos inside` is the first process of a machine that `chaos run --exact` starts",
+            );
+            return ExitCode::Usage.into();
+        }
+        crate::exact::guest::main(&targets);
+        return process::ExitCode::FAILURE;
     }
     // No state of the command is used after a panic.
     let work = AssertUnwindSafe(|| command(cli.command, &targets));

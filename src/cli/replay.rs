@@ -10,7 +10,7 @@ use crate::comeback::listed;
 use crate::event::{CampaignEnd, Sink};
 use crate::exact::Environment;
 use crate::exact::kernel::has_write_cache;
-use crate::process::execute::Question;
+use crate::process::cluster::Question;
 use crate::report::folder::{SavedRun, read_environment, read_origin, read_without_messages};
 use anyhow::anyhow;
 use chaos::faults::Trouble;

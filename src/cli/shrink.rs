@@ -74,7 +74,7 @@ fn nothing(args: &ShrinkArgs, world: &dyn World, deadline: &Deadline) -> Result<
         return Ok(ExitCode::Unknown);
     }
     let message = format!("{}: no violation, nothing to shrink", args.what.display());
-    match world.is_deterministic() {
+    match world.kind().is_deterministic() {
         true => Err(anyhow!(message)).usage(),
         false => {
             say(&format!("{message}\n"))?;
@@ -90,7 +90,7 @@ fn violation(
     targets: &Targets,
     deadline: &Deadline,
 ) -> Option<ViolationKind> {
-    let attempts = if world.is_deterministic() { 1 } else { ATTEMPTS };
+    let attempts = if world.kind().is_deterministic() { 1 } else { ATTEMPTS };
     let stop = || deadline.is_over();
     let judge = |plan: &Plan, execution: &Execution| {
         let outcomes = check(plan, execution, &Budget { expired: &stop, ..Budget::default() });

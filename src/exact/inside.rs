@@ -8,7 +8,7 @@
 use super::chance::Chance;
 use super::hidden::HIDDEN;
 use super::opened::Opened;
-use crate::process::execute::Question;
+use crate::process::cluster::Question;
 use crate::sys::process::set_env;
 use chaos::plan::{Plan, TargetPlan};
 use chaos_property::Execution;

@@ -3,7 +3,7 @@
 use super::chance::Chance;
 use super::inside::{ANSWER, EXECUTION, FOLDER, OPENED, ORDER, Order, PROGRAM, QUESTION};
 use super::kernel::Kernel;
-use crate::process::execute::Question;
+use crate::process::cluster::Question;
 use crate::sys::process::{die_with_parent, pin_to_cpu};
 use chaos_property::Execution;
 use nix::sys::signal::{Signal, killpg};

@@ -10,11 +10,12 @@
 //!                 ←─ Execution ──────────────────────────────────────────┘
 //! ```
 //!
-//! [`kernel`] finds and builds that Linux, [`Machine`](machine) starts it, and [`inside`] is what its
+//! [`kernel`] finds and builds that Linux, [`Machine`](machine) starts it, and [`guest`] is what its
 //! first process does. [`Chance`](chance) draws from each seed what real machines vary by themselves.
 
 mod chance;
 mod environment;
+pub mod guest;
 mod hidden;
 mod host;
 pub mod inside;
@@ -26,4 +27,4 @@ mod world;
 
 pub use environment::Environment;
 pub use host::{Host, TooSmall};
-pub use world::{EXACT, Exact};
+pub use world::Exact;

@@ -8,18 +8,15 @@ use super::inside::{Order, Task};
 use super::inventory::Inventory;
 use super::kernel::Kernel;
 use super::machine::{self, End, Output};
-use crate::process::execute::Question;
+use crate::process::cluster::Question;
 use chaos::plan::{Plan, TargetPlan};
-use chaos::world::{Batch, World};
+use chaos::world::{Batch, World, WorldKind};
 use chaos_property::{Execution, Repeat, given_up};
 use std::env;
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
 use std::time::Duration;
-
-/// The name of the world in reports and run folders.
-pub const EXACT: &str = "exact";
 
 /// Executes plans on real processes, each inside a Linux of its own, in virtual time.
 pub struct Exact {
@@ -194,20 +191,8 @@ fn is_replaced() -> bool {
 }
 
 impl World for Exact {
-    fn name(&self) -> &str {
-        EXACT
-    }
-
-    fn warning(&self) -> Option<String> {
-        None
-    }
-
-    fn is_deterministic(&self) -> bool {
-        true
-    }
-
-    fn is_quick(&self) -> bool {
-        false
+    fn kind(&self) -> WorldKind {
+        WorldKind::Exact
     }
 
     fn breakdown(&self) -> Option<String> {

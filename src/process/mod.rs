@@ -6,7 +6,7 @@
 //! `enter` is called first thing in `main`, while there is one thread. It moves the tester into
 //! namespaces of its own — user (for an ordinary user), mount and network — and returns [`Arenas`]:
 //! places for clusters. An [`Arena`] is the place of one cluster for one run, and starts its nodes
-//! ([`NodeProcess`]). [`execute()`](execute::execute) runs a plan in an arena.
+//! ([`NodeProcess`]). A [`launcher`] says how they start, and [`cluster`] boots them and runs a plan.
 //!
 //! # The network
 //!
@@ -41,10 +41,11 @@ mod arena;
 mod cleanup;
 #[cfg_attr(not(target_arch = "x86_64"), path = "no_clocks.rs")]
 mod clocks;
+pub mod cluster;
 mod doctor;
 mod enter;
-pub mod execute;
 mod family;
+pub mod launcher;
 mod load;
 mod namespaces;
 mod node;
@@ -70,7 +71,7 @@ pub use enter::{EnterError, Isolation, enter};
 pub(crate) use family::family;
 pub use load::Load;
 pub use node::{Kind, NodeCommand, NodeProcess, Signalled};
-pub use processes::{Processes, find_program};
+pub use processes::{Launchers, Processes, find_program};
 pub use syncs::{Sync, Syncs};
 pub use throttle::Throttle;
 pub use usage::{CpuTimes, cpu_times};

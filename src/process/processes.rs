@@ -1,14 +1,14 @@
 //! Real processes as a [`World`]: one thread drives all clusters, others check what happened.
 
-use super::execute::{Inside, Runner, execute};
+use super::cluster::execute;
+use super::launcher::Launcher;
 use super::{Arenas, Throttle};
 use chaos::plan::{Plan, TargetPlan};
-use chaos::world::{Batch, World};
+use chaos::world::{Batch, World, WorldKind};
 use chaos_property::Execution;
 use std::io;
 use std::path::PathBuf;
-use std::rc::Rc;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, Scope};
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
@@ -18,15 +18,15 @@ use tokio::task::{AbortHandle, JoinSet, LocalSet};
 /// The longest time until a cancelled run is noticed.
 const POLL: Duration = Duration::from_millis(100);
 
+/// The launcher of each target.
+pub type Launchers = Vec<(TargetPlan, Arc<dyn Launcher>)>;
+
 /// Executes plans on real processes.
 pub struct Processes {
     arenas: Arenas,
-    /// How the nodes of each target are run.
-    runners: Vec<(TargetPlan, Runner)>,
+    launchers: Launchers,
     throttle: Mutex<Throttle>,
     run_timeout: Option<Duration>,
-    /// What differs inside the machine of an exact run.
-    inside: Option<Inside>,
     runtime: Runtime,
 }
 
@@ -40,22 +40,21 @@ struct Run {
 impl Processes {
     pub fn new(
         arenas: Arenas,
-        runners: Vec<(TargetPlan, Runner)>,
+        launchers: Launchers,
         throttle: Throttle,
         run_timeout: Option<Duration>,
-        inside: Option<Inside>,
     ) -> io::Result<Processes> {
         let runtime = Builder::new_current_thread().enable_all().build()?;
         let throttle = Mutex::new(throttle);
-        Ok(Processes { arenas, runners, throttle, run_timeout, inside, runtime })
+        Ok(Processes { arenas, launchers, throttle, run_timeout, runtime })
     }
 
     fn throttle(&self) -> MutexGuard<'_, Throttle> {
         self.throttle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn runner(&self, plan: &Plan) -> Runner {
-        let known = self.runners.iter().find(|(target, _)| target.runs_like(&plan.target));
+    fn launcher(&self, plan: &Plan) -> Arc<dyn Launcher> {
+        let known = self.launchers.iter().find(|(target, _)| target.runs_like(&plan.target));
         known.expect("the world is opened with all targets").1.clone()
     }
 
@@ -70,10 +69,13 @@ impl Processes {
         loop {
             while tasks.len() < self.throttle().allowed() {
                 let Some((number, plan)) = batch.next() else { break };
-                let runner = self.runner(&plan);
-                let limits = (self.run_timeout, self.inside.clone());
-                let run = run(number, plan, self.arenas.clone(), runner, limits);
-                running.push((number, tasks.spawn_local(async move { Some(run.await) })));
+                let (arenas, launcher, limit) =
+                    (self.arenas.clone(), self.launcher(&plan), self.run_timeout);
+                let run = async move {
+                    let execution = execute(&plan, &arenas, launcher, limit, None).await;
+                    Some(Run { number, plan, execution })
+                };
+                running.push((number, tasks.spawn_local(run)));
             }
             match tokio::time::timeout(POLL, tasks.join_next()).await {
                 Ok(None) => return,
@@ -101,22 +103,6 @@ impl Processes {
     }
 }
 
-async fn run(
-    number: usize,
-    plan: Plan,
-    arenas: Arenas,
-    runner: Runner,
-    (limit, inside): (Option<Duration>, Option<Inside>),
-) -> Run {
-    let plan = Rc::new(plan);
-    let execution = execute(plan.clone(), &arenas, runner, limit, inside).await;
-    let execution = execution.unwrap_or_else(|error| {
-        let trouble = Some(error.to_string());
-        Execution { trouble, ..Execution::default() }
-    });
-    Run { number, plan: Rc::unwrap_or_clone(plan), execution }
-}
-
 impl World for Processes {
     fn name(&self) -> &str {
         match self.arenas.loopback() {
@@ -137,8 +123,8 @@ impl World for Processes {
         self.throttle().warning()
     }
 
-    fn is_deterministic(&self) -> bool {
-        false
+    fn kind(&self) -> WorldKind {
+        WorldKind::Processes
     }
 
     fn jobs(&self) -> usize {

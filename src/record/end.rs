@@ -1,11 +1,11 @@
 //! What follows from the runs of a campaign: its status, whether saved failures reproduced, and which to save.
 
 use super::run::{RunRecord, ShrunkRun};
-use super::start::{CampaignStart, Regression, SavedFailure, Tried, WorkloadStart, World};
+use super::start::{CampaignStart, Regression, SavedFailure, Tried, WorkloadStart};
 use super::totals::Runs;
-use crate::exact::EXACT;
 use chaos::check::{Property, Status, Verdict, ViolationKind};
 use chaos::plan::RULES;
+use chaos::world::WorldKind;
 use chaos_node::Nanos;
 
 /// The end of a campaign.
@@ -174,7 +174,7 @@ impl CampaignEnd {
     /// The failures to save: the first of each kind of each workload, without expected violations.
     pub fn failures(
         &self,
-        world: World,
+        world: WorldKind,
         mutant: Option<&str>,
         commit: Option<&str>,
     ) -> Vec<Regression> {
@@ -257,7 +257,7 @@ impl CampaignEnd {
                 let why = format!("the run was saved from `{before}` and repeated on `{now}`");
                 (why, Some(format!("chaos replay {folder}")))
             }
-            _ if saved.world == EXACT => (exact_cause(saved), None),
+            _ if WorldKind::named(&saved.world) == WorldKind::Exact => (exact_cause(saved), None),
             _ => {
                 let runs = tally.valid.saturating_mul(10).max(100);
                 let why = "the kernel schedules real processes differently each time";
@@ -393,7 +393,7 @@ mod tests {
     }
 
     fn found(end: &CampaignEnd) -> Vec<Regression> {
-        end.failures(World::Sim, None, Some("39317c8"))
+        end.failures(WorldKind::Sim, None, Some("39317c8"))
     }
 
     fn trying(known: Vec<Regression>, changed: bool) -> CampaignEnd {
@@ -447,7 +447,7 @@ mod tests {
         other.iter_mut().for_each(|own| own.seed = 1);
         other.sort();
         assert_eq!(end.merge_regressions(&other, new.clone()), other, "they were not repeated");
-        other.iter_mut().for_each(|own| own.world = World::Processes);
+        other.iter_mut().for_each(|own| own.world = WorldKind::Processes);
         assert_eq!(
             end.merge_regressions(&other, new).len(),
             4,

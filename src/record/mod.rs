@@ -14,5 +14,5 @@ pub(crate) use end::listed;
 pub use end::{CampaignEnd, Expectation, MarkCount, NotReproduced, Recurrence};
 pub use event::{CampaignEvent, Sink};
 pub use run::{Coverage, FaultCounts, OperationCounts, RunRecord, ShrunkRun, VictimRoles};
-pub use start::{CampaignStart, Marks, Regression, SavedFailure, Tried, WorkloadStart, World};
+pub use start::{CampaignStart, Marks, Regression, SavedFailure, Tried, WorkloadStart};
 pub use totals::{Cluster, Findings, Group, Runs, Spans, Tally, TotalCosts};

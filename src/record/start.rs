@@ -1,6 +1,7 @@
 //! What a campaign sets out to run: workloads, and the failures of earlier campaigns.
 
 use chaos::check::{Property, ViolationKind};
+use chaos::world::WorldKind;
 use chaos_property::TraceHash;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -78,7 +79,7 @@ pub struct WorkloadStart {
 pub struct Regression {
     /// The workload's name.
     pub workload: String,
-    pub world: World,
+    pub world: WorldKind,
     /// The mutant that the command line enabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mutant: Option<String>,
@@ -92,15 +93,6 @@ pub struct Regression {
     pub kind: ViolationKind,
     /// The first violation in a sentence.
     pub violation: String,
-}
-
-/// Where a run was executed. A seed that fails in one world may be valid in the other.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum World {
-    Sim,
-    Exact,
-    Processes,
 }
 
 /// A saved failure that a campaign repeats.

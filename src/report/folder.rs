@@ -14,13 +14,13 @@
 
 use super::file::{self, MOST_JSON, MOST_LINES};
 use super::{html, words};
-use crate::exact::{EXACT, Environment};
+use crate::exact::Environment;
 use crate::record::{SavedFailure, ShrunkRun, Status};
 use chaos::check::{Outcome, foremost};
 use chaos::client::{self, Clients};
 use chaos::plan::{PLAN_VERSION, Plan};
 use chaos::story::Run;
-use chaos::world::sim::SIMULATION;
+use chaos::world::WorldKind;
 use chaos_checker::Event;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::{
@@ -197,10 +197,11 @@ fn verdict(run: &Run<'_>) -> VerdictFile {
     let line = |node: &NodeRecord| NodeLine { starts: node.starts, crashed: node.crashed.clone() };
     let is_own = run.plan.target.server.is_some() || run.plan.target.program.is_some();
     // A guest mounts its working directory if that is in `/tmp`, which changes the run.
-    let origin = std::env::current_dir().ok().filter(|_| is_own || run.world == EXACT);
+    let is_exact = WorldKind::named(run.world) == WorldKind::Exact;
+    let origin = std::env::current_dir().ok().filter(|_| is_own || is_exact);
     VerdictFile {
         origin: origin.map(|it| it.display().to_string()),
-        environment: (run.world == EXACT).then(|| Environment::of(&run.plan.target)),
+        environment: is_exact.then(|| Environment::of(&run.plan.target)),
         version: FOLDER_VERSION,
         chaos: env!("CARGO_PKG_VERSION").to_owned(),
         world: run.world.to_owned(),
@@ -234,7 +235,11 @@ fn by_session(run: &Run<'_>) -> Vec<Event> {
 /// of their world.
 fn clients(plan: &Plan, verdict: &VerdictFile) -> u64 {
     let all = Clients::of(plan).count();
-    verdict.clients.unwrap_or(if verdict.world == SIMULATION { all } else { all - 1 })
+    verdict.clients.unwrap_or(if WorldKind::named(&verdict.world) == WorldKind::Sim {
+        all
+    } else {
+        all - 1
+    })
 }
 
 fn json(out: &mut dyn Write, value: &impl Serialize) -> io::Result<()> {
@@ -306,13 +311,13 @@ pub fn read_without_messages(folder: &Path) -> Result<SavedRun, FolderError> {
 }
 
 /// Reads the world of a run, or nothing if the folder is not that of a run.
-pub fn read_world(folder: &Path) -> Option<String> {
+pub fn read_world(folder: &Path) -> Option<WorldKind> {
     #[derive(Deserialize)]
     struct OfWorld {
         world: String,
     }
     let verdict: OfWorld = read_json(&folder.join("verdict.json")).ok()?;
-    Some(verdict.world)
+    Some(WorldKind::named(&verdict.world))
 }
 
 /// Reads the folder in which the commands of a run ran, if it has any.

@@ -54,8 +54,8 @@ pub fn write(path: &Path, all: &[Regression]) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::{RegressionsError, read, write};
-    use crate::record::World;
     use crate::report::sample;
+    use chaos::world::WorldKind;
     use std::fs;
 
     #[test]
@@ -63,7 +63,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("regressions.jsonl");
         assert_eq!(read(&path).unwrap(), []);
-        let all = sample::campaign().failures(World::Sim, Some("forget-vote"), None);
+        let all = sample::campaign().failures(WorldKind::Sim, Some("forget-vote"), None);
         write(&path, &all).unwrap();
         assert_eq!(read(&path).unwrap(), all);
         assert_eq!(fs::read_to_string(&path).unwrap().lines().count(), all.len());

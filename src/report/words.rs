@@ -1,11 +1,10 @@
 //! Phrases about campaigns.
 
-use crate::record::{
-    CampaignEnd, Recurrence, Regression, Replays, RunRecord, ShrunkRun, Tried, World,
-};
+use crate::record::{CampaignEnd, Recurrence, Regression, Replays, RunRecord, ShrunkRun, Tried};
 use chaos::check::{UNNOTICED, UnknownCause};
 use chaos::story::text;
 pub(crate) use chaos::story::words::{at, count, fault, grouped, note, role, span, status};
+use chaos::world::WorldKind;
 
 /// A run's name: its seed, with the workload if there are several.
 pub(crate) fn run(workload: &str, seed: u64, several: bool) -> String {
@@ -26,8 +25,8 @@ pub(crate) fn recurrence(tried: &Tried, now: Recurrence) -> &'static str {
         Recurrence::FailsOtherwise => "fails differently",
         Recurrence::Passes if tried.changed => "passes, but its seed gives a different plan now",
         Recurrence::Passes => match tried.regression.world {
-            World::Sim | World::Exact => "passes now",
-            World::Processes => "passed this time",
+            WorldKind::Sim | WorldKind::Exact => "passes now",
+            WorldKind::Processes => "passed this time",
         },
         Recurrence::Unknown => "is unknown",
         Recurrence::NotMade => "was not run",

@@ -18,8 +18,8 @@ pub use roles::addresses_of;
 
 use chaos::plan::server::{ClientRules, Mistake, NAME, ServerPlan, User};
 use chaos_node::{
-    APIS, COUNTER, ConfigError, KEY_VALUE, LOG, Nanos, Observation, Operation, Options, Profile,
-    Role, SET,
+    APIS, COUNTER, ConfigError, KEY_VALUE, KEY_VALUE_AND_WHO, LOG, Nanos, Observation, Options,
+    Profile, Role, SET,
 };
 use chaos_system::{Client, Heard, Launch, Place, Process, Program, Promise, System, Witness};
 use promises::Promises;
@@ -27,24 +27,10 @@ use regex_lite::Regex;
 use std::collections::BTreeMap;
 use std::io;
 
-/// The key that is written and read back before a run. No other client uses it.
-pub(crate) const TRIAL_KEY: &str = "k0";
 /// The port between nodes.
 const PEERS: u16 = 1;
 /// The first choice for that port if the workload fixes others. It is below those that chaos assigns.
 const FIXED_PEER_PORT: u16 = 9_901;
-
-/// `kv`, for servers that also say which node leads.
-const KEY_VALUE_AND_WHO: Profile = Profile {
-    operations: &{
-        let [get, put, append, cas, delete] = *KEY_VALUE.operations else {
-            panic!("five operations")
-        };
-        [get, put, append, cas, delete, Operation::question("who", 30)]
-    },
-    checks: &["linearizable", "one-leader", "no-crash", "recovery"],
-    ..KEY_VALUE
-};
 
 /// The user's server.
 #[derive(Debug)]
@@ -197,7 +183,7 @@ impl System for Server {
         const WITH_TERMS: &[&str] = &["linearizable", "election-safety", "no-crash", "recovery"];
         const WITH_BOTH: &[&str] =
             &["linearizable", "election-safety", "one-leader", "no-crash", "recovery"];
-        let asks = self.api.operation("who").is_some();
+        let asks = self.api.checks == KEY_VALUE_AND_WHO.checks;
         match self.tells_terms() {
             true if asks => Profile { checks: WITH_BOTH, ..*self.api },
             true if self.api.model.is_some() => Profile { checks: WITH_TERMS, ..*self.api },

@@ -3,9 +3,11 @@
 use crate::stage::{Ear, beacons, cast, eventually, links};
 use chaos::plan::Plan;
 use chaos::workload::{draw, load};
-use chaos_cli::process::execute::{Runner, execute};
+use chaos_cli::process::cluster::execute;
+use chaos_cli::process::launcher::Hosted;
 use chaos_cli::process::{Arena, Arenas, Kind, NodeCommand, Signalled};
 use chaos_cli::targets::builtin;
+use chaos_node::KEY_VALUE;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::Execution;
 use nix::sys::signal::{Signal, kill};
@@ -13,6 +15,8 @@ use nix::unistd::Pid;
 use serde_json::{Value, json};
 use std::fs;
 use std::os::unix::process::ExitStatusExt;
+use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::Builder;
 use tokio::task::LocalSet;
@@ -88,11 +92,12 @@ pub(crate) fn a_run_given_up_ends_all(arenas: &Arenas) {
     let plan = draw::plan(&workload, 1);
     let own = std::process::id();
     let (others, nodes) = (children(own).len(), usize::from(plan.nodes));
-    let runner = Runner::Host { path: env!("CARGO_BIN_EXE_chaos").into(), args: Vec::new() };
+    let profile = builtin().find("bully").and_then(|it| it.hosted()).expect("a target").profile();
+    let host =
+        Arc::new(Hosted { profile, path: env!("CARGO_BIN_EXE_chaos").into(), args: Vec::new() });
     let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime");
     let (local, arenas) = (LocalSet::new(), arenas.clone());
-    let run =
-        local.spawn_local(async move { execute(plan.into(), &arenas, runner, None, None).await });
+    let run = local.spawn_local(async move { execute(&plan, &arenas, host, None, None).await });
     local.block_on(&runtime, async {
         while children(own).len() < others + nodes {
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -107,8 +112,7 @@ const MOMENT: Nanos = Nanos::from_millis(300);
 
 /// Runs a shell script as the only node of a cluster without clients.
 fn run_script(arenas: &Arenas, duration: Nanos, script: &str) -> Execution {
-    let runner = Runner::Host { path: "/bin/sh".into(), args: vec!["-c".into(), script.into()] };
-    run_alone(arenas, duration, json!([]), runner)
+    run_alone(arenas, duration, json!([]), "/bin/sh".into(), &["-c", script])
 }
 
 /// Runs a node alone, without clients, with these planned faults.
@@ -116,7 +120,8 @@ pub(crate) fn run_alone(
     arenas: &Arenas,
     duration: Nanos,
     faults: Value,
-    runner: Runner,
+    path: PathBuf,
+    args: &[&str],
 ) -> Execution {
     let workload = "target: raft\nnodes: 1\nfaults: []\nchecks: [no-crash]\n";
     let workload = load("w.yaml", workload, &builtin()).expect("a workload");
@@ -124,8 +129,9 @@ pub(crate) fn run_alone(
     let faults = serde_json::from_value(faults).expect("planned faults");
     let plan = Plan { duration, faults, clients: Vec::new(), final_reads: Vec::new(), ..plan };
     let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime");
-    let run = async { execute(plan.into(), arenas, runner, None, None).await };
-    LocalSet::new().block_on(&runtime, run).expect("an arena")
+    let host =
+        Hosted { profile: KEY_VALUE, path, args: args.iter().map(|it| (*it).to_owned()).collect() };
+    LocalSet::new().block_on(&runtime, execute(&plan, arenas, Arc::new(host), None, None))
 }
 
 pub(crate) fn closed_output_is_no_crash(arenas: &Arenas) {

@@ -2,7 +2,6 @@
 
 use crate::processes::run_alone;
 use chaos_cli::process::Arenas;
-use chaos_cli::process::execute::Runner;
 use chaos_node::Nanos;
 use chaos_property::Execution;
 use serde_json::{Value, json};
@@ -11,8 +10,8 @@ use serde_json::{Value, json};
 /// millisecond. The last fault must end within a second.
 fn run(arenas: &Arenas, faults: Value) -> Execution {
     let program = std::env::current_exe().expect("a test knows its program");
-    let runner = Runner::Host { path: program, args: vec!["node".into(), "beats".into()] };
-    let execution = run_alone(arenas, Nanos::from_millis(1_500), faults, runner);
+    let execution =
+        run_alone(arenas, Nanos::from_millis(1_500), faults, program, &["node", "beats"]);
     assert_eq!(execution.trouble, None);
     for fault in &execution.faults {
         println!("{}: {:?}", fault.what, fault.effect);

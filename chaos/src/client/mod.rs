@@ -3,11 +3,11 @@
 //! [`Session`] decides which node to ask, when to give up, and what is known of the outcome.
 //! [`Recorder`] records the history. Each world carries the requests and answers itself.
 
-mod seat;
+mod numbers;
 mod session;
 
-pub use seat::{Clients, Seat, sessions};
-pub use session::{Completion, Session, Todo};
+pub use numbers::{Clients, Sessions, sessions};
+pub use session::{Attempt, Completion, Session, Todo};
 
 use chaos_checker::{Event, EventType, Nanos as Time, Value};
 use chaos_node::{Nanos, Op};

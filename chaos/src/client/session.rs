@@ -28,6 +28,21 @@ pub enum Todo {
     Done(Completion),
 }
 
+/// How a [`Todo::Send`] or a [`Todo::Wait`] ended.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Attempt {
+    Answered(Reply),
+    /// The connection failed. `why` is there if it says more than that.
+    Broken {
+        sent: bool,
+        why: Option<String>,
+    },
+    /// The node did nothing, for this reason.
+    Refused(String),
+    /// The time is over.
+    Elapsed,
+}
+
 /// How an operation ended.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Completion {
@@ -37,6 +52,8 @@ pub struct Completion {
     pub value: Value,
     /// Why it is not `Ok`.
     pub error: Option<String>,
+    /// Why the last attempt failed, if the client gave up.
+    pub setback: Option<String>,
     /// The node that was asked last.
     pub node: NodeId,
     pub remark: Option<Remark>,
@@ -126,6 +143,21 @@ impl Session {
         Session { id, nodes, timeouts, rng, sequence: 0, node, operation: None }
     }
 
+    pub fn id(&self) -> u64 {
+        self.id
+    }
+
+    /// Continues the operation.
+    pub fn attempted(&mut self, now: Nanos, attempt: Attempt) -> Todo {
+        match attempt {
+            Attempt::Answered(reply) => self.answered(now, reply),
+            Attempt::Broken { sent, why: None } => self.broken(now, sent),
+            Attempt::Broken { sent, why: Some(why) } => self.failed(now, sent, Setback::Said(why)),
+            Attempt::Refused(why) => self.refused(why),
+            Attempt::Elapsed => self.elapsed(now),
+        }
+    }
+
     /// Changes the timeouts of later operations.
     pub fn set_timeouts(&mut self, timeouts: Timeouts) {
         self.timeouts = timeouts;
@@ -153,11 +185,11 @@ impl Session {
 
     pub fn answered(&mut self, now: Nanos, reply: Reply) -> Todo {
         match reply {
-            Reply::Ok(value) => self.done(EventType::Ok, value, None),
+            Reply::Ok(value) => Todo::Done(self.done(EventType::Ok, value, None)),
             Reply::Fail(reason) if !self.current().doubt => {
-                self.done(EventType::Fail, Value::Nil, Some(reason))
+                Todo::Done(self.done(EventType::Fail, Value::Nil, Some(reason)))
             }
-            Reply::Fail(reason) => self.done(EventType::Info, Value::Nil, Some(reason)),
+            Reply::Fail(reason) => Todo::Done(self.done(EventType::Info, Value::Nil, Some(reason))),
             Reply::Info(reason) => {
                 self.current().doubt = true;
                 self.elsewhere(now, Setback::Said(reason))
@@ -181,17 +213,12 @@ impl Session {
         let next = std::mem::replace(&mut self.node, refused);
         let done = self.done(kind, Value::Nil, Some(why));
         self.node = next;
-        done
+        Todo::Done(done)
     }
 
     /// The connection failed. `sent` says whether the request may have reached the node.
     pub fn broken(&mut self, now: Nanos, sent: bool) -> Todo {
         self.failed(now, sent, Setback::NoConnection(self.node))
-    }
-
-    /// Like [`Session::broken`], and keeps the reason for reports.
-    pub fn broken_by(&mut self, now: Nanos, sent: bool, why: String) -> Todo {
-        self.failed(now, sent, Setback::Said(why))
     }
 
     fn failed(&mut self, now: Nanos, sent: bool, setback: Setback) -> Todo {
@@ -262,11 +289,12 @@ impl Session {
         let operation = self.current();
         let kind = if operation.doubt { EventType::Info } else { EventType::Fail };
         let why = if operation.once { "tried once" } else { "timed out" };
-        let error = format!("{why}: {}", operation.setback);
-        self.done(kind, Value::Nil, Some(error))
+        let setback = operation.setback.to_string();
+        let done = self.done(kind, Value::Nil, Some(format!("{why}: {setback}")));
+        Todo::Done(Completion { setback: Some(setback), ..done })
     }
 
-    fn done(&mut self, kind: EventType, value: Value, error: Option<String>) -> Todo {
+    fn done(&mut self, kind: EventType, value: Value, error: Option<String>) -> Completion {
         let remark = self.operation.take().and_then(|operation| match kind {
             EventType::Ok if operation.doubt && operation.op.value != Value::Nil => {
                 Some(Remark::Retried)
@@ -274,7 +302,7 @@ impl Session {
             EventType::Fail if operation.asked => Some(Remark::Refused),
             _ => None,
         });
-        Todo::Done(Completion { kind, value, error, node: self.node, remark })
+        Completion { kind, value, error, setback: None, node: self.node, remark }
     }
 }
 

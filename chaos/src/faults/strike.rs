@@ -16,12 +16,15 @@ pub struct View {
 }
 
 /// An order to a world. `fault` is the fault's place in the plan.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
     Kill(NodeId),
     /// Kill a node, and lose what it has not synced. Only if the world's [`Limits`] allow
     /// [`Trouble::PowerCut`].
-    CutPower(NodeId),
+    CutPower {
+        fault: usize,
+        node: NodeId,
+    },
     /// Delete the files of a killed node.
     Wipe(NodeId),
     /// A killed node starts with its new command from now on.
@@ -178,7 +181,7 @@ impl Strike<'_> {
         }
         let nodes = self.choose(victims);
         let struck = hold(&mut self.done.killers, &nodes, self.fault);
-        self.orders.extend(struck.iter().copied().map(Order::CutPower));
+        self.orders.extend(struck.iter().map(|&node| Order::CutPower { fault: self.fault, node }));
         Struck::nodes(WHAT, struck)
     }
 

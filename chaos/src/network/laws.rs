@@ -81,8 +81,9 @@ proptest! {
     ) {
         // A lost message names the place of its fault.
         let fault = LinkParams { loss: Ppm(0), ..fault };
-        let mut whole = Links::new(4, base, seed).named([5, 6].into_iter()).timed();
-        let mut less = Links::new(4, base, seed).named([6].into_iter()).timed();
+        let [mut whole, mut less] = [(); 2].map(|()| Links::new(4, base, seed).timed());
+        whole.name_faults([5, 6].into_iter());
+        less.name_faults([6].into_iter());
         fates(&mut whole, A, B, 7);
         for (links, place) in [(&mut whole, 1), (&mut less, 0)] {
             links.degrade(place, A, B, fault);

@@ -46,9 +46,8 @@ impl Links {
 
     /// Names the random streams of the plan's faults, in its order. Their places would change when one is
     /// removed, and so would all that the others draw.
-    #[must_use]
-    pub fn named(self, draws: impl Iterator<Item = u64>) -> Links {
-        Links { draws: draws.collect(), ..self }
+    pub fn name_faults(&mut self, draws: impl Iterator<Item = u64>) {
+        self.draws = draws.collect();
     }
 
     /// Lets the fate of a message depend on the time when it is sent, not on how many were sent before it. For

@@ -188,6 +188,12 @@ pub struct Sent {
     pub bytes: u64,
 }
 
+impl From<Totals> for chaos_property::Traffic {
+    fn from(Totals { delivered, dropped, duplicated, reordered }: Totals) -> Self {
+        Self { delivered, dropped, duplicated, reordered }
+    }
+}
+
 impl Sent {
     /// Adds one message.
     pub fn count(&mut self, message: &[u8]) {

@@ -4,6 +4,7 @@
 //! before, such as which node leads when a fault strikes. For these the plan has a rule and the seed of
 //! its draw, so that removing one fault changes no other.
 
+mod cluster;
 mod logged_crashes;
 pub mod script;
 pub mod server;
@@ -17,6 +18,7 @@ use server::ServerPlan;
 use std::fmt;
 
 pub use crate::check::{Property, Settings};
+pub use cluster::ClusterSpec;
 pub use logged_crashes::LoggedCrashes;
 
 /// The version of the plan's format.

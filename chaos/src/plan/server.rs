@@ -360,6 +360,11 @@ impl HttpRules {
             .filter_map(|rest| rest.split_once('}').map(|(name, _)| name))
     }
 
+    /// Whether the first request for a key creates its object.
+    pub fn creates_objects(&self) -> bool {
+        self.http.contains_key("create")
+    }
+
     /// Whether clients can ask which node leads.
     pub fn tells_leader(&self) -> bool {
         self.http.contains_key("who")

@@ -1,6 +1,6 @@
 //! When work has to stop.
 
-use crate::world::World;
+use crate::world::{World, WorldKind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -40,11 +40,11 @@ impl Deadline {
 
     /// How long a campaign shrinks a failure: briefly, but on while no person could read the case.
     pub fn for_shrinking(world: &dyn World, interrupt: &Interrupt) -> Deadline {
-        let (enough, most) = match (world.is_quick(), world.is_deterministic()) {
-            (true, _) => (3, 20),
-            (false, true) => (30, 110),
+        let (enough, most) = match world.kind() {
+            WorldKind::Sim => (3, 20),
+            WorldKind::Exact => (30, 110),
             // More time would go to luck.
-            (false, false) => (30, 30),
+            WorldKind::Processes => (30, 30),
         };
         let enough = Instant::now().checked_add(Duration::from_secs(enough));
         Deadline { enough, ..Deadline::after(Duration::from_secs(most), interrupt) }

@@ -5,7 +5,7 @@ use crate::plan::script::Act;
 use crate::plan::{Plan, Size};
 use crate::targets::Targets;
 use crate::workload::{draw, load};
-use crate::world::{Batch, World};
+use crate::world::{Batch, World, WorldKind};
 use chaos_node::Nanos;
 use chaos_property::Execution;
 use proptest::prelude::*;
@@ -45,16 +45,8 @@ fn failure(index: usize, plan: &Plan) -> Failure {
 struct Threads(usize);
 
 impl World for Threads {
-    fn name(&self) -> &str {
-        "nothing"
-    }
-
-    fn warning(&self) -> Option<String> {
-        None
-    }
-
-    fn is_deterministic(&self) -> bool {
-        true
+    fn kind(&self) -> WorldKind {
+        WorldKind::Sim
     }
 
     fn jobs(&self) -> usize {

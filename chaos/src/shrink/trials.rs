@@ -73,10 +73,10 @@ pub fn shrink(
     };
     // One lost write shows as a stale or as an impossible value, by the operations around it. Slow worlds have
     // no time to keep that.
-    let is_loose = !world.is_quick() && kind.property() == Some(Property::LINEARIZABLE);
+    let is_loose = !world.kind().is_quick() && kind.property() == Some(Property::LINEARIZABLE);
     let kind = if is_loose { &ViolationKind::any(Property::LINEARIZABLE) } else { kind };
     // Measuring the result will take as long again.
-    let search = match world.is_deterministic() {
+    let search = match world.kind().is_deterministic() {
         true => deadline.clone(),
         false => deadline.earlier(began.elapsed()),
     };
@@ -107,10 +107,10 @@ pub fn shrink(
         seen,
         progress,
         promised,
-        is_quick: world.is_quick(),
+        is_quick: world.kind().is_quick(),
     };
     let found = super::search(start, shrinker);
-    let replays = match (world.is_deterministic(), found.plan == *plan) {
+    let replays = match (world.kind().is_deterministic(), found.plan == *plan) {
         (true, _) => None,
         (false, true) => Some(replays),
         (false, false) => Some(measure(&found.plan, kind, world, targets, deadline)),
@@ -164,7 +164,7 @@ fn replays(
     let (failed, of) = (AtomicUsize::new(0), AtomicUsize::new(0));
     let failing = Mutex::new(None);
     let stop = || deadline.is_over();
-    let count = if world.is_deterministic() { 1 } else { REPLAYS };
+    let count = if world.kind().is_deterministic() { 1 } else { REPLAYS };
     Trials { world, targets, stop: &stop }.first(count, &|_| plan.clone(), &|plan, execution| {
         let seen = seen(plan, execution, kind, &Budget { expired: &stop, ..Budget::default() });
         let mut failures = 0;
@@ -231,7 +231,7 @@ impl Oracle for Candidates<'_> {
         while from < count {
             let mut found = self.once(count - from, &|index| plan(from + index))?;
             let index = from + found.index;
-            if !self.trials.world.is_deterministic() {
+            if !self.trials.world.kind().is_deterministic() {
                 let Some(again) = self.once(1, &|_| plan(index)) else {
                     from = index + 1;
                     continue;
@@ -365,16 +365,8 @@ mod tests {
     }
 
     impl World for Interrupted<'_> {
-        fn name(&self) -> &str {
-            self.simulator.name()
-        }
-
-        fn warning(&self) -> Option<String> {
-            None
-        }
-
-        fn is_deterministic(&self) -> bool {
-            false
+        fn kind(&self) -> crate::world::WorldKind {
+            crate::world::WorldKind::Processes
         }
 
         fn breakdown(&self) -> Option<String> {

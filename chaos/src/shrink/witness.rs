@@ -4,6 +4,7 @@
 //! candidates keep only the operations of the evidence, each at the time and the node at which it happened.
 
 use crate::plan::{ClientPlan, Plan, PlannedOperation};
+use chaos_node::behaviour::Api;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::{Evidence, Execution, Operation, Timeline};
 
@@ -48,10 +49,8 @@ fn happened<'a>(
     let ready = execution.phases.ready.unwrap_or_default();
     let find = |operation: &Operation<'a>| {
         let call = operation.call;
-        // An `ack` is in no plan, and an `abandon` is a `dequeue` in the history.
-        let fits = |it: &&PlannedOperation| {
-            it.op.f == call.f || (it.op.f == "abandon" && call.f == "dequeue")
-        };
+        // Follow-up operations are in no plan.
+        let fits = |it: &&PlannedOperation| Api::is_recorded_as(&it.op.f, &call.f);
         let planned = clients.get_mut(call.process as usize)?.next_if(fits)?;
         let node =
             operation.end.and_then(|end| end.node.as_deref()?.strip_prefix('n')?.parse().ok());

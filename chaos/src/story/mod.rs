@@ -109,8 +109,8 @@ impl Operation {
         if let Some(key) = &self.key {
             asked = format!("{asked} {}", bare(key));
         }
-        match (&*self.f, self.input.as_list()) {
-            ("cas", Some([from, to])) => asked = format!("{asked} from {from} to {to}"),
+        match self.input.as_list().filter(|_| chaos_node::is_compare_and_set(&self.f)) {
+            Some([from, to]) => asked = format!("{asked} from {from} to {to}"),
             _ if !self.input.is_nil() => asked = format!("{asked} {}", self.input),
             _ => {}
         }

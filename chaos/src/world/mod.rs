@@ -3,31 +3,32 @@
 //! Campaigns, replays, shrinking and the search for mutants only know the trait [`World`].
 //! [`sim`] executes plans in virtual time. The tool also executes them on real processes.
 
+mod kind;
 pub mod sim;
 pub mod troubles;
+
+pub use kind::{Storage, WorldKind};
 
 use crate::plan::Plan;
 use chaos_property::Execution;
 
 /// Executes plans.
 pub trait World: Sync {
+    fn kind(&self) -> WorldKind;
+
     /// The name in reports, such as `processes in network namespaces`.
-    fn name(&self) -> &str;
+    fn name(&self) -> &str {
+        self.kind().name()
+    }
 
     /// What the user should know about this world on this machine.
-    fn warning(&self) -> Option<String>;
+    fn warning(&self) -> Option<String> {
+        None
+    }
 
     /// Why it starts fewer runs at once than usual, if it does.
     fn throttled(&self) -> Option<String> {
         None
-    }
-
-    /// Whether a plan gives the same execution each time.
-    fn is_deterministic(&self) -> bool;
-
-    /// Whether it executes a plan in milliseconds, so that thousands can be tried.
-    fn is_quick(&self) -> bool {
-        self.is_deterministic()
     }
 
     /// Why it can execute no more plans. From then on [`World::execute`] leaves batches unfinished.

@@ -1,7 +1,8 @@
 use super::{Face, Plain, Progress, Terminal};
-use crate::record::{CampaignEvent, Sink, Tried, World};
+use crate::record::{CampaignEvent, Sink, Tried};
 use crate::report::sample;
 use chaos::story::text::Paint;
+use chaos::world::WorldKind;
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -71,7 +72,7 @@ fn texts_and_paths_cannot_move_the_cursor() {
 #[test]
 fn known_failures_are_reported() {
     let mut end = sample::campaign();
-    let known = end.failures(World::Sim, None, Some("39317c8\u{1b}[2J"));
+    let known = end.failures(WorldKind::Sim, None, Some("39317c8\u{1b}[2J"));
     end.start.regressions =
         known.into_iter().map(|regression| Tried { regression, changed: false }).collect();
     sample::edit(&mut end, |_| ());

@@ -2,12 +2,12 @@
 
 use super::redirect::{self, Hosts, Route, Url};
 use super::request::Template;
-use super::result::{self, Shape};
-use super::rules::{CREATE, HANDLES, needs_handle, offers, rule};
+use super::result::{self, returns};
+use super::rules::{CREATE, handles, needs_handle, offers, rule};
 use super::{Learned, headers, lock};
-use crate::server::TRIAL_KEY;
 use chaos::plan::server::{HttpRules, Rule, ServerPlan};
 use chaos_connection::http::{Answer, Connection, Method};
+use chaos_node::behaviour::{Api, Probe, Returns};
 use chaos_node::{Op, Profile, Reply, Request, Value};
 use chaos_system::{Client, Place, Promise, Refused};
 use std::collections::btree_map::{BTreeMap, Entry};
@@ -47,7 +47,7 @@ struct HttpClient {
     connections: BTreeMap<SocketAddr, Connection>,
     root: Url,
     hosts: Hosts,
-    /// Whether a `put` to [`TRIAL_KEY`] precedes the run.
+    /// Whether a `put` to [`Probe::KEY`] precedes the run.
     has_trial: bool,
     rules: HttpRules,
     api: &'static Profile,
@@ -262,12 +262,15 @@ impl HttpClient {
 
     fn needs_no_body(&self, op: &Op) -> bool {
         let own = rule(&self.rules, &op.f).and_then(Rule::details);
-        Shape::of(self.api, &op.f).needs_no_body() && own.is_none_or(|own| own.value.is_none())
+        result::needs_no_body(returns(self.api, &op.f)) && own.is_none_or(|own| own.value.is_none())
     }
 
     fn reply(&self, op: &Op, answer: &Answer) -> Reply {
-        let (shape, status, node) = (Shape::of(self.api, &op.f), answer.status, self.root.node);
-        let missing = shape.missing(&op.f).filter(|_| self.rules.missing.contains(&status));
+        let (shape, status, node) = (returns(self.api, &op.f), answer.status, self.root.node);
+        let missing = result::missing(shape).filter(|_| {
+            self.rules.missing.contains(&status)
+                && !Api::of(self.api).creating.contains(&op.f.as_str())
+        });
         let reply = match status {
             // 204 is also the usual answer to a write that happened.
             _ if missing.is_some() && (self.reads(op) || !answer.is_success()) => missing,
@@ -278,14 +281,14 @@ impl HttpClient {
             }),
             _ if self.rules.refused.contains(&status) => Some(Reply::Redirect(None)),
             // A conflict, a condition that does not hold, or a lock.
-            409 | 412 | 423 => shape.conflict().map(|reply| {
+            409 | 412 | 423 => result::conflict(shape).map(|reply| {
                 let conflicts = &mut lock(&self.learned).conflicts;
                 match matches!(reply, Reply::Ok(_)) && !conflicts.shows_state(&op.f, answer) {
                     true => Reply::Fail(described(&self.root, op, answer)),
                     false => reply,
                 }
             }),
-            403 | 404 | 410 if shape == Shape::Returned => shape.conflict(),
+            403 | 404 | 410 if shape == Returns::Returned => result::conflict(shape),
             _ => None,
         };
         reply.unwrap_or_else(|| Reply::Info(described(&self.root, op, answer)))
@@ -293,30 +296,31 @@ impl HttpClient {
 
     /// Reads the result of an answer, and keeps the id that a later request needs.
     fn result(&self, op: &Op, answer: &Answer) -> Result<Value, String> {
-        let (shape, body) = (Shape::of(self.api, &op.f), String::from_utf8_lossy(&answer.body));
+        let (shape, body) = (returns(self.api, &op.f), String::from_utf8_lossy(&answer.body));
         let own = rule(&self.rules, &op.f).and_then(Rule::details);
         let general = self
             .rules
             .value
             .as_deref()
-            .filter(|_| ![Shape::Whether, Shape::Leader].contains(&shape));
+            .filter(|_| ![Returns::Whether, Returns::Leader].contains(&shape));
         let place = own.and_then(|own| own.value.as_deref()).or(general);
         let gives_handle =
-            HANDLES.iter().any(|(gives, needs)| *gives == op.f && needs_handle(&self.rules, needs));
-        let result = match shape.read(&body, place, own.and_then(|own| own.each.as_deref())) {
-            // The id shows that it happened.
-            Err(_) if gives_handle && shape == Shape::Whether && place.is_none() => {
-                Value::Bool(true)
-            }
-            result => result?,
-        };
-        let element = match (op.f.as_str(), &result) {
-            (CREATE, _) => &Value::Nil,
+            handles().any(|(gives, needs)| gives == op.f && needs_handle(&self.rules, needs));
+        let result =
+            match result::read(shape, &body, place, own.and_then(|own| own.each.as_deref())) {
+                // The id shows that it happened.
+                Err(_) if gives_handle && shape == Returns::Whether && place.is_none() => {
+                    Value::Bool(true)
+                }
+                result => result?,
+            };
+        let element = match (shape, &result) {
+            _ if op.f == CREATE => &Value::Nil,
             (_, Value::Text(text)) if text == EMPTY && offers(&self.rules, CREATE) => {
                 return Ok(Value::Nil);
             }
-            ("dequeue", Value::Nil) | (_, Value::Bool(false)) => return Ok(result),
-            ("dequeue", message) if gives_handle => message,
+            (Returns::Message, Value::Nil) | (_, Value::Bool(false)) => return Ok(result),
+            (Returns::Message, message) if gives_handle => message,
             _ if gives_handle => &op.value,
             _ => return Ok(result),
         };
@@ -367,7 +371,7 @@ impl Exchange<'_> {
 }
 
 fn is_trial(op: &Op) -> bool {
-    matches!(&op.key, Value::Text(key) if key == TRIAL_KEY)
+    matches!(&op.key, Value::Text(key) if key == Probe::KEY)
 }
 
 /// A response for an error message.

@@ -4,35 +4,38 @@ use super::headers;
 use super::request::Template;
 use chaos::notation::unknown;
 use chaos::plan::server::{HttpRules, Rule};
-use chaos_node::{KEY_VALUE, LOCK, Profile};
+use chaos_node::behaviour::Api;
+use chaos_node::{KEY_VALUE, Profile};
 
 /// The rule that makes the object of a key.
 pub(super) const CREATE: &str = "create";
-/// Operations whose answer has the id of an element, a message or a lock, each with the one that needs it.
-pub(super) const HANDLES: [(&str, &str); 3] =
-    [("add", "remove"), ("dequeue", "ack"), ("acquire", "release")];
+
+/// Each [`Api::handle`].
+pub(super) fn handles() -> impl Iterator<Item = (&'static str, &'static str)> {
+    Api::all().filter_map(|api| api.handle)
+}
 
 pub(super) fn rule<'a>(rules: &'a HttpRules, f: &str) -> Option<&'a Rule> {
     rules.http.get(f).or_else(|| rules.http.get("list").filter(|_| f == "read"))
 }
 
 pub(in crate::server) fn offers(rules: &HttpRules, f: &str) -> bool {
-    rule(rules, if f == "abandon" { "ack" } else { f }).is_some()
+    rule(rules, Api::variant(f).map_or(f, |variant| variant.needs)).is_some()
 }
 
-/// Whether `${id}` in the rule of this operation is one of the [`HANDLES`], and not the id of the key.
+/// Whether `${id}` in the rule of this operation is one of the [`handles`], and not the id of the key.
 pub(super) fn needs_handle(rules: &HttpRules, f: &str) -> bool {
     let has = |place| rule(rules, f).is_some_and(|rule| rule.request().contains(place));
     let names_handle = match offers(rules, CREATE) {
         true => has("${id}") && has("${key}"),
         false => has("${id}") || (offers(rules, f) && rules.has_in_header("id")),
     };
-    names_handle && HANDLES.iter().any(|(_, needs)| *needs == f)
+    names_handle && handles().any(|(_, needs)| needs == f)
 }
 
 /// Checks the rules for a client API.
 pub(in crate::server) fn check(rules: &HttpRules, api: &Profile) -> Result<(), String> {
-    let known = api.operations.iter().map(|known| known.f).filter(|f| *f != "abandon");
+    let known = api.operations.iter().map(|known| known.f).filter(|f| Api::variant(f).is_none());
     let known: Vec<&str> =
         known.chain(api.operation("read").map(|_| "list")).chain([CREATE]).collect();
     for (f, rule) in &rules.http {
@@ -50,8 +53,7 @@ pub(in crate::server) fn check(rules: &HttpRules, api: &Profile) -> Result<(), S
         }
     }
     headers::check(&rules.headers)?;
-    let has_ids =
-        offers(rules, CREATE) || HANDLES.iter().any(|(_, needs)| needs_handle(rules, needs));
+    let has_ids = offers(rules, CREATE) || handles().any(|(_, needs)| needs_handle(rules, needs));
     if rules.has_in_header("id") && !has_ids {
         return Err(format!("a header has an `${{id}}`, so `http` needs a rule for `{CREATE}`"));
     }
@@ -67,8 +69,7 @@ pub(in crate::server) fn check(rules: &HttpRules, api: &Profile) -> Result<(), S
             "with `{CREATE}` each key always has a value: remove the rule for `{f}`"
         ));
     }
-    let of_locks: &[&str] = if api.name == LOCK.name { &["acquire", "release"] } else { &[] };
-    if let Some(f) = [api.read].iter().chain(of_locks).find(|f| !offers(rules, f)) {
+    if let Some(f) = [api.read].iter().chain(Api::of(api).required).find(|f| !offers(rules, f)) {
         return Err(format!("`http` needs a rule for `{f}`"));
     }
     match api.operations.iter().any(|known| known.weight > 0 && offers(rules, known.f)) {

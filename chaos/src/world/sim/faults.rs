@@ -2,47 +2,44 @@
 
 use super::queue::Event;
 use super::run::Run;
+use crate::driver;
 use crate::faults::clock::Skew;
 use crate::faults::{Order, Trouble};
 use crate::network::Endpoint;
 use chaos_node::{Nanos, NodeId, Observation};
 
 impl Run<'_> {
-    pub(super) fn obey(&mut self, orders: Vec<Order>) {
-        for order in orders {
-            match order {
-                // Each kill loses what was not synced.
-                Order::Kill(node) | Order::CutPower(node) => {
-                    // The next steps of a script expect the node to be down.
-                    let soon = self.script.is_some();
-                    let now = self.now;
-                    if self.machine(node).strike(soon, now) {
-                        self.die(node);
-                    }
+    pub(super) fn obey(&mut self, order: Order) {
+        match order {
+            // Each kill loses what was not synced.
+            Order::Kill(node) | Order::CutPower { node, .. } => {
+                let (soon, now) = (self.kills_soon, self.now);
+                if self.machine(node).strike(soon, now) {
+                    self.die(node);
                 }
-                Order::Wipe(node) => {
-                    // It may have been about to die during its next step.
-                    if self.machine(node).is_up() {
-                        self.die(node);
-                    }
-                    self.machine(node).wipe();
+            }
+            Order::Wipe(node) => {
+                // It may have been about to die during its next step.
+                if self.machine(node).is_up() {
+                    self.die(node);
                 }
-                // Simulated nodes have no commands.
-                Order::Upgrade(_) => {}
-                Order::Start(node) => self.restart(node),
-                Order::Pause(node) => self.machine(node).paused = true,
-                Order::Resume(node) => self.resume(node),
-                Order::Cut { fault, from, to } => {
-                    self.links.cut(fault, Endpoint::of(from), Endpoint::of(to));
-                }
-                Order::Degrade { fault, from, to, params } => {
-                    self.links.degrade(fault, Endpoint::of(from), Endpoint::of(to), params);
-                }
-                Order::Trouble { fault, node, trouble } => self.trouble(fault, node, trouble),
-                Order::Lift { fault } => {
-                    self.links.lift(fault);
-                    self.relieve(fault);
-                }
+                self.machine(node).wipe();
+            }
+            // Simulated nodes have no commands.
+            Order::Upgrade(_) => {}
+            Order::Start(node) => self.restart(node),
+            Order::Pause(node) => self.machine(node).paused = true,
+            Order::Resume(node) => self.resume(node),
+            Order::Cut { fault, from, to } => {
+                self.links.cut(fault, Endpoint::of(from), Endpoint::of(to));
+            }
+            Order::Degrade { fault, from, to, params } => {
+                self.links.degrade(fault, Endpoint::of(from), Endpoint::of(to), params);
+            }
+            Order::Trouble { fault, node, trouble } => self.trouble(fault, node, trouble),
+            Order::Lift { fault } => {
+                self.links.lift(fault);
+                self.relieve(fault);
             }
         }
     }
@@ -96,7 +93,7 @@ impl Run<'_> {
     /// Ends the troubles of a fault. A node that its disk ended starts again, unless another fault keeps
     /// it down.
     fn relieve(&mut self, fault: usize) {
-        for node in (1..=self.nodes()).map(NodeId) {
+        for node in self.spec.node_ids() {
             if !self.machine(node).troubles.lift(fault) {
                 continue;
             }
@@ -116,8 +113,11 @@ impl Run<'_> {
             self.note(node, Observation::Note { topic: "disk".to_owned(), text });
         }
         self.machine(node).kill(now);
-        self.conductor.leads_no_more(node);
-        self.note_crash(node);
+        let crashed = self.machine(node).crashed.is_some();
+        // Not `drive`: the driver's next commands must wait until this one is executed.
+        self.driver
+            .iter_mut()
+            .for_each(|driver| driver.on(now, driver::Event::Down { node, crashed }));
         self.break_connections(node);
     }
 }

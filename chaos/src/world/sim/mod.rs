@@ -28,11 +28,10 @@ mod simulator;
 #[cfg(test)]
 mod tests;
 
-pub use simulator::{SIMULATION, Simulator};
+pub use simulator::Simulator;
 
-use crate::plan::Plan;
+use crate::plan::{ClusterSpec, Plan};
 use crate::targets::Targets;
-use chaos_node::Target;
 use chaos_property::Execution;
 use run::Run;
 
@@ -41,7 +40,7 @@ use run::Run;
 /// # Panics
 /// If the plan does not pass [`Plan::check`].
 pub fn execute(plan: &Plan, targets: &Targets) -> Execution {
-    Run::new(plan, target_of(plan, targets)).execute()
+    execute_unless(plan, targets, &|| false).expect("it is never stopped")
 }
 
 /// Like [`execute`], and records every message between nodes as well.
@@ -49,7 +48,7 @@ pub fn execute(plan: &Plan, targets: &Targets) -> Execution {
 /// # Panics
 /// If the plan does not pass [`Plan::check`].
 pub fn execute_recorded(plan: &Plan, targets: &Targets) -> Execution {
-    Run::new(plan, target_of(plan, targets)).recording().execute()
+    boot_and_run(plan, targets, true, &|| false).expect("it is never stopped")
 }
 
 /// Like [`execute`], but ends without a result when `stop`, which is called now and then, returns
@@ -62,10 +61,19 @@ pub fn execute_unless(
     targets: &Targets,
     stop: &dyn Fn() -> bool,
 ) -> Option<Execution> {
-    Run::new(plan, target_of(plan, targets)).execute_unless(stop)
+    boot_and_run(plan, targets, false, stop)
 }
 
-fn target_of(plan: &Plan, targets: &Targets) -> &'static dyn Target {
+fn boot_and_run(
+    plan: &Plan,
+    targets: &Targets,
+    records_messages: bool,
+    stop: &dyn Fn() -> bool,
+) -> Option<Execution> {
     let target = targets.find(&plan.target.name).and_then(|target| target.hosted());
-    target.expect("the simulator gets plans of targets that chaos hosts")
+    let target = target.expect("the simulator gets plans of targets that chaos hosts");
+    Run::boot(ClusterSpec::of(plan), target, records_messages, stop)?.execute(plan, stop)
 }
+
+/// The name of this world.
+pub const SIMULATION: &str = super::WorldKind::Sim.name();

@@ -1,5 +1,6 @@
 //! The events to come, by virtual time, then by the order in which they were scheduled.
 
+use crate::driver::Alarm;
 use chaos_node::{Message, Nanos, NodeId, Reply, Request, Ticket, Timer};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -23,11 +24,9 @@ pub(super) enum Event {
     Broken { ticket: Ticket, sent: bool },
     // A client's timeout or pause is over.
     Elapsed { ticket: Ticket },
-    // A client's next operation is due.
-    Due { client: usize },
-    Nemesis,
-    Script,
-    Heal,
+    // The probe tries again.
+    Probe,
+    Alarm(Alarm),
 }
 
 /// A heap of times, and beside it the events themselves, which need not move when the heap does.
@@ -78,7 +77,7 @@ impl Queue {
 
 #[cfg(test)]
 mod tests {
-    use super::{Event, Queue};
+    use super::{Alarm, Event, Queue};
     use chaos_node::Nanos;
 
     #[test]
@@ -86,10 +85,10 @@ mod tests {
         let mut queue = Queue::default();
         for round in 0..3 {
             for (client, at) in [5, 3, 5, 4, 3].into_iter().enumerate() {
-                queue.push(Nanos(at), Event::Due { client });
+                queue.push(Nanos(at), Event::Alarm(Alarm::Client(client)));
             }
             let came = std::iter::from_fn(|| queue.pop()).map(|(at, event)| match event {
-                Event::Due { client } => (at.0, client),
+                Event::Alarm(Alarm::Client(client)) => (at.0, client),
                 other => unreachable!("{other:?}"),
             });
             assert_eq!(

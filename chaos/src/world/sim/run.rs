@@ -5,19 +5,18 @@
 //! a slow disk the actions behind a sync wait for its end, and only then is the data durable.
 //! Meanwhile the node is busy, and may be killed with the rest undone.
 
-use super::clients::{Client, all_clients};
+use super::clients::Wire;
 use super::machine::{Call, Machine, Rest};
 use super::messages::MessageRecorder;
 use super::queue::{CLIENT_WIRE, Event, Queue};
-use crate::client::Recorder;
-use crate::conductor::Conductor;
+use crate::client::{Attempt, Session};
+use crate::driver::{self, Booted, Driver};
 use crate::faults::no_limits;
-use crate::nemesis::{Nemesis, Script, Wish};
 use crate::network::{Endpoint, Fate, LinkParams, Links, Sent};
-use crate::plan::Plan;
+use crate::plan::{ClusterSpec, Plan};
 use crate::world::troubles::{Harm, with_effects};
-use chaos_node::{Action, Message, Nanos, NodeConfig, NodeId, Observation, Target};
-use chaos_property::{Execution, TraceHash, Traced, Traffic};
+use chaos_node::{Action, Message, Nanos, NodeId, Observation, Target};
+use chaos_property::{Execution, Phases, TraceHash, Traced};
 use rustc_hash::FxHasher;
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
@@ -39,137 +38,138 @@ const MOST_UNDER_WAY: usize = 1_000_000;
 const EVENTS_A_LOOK: u64 = 4096;
 
 pub(super) struct Run<'a> {
-    pub(super) plan: &'a Plan,
+    pub(super) spec: ClusterSpec,
     target: &'a dyn Target,
     pub(super) now: Nanos,
+    events: u64,
     pub(super) queue: Queue,
     machines: Vec<Machine>,
     pub(super) links: Links,
-    pub(super) clients: Vec<Client<'a>>,
-    pub(super) nemesis: Nemesis,
-    pub(super) script: Option<Script>,
-    pub(super) traffic: Sent,
-    pub(super) recorder: Recorder,
+    /// By the number of the client.
+    pub(super) wires: Vec<Wire>,
+    pub(super) probe: Session,
+    /// Whether the probe got a response.
+    pub(super) serves: bool,
+    /// There is none during the boot.
+    pub(super) driver: Option<Driver<'a>>,
+    /// Whether a killed node must be down at once, as the next steps of a script expect.
+    pub(super) kills_soon: bool,
+    traffic: Sent,
     messages: Option<MessageRecorder>,
     trace: Vec<Traced>,
-    pub(super) conductor: Conductor,
     pub(super) hash: FxHasher,
     trouble: Option<String>,
-    pub(super) actions: Vec<Action>,
-    pub(super) harm: BTreeMap<usize, Harm>,
+    actions: Vec<Action>,
+    harm: BTreeMap<usize, Harm>,
 }
 
 impl<'a> Run<'a> {
-    pub(super) fn new(plan: &'a Plan, target: &'a dyn Target) -> Run<'a> {
-        let nodes: Vec<NodeId> = (1..=plan.nodes).map(NodeId).collect();
-        let machine = |id: &NodeId| {
-            let config = NodeConfig {
-                id: *id,
-                nodes: nodes.clone(),
-                mutant: plan.target.mutant.clone(),
-                options: plan.target.options.clone(),
-            };
-            Machine::new(config, plan.seed)
-        };
-        let operations: usize = plan.clients.iter().map(|client| client.operations.len()).sum();
-        Run {
-            plan,
+    /// Starts the nodes and simulates until they serve or their time is over. None if it was stopped.
+    pub(super) fn boot(
+        spec: ClusterSpec,
+        target: &'a dyn Target,
+        records_messages: bool,
+        stop: &dyn Fn() -> bool,
+    ) -> Option<Run<'a>> {
+        let mut run = Run {
             target,
             now: Nanos::ZERO,
+            events: 0,
             queue: Queue::default(),
-            machines: nodes.iter().map(machine).collect(),
-            links: Links::new(usize::from(plan.nodes) + 1, wired(plan.network), plan.seed)
-                .named(plan.draws())
-                .timed(),
-            clients: all_clients(plan),
-            nemesis: Nemesis::new(plan, no_limits),
-            script: Script::new(plan),
+            machines: spec.node_ids().map(|id| Machine::new(spec.config(id), spec.seed)).collect(),
+            links: Links::new(usize::from(spec.nodes) + 1, wired(spec.network), spec.seed).timed(),
+            wires: Vec::new(),
+            probe: spec.sessions.open(spec.probe),
+            serves: false,
+            driver: None,
+            kills_soon: false,
             traffic: Sent::default(),
-            recorder: Recorder::with_room((2 * operations).min(MOST_ROOM)),
-            messages: None,
-            trace: Vec::with_capacity((OBSERVATIONS_AN_OPERATION * operations).min(MOST_ROOM)),
-            conductor: Conductor::new(plan),
+            messages: records_messages.then(MessageRecorder::new),
+            trace: Vec::new(),
             hash: FxHasher::default(),
             trouble: None,
             actions: Vec::new(),
             harm: BTreeMap::new(),
-        }
+            spec,
+        };
+        run.spec.node_ids().for_each(|node| run.queue.push(Nanos::ZERO, Event::Boot { node }));
+        run.queue.push(Nanos::ZERO, Event::Probe);
+        run.simulate(|run| run.serves || run.now > START, stop)?;
+        Some(run)
     }
 
-    /// Records every message between nodes.
-    pub(super) fn recording(self) -> Run<'a> {
-        Run { messages: Some(MessageRecorder::new()), ..self }
-    }
-
-    pub(super) fn execute(self) -> Execution {
-        self.execute_unless(&|| false).expect("it is never stopped")
-    }
-
-    pub(super) fn execute_unless(mut self, stop: &dyn Fn() -> bool) -> Option<Execution> {
-        self.begin();
-        for events in 1_u64.. {
-            if self.over() {
-                break;
+    /// Runs a plan, if the cluster serves. None if it was stopped.
+    pub(super) fn execute(mut self, plan: &'a Plan, stop: &dyn Fn() -> bool) -> Option<Execution> {
+        if self.serves {
+            let operations: usize = plan.clients.iter().map(|client| client.operations.len()).sum();
+            self.trace.reserve((OBSERVATIONS_AN_OPERATION * operations).min(MOST_ROOM));
+            self.links.name_faults(plan.draws());
+            self.kills_soon = !plan.script.is_empty();
+            let (sessions, profile) = (self.spec.sessions, self.target.profile());
+            let booted =
+                Booted { sessions, limits: no_limits, profile, can: &|_| true, deduplicates: true };
+            let mut driver = Driver::new(plan, &booted);
+            for Traced { time, node, observation, .. } in &self.trace {
+                driver.on(
+                    *time,
+                    driver::Event::Observed { node: *node, observation, is_current: true },
+                );
             }
-            let Some((at, event)) = self.queue.pop() else { break };
-            assert!(at >= self.now, "time never runs backwards");
-            self.now = at;
-            self.happen(event);
-            self.play();
-            if events.is_multiple_of(EVENTS_A_LOOK) && stop() {
-                return None;
+            for machine in self.machines.iter().filter(|machine| machine.crashed.is_some()) {
+                driver.on(self.now, driver::Event::Down { node: machine.config.id, crashed: true });
             }
-            if events > MOST_EVENTS || self.queue.len() > MOST_UNDER_WAY {
-                self.trouble = Some(self.storm(events));
-                break;
-            }
+            driver.start(self.now);
+            self.driver = Some(driver);
+            self.drive(driver::Event::Poll(Some(self.traffic)));
+            self.simulate(
+                |run| run.driver.as_ref().is_some_and(|driver| driver.is_over(run.now)),
+                stop,
+            )?;
         }
         Some(self.finish())
     }
 
-    fn begin(&mut self) {
-        for node in 1..=self.plan.nodes {
-            self.queue.push(Nanos::ZERO, Event::Boot { node: NodeId(node) });
-        }
-        let probe = self.probe();
-        self.queue.push(Nanos::ZERO, Event::Due { client: probe });
-    }
-
-    /// Why the run will never end.
-    fn storm(&self, events: u64) -> String {
-        let (coming, time) = (self.queue.len(), self.now.0 / 1_000_000);
-        format!("a storm: {events} events in {time} ms, and {coming} more on their way")
-    }
-
-    fn finish(mut self) -> Execution {
-        self.conductor.ended(self.now);
-        let totals = self.links.totals();
-        let records = match &self.script {
-            Some(script) => script.records().to_vec(),
-            None => {
-                let ready = self.conductor.ready();
-                self.nemesis.records().into_iter().map(|record| record.since(ready)).collect()
+    fn simulate(
+        &mut self,
+        is_over: impl Fn(&Run<'a>) -> bool,
+        stop: &dyn Fn() -> bool,
+    ) -> Option<()> {
+        while self.trouble.is_none() && !is_over(self) {
+            let Some((at, event)) = self.queue.pop() else { break };
+            assert!(at >= self.now, "time never runs backwards");
+            (self.now, self.events) = (at, self.events + 1);
+            self.happen(event);
+            self.drive(driver::Event::Poll(Some(self.traffic)));
+            if self.events.is_multiple_of(EVENTS_A_LOOK) && stop() {
+                return None;
             }
+            if self.events > MOST_EVENTS || self.queue.len() > MOST_UNDER_WAY {
+                let (events, coming, time) = (self.events, self.queue.len(), self.now.as_millis());
+                self.trouble = Some(format!(
+                    "a storm: {events} events in {time} ms, and {coming} more on their way"
+                ));
+            }
+        }
+        Some(())
+    }
+
+    fn finish(self) -> Execution {
+        let unserved = Execution {
+            phases: Phases { end: self.now, ..Phases::default() },
+            ..Execution::default()
         };
+        let driven = self.driver.map_or(unserved, |driver| driver.finish(self.now));
         let reached = self.machines.iter().flat_map(|machine| &machine.reached);
         Execution {
-            history: self.recorder.into_history(),
             trace: self.trace,
             reached: reached.map(|mark| (*mark).to_owned()).collect(),
             messages: self.messages.map(MessageRecorder::into_messages),
-            faults: with_effects(records, &self.links, "messages", &self.harm),
-            script: self.script.and_then(|script| script.end().cloned()),
-            traffic: Traffic {
-                delivered: totals.delivered,
-                dropped: totals.dropped,
-                duplicated: totals.duplicated,
-                reordered: totals.reordered,
-            },
+            faults: with_effects(driven.faults, &self.links, "messages", &self.harm),
+            traffic: self.links.totals().into(),
             nodes: self.machines.into_iter().map(Machine::record).collect(),
-            phases: self.conductor.phases(),
             trace_hash: Some(TraceHash(self.hash.finish())),
             trouble: self.trouble,
-            ..Execution::default()
+            ..driven
         }
     }
 
@@ -177,33 +177,9 @@ impl<'a> Run<'a> {
         &mut self.machines[usize::from(node.0) - 1]
     }
 
-    pub(super) fn nodes(&self) -> u16 {
-        self.plan.nodes
-    }
-
-    pub(super) fn probe(&self) -> usize {
-        self.plan.clients.len()
-    }
-
-    pub(super) fn reader(&self) -> usize {
-        self.plan.clients.len() + 1
-    }
-
-    fn over(&self) -> bool {
-        let phases = self.conductor.phases();
-        match self.conductor.deadline() {
-            _ if self.trouble.is_some() => true,
-            None => phases.ready.is_none() && self.now > START,
-            Some(deadline) => {
-                let done = |client: &Client| client.is_idle() && client.upcoming().is_none();
-                self.now > deadline || (phases.recovered.is_some() && self.clients.iter().all(done))
-            }
-        }
-    }
-
     fn happen(&mut self, event: Event) {
         match event {
-            Event::Boot { node } => self.boot(node),
+            Event::Boot { node } => self.start(node),
             Event::Deliver { to, from, message } => self.deliver(to, from, message),
             Event::Timeout { node, start, timer, generation } => {
                 if self.machine(node).is_busy() {
@@ -224,24 +200,17 @@ impl<'a> Run<'a> {
                     self.queue.push(self.now + CLIENT_WIRE, Event::Broken { ticket, sent });
                 }
             }
-            Event::Reply { ticket, reply } => {
-                self.client(ticket, |client, now| client.seat.session.answered(now, reply));
-            }
+            Event::Reply { ticket, reply } => self.attempted(ticket, Attempt::Answered(reply)),
             Event::Broken { ticket, sent } => {
-                self.client(ticket, |client, now| client.seat.session.broken(now, sent));
+                self.attempted(ticket, Attempt::Broken { sent, why: None });
             }
-            Event::Elapsed { ticket } => {
-                self.client(ticket, |client, now| client.seat.session.elapsed(now));
-            }
-            Event::Due { client } => self.due(client),
-            Event::Nemesis => self.strike(),
-            // The script acts after every event, so this one has nothing to do.
-            Event::Script => {}
-            Event::Heal => self.heal(),
+            Event::Elapsed { ticket } => self.attempted(ticket, Attempt::Elapsed),
+            Event::Probe => self.begin_probe(),
+            Event::Alarm(alarm) => self.drive(driver::Event::Alarm(alarm)),
         }
     }
 
-    fn boot(&mut self, node: NodeId) {
+    fn start(&mut self, node: NodeId) {
         let (target, now) = (self.target, self.now);
         if let Err(error) = self.machine(node).boot(target) {
             self.trouble = Some(format!("{node} cannot start: {error}"));
@@ -284,15 +253,7 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn observe(&mut self, node: NodeId, observation: Observation) {
-        if let Observation::Role { role, term } = observation {
-            self.conductor.took_role(node, role, term);
-        }
-        if self.nemesis.saw(node, &observation, self.conductor.time(self.now)) {
-            self.schedule_nemesis();
-        }
-        if let Some(script) = &mut self.script {
-            script.observed(node, &observation);
-        }
+        self.drive(driver::Event::Observed { node, observation: &observation, is_current: true });
         if observation.promise().is_none() {
             (self.now, node, std::mem::discriminant(&observation)).hash(&mut self.hash);
         }
@@ -304,50 +265,6 @@ impl<'a> Run<'a> {
         let time = self.now;
         let clock = self.machine(node).clock.at(time);
         self.trace.push(Traced { time, node, clock, observation });
-    }
-
-    pub(super) fn break_connections(&mut self, node: NodeId) {
-        for (index, client) in self.clients.iter_mut().enumerate() {
-            if client.asks == Some(node) {
-                client.asks = None;
-                let ticket = client.ticket(index);
-                self.queue.push(self.now + CLIENT_WIRE, Event::Broken { ticket, sent: true });
-            }
-        }
-    }
-
-    fn strike(&mut self) {
-        let orders = self.nemesis.act(self.conductor.time(self.now), &self.conductor.view());
-        self.obey(orders);
-        self.schedule_nemesis();
-    }
-
-    /// Lets the next node of the drill die. False if the drill is over.
-    pub(super) fn drill(&mut self) -> bool {
-        let orders = self.nemesis.drill(self.conductor.time(self.now), &self.conductor.view());
-        let goes_on = !orders.is_empty();
-        if goes_on {
-            self.conductor.died(self.now);
-        }
-        self.obey(orders);
-        goes_on
-    }
-
-    pub(super) fn schedule_nemesis(&mut self) {
-        if let Some(next) = self.nemesis.next().filter(|next| *next < self.plan.duration) {
-            self.queue.push(self.conductor.ready() + next, Event::Nemesis);
-        }
-    }
-
-    pub(super) fn heal(&mut self) {
-        let orders = match &mut self.script {
-            Some(script) => script.heal(self.now),
-            None => self.nemesis.heal(self.conductor.time(self.now)),
-        };
-        self.obey(orders);
-        let reads = self.conductor.healed(self.now);
-        let client = self.reader();
-        self.queue.push(reads, Event::Due { client });
     }
 }
 
@@ -451,39 +368,6 @@ impl Run<'_> {
             | Action::Rename { .. } => self.machine(node).write(action),
             Action::Sync => self.machine(node).sync(),
             Action::Observe(observation) => self.observe(node, observation),
-        }
-    }
-}
-
-impl Run<'_> {
-    /// Informs the script if a node died by itself.
-    pub(super) fn note_crash(&mut self, node: NodeId) {
-        let crashed = self.machine(node).crashed.is_some();
-        if let Some(script) = self.script.as_mut().filter(|_| crashed) {
-            script.stopped(node);
-        }
-    }
-
-    /// Lets the script continue as far as it can. The faults end with the script.
-    pub(super) fn play(&mut self) {
-        if !self.conductor.is_under_way() {
-            return;
-        }
-        let (now, sent) = (self.now, self.traffic);
-        let Some(script) = &mut self.script else { return };
-        let before = script.next();
-        let wishes = script.act(now, Some(sent));
-        let (next, over) = (script.next(), script.end().is_some());
-        for wish in wishes {
-            match wish {
-                Wish::Order(order) => self.obey(vec![order]),
-                Wish::Submit { operation, .. } => self.submit(operation),
-            }
-        }
-        if over {
-            self.heal();
-        } else if next != before {
-            self.queue.push(next, Event::Script);
         }
     }
 }

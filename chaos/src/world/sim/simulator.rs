@@ -3,13 +3,10 @@
 use super::{execute_recorded, execute_unless};
 use crate::plan::Plan;
 use crate::targets::Targets;
-use crate::world::{Batch, World};
+use crate::world::{Batch, World, WorldKind};
 use chaos_property::{Execution, given_up};
 use std::thread;
 use std::time::{Duration, Instant};
-
-/// The name of the simulator in reports and run folders.
-pub const SIMULATION: &str = "simulation";
 
 /// Executes plans in virtual time.
 pub struct Simulator<'a> {
@@ -43,16 +40,8 @@ impl Simulator<'_> {
 }
 
 impl World for Simulator<'_> {
-    fn name(&self) -> &str {
-        SIMULATION
-    }
-
-    fn warning(&self) -> Option<String> {
-        None
-    }
-
-    fn is_deterministic(&self) -> bool {
-        true
+    fn kind(&self) -> WorldKind {
+        WorldKind::Sim
     }
 
     fn jobs(&self) -> usize {

@@ -1,6 +1,6 @@
 //! A bank: clients move money between accounts, and read all balances at once.
 
-use super::{Operation, Profile};
+use super::{Api, Operation, Profile, Returns};
 use crate::{Rng, Value, Values};
 
 /// How many accounts there are. Their names are 1, 2 and so on.
@@ -34,3 +34,6 @@ fn transfer(_: &mut Values, rng: &mut Rng) -> Value {
     let pair = |(name, number): (&str, u64)| Value::List(vec![name.into(), (number as i64).into()]);
     Value::List([("from", from), ("to", to), ("amount", amount)].map(pair).into())
 }
+
+pub(super) const APIS: &[Api] =
+    &[Api::new(BANK, &[("transfer", Returns::Nothing), ("balances", Returns::Balances)])];

@@ -1,6 +1,6 @@
 //! `broadcast`: messages that must reach every node.
 
-use super::{Operation, Profile, Values};
+use super::{Api, Operation, Profile, Returns, Values};
 use crate::Value;
 
 /// Messages that must reach every node. Each one is a new number.
@@ -22,3 +22,6 @@ pub const BROADCAST: Profile = Profile {
 pub(super) fn number(values: &mut Values) -> Value {
     Value::Int(i64::try_from(values.fresh()).unwrap_or(i64::MAX))
 }
+
+pub(super) const APIS: &[Api] =
+    &[Api::new(BROADCAST, &[("broadcast", Returns::Nothing), ("read", Returns::Numbers)])];

@@ -1,6 +1,6 @@
 //! `consensus`: one decision per key, which is never changed.
 
-use super::{Operation, Profile};
+use super::{Api, Operation, Profile, Returns};
 use crate::Value;
 
 /// One decision per key. Clients propose values, and one of them is chosen for ever.
@@ -22,3 +22,8 @@ pub const CONSENSUS: Profile = Profile {
     checks: &["linearizable", "no-crash", "recovery"],
     spare: None,
 };
+
+pub(super) const APIS: &[Api] = &[Api {
+    creating: &["propose"],
+    ..Api::new(CONSENSUS, &[("propose", Returns::Text), ("get", Returns::Text)])
+}];

@@ -1,6 +1,6 @@
 //! `counter`: counters, one per key, that every client sees alike.
 
-use super::{Operation, Profile};
+use super::{Api, Operation, Probe, Profile, Returns};
 use crate::Value;
 
 /// Counters, one per key. Each addition adds 1, because many servers can do nothing else.
@@ -12,4 +12,16 @@ pub const COUNTER: Profile = Profile {
     model: Some("counter"),
     checks: &["linearizable", "no-crash", "recovery"],
     spare: None,
+};
+
+pub(super) const APIS: &[Api] = &[Api {
+    probe: Some(PROBE),
+    ..Api::new(COUNTER, &[("add", Returns::Nothing), ("read", Returns::Sum)])
+}];
+
+const PROBE: Probe = Probe {
+    value: || Value::Int(1),
+    // A retried addition may count twice.
+    shows: |found, _| matches!(found, Value::Int(1..)),
+    ..Probe::writing("add")
 };

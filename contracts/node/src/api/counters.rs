@@ -1,6 +1,6 @@
 //! `g-counter` and `pn-counter`: a number to which all nodes add.
 
-use super::{Operation, Profile};
+use super::{Api, Operation, Profile, Returns};
 use crate::Value;
 
 /// A counter that only grows. In the end, each node knows the sum of all additions.
@@ -29,3 +29,8 @@ pub const UP_DOWN_COUNTER: Profile = Profile {
 
 /// Returns the sum that the node knows.
 const READ: Operation = Operation::read("read", 50).without_key().of_own_state();
+
+pub(super) const APIS: &[Api] = &[
+    Api::new(GROW_COUNTER, &[("add", Returns::Nothing), ("read", Returns::Sum)]),
+    Api::new(UP_DOWN_COUNTER, &[("add", Returns::Nothing), ("read", Returns::Sum)]),
+];

@@ -1,6 +1,6 @@
 //! `echo`: nodes return what they get.
 
-use super::{Operation, Profile};
+use super::{Api, Operation, Profile, Returns};
 use crate::Value;
 
 /// Nodes return what they get. It shows whether a node speaks the protocol at all.
@@ -18,3 +18,6 @@ const ECHO_OPERATION: Operation =
     Operation::new("echo", 100, |values, _| Value::Text(format!("Please echo {}", values.fresh())))
         .without_key()
         .of_own_state();
+
+pub(super) const APIS: &[Api] =
+    &[Api { creating: &["echo"], ..Api::new(ECHO, &[("echo", Returns::Message)]) }];

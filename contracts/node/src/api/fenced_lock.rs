@@ -1,6 +1,6 @@
 //! `fenced-lock`: locks with fencing tokens, one per key.
 
-use super::{Operation, Profile};
+use super::{Api, Operation, Profile, Returns};
 use crate::Value;
 
 /// Locks with fencing tokens, one per key. Checks need no knowledge of the system's inside.
@@ -17,3 +17,8 @@ pub const FENCED_LOCK: Profile = Profile {
     checks: &["linearizable", "no-crash", "recovery"],
     spare: None,
 };
+
+pub(super) const APIS: &[Api] = &[Api::new(
+    FENCED_LOCK,
+    &[("acquire", Returns::Token), ("release", Returns::Whether), ("holder", Returns::Holder)],
+)];

@@ -1,7 +1,7 @@
 //! `g-set`: a set that only grows, on every node.
 
 use super::broadcast::number;
-use super::{Operation, Profile};
+use super::{Api, Operation, Profile, Returns};
 
 /// A set that only grows. In the end, each node has all elements.
 pub const GROW_SET: Profile = Profile {
@@ -17,3 +17,6 @@ pub const GROW_SET: Profile = Profile {
     checks: &["same-set", "no-crash", "recovery"],
     spare: None,
 };
+
+pub(super) const APIS: &[Api] =
+    &[Api::new(GROW_SET, &[("add", Returns::Nothing), ("read", Returns::Numbers)])];

@@ -1,7 +1,7 @@
 //! `kafka`: append-only logs with offsets, one per key, as Kafka has them.
 
 use super::broadcast::number;
-use super::{Operation, Profile};
+use super::{Api, Operation, Profile, Returns};
 
 /// Append-only logs, one per key. Each message gets an offset, and offsets may have gaps. Consumers poll
 /// from an offset on, and commit how far they have come.
@@ -27,3 +27,13 @@ pub const KAFKA: Profile = Profile {
     checks: &["offsets", "no-crash", "recovery"],
     spare: None,
 };
+
+pub(super) const APIS: &[Api] = &[Api::new(
+    KAFKA,
+    &[
+        ("send", Returns::Verbatim),
+        ("poll", Returns::Verbatim),
+        ("commit", Returns::Verbatim),
+        ("read", Returns::Verbatim),
+    ],
+)];

@@ -1,6 +1,6 @@
 //! `kv`: a store of keys and values.
 
-use super::{Operation, Profile};
+use super::{Api, Operation, Profile, Returns};
 use crate::Value;
 
 /// A store of keys and values. Checks need no knowledge of its inside.
@@ -21,3 +21,35 @@ pub const KEY_VALUE: Profile = Profile {
     checks: &["linearizable", "no-crash", "recovery"],
     spare: None,
 };
+
+/// `kv`, for servers that also say which node leads.
+#[doc(hidden)]
+pub const KEY_VALUE_AND_WHO: Profile = Profile {
+    operations: &{
+        let [get, put, append, cas, delete] = *KEY_VALUE.operations else {
+            panic!("five operations")
+        };
+        [get, put, append, cas, delete, Operation::question("who", 30)]
+    },
+    checks: &["linearizable", "one-leader", "no-crash", "recovery"],
+    ..KEY_VALUE
+};
+
+/// Whether the argument of an operation is an expected value and a new one.
+#[doc(hidden)]
+#[must_use]
+pub fn is_compare_and_set(f: &str) -> bool {
+    f == "cas"
+}
+
+pub(super) const APIS: &[Api] = &[Api::new(
+    KEY_VALUE,
+    &[
+        ("get", Returns::Text),
+        ("put", Returns::Nothing),
+        ("append", Returns::Nothing),
+        ("cas", Returns::Whether),
+        ("delete", Returns::Anything),
+        ("who", Returns::Leader),
+    ],
+)];

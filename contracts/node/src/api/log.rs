@@ -1,6 +1,6 @@
 //! `log`: append-only logs, one per key, as message queues with replay offer them.
 
-use super::{Operation, Profile};
+use super::{Api, Operation, Profile, Returns};
 use crate::Value;
 
 /// Append-only logs, one per key.
@@ -17,3 +17,6 @@ pub const LOG: Profile = Profile {
     checks: &["linearizable", "no-crash", "recovery"],
     spare: None,
 };
+
+pub(super) const APIS: &[Api] =
+    &[Api::new(LOG, &[("append", Returns::Nothing), ("read", Returns::Texts)])];

@@ -1,26 +1,38 @@
 //! Client APIs: the operations of clients, and how their results are judged.
 //!
-//! **One client API is one file.** It has the operations, how their arguments are drawn, the
-//! operation that reads, the model of the history and the properties to check. [`APIS`] names the
-//! APIs that several systems share. An API that only one system has belongs to that system's crate.
+//! **One client API is one file** and one line in the list below. The file has the API's [`Profile`] and its [`Api`]:
+//! result types, probe, follow-up operations and final drain. An API that only one system has belongs to that
+//! system's crate.
 
-mod bank;
-mod broadcast;
-mod consensus;
-mod counter;
-mod counters;
-mod echo;
-mod fenced_lock;
-mod grow_set;
-mod kafka;
-mod key_value;
-mod lock;
-mod log;
-mod queue;
-mod set;
-mod transactions;
-mod unique_ids;
+pub mod behaviour;
 mod values;
+
+/// Declares the files of the APIs, each of which has a list `APIS`.
+macro_rules! apis {
+    ($($file:ident,)+) => {
+        $(mod $file;)+
+        const FILES: &[&[Api]] = &[$($file::APIS),+];
+    };
+}
+
+apis! {
+    key_value,
+    set,
+    counter,
+    queue,
+    lock,
+    bank,
+    consensus,
+    fenced_lock,
+    log,
+    transactions,
+    unique_ids,
+    echo,
+    broadcast,
+    grow_set,
+    counters,
+    kafka,
+}
 
 pub use bank::{ACCOUNTS, BALANCES, BANK, TRANSFER};
 pub use broadcast::BROADCAST;
@@ -31,7 +43,7 @@ pub use echo::ECHO;
 pub use fenced_lock::FENCED_LOCK;
 pub use grow_set::GROW_SET;
 pub use kafka::KAFKA;
-pub use key_value::KEY_VALUE;
+pub use key_value::{KEY_VALUE, KEY_VALUE_AND_WHO, is_compare_and_set};
 pub use lock::LOCK;
 pub use log::LOG;
 pub use queue::QUEUE;
@@ -43,29 +55,31 @@ pub use unique_ids::UNIQUE_IDS;
 pub use values::Values;
 
 use crate::{Options, Rng, Value};
+use behaviour::{Api, Outcome, Probe, Returns, Route, Step, Turn, Variant, Workflow};
 
 /// The client APIs that several systems share.
-pub const APIS: &[&Profile] = &[
-    &KEY_VALUE,
-    &SET,
-    &COUNTER,
-    &QUEUE,
-    &queue::POP_QUEUE,
-    &LOCK,
-    &BANK,
-    &CONSENSUS,
-    &FENCED_LOCK,
-    &LOG,
-    &TRANSACTIONS,
-    &REGISTER_TRANSACTIONS,
-    &UNIQUE_IDS,
-    &ECHO,
-    &BROADCAST,
-    &GROW_SET,
-    &GROW_COUNTER,
-    &UP_DOWN_COUNTER,
-    &KAFKA,
-];
+pub const APIS: &[&Profile] = &{
+    const COUNT: usize = profiles(&mut []);
+    let mut all = [&KEY_VALUE; COUNT];
+    profiles(&mut all);
+    all
+};
+
+/// Fills a list with the profiles of all files, as far as it has room. Returns their number.
+const fn profiles(all: &mut [&'static Profile]) -> usize {
+    let (mut files, mut count) = (FILES, 0);
+    while let [file, later @ ..] = files {
+        let mut apis = *file;
+        while let [api, rest @ ..] = apis {
+            if count < all.len() {
+                all[count] = &api.profile;
+            }
+            (apis, count) = (rest, count + 1);
+        }
+        files = later;
+    }
+    count
+}
 
 /// What clients do to a target. A workload can change all of it.
 #[derive(Clone, Copy, Debug)]

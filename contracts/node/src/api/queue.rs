@@ -1,7 +1,8 @@
 //! `queue`: work queues, one per key, whose consumers acknowledge what they have done.
 
-use super::{Operation, Profile};
-use crate::Value;
+use super::{Api, Operation, Outcome, Profile, Returns, Route, Step, Turn, Variant, Workflow};
+use crate::{Nanos, NodeId, Op, Value};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Work queues, one per key. At the end of a run they are emptied.
 pub const QUEUE: Profile = Profile {
@@ -24,5 +25,173 @@ pub const QUEUE: Profile = Profile {
 };
 
 /// Queues without acknowledgements: `dequeue` removes its message.
-pub(super) const POP_QUEUE: Profile =
+const POP_QUEUE: Profile =
     Profile { name: "pop-queue", operations: QUEUE.operations.split_at(2).0, ..QUEUE };
+
+pub(super) const APIS: &[Api] = &[API, Api { profile: POP_QUEUE, ..API }];
+
+const API: Api = Api {
+    workflow: Some(Consumers::start),
+    variant: Some(Variant { planned: "abandon", sent: "dequeue", needs: "ack" }),
+    handle: Some(("dequeue", "ack")),
+    ..Api::new(
+        QUEUE,
+        &[
+            ("enqueue", Returns::Nothing),
+            ("dequeue", Returns::Message),
+            ("ack", Returns::Returned),
+            ("abandon", Returns::Nothing),
+        ],
+    )
+};
+
+/// How often empty queues are polled for missing messages.
+const POLL: Nanos = Nanos::from_millis(200);
+/// How often the drain waits anew for a message that it failed to acknowledge.
+const REDELIVERIES: u32 = 3;
+
+/// Consumers acknowledge the message that they received, and the last one drains all queues.
+#[derive(Default)]
+struct Consumers {
+    acknowledges: bool,
+    /// Messages that were accepted and not finished. A consumer may finish one before its producer has a response.
+    owed: BTreeSet<Value>,
+    finished: BTreeSet<Value>,
+    busy: BTreeMap<usize, Task>,
+    /// Clients that may hold a message that they will not finish.
+    holders: BTreeSet<usize>,
+    drain: Option<Drain>,
+}
+
+enum Task {
+    Producing(Value),
+    Taking { key: Value, abandons: bool },
+    Acknowledging(Value),
+}
+
+/// Rounds of one `dequeue` for each key, at one node after the other.
+struct Drain {
+    round: Round,
+    /// When a message last arrived.
+    progress: Nanos,
+    redeliveries: u32,
+}
+
+struct Round {
+    node: NodeId,
+    next_key: usize,
+    /// When it began, and how many messages were owed then.
+    began: (Nanos, usize),
+    is_empty: bool,
+}
+
+impl Round {
+    fn at(node: NodeId) -> Round {
+        Round { node, next_key: 0, began: Default::default(), is_empty: true }
+    }
+}
+
+impl Consumers {
+    fn start(can: &dyn Fn(&str) -> bool) -> Option<Box<dyn Workflow>> {
+        let consumers = Consumers { acknowledges: can("ack"), ..Consumers::default() };
+        can("dequeue").then(|| Box::new(consumers) as _)
+    }
+
+    fn take(&mut self, client: usize, key: &Value, abandons: bool, route: Route) -> Step {
+        self.busy.insert(client, Task::Taking { key: key.clone(), abandons });
+        Step::Send(Op { f: "dequeue".to_owned(), key: key.clone(), value: Value::Nil }, route)
+    }
+
+    fn finish(&mut self, message: Value) {
+        self.owed.remove(&message);
+        self.finished.insert(message);
+    }
+
+    /// A queue keeps a message for its consumer as long as that is connected.
+    fn give_back(&mut self, turn: &mut Turn<'_>) -> bool {
+        let holds = self.holders.remove(&turn.client) && self.acknowledges;
+        turn.disconnects |= holds;
+        holds
+    }
+
+    /// Ends when all queues are empty and nothing is owed, or when no message arrived for the time to recover.
+    fn continue_drain(&mut self, turn: &mut Turn<'_>, mut drain: Drain) -> Step {
+        let round = &mut drain.round;
+        if round.next_key == 0 {
+            round.began = (turn.now, self.owed.len());
+        }
+        if let Some(key) = turn.keys.get(round.next_key) {
+            round.next_key += 1;
+            let step = self.take(turn.client, key, false, Route::Prefer(round.node));
+            self.drain = Some(drain);
+            return step;
+        }
+        let Round { node, began: (began, owed), is_empty, .. } = drain.round;
+        let awaits_redelivery = self.give_back(turn) && drain.redeliveries < REDELIVERIES;
+        drain.redeliveries += u32::from(awaits_redelivery);
+        if awaits_redelivery || self.owed.len() < owed {
+            drain.progress = turn.now;
+        }
+        if (is_empty && self.owed.is_empty()) || began >= drain.progress + turn.recovery {
+            return Step::Done;
+        }
+        self.drain = Some(Drain { round: Round::at(NodeId(node.0 % turn.nodes + 1)), ..drain });
+        Step::Wait(if is_empty { POLL } else { Nanos::ZERO })
+    }
+}
+
+impl Workflow for Consumers {
+    fn begin(&mut self, turn: &mut Turn<'_>, op: &Op) -> Step {
+        match op.f.as_str() {
+            "dequeue" => return self.take(turn.client, &op.key, false, Route::AsPlanned),
+            "abandon" => return self.take(turn.client, &op.key, true, Route::AsPlanned),
+            "enqueue" => drop(self.busy.insert(turn.client, Task::Producing(op.value.clone()))),
+            _ => {}
+        }
+        Step::Send(op.clone(), Route::AsPlanned)
+    }
+
+    fn resume(&mut self, turn: &mut Turn<'_>, outcome: Outcome<'_>) -> Step {
+        match (self.busy.remove(&turn.client), outcome) {
+            (Some(Task::Producing(message)), Outcome::Ok { .. })
+                if !self.finished.contains(&message) =>
+            {
+                self.owed.insert(message);
+            }
+            (Some(Task::Taking { .. }), Outcome::Ok { value: Value::Nil, .. }) => {}
+            (Some(Task::Taking { key, abandons: false }), Outcome::Ok { value, node }) => {
+                self.drain.iter_mut().for_each(|drain| drain.round.is_empty = false);
+                if self.acknowledges {
+                    self.busy.insert(turn.client, Task::Acknowledging(value.clone()));
+                    return Step::Send(
+                        Op { f: "ack".to_owned(), key, value: value.clone() },
+                        Route::Only(node),
+                    );
+                }
+                self.finish(value.clone());
+            }
+            (Some(Task::Acknowledging(message)), Outcome::Ok { .. } | Outcome::Unknown) => {
+                self.finish(message);
+            }
+            (Some(Task::Taking { .. }), Outcome::Ok { .. } | Outcome::Unknown)
+            | (Some(Task::Acknowledging(_)), _) => _ = self.holders.insert(turn.client),
+            _ => {}
+        }
+        // The start of a new client must not count against the time to recover.
+        if !turn.is_healed {
+            self.give_back(turn);
+        }
+        self.drain.take().map_or(Step::Done, |drain| self.continue_drain(turn, drain))
+    }
+
+    fn drains(&self) -> bool {
+        true
+    }
+
+    fn drain(&mut self, turn: &mut Turn<'_>) -> Step {
+        self.continue_drain(
+            turn,
+            Drain { round: Round::at(NodeId(1)), progress: turn.now, redeliveries: 0 },
+        )
+    }
+}

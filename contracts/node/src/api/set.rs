@@ -1,6 +1,6 @@
 //! `set`: sets, one per key, such as shopping carts.
 
-use super::{Operation, Profile};
+use super::{Api, Operation, Probe, Profile, Returns};
 use crate::Value;
 
 /// Sets, one per key. Each element is added once.
@@ -22,3 +22,12 @@ pub const SET: Profile = Profile {
     checks: &["linearizable", "no-crash", "recovery"],
     spare: None,
 };
+
+pub(super) const APIS: &[Api] = &[Api {
+    handle: Some(("add", "remove")),
+    probe: Some(Probe { undo: Some("remove"), ..Probe::writing("add") }),
+    ..Api::new(
+        SET,
+        &[("add", Returns::Nothing), ("remove", Returns::Removed), ("read", Returns::Texts)],
+    )
+}];

@@ -1,6 +1,6 @@
 //! `txn`: transactions over several keys, each of which holds a list.
 
-use super::{Operation, Profile};
+use super::{Api, Operation, Profile, Returns};
 use crate::{Rng, Value, Values};
 
 /// Transactions over several keys. Each step is `["r", key, nil]`, which reads a list, or
@@ -58,3 +58,8 @@ fn draw(values: &mut Values, rng: &mut Rng, write: &str) -> Value {
     };
     Value::List((0..count).map(step).collect())
 }
+
+pub(super) const APIS: &[Api] = &[
+    Api::new(TRANSACTIONS, &[("txn", Returns::Verbatim), ("get", Returns::Anything)]),
+    Api::new(REGISTER_TRANSACTIONS, &[("rw-txn", Returns::Verbatim), ("get", Returns::Anything)]),
+];

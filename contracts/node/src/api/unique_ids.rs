@@ -1,6 +1,6 @@
 //! `unique-ids`: a generator of ids.
 
-use super::{Operation, Profile};
+use super::{Api, Operation, Profile, Returns};
 
 /// A generator of ids, at any node, that never returns one twice.
 pub const UNIQUE_IDS: Profile = Profile {
@@ -12,3 +12,6 @@ pub const UNIQUE_IDS: Profile = Profile {
     checks: &["linearizable", "no-crash", "recovery"],
     spare: None,
 };
+
+pub(super) const APIS: &[Api] =
+    &[Api { creating: &["generate"], ..Api::new(UNIQUE_IDS, &[("generate", Returns::Text)]) }];

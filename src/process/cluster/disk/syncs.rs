@@ -1,7 +1,7 @@
 //! Answers the intercepted syncs of a node: late on a slow disk, and with EIO on a broken one. What the node has
 //! written is still there after such an error, unlike on a volume.
 
-use super::{Disk, State};
+use super::state::{Shared, State};
 use crate::process::syncs::{Interrupted, Subject};
 use crate::process::{Sync, Syncs};
 use chaos::faults::disk::DiskTrouble;
@@ -17,7 +17,7 @@ const REACTION: Duration = Duration::from_secs(1);
 
 /// The syncs of one process and its children.
 struct Answers {
-    disk: Arc<Disk>,
+    disk: Shared,
     syncs: Syncs,
     /// Those that are being delayed, by thread.
     held: Mutex<BTreeMap<u32, Sync>>,
@@ -30,22 +30,20 @@ struct Release {
     fault: usize,
 }
 
-impl Disk {
-    /// Answers the syncs of a process until it has exited.
-    pub(in crate::process::execute) fn serve(self: Arc<Disk>, syncs: Syncs) -> io::Result<()> {
-        let receiver = Arc::new(Answers { disk: self, syncs, held: Mutex::default() });
-        let (releaser, (later, due)) = (receiver.clone(), channel());
-        Builder::new().name("chaos-disk".to_owned()).spawn(move || receiver.receive(&later))?;
-        Builder::new().name("chaos-slow-disk".to_owned()).spawn(move || releaser.release(due))?;
-        Ok(())
-    }
+/// Threads of their own answer, so that no sync waits for the rest of the tester.
+pub(super) fn serve(disk: Shared, syncs: Syncs) -> io::Result<()> {
+    let receiver = Arc::new(Answers { disk, syncs, held: Mutex::default() });
+    let (releaser, (later, due)) = (receiver.clone(), channel());
+    Builder::new().name("chaos-disk".to_owned()).spawn(move || receiver.receive(&later))?;
+    Builder::new().name("chaos-slow-disk".to_owned()).spawn(move || releaser.release(due))?;
+    Ok(())
 }
 
 impl Answers {
     fn receive(&self, later: &Sender<Release>) {
         self.syncs.receive_promptly();
         while let Some(next) = self.syncs.next() {
-            let mut state = self.disk.state();
+            let mut state = self.disk.lock();
             match next {
                 Ok(sync) => self.answer(sync, &mut state, later),
                 Err(Interrupted) => state.interruptible_until = Some(Instant::now() + REACTION),
@@ -80,7 +78,7 @@ impl Answers {
         for Release { at, thread, fault } in due {
             sleep(at.saturating_duration_since(Instant::now()));
             let sync = self.held().remove(&thread);
-            let mut state = self.disk.state();
+            let mut state = self.disk.lock();
             if sync.is_some_and(|sync| self.syncs.allow(sync)) {
                 state.harm.entry(fault).or_default().syncs += 1;
                 if self.held().is_empty() {

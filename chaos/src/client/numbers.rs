@@ -5,7 +5,7 @@
 //! for that of the next request.
 
 use super::Session;
-use crate::plan::Plan;
+use crate::plan::{Plan, Timeouts};
 use chaos_checker::{Event, EventType};
 use chaos_node::Rng;
 
@@ -43,34 +43,36 @@ impl Clients {
     }
 }
 
-/// A client with its present session.
-#[derive(Debug)]
-pub struct Seat {
-    pub client: u64,
-    pub session: Session,
-    number: u64,
+/// What all sessions of a cluster have in common.
+#[derive(Clone, Copy, Debug)]
+pub struct Sessions {
+    seed: u64,
+    /// How many nodes clients talk to.
+    pub nodes: u16,
+    clients: Clients,
+    pub timeouts: Timeouts,
 }
 
-impl Seat {
-    pub fn new(plan: &Plan, client: u64) -> Seat {
-        Seat { client, session: session(plan, client), number: client }
+impl Sessions {
+    pub fn of(plan: &Plan) -> Sessions {
+        Sessions {
+            seed: plan.seed,
+            nodes: plan.serving(),
+            clients: Clients::of(plan),
+            timeouts: plan.timeouts,
+        }
     }
 
-    /// The number of its session.
-    pub fn number(&self) -> u64 {
-        self.number
+    /// The first session of a client has the client's number.
+    pub fn open(&self, number: u64) -> Session {
+        let rng = Rng::stream(self.seed, &format!("client {number}"));
+        Session::new(number, self.nodes, self.timeouts, rng)
     }
 
-    /// The outcome of its last operation is unknown.
-    pub fn renew(&mut self, plan: &Plan) {
-        self.number += Clients::of(plan).count();
-        self.session = session(plan, self.number);
+    /// Replaces a session whose last operation has an unknown outcome.
+    pub fn renew(&self, session: &mut Session) {
+        *session = self.open(session.id() + self.clients.count());
     }
-}
-
-fn session(plan: &Plan, number: u64) -> Session {
-    let rng = Rng::stream(plan.seed, &format!("client {number}"));
-    Session::new(number, plan.serving(), plan.timeouts, rng)
 }
 
 /// The numbers of the sessions in which events of clients happened. `count` is the number of clients.
@@ -92,7 +94,7 @@ pub fn sessions(events: &[Event], count: u64) -> impl Iterator<Item = u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Clients, Seat, sessions};
+    use super::{Clients, Sessions, sessions};
     use crate::testing::plan;
     use chaos_checker::{Event, EventType, Nanos, Value};
 
@@ -122,10 +124,9 @@ mod tests {
     fn no_two_sessions_have_one_number() {
         let plan = plan();
         let clients = Clients::of(&plan);
-        let mut seat = Seat::new(&plan, clients.reader());
-        seat.renew(&plan);
-        assert_eq!(seat.client, clients.reader());
-        assert_eq!(seat.number(), clients.reader() + clients.count());
+        let mut session = Sessions::of(&plan).open(clients.reader());
+        Sessions::of(&plan).renew(&mut session);
+        assert_eq!(session.id(), clients.reader() + clients.count());
         assert!(clients.of_script(0) >= clients.count() || plan.submitted() > 0);
     }
 }

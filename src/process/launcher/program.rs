@@ -20,13 +20,13 @@ use tokio::net::unix::pipe;
 const LONGEST_LINE: u64 = 16 << 20;
 
 /// A program that does not answer for so long is replaced by a new one.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The same for its first answer.
 const START: Duration = Duration::from_secs(10);
 
 /// A running client program. Dropping it kills it.
-pub(super) struct ClientProgram {
+pub struct ClientProgram {
     process: NodeProcess,
     requests: pipe::Sender,
     answers: BufReader<pipe::Receiver>,
@@ -59,8 +59,8 @@ impl ClientProgram {
     /// Whether it still waits for an earlier request, for example because a node is paused and the
     /// program has no timeout.
     pub(super) fn hangs(&self) -> bool {
-        let patience = if self.has_answered { PATIENCE } else { START };
-        self.busy.is_some_and(|since| since.elapsed() > patience)
+        let timeout = if self.has_answered { TIMEOUT } else { START };
+        self.busy.is_some_and(|since| since.elapsed() > timeout)
     }
 
     /// What to say if an answer does not come.
@@ -125,7 +125,7 @@ impl ClientProgram {
     }
 
     /// The last line of its standard error.
-    pub(super) fn last_error(&self) -> Option<String> {
+    pub(in crate::process) fn last_error(&self) -> Option<String> {
         String::from_utf8_lossy(&self.process.stderr()).trim_end().lines().last().map(str::to_owned)
     }
 }

@@ -1,0 +1,114 @@
+//! Boots a cluster: starts its nodes, and waits until they serve or says why they do not.
+
+use super::disk::Disk;
+use super::node::Node;
+use super::probe::{Prober, Served};
+use super::state::Cluster;
+use super::transport::Transport;
+use crate::process::launcher::{Site, Symptoms};
+use crate::process::sockets::listeners;
+use chaos::crash_reports::{Report, STILL_RUNNING};
+use chaos_node::{Nanos, NodeId};
+use tokio::time::sleep;
+
+/// A longer wait for a CPU may be why a cluster was late.
+const LONG_WAIT: Nanos = Nanos::from_millis(500);
+
+/// None if the cluster does not serve and that is its own failure. The error says why nothing can be tested.
+pub(super) async fn boot(cluster: &mut Cluster) -> Result<Option<Served>, String> {
+    let (site, launcher) = (cluster.site.clone(), cluster.launcher.clone());
+    cluster
+        .start_surroundings()
+        .map_err(|error| format!("cannot prepare the surroundings of the nodes: {error}"))?;
+    let limits = cluster.world.limits(launcher.software().habits().storage);
+    let disks = Disk::all(&site, limits)
+        .map_err(|error| format!("cannot make the disks of nodes: {error}"))?;
+    cluster.nodes.iter_mut().zip(disks).for_each(|(node, disk)| node.disk = disk);
+    for group in launcher.groups(&site.spec) {
+        start(cluster, &group.nodes, group.announces).await?;
+    }
+    let mut transport = Transport::new(&site, &launcher);
+    let probe = Prober::new(&mut transport, site.spec.sessions, Nanos::ZERO).serves();
+    let probed = cluster
+        .until(probe, |cluster| cluster.nodes.iter().any(|node| node.crashed.is_some()))
+        .await?;
+    transport.malformed.take().into_iter().for_each(|reason| cluster.inconclusive(reason));
+    let served = match probed {
+        Some(Ok(served)) => served,
+        failed => {
+            return not_serving(cluster, &failed.and_then(Result::err).unwrap_or_default())
+                .map_or(Ok(None), Err);
+        }
+    };
+    for node in &cluster.nodes {
+        let settled = node.disk.settle(site.spec.seed, node.leaders().first().copied());
+        settled.map_err(|error| format!("cannot sync the disks of nodes: {error}"))?;
+    }
+    Ok(Some(served))
+}
+
+/// Starts nodes and waits until they are ready.
+async fn start(cluster: &mut Cluster, nodes: &[NodeId], announces: bool) -> Result<(), String> {
+    for &node in nodes {
+        let delay = cluster.start(node)?;
+        if delay > Nanos::ZERO {
+            cluster.until(sleep(delay.into()), |_| false).await?;
+        }
+    }
+    nodes.iter().for_each(|node| cluster.node(*node).ready |= !announces);
+    let late = |cluster: &Cluster| {
+        nodes.iter().copied().find(|id| !cluster.nodes[usize::from(id.0) - 1].ready)
+    };
+    let exited_early = |node: &Node| !node.ready && node.crashed.is_some();
+    let time = cluster.launcher.software().habits().boot_timeout.saturating_sub(cluster.now());
+    let is_decided =
+        |cluster: &Cluster| late(cluster).is_none() || cluster.nodes.iter().any(exited_early);
+    cluster.until(sleep(time.into()), is_decided).await?;
+    let early = cluster.nodes.iter().find(|node| exited_early(node));
+    if let Some((node, crash)) = early.and_then(|node| Some((node.id, node.crashed.clone()?))) {
+        // Nothing was tested, so this is no crash. Nor is the exit of other nodes, which may follow.
+        cluster.end_nodes();
+        let words = crash.telling_line().unwrap_or("it printed nothing");
+        return Err(format!("{node} ended before it was ready ({}): {words}", crash.status));
+    }
+    let (site, launcher) = (cluster.site.clone(), cluster.launcher.clone());
+    late(cluster).map_or(Ok(()), |node| Err(launcher.not_ready(&symptoms(cluster, &site, node))))
+}
+
+fn not_serving(cluster: &mut Cluster, why: &str) -> Option<String> {
+    let (site, launcher) = (cluster.site.clone(), cluster.launcher.clone());
+    let reason = launcher.not_serving(why, &symptoms(cluster, &site, NodeId(1)))?;
+    let ends = site.spec.node_ids().zip(cluster.end_nodes());
+    let mut crashes =
+        ends.filter_map(|(node, end)| Some((node, end.record.crashed?, end.record.stderr)));
+    Some(match crashes.next() {
+        Some((node, crash, _)) if crash.status == STILL_RUNNING => {
+            let report = Report::all(&crash.last_words).next().map(|report| report.headline());
+            format!("{node} crashed before the cluster served: {}", report.unwrap_or_default())
+        }
+        Some((node, _, log)) => {
+            format!("{node} ended before the cluster served{}", log_end(log.trim_end()))
+        }
+        None => reason,
+    })
+}
+
+fn symptoms<'a>(cluster: &mut Cluster, site: &'a Site, id: NodeId) -> Symptoms<'a> {
+    cluster.measure();
+    let is_overloaded = cluster.lag > LONG_WAIT;
+    let node = cluster.node(id);
+    let listens_on = node.leaders().first().map(|pid| listeners(*pid)).unwrap_or_default();
+    Symptoms { place: site.place(id), log: log_end(&node.last_words()), listens_on, is_overloaded }
+}
+
+/// The end of a node's log, for a sentence about the node: the last line that names an error, if it
+/// is near the end.
+fn log_end(last_words: &str) -> String {
+    const NEAR: usize = 40;
+    let mut lines = last_words.lines().rev().take(NEAR);
+    let error = lines.find(|line| ["rror: ", "xception: "].iter().any(|word| line.contains(word)));
+    match error.or(last_words.lines().last()) {
+        Some(line) => format!("; its log ends: {line}"),
+        None => "; it printed nothing".to_owned(),
+    }
+}

@@ -1,0 +1,211 @@
+//! The disk of a node, and its faults.
+//!
+//! In an exact run a node's folder is a [`Volume`], whose file states the fault model. Other files, and all files
+//! in real time, only have slow and failing syncs: see [`syncs`].
+//!
+//! Most programs exit when a sync fails. That is no crash: such a node starts again when the disk works.
+
+mod power;
+mod state;
+mod syncs;
+
+pub(super) use power::describe_power_cut;
+
+use crate::process::launcher::{Site, Start};
+use crate::process::volumes::Settings;
+use crate::process::{Syncs, Volume, share_mounts};
+use chaos::faults::disk::DiskTrouble::{self, BitFlip, Broken, Full, Slow};
+use chaos::faults::{Limits, Trouble};
+use chaos::plan::ClusterSpec;
+use chaos::world::troubles::Harm;
+use chaos_node::{Nanos, NodeId, Observation, Rng};
+use chaos_system::Place;
+use power::Cuts;
+use state::{Shared, State};
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+
+/// Whether the tester has to decide about the syncs of nodes.
+pub(super) fn intercepts_syncs(spec: &ClusterSpec) -> bool {
+    spec.supports.iter().copied().any(affects_syncs)
+}
+
+pub(super) fn affects_syncs(trouble: Trouble) -> bool {
+    matches!(trouble, Trouble::Disk(Slow { .. } | Broken))
+}
+
+#[derive(Default)]
+pub(super) struct Disk {
+    faults: Shared,
+    /// Its files, if it may lose power or fill up.
+    volume: Option<Volume>,
+    pub(super) cuts: Cuts,
+}
+
+impl Disk {
+    /// The disks of a cluster. They are volumes if a fault needs that and the world allows it.
+    pub(super) fn all(site: &Site, limits: Limits) -> io::Result<Vec<Disk>> {
+        let needs_one = |trouble: &Trouble| matches!(trouble, Trouble::PowerCut | Trouble::Disk(_));
+        let has_volumes =
+            limits(Trouble::Disk(Full)).is_none() && site.spec.supports.iter().any(needs_one);
+        if has_volumes {
+            share_mounts(site.arena.files())?;
+        }
+        let disk = |node| {
+            let folder = site.arena.data_dir(node);
+            let volume = has_volumes.then(|| Volume::create(&folder)).transpose()?;
+            let (faults, shared) = (Shared::default(), site.place(node).drive.canonicalize().ok());
+            *faults.lock() = State {
+                device: volume.as_ref().map(Volume::device),
+                folder,
+                shared,
+                ..State::default()
+            };
+            Ok(Disk { faults, volume, cuts: Cuts::default() })
+        };
+        site.spec.node_ids().map(disk).collect()
+    }
+
+    /// The cluster serves. Its files are on the disks, as if it had been set up long ago, so a power cut loses only
+    /// what the run wrote.
+    pub(super) fn settle(&self, seed: u64, process: Option<i32>) -> io::Result<()> {
+        let Some(volume) = &self.volume else { return Ok(()) };
+        volume.sync()?;
+        // A node that has exited is reported as a crash.
+        let _ = process.map(|process| volume.watch(process));
+        let mut state = self.faults.lock();
+        // From 0.1 to 1.6 ms, as on an SSD. If it took no time, no power cut would fall into an fsync.
+        state.flush = Nanos(100_000 << Rng::stream(seed, "flush").below(5));
+        state.configure();
+        Ok(())
+    }
+
+    /// The fault to blame if the interception of a sync ends the node before any was injected.
+    pub(super) fn expect(&self, fault: usize) {
+        self.faults.lock().latest = Some(fault);
+    }
+
+    /// A node is about to start: its disk has power, and may flip a bit. Returns a note if files are gone.
+    pub(super) fn power_on(&mut self, seed: u64, start: Start) -> io::Result<Option<Observation>> {
+        let mut state = self.faults.lock();
+        state.interruptible_until = None;
+        let Some(volume) = &mut self.volume else { return Ok(None) };
+        let lost = volume.start(state.troubles.full_disk().is_some())?;
+        state.configure();
+        if let Some((fault, BitFlip)) = state.troubles.disk() {
+            let flipped = flip_a_bit(
+                &state.folder,
+                Rng::stream(seed, &format!("bit {} {}", start.node, start.number)),
+            )?;
+            state.harm.entry(fault).or_default().bits += u64::from(flipped);
+        }
+        Ok(self.cuts.note_lost_entries(lost))
+    }
+
+    pub(super) fn has_volume(&self) -> bool {
+        self.volume.is_some()
+    }
+
+    pub(super) fn cut_power(&mut self, node: NodeId, fault: usize, seed: u64) -> io::Result<()> {
+        let Some(volume) = &mut self.volume else { return Ok(()) };
+        // Until the next start the tester does not wait for the disk.
+        volume.device().configure(Settings::default())?;
+        self.cuts
+            .losses
+            .push((fault, volume.cut_power(Rng::stream(seed, &format!("power {node}")))?));
+        Ok(())
+    }
+
+    /// Looks for state of the node that power cuts cannot reach.
+    pub(super) fn find_unreached(&mut self, place: &Place) {
+        let outside = self
+            .volume
+            .iter()
+            .flat_map(|it| it.take_outside().expect("a device always lists them"));
+        self.cuts.find_unreached(outside, place);
+    }
+
+    /// Answers the syncs of a process until it has exited.
+    pub(super) fn serve(&self, syncs: Syncs) -> io::Result<()> {
+        syncs::serve(self.faults.clone(), syncs)
+    }
+
+    pub(super) fn inject(&self, fault: usize, trouble: DiskTrouble) {
+        self.faults.lock().add(fault, trouble);
+        // A disk that cannot be filled has no effect, and the fault's record says so.
+        let filled = trouble == Full && self.volume.as_ref().is_some_and(|it| it.fill().is_ok());
+        self.faults.lock().harm.entry(fault).or_default().filled += u64::from(filled);
+    }
+
+    pub(super) fn lift(&self, fault: usize) {
+        let has_room = self.faults.lock().lift(fault);
+        let _ = self.volume.as_ref().filter(|_| has_room).map(Volume::free);
+    }
+
+    pub(super) fn works(&self) -> bool {
+        self.faults.lock().troubles.is_empty()
+    }
+
+    /// The disk fault that made the node exit, if the disk is full or failed a moment ago.
+    pub(super) fn culprit(&self) -> Option<usize> {
+        self.faults.lock().culprit()
+    }
+
+    pub(super) fn add_harm(&self, to: &mut BTreeMap<usize, Harm>) {
+        for (fault, own) in &self.faults.lock().harm {
+            let all = to.entry(*fault).or_default();
+            all.syncs += own.syncs;
+            all.failed += own.failed;
+            all.filled += own.filled;
+            all.bits += own.bits;
+        }
+    }
+
+    /// Deletes the files of a node that is down. Its folder stays, because it may be a volume.
+    pub(super) fn wipe(&self) -> io::Result<()> {
+        let folder = self.faults.lock().folder.clone();
+        for entry in fs::read_dir(folder)? {
+            let entry = entry?;
+            match entry.file_type()?.is_dir() {
+                true => fs::remove_dir_all(entry.path())?,
+                false => fs::remove_file(entry.path())?,
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Changes one bit in one of the files below a folder. False if all are empty. Databases reserve room that they
+/// fill later, so it looks for a place with data.
+fn flip_a_bit(folder: &Path, mut draws: Rng) -> io::Result<bool> {
+    const TRIES: u32 = 10_000;
+    let (mut folders, mut files) = (vec![folder.to_owned()], Vec::new());
+    while let Some(folder) = folders.pop() {
+        for entry in fs::read_dir(folder)? {
+            let entry = entry?;
+            match entry.file_type()? {
+                kind if kind.is_dir() => folders.push(entry.path()),
+                kind if kind.is_file() && entry.metadata()?.len() > 0 => files.push(entry.path()),
+                _ => {}
+            }
+        }
+    }
+    files.sort();
+    let Some(path) = draws.pick(&files) else { return Ok(false) };
+    let file = File::options().read(true).write(true).open(path)?;
+    let size = file.metadata()?.len();
+    let (mut at, mut byte) = (0, [0]);
+    for _ in 0..TRIES {
+        at = draws.below(size);
+        file.read_exact_at(&mut byte, at)?;
+        if byte != [0] {
+            break;
+        }
+    }
+    byte[0] ^= 1 << draws.below(8);
+    file.write_all_at(&byte, at)?;
+    Ok(true)
+}

@@ -1,0 +1,113 @@
+//! The faults of one disk. The threads that answer its syncs share them with the cluster's loop.
+
+use crate::process::volumes::{Device, Settings, Status};
+use chaos::faults::Trouble;
+use chaos::faults::disk::DiskTrouble;
+use chaos::world::troubles::{Harm, Troubles};
+use chaos_node::Nanos;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+#[derive(Clone, Default)]
+pub(super) struct Shared(Arc<Mutex<State>>);
+
+impl Shared {
+    pub(super) fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[derive(Default)]
+pub(super) struct State {
+    pub(super) troubles: Troubles,
+    pub(super) harm: BTreeMap<usize, Harm>,
+    /// When the disk last failed since the node's last start, and the fault that did it.
+    pub(super) refused: Option<(usize, Instant)>,
+    /// If the node exits before then, a sync may have returned EINTR because the tester intercepted it.
+    pub(super) interruptible_until: Option<Instant>,
+    /// The last fault that was injected into syncs, or else the plan's first.
+    pub(super) latest: Option<usize>,
+    /// The last fault that broke the device.
+    pub(super) broken_by: Option<usize>,
+    /// The node's folder.
+    pub(super) folder: PathBuf,
+    /// The folder that all nodes share, which is on no node's disk.
+    pub(super) shared: Option<PathBuf>,
+    /// That of its volume.
+    pub(super) device: Option<Arc<Device>>,
+    /// The time that the device takes for a flush.
+    pub(super) flush: Nanos,
+    /// What the device has done that is part of `harm`.
+    pub(super) counted: Status,
+}
+
+impl State {
+    pub(super) fn culprit(&self) -> Option<usize> {
+        // PostgreSQL waits five seconds for its processes before it ends.
+        const SOON: Duration = Duration::from_secs(10);
+        let refused = self.refused.filter(|(_, when)| when.elapsed() < SOON);
+        let failed = self.status().error_age.is_some_and(|age| age < SOON);
+        let interrupted = self.interruptible_until.is_some_and(|end| Instant::now() < end);
+        (self.troubles.full_disk())
+            .or(refused.map(|(fault, _)| fault))
+            .or(self.broken_by.filter(|_| failed))
+            .or(self.latest.filter(|_| interrupted))
+    }
+
+    /// Injects a fault.
+    pub(super) fn add(&mut self, fault: usize, trouble: DiskTrouble) {
+        self.count();
+        self.troubles.add(fault, Trouble::Disk(trouble));
+        self.configure();
+    }
+
+    /// Makes the device behave as the present fault says.
+    pub(super) fn configure(&mut self) {
+        let mut settings = Settings { flush: self.flush, ..Settings::default() };
+        match self.troubles.disk() {
+            Some((fault, DiskTrouble::Slow { sync })) => {
+                settings.fsync = sync;
+                self.latest = Some(fault);
+            }
+            Some((fault, DiskTrouble::Broken)) => {
+                settings.is_broken = true;
+                (self.latest, self.broken_by) = (Some(fault), Some(fault));
+            }
+            Some((_, DiskTrouble::Full | DiskTrouble::BitFlip)) | None => {}
+        }
+        if let Some(device) = &self.device {
+            device.configure(settings).expect("a device takes any settings");
+        }
+    }
+
+    /// Adds what the device has done to the harm of the present fault.
+    fn count(&mut self) {
+        let (before, now) = (self.counted, self.status());
+        if let Some((fault, _)) = self.troubles.disk() {
+            let harm = self.harm.entry(fault).or_default();
+            harm.syncs += now.delayed - before.delayed;
+            harm.failed += now.failed - before.failed;
+        }
+        self.counted = now;
+    }
+
+    fn status(&self) -> Status {
+        let status = self.device.as_ref().map(|device| device.status());
+        status.transpose().expect("a device always has a status").unwrap_or_default()
+    }
+
+    /// Ends a fault. True if the disk was full, and is no longer.
+    pub(super) fn lift(&mut self, fault: usize) -> bool {
+        let filled = self.troubles.full_disk() == Some(fault);
+        if filled {
+            // A program that found no room needs a moment to end.
+            self.refused = Some((fault, Instant::now()));
+        }
+        self.count();
+        self.troubles.lift(fault);
+        self.configure();
+        filled && self.troubles.full_disk().is_none()
+    }
+}

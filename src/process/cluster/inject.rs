@@ -1,0 +1,172 @@
+//! Executes the orders of faults on real processes, and records their effects.
+
+use super::disk::describe_power_cut;
+use super::node::Hold;
+use super::state::{Cluster, News, TICK, Timer};
+use crate::process::Signalled;
+use crate::process::sockets::abort_on_exit;
+use chaos::faults::clock::Skew;
+use chaos::faults::{Fault, Order, Outage, Trouble, outage};
+use chaos::network::Endpoint;
+use chaos::plan::Plan;
+use chaos::world::Storage;
+use chaos::world::troubles::with_effects;
+use chaos_node::{Nanos, NodeId};
+use chaos_property::FaultRecord;
+use std::io;
+
+/// The shortest time after which a strobing clock changes its rate.
+const SHORTEST_TURN: Nanos = Nanos::from_millis(2);
+
+/// `decided` is when the driver gave the order.
+pub(super) fn inject(
+    cluster: &mut Cluster,
+    plan: &Plan,
+    order: Order,
+    decided: Nanos,
+) -> Result<(), String> {
+    let site = cluster.site.clone();
+    match order {
+        Order::Kill(node) => kill(cluster, node, decided),
+        Order::CutPower { fault, node } => {
+            // The fault's own seed stays when other faults are shrunk away.
+            let cut = cut_power(cluster, node, fault, plan.faults[fault].draw);
+            cut.map_err(|error| format!("cannot cut the power of {node}: {error}"))?;
+            kill(cluster, node, decided);
+        }
+        Order::Wipe(node) => {
+            cluster.node(node).is_new = true;
+            cluster
+                .node(node)
+                .disk
+                .wipe()
+                .map_err(|error| format!("cannot wipe {node}: {error}"))?;
+        }
+        Order::Upgrade(node) => cluster.node(node).is_upgraded = true,
+        Order::Pause(node) => {
+            let missed = cluster.node(node).hold(Hold::Pause) == Signalled::Dead;
+            cluster.misses.extend(missed.then_some((decided, node)));
+        }
+        Order::Resume(node) => cluster.node(node).release(Hold::Pause),
+        // A node that crashed is left as it is: its crash is the finding.
+        Order::Start(node) if cluster.node(node).crashed.is_some() => {}
+        Order::Start(node) => _ = cluster.start(node)?,
+        Order::Cut { fault, from, to } => {
+            site.arena
+                .with_links(|links, _| links.cut(fault, Endpoint::of(from), Endpoint::of(to)));
+        }
+        Order::Degrade { fault, from, to, params } => {
+            site.arena.with_links(|links, _| {
+                links.degrade(fault, Endpoint::of(from), Endpoint::of(to), params);
+            });
+        }
+        Order::Trouble { fault, node, trouble } => begin(cluster, fault, node, trouble),
+        Order::Lift { fault } => {
+            site.arena.with_links(|links, _| links.lift(fault));
+            lift(cluster, fault);
+            site.spec.node_ids().try_for_each(|node| cluster.restart_after_disk(node))?;
+        }
+    }
+    Ok(())
+}
+
+fn kill(cluster: &mut Cluster, node: NodeId, decided: Nanos) {
+    let now = cluster.now();
+    let missed = cluster.node(node).kill(now) == Signalled::Dead;
+    cluster.misses.extend(missed.then_some((decided, node)));
+    cluster.news.push_back(News::Down { node, crashed: false });
+}
+
+/// A machine without power sends nothing, not even a FIN or an RST, and forgets its connections. For a node without
+/// a volume of its own, the kill is the power cut.
+fn cut_power(cluster: &mut Cluster, id: NodeId, fault: usize, seed: u64) -> io::Result<()> {
+    let site = cluster.site.clone();
+    let node = cluster.node(id);
+    if !node.disk.has_volume() {
+        return Ok(());
+    }
+    // It must see no error before its death.
+    node.freeze();
+    site.arena.with_links(|links, _| links.power_off(Endpoint::of(id)));
+    node.processes().into_iter().try_for_each(abort_on_exit)?;
+    node.disk.cut_power(id, fault, seed)
+}
+
+fn begin(cluster: &mut Cluster, fault: usize, id: NodeId, trouble: Trouble) {
+    match trouble {
+        Trouble::Slow(step) => {
+            cluster.after(Nanos::ZERO, Timer::Slow { fault, node: id, step, stops: true });
+        }
+        Trouble::Clock(skew) => {
+            let processes = cluster.node(id).processes();
+            cluster.clocks.begin(fault, id, skew, &processes);
+            let every = if let Skew::Strobe { period, .. } = skew {
+                period.max(SHORTEST_TURN)
+            } else {
+                TICK
+            };
+            cluster.after(every, Timer::Clock { fault, node: id, every });
+        }
+        Trouble::Disk(trouble) => cluster.node(id).disk.inject(fault, trouble),
+        Trouble::PowerCut => {}
+    }
+}
+
+fn lift(cluster: &mut Cluster, lifted: usize) {
+    let Cluster { timers, nodes, clocks, .. } = cluster;
+    timers.cancel(|timer| matches!(timer, Timer::Slow { fault, .. } | Timer::Clock { fault, .. } if *fault == lifted));
+    for node in nodes.iter_mut() {
+        node.release(Hold::Slow(lifted));
+        node.disk.lift(lifted);
+    }
+    clocks.lift(lifted, |node| nodes[usize::from(node.0) - 1].processes());
+}
+
+/// Completes the driver's records with what the faults really did.
+pub(super) fn effects(
+    cluster: &mut Cluster,
+    plan: &Plan,
+    mut records: Vec<FaultRecord>,
+) -> Vec<FaultRecord> {
+    let (mut harm, clocks) = (std::mem::take(&mut cluster.harm), &cluster.clocks);
+    clocks
+        .reached
+        .iter()
+        .for_each(|(fault, nodes)| harm.entry(*fault).or_default().clocks = nodes.len() as u64);
+    cluster.nodes.iter().for_each(|node| node.disk.add_harm(&mut harm));
+    for record in &mut records {
+        let missed = |at| record.victims.iter().all(|node| cluster.misses.contains(&(at, *node)));
+        if outage(record).is_some() && record.applied.is_some_and(missed) {
+            record.applied = None;
+        }
+        if let Some(reason) =
+            clocks.refusals.get(&record.index).filter(|_| !harm.contains_key(&record.index))
+        {
+            (record.applied, record.what) = (None, format!("{}: {reason}", record.what));
+        }
+    }
+    let mut records =
+        cluster.site.arena.with_links(|links, _| with_effects(records, links, "frames", &harm));
+    if cluster.launcher.software().habits().storage == Storage::Kernel {
+        let kills = records.iter_mut().filter(|it| outage(it) == Some(Outage::Killed));
+        kills.for_each(|record| what_survived(cluster, plan, record));
+    }
+    records
+}
+
+/// Says what a kill did to the node's files.
+fn what_survived(cluster: &mut Cluster, plan: &Plan, record: &mut FaultRecord) {
+    let Some(effect) = &mut record.effect else { return };
+    match plan.faults.get(record.index).map(|planned| &planned.fault) {
+        Some(Fault::Wipe(_)) => effect.push_str("; all files are lost"),
+        Some(Fault::PowerCut(_)) => {
+            let (site, victims) = (cluster.site.clone(), record.victims.clone());
+            victims.iter().for_each(|id| cluster.node(*id).disk.find_unreached(site.place(*id)));
+            let nodes = cluster.nodes.iter().filter(|node| victims.contains(&node.id));
+            let unreached =
+                describe_power_cut(nodes.map(|node| (node.id, &node.disk.cuts)), record);
+            unreached.into_iter().for_each(|reason| cluster.inconclusive(reason));
+        }
+        _ => effect.push_str("; unsynced writes survive"),
+    }
+}

@@ -1,0 +1,208 @@
+//! A node: its processes, its log, and whether it has crashed.
+
+use super::disk::Disk;
+use crate::process::{NodeProcess, Signalled};
+use chaos::crash_reports::CrashScanner;
+use chaos::plan::LoggedCrashes;
+use chaos_node::{Nanos, NodeId};
+use chaos_property::{Crash, NodeRecord};
+use std::collections::BTreeSet;
+
+/// How many bytes of a crashed node's standard error are kept as its last words.
+const LAST_WORDS: usize = 4 << 10;
+
+/// How many bytes of a node's log are kept at least.
+const MOST_LOG: usize = 1 << 20;
+/// What stands in the place of the rest.
+const CUT: &str = "[chaos left out the beginning of this log]\n";
+
+/// What keeps a node from running.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Hold {
+    Pause,
+    /// A fault that makes it slow.
+    Slow(usize),
+}
+
+/// A node and its processes. It has crashed if any of them ended by itself.
+pub(super) struct Node {
+    pub(super) id: NodeId,
+    pub(super) processes: Vec<NodeProcess>,
+    /// The process that ended by itself, if one did.
+    culprit: Option<usize>,
+    /// It runs if there are none.
+    holds: BTreeSet<Hold>,
+    pub(super) starts: u32,
+    /// It has not started with its present folder yet.
+    pub(super) is_new: bool,
+    pub(super) is_upgraded: bool,
+    pub(super) ready: bool,
+    pub(super) crashed: Option<Crash>,
+    pub(super) disk: Disk,
+    /// It has ended because of its disk, and starts again when the disk works.
+    pub(super) awaits_disk: bool,
+    /// The end of its standard error, or of its log.
+    stderr: Vec<u8>,
+    /// Looks for a crash that the node's process survives.
+    scanner: CrashScanner,
+    cpu: Nanos,
+    /// Bytes of observations that it printed.
+    pub(super) observed: usize,
+}
+
+pub(super) struct Ended {
+    pub(super) record: NodeRecord,
+    pub(super) cpu: Nanos,
+}
+
+impl Node {
+    pub(super) fn new(id: NodeId, logged_crashes: &LoggedCrashes) -> Node {
+        Node {
+            id,
+            processes: Vec::new(),
+            culprit: None,
+            holds: BTreeSet::new(),
+            starts: 0,
+            is_new: true,
+            is_upgraded: false,
+            ready: false,
+            crashed: None,
+            disk: Disk::default(),
+            awaits_disk: false,
+            stderr: Vec::new(),
+            scanner: CrashScanner::new(logged_crashes),
+            cpu: Nanos::ZERO,
+            observed: 0,
+        }
+    }
+
+    /// Stops the node until nothing holds it any more.
+    pub(super) fn hold(&mut self, hold: Hold) -> Signalled {
+        self.holds.insert(hold);
+        self.signal(NodeProcess::pause)
+    }
+
+    pub(super) fn release(&mut self, hold: Hold) {
+        if self.holds.remove(&hold) && self.holds.is_empty() {
+            self.signal(NodeProcess::resume);
+        }
+    }
+
+    /// Stops the node, which is about to be killed.
+    pub(super) fn freeze(&self) {
+        self.signal(NodeProcess::pause);
+    }
+
+    /// The process ids of all its processes.
+    pub(super) fn processes(&self) -> Vec<i32> {
+        self.processes.iter().flat_map(NodeProcess::processes).collect()
+    }
+
+    /// The ids of the processes that the tester started, without those that they started.
+    pub(super) fn leaders(&self) -> Vec<i32> {
+        self.processes.iter().map(|process| process.id() as i32).collect()
+    }
+
+    fn signal(&self, signal: impl Fn(&NodeProcess) -> Signalled) -> Signalled {
+        let dead = self.processes.iter().map(signal).filter(|it| *it == Signalled::Dead).count();
+        if dead == 0 && !self.processes.is_empty() { Signalled::Alive } else { Signalled::Dead }
+    }
+
+    pub(super) fn kill(&mut self, now: Nanos) -> Signalled {
+        self.holds.clear();
+        self.awaits_disk = false;
+        let processes = std::mem::take(&mut self.processes);
+        if processes.is_empty() {
+            return Signalled::Dead;
+        }
+        // All at once, or one would see the end of another and end by itself.
+        processes.iter().for_each(NodeProcess::strike);
+        let signalled: Vec<Signalled> = processes.iter().map(NodeProcess::kill).collect();
+        processes.iter().for_each(|process| self.keep(process, now));
+        self.ready = false;
+        let dead = signalled.iter().position(|signalled| *signalled == Signalled::Dead);
+        let Some(dead) = self.culprit.take().or(dead) else { return Signalled::Alive };
+        // It ended by itself a moment before.
+        if self.disk.culprit().is_none() {
+            self.crashed = self.crashed.take().or_else(|| Some(self.crash(&processes[dead], now)));
+        }
+        Signalled::Dead
+    }
+
+    pub(super) fn end(&mut self, now: Nanos) -> Ended {
+        self.kill(now);
+        let record = NodeRecord {
+            starts: self.starts,
+            crashed: self.crashed.take().or(self.scanner.take()),
+            stderr: String::from_utf8_lossy(&self.stderr).into_owned(),
+        };
+        Ended { record, cpu: self.cpu }
+    }
+
+    /// Keeps the CPU time and the standard error of a process.
+    fn keep(&mut self, process: &NodeProcess, now: Nanos) {
+        self.cpu += process.cpu();
+        self.log(&process.stderr(), now);
+    }
+
+    /// Keeps the end of what the node prints.
+    pub(super) fn log(&mut self, bytes: &[u8], now: Nanos) {
+        for line in String::from_utf8_lossy(bytes).lines() {
+            // To panic is a right response to a failed fsync.
+            self.scanner.line(now, line, || self.disk.culprit().is_some());
+        }
+        self.stderr.extend(bytes);
+        // Not for each line, since it moves the rest.
+        if self.stderr.len() > 2 * MOST_LOG {
+            self.stderr.splice(..self.stderr.len() - MOST_LOG, CUT.bytes());
+        }
+    }
+
+    /// Whether all processes of this start run. If one has ended, the others are killed, and so is
+    /// what it left behind: a child of it could hold its output open, and so hide its end.
+    pub(super) fn runs(&mut self, start: u32) -> bool {
+        if !self.is_at(start) {
+            return false;
+        }
+        let ended = |process: &NodeProcess| process.try_wait().is_some();
+        self.culprit = self.culprit.or_else(|| self.processes.iter().position(ended));
+        if self.culprit.is_some() {
+            for process in &self.processes {
+                process.kill();
+            }
+        }
+        self.culprit.is_none()
+    }
+
+    /// Whether the processes of this start have not been killed.
+    pub(super) fn is_at(&self, start: u32) -> bool {
+        self.starts == start && !self.processes.is_empty()
+    }
+
+    /// Kills what the node left behind, if it ended.
+    pub(super) fn sweep(&mut self) {
+        self.runs(self.starts);
+    }
+
+    /// The crash of this start, if it ended by itself.
+    pub(super) fn own_end(&mut self, start: u32, now: Nanos) -> Option<Crash> {
+        if start != self.starts {
+            return None;
+        }
+        let processes = std::mem::take(&mut self.processes);
+        processes.iter().for_each(|process| self.keep(process, now));
+        let culprit = self.culprit.take().unwrap_or(0);
+        processes.get(culprit).map(|process| self.crash(process, now))
+    }
+
+    fn crash(&self, process: &NodeProcess, now: Nanos) -> Crash {
+        let status = process.try_wait().map_or_else(|| "unknown".to_owned(), |s| s.to_string());
+        Crash { time: now, status, last_words: self.last_words() }
+    }
+
+    /// The end of its log.
+    pub(super) fn last_words(&self) -> String {
+        let start = self.stderr.len().saturating_sub(LAST_WORDS);
+        String::from_utf8_lossy(&self.stderr[start..]).trim().to_owned()
+    }
+}

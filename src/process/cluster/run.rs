@@ -1,0 +1,216 @@
+//! Runs a plan on a booted cluster: passes events to the driver, and executes its commands.
+
+use super::disk::affects_syncs;
+use super::inject::{effects, inject};
+use super::probe::{Prober, Served};
+use super::state::{Cluster, News, Timer};
+use super::transport::Transport;
+use chaos::client::Attempt;
+use chaos::driver::{Alarm, Booted, Command, Driver, Event};
+use chaos::plan::Plan;
+use chaos_property::{Execution, Phases};
+use std::collections::BTreeMap;
+use tokio::task::JoinSet;
+
+struct Run<'a, 'p> {
+    cluster: &'a mut Cluster,
+    plan: &'p Plan,
+    driver: &'a mut Driver<'p>,
+    /// By the number of the client, unless a task has it.
+    transports: BTreeMap<usize, Transport>,
+    /// Each returns a client's transport, with the result of an attempt or after the restart of its program.
+    tasks: JoinSet<(usize, Transport, Option<Attempt>)>,
+}
+
+/// The driver is left in `driver`, so that a run can be [finished](finish) however it ends.
+pub(super) async fn run<'p>(
+    cluster: &mut Cluster,
+    plan: &'p Plan,
+    served: Served,
+    driver: &mut Option<Driver<'p>>,
+) -> Result<(), String> {
+    let reads = served.read_time * plan.last_reads().len() as u64;
+    if reads > plan.recovery && plan.checks.iter().any(|check| check.name() == "recovery") {
+        let (recovery, enough) = (plan.recovery, reads.as_millis().div_ceil(1_000) * 2);
+        return Err(format!(
+            "even without faults, reading all keys takes longer than `recovery` ({recovery}): try `recovery: {enough}s`"
+        ));
+    }
+    if let Some(fault) =
+        plan.faults.iter().position(|it| it.fault.trouble().is_some_and(affects_syncs))
+    {
+        cluster.nodes.iter().for_each(|node| node.disk.expect(fault));
+    }
+    let transports = connect(cluster, plan, served).await?;
+    let launcher = cluster.launcher.clone();
+    let habits = launcher.software().habits();
+    let booted = Booted {
+        sessions: served.sessions,
+        limits: cluster.world.limits(habits.storage),
+        profile: habits.profile,
+        can: &|f| launcher.software().can(f),
+        deduplicates: habits.deduplicates,
+    };
+    cluster.site.arena.with_links(|links, _| links.name_faults(plan.draws()));
+    let driver = driver.insert(Driver::new(plan, &booted));
+    Run { cluster, plan, driver, transports, tasks: JoinSet::new() }.drive().await
+}
+
+/// The transports of the plan's clients and of the reader. A client program may take long to start, so each has
+/// responded once.
+async fn connect(
+    cluster: &mut Cluster,
+    plan: &Plan,
+    served: Served,
+) -> Result<BTreeMap<usize, Transport>, String> {
+    let mut starting = JoinSet::new();
+    for client in (0..plan.clients.len()).chain([plan.clients.len() + 1]) {
+        let mut transport = Transport::new(&cluster.site, &cluster.launcher);
+        starting.spawn_local(async move {
+            let began = transport.site.arena.now();
+            // The history shows what becomes of a client without a response.
+            if transport.program.is_some()
+                && Prober::new(&mut transport, served.sessions, began).read().await.is_ok()
+            {
+                transport.program = Some(transport.site.arena.now().saturating_sub(began));
+            }
+            (client, transport)
+        });
+    }
+    Ok(cluster.until(starting.join_all(), |_| false).await?.into_iter().flatten().collect())
+}
+
+impl Run<'_, '_> {
+    async fn drive(mut self) -> Result<(), String> {
+        self.pass_news()?;
+        self.cluster.forget_lag();
+        self.driver.start(self.cluster.now());
+        loop {
+            self.pass_news()?;
+            self.pass(Event::Poll(self.cluster.sent()))?;
+            if self.driver.is_over(self.cluster.now()) {
+                return Ok(());
+            } else if !self.cluster.news.is_empty() {
+                continue;
+            }
+            tokio::select! {
+                biased;
+                Some(ended) = self.tasks.join_next() => {
+                    let (client, mut transport, attempt) =
+                        ended.map_err(|error| format!("a client of the tester failed: {error}"))?;
+                    transport.malformed.take().into_iter().for_each(|reason| self.cluster.inconclusive(reason));
+                    self.transports.insert(client, transport);
+                    self.pass(attempt.map_or(Event::Alarm(Alarm::Client(client)), |attempt| Event::Attempt { client, attempt }))?;
+                }
+                stepped = self.cluster.step() => stepped?,
+            }
+        }
+    }
+
+    fn pass_news(&mut self) -> Result<(), String> {
+        while let Some(news) = self.cluster.news.pop_front() {
+            match news {
+                News::Alarm(Alarm::Client(client))
+                    if self.transports.get(&client).is_none_or(Transport::needs_restart) =>
+                {
+                    let mut transport = self.take_transport(client);
+                    self.tasks.spawn_local(async move {
+                        if transport.needs_restart() {
+                            transport.restart().await;
+                        }
+                        (client, transport, None)
+                    });
+                }
+                News::Alarm(alarm) => self.pass(Event::Alarm(alarm))?,
+                News::Slept { client } => {
+                    self.pass(Event::Attempt { client, attempt: Attempt::Elapsed })?;
+                }
+                News::Down { node, crashed } => self.pass(Event::Down { node, crashed })?,
+                News::Observed { index, is_current } => {
+                    let (now, traced) = (self.cluster.now(), &self.cluster.trace[index]);
+                    self.driver.on(
+                        now,
+                        Event::Observed {
+                            node: traced.node,
+                            observation: &traced.observation,
+                            is_current,
+                        },
+                    );
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Passes an event to the driver, unless it comes too late, and executes all commands.
+    fn pass(&mut self, event: Event<'_>) -> Result<(), String> {
+        let now = self.cluster.now();
+        if !self.driver.is_over(now) {
+            self.driver.on(now, event);
+        }
+        while let Some(command) = self.driver.command() {
+            let (at, news) = match command {
+                Command::Wake { at, alarm } => (at, News::Alarm(alarm)),
+                Command::Sleep { client, until } => (until, News::Slept { client }),
+                Command::Send { client, node, request, until } => {
+                    let mut transport = self.take_transport(client);
+                    self.tasks.spawn_local(async move {
+                        let attempt = transport.attempt(node, request, until).await;
+                        (client, transport, Some(attempt))
+                    });
+                    continue;
+                }
+                Command::Disconnect { client } => {
+                    self.transports.get_mut(&client).into_iter().for_each(Transport::disconnect);
+                    continue;
+                }
+                Command::Inject(order) => {
+                    inject(self.cluster, self.plan, order, now)?;
+                    continue;
+                }
+                Command::Completed { note, .. } => {
+                    note.into_iter().for_each(|(node, note)| self.cluster.note(node, note));
+                    continue;
+                }
+            };
+            let now = self.cluster.now();
+            self.cluster.timers.set(now, at, Timer::Driver(news));
+        }
+        Ok(())
+    }
+
+    /// The clients of a script come without one.
+    fn take_transport(&mut self, client: usize) -> Transport {
+        let Cluster { site, launcher, .. } = &self.cluster;
+        self.transports.remove(&client).unwrap_or_else(|| Transport::new(site, launcher))
+    }
+}
+
+/// Kills the cluster and collects what happened.
+pub(super) fn finish(mut cluster: Cluster, plan: &Plan, driver: Option<Driver<'_>>) -> Execution {
+    let end = cluster.now();
+    let unserved =
+        Execution { phases: Phases { end, ..Phases::default() }, ..Execution::default() };
+    let driven = driver.map_or(unserved, |driver| driver.finish(end));
+    let nodes = cluster.end_nodes();
+    let faults = effects(&mut cluster, plan, driven.faults);
+    // The observations of different nodes came through different pipes.
+    cluster.trace.sort_by_key(|traced| (traced.time, traced.node));
+    let execution = Execution {
+        faults,
+        trace: cluster.trace,
+        reached: cluster.reached,
+        messages: cluster.messages.map(|(log, _)| log.into_messages()),
+        traffic: cluster.site.arena.with_links(|links, _| links.totals().into()),
+        node_cpu: nodes.iter().map(|end| end.cpu).sum(),
+        nodes: nodes.into_iter().map(|end| end.record).collect(),
+        // A timer that is overdue counts as well.
+        lag: cluster.lag.max(end.saturating_sub(cluster.timers.first().unwrap_or(end))),
+        lost: cluster.site.arena.lost(),
+        ..driven
+    };
+    Execution {
+        trouble: cluster.trouble.or_else(|| cluster.launcher.software().doubt(&execution)),
+        ..execution
+    }
+}

@@ -1,0 +1,449 @@
+//! A cluster: its nodes, and the events that change them.
+
+use super::clocks::ClockFaults;
+use super::disk;
+use super::messages::MessageLog;
+use super::node::{Ended, Hold, Node};
+use super::timers::Timers;
+use crate::host::true_time;
+use crate::process::launcher::{Launcher, Output, Site, Start};
+use crate::process::{Signalled, Waits};
+use chaos::driver::Alarm;
+use chaos::network::{Endpoint, Sent};
+use chaos::world::WorldKind;
+use chaos::world::troubles::Harm;
+use chaos_node::{Nanos, NodeId, Observation};
+use chaos_property::Traced;
+use chaos_system::Passage;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::io;
+use std::pin::pin;
+use std::rc::Rc;
+use std::sync::Arc;
+use tokio::io::AsyncReadExt;
+use tokio::net::unix::pipe;
+use tokio::sync::mpsc::{Receiver, Sender, channel};
+use tokio::task::JoinSet;
+
+/// How often the tester measures how late it is, and looks for nodes that have exited.
+pub(super) const TICK: Nanos = Nanos::from_millis(50);
+/// How long a slow node runs at a time.
+const SLICE: Nanos = Nanos::from_millis(1);
+/// A longer line is read as several.
+const LONGEST_LINE: usize = 1 << 20;
+/// Bytes of output in an event, and events that may wait. Other clusters get their turn after that.
+const CHUNK: usize = 16 << 10;
+const BACKLOG: usize = 8;
+/// How many bytes of observations a node may print, and all nodes together. They stay in memory until the run is
+/// checked.
+const MOST_OF_NODE: usize = 32 << 20;
+const MOST_OF_RUN: usize = 64 << 20;
+
+pub(super) struct Cluster {
+    pub(super) site: Rc<Site>,
+    pub(super) launcher: Arc<dyn Launcher>,
+    pub(super) world: WorldKind,
+    pub(super) nodes: Vec<Node>,
+    pub(super) timers: Timers<Timer>,
+    /// What the driver has not heard yet.
+    pub(super) news: VecDeque<News>,
+    pub(super) trace: Vec<Traced>,
+    pub(super) reached: BTreeSet<String>,
+    /// By node and start.
+    sent: BTreeMap<(NodeId, u32), Sent>,
+    pub(super) messages: Option<(MessageLog, std::sync::mpsc::Receiver<(Nanos, Passage)>)>,
+    pub(super) clocks: ClockFaults,
+    pub(super) harm: BTreeMap<usize, Harm>,
+    /// Nodes that had already exited when a fault hit them, and when that was.
+    pub(super) misses: Vec<(Nanos, NodeId)>,
+    /// The first reason why the run cannot be checked.
+    pub(super) trouble: Option<String>,
+    /// The latest that the tester, a frame or a node was for lack of a CPU.
+    pub(super) lag: Nanos,
+    waits: Waits,
+    /// The time between two measurements of the waits, and the time of the next.
+    next_waits: (Nanos, Nanos),
+    events: (Sender<Event>, Receiver<Event>),
+    /// Last, so that surroundings outlive the nodes.
+    tasks: JoinSet<()>,
+}
+
+/// What the task that reads a node's output reports.
+enum Event {
+    Lines { node: NodeId, start: u32, bytes: Vec<u8> },
+    Closed { node: NodeId, start: u32 },
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Timer {
+    Tick,
+    /// A node has closed its output. Mostly it has exited with that, but a program may go on.
+    Exit {
+        node: NodeId,
+        start: u32,
+        pause: Nanos,
+    },
+    /// A slow node stands still for a step, or continues.
+    Slow {
+        fault: usize,
+        node: NodeId,
+        step: Nanos,
+        stops: bool,
+    },
+    Clock {
+        fault: usize,
+        node: NodeId,
+        every: Nanos,
+    },
+    Driver(News),
+}
+
+/// An event for the driver.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum News {
+    Alarm(Alarm),
+    Slept {
+        client: usize,
+    },
+    /// With its place in the trace.
+    Observed {
+        index: usize,
+        is_current: bool,
+    },
+    Down {
+        node: NodeId,
+        crashed: bool,
+    },
+}
+
+impl Cluster {
+    /// No node runs yet.
+    pub(super) fn new(site: Site, launcher: Arc<dyn Launcher>, world: WorldKind) -> Cluster {
+        let now = site.arena.now();
+        let mut timers = Timers::new(now);
+        timers.set(now, now + TICK, Timer::Tick);
+        // Other software may have many threads.
+        let interval =
+            Nanos::from_millis(if launcher.software().habits().forks { 250 } else { 100 });
+        Cluster {
+            nodes: site
+                .spec
+                .node_ids()
+                .map(|id| Node::new(id, &site.spec.logged_crashes))
+                .collect(),
+            site: Rc::new(site),
+            launcher,
+            world,
+            timers,
+            news: VecDeque::new(),
+            trace: Vec::new(),
+            reached: BTreeSet::new(),
+            sent: BTreeMap::new(),
+            messages: None,
+            clocks: ClockFaults::default(),
+            harm: BTreeMap::new(),
+            misses: Vec::new(),
+            trouble: None,
+            lag: Nanos::ZERO,
+            waits: Waits::every(interval),
+            next_waits: (interval, Nanos::ZERO),
+            events: channel(BACKLOG),
+            tasks: JoinSet::new(),
+        }
+    }
+
+    pub(super) fn now(&self) -> Nanos {
+        self.site.arena.now()
+    }
+
+    pub(super) fn node(&mut self, node: NodeId) -> &mut Node {
+        &mut self.nodes[usize::from(node.0) - 1]
+    }
+
+    pub(super) fn after(&mut self, time: Nanos, timer: Timer) {
+        let now = self.now();
+        self.timers.set(now, now + time, timer);
+    }
+
+    pub(super) fn inconclusive(&mut self, reason: String) {
+        self.trouble.get_or_insert(reason);
+    }
+
+    /// The messages of all nodes so far, if they print them.
+    pub(super) fn sent(&self) -> Option<Sent> {
+        self.sent.values().copied().reduce(Sent::and)
+    }
+
+    /// Waits for one event and handles it. It can be cancelled. An error ends the run.
+    pub(super) async fn step(&mut self) -> Result<(), String> {
+        let now = self.now();
+        tokio::select! {
+            biased;
+            Some((at, timer)) = self.timers.next(now) => self.fire(at, timer),
+            Some(event) = self.events.1.recv() => self.handle(event),
+        }
+    }
+
+    /// Handles events until the work is done, or until the cluster makes it pointless.
+    pub(super) async fn until<T>(
+        &mut self,
+        work: impl Future<Output = T>,
+        is_pointless: impl Fn(&Cluster) -> bool,
+    ) -> Result<Option<T>, String> {
+        let mut work = pin!(work);
+        while !is_pointless(self) {
+            tokio::select! {
+                biased;
+                done = &mut work => return Ok(Some(done)),
+                stepped = self.step() => stepped?,
+            }
+        }
+        Ok(None)
+    }
+
+    fn fire(&mut self, at: Nanos, timer: Timer) -> Result<(), String> {
+        self.lag = self.lag.max(self.now().saturating_sub(at));
+        match timer {
+            Timer::Tick => {
+                self.after(TICK, Timer::Tick);
+                self.measure();
+                self.nodes.iter_mut().for_each(Node::sweep);
+            }
+            Timer::Exit { node, start, pause } => return self.check_exit(node, start, pause),
+            Timer::Slow { fault, node, step, stops } => {
+                if !stops {
+                    self.node(node).release(Hold::Slow(fault));
+                } else if self.node(node).hold(Hold::Slow(fault)) == Signalled::Alive {
+                    self.harm.entry(fault).or_default().stops += 1;
+                }
+                self.after(
+                    if stops { step } else { SLICE },
+                    Timer::Slow { fault, node, step, stops: !stops },
+                );
+            }
+            Timer::Clock { fault, node, every } => {
+                let processes = self.node(node).processes();
+                self.clocks.tend(fault, node, &processes);
+                self.after(every, timer);
+            }
+            Timer::Driver(news) => self.news.push_back(news),
+        }
+        Ok(())
+    }
+
+    /// Notes how late frames were and how long nodes waited for a CPU, and collects reported messages.
+    pub(super) fn measure(&mut self) {
+        self.lag = self.lag.max(self.site.arena.take_late());
+        let (now, (interval, next)) = (self.now(), self.next_waits);
+        if now >= next {
+            self.next_waits = (interval, now + interval);
+            self.lag = self.lag.max(self.waits.look(&self.waiting()));
+        }
+        if let Some((log, passages)) = &mut self.messages {
+            passages.try_iter().for_each(|(time, passage)| log.note(time, passage));
+        }
+    }
+
+    /// How late anything was until now does not matter.
+    pub(super) fn forget_lag(&mut self) {
+        self.waits.reset(&self.waiting());
+        self.site.arena.take_late();
+        self.timers.cancel(|timer| matches!(timer, Timer::Tick));
+        self.after(TICK, Timer::Tick);
+        self.lag = Nanos::ZERO;
+    }
+
+    /// The processes whose waits count. Computing takes no time in an exact run.
+    fn waiting(&self) -> Vec<i32> {
+        let of =
+            if self.launcher.software().habits().forks { Node::processes } else { Node::leaders };
+        self.nodes.iter().filter(|_| !self.world.is_deterministic()).flat_map(of).collect()
+    }
+}
+
+/// Starts and exits.
+impl Cluster {
+    /// Starts what nodes need besides each other, and records the messages that it reports.
+    pub(super) fn start_surroundings(&mut self) -> io::Result<()> {
+        let ((sender, passages), epoch) = (std::sync::mpsc::channel(), self.site.arena.epoch());
+        let witness =
+            Rc::new(move |passage| _ = sender.send((true_time().saturating_sub(epoch), passage)));
+        if let Some(work) = self.launcher.software().surroundings(&self.site, witness)? {
+            // Such a system reports all messages, so an empty list means that there were none.
+            self.messages = Some((MessageLog::default(), passages));
+            self.tasks.spawn_local(work);
+        }
+        Ok(())
+    }
+
+    /// Starts a node on the files of its last start. Returns how long the next node of a booting cluster waits.
+    pub(super) fn start(&mut self, id: NodeId) -> Result<Nanos, String> {
+        let site = self.site.clone();
+        let node = self.node(id);
+        node.starts += 1;
+        let is_new = std::mem::take(&mut node.is_new);
+        let start = Start { node: id, number: node.starts, is_new, is_upgraded: node.is_upgraded };
+        let note = node.disk.power_on(site.spec.seed, start);
+        if let Some(note) = note.map_err(|error| format!("the disk of {id}: {error}"))? {
+            self.note(id, note);
+        }
+        site.arena.with_links(|links, _| links.power_on(Endpoint::of(id)));
+        let launched = self.launcher.launch(&site, start);
+        let (commands, delay) =
+            launched.map_err(|error| format!("cannot prepare {id}: {error}"))?;
+        for mut command in commands {
+            command.intercepted = disk::intercepts_syncs(&site.spec);
+            let failed =
+                |error| format!("cannot start {id} ({}): {error}", command.program.display());
+            let mut process = site.arena.spawn(id, &command).map_err(failed)?;
+            if let Some(syncs) = process.take_syncs() {
+                self.node(id).disk.serve(syncs).map_err(failed)?;
+            }
+            if let Some(output) = process.take_stdout() {
+                let output = pipe::Receiver::from_owned_fd(output).map_err(failed)?;
+                self.tasks.spawn_local(read(output, start, self.events.0.clone()));
+            }
+            self.node(id).processes.push(process);
+        }
+        self.clocks.started(id, || self.nodes[usize::from(id.0) - 1].processes());
+        Ok(delay)
+    }
+
+    fn check_exit(&mut self, id: NodeId, start: u32, pause: Nanos) -> Result<(), String> {
+        if self.node(id).runs(start) {
+            self.after(pause, Timer::Exit { node: id, start, pause: (pause * 2).min(TICK) });
+            return Ok(());
+        }
+        let now = self.now();
+        let node = self.node(id);
+        let Some(crash) = node.own_end(start, now) else { return Ok(()) };
+        // Most programs exit when an fsync fails. That is no crash.
+        let culprit = node.disk.culprit();
+        match culprit {
+            Some(_) => node.awaits_disk = true,
+            None => _ = node.crashed.get_or_insert(crash),
+        }
+        self.news.push_back(News::Down { node: id, crashed: culprit.is_none() });
+        culprit.into_iter().for_each(|fault| self.harm.entry(fault).or_default().ended += 1);
+        self.restart_after_disk(id)
+    }
+
+    /// Starts a node that waits for its disk, if the disk works.
+    pub(super) fn restart_after_disk(&mut self, id: NodeId) -> Result<(), String> {
+        let node = self.node(id);
+        if node.disk.works() && std::mem::take(&mut node.awaits_disk) {
+            self.start(id)?;
+        }
+        Ok(())
+    }
+
+    /// Kills all nodes.
+    pub(super) fn end_nodes(&mut self) -> Vec<Ended> {
+        // A last line may report a crash.
+        while let Ok(event) = self.events.1.try_recv() {
+            if matches!(event, Event::Lines { .. }) {
+                self.handle(event).unwrap_or_else(|reason| self.inconclusive(reason));
+            }
+        }
+        let now = self.now();
+        self.measure();
+        // None may see the exit of another and exit by itself, which would look like a crash.
+        self.nodes.iter_mut().for_each(Node::sweep);
+        self.nodes.iter().for_each(Node::freeze);
+        self.nodes.iter_mut().map(|node| node.end(now)).collect()
+    }
+}
+
+/// The output of nodes.
+impl Cluster {
+    fn handle(&mut self, event: Event) -> Result<(), String> {
+        let (node, start, bytes) = match event {
+            Event::Lines { node, start, bytes } => (node, start, bytes),
+            Event::Closed { node, start } => {
+                return self.check_exit(node, start, Nanos::from_millis(1));
+            }
+        };
+        let (launcher, site) = (self.launcher.clone(), self.site.clone());
+        for line in bytes.split_inclusive(|byte| *byte == b'\n') {
+            launcher
+                .software()
+                .read(line, site.place(node), &mut |output| self.output(node, start, line, output));
+        }
+        self.within_limits(node)
+    }
+
+    fn within_limits(&mut self, node: NodeId) -> Result<(), String> {
+        let all: usize = self.nodes.iter().map(|node| node.observed).sum();
+        let (who, most) = match () {
+            () if self.node(node).observed > MOST_OF_NODE => (node.to_string(), MOST_OF_NODE),
+            () if all > MOST_OF_RUN => ("the nodes".to_owned(), MOST_OF_RUN),
+            () => return Ok(()),
+        };
+        Err(format!("{who} printed more than {} MiB of observations", most >> 20))
+    }
+
+    fn output(&mut self, id: NodeId, start: u32, line: &[u8], output: Output) {
+        let (now, epoch) = (self.now(), self.site.arena.epoch());
+        if matches!(output, Output::Observed(..) | Output::Reached(_)) {
+            self.node(id).observed += line.len().max(size_of::<Traced>());
+            if self.within_limits(id).is_err() {
+                return;
+            }
+        }
+        let node = self.node(id);
+        match output {
+            Output::Log => node.log(line, now),
+            Output::Ready => node.ready |= node.starts == start,
+            // It would stand behind the newer promises of the next start.
+            Output::Observed(observation, _)
+                if observation.promise().is_some() && node.starts != start => {}
+            Output::Observed(observation, times) => {
+                // A line may be read after its node was killed. It counts for the checks, but not for the faults.
+                let is_current = node.is_at(start);
+                // No observation can be from the future.
+                let (time, clock) = times
+                    .map_or((now, now), |(at, clock)| (at.saturating_sub(epoch).min(now), clock));
+                self.news.push_back(News::Observed { index: self.trace.len(), is_current });
+                self.trace.push(Traced { time, node: id, clock, observation });
+            }
+            Output::Reached(mark) => _ = self.reached.insert(mark),
+            Output::Sent(sent) => _ = self.sent.insert((id, start), sent),
+            Output::Unreadable(what, why) => {
+                self.inconclusive(format!("{id} printed an unreadable {what}: {why}"));
+            }
+        }
+    }
+
+    /// Adds to the trace what has no part in the course of the run.
+    pub(super) fn note(&mut self, node: NodeId, observation: Observation) {
+        let time = self.now();
+        self.trace.push(Traced { time, node, clock: time, observation });
+    }
+}
+
+/// Sends a node's output in whole lines, and then its end.
+async fn read(
+    mut output: pipe::Receiver,
+    Start { node, number: start, .. }: Start,
+    events: Sender<Event>,
+) {
+    let mut buffer = Vec::new();
+    loop {
+        let known = buffer.len();
+        buffer.reserve(CHUNK);
+        let is_closed =
+            matches!((&mut output).take(CHUNK as u64).read_buf(&mut buffer).await, Ok(0) | Err(_));
+        let whole = match buffer[known..].iter().rposition(|byte| *byte == b'\n') {
+            Some(last) => known + last + 1,
+            None if is_closed || buffer.len() >= LONGEST_LINE => buffer.len(),
+            None => continue,
+        };
+        // It fails only when the cluster is gone, and this task with it.
+        let _ =
+            events.send(Event::Lines { node, start, bytes: buffer.drain(..whole).collect() }).await;
+        if is_closed {
+            let _ = events.send(Event::Closed { node, start }).await;
+            return;
+        }
+    }
+}

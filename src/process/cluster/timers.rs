@@ -1,0 +1,50 @@
+//! The timers of a cluster, and how late they fire.
+
+use chaos_node::Nanos;
+use std::collections::BTreeMap;
+use std::pin::Pin;
+use tokio::time::{Duration, Instant, Sleep, sleep_until};
+
+/// Times count from the epoch of the arena.
+pub(super) struct Timers<T> {
+    /// By time, then in the order in which they were set.
+    set: BTreeMap<(Nanos, u64), T>,
+    count: u64,
+    epoch: Instant,
+    sleep: Pin<Box<Sleep>>,
+}
+
+impl<T> Timers<T> {
+    pub(super) fn new(now: Nanos) -> Timers<T> {
+        let epoch = Instant::now() - Duration::from(now);
+        Timers { set: BTreeMap::new(), count: 0, epoch, sleep: Box::pin(sleep_until(epoch)) }
+    }
+
+    /// A time in the past is now: the caller waited for the cluster, which says nothing about the tester.
+    pub(super) fn set(&mut self, now: Nanos, at: Nanos, timer: T) {
+        self.count += 1;
+        self.set.insert((at.max(now), self.count), timer);
+    }
+
+    pub(super) fn cancel(&mut self, is_cancelled: impl Fn(&T) -> bool) {
+        self.set.retain(|_, timer| !is_cancelled(timer));
+    }
+
+    /// When the next one fires.
+    pub(super) fn first(&self) -> Option<Nanos> {
+        self.set.first_key_value().map(|((at, _), _)| *at)
+    }
+
+    /// Waits for the next one, and returns it with its time. It can be cancelled.
+    pub(super) async fn next(&mut self, now: Nanos) -> Option<(Nanos, T)> {
+        let at = self.first()?;
+        if at > now {
+            let deadline = self.epoch + Duration::from(at);
+            if self.sleep.deadline() != deadline {
+                self.sleep.as_mut().reset(deadline);
+            }
+            self.sleep.as_mut().await;
+        }
+        self.set.pop_first().map(|(_, timer)| (at, timer))
+    }
+}

@@ -1,0 +1,106 @@
+//! The connections of one client.
+
+use crate::process::launcher::{Launcher, Link, Site};
+use chaos::client::Attempt;
+use chaos_node::{Nanos, NodeId, Request};
+use chaos_system::{Malformed, Refused};
+use std::collections::BTreeMap;
+use std::io;
+use std::rc::Rc;
+use std::sync::Arc;
+use tokio::time::{Duration, Instant, sleep, timeout_at};
+
+/// A client program has one link for all nodes.
+const ALL_NODES: NodeId = NodeId(0);
+
+pub(super) struct Transport {
+    pub(super) site: Rc<Site>,
+    pub(super) launcher: Arc<dyn Launcher>,
+    links: BTreeMap<NodeId, Link>,
+    /// How long its program takes to start, if the client is a program of the user's.
+    pub(super) program: Option<Nanos>,
+    /// The first response that broke the protocol. It makes the run unknown.
+    pub(super) malformed: Option<String>,
+}
+
+impl Transport {
+    pub(super) fn new(site: &Rc<Site>, launcher: &Arc<dyn Launcher>) -> Transport {
+        let program = launcher.software().has_client_program(site).then_some(Nanos::ZERO);
+        Transport {
+            site: site.clone(),
+            launcher: launcher.clone(),
+            links: BTreeMap::new(),
+            program,
+            malformed: None,
+        }
+    }
+
+    /// What a client program printed last, as the end of a sentence.
+    pub(super) fn last_error(&self) -> Option<String> {
+        let Link::Program(program) = self.links.get(&ALL_NODES)? else { return None };
+        Some(format!("; the client printed: {}", program.last_error()?))
+    }
+
+    /// Whether its program has exited or hangs.
+    pub(super) fn needs_restart(&self) -> bool {
+        self.program.is_some() && !self.links.get(&ALL_NODES).is_some_and(Link::is_usable)
+    }
+
+    /// Starts its program and gives it its time, so that no operation times out because of that.
+    pub(super) async fn restart(&mut self) {
+        if let Ok(link) = self.launcher.software().connect(&self.site, NodeId(1)).await {
+            self.links.insert(ALL_NODES, link);
+            sleep(self.program.unwrap_or_default().into()).await;
+        }
+    }
+
+    /// Closes all connections, and kills a client program.
+    pub(super) fn disconnect(&mut self) {
+        self.links.clear();
+    }
+
+    pub(super) async fn attempt(
+        &mut self,
+        node: NodeId,
+        request: Request,
+        until: Nanos,
+    ) -> Attempt {
+        let (site, launcher) = (self.site.clone(), self.launcher.clone());
+        let limit = Instant::now() + Duration::from(until.saturating_sub(site.arena.now()));
+        let key = if self.program.is_some() { ALL_NODES } else { node };
+        let mut link = match self.links.remove(&key).filter(Link::is_usable) {
+            Some(link) => link,
+            None => match timeout_at(limit, launcher.software().connect(&site, node)).await {
+                Ok(Ok(link)) => link,
+                Ok(Err(error)) => return self.failed(node, false, &error),
+                Err(_) => return Attempt::Elapsed,
+            },
+        };
+        let serving = &site.places[..usize::from(site.spec.sessions.nodes)];
+        let (attempt, keeps) =
+            match timeout_at(limit, link.call(request, site.place(node), serving)).await {
+                Ok(Ok(reply)) => (Attempt::Answered(reply), true),
+                Ok(Err(error)) => match Refused::reason(&error) {
+                    Some(why) => (Attempt::Refused(why.to_owned()), true),
+                    None => (self.failed(node, true, &error), false),
+                },
+                Err(_) => {
+                    let failed =
+                        link.silence().map(|why| self.failed(node, true, &io::Error::other(why)));
+                    (failed.unwrap_or(Attempt::Elapsed), link.survives_timeouts())
+                }
+            };
+        self.links.extend(keeps.then_some((key, link)));
+        attempt
+    }
+
+    fn failed(&mut self, node: NodeId, sent: bool, error: &io::Error) -> Attempt {
+        if error.get_ref().is_some_and(|inner| inner.is::<Malformed>()) {
+            self.malformed.get_or_insert_with(|| error.to_string());
+        }
+        Attempt::Broken {
+            sent,
+            why: self.launcher.software().describe(self.site.place(node), error),
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! The user's server: commands, perhaps in roles, with fixed ports and host names.
+
+use super::contract::{Group, Launcher, Probing, Site, Software, Start, Symptoms};
+use super::system::Installed;
+use crate::process::NodeCommand;
+use chaos::plan::ClusterSpec;
+use chaos::plan::server::{ClientRules, HttpRules, ServerPlan};
+use chaos_node::{Nanos, NodeId};
+use std::io;
+use std::net::SocketAddr;
+
+/// Addresses in a message.
+const SHOWN: usize = 4;
+
+pub(super) struct Commands {
+    /// It has the shell commands and the client.
+    pub(super) system: Installed,
+    pub(super) server: ServerPlan,
+}
+
+impl Launcher for Commands {
+    fn software(&self) -> &dyn Software {
+        &self.system
+    }
+
+    fn prepare(&self, site: &mut Site) -> io::Result<()> {
+        for place in &mut site.places {
+            place.first_port = self.server.port_of(place.node).unwrap_or(place.first_port);
+        }
+        let names = |node| self.server.host_names(node).map(move |name| (node, name));
+        site.arena.name_nodes(&site.spec.node_ids().flat_map(names).collect::<Vec<_>>())
+    }
+
+    /// A role needs those after it.
+    fn groups(&self, spec: &ClusterSpec) -> Vec<Group> {
+        if self.server.roles.is_empty() {
+            return self.system.groups(spec);
+        }
+        let (nodes, role): (Vec<NodeId>, _) =
+            (spec.node_ids().collect(), |node| self.server.role_of(node));
+        let group = |nodes: &[NodeId]| Group {
+            nodes: nodes.to_vec(),
+            announces: role(nodes[0]).is_some_and(|role| role.ready.is_some()),
+        };
+        nodes.chunk_by(|one, next| role(*one) == role(*next)).rev().map(group).collect()
+    }
+
+    fn launch(&self, site: &Site, start: Start) -> io::Result<(Vec<NodeCommand>, Nanos)> {
+        self.system.launch(site, start)
+    }
+
+    fn probing(&self) -> Probing {
+        let rules = self.server.http();
+        Probing {
+            creates_keys: rules.is_some_and(HttpRules::creates_objects),
+            hint: rules.map_or("", |_| " A wrong path looks like a missing key"),
+            adapts_timeouts: true,
+            ..self.system.probing()
+        }
+    }
+
+    fn not_ready(&self, symptoms: &Symptoms<'_>) -> String {
+        let said = self.system.not_ready(symptoms);
+        match listed(symptoms).filter(|_| self.server.client != ClientRules::Maelstrom) {
+            Some(addresses) => format!(
+                "{said}; it listens on {addresses}, but no line matched `ready`: fix the pattern, flush the line, or \
+                 remove the key"
+            ),
+            None => said,
+        }
+    }
+
+    fn not_serving(&self, why: &str, symptoms: &Symptoms<'_>) -> Option<String> {
+        Some(self.system.not_serving(why, symptoms)? + &wrong_address(symptoms).unwrap_or_default())
+    }
+}
+
+/// Says where the server listens, if clients cannot reach that.
+fn wrong_address(symptoms: &Symptoms<'_>) -> Option<String> {
+    let (found, wanted) = (&symptoms.listens_on, symptoms.place.socket(0));
+    let is_reachable = |it: &&SocketAddr| it.ip().is_unspecified() || it.ip() == wanted.ip();
+    let reachable: Vec<u16> = found.iter().filter(is_reachable).map(SocketAddr::port).collect();
+    let advice = match reachable.first() {
+        _ if reachable.contains(&wanted.port()) => return None,
+        Some(port) => format!("add `port: {port}` beside `run`, or listen on `$CHAOS_PORT`"),
+        None => {
+            let advice = "clients cannot reach a node's localhost, so listen on 0.0.0.0";
+            match found.first()?.port() {
+                _ if found.iter().any(|it| it.port() == wanted.port()) => advice.to_owned(),
+                port => format!("{advice}, and add `port: {port}` beside `run`"),
+            }
+        }
+    };
+    Some(format!("; {} listens on {}: {advice}", symptoms.place.node, listed(symptoms)?))
+}
+
+fn listed(symptoms: &Symptoms<'_>) -> Option<String> {
+    let addresses = symptoms.listens_on.iter().take(SHOWN).map(SocketAddr::to_string);
+    addresses.reduce(|all, next| format!("{all}, {next}"))
+}

@@ -1,0 +1,85 @@
+//! How the nodes of a target start, and how to talk to them. No other code knows the kinds of targets.
+//!
+//! | launcher | nodes |
+//! | --- | --- |
+//! | [`Hosted`] | Rust protocols inside chaos itself, or a `program:` that behaves like it |
+//! | `system` | known software such as etcd |
+//! | `command` | the user's server, as `run` or `roles` describe it |
+
+mod command;
+mod contract;
+mod hosted;
+mod link;
+mod program;
+mod system;
+
+pub use contract::Launcher;
+pub(super) use contract::{Output, Site, Start, Symptoms};
+pub use hosted::Hosted;
+pub(super) use link::Link;
+
+use super::find_program;
+use chaos::plan::TargetPlan;
+use chaos::targets::Targets;
+use chaos::world::Storage;
+use chaos_system::System;
+use std::io;
+use std::sync::Arc;
+
+/// Why the nodes of a target cannot be started.
+#[derive(Debug, thiserror::Error)]
+pub enum LaunchError {
+    #[error("the target's program is empty")]
+    Empty,
+    #[error("the target's program {0}: {1}")]
+    Program(String, io::Error),
+    /// The machine lacks something.
+    #[error("{0}")]
+    Missing(String),
+}
+
+/// Who stands between the nodes of a target and their disks. Its programs need not be installed.
+pub fn storage(plan: &TargetPlan, targets: &Targets) -> Storage {
+    system(plan, targets).map_or(Storage::Hosted, |_| Storage::Kernel)
+}
+
+/// What a target would run that the simulator cannot.
+pub fn unsimulated(plan: &TargetPlan, targets: &Targets) -> Option<String> {
+    let program = plan.program.as_ref().map(|words| words.first().map_or("", String::as_str));
+    let program = program.map(|program| format!("the target's program {program}"));
+    program.or_else(|| Some(system(plan, targets)?.name().to_owned()))
+}
+
+fn system(plan: &TargetPlan, targets: &Targets) -> Option<Arc<dyn System>> {
+    targets.of(plan).ok()?.system()
+}
+
+/// The launcher of a target.
+///
+/// # Errors
+/// If a program is missing.
+pub fn launcher(plan: &TargetPlan, targets: &Targets) -> Result<Arc<dyn Launcher>, LaunchError> {
+    if let Some(system) = system(plan, targets) {
+        let system = system::Installed::find(system).map_err(LaunchError::Missing)?;
+        return Ok(match plan.server.clone() {
+            Some(server) => Arc::new(command::Commands { system, server }),
+            None => Arc::new(system),
+        });
+    }
+    let target = targets.find(&plan.name).and_then(|target| target.hosted());
+    let target =
+        target.ok_or_else(|| LaunchError::Missing(format!("unknown target `{}`", plan.name)))?;
+    let (path, args) = match plan.program.as_deref() {
+        Some([]) => return Err(LaunchError::Empty),
+        Some([word, args @ ..]) => (
+            find_program(word).map_err(|error| LaunchError::Program(word.clone(), error))?,
+            args.to_vec(),
+        ),
+        None => {
+            let missing =
+                |error| LaunchError::Missing(format!("the path of chaos itself: {error}"));
+            (std::env::current_exe().map_err(missing)?, Vec::new())
+        }
+    };
+    Ok(Arc::new(Hosted { profile: target.profile(), path, args }))
+}
