@@ -42,11 +42,7 @@ impl fmt::Display for ReplayCommand<'_> {
 
 /// The word as a POSIX shell needs it.
 pub fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_alphanumeric() || "-_./=:,@+%".contains(c);
-    match !word.is_empty() && word.chars().all(plain) {
-        true => word.to_owned(),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
-    }
+    shell_escape::unix::escape(word.into()).into_owned()
 }
 
 #[cfg(test)]

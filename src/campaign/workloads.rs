@@ -269,24 +269,12 @@ fn matches(pattern: &Path) -> io::Result<Vec<PathBuf>> {
 
 /// Whether a name matches a pattern as in a shell: hidden files need a pattern that begins with a dot.
 fn fits(pattern: &str, name: &str) -> bool {
-    if name.starts_with('.') && !pattern.starts_with('.') {
-        return false;
-    }
-    let (pattern, name): (Vec<char>, Vec<char>) =
-        (pattern.chars().collect(), name.chars().collect());
-    // The last star: its place in the pattern, and the end of what it matches in the name.
-    let (mut p, mut n, mut star) = (0, 0, None);
-    while n < name.len() {
-        match pattern.get(p) {
-            Some('*') => (star, p) = (Some((p, n)), p + 1),
-            Some(c) if *c == '?' || *c == name[n] => (p, n) = (p + 1, n + 1),
-            _ => {
-                let Some((at, taken)) = star else { return false };
-                (star, p, n) = (Some((at, taken + 1)), at + 1, taken + 1);
-            }
-        }
-    }
-    pattern[p..].iter().all(|c| *c == '*')
+    // Brackets are literal, and several stars are one.
+    let mut pattern: Vec<char> = pattern.replace('[', "[[]").chars().collect();
+    pattern.dedup_by(|one, other| (*one, *other) == ('*', '*'));
+    let options =
+        glob::MatchOptions { require_literal_leading_dot: true, ..glob::MatchOptions::new() };
+    glob::Pattern::new(&String::from_iter(pattern)).is_ok_and(|it| it.matches_with(name, options))
 }
 
 #[cfg(test)]
@@ -297,9 +285,15 @@ mod tests {
 
     #[test]
     fn patterns_match_as_in_a_shell() {
-        for (pattern, name) in
-            [("*", "a"), ("*.yaml", "a.yaml"), ("a*b*c", "axbxbc"), ("p?t", "put"), ("a**", "a")]
-        {
+        for (pattern, name) in [
+            ("*", "a"),
+            ("*.yaml", "a.yaml"),
+            ("a*b*c", "axbxbc"),
+            ("p?t", "put"),
+            ("a**", "a"),
+            ("[a]*", "[a]"),
+            (".h*", ".hidden"),
+        ] {
             assert!(fits(pattern, name), "{pattern} {name}");
         }
         for (pattern, name) in

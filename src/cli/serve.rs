@@ -20,6 +20,7 @@ use hyper::header::{
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
+use percent_encoding::percent_decode_str;
 use std::cmp::Reverse;
 use std::convert::Infallible;
 use std::fs::{self, File};
@@ -165,20 +166,8 @@ fn names(url: &str) -> Option<Vec<String>> {
     }
     let is_name =
         |name: &String| !name.contains(['/', '\0']) && !["", ".", ".."].contains(&name.as_str());
+    let decode = |part| percent_decode_str(part).decode_utf8().ok().map(String::from);
     path.split('/').map(|part| decode(part).filter(is_name)).collect()
-}
-
-/// Decodes `%20` and the like.
-fn decode(part: &str) -> Option<String> {
-    let mut parts = part.split('%');
-    let mut bytes = parts.next()?.as_bytes().to_vec();
-    for part in parts {
-        let (code, rest) = part.split_at_checked(2)?;
-        let code = Some(code).filter(|code| code.bytes().all(|byte| byte.is_ascii_hexdigit()))?;
-        bytes.push(u8::from_str_radix(code, 16).ok()?);
-        bytes.extend(rest.bytes());
-    }
-    String::from_utf8(bytes).ok()
 }
 
 /// The files and folders in a folder, the newest first. Leaves out links, which are not served.
@@ -266,10 +255,9 @@ mod tests {
         let found = |url| names(url).map(|names| names.join("|"));
         assert_eq!(found("/").as_deref(), Some(""));
         assert_eq!(found("/a%20b/runs/").as_deref(), Some("a b|runs"));
-        let bad = [
-            "", "a", "//", "//host", "/..", "/a/../b", "/%2e%2e/", "/a%2fb", "/a%00", "/%e",
-            "/%+1", "/%ff",
-        ];
+        assert_eq!(found("/%e/%+1").as_deref(), Some("%e|%+1"));
+        let bad =
+            ["", "a", "//", "//host", "/..", "/a/../b", "/%2e%2e/", "/a%2fb", "/a%00", "/%ff"];
         for url in bad {
             assert_eq!(found(url), None, "{url}");
         }

@@ -490,29 +490,8 @@ fn padded(text: &str, width: usize) -> String {
 
 /// Breaks a text between words if possible, and cuts what takes too many lines.
 fn wrapped(text: &str, width: usize) -> Vec<String> {
-    let (mut parts, mut part, mut used) = (Vec::new(), String::new(), 0);
-    for word in text.split(' ') {
-        let length = word.chars().count();
-        if used > 0 && used + 1 + length <= width {
-            part.push(' ');
-            part.push_str(word);
-            used += 1 + length;
-            continue;
-        }
-        if used > 0 {
-            parts.push(std::mem::take(&mut part));
-        }
-        used = 0;
-        for c in word.chars() {
-            if used == width {
-                parts.push(std::mem::take(&mut part));
-                used = 0;
-            }
-            part.push(c);
-            used += 1;
-        }
-    }
-    parts.push(part);
+    let mut parts: Vec<String> =
+        textwrap::wrap(text, text::wrapping(width)).into_iter().map(String::from).collect();
     if parts.len() > MOST_LINES {
         parts.truncate(MOST_LINES);
         let last = parts[MOST_LINES - 1].chars().take(width - 1).chain(['…']).collect();

@@ -2,6 +2,7 @@
 //!
 //! Whatever comes from a node, a client, a file or the command line is escaped before it is shown.
 
+use anstyle::{AnsiColor, Style};
 use std::borrow::Cow;
 use std::env;
 use std::fmt::Write;
@@ -37,20 +38,14 @@ pub fn shortened(text: &str, most: usize) -> Cow<'_, str> {
     }
 }
 
-/// Breaks a text between words, so that its lines have at most so many characters if possible.
-pub fn wrapped(text: &str, most: usize) -> Vec<String> {
-    let mut lines = vec![String::new()];
-    for word in text.split(' ') {
-        let line = lines.last_mut().filter(|line| {
-            line.is_empty() || line.chars().count() + 1 + word.chars().count() <= most
-        });
-        match line {
-            Some(line) if line.is_empty() => line.push_str(word),
-            Some(line) => *line += &format!(" {word}"),
-            None => lines.push(word.to_owned()),
-        }
-    }
-    lines
+/// Breaks a text between words, so that its lines have at most so many columns if possible.
+pub fn wrapped(text: &str, width: usize) -> Vec<Cow<'_, str>> {
+    textwrap::wrap(text, wrapping(width).break_words(false))
+}
+
+/// Paths and names stay whole at their hyphens.
+pub(super) fn wrapping(width: usize) -> textwrap::Options<'static> {
+    textwrap::Options::new(width).word_splitter(textwrap::WordSplitter::NoHyphenation)
 }
 
 /// The last lines within a number of bytes, and how many bytes come before them.
@@ -114,28 +109,28 @@ impl Paint {
     }
 
     pub fn bold(self, text: &str) -> String {
-        self.with("1", text)
+        self.with(Style::new().bold(), text)
     }
 
     pub fn good(self, text: &str) -> String {
-        self.with("32", text)
+        self.with(AnsiColor::Green.on_default(), text)
     }
 
     pub fn bad(self, text: &str) -> String {
-        self.with("1;31", text)
+        self.with(AnsiColor::Red.on_default().bold(), text)
     }
 
     pub fn doubtful(self, text: &str) -> String {
-        self.with("33", text)
+        self.with(AnsiColor::Yellow.on_default(), text)
     }
 
     pub fn fault(self, text: &str) -> String {
-        self.with("35", text)
+        self.with(AnsiColor::Magenta.on_default(), text)
     }
 
-    fn with(self, code: &str, text: &str) -> String {
+    fn with(self, style: Style, text: &str) -> String {
         match self.colours {
-            true => format!("\x1b[{code}m{text}\x1b[0m"),
+            true => format!("{style}{text}{style:#}"),
             false => text.to_owned(),
         }
     }

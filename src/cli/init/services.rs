@@ -318,10 +318,9 @@ impl<'a> Services<'a> {
 
     fn missing_program(&self, name: &str, words: &str, directory: &Path) -> Option<String> {
         let program = words.split(' ').next().filter(|it| !it.contains(['\'', '"']))?;
-        let search = std::env::var_os("PATH").unwrap_or_default();
         let exists = match program.contains('/') {
             true => self.folder.join(directory).join(program).exists(),
-            false => std::env::split_paths(&search).any(|it| it.join(program).is_file()),
+            false => which::which(program).is_ok(),
         };
         (!exists).then(|| format!("`{program}`, which starts `{name}`, is not on this machine"))
     }

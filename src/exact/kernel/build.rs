@@ -119,14 +119,9 @@ pub fn build(
 }
 
 fn check_tools() -> Result<(), BuildError> {
-    let missing = TOOLS.iter().filter(|(program, _)| !installed(program));
+    let missing = TOOLS.iter().filter(|(program, _)| which::which(program).is_err());
     let packages: Vec<_> = missing.map(|&(_, package)| package).collect();
     if packages.is_empty() { Ok(()) } else { Err(BuildError::Tools(packages)) }
-}
-
-fn installed(program: &str) -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&path).any(|folder| folder.join(program).is_file())
 }
 
 /// Gets the newest `linux-source-…`, and returns its tarball. Debian's unstable suite has newer kernels than

@@ -2,7 +2,7 @@
 //! Violations that a workload expects are no failures.
 
 use super::counterexample::percent;
-use super::{Stage, page};
+use super::{Stage, href, page, with_code};
 use crate::record::{
     CampaignEnd, Cluster, Coverage, Expectation, RunRecord, Runs, ShrunkRun, Status, Tally,
     VictimRoles, WorkloadStart,
@@ -14,8 +14,6 @@ use chaos::story::text;
 use chaos_node::Nanos;
 use maud::{Markup, PreEscaped, html};
 use std::cmp::Reverse;
-use std::fmt::Write;
-use std::path::Path;
 
 /// Kinds of failure that are shown.
 const MOST_KINDS: usize = 100;
@@ -100,7 +98,7 @@ fn header(end: &CampaignEnd, stage: Stage) -> Markup {
             }
             @for version in &start.versions { p { "Under test: " (text::one_line(version)) } }
             @for warning in start.warnings.iter().chain(&words::caveats(end)) {
-                p { "Warning: " (text::one_line(warning)) }
+                p { "Warning: " (with_code(&text::one_line(warning))) }
             }
             @if let Some(run) = end.runs.logged_errors.first() {
                 p {
@@ -328,22 +326,6 @@ fn linked(run: &RunRecord, text: &str) -> Markup {
         Some(folder) => html! { a href=(href(&folder.join(PAGE))) { (text) } },
         None => html! { (text) },
     }
-}
-
-/// A path below this page as a URL.
-fn href(path: &Path) -> String {
-    let mut url = "./".to_owned();
-    for byte in path.as_os_str().as_encoded_bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'/' | b'.' | b'-' | b'_' | b'~' => {
-                url.push(char::from(*byte));
-            }
-            _ => {
-                let _ = write!(url, "%{byte:02X}");
-            }
-        }
-    }
-    url
 }
 
 /// The known failures of the workloads, with their results now.

@@ -12,7 +12,8 @@ pub use run::run_page;
 pub(super) use run::with_link;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
-use std::fmt::Write as _;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
+use std::path::Path;
 
 const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
@@ -58,7 +59,7 @@ pub(crate) fn folder_page(name: &str, entries: &[String]) -> String {
     let content = html! {
         h1 { (name) }
         ul {
-            @for entry in entries { li { a href=(link(entry)) { (entry) } } }
+            @for entry in entries { li { a href=(href(Path::new(entry))) { (entry) } } }
         }
         @if entries.is_empty() { p { "This folder is empty." } }
     };
@@ -66,16 +67,20 @@ pub(crate) fn folder_page(name: &str, entries: &[String]) -> String {
 }
 
 /// A relative URL. Without the first dot, a name with a colon would be a URL of its own.
-fn link(name: &str) -> String {
-    let mut link = "./".to_owned();
-    for byte in name.bytes() {
-        match byte {
-            b'/' | b'-' | b'_' | b'.' | b'~' => link.push(char::from(byte)),
-            _ if byte.is_ascii_alphanumeric() => link.push(char::from(byte)),
-            _ => _ = write!(link, "%{byte:02X}"),
+fn href(path: &Path) -> String {
+    const RESERVED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'/').remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+    format!("./{}", percent_encode(path.as_os_str().as_encoded_bytes(), RESERVED))
+}
+
+/// Sets what stands between backticks as code, if they come in pairs.
+fn with_code(text: &str) -> Markup {
+    let parts: Vec<&str> = text.split('`').collect();
+    html! {
+        @if parts.len().is_multiple_of(2) { (text) } @else {
+            @for pair in parts.chunks(2) { (pair[0]) @if let [_, inner] = pair { code { (inner) } } }
         }
     }
-    link
 }
 
 #[cfg(test)]

@@ -144,3 +144,12 @@ fn saved_reports_are_self_contained() {
         is_closed(&fs::read_to_string(run.join("report.html")).unwrap());
     }
 }
+
+#[test]
+fn backticks_in_a_warning_become_code() {
+    let mut end = sample::campaign();
+    end.start.warnings = vec!["set `lasts` or `<b>`".to_owned(), "a lone ` stays".to_owned()];
+    let page = index_page(&end);
+    assert!(page.contains("set <code>lasts</code> or <code>&lt;b&gt;</code>"));
+    assert!(page.contains("a lone ` stays"));
+}
