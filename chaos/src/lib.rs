@@ -38,6 +38,7 @@ pub mod network;
 pub mod notation;
 #[doc(hidden)]
 pub mod plan;
+mod properties;
 #[allow(clippy::disallowed_methods, reason = "an edge: it keeps failing seeds in a file")]
 mod seeds;
 #[doc(hidden)]

@@ -18,7 +18,7 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use std::{env, fs, thread};
 
@@ -194,8 +194,8 @@ struct Totals {
     runs: AtomicU64,
     operations: AtomicU64,
     faults: AtomicU64,
-    /// Runs in which the cluster noticed a fault.
-    noticed: AtomicU64,
+    /// Whether the cluster [noticed] a fault in any run.
+    noticed: Mutex<Option<bool>>,
     /// The first run that could not be judged, and why.
     unknown: Mutex<Option<(u64, String)>>,
 }
@@ -239,7 +239,7 @@ impl Runs {
     }
 
     fn unknown(&self) -> Option<(u64, String)> {
-        self.totals.unknown.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        lock(&self.totals.unknown).clone()
     }
 
     fn summary(&self) -> String {
@@ -248,7 +248,7 @@ impl Runs {
         let (runs, operations) = (number(runs, "run"), number(operations, "operation"));
         let faults = match faults.load(Ordering::Relaxed) {
             0 => "no fault took effect, which proves little".to_owned(),
-            _ if self.totals.noticed.load(Ordering::Relaxed) == 0 => UNNOTICED.to_owned(),
+            _ if *lock(&self.totals.noticed) == Some(false) => UNNOTICED.to_owned(),
             some => format!("{} took effect", words::count(some, "fault")),
         };
         format!("{runs} and {operations}; {faults}")
@@ -277,8 +277,9 @@ impl Totals {
         self.runs.fetch_add(1, Ordering::Relaxed);
         self.operations.fetch_add(execution.history.len() as u64 / 2, Ordering::Relaxed);
         self.faults.fetch_add(faults as u64, Ordering::Relaxed);
-        self.noticed
-            .fetch_add(u64::from(noticed(plan, execution) == Some(true)), Ordering::Relaxed);
+        let noticed = noticed(plan, execution);
+        let mut any = lock(&self.noticed);
+        *any = noticed.max(*any);
         let unknown = outcomes.iter().find_map(|outcome| match &outcome.verdict {
             Verdict::Unknown(reason) => Some(reason),
             Verdict::Valid | Verdict::Invalid(_) => None,
@@ -286,11 +287,15 @@ impl Totals {
         let Some(reason) = unknown.filter(|_| Status::of(outcomes) == Status::Unknown) else {
             return;
         };
-        let mut first = self.unknown.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut first = lock(&self.unknown);
         if first.as_ref().is_none_or(|(seed, _)| *seed > plan.seed) {
             *first = Some((plan.seed, reason.clone()));
         }
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The command that repeats a run. Each test has a thread with its name.
@@ -301,4 +306,24 @@ fn replay(seed: u64) -> String {
         Some(name) => format!(" {name} -- --exact"),
     };
     format!("CHAOS_SEED={seed} cargo test{release}{test}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Seeds, UNNOTICED, sim};
+
+    fn summary(workload: &str) -> String {
+        let runs = sim(&chaos_raft::Raft).yaml(workload).runs(1).prepare();
+        assert!(runs.first_violation(&Seeds::none()).is_none());
+        runs.summary()
+    }
+
+    #[test]
+    fn only_random_faults_can_be_reported_as_unnoticed() {
+        let scripted =
+            summary("steps: [await-leader: { within: 5s }, kill: { nodes: [follower] }, wait: 1s]");
+        assert!(scripted.ends_with("1 fault took effect"), "{scripted}");
+        let short = summary("swarm: false\ndrill: false\nfaults: [pause: { lasts: 5ms }]");
+        assert!(short.ends_with(UNNOTICED), "{short}");
+    }
 }

@@ -1,102 +1,23 @@
-//! Properties of a run.
-//!
-//! One property is one file: its `PROPERTY` has the name, what it demands and the paper that
-//! defines it, and its check stands below. To add one, write such a file and add it to the two
-//! lists here. A property that only makes sense for one system belongs to that system's crate; see
-//! [`chaos_property`] for the contract.
+//! Judges an execution by the [properties](crate::properties) of its plan.
 
-mod agreement;
-mod availability;
-mod commit_rule;
-mod connections;
-mod efficiency;
-mod election_safety;
-mod evidence;
-mod fate;
+mod costs;
 mod kind;
-mod last_reads;
-mod leader_append_only;
-mod leader_completeness;
-mod leadership;
-mod lease_exclusive;
-mod lease_fencing;
-mod linearizable;
-mod log;
-mod log_durability;
-mod log_matching;
-mod no_crash;
 mod noticed;
-mod offsets;
-mod one_leader;
-mod one_value;
 mod posix_only;
-mod promises;
-mod property;
-mod queue;
-mod recovery;
-mod refusals;
-mod same_answer;
-mod same_set;
-mod same_sum;
-mod script;
-mod settings;
-mod settled;
-mod stability;
-mod state_machine_safety;
-mod termination;
-mod validity;
 
+pub use crate::properties::Property;
 pub use chaos_property::{Evidence, Fact};
-pub use efficiency::{Costs, Span};
+pub use costs::{Costs, Span};
 pub use kind::{UnknownCause, ViolationKind};
-pub use linearizable::retold;
 pub use noticed::{UNNOTICED, noticed};
-pub use property::Property;
-pub use settings::Settings;
 
 use crate::plan::Plan;
-use chaos_checker::Budget;
+use crate::properties::linearizable;
+use chaos_checker::{Budget, Retold};
 use chaos_node::Nanos;
 use chaos_property::{Definition, Execution, Run, Terms, Timeline};
 use serde::{Deserialize, Serialize};
 use std::ops::{Deref, DerefMut};
-
-/// The general properties, in the order in which they are reported.
-const GENERAL: &[&Definition] = &[
-    &linearizable::PROPERTY,
-    &election_safety::PROPERTY,
-    &leader_append_only::PROPERTY,
-    &log_matching::PROPERTY,
-    &leader_completeness::PROPERTY,
-    &state_machine_safety::PROPERTY,
-    &commit_rule::PROPERTY,
-    &no_crash::PROPERTY,
-    &recovery::PROPERTY,
-    &availability::PROPERTY,
-    &leadership::PROPERTY,
-    &one_leader::PROPERTY,
-    &one_value::PROPERTY,
-    &agreement::PROPERTY,
-    &validity::PROPERTY,
-    &termination::PROPERTY,
-    &stability::PROPERTY,
-    &script::PROPERTY,
-    &lease_exclusive::PROPERTY,
-    &lease_fencing::PROPERTY,
-    &same_answer::PROPERTY,
-    &same_set::PROPERTY,
-    &same_sum::PROPERTY,
-    &offsets::PROPERTY,
-    &efficiency::PROPERTY,
-    &queue::DELIVERY,
-    &queue::ONCE,
-    &queue::ORDER,
-    &promises::PROPERTY,
-    &log_durability::PROPERTY,
-];
-
-/// The keys of workloads that belong to properties.
-const SETTINGS: &[&settings::Setting] = &[&stability::SETTING, &efficiency::SETTING];
 
 /// The result of a check. `Unknown` never counts as valid.
 pub type Verdict = chaos_property::Verdict<Violation>;
@@ -177,7 +98,9 @@ pub fn check(plan: &Plan, execution: &Execution, budget: &Budget<'_>) -> Vec<Out
 }
 
 pub fn terms(plan: &Plan) -> Terms<'_> {
-    plan.settings.state(Terms {
+    Terms {
+        leader_changes: plan.leader_changes,
+        messages_per_operation: plan.messages_per_operation,
         settle: plan.settle,
         recovery: plan.recovery,
         failover: plan.failover(),
@@ -185,8 +108,12 @@ pub fn terms(plan: &Plan) -> Terms<'_> {
         final_reads: &plan.final_reads,
         model: &plan.model,
         unmodelled: &plan.unmodelled,
-        ..Terms::default()
-    })
+    }
+}
+
+/// See [`linearizable::retold`].
+pub fn retold(plan: &Plan, execution: &Execution) -> Option<(Vec<u64>, Retold)> {
+    linearizable::retold(&terms(plan), execution)
 }
 
 fn judge(property: Property, run: &Run<'_>) -> Verdict {

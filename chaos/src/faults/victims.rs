@@ -1,10 +1,9 @@
 //! Rules that choose nodes: `one`, `minority`, `majority`, `all`, `leader`, or a name such as `n2`.
 
+use crate::notation::units::string_schema;
 use chaos_node::{NodeId, Rng};
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use std::borrow::Cow;
 use std::fmt;
 use std::str::FromStr;
 
@@ -141,18 +140,11 @@ impl<'de> Deserialize<'de> for NodeSpec {
     }
 }
 
-impl JsonSchema for NodeSpec {
-    fn schema_name() -> Cow<'static, str> {
-        "NodeSpec".into()
-    }
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({
-            "type": "string",
-            "pattern": "^(one|minority|majority|all|leader|n[1-9][0-9]*)$",
-            "description": "which nodes: one, minority, majority, all, leader, or a name such as n2"
-        })
-    }
-}
+string_schema!(
+    NodeSpec,
+    "^(one|minority|majority|all|leader|n[1-9][0-9]*)$",
+    "which nodes: one, minority, majority, all, leader, or a name such as n2"
+);
 
 #[cfg(test)]
 mod tests {

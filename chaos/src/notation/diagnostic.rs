@@ -72,6 +72,11 @@ impl Document<'_> {
         Diagnostic::at(self.name, self.text, place, message)
     }
 
+    /// An [`unknown`] word at a place.
+    pub fn unknown(self, place: Location, what: &str, written: &str, known: &[&str]) -> Diagnostic {
+        self.misfit(Misfit { place, ..unknown(what, written, known) })
+    }
+
     pub fn misfit(self, misfit: Misfit) -> Diagnostic {
         self.mistake(misfit.place, misfit.message).with_help(misfit.help)
     }
@@ -125,14 +130,14 @@ pub fn did_you_mean<'a>(written: &str, known: impl IntoIterator<Item = &'a str>)
 
 impl fmt::Display for Diagnostic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.message.escape_debug_but_quotes())?;
+        write!(f, "{}", escaped(&self.message))?;
         if let Some((line, column)) = self.place {
             write!(f, "\n  --> {}:{line}:{column}", self.file)?;
             if let Some(text) = &self.line {
                 let number = line.to_string();
                 let gap = " ".repeat(number.len());
                 let indent = " ".repeat(usize::try_from(column.saturating_sub(1)).unwrap_or(0));
-                let text = text.escape_debug_but_quotes();
+                let text = escaped(text);
                 write!(f, "\n {gap} |\n {number} | {text}\n {gap} | {indent}^")?;
             }
         } else {
@@ -148,18 +153,10 @@ impl fmt::Display for Diagnostic {
 impl std::error::Error for Diagnostic {}
 
 /// Escapes control characters, so that a file cannot control the terminal.
-trait EscapeControl {
-    fn escape_debug_but_quotes(&self) -> String;
-}
-
-impl EscapeControl for str {
-    fn escape_debug_but_quotes(&self) -> String {
-        let escape = |c: char| match c {
-            c if c.is_control() => c.escape_debug().to_string(),
-            c => c.to_string(),
-        };
-        self.chars().map(escape).collect()
-    }
+fn escaped(text: &str) -> String {
+    let escape =
+        |c: char| if c.is_control() { c.escape_debug().to_string() } else { c.to_string() };
+    text.chars().map(escape).collect()
 }
 
 #[cfg(test)]

@@ -72,44 +72,24 @@ fn parse_percent(text: &str) -> Option<Ppm> {
     (parts <= 1_000_000).then_some(Ppm(parts))
 }
 
-impl JsonSchema for Time {
-    fn schema_name() -> Cow<'static, str> {
-        "Time".into()
-    }
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({
-            "type": "string",
-            "pattern": r"^[0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h)$",
-            "description": "a span of time: 200ms, 1.5s, 2m"
-        })
-    }
+/// Implements `JsonSchema` for a type that is written as a string.
+macro_rules! string_schema {
+    ($type:ident, $pattern:literal, $description:literal) => {
+        impl schemars::JsonSchema for $type {
+            fn schema_name() -> std::borrow::Cow<'static, str> {
+                stringify!($type).into()
+            }
+            fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
+                schemars::json_schema!({ "type": "string", "pattern": $pattern, "description": $description })
+            }
+        }
+    };
 }
+pub(crate) use string_schema;
 
-impl JsonSchema for Rate {
-    fn schema_name() -> Cow<'static, str> {
-        "Rate".into()
-    }
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({
-            "type": "string",
-            "pattern": r"^[0-9]+/(ms|s|m|h)$",
-            "description": "a rate: 50/s, 3000/m"
-        })
-    }
-}
-
-impl JsonSchema for Percent {
-    fn schema_name() -> Cow<'static, str> {
-        "Percent".into()
-    }
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({
-            "type": "string",
-            "pattern": r"^[0-9]{1,3}(\.[0-9]{1,4})?%$",
-            "description": "a share: 0.1%, 50%"
-        })
-    }
-}
+string_schema!(Time, r"^[0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h)$", "a span of time: 200ms, 1.5s, 2m");
+string_schema!(Rate, r"^[0-9]+/(ms|s|m|h)$", "a rate: 50/s, 3000/m");
+string_schema!(Percent, r"^[0-9]{1,3}(\.[0-9]{1,4})?%$", "a share: 0.1%, 50%");
 
 /// A value, or a list of values from which each seed draws one.
 #[derive(Debug)]

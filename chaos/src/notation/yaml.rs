@@ -1,7 +1,8 @@
 //! YAML as a tree in which each value knows its place.
 //!
 //! The parser builds the [`Tree`], and all keys of a workload are read from there. Reading them from the
-//! parser itself would compile the parser again for each key, which doubles the code of this crate.
+//! parser itself would compile the parser again for each key, which doubles the code of this crate. The parser's own
+//! deserializer also rejects `- kill:` without keys, and reports a type error where the syntax is wrong.
 
 use super::diagnostic::{Location, Misfit, unknown};
 use serde::de::value::{SeqDeserializer, StrDeserializer};
@@ -25,8 +26,6 @@ pub struct Tree {
     place: Location,
     /// A scalar as it was written: `007` and `no` stay so where a text is expected.
     text: String,
-    /// Keys that were [taken](Tree::take), or would have been.
-    taken: Vec<&'static str>,
 }
 
 #[derive(Debug)]
@@ -82,21 +81,13 @@ impl Tree {
                 (String::new(), Form::Map(all.collect()))
             }
         };
-        Tree { form, text, place: Location::of(parsed.referenced), taken: Vec::new() }
+        Tree { form, text, place: Location::of(parsed.referenced) }
     }
 
     /// # Errors
     /// The first value that does not fit.
     pub fn read<T: DeserializeOwned>(&self) -> Result<T, Misfit> {
         self.give(PhantomData)
-    }
-
-    /// Removes a key of a map, for another reader than that of the rest.
-    pub fn take(&mut self, key: &'static str) -> Option<Tree> {
-        self.taken.push(key);
-        let Form::Map(entries) = &mut self.form else { return None };
-        let found = entries.iter().position(|(own, _)| own.text == key)?;
-        Some(entries.remove(found).1)
     }
 
     /// A misfit gets the place of the innermost value that it concerns.
@@ -126,15 +117,6 @@ impl Tree {
             Form::Map(entries) => Ok(entries),
             Form::Null => Ok(&[]),
             _ => Err(de::Error::custom(NO_KEYS)),
-        }
-    }
-
-    fn check_keys(&self, known: &[&'static str]) -> Result<(), Misfit> {
-        match self.entries()?.iter().find(|(key, _)| !known.contains(&key.text.as_str())) {
-            Some((key, _)) => {
-                Err(key.blame(unknown("key", &key.text, &[known, &self.taken].concat())))
-            }
-            None => Ok(()),
         }
     }
 }
@@ -275,8 +257,10 @@ impl<'de> Deserializer<'de> for &Tree {
         keys: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Misfit> {
-        self.check_keys(keys)?;
-        self.deserialize_map(visitor)
+        match self.entries()?.iter().find(|(key, _)| !keys.contains(&key.text.as_str())) {
+            Some((key, _)) => Err(key.blame(unknown("key", &key.text, keys))),
+            None => self.deserialize_map(visitor),
+        }
     }
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(

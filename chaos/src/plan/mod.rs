@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use server::ServerPlan;
 use std::fmt;
 
-pub use crate::check::{Property, Settings};
+pub use crate::properties::Property;
 pub use cluster::ClusterSpec;
 pub use logged_crashes::LoggedCrashes;
 
@@ -37,6 +37,7 @@ pub const NO_MODEL: &str = "none";
 /// Everything about a run that is decided before it starts. Times count from the moment when the
 /// cluster first serves.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct Plan {
     /// The [`PLAN_VERSION`] of the program that wrote it.
     pub version: u32,
@@ -60,9 +61,12 @@ pub struct Plan {
     /// How soon a connected majority must have a leader while faults last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failover: Option<Nanos>,
-    /// The keys of properties. It also rejects all keys that a plan does not have.
-    #[serde(flatten)]
-    pub settings: Settings,
+    /// The limit of the property `stability`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader_changes: Option<u32>,
+    /// The limit of the property `efficiency`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub messages_per_operation: Option<u32>,
     pub timeouts: Timeouts,
     pub clients: Vec<ClientPlan>,
     /// The links between nodes when nothing is wrong.

@@ -2,11 +2,10 @@
 
 use crate::faults::NodeSpec;
 use crate::network::LinkParams;
+use crate::notation::units::string_schema;
 use chaos_node::{Nanos, Op};
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use std::borrow::Cow;
 use std::fmt;
 use std::str::FromStr;
 
@@ -143,16 +142,9 @@ impl<'de> Deserialize<'de> for NodeRef {
     }
 }
 
-impl JsonSchema for NodeRef {
-    fn schema_name() -> Cow<'static, str> {
-        "NodeRef".into()
-    }
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({
-            "type": "string",
-            "pattern": "^[a-z][a-z0-9-]*$",
-            "description": "which nodes: leader, follower, followers, one, minority, majority, all, \
-                            down, a node such as n2, or a name that an earlier step gives"
-        })
-    }
-}
+string_schema!(
+    NodeRef,
+    "^[a-z][a-z0-9-]*$",
+    "which nodes: leader, follower, followers, one, minority, majority, all, \
+     down, a node such as n2, or a name that an earlier step gives"
+);

@@ -7,10 +7,9 @@ use super::possible::known_model;
 use super::script::{self, StepFile, Steps};
 use super::target::{TargetFile, TargetReader};
 use super::{Choices, Mix, Sampling, Workload};
-use crate::check::Settings;
 use crate::faults::{self, FaultFile, Source, upgrade};
 use crate::notation::units::{OneOf, Rate, Time};
-use crate::notation::{Diagnostic, Document, LinksFile, Location, Misfit, Spanned, Tree, unknown};
+use crate::notation::{Diagnostic, Document, LinksFile, Location, Spanned, Tree};
 use crate::plan::{LoggedCrashes, MOST_NODES, NO_MODEL, Property, TargetPlan, Timeouts};
 use crate::targets::{OptionValues, Subject, Targets};
 use chaos_node::{Nanos, NodeId, Operation, Profile};
@@ -121,6 +120,10 @@ struct File {
     /// ignores those whose message or stack trace matches.
     #[schemars(with = "Option<LoggedCrashes>")]
     logged_crashes: Option<Spanned<LoggedCrashes>>,
+    /// The most changes of leader per minute that the property `stability` allows: 60 by default.
+    leader_changes: Option<u32>,
+    /// The most messages that nodes may send to each other for an operation, on average. With this key, the property `efficiency` is checked.
+    messages_per_operation: Option<u32>,
 }
 
 /// The timeouts of clients.
@@ -141,23 +144,13 @@ struct TimeoutsFile {
 /// The first mistake, with its place.
 pub fn load(file: &str, text: &str, targets: &Targets) -> Result<Workload, Diagnostic> {
     let document = Document { name: file, text };
-    let (raw, settings) = keys(text).map_err(|misfit| document.misfit(misfit))?;
-    Loader { document, targets }.workload(raw, settings)
-}
-
-fn keys(text: &str) -> Result<(File, Settings), Misfit> {
-    let mut tree = Tree::parse(text)?;
-    let settings = Settings::take(&mut tree)?;
-    Ok((tree.read()?, settings))
+    let raw = Tree::parse(text).and_then(|tree| tree.read());
+    Loader { document, targets }.workload(raw.map_err(|misfit| document.misfit(misfit))?)
 }
 
 /// The JSON Schema of workload files, as text.
 pub fn schema() -> String {
-    let mut schema = schemars::schema_for!(File).to_value();
-    Settings::describe(&mut schema["properties"]);
-    let mut text = format!("{schema:#}");
-    text.push('\n');
-    text
+    format!("{:#}\n", schemars::schema_for!(File).to_value())
 }
 
 struct Loader<'a> {
@@ -166,23 +159,22 @@ struct Loader<'a> {
 }
 
 impl Loader<'_> {
-    fn workload(&self, raw: File, settings: Settings) -> Result<Workload, Diagnostic> {
+    fn workload(&self, mut raw: File) -> Result<Workload, Diagnostic> {
         self.check_script(&raw)?;
-        let sizes = self.sizes(raw.nodes, raw.target.as_ref())?;
+        let sizes = self.sizes(raw.nodes.take(), raw.target.as_ref())?;
         // The smallest cluster limits what is possible.
         let nodes = sizes.iter().copied().min().unwrap_or(1);
         let reader = TargetReader { document: self.document, targets: self.targets };
-        let (target, subject, options) = reader.target(raw.target, &sizes)?;
+        let (target, subject, options) = reader.target(raw.target.take(), &sizes)?;
         let mut profile = subject.profile();
         profile.write = profile.write.filter(|write| subject.can(write));
         let scripted = raw.steps.is_some();
         let place = raw.duration.as_ref().map_or(Location::UNKNOWN, |time| time.place);
         let has_default_duration = raw.duration.is_none();
-        let duration = self.duration(raw.duration, scripted)?;
-        let calm = self.calm(raw.calm, duration)?;
+        let duration = self.duration(raw.duration.take(), scripted)?;
+        let calm = self.calm(raw.calm.take(), duration)?;
         let conditions = if raw.checks.is_none() { subject.conditions() } else { &[] };
-        let checks = checks(raw.checks, scripted, &settings, &profile, &target);
-        let swarm = raw.swarm.unwrap_or(true);
+        let checks = checks(&raw, &profile, &target);
         let variety = if scripted { Vec::new() } else { variety(&subject, &target) };
         let leaders = subject.system().is_none_or(|system| system.tells_leaders());
         let mut reader =
@@ -219,7 +211,7 @@ impl Loader<'_> {
             network: raw.network.params(),
             faults,
             script: script::read(self.document, raw.steps, nodes, profile.write)?,
-            swarm,
+            swarm: raw.swarm.unwrap_or(true),
             drill: self.ending("drill", raw.drill, scripted, nodes, read)?,
             tour: self.ending("tour", raw.tour, scripted, target.serving(nodes), read)?
                 == Some(true),
@@ -228,7 +220,8 @@ impl Loader<'_> {
             recovery,
             settle: raw.settle.map_or(settle, |Time(nanos)| nanos),
             failover: raw.failover.map(|Time(nanos)| nanos),
-            settings,
+            leader_changes: raw.leader_changes,
+            messages_per_operation: raw.messages_per_operation,
             logged_crashes: self.logged_crashes(raw.logged_crashes)?,
             expect: self.expect(raw.expect, &checks)?,
             model: self.model(raw.model, &profile)?,
@@ -444,8 +437,12 @@ impl Loader<'_> {
             Some(operation) => Ok(operation),
             None => {
                 let known = profile.operations.iter().filter(reads).map(|known| known.f);
-                let misfit = unknown("operation", &name.value, &known.collect::<Vec<_>>());
-                Err(self.document.misfit(Misfit { place: name.place, ..misfit }))
+                Err(self.document.unknown(
+                    name.place,
+                    "operation",
+                    &name.value,
+                    &known.collect::<Vec<_>>(),
+                ))
             }
         }
     }
@@ -528,9 +525,7 @@ impl Loader<'_> {
                 Some(operation) => mix.push((operation, *weight)),
                 None => {
                     let known: Vec<_> = profile.operations.iter().map(|known| known.f).collect();
-                    return Err(self
-                        .document
-                        .misfit(Misfit { place, ..unknown("operation", f, &known) }));
+                    return Err(self.document.unknown(place, "operation", f, &known));
                 }
             }
         }
@@ -551,22 +546,16 @@ fn variety(subject: &Subject, target: &TargetPlan) -> OptionValues {
 }
 
 /// The properties to check: those of the file, or those of the target.
-fn checks(
-    written: Option<Vec<Property>>,
-    scripted: bool,
-    settings: &Settings,
-    profile: &Profile,
-    target: &TargetPlan,
-) -> Vec<Property> {
-    let mut checks = written.unwrap_or_else(|| {
+fn checks(file: &File, profile: &Profile, target: &TargetPlan) -> Vec<Property> {
+    let mut checks = file.checks.clone().unwrap_or_else(|| {
         let own = profile.checks.iter().map(|name| known(name));
         let own = own.filter(|it| target.program.is_none() || !Property::OF_PROMISES.contains(it));
         let promises = target.server.as_ref().is_some_and(|server| !server.promises.is_empty());
         let own = own.chain(promises.then(|| known("promises")));
-        own.chain(scripted.then_some(Property::SCRIPT)).collect()
+        own.chain(file.steps.is_some().then_some(Property::SCRIPT)).collect()
     });
-    let asked: Vec<Property> = settings.checks().filter(|it| !checks.contains(it)).collect();
-    checks.extend(asked);
+    let efficiency = file.messages_per_operation.map(|_| known("efficiency"));
+    checks.extend(efficiency.filter(|it| !checks.contains(it)));
     checks
 }
 

@@ -4,7 +4,7 @@
 //!
 //! 1. `file.rs` declares the key in `File`, whose documentation is the schema, and checks its value.
 //!    Every mistake has its place in the file. Faults have their own keys: see [`crate::faults`]. So have
-//!    `steps` (`script.rs`), the target (`target.rs`) and properties ([`Settings`]).
+//!    `steps` (`script.rs`) and the target (`target.rs`).
 //! 2. A [`Workload`] is the result. It is valid.
 //! 3. `draw.rs` makes a [`Plan`](crate::plan::Plan) of it and a seed.
 
@@ -19,7 +19,6 @@ mod target;
 pub use crate::notation::did_you_mean;
 pub use file::{load, schema};
 
-use crate::check::Settings;
 use crate::faults::Source;
 use crate::network::LinkParams;
 use crate::plan::{LoggedCrashes, Property, TargetPlan, Timeouts};
@@ -78,7 +77,8 @@ pub struct Workload {
     pub settle: Nanos,
     /// How soon a connected majority must have a leader while faults last, if the file says so.
     pub failover: Option<Nanos>,
-    pub settings: Settings,
+    pub leader_changes: Option<u32>,
+    pub messages_per_operation: Option<u32>,
     pub logged_crashes: LoggedCrashes,
     /// The known weakness that the workload demonstrates.
     pub expect: Option<Property>,

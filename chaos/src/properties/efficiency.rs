@@ -1,13 +1,7 @@
-//! Efficiency: how many messages nodes send to each other for an operation, and how long clients wait. The
-//! workload may limit the messages.
+//! Efficiency: a workload may limit how many messages nodes send to each other for an operation.
 
-use super::same_set;
-use super::settings::Setting;
-use crate::plan::Plan;
 use chaos_checker::EventType;
-use chaos_node::Nanos;
-use chaos_property::{Definition, Execution, Run, Timeline, Verdict};
-use serde::{Deserialize, Serialize};
+use chaos_property::{Definition, Run, Verdict};
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "efficiency",
@@ -17,65 +11,6 @@ pub(super) static PROPERTY: Definition = Definition {
     timed: false,
     check,
 };
-
-pub(super) static SETTING: Setting = Setting {
-    key: "messages_per_operation",
-    about: "The most messages that nodes may send to each other for an operation, on average. With this \
-        key, the property `efficiency` is checked.",
-    turns_on: Some(&PROPERTY),
-    state: |terms, most| terms.messages_per_operation = Some(most),
-};
-
-/// What a run cost.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Costs {
-    /// Messages between nodes.
-    pub messages: u64,
-    /// Operations that clients began.
-    pub operations: u64,
-    /// How long successful operations took.
-    pub latency: Span,
-    /// How long it took until every node had a new value, as far as reads show it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub until_everywhere: Option<Span>,
-}
-
-/// Some times.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Span {
-    pub median: Nanos,
-    pub longest: Nanos,
-}
-
-impl Span {
-    /// `None` for no times.
-    fn of(mut times: Vec<Nanos>) -> Option<Span> {
-        times.sort_unstable();
-        Some(Span { median: *times.get(times.len() / 2)?, longest: *times.last()? })
-    }
-}
-
-impl Costs {
-    /// `None` if the messages between nodes are unknown, or no operation succeeded.
-    pub fn of(plan: &Plan, execution: &Execution) -> Option<Costs> {
-        let messages = execution.messages_sent()?;
-        let timeline = Timeline::of(execution);
-        let took = timeline.operations.iter().filter_map(|operation| {
-            Some(Nanos(operation.ok()?.time.0.saturating_sub(operation.call.time.0)))
-        });
-        Some(Costs {
-            messages,
-            operations: timeline.operations.len() as u64,
-            latency: Span::of(took.collect())?,
-            until_everywhere: plan
-                .checks
-                .iter()
-                .any(|property| property.name() == same_set::PROPERTY.name)
-                .then(|| Span::of(same_set::until_everywhere(&timeline)))
-                .flatten(),
-        })
-    }
-}
 
 fn check(run: &Run<'_>) -> Verdict {
     let Some(messages) = run.execution.messages_sent() else {
@@ -99,8 +34,8 @@ fn check(run: &Run<'_>) -> Verdict {
 
 #[cfg(test)]
 mod tests {
-    use super::{Costs, PROPERTY, Span};
-    use crate::check::Property;
+    use super::PROPERTY;
+    use crate::check::{Costs, Property, Span};
     use crate::testing::{Clients, invalid, is_unknown, is_valid, judge, plan};
     use chaos_checker::{EventType, Value};
     use chaos_node::Nanos;
@@ -124,7 +59,7 @@ mod tests {
 
     fn judged(messages: u64) -> Verdict {
         let mut plan = plan();
-        plan.settings.0.insert(super::SETTING.key, 2);
+        plan.messages_per_operation = Some(2);
         judge(&PROPERTY, &plan, &execution(messages))
     }
 

@@ -218,7 +218,7 @@ fn end(operation: &Operation<'_>) -> At {
 #[cfg(test)]
 mod tests {
     use super::{DELIVERY, ONCE, ORDER};
-    use crate::check::last_reads::tests::judged;
+    use crate::properties::last_reads::tests::judged;
     use chaos_checker::{EventType, Value};
     use chaos_property::{Definition, Verdict};
 

@@ -208,7 +208,7 @@ struct Missing<'a> {
 fn lost(logs: &Logs<'_>, last: &LastReads<'_>) -> Option<Verdict> {
     let mut all = Vec::new();
     for (key, log) in logs {
-        let reads = last.reads.iter().filter(|(_, read)| read.key() == *key);
+        let reads = last.of_key(key).iter();
         let reads: Vec<_> = reads.filter_map(|read| Some((read, answer(&read.1)?))).collect();
         let known =
             |source: &Operation<'_>| source.ok().is_some_and(|end| end.time.0 <= last.healed.0);
@@ -279,7 +279,7 @@ fn skipped(timeline: &Timeline<'_>, logs: &Logs<'_>) -> Option<Verdict> {
 #[cfg(test)]
 mod tests {
     use super::PROPERTY;
-    use crate::check::last_reads::tests::{judged, unsettled};
+    use crate::properties::last_reads::tests::{judged, unsettled};
     use crate::testing::{Clients, invalid, is_unknown, is_valid};
     use chaos_checker::{EventType, Value};
 

@@ -10,7 +10,7 @@ use chaos_property::{Definition, Operation, Run, Timeline, Verdict};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;
 
-pub(super) static PROPERTY: Definition = Definition {
+pub(crate) static PROPERTY: Definition = Definition {
     name: "same-set",
     about: "in the end every node has every value, once",
     demands: "Once faults are over and nodes had time to agree, each node must have every value that was \
@@ -32,18 +32,12 @@ fn check(run: &Run<'_>) -> Verdict {
         Ok(last) => last,
         Err(reason) => return Verdict::Unknown(reason),
     };
-    let mut verdict = match run.timeline.operations.iter().any(is_add) {
-        true => Verdict::Valid,
-        false => Verdict::Unknown("no client added a value".to_owned()),
-    };
-    for (key, operations) in &keys {
-        match last.of_key(key).map(|last| first_lost(operations, &last)) {
-            Ok(Some(refuted)) => return refuted,
-            Ok(None) => {}
-            Err(reason) => verdict = Verdict::Unknown(reason),
+    last.judge_each_key(&keys, first_lost).unwrap_or_else(|| {
+        match run.timeline.operations.iter().any(is_add) {
+            true => Verdict::Valid,
+            false => Verdict::Unknown("no client added a value".to_owned()),
         }
-    }
-    verdict
+    })
 }
 
 /// Refutes the last reads of one key if one lacks a value.
@@ -98,7 +92,7 @@ fn known<'a>(operations: &[Operation<'a>], until: Nanos) -> BTreeMap<&'a Value, 
 }
 
 /// For each value that was acknowledged, how long some read still lacked it.
-pub(super) fn until_everywhere(timeline: &Timeline<'_>) -> Vec<Nanos> {
+pub(crate) fn until_everywhere(timeline: &Timeline<'_>) -> Vec<Nanos> {
     by_key(timeline).values().flat_map(|operations| lacked(operations)).collect()
 }
 
@@ -191,7 +185,7 @@ fn missing(
 #[cfg(test)]
 mod tests {
     use super::PROPERTY;
-    use crate::check::last_reads::tests::{judged, unsettled};
+    use crate::properties::last_reads::tests::{judged, unsettled};
     use crate::testing::{Clients, invalid, is_unknown, is_valid};
     use chaos_checker::{EventType, Value};
 

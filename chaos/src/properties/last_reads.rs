@@ -4,11 +4,11 @@
 use super::evidence::At;
 use chaos_checker::Value;
 use chaos_node::Nanos;
-use chaos_property::{Operation, Run, Timeline};
+use chaos_property::{Operation, Run, Timeline, Verdict};
 use std::collections::BTreeMap;
 
 pub(super) struct LastReads<'a> {
-    /// By node and key. Only one that was answered.
+    /// Sorted by key and node. Only one that was answered.
     pub(super) reads: Vec<(&'a str, Operation<'a>)>,
     /// What clients knew then must be in the reads.
     pub(super) healed: Nanos,
@@ -23,13 +23,13 @@ pub(super) fn last_reads<'a>(run: &Run<'a>) -> Result<LastReads<'a>, String> {
         if let Some(node) = operation.ok().and_then(|end| end.node.as_deref())
             && operation.call.time.0 >= settled.0
         {
-            last.insert((node, &operation.call.key), *operation);
+            last.insert((operation.key(), node), *operation);
         }
     }
     if last.is_empty() {
         return Err("no node answered a read after the last fault".to_owned());
     }
-    let reads = last.into_iter().map(|((node, _), operation)| (node, operation)).collect();
+    let reads = last.into_iter().map(|((_, node), operation)| (node, operation)).collect();
     Ok(LastReads {
         reads,
         healed: settled.saturating_sub(run.terms.settle),
@@ -47,14 +47,30 @@ pub(super) fn by_key<'a>(timeline: &Timeline<'a>) -> BTreeMap<Value, Vec<Operati
 }
 
 impl<'a> LastReads<'a> {
-    /// Those among the operations on one key, or why there are none.
-    pub(super) fn of_key(&self, key: &Value) -> Result<LastReads<'a>, String> {
-        let reads: Vec<_> =
-            self.reads.iter().filter(|(_, read)| read.key() == *key).copied().collect();
-        match reads.is_empty() {
-            true => Err(format!("no node answered a read of {key} after the last fault")),
-            false => Ok(LastReads { reads, ..*self }),
+    /// The reads of one key.
+    pub(super) fn of_key(&self, key: &Value) -> &[(&'a str, Operation<'a>)] {
+        let rest = &self.reads[self.reads.partition_point(|(_, read)| read.key() < *key)..];
+        &rest[..rest.partition_point(|(_, read)| read.key() == *key)]
+    }
+
+    /// The first refutation of a key's last reads, or else `Unknown` if a key has none. None if all keys pass.
+    pub(super) fn judge_each_key(
+        &self,
+        keys: &BTreeMap<Value, Vec<Operation<'a>>>,
+        refute: impl Fn(&[Operation<'a>], &LastReads<'a>) -> Option<Verdict>,
+    ) -> Option<Verdict> {
+        let mut unread = None;
+        for (key, operations) in keys {
+            let reads = self.of_key(key).to_vec();
+            if reads.is_empty() {
+                unread = Some(key);
+            } else if let Some(refuted) = refute(operations, &LastReads { reads, ..*self }) {
+                return Some(refuted);
+            }
         }
+        unread.map(|key| {
+            Verdict::Unknown(format!("no node answered a read of {key} after the last fault"))
+        })
     }
 
     /// When they happened, in words.
@@ -72,7 +88,7 @@ pub(super) mod tests {
     const MS: fn(u64) -> Nanos = Nanos::from_millis;
 
     /// Judges a run whose faults end after 1 s. Nodes have 100 ms to agree.
-    pub(in crate::check) fn judged(
+    pub(in crate::properties) fn judged(
         property: &Definition,
         script: impl FnOnce(&mut Clients),
     ) -> Verdict {
@@ -90,7 +106,7 @@ pub(super) mod tests {
     }
 
     /// Judges a run that ended with its faults.
-    pub(in crate::check) fn unsettled(property: &Definition) -> Verdict {
+    pub(in crate::properties) fn unsettled(property: &Definition) -> Verdict {
         let end = MS(1_000);
         let phases = Phases { healed: Some(end), end, ..Phases::default() };
         let mut plan = plan();

@@ -4,7 +4,6 @@
 use super::evidence::noted;
 use super::refusals::as_reads;
 use crate::client::Completion;
-use crate::plan::Plan;
 use chaos_checker::{
     Budget, Cause, Event, EventType, History, Kind, Operation, Retold, Verdict as Checked,
 };
@@ -65,15 +64,14 @@ fn bare(event: &Event) -> Event {
 /// Explains the violation of a history at length, for a page: how far each order of its operations
 /// gets, with the indexes of the events that call them. `None` if there is no violation or the
 /// explanation takes too long.
-pub fn retold(plan: &Plan, execution: &Execution) -> Option<(Vec<u64>, Retold)> {
-    let terms = super::terms(plan);
+pub fn retold(terms: &Terms<'_>, execution: &Execution) -> Option<(Vec<u64>, Retold)> {
     let events = &as_reads(&execution.history, terms.model);
     let budget = Budget { configurations: 100_000, ..Budget::default() };
-    let Ok(Checked::Invalid(violation)) = decide(&terms, events, &budget) else { return None };
-    let kind: Kind = plan.model.parse().ok()?;
-    let history = History::from_events(modelled(&terms, events).map(bare)).ok()?;
+    let Ok(Checked::Invalid(violation)) = decide(terms, events, &budget) else { return None };
+    let kind: Kind = terms.model.parse().ok()?;
+    let history = History::from_events(modelled(terms, events).map(bare)).ok()?;
     let retold = kind.retell(&history, violation.key.as_ref(), &budget).ok()??;
-    let known: Vec<&Event> = modelled(&terms, events).collect();
+    let known: Vec<&Event> = modelled(terms, events).collect();
     let calls = retold.operations.iter().map(|operation| index(&known, operation.invoke_index));
     Some((calls.collect::<Option<Vec<u64>>>()?, retold))
 }

@@ -98,7 +98,7 @@ impl Property {
         Property::all().iter().copied().find(|property| property.name() == name)
     }
 
-    pub(super) fn definition(self) -> &'static Definition {
+    pub(crate) fn definition(self) -> &'static Definition {
         self.0
     }
 

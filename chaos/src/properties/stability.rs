@@ -2,7 +2,6 @@
 //! becomes leader of a term counts, from the moment the cluster first serves until the faults are
 //! over.
 
-use super::settings::Setting;
 use chaos_node::{Nanos, Role};
 use chaos_property::{Definition, Fact, OVERLOADED, RoleSpan, Run, Timeline, Verdict, is_late};
 use std::collections::BTreeSet;
@@ -15,13 +14,6 @@ pub(super) static PROPERTY: Definition = Definition {
     source: "",
     timed: true,
     check,
-};
-
-pub(super) static SETTING: Setting = Setting {
-    key: "leader_changes",
-    about: "The most changes of leader per minute that the property `stability` allows: 60 by default.",
-    turns_on: None,
-    state: |terms, most| terms.leader_changes = Some(most),
 };
 
 /// Changes per minute if the workload states none.
@@ -85,8 +77,7 @@ mod tests {
 
     #[test]
     fn the_limit_may_be_reached() {
-        let plan =
-            Plan { settings: crate::check::Settings([(super::SETTING.key, 240)].into()), ..plan() };
+        let plan = Plan { leader_changes: Some(240), ..plan() };
         is_valid(&judge(&PROPERTY, &plan, &run(4)));
         invalid(judge(&PROPERTY, &plan, &run(5)));
     }

@@ -129,8 +129,8 @@ fn largest(
 #[cfg(test)]
 mod tests {
     use super::Connections;
-    use crate::check::evidence::named;
     use crate::check::terms;
+    use crate::properties::evidence::named;
     use crate::testing::{fault, plan};
     use chaos_checker::Budget;
     use chaos_node::{Nanos, NodeId};

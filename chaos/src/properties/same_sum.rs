@@ -28,15 +28,7 @@ fn check(run: &Run<'_>) -> Verdict {
     if !run.timeline.operations.iter().any(is_acknowledged) {
         return Verdict::Unknown("no addition was acknowledged".to_owned());
     }
-    let mut verdict = Verdict::Valid;
-    for (key, operations) in &by_key(run.timeline) {
-        match last.of_key(key).map(|last| wrong_sum(operations, &last)) {
-            Ok(Some(refuted)) => return refuted,
-            Ok(None) => {}
-            Err(reason) => verdict = Verdict::Unknown(reason),
-        }
-    }
-    verdict
+    last.judge_each_key(&by_key(run.timeline), wrong_sum).unwrap_or(Verdict::Valid)
 }
 
 /// Refutes the last reads of one key if one has an impossible sum.
@@ -119,7 +111,7 @@ impl std::fmt::Display for Sums {
 #[cfg(test)]
 mod tests {
     use super::{Operation, PROPERTY, Sums};
-    use crate::check::last_reads::tests::{judged, unsettled};
+    use crate::properties::last_reads::tests::{judged, unsettled};
     use crate::testing::{Clients, invalid, is_unknown, is_valid};
     use chaos_checker::{EventType, Value};
     use chaos_property::{Timeline, Verdict};
