@@ -36,18 +36,14 @@ keys! {
     pub struct ClockFile, lasts 500 ms {
         /// The nodes whose clocks go wrong. Each strike draws a rule: by default `one`,
         /// `minority`, `majority` or `leader`.
-        #[schemars(with = "Option<Vec<NodeSpec>>")]
         victims: Option<Victims>,
         /// How they go wrong. Each strike draws one: all by default.
-        #[schemars(with = "Option<Vec<SkewKind>>")]
         kinds: Option<Spanned<Vec<SkewKind>>>,
         /// How much faster or slower they run: 20% by default, 90% at most.
-        #[schemars(with = "Option<Percent>")]
         rate: Option<Spanned<Percent>>,
         /// How far they leap ahead: 500ms by default.
         jump: Option<Time>,
         /// How long a clock of kind `strobe` runs fast, and then slow: 20ms by default.
-        #[schemars(with = "Option<Time>")]
         period: Option<Spanned<Time>>,
     }
 }

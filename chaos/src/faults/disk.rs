@@ -33,11 +33,9 @@ keys! {
     pub struct DiskFile, lasts 300 ms {
         /// The nodes whose disks go wrong. Each strike draws a rule: by default `one`,
         /// `minority` or `leader`.
-        #[schemars(with = "Option<Vec<NodeSpec>>")]
         victims: Option<Victims>,
         /// How they go wrong. Each strike draws one: all but `bit-flip` by default, because few
         /// systems are made to survive that.
-        #[schemars(with = "Option<Vec<TroubleKind>>")]
         kinds: Option<Spanned<Vec<TroubleKind>>>,
         /// The time that a sync takes on a disk of kind `slow`: 20ms by default.
         sync: Option<Time>,

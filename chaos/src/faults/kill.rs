@@ -27,7 +27,6 @@ keys! {
     pub struct KillFile, lasts 300 ms {
         /// The nodes to kill. Each strike draws a rule: by default `one`, `minority`,
         /// `majority`, `all` or `leader`.
-        #[schemars(with = "Option<Vec<NodeSpec>>")]
         victims: Option<Victims>,
     }
 }

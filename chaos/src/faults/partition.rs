@@ -24,7 +24,6 @@ keys! {
     pub struct PartitionFile, lasts 500 ms {
         /// The shapes of partitions. Each strike draws one: by default every shape that the number of
         /// nodes allows.
-        #[schemars(with = "Option<Vec<Shape>>")]
         shapes: Option<Spanned<Vec<Spanned<Shape>>>>,
     }
 }

@@ -18,7 +18,6 @@ keys! {
     pub struct PauseFile, lasts 300 ms {
         /// The nodes to pause. Each strike draws a rule: by default `one`, `minority` or
         /// `leader`.
-        #[schemars(with = "Option<Vec<NodeSpec>>")]
         victims: Option<Victims>,
     }
 }

@@ -28,7 +28,6 @@ keys! {
     pub struct PowerCutFile, lasts 300 ms {
         /// The nodes that lose power. Each strike draws a rule: by default `all`, `majority`,
         /// `minority` or `leader`.
-        #[schemars(with = "Option<Vec<NodeSpec>>")]
         victims: Option<Victims>,
     }
 }

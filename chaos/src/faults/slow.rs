@@ -24,7 +24,6 @@ keys! {
     pub struct SlowFile, lasts 500 ms {
         /// The nodes to slow down. Each strike draws a rule: by default `one`, `minority`
         /// or `leader`.
-        #[schemars(with = "Option<Vec<NodeSpec>>")]
         victims: Option<Victims>,
         /// The time that each step of such a node takes: 2ms by default.
         step: Option<Time>,

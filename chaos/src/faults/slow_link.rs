@@ -24,7 +24,6 @@ keys! {
     pub struct SlowLinkFile, lasts 500 ms {
         /// The nodes whose links get slow. Each strike draws a rule: by default `one`,
         /// `minority` or `leader`.
-        #[schemars(with = "Option<Vec<NodeSpec>>")]
         victims: Option<Victims>,
         /// The delay that every message gets on top: 20ms by default. With `swarm`, some seeds make it
         /// up to 16 times longer.

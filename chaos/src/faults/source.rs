@@ -99,7 +99,6 @@ macro_rules! keys {
             /// it, or waits for none if `swarm` is false.
             when: Option<$crate::faults::When>,
             /// The mean time from one strike to the next: 800ms by default.
-            #[schemars(with = "Option<crate::notation::units::Time>")]
             every: Option<$crate::notation::Spanned<$crate::notation::units::Time>>,
             #[doc = concat!("The mean duration of the fault: ", $lasts, "ms by default, and in some runs of a swarm once for longer than the system's timeouts.")]
             lasts: Option<$crate::notation::units::Time>,

@@ -18,7 +18,6 @@ keys! {
     /// ones, so give it time with `every`.
     pub struct WipeFile, lasts 300 ms {
         /// The nodes to wipe. Each strike draws a rule: `one` by default.
-        #[schemars(with = "Option<Vec<NodeSpec>>")]
         victims: Option<Victims>,
     }
 }

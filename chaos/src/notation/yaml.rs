@@ -5,10 +5,12 @@
 //! deserializer also rejects `- kill:` without keys, and reports a type error where the syntax is wrong.
 
 use super::diagnostic::{Location, Misfit, unknown};
+use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::de::value::{SeqDeserializer, StrDeserializer};
 use serde::de::{self, DeserializeOwned, DeserializeSeed, Deserializer, IntoDeserializer, Visitor};
 use serde::{Deserialize, forward_to_deserialize_any};
 use serde_saphyr::{MessageFormatter, UserMessageFormatter};
+use std::borrow::Cow;
 use std::fmt;
 use std::marker::PhantomData;
 
@@ -17,6 +19,19 @@ use std::marker::PhantomData;
 pub struct Spanned<T> {
     pub value: T,
     pub place: Location,
+}
+
+/// The place is not part of the format.
+impl<T: JsonSchema> JsonSchema for Spanned<T> {
+    fn schema_name() -> Cow<'static, str> {
+        T::schema_name()
+    }
+    fn inline_schema() -> bool {
+        true
+    }
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        generator.subschema_for::<T>()
+    }
 }
 
 /// A value of a YAML file.
@@ -159,18 +174,12 @@ impl<'de> Visitor<'de> for AnyForm {
         Ok(Form::Text(text.to_owned()))
     }
     fn visit_seq<A: de::SeqAccess<'de>>(self, mut list: A) -> Result<Self::Value, A::Error> {
-        let mut all = Vec::new();
-        while let Some(value) = list.next_element()? {
-            all.push(value);
-        }
-        Ok(Form::List(all))
+        std::iter::from_fn(|| list.next_element().transpose())
+            .collect::<Result<_, _>>()
+            .map(Form::List)
     }
     fn visit_map<A: de::MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-        let mut all = Vec::new();
-        while let Some(entry) = map.next_entry()? {
-            all.push(entry);
-        }
-        Ok(Form::Map(all))
+        std::iter::from_fn(|| map.next_entry().transpose()).collect::<Result<_, _>>().map(Form::Map)
     }
 }
 

@@ -4,7 +4,7 @@
 //! prints it. [`Loader`] checks the values and puts defaults for missing keys.
 
 use super::possible::known_model;
-use super::script::{self, StepFile, Steps};
+use super::script::{self, Steps};
 use super::target::{TargetFile, TargetReader};
 use super::{Choices, Mix, Sampling, Workload};
 use crate::faults::{self, FaultFile, Source, upgrade};
@@ -45,7 +45,6 @@ struct File {
     #[schemars(with = "Option<OneOf<u16>>")]
     clients: Option<Spanned<OneOf<String>>>,
     /// For how long clients work and faults are injected: by default 2500ms, plus the time of a long fault.
-    #[schemars(with = "Option<Time>")]
     duration: Option<Spanned<Time>>,
     /// The rate at which all clients together start operations: 150/s by default.
     #[schemars(with = "Option<OneOf<Rate>>")]
@@ -59,7 +58,6 @@ struct File {
     hot_keys: Option<Spanned<String>>,
     /// The operations with their weights: an operation of weight 20 is chosen twice as often as one of
     /// weight 10. The target's own by default.
-    #[schemars(with = "Option<OneOf<BTreeMap<String, u32>>>")]
     operations: Option<Spanned<OneOf<BTreeMap<String, u32>>>>,
     /// The timeouts of clients. For a server of your own the defaults grow if its first answers are slow.
     #[serde(default)]
@@ -69,23 +67,19 @@ struct File {
     network: LinksFile,
     /// The faults that strike, again and again. Attention: without this key `kill`, `pause`, `links`
     /// and `partition` strike. `faults: []` turns all faults off.
-    #[schemars(with = "Option<Vec<FaultFile>>")]
     faults: Option<Vec<Spanned<FaultFile>>>,
     /// A script instead of random faults: what happens step by step, and what must be seen. With a
     /// script there are no other clients unless `clients` is set, and `duration` is a limit: 120s by
     /// default.
-    #[schemars(with = "Option<Vec<StepFile>>")]
     steps: Option<Spanned<Steps>>,
     /// Whether each seed draws which of the faults are on, how often and long they strike, and how late
     /// messages get (swarm testing): true by default. It also draws some of the target's settings that
     /// are not in `options`. With false all faults strike as written.
     swarm: Option<bool>,
     /// The last part of the duration, in which clients work but no fault strikes: 0s by default.
-    #[schemars(with = "Option<Time>")]
     calm: Option<Spanned<Time>>,
     /// The operation that reads a key at the end, and shows that the cluster serves: the target's own
     /// by default.
-    #[schemars(with = "Option<String>")]
     read: Option<Spanned<String>>,
     /// How soon after the last fault the cluster must serve again: 3s by default.
     recovery: Option<Time>,
@@ -93,12 +87,10 @@ struct File {
     /// cluster must serve again within `recovery` after each death. So a node that no longer takes
     /// part is found. True by default for targets that promise it (Raft, Multi-Paxos, Paxos, ZAB), and
     /// false for all others and without faults.
-    #[schemars(with = "Option<bool>")]
     drill: Option<Spanned<bool>>,
     /// Whether some runs end with a tour instead of the drill: one bare majority after the other must serve
     /// while all other nodes are cut off. So each node in turn must catch up, vote and lead. One run in four
     /// has it, or each if `swarm` is false. False by default.
-    #[schemars(with = "Option<bool>")]
     tour: Option<Spanned<bool>>,
     /// How long after the last fault elections may go on, and nodes may differ. The final reads begin
     /// then. 0s by default, and 2s if each node answers with what it has itself, as in `broadcast`.
@@ -108,17 +100,14 @@ struct File {
     failover: Option<Time>,
     /// A property that the workload violates on purpose, to demonstrate a known weakness. The campaign
     /// fails if no run violates it.
-    #[schemars(with = "Option<Property>")]
     expect: Option<Spanned<Property>>,
     /// The sequential specification of the history: the target's own by default.
-    #[schemars(with = "Option<String>")]
     model: Option<Spanned<String>>,
     /// The properties to check: the target's own by default.
     checks: Option<Vec<Property>>,
     /// Whether a crash in the log of a node that keeps running violates `no-crash`, such as a panic of one
     /// thread or a sanitizer report: true by default. With false it is only a warning. `{ allow: [REGEX] }`
     /// ignores those whose message or stack trace matches.
-    #[schemars(with = "Option<LoggedCrashes>")]
     logged_crashes: Option<Spanned<LoggedCrashes>>,
     /// The most changes of leader per minute that the property `stability` allows: 60 by default.
     leader_changes: Option<u32>,
@@ -131,10 +120,8 @@ struct File {
 #[serde(deny_unknown_fields)]
 struct TimeoutsFile {
     /// For one attempt at one node, before the client tries the next node: 300ms by default.
-    #[schemars(with = "Option<Time>")]
     attempt: Option<Spanned<Time>>,
     /// For the whole operation, before its outcome counts as unknown: 1s by default.
-    #[schemars(with = "Option<Time>")]
     operation: Option<Spanned<Time>>,
 }
 

@@ -198,7 +198,6 @@ pub(super) struct AwaitLeaderFile {
     within: Time,
     /// Nodes that do not count as leaders.
     #[serde(default)]
-    #[schemars(with = "Vec<NodeRef>")]
     not: Vec<Spanned<NodeRef>>,
     /// A name by which later steps can refer to the leader.
     #[serde(rename = "as")]
@@ -211,7 +210,6 @@ pub(super) struct AwaitLeaderFile {
 #[serde(deny_unknown_fields)]
 pub(super) struct StepsDownFile {
     /// The nodes.
-    #[schemars(with = "Vec<NodeRef>")]
     nodes: Vec<Spanned<NodeRef>>,
     /// The longest time that it may take.
     within: Time,
@@ -222,7 +220,6 @@ pub(super) struct StepsDownFile {
 #[serde(deny_unknown_fields)]
 pub(super) struct NamedNodesFile {
     /// The nodes.
-    #[schemars(with = "Vec<NodeRef>")]
     nodes: Vec<Spanned<NodeRef>>,
     /// A name by which later steps can refer to these nodes.
     #[serde(rename = "as")]
@@ -235,7 +232,6 @@ pub(super) struct NamedNodesFile {
 #[serde(deny_unknown_fields)]
 pub(super) struct NodesFile {
     /// The nodes.
-    #[schemars(with = "Vec<NodeRef>")]
     nodes: Vec<Spanned<NodeRef>>,
 }
 
@@ -247,7 +243,6 @@ pub(super) struct SubmitFile {
     #[schemars(with = "u16", range(min = 1, max = 1000))]
     count: Spanned<u64>,
     /// The only node that is asked. By default clients try all nodes.
-    #[schemars(with = "Option<NodeRef>")]
     to: Option<Spanned<NodeRef>>,
     /// The least length of each value: 0 by default, 100000 at most.
     #[schemars(with = "Option<u32>", range(max = 100_000))]
@@ -261,7 +256,6 @@ pub(super) struct BetweenFile {
     /// The shortest time.
     least: Time,
     /// The longest time.
-    #[schemars(with = "Time")]
     most: Spanned<Time>,
 }
 
@@ -281,7 +275,6 @@ pub(super) struct RepeatFile {
     #[schemars(with = "u16", range(min = 1, max = 10000))]
     times: Spanned<u64>,
     /// The steps.
-    #[schemars(with = "Vec<StepFile>")]
     steps: Steps,
 }
 
@@ -292,7 +285,6 @@ pub(super) struct MaybeFile {
     /// The probability.
     chance: Percent,
     /// The steps.
-    #[schemars(with = "Vec<StepFile>")]
     steps: Steps,
 }
 

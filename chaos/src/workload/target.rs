@@ -27,31 +27,24 @@ pub(super) enum TargetFile {
 #[serde(deny_unknown_fields)]
 pub(super) struct TargetSettings {
     /// The target's name. `chaos list` prints all names.
-    #[schemars(with = "Option<String>")]
     name: Option<Spanned<String>>,
     /// For a server of your own, instead of `name`: the command that starts a node. A shell runs it
     /// in the folder where chaos was started, with `CHAOS_ID`, `CHAOS_IP`, `CHAOS_IPS`, `CHAOS_PORT`,
     /// `CHAOS_PEER_PORT` and `CHAOS_DATA` in its environment. `chaos run FILE -- COMMAND` takes its place.
-    #[schemars(with = "Option<String>")]
     run: Option<Spanned<String>>,
     /// How clients talk to your server: a command that starts a client, `redis`, `maelstrom`, or rules
     /// for HTTP.
-    #[schemars(with = "Option<ClientRules>")]
     client: Option<Spanned<ClientRules>>,
     /// The client API of your server: `kv` by default. `chaos list` prints all of them.
-    #[schemars(with = "Option<String>")]
     api: Option<Spanned<String>>,
     /// A regular expression that matches the log line of a node of yours that becomes leader. Its
     /// first group is the term.
-    #[schemars(with = "Option<String>")]
     leader: Option<Spanned<String>>,
     /// A regular expression that matches the log line of a node of yours that serves. Without it, the
     /// answer to a first read shows that.
-    #[schemars(with = "Option<String>")]
     ready: Option<Spanned<String>>,
     /// The port on which your server listens for clients, if it is fixed: by default chaos chooses one. Nodes get
     /// it as `CHAOS_PORT`.
-    #[schemars(with = "Option<u16>")]
     port: Option<Spanned<u16>>,
     /// How long a cluster of your server may take until it serves: 10s by default.
     patience: Option<Time>,
@@ -70,14 +63,11 @@ pub(super) struct TargetSettings {
     promises: BTreeMap<String, String>,
     /// Instead of `run`, if nodes differ, such as app servers and their database. Clients talk to the first
     /// role. The last role starts first.
-    #[schemars(with = "Option<Vec<RolePlan>>")]
     roles: Option<Spanned<Vec<RolePlan>>>,
     /// A bug of the target to switch on. `chaos list` prints all of them.
-    #[schemars(with = "Option<String>")]
     mutant: Option<Spanned<String>>,
     /// A program that runs a node instead of chaos itself. Chaos appends the arguments
     /// `node <target> --config <json>`. It gets only the settings that `options` names.
-    #[schemars(with = "Option<Vec<String>>")]
     program: Option<Spanned<Vec<String>>>,
     /// The target's own settings: see its README. Each seed draws one value of a list.
     #[serde(default)]
