@@ -256,7 +256,7 @@ fn an_unwritable_out_folder_is_reported() {
 const PLANS: &[(&str, &str, &str)] = &[
     ("\"version\": 1,", "\"version\": 2,", "a plan of version 2, this is version 1"),
     ("\"nodes\": 3,", "\"nodes\": 0,", "nodes: expected 1 to 25, found 0"),
-    ("\"nodes\": 3,", "\"nodez\": 3,", "missing field `nodes`"),
+    ("\"nodes\": 3,", "", "missing field `nodes`"),
     ("\"nodes\": 3,", "\"nodes\": 3, \"nodez\": 3,", "unknown field `nodez`"),
     ("\"name\": \"raft\"", "\"name\": \"rafd\"", "unknown target `rafd`"),
     ("\"model\": \"kv\"", "\"model\": \"vk\"", "unknown model `vk`, expected one of: kv"),
