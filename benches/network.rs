@@ -9,7 +9,7 @@ mod nodes;
 mod stage;
 
 use chaos_cli::host::true_time;
-use chaos_cli::process::{Arena, Arenas, Isolation, cpu_times, enter};
+use chaos_cli::process::{Arena, Arenas, Isolation, cpu_time, enter};
 use chaos_node::{Nanos, NodeId};
 use stage::{Ear, beacons, cast, links, percentile};
 use std::process::ExitCode;
@@ -82,10 +82,10 @@ fn many_clusters(arenas: &Arenas) {
     println!("{} nodes started in {} ms", nodes.len(), (true_time() - start).as_millis());
     sleep(Duration::from_millis(200));
     let (start, before) = (true_time(), carried(&held));
-    let tester = cpu_times().tester;
+    let tester = cpu_time();
     sleep(FOR);
     let (took, frames) = (true_time() - start, carried(&held) - before);
-    let tester = cpu_times().tester - tester;
+    let tester = cpu_time() - tester;
     let cpu: Nanos = nodes.iter().map(|(node, _)| node.cpu()).sum();
     let overflows: u64 = held.iter().map(Arena::lost).sum();
     println!(

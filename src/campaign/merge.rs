@@ -63,48 +63,22 @@ pub fn merge(args: &MergeOptions) -> Result<Finished, Failure> {
     };
     let interrupted = missing.is_some() || parts.iter().any(|part| !part.journal.ended);
     let took = parts.iter().map(|part| part.journal.took).reduce(Took::beside).unwrap_or_default();
-    let mut merged = Merged {
-        runs: Runs::of(&start),
-        sinks: sinks(&args.report, regressions),
-        unsaved: Vec::new(),
-    };
-    merged.emit(&CampaignEvent::Started(start.clone()));
+    let (mut sinks, mut unsaved) = (sinks(&args.report, regressions), Vec::new());
+    let mut emit =
+        |event| unsaved.extend(sinks.iter_mut().filter_map(|sink| sink.event(&event).err()));
+    let mut runs = Runs::of(&start);
+    emit(CampaignEvent::Started(start.clone()));
     for part in &parts {
         for run in part.journal.runs().usage()? {
-            merged.add(adopted(run, part, &out)?);
+            let run = adopted(run, part, &out)?;
+            runs.add(&run);
+            emit(CampaignEvent::RunEnded(Box::new(run)));
         }
     }
-    let end = CampaignEnd {
-        shrunk: shrunk(&parts, &start),
-        start,
-        runs: std::mem::take(&mut merged.runs),
-        interrupted,
-        elapsed: took.elapsed,
-        tester_cpu: took.tester_cpu,
-        node_cpu: took.node_cpu,
-    };
-    merged.emit(&CampaignEvent::Ended(Box::new(end.clone())));
-    Ok(Finished { end, unsaved: merged.unsaved })
-}
-
-/// The reports of the merged campaign hear of its runs one by one, so that no number of runs is too
-/// large.
-struct Merged {
-    runs: Runs,
-    sinks: Vec<Box<dyn Sink>>,
-    unsaved: Vec<io::Error>,
-}
-
-impl Merged {
-    fn add(&mut self, run: RunRecord) {
-        self.runs.add(&run);
-        self.emit(&CampaignEvent::RunEnded(Box::new(run)));
-    }
-
-    fn emit(&mut self, event: &CampaignEvent) {
-        let errors = self.sinks.iter_mut().map(|sink| sink.event(event));
-        self.unsaved.extend(errors.filter_map(Result::err));
-    }
+    let (Took { elapsed, tester_cpu, node_cpu }, shrunk) = (took, shrunk(&parts, &start));
+    let end = CampaignEnd { start, runs, shrunk, interrupted, elapsed, tester_cpu, node_cpu };
+    emit(CampaignEvent::Ended(Box::new(end.clone())));
+    Ok(Finished { end, unsaved })
 }
 
 /// Opens all shards, and rejects folders that are not shards of the same campaign.

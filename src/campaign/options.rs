@@ -138,31 +138,10 @@ pub struct WorldOptions {
     pub exact: bool,
     /// How nodes are isolated from each other
     #[arg(long, value_enum, default_value = "auto", conflicts_with = "sim")]
-    pub isolation: IsolationOption,
+    pub isolation: Isolation,
     /// Keep the nodes' files on this disk during a run, instead of in memory
     #[arg(long, value_name = "DIR", conflicts_with = "sim")]
     pub data_dir: Option<PathBuf>,
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
-pub enum IsolationOption {
-    /// Network namespaces if they are allowed, otherwise loopback
-    #[default]
-    Auto,
-    /// Network namespaces; fail if they are not allowed
-    Namespaces,
-    /// Loopback addresses, with relays between the nodes
-    Loopback,
-}
-
-impl From<IsolationOption> for Isolation {
-    fn from(option: IsolationOption) -> Isolation {
-        match option {
-            IsolationOption::Auto => Isolation::Auto,
-            IsolationOption::Namespaces => Isolation::Namespaces,
-            IsolationOption::Loopback => Isolation::Loopback,
-        }
-    }
 }
 
 impl WorldOptions {
@@ -186,9 +165,9 @@ impl fmt::Display for WorldOptions {
             f.write_str(" --exact")?;
         }
         match self.isolation {
-            IsolationOption::Auto => {}
-            IsolationOption::Namespaces => f.write_str(" --isolation namespaces")?,
-            IsolationOption::Loopback => f.write_str(" --isolation loopback")?,
+            Isolation::Auto => {}
+            Isolation::Namespaces => f.write_str(" --isolation namespaces")?,
+            Isolation::Loopback => f.write_str(" --isolation loopback")?,
         }
         match &self.data_dir {
             Some(folder) => write!(f, " --data-dir {}", quoted(&folder.to_string_lossy())),

@@ -48,7 +48,8 @@ pub fn quoted(word: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::{ReplayCommand, quoted};
-    use crate::campaign::options::{IsolationOption, WorldOptions};
+    use crate::campaign::options::WorldOptions;
+    use crate::process::Isolation;
     use std::path::Path;
 
     #[test]
@@ -61,7 +62,7 @@ mod tests {
 
     #[test]
     fn the_command_names_everything_that_differs_from_the_defaults() {
-        let isolation = IsolationOption::Loopback;
+        let isolation = Isolation::Loopback;
         let world =
             WorldOptions { isolation, data_dir: Some("my disk".into()), ..WorldOptions::default() };
         let command = ReplayCommand {

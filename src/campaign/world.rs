@@ -1,10 +1,10 @@
 //! Opens the world that the options name.
 
 use super::failure::{Blame, Failure};
-use super::options::{IsolationOption, WorldOptions};
+use super::options::WorldOptions;
 use crate::exact::{Exact, Host, kernel};
 use crate::process::launcher::{LaunchError, launcher, storage, unsimulated};
-use crate::process::{Launchers, Load, MOST_SLOTS, Processes, Throttle, enter};
+use crate::process::{Isolation, Launchers, Load, MOST_SLOTS, Processes, Throttle, enter};
 use crate::report::folder::read_world;
 use anyhow::{Context, anyhow};
 use chaos::faults::Trouble;
@@ -32,7 +32,7 @@ pub struct WorldNeeds<'a> {
 impl WorldOptions {
     /// A saved run is repeated in its own world, unless the options name one.
     pub fn follow(&mut self, what: &Path) {
-        let named = self.isolation != IsolationOption::Auto || self.data_dir.is_some();
+        let named = self.isolation != Isolation::Auto || self.data_dir.is_some();
         let known = read_world(what).filter(|_| !named && self.kind() == WorldKind::Processes);
         self.sim |= known == Some(WorldKind::Sim);
         self.exact |= known == Some(WorldKind::Exact);
@@ -44,7 +44,7 @@ impl WorldOptions {
         workloads: &[Workload],
         targets: &Targets,
     ) -> Result<(), Failure> {
-        if self.kind() != WorldKind::Processes || self.isolation != IsolationOption::Auto {
+        if self.kind() != WorldKind::Processes || self.isolation != Isolation::Auto {
             return Ok(());
         }
         let cuts_power = |own: &&Workload| {
@@ -131,7 +131,7 @@ impl WorldNeeds<'_> {
             let place = || format!("--data-dir {}", dir.display());
             fs::create_dir_all(dir).with_context(place).usage()?;
         }
-        let arenas = enter(self.options.isolation.into(), data_dir).unavailable()?;
+        let arenas = enter(self.options.isolation, data_dir).unavailable()?;
         if let (Some(why), Some(name)) =
             (arenas.loopback(), software().find_map(|it| it.needs_namespaces()))
         {

@@ -7,9 +7,9 @@ use crate::record::{CampaignEvent, Sink, Status};
 use crate::report::folder;
 use anyhow::{Context, anyhow};
 use chaos::story::columns::{self, Look};
+use chaos::story::text::Paint;
 use chaos_node::Nanos;
-use std::env;
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, Write};
 use std::path::Path;
 
 /// The default width without a terminal.
@@ -63,11 +63,7 @@ pub(super) fn look(args: &LookArgs) -> Look {
         colours: match args.color.unwrap_or(ColourArg::Auto) {
             ColourArg::Always => true,
             ColourArg::Never => false,
-            ColourArg::Auto => {
-                let refused = env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-                let dumb = env::var_os("TERM").is_some_and(|term| term == "dumb");
-                io::stdout().is_terminal() && !refused && !dumb
-            }
+            ColourArg::Auto => Paint::of_stdout().colours,
         },
     }
 }

@@ -6,22 +6,24 @@ use super::doctor::remedy;
 use super::namespaces::{self, Netns, Refusal};
 use crate::host::true_time;
 use crate::sys::process::thread_count;
+use clap::ValueEnum;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use serde::{Deserialize, Serialize};
 use std::fs::DirBuilder;
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// How nodes are to be isolated.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+/// How nodes are isolated.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
 pub enum Isolation {
-    /// By namespaces where they are allowed, on loopback elsewhere.
+    /// Network namespaces if they are allowed, otherwise loopback
     #[default]
     Auto,
-    /// By namespaces, or not at all.
+    /// Network namespaces; fail if they are not allowed
     Namespaces,
-    /// On loopback addresses, with relays between nodes.
+    /// Loopback addresses, with relays between the nodes
     Loopback,
 }
 

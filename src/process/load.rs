@@ -1,6 +1,6 @@
 //! How much of this machine other programs use.
 
-use super::cpu_times;
+use super::cpu_time;
 use std::fs;
 use std::hint::spin_loop;
 use std::time::{Duration, Instant};
@@ -43,10 +43,10 @@ impl Load {
 }
 
 fn share() -> u64 {
-    let (began, before) = (Instant::now(), cpu_times().tester);
+    let (began, before) = (Instant::now(), cpu_time());
     while began.elapsed() < PROBE {
         spin_loop();
     }
-    let used = Duration::from(cpu_times().tester.saturating_sub(before));
+    let used = Duration::from(cpu_time().saturating_sub(before));
     (used.as_micros() * 100 / began.elapsed().as_micros()) as u64
 }

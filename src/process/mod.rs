@@ -74,6 +74,6 @@ pub use node::{Kind, NodeCommand, NodeProcess, Signalled};
 pub use processes::{Launchers, Processes, find_program};
 pub use syncs::{Sync, Syncs};
 pub use throttle::Throttle;
-pub use usage::{CpuTimes, cpu_times};
+pub use usage::cpu_time;
 pub use volumes::{Volume, share_mounts};
 pub use waits::Waits;

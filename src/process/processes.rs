@@ -146,11 +146,7 @@ impl World for Processes {
 pub fn find_program(word: &str) -> io::Result<PathBuf> {
     let path = match word.contains('/') {
         true => PathBuf::from(word),
-        false => {
-            let folders = std::env::var_os("PATH").unwrap_or_default();
-            let mut places = std::env::split_paths(&folders).map(|folder| folder.join(word));
-            places.find(|place| place.is_file()).ok_or(io::ErrorKind::NotFound)?
-        }
+        false => which::which(word).map_err(|_| io::ErrorKind::NotFound)?,
     };
     std::fs::metadata(&path)?;
     std::path::absolute(path)

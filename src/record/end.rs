@@ -9,7 +9,7 @@ use chaos::world::WorldKind;
 use chaos_node::Nanos;
 
 /// The end of a campaign.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct CampaignEnd {
     pub start: CampaignStart,
     pub runs: Runs,
@@ -71,6 +71,11 @@ pub struct NotReproduced<'a> {
 }
 
 impl CampaignEnd {
+    /// A campaign before its first run.
+    pub fn of(start: &CampaignStart) -> CampaignEnd {
+        CampaignEnd { start: start.clone(), runs: Runs::of(start), ..CampaignEnd::default() }
+    }
+
     /// The shrunk run of this kind of failure.
     pub fn shrunk(&self, kind: &ViolationKind) -> Option<&ShrunkRun> {
         self.shrunk.iter().find(|shrunk| shrunk.kind == *kind)

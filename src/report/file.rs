@@ -3,15 +3,56 @@
 //! Anyone may have put a folder together: a file in it can be a FIFO, which blocks, or a link to
 //! `/dev/zero`, which never ends. Only regular files of bounded size are read.
 
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufWriter, Read, Take, Write};
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The largest JSON document that is read, in bytes.
 pub(crate) const MOST_JSON: u64 = 256 << 20;
 /// The largest file of JSON lines that is read, in bytes.
 pub(super) const MOST_LINES: u64 = 4 << 30;
+
+#[derive(Debug, thiserror::Error)]
+pub enum FolderError {
+    #[error("{}: {reason}", .path.display())]
+    Io { path: PathBuf, reason: io::Error },
+    #[error("{}, line {line}: {reason}", .path.display())]
+    Malformed { path: PathBuf, line: usize, reason: serde_json::Error },
+    #[error("{}: has version {found}, but this chaos reads version {known}", .path.display())]
+    Version { path: PathBuf, found: u32, known: u32 },
+    #[error("{}, line {line}: expected a known failure: {reason}", .path.display())]
+    NoRegression { path: PathBuf, line: usize, reason: serde_json::Error },
+    #[error("{}: chaos {chaos} began this campaign, but this machine has chaos {}", .path.display(), env!("CARGO_PKG_VERSION"))]
+    Elsewhere { path: PathBuf, chaos: String },
+    #[error("{}: this campaign is still running", .path.display())]
+    Running { path: PathBuf },
+}
+
+/// Keeps the kind, such as that of a full disk.
+impl From<FolderError> for io::Error {
+    fn from(error: FolderError) -> io::Error {
+        let kind = match &error {
+            FolderError::Io { reason, .. } => reason.kind(),
+            _ => io::ErrorKind::InvalidData,
+        };
+        io::Error::new(kind, error)
+    }
+}
+
+/// Names the file in an I/O error.
+pub(super) fn refused(path: &Path) -> impl Fn(io::Error) -> FolderError {
+    |reason| FolderError::Io { path: path.into(), reason }
+}
+
+pub(super) fn known_version(path: &Path, found: u32, known: u32) -> Result<(), FolderError> {
+    match found == known {
+        true => Ok(()),
+        false => Err(FolderError::Version { path: path.into(), found, known }),
+    }
+}
 
 /// Opens a regular file of at most `most` bytes for reading.
 pub(super) fn open(path: &Path, most: u64) -> io::Result<Take<File>> {
@@ -64,6 +105,27 @@ pub(super) fn write(
         let _ = fs::remove_file(&part);
     }
     written
+}
+
+pub(super) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, FolderError> {
+    let text = read(path, MOST_JSON).map_err(refused(path))?;
+    serde_json::from_slice(&text).map_err(|reason| {
+        let (path, line) = (path.into(), reason.line());
+        FolderError::Malformed { path, line, reason }
+    })
+}
+
+pub(super) fn json(out: &mut dyn Write, value: &impl Serialize) -> io::Result<()> {
+    serde_json::to_writer_pretty(&mut *out, value)?;
+    out.write_all(b"\n")
+}
+
+pub(super) fn json_lines(out: &mut dyn Write, values: &[impl Serialize]) -> io::Result<()> {
+    for value in values {
+        serde_json::to_writer(&mut *out, value)?;
+        out.write_all(b"\n")?;
+    }
+    Ok(())
 }
 
 #[cfg(test)]

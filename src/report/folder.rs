@@ -12,7 +12,9 @@
 //! shrunk/        the same for the smallest case that was found, if the run was shrunk
 //! ```
 
-use super::file::{self, MOST_JSON, MOST_LINES};
+use super::file::{
+    self, FolderError, MOST_JSON, MOST_LINES, json, json_lines, known_version, read_json, refused,
+};
 use super::{html, words};
 use crate::exact::Environment;
 use crate::record::{SavedFailure, ShrunkRun, Status};
@@ -42,27 +44,6 @@ pub const PAGE: &str = "report.html";
 
 /// The smallest case of a run, in its folder.
 pub const SHRUNK: &str = "shrunk";
-
-#[derive(Debug, thiserror::Error)]
-pub enum FolderError {
-    #[error("{}: {reason}", .path.display())]
-    Io { path: PathBuf, reason: io::Error },
-    #[error("{}, line {line}: {reason}", .path.display())]
-    Malformed { path: PathBuf, line: usize, reason: serde_json::Error },
-    #[error("{}: has version {found}, but this chaos reads version {known}", .path.display())]
-    Version { path: PathBuf, found: u32, known: u32 },
-}
-
-/// Keeps the kind, such as that of a full disk.
-impl From<FolderError> for io::Error {
-    fn from(error: FolderError) -> io::Error {
-        let kind = match &error {
-            FolderError::Io { reason, .. } => reason.kind(),
-            _ => io::ErrorKind::InvalidData,
-        };
-        io::Error::new(kind, error)
-    }
-}
 
 /// A run that was read back from its folder.
 #[derive(Clone, Debug)]
@@ -171,17 +152,17 @@ pub fn write(folder: &Path, run: &Run<'_>) -> Result<(), FolderError> {
 /// If a page cannot be read or written.
 pub fn link_shrunk(folder: &Path, shrunk: &ShrunkRun) -> Result<(), FolderError> {
     let link = |page: PathBuf, href: &str, text: &str| {
-        let known = file::read(&page, MOST_JSON).map_err(|reason| refused(&page, reason))?;
+        let known = file::read(&page, MOST_JSON).map_err(refused(&page))?;
         let linked = html::with_link(&String::from_utf8_lossy(&known), href, text);
         let written = file::write(&page, |out| out.write_all(linked.as_bytes()));
-        written.map_err(|reason| refused(&page, reason))
+        written.map_err(refused(&page))
     };
     link(folder.join(PAGE), &format!("{SHRUNK}/{PAGE}"), &words::shrunk(shrunk))?;
     link(folder.join(SHRUNK).join(PAGE), &format!("../{PAGE}"), "the run before it was shrunk")
 }
 
 fn create(folder: &Path) -> Result<(), FolderError> {
-    fs::create_dir_all(folder).map_err(|reason| FolderError::Io { path: folder.into(), reason })
+    fs::create_dir_all(folder).map_err(refused(folder))
 }
 
 fn put(
@@ -190,7 +171,7 @@ fn put(
     content: impl FnOnce(&mut dyn Write) -> io::Result<()>,
 ) -> Result<(), FolderError> {
     let path = folder.join(name);
-    file::write(&path, content).map_err(|reason| FolderError::Io { path, reason })
+    file::write(&path, content).map_err(refused(&path))
 }
 
 fn verdict(run: &Run<'_>) -> VerdictFile {
@@ -240,19 +221,6 @@ fn clients(plan: &Plan, verdict: &VerdictFile) -> u64 {
     } else {
         all - 1
     })
-}
-
-fn json(out: &mut dyn Write, value: &impl Serialize) -> io::Result<()> {
-    serde_json::to_writer_pretty(&mut *out, value)?;
-    out.write_all(b"\n")
-}
-
-fn json_lines(out: &mut dyn Write, values: &[impl Serialize]) -> io::Result<()> {
-    for value in values {
-        serde_json::to_writer(&mut *out, value)?;
-        out.write_all(b"\n")?;
-    }
-    Ok(())
 }
 
 fn notes(out: &mut dyn Write, node: NodeId, trace: &[Traced]) -> io::Result<()> {
@@ -360,26 +328,11 @@ pub fn read_plan(path: &Path) -> Result<Plan, FolderError> {
     Ok(plan)
 }
 
-fn known_version(path: &Path, found: u32, known: u32) -> Result<(), FolderError> {
-    match found == known {
-        true => Ok(()),
-        false => Err(FolderError::Version { path: path.into(), found, known }),
-    }
-}
-
 fn read_node(folder: &Path, id: NodeId, line: NodeLine) -> Result<NodeRecord, FolderError> {
     let path = folder.join("nodes").join(id.to_string()).join("stderr.log");
-    let stderr = file::read(&path, MOST_JSON).map_err(|reason| refused(&path, reason))?;
+    let stderr = file::read(&path, MOST_JSON).map_err(refused(&path))?;
     let stderr = String::from_utf8_lossy(&stderr).into_owned();
     Ok(NodeRecord { starts: line.starts, crashed: line.crashed, stderr })
-}
-
-fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, FolderError> {
-    let text = file::read(path, MOST_JSON).map_err(|reason| refused(path, reason))?;
-    serde_json::from_slice(&text).map_err(|reason| {
-        let (path, line) = (path.into(), reason.line());
-        FolderError::Malformed { path, line, reason }
-    })
 }
 
 /// The values of a file of JSON lines, read one at a time.
@@ -436,7 +389,7 @@ struct Lines {
 
 impl Lines {
     fn open(path: &Path) -> Result<Lines, FolderError> {
-        let file = file::open(path, MOST_LINES).map_err(|reason| refused(path, reason))?;
+        let file = file::open(path, MOST_LINES).map_err(refused(path))?;
         Ok(Lines { path: path.into(), file: BufReader::new(file), buffer: Vec::new(), line: 0 })
     }
 
@@ -445,14 +398,10 @@ impl Lines {
         match self.file.read_until(b'\n', &mut self.buffer) {
             Ok(0) => return None,
             Ok(_) => self.line += 1,
-            Err(reason) => return Some(Err(refused(&self.path, reason))),
+            Err(reason) => return Some(Err(refused(&self.path)(reason))),
         }
         Some(read_line(&self.path, self.line, &self.buffer))
     }
-}
-
-fn refused(path: &Path, reason: io::Error) -> FolderError {
-    FolderError::Io { path: path.into(), reason }
 }
 
 fn read_line<T: DeserializeOwned>(path: &Path, line: usize, text: &[u8]) -> Result<T, FolderError> {

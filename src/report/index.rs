@@ -1,8 +1,7 @@
 //! `index.html`, the page of a campaign: rewritten while the campaign runs, complete when it has ended.
 
 use super::{file, html};
-use crate::record::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, Runs, Sink};
-use chaos_node::Nanos;
+use crate::record::{CampaignEnd, CampaignEvent, RunRecord, Sink};
 use std::io;
 use std::time::{Duration, Instant};
 
@@ -46,20 +45,6 @@ impl IndexPage {
 }
 
 impl Running {
-    fn new(start: CampaignStart) -> Running {
-        let campaign = CampaignEnd {
-            runs: Runs::of(&start),
-            start,
-            shrunk: Vec::new(),
-            interrupted: false,
-            elapsed: Nanos::ZERO,
-            tester_cpu: Nanos::ZERO,
-            node_cpu: Nanos::ZERO,
-        };
-        let now = Instant::now();
-        Running { campaign, began: now, written: now }
-    }
-
     /// Errors are ignored: the page that is written at the end reports them.
     fn write(&mut self) {
         self.campaign.elapsed = self.began.elapsed().into();
@@ -76,7 +61,8 @@ impl Sink for IndexPage {
     fn event(&mut self, event: &CampaignEvent) -> io::Result<()> {
         match event {
             CampaignEvent::Started(start) => {
-                self.running.insert(Running::new(start.clone())).write();
+                let (campaign, now) = (CampaignEnd::of(start), Instant::now());
+                self.running.insert(Running { campaign, began: now, written: now }).write();
             }
             CampaignEvent::Recalled(run) | CampaignEvent::RunEnded(run) => self.ran(run),
             CampaignEvent::Ended(end) => {

@@ -4,7 +4,7 @@
 //! line. `--resume` repeats runs without a complete line. Lines are not synced one by one: a power cut
 //! may lose the last seconds.
 
-use super::file::{self, MOST_JSON};
+use super::file::{self, FolderError, MOST_JSON, json, known_version, read_json, refused};
 use crate::record::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, ShrunkRun, Sink, Tally};
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
@@ -115,24 +115,7 @@ impl Written<'_> {
 }
 
 fn write(out: &Path, content: &Written<'_>) -> io::Result<()> {
-    file::write(&out.join("campaign.json"), |out| {
-        serde_json::to_writer_pretty(&mut *out, content)?;
-        out.write_all(b"\n")
-    })
-}
-
-#[derive(Debug, thiserror::Error)]
-pub enum JournalError {
-    #[error("{}: {reason}", .path.display())]
-    Io { path: PathBuf, reason: io::Error },
-    #[error("{}: {reason}", .path.display())]
-    Malformed { path: PathBuf, reason: serde_json::Error },
-    #[error("{}: has version {found}, but this chaos reads version {CAMPAIGN_VERSION}", .path.display())]
-    Version { path: PathBuf, found: u32 },
-    #[error("{}: chaos {chaos} began this campaign, but this machine has chaos {}", .path.display(), env!("CARGO_PKG_VERSION"))]
-    Elsewhere { path: PathBuf, chaos: String },
-    #[error("{}: this campaign is still running", .path.display())]
-    Running { path: PathBuf },
+    file::write(&out.join("campaign.json"), |out| json(out, content))
 }
 
 /// A campaign, read back to continue it or to merge it with others.
@@ -189,17 +172,16 @@ impl Journal {
     ///
     /// # Errors
     /// If a file is missing or malformed, or the campaign is still running.
-    pub fn open(folder: &Path) -> Result<(Journal, File), JournalError> {
+    pub fn open(folder: &Path) -> Result<(Journal, File), FolderError> {
         let CampaignFile { start, end, .. } = campaign(&folder.join("campaign.json"))?;
         let path = folder.join("runs.jsonl");
-        let refused = |reason| JournalError::Io { path: path.clone(), reason };
-        let mut file = file::open_journal(&path).map_err(refused)?;
+        let mut file = file::open_journal(&path).map_err(refused(&path))?;
         lock(&file, folder)?;
-        cut(&mut file).map_err(refused)?;
+        cut(&mut file).map_err(refused(&path))?;
         let ended = end.as_ref().is_some_and(|end| !end.interrupted);
         let (shrunk, took) = end.map(|end| (end.shrunk, end.took)).unwrap_or_default();
         // A resumed campaign may change the working directory.
-        let path = std::path::absolute(&path).map_err(refused)?;
+        let path = std::path::absolute(&path).map_err(refused(&path))?;
         Ok((Journal { start, shrunk, ended, took, path }, file))
     }
 
@@ -236,32 +218,26 @@ pub fn is_running(folder: &Path) -> bool {
 ///
 /// # Errors
 /// If the file is missing or malformed, or another version of chaos wrote it.
-pub fn begun(folder: &Path) -> Result<CampaignStart, JournalError> {
+pub fn begun(folder: &Path) -> Result<CampaignStart, FolderError> {
     let path = folder.join("campaign.json");
     let CampaignFile { chaos, start, .. } = campaign(&path)?;
     match chaos == env!("CARGO_PKG_VERSION") {
         true => Ok(start),
-        false => Err(JournalError::Elsewhere { path, chaos }),
+        false => Err(FolderError::Elsewhere { path, chaos }),
     }
 }
 
-fn campaign(path: &Path) -> Result<CampaignFile, JournalError> {
+fn campaign(path: &Path) -> Result<CampaignFile, FolderError> {
     #[derive(Deserialize)]
     struct Version {
         version: u32,
     }
-    let refused = |reason| JournalError::Io { path: path.to_owned(), reason };
-    let malformed = |reason| JournalError::Malformed { path: path.to_owned(), reason };
-    let text = file::read(path, MOST_JSON).map_err(refused)?;
-    let Version { version: found } = serde_json::from_slice(&text).map_err(malformed)?;
-    if found != CAMPAIGN_VERSION {
-        return Err(JournalError::Version { path: path.to_owned(), found });
-    }
-    serde_json::from_slice(&text).map_err(malformed)
+    known_version(path, read_json::<Version>(path)?.version, CAMPAIGN_VERSION)?;
+    read_json(path)
 }
 
 /// The children of a killed tester may hold its lock for some more milliseconds.
-fn lock(file: &File, folder: &Path) -> Result<(), JournalError> {
+fn lock(file: &File, folder: &Path) -> Result<(), FolderError> {
     const TRIES: usize = 40;
     for _ in 0..TRIES {
         match file.try_lock() {
@@ -270,7 +246,7 @@ fn lock(file: &File, folder: &Path) -> Result<(), JournalError> {
             Ok(()) | Err(TryLockError::Error(_)) => return Ok(()),
         }
     }
-    Err(JournalError::Running { path: folder.to_owned() })
+    Err(FolderError::Running { path: folder.to_owned() })
 }
 
 /// Cuts off an incomplete last line of a journal, and returns its length; 0 if there is none.
@@ -306,7 +282,7 @@ fn cut(file: &mut File) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Journal, JournalError, RunsFile};
+    use super::{FolderError, Journal, RunsFile};
     use crate::record::{CampaignEvent, RunRecord, Sink};
     use crate::report::sample;
     use std::fs;
@@ -323,7 +299,7 @@ mod tests {
             sink.event(&CampaignEvent::RunEnded(Box::new(run.clone()))).unwrap();
         }
         let running = Journal::open(folder.path());
-        assert!(matches!(running, Err(JournalError::Running { .. })), "{running:?}");
+        assert!(matches!(running, Err(FolderError::Running { .. })), "{running:?}");
         drop(sink);
         let path = folder.path().join("runs.jsonl");
         let text = fs::read_to_string(&path).unwrap();
@@ -342,11 +318,11 @@ mod tests {
     fn a_folder_without_a_campaign_is_an_error() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("campaign.json");
-        assert!(matches!(Journal::open(folder.path()), Err(JournalError::Io { .. })));
+        assert!(matches!(Journal::open(folder.path()), Err(FolderError::Io { .. })));
         fs::write(&path, "{\"version\": 99}").unwrap();
-        assert!(matches!(Journal::open(folder.path()), Err(JournalError::Version { .. })));
+        assert!(matches!(Journal::open(folder.path()), Err(FolderError::Version { .. })));
         fs::write(&path, "{\"version\": 1}").unwrap();
-        assert!(matches!(Journal::open(folder.path()), Err(JournalError::Malformed { .. })));
+        assert!(matches!(Journal::open(folder.path()), Err(FolderError::Malformed { .. })));
     }
 
     #[test]

@@ -35,8 +35,7 @@ impl Json {
 impl Sink for Json {
     fn event(&mut self, event: &CampaignEvent) -> io::Result<()> {
         let CampaignEvent::Ended(end) = event else { return Ok(()) };
-        serde_json::to_writer_pretty(&mut self.out, &CampaignReport::of(end))?;
-        self.out.write_all(b"\n")?;
+        super::file::json(&mut self.out, &CampaignReport::of(end))?;
         self.out.flush()
     }
 }

@@ -19,12 +19,12 @@ pub(crate) mod sample;
 mod terminal;
 mod words;
 
-pub use folder::{FolderError, SavedRun};
+pub use file::FolderError;
+pub use folder::SavedRun;
 pub use github::GitHub;
 pub use index::IndexPage;
-pub use journal::{Journal, JournalError, RunsFile, Took, begun, ended, is_running, whole_lines};
+pub use journal::{Journal, RunsFile, Took, begun, ended, is_running, whole_lines};
 pub use json::{Json, schema};
 pub use junit::JunitFile;
-pub use regressions::{REGRESSIONS, RegressionsError};
-pub use regressions::{read as read_regressions, write as write_regressions};
+pub use regressions::{REGRESSIONS, read as read_regressions, write as write_regressions};
 pub use terminal::Terminal;

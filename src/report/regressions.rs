@@ -1,30 +1,22 @@
 //! `regressions.jsonl`: a line for each known failure, in a stable order, so that it can be committed
 //! beside the workloads and merged like any text.
 
-use super::file;
+use super::file::{self, FolderError};
 use crate::record::Regression;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 pub const REGRESSIONS: &str = "regressions.jsonl";
 
 /// Some ten thousand lines.
 const LARGEST: u64 = 8 << 20;
 
-#[derive(Debug, thiserror::Error)]
-pub enum RegressionsError {
-    #[error("{}: {reason}", .path.display())]
-    Io { path: PathBuf, reason: io::Error },
-    #[error("{}, line {line}: expected a known failure: {reason}", .path.display())]
-    Malformed { path: PathBuf, line: usize, reason: serde_json::Error },
-}
-
 /// Reads the known failures; none if there is no file.
 ///
 /// # Errors
 /// If the file cannot be read or is malformed.
-pub fn read(path: &Path) -> Result<Vec<Regression>, RegressionsError> {
-    let refused = |reason| RegressionsError::Io { path: path.to_owned(), reason };
+pub fn read(path: &Path) -> Result<Vec<Regression>, FolderError> {
+    let refused = &file::refused(path);
     let text = match file::read(path, LARGEST) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
         text => String::from_utf8(text.map_err(refused)?),
@@ -33,7 +25,7 @@ pub fn read(path: &Path) -> Result<Vec<Regression>, RegressionsError> {
     let lines = text.lines().enumerate().filter(|(_, line)| !line.trim().is_empty());
     let parsed = lines.map(|(at, line)| {
         let malformed =
-            |reason| RegressionsError::Malformed { path: path.to_owned(), line: at + 1, reason };
+            |reason| FolderError::NoRegression { path: path.to_owned(), line: at + 1, reason };
         serde_json::from_str(line).map_err(malformed)
     });
     parsed.collect()
@@ -42,18 +34,12 @@ pub fn read(path: &Path) -> Result<Vec<Regression>, RegressionsError> {
 /// # Errors
 /// If the file cannot be written; the old one stays.
 pub fn write(path: &Path, all: &[Regression]) -> io::Result<()> {
-    file::write(path, |out| {
-        for regression in all {
-            serde_json::to_writer(&mut *out, regression)?;
-            out.write_all(b"\n")?;
-        }
-        Ok(())
-    })
+    file::write(path, |out| file::json_lines(out, all))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{RegressionsError, read, write};
+    use super::{FolderError, read, write};
     use crate::report::sample;
     use chaos::world::WorldKind;
     use std::fs;
@@ -79,6 +65,6 @@ mod tests {
             assert!(error.to_string().contains("regressions.jsonl, line 2: expected"), "{error}");
         }
         fs::write(&path, [0xff, 0xfe]).unwrap();
-        assert!(matches!(read(&path), Err(RegressionsError::Io { .. })));
+        assert!(matches!(read(&path), Err(FolderError::Io { .. })));
     }
 }

@@ -1,6 +1,8 @@
 //! Phrases about campaigns.
 
-use crate::record::{CampaignEnd, Recurrence, Regression, Replays, RunRecord, ShrunkRun, Tried};
+use crate::record::{
+    CampaignEnd, Recurrence, Regression, Replays, RunRecord, ShrunkRun, Tally, Tried,
+};
 use chaos::check::{UNNOTICED, UnknownCause};
 use chaos::story::text;
 pub(crate) use chaos::story::words::{at, count, fault, grouped, note, role, span, status};
@@ -16,6 +18,11 @@ pub(crate) fn run(workload: &str, seed: u64, several: bool) -> String {
 
 pub(crate) fn named(record: &RunRecord, end: &CampaignEnd) -> String {
     run(&record.workload, record.seed, end.start.workloads.len() > 1)
+}
+
+/// The mean and the standard deviation.
+pub(crate) fn run_time(tally: &Tally) -> String {
+    format!("{} ± {}", span(tally.mean), span(tally.deviation))
 }
 
 /// What became of a known failure.

@@ -93,7 +93,7 @@ fn harmful(c: char) -> bool {
 /// Colours for a terminal. They never carry a meaning of their own.
 #[derive(Clone, Copy, Debug)]
 pub struct Paint {
-    colours: bool,
+    pub colours: bool,
 }
 
 impl Paint {

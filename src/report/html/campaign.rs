@@ -30,11 +30,11 @@ const BARS: usize = 32;
 pub fn index_page(end: &CampaignEnd) -> String {
     let content = html! {
         (header(end, Stage::Ended))
-        (failures(end))
+        (violations(end, false))
         (workloads(end))
         (regressions(end))
         (unknown(end))
-        (expected(end))
+        (violations(end, true))
         (distribution(&end.runs))
         (coverage(&end.runs.coverage))
         (marks(end))
@@ -49,7 +49,7 @@ pub fn index_page(end: &CampaignEnd) -> String {
 pub(crate) fn running_page(end: &CampaignEnd) -> String {
     let content = html! {
         (header(end, Stage::Running))
-        (failures(end))
+        (violations(end, false))
         (unknown(end))
         (runs(end))
     };
@@ -158,50 +158,27 @@ fn expected_runs(end: &CampaignEnd) -> u64 {
     end.expectations().into_iter().map(runs).sum()
 }
 
-/// The kinds of failure that are expected, or the others.
-fn clusters(end: &CampaignEnd, expected: bool) -> Vec<Cluster<'_>> {
-    let is_expected = |cluster: &Cluster<'_>| {
-        cluster.failures.iter().all(|(run, _)| end.is_expected(&run.workload))
-    };
+/// The violations by kind: those that their workloads expect, or the others.
+fn violations(end: &CampaignEnd, expected: bool) -> Markup {
     let mut clusters = end.runs.clusters();
-    clusters.retain(|cluster| is_expected(cluster) == expected);
     clusters
-}
-
-fn failures(end: &CampaignEnd) -> Markup {
-    let clusters = clusters(end, false);
+        .retain(|it| it.failures.iter().all(|(run, _)| end.is_expected(&run.workload)) == expected);
+    let (id, heading) =
+        if expected { ("expected", "Expected violations") } else { ("failures", "Failures") };
     html! {
         @if !clusters.is_empty() {
-            section #failures {
-                h2 { "Failures" }
-                (kinds(&clusters, end, false))
+            section id=(id) {
+                h2 { (heading) }
+                p {
+                    "Violations that differ only in names and numbers are grouped."
+                    @if clusters.len() > MOST_KINDS {
+                        " The " (MOST_KINDS) " most frequent of " (clusters.len()) " kinds are shown."
+                    }
+                }
+                ol.clusters.expected[expected] {
+                    @for cluster in clusters.iter().take(MOST_KINDS) { (failure(cluster, end, expected)) }
+                }
             }
-        }
-    }
-}
-
-fn expected(end: &CampaignEnd) -> Markup {
-    let clusters = clusters(end, true);
-    html! {
-        @if !clusters.is_empty() {
-            section #expected {
-                h2 { "Expected violations" }
-                (kinds(&clusters, end, true))
-            }
-        }
-    }
-}
-
-fn kinds(clusters: &[Cluster<'_>], end: &CampaignEnd, expected: bool) -> Markup {
-    html! {
-        p {
-            "Violations that differ only in names and numbers are grouped."
-            @if clusters.len() > MOST_KINDS {
-                " The " (MOST_KINDS) " most frequent of " (clusters.len()) " kinds are shown."
-            }
-        }
-        ol.clusters.expected[expected] {
-            @for cluster in clusters.iter().take(MOST_KINDS) { (failure(cluster, end, expected)) }
         }
     }
 }
@@ -602,7 +579,7 @@ fn totals(end: &CampaignEnd) -> Markup {
     let (ok, fail, info) =
         (number(operations.ok), number(operations.fail), number(operations.info));
     let rows = [
-        ("run time", format!("{} ± {}", words::span(tally.mean), words::span(tally.deviation))),
+        ("run time", words::run_time(tally)),
         ("operations", format!("{ok} ok, {fail} fail, {info} info")),
         (
             "faults",

@@ -2,8 +2,8 @@
 
 use crate::campaign::quoted;
 use crate::record::{
-    CampaignEnd, Cluster, Expectation, Group, NotReproduced, OperationCounts, Recurrence,
-    RunRecord, ShrunkRun, Spans, Tally, TotalCosts, WorkloadStart,
+    CampaignEnd, Cluster, Expectation, FaultCounts, Group, NotReproduced, OperationCounts,
+    Recurrence, RunRecord, ShrunkRun, Spans, Tally, TotalCosts, WorkloadStart,
 };
 use crate::report::words;
 use chaos::story::text;
@@ -90,50 +90,19 @@ fn expected(workload: &str, expectation: Expectation, runs: u64, paint: Paint) -
 }
 
 fn totals(out: &mut String, tally: &Tally, end: &CampaignEnd, paint: Paint) {
-    let number = words::grouped;
-    let run_time = format!("{} ± {}", words::span(tally.mean), words::span(tally.deviation));
-    let (operations, faults) = (tally.operations, tally.faults);
-    row(
-        out,
-        paint,
-        "runs",
-        &[
-            ("valid", number(tally.valid)),
-            ("invalid", number(tally.invalid)),
-            ("unknown", number(tally.unknown)),
-            ("run time", run_time),
-        ],
-    );
-    row(
-        out,
-        paint,
-        "operations",
-        &[
-            ("ok", number(operations.ok)),
-            ("fail", number(operations.fail)),
-            ("info", number(operations.info)),
-        ],
-    );
-    row(
-        out,
-        paint,
-        "faults",
-        &[
-            ("attempted", number(faults.attempted)),
-            ("applied", number(faults.applied)),
-            ("effective", number(faults.effective)),
-        ],
-    );
-    row(
-        out,
-        paint,
-        "CPU time",
-        &[
-            ("tester", words::span(end.tester_cpu)),
-            ("nodes", words::span(end.node_cpu)),
-            ("ratio", ratio(end.tester_cpu, end.node_cpu)),
-        ],
-    );
+    let Tally { valid, invalid, unknown, operations: OperationCounts { ok, fail, info }, .. } =
+        *tally;
+    let FaultCounts { attempted, applied, effective } = tally.faults;
+    let counts = |cells: [(&'static str, u64); 3]| cells.map(|(head, n)| (head, words::grouped(n)));
+    let mut runs = counts([("valid", valid), ("invalid", invalid), ("unknown", unknown)]).to_vec();
+    runs.push(("run time", words::run_time(tally)));
+    row(out, paint, "runs", &runs);
+    row(out, paint, "operations", &counts([("ok", ok), ("fail", fail), ("info", info)]));
+    let faults = [("attempted", attempted), ("applied", applied), ("effective", effective)];
+    row(out, paint, "faults", &counts(faults));
+    let (tester, nodes) = (words::span(end.tester_cpu), words::span(end.node_cpu));
+    let ratio = ratio(end.tester_cpu, end.node_cpu);
+    row(out, paint, "CPU time", &[("tester", tester), ("nodes", nodes), ("ratio", ratio)]);
 }
 
 /// A row of numbers below their names.
@@ -482,7 +451,7 @@ pub(super) fn table(parts: &[Part], lines: usize, paint: Paint) -> Vec<String> {
 }
 
 fn workload_row(part: &Part, width: usize, paint: Paint) -> String {
-    let Tally { invalid, unknown, mean, deviation, .. } = part.tally;
+    let Tally { invalid, unknown, .. } = part.tally;
     let name = format!("{:<width$}", name(part));
     let name = match (invalid, unknown) {
         (0, 0) => name,
@@ -491,7 +460,7 @@ fn workload_row(part: &Part, width: usize, paint: Paint) -> String {
     };
     let time = match part.tally.runs() {
         0 => "–".to_owned(),
-        _ => format!("{} ± {}", words::span(mean), words::span(deviation)),
+        _ => words::run_time(&part.tally),
     };
     let done = words::grouped(part.tally.runs());
     let (invalid, unknown) = (words::grouped(invalid), words::grouped(unknown));
