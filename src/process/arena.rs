@@ -5,9 +5,8 @@
 //! that [`Arenas`] keeps.
 
 use super::addresses::{Addresses, MOST_NODES, MOST_SLOTS, Ports, on_loopback, on_wire};
-use super::enter::Base;
 use super::namespaces::{NamespaceThread, Netns};
-use super::node::{Body, NodeCommand, NodeProcess, start};
+use super::node::{Base, Body, NodeCommand, NodeProcess, start};
 use super::relay::{RelayThread, Relays};
 use super::stderr::StderrThread;
 use super::switch::{Port, SharedLinks, Switch};

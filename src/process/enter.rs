@@ -4,6 +4,7 @@ use super::arena::Arenas;
 use super::cleanup::Watchdog;
 use super::doctor::remedy;
 use super::namespaces::{self, Netns, Refusal};
+use super::node::Base;
 use crate::host::true_time;
 use crate::sys::process::thread_count;
 use clap::ValueEnum;
@@ -37,16 +38,6 @@ pub enum EnterError {
     Threads(usize),
     #[error("cannot prepare the tester for its nodes: {0}")]
     Failed(#[from] io::Error),
-}
-
-/// Shared by all arenas, and dropped with the last of them.
-#[derive(Debug)]
-pub(super) struct Base {
-    pub(super) watchdog: Watchdog,
-    /// The folder of the nodes' files.
-    pub(super) files: PathBuf,
-    /// The network namespace of the tester and of all clients, if there are namespaces.
-    pub(super) home: Option<Arc<Netns>>,
 }
 
 /// Takes this process into namespaces of its own, where that is allowed, and starts the threads

@@ -4,8 +4,7 @@
 //! child process first tries all steps, down to a link between two devices, and reports the first
 //! that fails. The tester itself takes only steps that the child could take.
 
-use super::rtnl::{End, LOOPBACK, Rtnl};
-use super::wire::FIRST_DEVICE;
+use super::rtnl::{End, FIRST_DEVICE, LOOPBACK, Rtnl};
 use crate::sys::packet::PacketSocket;
 use crate::sys::process::{exit_now, fork};
 use nix::errno::Errno;

@@ -5,7 +5,7 @@
 //! another process as soon as the kernel has reported the end of the first (`wait4`). So the group
 //! is killed while its dead leader still holds the number, and gets no signal after that.
 
-use super::enter::Base;
+use super::cleanup::Watchdog;
 use super::family::family;
 use super::namespaces::Netns;
 use super::stat::cpu_of;
@@ -24,6 +24,16 @@ use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard};
+
+/// Shared by all arenas, and dropped with the last of them.
+#[derive(Debug)]
+pub(super) struct Base {
+    pub(super) watchdog: Watchdog,
+    /// The folder of the nodes' files.
+    pub(super) files: PathBuf,
+    /// The network namespace of the tester and of all clients, if there are namespaces.
+    pub(super) home: Option<Arc<Netns>>,
+}
 
 /// How to start a node.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -22,6 +22,9 @@ use std::os::fd::{AsRawFd, BorrowedFd};
 
 /// The index of the loopback device in every namespace.
 pub(super) const LOOPBACK: u32 = 1;
+/// The first number of a device of ours in any namespace. The kernel itself begins with 1, and puts a tunnel into
+/// each new namespace for each kind of tunnel that it knows.
+pub(super) const FIRST_DEVICE: u32 = 1_000;
 
 /// The attribute of a veth device that describes its other end (`linux/veth.h`).
 const VETH_INFO_PEER: u16 = 1;

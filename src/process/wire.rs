@@ -2,7 +2,7 @@
 
 use super::addresses::{MOST_NODES, of_endpoint};
 use super::namespaces::Netns;
-use super::rtnl::{End, LOOPBACK, Rtnl};
+use super::rtnl::{End, FIRST_DEVICE, LOOPBACK, Rtnl};
 use crate::sys::packet::PacketSocket;
 use chaos::network::Endpoint;
 use std::io;
@@ -25,9 +25,6 @@ const SWITCH_MAC: [u8; 6] = [0x02, 0, 0, 0, 0, 0x02];
 const MTU: u32 = 1_500;
 const PREFIX: u8 = 24;
 const NODE_DEVICE: u32 = FIRST_DEVICE;
-/// The first number of a device of ours in any namespace. The kernel itself begins with 1, and puts a tunnel into
-/// each new namespace for each kind of tunnel that it knows.
-pub(super) const FIRST_DEVICE: u32 = 1_000;
 
 /// The device of an endpoint in the switch's namespace.
 pub(super) fn device(endpoint: Endpoint) -> u32 {
