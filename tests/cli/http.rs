@@ -109,6 +109,20 @@ fn a_409_counts_as_a_mismatch_only_where_it_is_one() {
     is_violated("only-409 broken", CAS);
 }
 
+/// With one client operations succeed in order, so only the plan can make a comparison stale.
+#[test(needs(Namespaces, Python))]
+fn a_cas_that_accepts_a_stale_value_is_found() {
+    let home = home("no-compare", CAS, 1, "60s");
+    let workload = home.path().join("w.yaml");
+    fs::write(
+        &workload,
+        fs::read_to_string(&workload).unwrap().replace("clients: 2", "clients: 1"),
+    )
+    .unwrap();
+    let ended = first(&home, |ended, _| ended.status.code() == Some(1));
+    assert!(ended.out.contains("✗ linearizable"), "{ended}");
+}
+
 #[test(needs(Namespaces, Python))]
 fn headers_carry_the_arguments_that_an_operation_has() {
     let client = CAS.replace(

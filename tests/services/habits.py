@@ -9,7 +9,7 @@ from urllib.parse import quote, unquote
 
 HABIT, BROKEN = sys.argv[1], "broken" in sys.argv
 PORT = int(os.environ["CHAOS_PORT"])
-store, lock = {}, threading.Lock()
+store, seen, lock = {}, set(), threading.Lock()
 turns, ids = itertools.count(1), itertools.count(1)
 
 
@@ -21,7 +21,9 @@ def sometimes(key):
 def cas(key, expected, value):
     if HABIT in ("busy-409", "both-409") and sometimes(key):
         return 409, "busy"
-    if store.get(key) != expected or (BROKEN and sometimes(key)):
+    if HABIT == "no-compare" and key != "k0" and expected in seen:
+        pass
+    elif store.get(key) != expected or (BROKEN and sometimes(key)):
         # A missing key gets the same form of response: that mismatch needs no race between clients.
         found = f"it is {store.get(key, 0)}"
         return (409, found) if HABIT in ("only-409", "both-409") else (412, "")
@@ -56,6 +58,7 @@ def respond(method, path, headers, body):
         found = headers.get_all("Host"), headers["X-Key"], headers["X-Value"]
         if "If-Match" not in headers and found != (["shop.example"], key, value):
             return 400, repr(found)
+    seen.update(store.values())
     if method == "GET":
         return (200, store[key]) if key in store else (404, "")
     if method == "POST":

@@ -147,6 +147,10 @@ fn tour(workload: &Workload, rng: &mut Rng) -> Vec<Vec<NodeId>> {
 /// The operations of each client. They start at random times and are dealt to the clients in turn.
 fn clients(workload: &Workload, rng: &mut Rng) -> Vec<ClientPlan> {
     let mut values = Values::new(workload.nodes, workload.keys);
+    // Other targets keep the plans of their seeds. Their failed writes and appends cause mismatches.
+    if workload.target.server.is_some() && workload.sampling != Sampling::V1 {
+        values.include_stale();
+    }
     let mut clients = vec![ClientPlan { operations: Vec::new() }; usize::from(workload.clients)];
     if clients.is_empty() {
         return clients;

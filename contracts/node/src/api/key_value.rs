@@ -1,6 +1,6 @@
 //! `kv`: a store of keys and values.
 
-use super::{Api, Operation, Profile, Returns};
+use super::{Api, Operation, Probe, Profile, Returns};
 use crate::Value;
 
 /// A store of keys and values. Checks need no knowledge of its inside.
@@ -12,7 +12,7 @@ pub const KEY_VALUE: Profile = Profile {
         // Text for the end of the value.
         Operation::new("append", 10, |values, _| Value::Text(format!("{},", values.fresh()))),
         // `[from, to]`: the value that the key may hold, and a new one.
-        Operation::new("cas", 20, |values, _| Value::List(vec![values.held(), values.write()])),
+        Operation::new("cas", 20, |values, _| values.compare_and_set()),
         Operation::new("delete", 5, |values, _| values.delete()),
     ],
     read: "get",
@@ -42,14 +42,17 @@ pub fn is_compare_and_set(f: &str) -> bool {
     f == "cas"
 }
 
-pub(super) const APIS: &[Api] = &[Api::new(
-    KEY_VALUE,
-    &[
-        ("get", Returns::Text),
-        ("put", Returns::Nothing),
-        ("append", Returns::Nothing),
-        ("cas", Returns::Whether),
-        ("delete", Returns::Anything),
-        ("who", Returns::Leader),
-    ],
-)];
+pub(super) const APIS: &[Api] = &[Api {
+    probe: Some(Probe::writing("put")),
+    ..Api::new(
+        KEY_VALUE,
+        &[
+            ("get", Returns::Text),
+            ("put", Returns::Nothing),
+            ("append", Returns::Nothing),
+            ("cas", Returns::Whether),
+            ("delete", Returns::Anything),
+            ("who", Returns::Leader),
+        ],
+    )
+}];

@@ -17,13 +17,39 @@ pub struct Values {
     written: u64,
     /// The value that each key holds if all operations so far succeed in order.
     held: BTreeMap<u16, Value>,
+    /// What each key held before, if some comparisons are to fail.
+    overwritten: Option<BTreeMap<u16, Value>>,
 }
 
 impl Values {
     /// Values for a cluster of this size, and for this number of keys.
     #[must_use]
     pub fn new(nodes: u16, keys: u16) -> Values {
-        Values { keys, hot: 1..=u64::from(keys), nodes, key: 1, written: 0, held: BTreeMap::new() }
+        Values {
+            keys,
+            hot: 1..=u64::from(keys),
+            nodes,
+            key: 1,
+            written: 0,
+            held: BTreeMap::new(),
+            overwritten: None,
+        }
+    }
+
+    /// From now on some comparisons expect a stale value. Otherwise a server that never compares would pass
+    /// whenever operations succeed in order.
+    #[doc(hidden)]
+    pub fn include_stale(&mut self) {
+        self.overwritten = Some(BTreeMap::new());
+    }
+
+    /// The argument of a compare-and-set: the expected value and a new one.
+    pub(super) fn compare_and_set(&mut self) -> Value {
+        let stale = self.overwritten.as_ref().and_then(|all| all.get(&self.key));
+        Value::List(match stale.filter(|_| self.written.is_multiple_of(4)).cloned() {
+            Some(stale) => vec![stale, Value::Text(self.fresh().to_string())],
+            None => vec![self.held(), self.write()],
+        })
     }
 
     /// All keys: `k1`, `k2`, …
@@ -55,7 +81,10 @@ impl Values {
     /// A new value, which the key holds from now on.
     pub fn write(&mut self) -> Value {
         let value = Value::Text(self.fresh().to_string());
-        self.held.insert(self.key, value.clone());
+        let before = self.held.insert(self.key, value.clone());
+        if let Some((overwritten, before)) = self.overwritten.as_mut().zip(before) {
+            overwritten.insert(self.key, before);
+        }
         value
     }
 
