@@ -531,3 +531,60 @@ impl Driver<'_> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::faults::{NodeSpec, no_limits};
+    use crate::testing::plan;
+
+    fn started(plan: &Plan, now: Nanos) -> Driver<'_> {
+        let (sessions, profile) = (Sessions::of(plan), chaos_node::KEY_VALUE);
+        let booted =
+            Booted { sessions, limits: no_limits, profile, can: &|_| true, deduplicates: true };
+        let mut driver = Driver::new(plan, &booted);
+        driver.start(now);
+        driver
+    }
+
+    /// Responds to all requests at this time, until the driver injects a fault or waits.
+    fn serve(driver: &mut Driver<'_>, now: Nanos) {
+        while let Some(command) = driver.command() {
+            let attempt = Attempt::Answered(Reply::Ok(Value::Nil));
+            match command {
+                Command::Wake { alarm, .. } => driver.on(now, Event::Alarm(alarm)),
+                Command::Send { client, .. } => driver.on(now, Event::Attempt { client, attempt }),
+                Command::Inject(_) => return,
+                _ => {}
+            }
+        }
+    }
+
+    #[test]
+    fn each_death_gives_the_cluster_its_time_again() {
+        let (plan, at) = (Plan { drill: vec![NodeSpec::One], ..plan() }, Nanos::from_secs);
+        let mut driver = started(&plan, at(1));
+        assert!(!driver.is_over(at(50)), "faults end by an alarm");
+        serve(&mut driver, at(50));
+        let deadline = at(50) + plan.recovery;
+        assert!(!driver.is_over(deadline) && driver.is_over(deadline + Nanos(1)));
+        serve(&mut driver, at(51));
+        assert!(driver.is_over(at(51)));
+        let Phases { ready, recovered, drilled, .. } = driver.finish(at(51)).phases;
+        assert_eq!([ready, recovered, drilled], [1, 50, 51].map(|time| Some(at(time))));
+    }
+
+    #[test]
+    fn a_late_report_of_an_old_leader_does_not_count() {
+        let plan = plan();
+        let mut driver = started(&plan, Nanos::ZERO);
+        let mut report = |node, role, term| {
+            driver.observed(NodeId(node), &Observation::Role { role, term }, true);
+            driver.view().leader
+        };
+        assert_eq!(report(1, Role::Leader, 2), Some(NodeId(1)));
+        assert_eq!(report(3, Role::Leader, 1), Some(NodeId(1)));
+        assert_eq!(report(3, Role::Follower, 2), Some(NodeId(1)));
+        assert_eq!(report(1, Role::Follower, 3), None);
+    }
+}

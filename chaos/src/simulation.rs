@@ -10,7 +10,8 @@ use crate::story::columns::{Look, story};
 use crate::story::{Run, words};
 use crate::targets::Targets;
 use crate::workload::{Workload, draw, load};
-use crate::world::sim::{SIMULATION, Simulator, execute};
+use crate::world::WorldKind;
+use crate::world::sim::{Simulator, execute};
 use chaos_checker::Budget;
 use chaos_node::Target;
 use chaos_property::{Definition, Execution};
@@ -265,7 +266,7 @@ impl Runs {
         let outcomes = &check(plan, execution, &Budget::default());
         let summary = foremost(outcomes).map_or(&violation.summary, |shown| &shown.summary);
         let sentence = format!("{} violated {}: {summary}", self.name(), violation.property);
-        let run = Run { plan, execution, outcomes, replay: "", world: SIMULATION };
+        let run = Run { plan, execution, outcomes, replay: "", world: WorldKind::Sim.name() };
         let story = story(&run, &Look::default()).join("\n");
         (sentence, format!("shrunk to {}:\n\n{story}", Size::of(plan)))
     }

@@ -17,9 +17,10 @@ mod roles;
 pub use roles::addresses_of;
 
 use chaos::plan::server::{ClientRules, Mistake, NAME, ServerPlan, User};
+use chaos_node::behaviour::Api;
 use chaos_node::{
-    APIS, COUNTER, ConfigError, KEY_VALUE, KEY_VALUE_AND_WHO, LOG, Nanos, Observation, Options,
-    Profile, Role, SET,
+    APIS, ConfigError, KEY_VALUE, KEY_VALUE_AND_WHO, LOG, Nanos, Observation, Options, Profile,
+    Role, SET,
 };
 use chaos_system::{Client, Heard, Launch, Place, Process, Program, Promise, System, Witness};
 use promises::Promises;
@@ -300,10 +301,9 @@ impl System for Server {
     }
 
     fn needs_trial(&self) -> bool {
-        let tried = [SET.name, COUNTER.name].contains(&self.api.name)
-            || (self.api.name == LOG.name && self.plan.http().is_some());
-        // The trial needs a key for itself.
-        (tried || self.api.name == KEY_VALUE.name) && !self.plan.has_one_key()
+        let is_tried = self.api.name != LOG.name || self.plan.http().is_some();
+        // The probe needs a key for itself.
+        is_tried && Api::of(self.api).probe.is_some() && !self.plan.has_one_key()
     }
 
     fn patience(&self) -> Nanos {

@@ -74,6 +74,3 @@ fn boot_and_run(
     let target = target.expect("the simulator gets plans of targets that chaos hosts");
     Run::boot(ClusterSpec::of(plan), target, records_messages, stop)?.execute(plan, stop)
 }
-
-/// The name of this world.
-pub const SIMULATION: &str = super::WorldKind::Sim.name();

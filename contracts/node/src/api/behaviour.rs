@@ -9,8 +9,8 @@ pub struct Api {
     /// Its operations and checks.
     pub profile: Profile,
     pub(super) results: &'static [(&'static str, Returns)],
-    /// Unless it is the default one, with the profile's `write`.
-    pub(super) probe: Option<Probe>,
+    /// It is tried on every server of the user's, whose client may be described wrongly.
+    pub probe: Option<Probe>,
     pub(super) workflow: Option<StartWorkflow>,
     pub(super) variant: Option<Variant>,
     /// An operation whose response may have the server's id for an element, a message or a lock, and the one that
@@ -62,11 +62,17 @@ impl Api {
         FILES.iter().copied().flatten()
     }
 
-    /// The behaviour of a profile: that of the shared API with its name, or else with its operations.
+    /// The behaviour of a profile: that of the shared API with its name, or else with its operations. A profile that
+    /// plans an operation which that API only sends as a follow-up has none.
     #[must_use]
     pub fn of(profile: &Profile) -> Api {
         let operations = |of: &Profile| of.operations.iter().map(|it| (it.f, it.weight == 0));
-        let named = Api::all().find(|api| api.profile.name == profile.name);
+        let is_planned = |f| profile.operation(f).is_some_and(|it| it.weight > 0);
+        let fits = |api: &&Api| {
+            api.workflow.is_none()
+                || !api.handle.is_some_and(|(_, follow_up)| is_planned(follow_up))
+        };
+        let named = Api::all().filter(fits).find(|api| api.profile.name == profile.name);
         let known = named
             .or_else(|| Api::all().find(|api| operations(&api.profile).eq(operations(profile))));
         known.map_or(Api::plain(*profile), |api| Api { profile: *profile, ..*api })
@@ -78,7 +84,7 @@ impl Api {
         self.results.iter().find(|(name, _)| *name == f).map(|(_, returns)| *returns)
     }
 
-    /// How to find out that a client is described correctly.
+    /// The probe, or else one with the profile's `write`.
     #[must_use]
     pub fn probe(&self) -> Option<Probe> {
         self.probe.or(self.profile.write.map(Probe::writing))
@@ -247,4 +253,28 @@ pub struct Turn<'a> {
     pub recovery: Nanos,
     /// Set it to close the client's connections before its next step.
     pub disconnects: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{LOCK, Operation};
+
+    #[test]
+    fn each_operation_has_a_result_type() {
+        for api in Api::all() {
+            let missing = api.profile.operations.iter().find(|it| api.returns(it.f).is_none());
+            assert!(missing.is_none(), "{}: {missing:?}", api.profile.name);
+        }
+    }
+
+    #[test]
+    fn a_profile_gets_follow_ups_unless_it_plans_them() {
+        const PLANNED: &[Operation] =
+            &[LOCK.operations[0], Operation { weight: 1, ..LOCK.operations[1] }];
+        let follows_up = |profile| Api::of(&profile).workflow(|_| true).is_some();
+        assert!(follows_up(LOCK));
+        assert!(follows_up(Profile { name: "mine", ..LOCK }));
+        assert!(!follows_up(Profile { operations: PLANNED, ..LOCK }));
+    }
 }

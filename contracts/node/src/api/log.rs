@@ -1,6 +1,6 @@
 //! `log`: append-only logs, one per key, as message queues with replay offer them.
 
-use super::{Api, Operation, Profile, Returns};
+use super::{Api, Operation, Probe, Profile, Returns};
 use crate::Value;
 
 /// Append-only logs, one per key.
@@ -18,5 +18,7 @@ pub const LOG: Profile = Profile {
     spare: None,
 };
 
-pub(super) const APIS: &[Api] =
-    &[Api::new(LOG, &[("append", Returns::Nothing), ("read", Returns::Texts)])];
+pub(super) const APIS: &[Api] = &[Api {
+    probe: Some(Probe::writing("append")),
+    ..Api::new(LOG, &[("append", Returns::Nothing), ("read", Returns::Texts)])
+}];
