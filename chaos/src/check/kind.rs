@@ -1,4 +1,4 @@
-//! The types by which verdicts are told apart, and the only code that reads them from text.
+//! The types that classify verdicts, and the only code that reads them from text.
 
 use super::Property;
 use chaos_property::OVERLOADED;
