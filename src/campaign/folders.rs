@@ -31,7 +31,7 @@ pub fn create(out: &Path, name: &str) -> Result<PathBuf, Failure> {
 }
 
 /// Replaces the characters of a name that have a meaning in paths.
-pub(super) fn file_name(name: &str) -> String {
+pub fn file_name(name: &str) -> String {
     let plain = |(at, c): (usize, char)| match c {
         '.' if at == 0 => '-',
         c if c.is_alphanumeric() || "-_.".contains(c) => c,

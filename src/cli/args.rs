@@ -1,7 +1,10 @@
 //! The subcommands and their options. Those of `chaos run` are
 //! [`CampaignOptions`].
 
+use super::cache::CacheArgs;
 use super::export::Format;
+use super::pack::PackArgs;
+use super::saved_build::BuildArgs;
 use crate::campaign::engine::pod::Errand;
 use crate::campaign::options::{WorldOptions, positive};
 use crate::campaign::{CampaignOptions, MergeOptions};
@@ -50,6 +53,8 @@ pub(super) enum Command {
     Export(ExportArgs),
     /// Reduce a failing run to the few events that matter
     Shrink(ShrinkArgs),
+    /// Write one file that reproduces an exact run on another machine
+    Pack(PackArgs),
     /// Measure how fast each known bug of a target is found
     Mutants(MutantsArgs),
     /// Check recorded histories
@@ -60,6 +65,8 @@ pub(super) enum Command {
     Doctor,
     /// Build the Linux kernel that exact runs need
     Kernel(KernelArgs),
+    /// List or prune the builds of chaos and of the kernel that saved exact runs need
+    Cache(CacheArgs),
     /// Print the JSON Schema of workload files or of `--format json`, or a job for Kubernetes
     Schema(SchemaArgs),
     /// Print shell completions
@@ -99,7 +106,7 @@ pub(super) struct InitArgs {
 #[derive(Debug, Args)]
 #[command(mut_group("LookArgs", |group| group.requires("trace")))]
 pub(super) struct ReplayArgs {
-    /// A run's folder, its plan.json, or a workload file
+    /// A run's folder, its plan.json, a pack, or a workload file
     ///
     /// A saved run is repeated where it ran before: in the simulator or on real processes. A plan or
     /// workload runs on real processes unless --sim is given.
@@ -139,6 +146,8 @@ pub(super) struct ReplayArgs {
     pub(super) trace: bool,
     #[command(flatten)]
     pub(super) look: LookArgs,
+    #[command(flatten)]
+    pub(super) build: BuildArgs,
 }
 
 #[derive(Debug, Args)]

@@ -2,6 +2,7 @@
 //! returns an [`ExitCode`].
 
 mod args;
+mod cache;
 mod check;
 mod doctor;
 mod exit;
@@ -15,9 +16,11 @@ mod merge;
 mod mutants;
 mod node;
 mod open;
+mod pack;
 mod pager;
 mod replay;
 mod run;
+mod saved_build;
 mod say;
 mod serve;
 mod shrink;
@@ -96,7 +99,10 @@ fn command(command: Command, targets: &Targets) -> Result<ExitCode, Failure> {
         Command::Run(args) => run::run(&args, targets),
         Command::Merge(args) => merge::merge(&args),
         Command::Replay(mut args) => {
+            let named = args.what.clone();
+            pack::unpack_for(&mut args)?;
             args.world.follow(&args.what);
+            saved_build::hand_over(&args, &named, targets)?;
             origin::enter(&mut args.what, &mut args.out)?;
             replay::replay(args, targets)
         }
@@ -105,6 +111,8 @@ fn command(command: Command, targets: &Targets) -> Result<ExitCode, Failure> {
             origin::enter(&mut args.what, &mut args.out)?;
             shrink::shrink(&args, targets)
         }
+        Command::Pack(args) => pack::pack(&args),
+        Command::Cache(args) => cache::cache(&args),
         Command::Mutants(args) => mutants::mutants(&args, targets),
         Command::Check(args) => check::check(&args),
         Command::Open(args) => open::open(&args),

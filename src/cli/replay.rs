@@ -3,6 +3,7 @@
 use super::args::ReplayArgs;
 use super::exit::{Blame, ExitCode, Failure};
 use super::logs::{LogsSink, look};
+use super::saved_build::search;
 use super::say::complain;
 use crate::campaign::options::WorldOptions;
 use crate::campaign::{Campaign, CampaignOptions, WorldNeeds, quoted, workloads};
@@ -27,9 +28,13 @@ pub(super) fn replay(args: ReplayArgs, targets: &Targets) -> Result<ExitCode, Fa
         return ask(&args, at, targets);
     }
     let (mutant, node_args) = (args.mutant.as_deref(), &args.node_args);
-    let plan = workloads::plan(&args.what, args.seed, mutant, node_args, targets)?;
+    let mut plan = workloads::plan(&args.what, args.seed, mutant, node_args, targets)?;
     let saved = saved_exact_run(&args);
     let changes = name_changes(saved.as_ref(), &args, &plan, targets)?;
+    if let Some(exact) = saved.as_ref().and_then(|saved| saved.execution.exact.as_ref()) {
+        let world = needs(&args, &plan).exact(targets)?;
+        plan = search(plan, exact, &args, &world, targets)?;
+    }
     // Older runs list only the programs that the tester started.
     let complete = saved.filter(|_| read_environment(&args.what).is_some());
     let trace = args.trace.then(|| Box::new(LogsSink(look(&args.look))) as Box<dyn Sink>);

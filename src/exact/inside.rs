@@ -9,6 +9,7 @@ use super::chance::Chance;
 use super::hidden::HIDDEN;
 use super::opened::Opened;
 use crate::process::cluster::Question;
+use crate::process::launcher::own_program;
 use crate::sys::process::set_env;
 use chaos::plan::{Plan, TargetPlan};
 use chaos_property::Execution;
@@ -87,6 +88,7 @@ impl Order {
     /// # Errors
     /// If the kernel refuses a step.
     pub fn settle(&self) -> io::Result<Opened> {
+        let program = fs::canonicalize(Path::new(FOLDER).join(PROGRAM))?;
         // SAFETY of the order: `/tmp` exists on every machine, and nothing needs it yet.
         let stage = Path::new("/tmp");
         memory(stage)?;
@@ -96,6 +98,7 @@ impl Order {
         }
         let layers = format!("lowerdir=/,upperdir={},workdir={}", upper.display(), work.display());
         mount(Some("files"), &root, Some("overlay"), MsFlags::empty(), Some(layers.as_str()))?;
+        mount_program(&program, &root)?;
         for directory in HIDDEN {
             hide(Path::new(directory), &root, &kept, &self.visible)?;
         }
@@ -148,6 +151,19 @@ pub fn switch_off() {
 
 fn memory(place: &Path) -> io::Result<()> {
     Ok(mount(Some("memory"), place, Some("tmpfs"), MsFlags::empty(), None::<&str>)?)
+}
+
+/// Gives this program the same path in every guest. A path of the host would change the run, and differs when a
+/// replay takes the program from the cache.
+fn mount_program(real: &Path, root: &Path) -> io::Result<()> {
+    const PATH: &str = "/.chaos/chaos";
+    let place = root.join(&PATH[1..]);
+    fs::create_dir_all(place.with_file_name(""))?;
+    fs::write(&place, "")?;
+    // From the overlay, so that no node gets a mount of the host's files.
+    bind(&root.join(real.strip_prefix("/").unwrap_or(real)), &place)?;
+    own_program::set_path(Path::new(PATH));
+    Ok(())
 }
 
 /// Adds what an init system adds to a bare `devtmpfs`.

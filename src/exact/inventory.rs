@@ -1,8 +1,10 @@
 //! What an exact run depends on besides its plan and environment: the kernel, chaos, and the host files that the
 //! guest opened. Their hashes are saved with a run, so that a replay can name what changed.
 
+use super::builds::{Cache, Part};
 use super::environment;
 use super::kernel::Kernel;
+use crate::output::print_error;
 use chaos_node::fnv1a;
 use chaos_property::{Exactness, ProgramFile, Repeat};
 use std::collections::btree_map::Entry;
@@ -11,7 +13,7 @@ use std::fs::{self, File, Metadata};
 use std::io::{self, Read};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, Once, PoisonError};
 use std::{env, fmt};
 
 /// A larger file is hashed in parts of this size, in bytes.
@@ -51,6 +53,19 @@ impl Inventory {
     pub(super) fn of(kernel: &Kernel, programs: &[PathBuf]) -> Inventory {
         let chaos = env::current_exe().unwrap_or_default();
         Inventory { kernel: kernel.clone(), chaos, programs: programs.to_owned() }
+    }
+
+    /// Copies chaos and the kernel to the cache, once, so that saved runs outlive an upgrade.
+    pub(super) fn keep_build(&self) {
+        static KEPT: Once = Once::new();
+        KEPT.call_once(|| {
+            let build = [(Part::Chaos, &*self.chaos), (Part::Kernel, &*self.kernel.path)];
+            if let Err(error) = Cache::open().and_then(|cache| cache.keep(build)) {
+                print_error(&format!(
+                    "warning: cannot cache this build, so saved exact runs may not reproduce after an upgrade: {error}"
+                ));
+            }
+        });
     }
 
     /// The record of a run that opened these files.
@@ -146,7 +161,7 @@ struct Stamp {
 }
 
 /// The size and hash of a regular file. It is read only once, unless it changes.
-fn describe(path: &Path) -> io::Result<ProgramFile> {
+pub(super) fn describe(path: &Path) -> io::Result<ProgramFile> {
     let metadata = path.metadata()?;
     if !metadata.is_file() {
         return Err(io::ErrorKind::InvalidInput.into());

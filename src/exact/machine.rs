@@ -11,7 +11,7 @@ use nix::unistd::Pid;
 use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, symlink};
+use std::os::unix::fs::DirBuilderExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -116,7 +116,9 @@ fn start(
     order: &Order,
     folder: &Path,
 ) -> io::Result<Linux> {
-    symlink(std::env::current_exe()?, folder.join(PROGRAM))?;
+    // The guest would follow a symbolic link, and the depth of its target would change the run.
+    let (own, program) = (std::env::current_exe()?, folder.join(PROGRAM));
+    fs::hard_link(&own, &program).or_else(|_| fs::copy(&own, &program).map(drop))?;
     let console = File::create(folder.join(CONSOLE))?;
     let mut command = Command::new(&kernel.path);
     command.args(arguments(&order.chance));
@@ -160,7 +162,8 @@ fn noise(chance: &Chance) -> String {
 /// The last line that says why a machine ended. The kernel prints a stack after a panic, and complains when
 /// its first process ends, which has said why.
 fn last_words(console: &str) -> String {
-    let lines: Vec<&str> = console.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
+    let says_why = |line: &&str| !line.is_empty() && *line != "reboot: Power down";
+    let lines: Vec<&str> = console.lines().map(str::trim).filter(says_why).collect();
     // Our own additions to the kernel.
     if let Some(said) = lines.iter().find_map(|line| line.strip_prefix("chaos: ")) {
         return said.to_owned();

@@ -13,6 +13,7 @@
 //! [`kernel`] finds and builds that Linux, [`Machine`](machine) starts it, and [`guest`] is what its
 //! first process does. [`Chance`](chance) draws from each seed what real machines vary by themselves.
 
+pub mod builds;
 mod chance;
 mod environment;
 pub mod guest;
@@ -23,6 +24,7 @@ mod inventory;
 pub mod kernel;
 mod machine;
 mod opened;
+pub mod pack;
 mod world;
 
 pub use environment::Environment;

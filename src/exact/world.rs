@@ -46,8 +46,10 @@ impl Exact {
         let inventory = Inventory::of(&kernel, programs);
         let (jobs, free) = (host.processors.len(), Mutex::new(host.processors));
         let mut visible = Visible::default();
-        for program in programs.iter().cloned().chain(env::current_exe()) {
-            visible.add_file(&program);
+        // The guest mounts chaos itself.
+        let own = env::current_exe().unwrap_or_default();
+        for program in programs.iter().filter(|program| **program != own) {
+            visible.add_file(program);
         }
         for directory in env::split_paths(environment::path()).chain(env::current_dir()) {
             visible.add_directory(&directory);
@@ -227,6 +229,7 @@ impl World for Exact {
             return execution;
         }
         let Some(again) = self.run(plan, stop) else { return execution };
+        self.inventory.keep_build();
         let exact = self.inventory.record(Repeat::of(&execution, &again.execution), &again.opened);
         Execution { exact: Some(exact), ..execution }
     }

@@ -34,6 +34,7 @@ mod raft;
 mod regressions;
 mod replays;
 mod reports;
+mod saved_builds;
 mod serve;
 mod services;
 mod shrink;

@@ -1,0 +1,123 @@
+//! `chaos pack`: writes one file that reproduces an exact run on another machine. `chaos replay` unpacks it.
+
+use super::args::ReplayArgs;
+use super::exit::{Blame, ExitCode, Failure};
+use super::saved_build::missing;
+use super::say::{complain, say};
+use crate::campaign::{folders, quoted};
+use crate::exact::builds::{Build, Cache, MB};
+use crate::exact::pack::{self, EXTENSION, HOST_FILES};
+use crate::report::folder::{read_origin, read_without_messages};
+use anyhow::{Context, anyhow};
+use chaos::story::words::count;
+use chaos_property::{ProgramFile, Repeat};
+use clap::Args;
+use std::fs::{self, File, Permissions};
+use std::io::{self, BufWriter};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+#[derive(Debug, Args)]
+pub(super) struct PackArgs {
+    /// The folder of an exact run
+    run: PathBuf,
+    /// The file to write [default: WORKLOAD-SEED.chaospack]
+    #[arg(short, long, value_name = "FILE")]
+    output: Option<PathBuf>,
+}
+
+pub(super) fn pack(args: &PackArgs) -> Result<ExitCode, Failure> {
+    let run = quoted(&args.run.to_string_lossy());
+    let saved = read_without_messages(&args.run).usage()?;
+    let not_exact =
+        || anyhow!("{run} is not an exact run: save one with `chaos replay {run} --exact`");
+    let exact = saved.execution.exact.ok_or_else(not_exact).usage()?;
+    let advice = format!("run `chaos replay {run}`, and pack the run that it saves");
+    let build =
+        Build::of(&exact).map_err(|part| anyhow!("{}: {advice}", missing(part))).unavailable()?;
+    let name =
+        format!("{}-{}.{EXTENSION}", folders::file_name(&saved.plan.workload), saved.plan.seed);
+    let output = args.output.clone().unwrap_or_else(|| name.into());
+    if !is_pack(&output) {
+        let found = output.display();
+        return Err(anyhow!("--output `{found}`: the name must end in `.{EXTENSION}`")).usage();
+    }
+    let host = build.others(&exact);
+    let size = write(&output, &args.run, &build, &host);
+    let size =
+        size.with_context(|| format!("cannot write `{}`", output.display())).unavailable()?;
+    if exact.repeat != Repeat::Alike {
+        complain("warning: this run differed from its second execution, so it may not reproduce");
+    }
+    let output = quoted(&output.to_string_lossy());
+    say(&format!(
+        "wrote {output} ({} MB) with the run, its logs, chaos and the kernel\n\n{}\nreplay  chaos replay {output} \
+         --trust\n",
+        size.div_ceil(MB),
+        requirements(&host, read_origin(&args.run).as_deref())
+    ))?;
+    Ok(ExitCode::Valid)
+}
+
+/// Returns the size of the pack. An older file stays if it fails.
+fn write(output: &Path, run: &Path, build: &Build, host: &[ProgramFile]) -> io::Result<u64> {
+    let directory = std::path::absolute(output)?.with_file_name("");
+    let partial = tempfile::Builder::new()
+        .permissions(Permissions::from_mode(0o666))
+        .tempfile_in(directory)?;
+    pack::write(BufWriter::new(partial.as_file()), run, build, host)?;
+    Ok(partial.persist(output)?.metadata()?.len())
+}
+
+/// Names the project's files and the programs, and counts libraries and the like.
+fn requirements(host: &[ProgramFile], origin: Option<&Path>) -> String {
+    let named = |file: &ProgramFile| {
+        let path = Path::new(&file.path);
+        let is_program = path.metadata().is_ok_and(|it| it.permissions().mode() & 0o111 != 0);
+        let own = origin.and_then(|origin| path.strip_prefix(origin).ok());
+        let shown = own.or((is_program && !file.path.contains(".so")).then_some(path))?;
+        Some(format!("  {}\n", shown.display()))
+    };
+    let named: Vec<String> = host.iter().filter_map(named).collect();
+    let others = count((host.len() - named.len()) as u64, "other file");
+    format!(
+        "These files are not in the pack, and must be the same where it is replayed:\n{}  {others}, such as \
+         libraries: see `run/{HOST_FILES}` in the pack\n",
+        named.concat()
+    )
+}
+
+fn is_pack(path: &Path) -> bool {
+    path.extension().is_some_and(|it| it == EXTENSION) && !path.is_dir()
+}
+
+/// If a replay names a pack, unpacks that into a new folder of results, and makes the replay name the folder.
+pub(super) fn unpack_for(replay: &mut ReplayArgs) -> Result<(), Failure> {
+    let ReplayArgs { what: file, out, build, .. } = &*replay;
+    let name = file.display();
+    if !is_pack(file) {
+        return Ok(());
+    }
+    if !file.is_file() {
+        return Err(anyhow!("{name}: no such file")).usage();
+    }
+    if !build.trust {
+        return Err(anyhow!(
+            "replaying `{name}` runs the programs in it with your permissions, and without a sandbox. If you trust \
+             its author, add --trust"
+        ))
+        .usage();
+    }
+    let cache = Cache::open().context("a pack needs the cache").usage()?;
+    let content = File::open(file).with_context(|| name.to_string()).usage()?;
+    let folder = folders::create(out, &file.file_stem().unwrap_or_default().to_string_lossy())?;
+    if let Err(error) = pack::unpack(content, &folder, &cache) {
+        let _ = fs::remove_dir_all(&folder).and_then(|()| fs::remove_dir(out));
+        let blame =
+            if error.raw_os_error().is_some() { Failure::Unavailable } else { Failure::Usage };
+        return Err(blame(anyhow!("cannot unpack `{name}`: {error}")));
+    }
+    complain(&format!("unpacked the run to {}", folder.display()));
+    replay.what = folder;
+    Ok(())
+}
