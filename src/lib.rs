@@ -41,6 +41,4 @@ mod sys;
 pub mod targets;
 
 pub use cli::{ExitCode, main};
-use record as event;
-use record as comeback;
 pub use sys::allocator::Allocator;
