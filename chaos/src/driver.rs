@@ -33,7 +33,7 @@ pub enum Event<'a> {
     Observed { node: NodeId, observation: &'a Observation, is_current: bool },
     /// A node no longer runs. This causes no command.
     Down { node: NodeId, crashed: bool },
-    /// Follows every other event, with the messages that nodes have sent, if the backend knows them.
+    /// Lets a script continue. It follows every other event, with the messages that nodes have sent, if the backend knows them.
     Poll(Option<Sent>),
 }
 

@@ -13,7 +13,7 @@ impl Run<'_> {
         match order {
             // Each kill loses what was not synced.
             Order::Kill(node) | Order::CutPower { node, .. } => {
-                let (soon, now) = (self.kills_soon, self.now);
+                let (soon, now) = (self.is_scripted, self.now);
                 if self.machine(node).strike(soon, now) {
                     self.die(node);
                 }

@@ -52,8 +52,8 @@ pub(super) struct Run<'a> {
     pub(super) serves: bool,
     /// There is none during the boot.
     pub(super) driver: Option<Driver<'a>>,
-    /// Whether a killed node must be down at once, as the next steps of a script expect.
-    pub(super) kills_soon: bool,
+    /// A script looks at every event, and expects a killed node to be down at once.
+    pub(super) is_scripted: bool,
     traffic: Sent,
     messages: Option<MessageRecorder>,
     trace: Vec<Traced>,
@@ -82,7 +82,7 @@ impl<'a> Run<'a> {
             probe: spec.sessions.open(spec.probe),
             serves: false,
             driver: None,
-            kills_soon: false,
+            is_scripted: false,
             traffic: Sent::default(),
             messages: records_messages.then(MessageRecorder::new),
             trace: Vec::new(),
@@ -94,7 +94,7 @@ impl<'a> Run<'a> {
         };
         run.spec.node_ids().for_each(|node| run.queue.push(Nanos::ZERO, Event::Boot { node }));
         run.queue.push(Nanos::ZERO, Event::Probe);
-        run.simulate(|run| run.serves || run.now > START, stop)?;
+        run.simulate(stop)?;
         Some(run)
     }
 
@@ -104,7 +104,7 @@ impl<'a> Run<'a> {
             let operations: usize = plan.clients.iter().map(|client| client.operations.len()).sum();
             self.trace.reserve((OBSERVATIONS_AN_OPERATION * operations).min(MOST_ROOM));
             self.links.name_faults(plan.draws());
-            self.kills_soon = !plan.script.is_empty();
+            self.is_scripted = !plan.script.is_empty();
             let (sessions, profile) = (self.spec.sessions, self.target.profile());
             let booted =
                 Booted { sessions, limits: no_limits, profile, can: &|_| true, deduplicates: true };
@@ -121,25 +121,25 @@ impl<'a> Run<'a> {
             driver.start(self.now);
             self.driver = Some(driver);
             self.drive(driver::Event::Poll(Some(self.traffic)));
-            self.simulate(
-                |run| run.driver.as_ref().is_some_and(|driver| driver.is_over(run.now)),
-                stop,
-            )?;
+            self.simulate(stop)?;
         }
         Some(self.finish())
     }
 
-    fn simulate(
-        &mut self,
-        is_over: impl Fn(&Run<'a>) -> bool,
-        stop: &dyn Fn() -> bool,
-    ) -> Option<()> {
-        while self.trouble.is_none() && !is_over(self) {
+    /// Whether the boot is over, or else the run.
+    fn is_over(&self) -> bool {
+        self.driver.as_ref().map_or(self.serves || self.now > START, |it| it.is_over(self.now))
+    }
+
+    fn simulate(&mut self, stop: &dyn Fn() -> bool) -> Option<()> {
+        while self.trouble.is_none() && !self.is_over() {
             let Some((at, event)) = self.queue.pop() else { break };
             assert!(at >= self.now, "time never runs backwards");
             (self.now, self.events) = (at, self.events + 1);
             self.happen(event);
-            self.drive(driver::Event::Poll(Some(self.traffic)));
+            if self.is_scripted {
+                self.drive(driver::Event::Poll(Some(self.traffic)));
+            }
             if self.events.is_multiple_of(EVENTS_A_LOOK) && stop() {
                 return None;
             }
