@@ -434,6 +434,7 @@ impl Campaign {
             kind: kind.unwrap_or_default(),
             summary,
             unshrunk,
+            unfinished: !found.minimal && !size.is_readable() && found.execution.is_some(),
             size,
             replays: found.replays,
             simulated: world.kind() == WorldKind::Sim

@@ -4,7 +4,9 @@ use super::args::ShrinkArgs;
 use super::exit::{Blame, ExitCode, Failure};
 use super::replay::restore_environment;
 use super::say::{complain, say};
-use crate::campaign::{ReplayCommand, WorldNeeds, folders, interrupt_on_signals, workloads};
+use crate::campaign::{
+    ReplayCommand, WorldNeeds, folders, interrupt_on_signals, quoted, workloads,
+};
 use crate::record::Replays;
 use crate::report::folder;
 use anyhow::anyhow;
@@ -56,6 +58,13 @@ pub(super) fn shrink(args: &ShrinkArgs, targets: &Targets) -> Result<ExitCode, F
     let (size, trials) = (Size::of(&found.plan), found.trials);
     let end = if found.minimal { "nothing more can be removed" } else { "the time is over" };
     let end = world.breakdown().unwrap_or_else(|| end.to_owned());
+    let end = match found.minimal {
+        true => end,
+        false => {
+            let (folder, world) = (quoted(&out.to_string_lossy()), &args.world);
+            format!("{end}\n\ncontinue:\nchaos shrink {folder}{world} --time {}", args.time * 2)
+        }
+    };
     let often = match found.replays {
         Some(Replays { failed, of }) => format!(" (it came back in {failed} of {of} replays)"),
         None => String::new(),

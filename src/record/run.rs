@@ -93,6 +93,9 @@ pub struct ShrunkRun {
     /// Whether it is as large as the original run.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unshrunk: bool,
+    /// Whether the time ran out while it was still too large to read.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unfinished: bool,
     pub size: Size,
     /// How often the failure reproduced on real processes. If never, nothing was removed there. None if all
     /// runs were simulated, where it always does, and if there was no time to measure it.

@@ -22,6 +22,7 @@ fn shrunk() -> ShrunkRun {
     ShrunkRun {
         summary: String::new(),
         unshrunk: false,
+        unfinished: false,
         workload: "raft-kv".to_owned(),
         seed: 17,
         kind: "linearizable: stale-or-lost-value".to_owned().into(),

@@ -67,6 +67,7 @@ pub(crate) fn shrunk(shrunk: &ShrunkRun) -> String {
     };
     let case = match shrunk.unshrunk {
         true => "no smaller case was found in time",
+        false if shrunk.unfinished => "smallest case when the time for shrinking ran out",
         false => "smallest case",
     };
     let case = format!("{case}: {}{place}{comes_back}", shrunk.size);

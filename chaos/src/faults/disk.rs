@@ -93,7 +93,8 @@ pub enum DiskTrouble {
     Full,
     /// The next sync fails (EIO), and data that was not synced is lost.
     Broken,
-    /// A node that starts reads one wrong bit in one file. The data on the disk stays right.
+    /// A node that starts reads one wrong bit in one file. In the simulator the data on the disk stays right; in an
+    /// exact run it stays corrupted.
     BitFlip,
 }
 

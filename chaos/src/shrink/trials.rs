@@ -77,7 +77,7 @@ pub fn shrink(
     let kind = if is_loose { &ViolationKind::any(Property::LINEARIZABLE) } else { kind };
     // Measuring the result will take as long again.
     let search = match world.kind().is_deterministic() {
-        true => deadline.clone(),
+        true => deadline.for_cost(began.elapsed()),
         false => deadline.earlier(began.elapsed()),
     };
     let is_small = AtomicBool::new(false);

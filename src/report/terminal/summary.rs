@@ -328,6 +328,13 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd, expected: bool, paint: Pain
         let _ = writeln!(out, "    look    chaos open {}", shown(&end.start.out.join(folder)));
     }
     let _ = writeln!(out, "    replay  {}", text::one_line(replay));
+    if let Some(folder) = folder.filter(|_| smaller.is_some_and(|it| it.unfinished)) {
+        let _ = writeln!(
+            out,
+            "    shrink  chaos shrink {} --time 20m",
+            shown(&end.start.out.join(folder))
+        );
+    }
     out
 }
 

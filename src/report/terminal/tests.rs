@@ -50,6 +50,15 @@ fn failures_come_first_with_their_commands() {
 }
 
 #[test]
+fn shrinking_that_ran_out_of_time_names_the_command_that_continues() {
+    let mut end = sample::campaign();
+    end.shrunk.iter_mut().for_each(|shrunk| shrunk.unfinished = true);
+    let (_, out) = tell(&[CampaignEvent::Ended(Box::new(end))]);
+    assert!(out.contains("when the time for shrinking ran out"), "{out}");
+    assert!(out.contains("chaos shrink reports/raft-kv/seed-17/shrunk --time"), "{out}");
+}
+
+#[test]
 fn texts_and_paths_cannot_move_the_cursor() {
     let mut end = sample::campaign();
     end.start.workload = "evil\u{1b}[2J".to_owned();
