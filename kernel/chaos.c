@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Exact runs, the kernel's side: virtual time for programs that read the processor's counter, and noise.
+ * Exact runs, the kernel's side: virtual time for programs that read the processor's counter, noise, and the
+ * pages of a fork's processes.
  *
  * Without noise, computing takes no time, so requests never overlap and races stay hidden. With
  * `chaos.noise=SEED,COST,SWITCH,PAUSE`, each system call of a node costs up to COST nanoseconds, and after one
@@ -22,6 +23,7 @@
 #include <as-layout.h>
 #include <chaos.h>
 #include <kern_util.h>
+#include <mem.h>
 #include <os.h>
 #include <stub-data.h>
 
@@ -182,6 +184,15 @@ int chaos_answer_tsc(struct uml_pt_regs *regs)
 	return 1;
 }
 
+/* The C library may read the host's clock until now. Later only virtual time counts. */
+static int __init forbid_tsc(void)
+{
+	if (time_travel_mode == TT_MODE_INFCPU)
+		chaos_forbid_tsc();
+	return 0;
+}
+late_initcall(forbid_tsc);
+
 /* Tells the functions of the vDSO where the clock is: see clock.h. */
 void chaos_place_clock(unsigned long *vdso)
 {
@@ -218,4 +229,41 @@ void chaos_stop_clock(struct chaos_clock *clock)
 {
 	if (clock->passed)
 		time_travel_ndelay(clock->passed);
+}
+
+/* What a stub may do with a page, if Linux believes that it has mapped it there. See update_pte_range(). */
+static int granted(pte_t pte)
+{
+	if (!pte_present(pte) || pte_needsync(pte) || !pte_read(pte))
+		return 0;
+	if (!pte_young(pte))
+		return UM_PROT_EXEC;
+	return UM_PROT_EXEC | UM_PROT_READ | (pte_write(pte) && pte_dirty(pte) ? UM_PROT_WRITE : 0);
+}
+
+/* How many pages a stub gets at a time. */
+#define AROUND 32
+
+/*
+ * The stubs of a fork start without pages. If that is the reason for a fault, this queues the page and its
+ * neighbours, and Linux never hears of it. Otherwise it returns false.
+ */
+int chaos_refill(struct mm_id *mm, unsigned long address, int writes)
+{
+	pte_t *pte = address < TASK_SIZE ? virt_to_pte(current->mm, address) : NULL;
+	unsigned long long offset;
+	int i, fd;
+
+	if (!pte || !(granted(*pte) & (writes ? UM_PROT_WRITE : UM_PROT_EXEC)))
+		return false;
+	pte -= (address >> PAGE_SHIFT) % AROUND;
+	address = round_down(address, AROUND * PAGE_SIZE);
+	mm->syscall_data_len = 0;
+	for (i = 0; i < AROUND; i++) {
+		if (!granted(pte[i]))
+			continue;
+		fd = phys_mapping(pte_val(pte[i]) & PAGE_MASK, &offset);
+		map(mm, address + i * PAGE_SIZE, PAGE_SIZE, granted(pte[i]), fd, offset);
+	}
+	return true;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Exact runs: what the hooks call. chaos.c is the kernel's side, host.c that of the host's C library. */
+/* Exact runs: what the hooks call. chaos.c is the kernel's side, the others that of the host's C library. */
 #ifndef __CHAOS_H__
 #define __CHAOS_H__
 
@@ -19,11 +19,26 @@ int chaos_answer_tsc(struct uml_pt_regs *regs);
 void chaos_place_clock(unsigned long *vdso);
 void chaos_start_clock(struct chaos_clock *clock);
 void chaos_stop_clock(struct chaos_clock *clock);
+int chaos_refill(struct mm_id *mm, unsigned long address, int writes);
+
+/* hooks.diff */
+void chaos_each_mm(void (*each)(struct mm_id *mm));
 
 /* host.c */
 int chaos_random(void *to, unsigned long len);
+void chaos_forbid_tsc(void);
 const struct timespec *chaos_patience(int in_stub);
 void chaos_alarm(struct mm_id *mm);
 void chaos_run(struct mm_id *mm, struct stub_data *data);
+
+/* snapshot.c */
+#define CHAOS_PROGRAM 5
+#define CHAOS_PROGRAM_PATH "/proc/self/fd/5"
+extern int chaos_is_fork;
+int chaos_is_program(const char *path);
+int chaos_memory(unsigned long long size);
+void chaos_send(const void *from, unsigned long size);
+unsigned long chaos_await_input(void);
+void chaos_receive(void *to, unsigned long size);
 
 #endif

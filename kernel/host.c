@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <sys/prctl.h>
 #include <sys/ucontext.h>
 #include <chaos.h>
 #include <init.h>
@@ -52,6 +53,15 @@ int chaos_random(void *to, unsigned long len)
 		*byte++ = (draw ^ (draw >> 31)) >> 56;
 	}
 	return seeded;
+}
+
+/*
+ * Stubs must not use `rdtsc`. If this process may, the host changes the register CR4 at each context switch between
+ * them, which is slow in a virtual machine.
+ */
+void chaos_forbid_tsc(void)
+{
+	prctl(PR_SET_TSC, PR_TSC_SIGSEGV);
 }
 
 /* Seconds of the processor that a thread may compute without a system call. */
@@ -130,12 +140,34 @@ static int code(struct stub_data *data)
 	return ((siginfo_t *)&data->sigstack[data->si_offset])->si_code;
 }
 
+#define FAULT_WRITES 2
+
+/* Whether the process has stopped for a page that it had before the machine was forked. Then it gets it back. */
+static bool refill(struct mm_id *mm, struct stub_data *data)
+{
+	greg_t *fault = registers(data);
+
+	if (!chaos_is_fork || data->signal != SIGSEGV || code(data) != SEGV_MAPERR ||
+	    !chaos_refill(mm, fault[REG_CR2], fault[REG_ERR] & FAULT_WRITES))
+		return false;
+	fault[REG_EFL] &= ~RESUME_FLAG;
+	data->syscall_data_len = mm->syscall_data_len;
+	return true;
+}
+
+static void resume(struct mm_id *mm, struct stub_data *data)
+{
+	do
+		wait_stub_done_seccomp(mm, 0, 0);
+	while (refill(mm, data));
+}
+
 /* Executes one instruction. Returns false if it needs the kernel. */
 static bool step(struct mm_id *mm, struct stub_data *data)
 {
 	do {
 		registers(data)[REG_EFL] |= TRAP_FLAG;
-		wait_stub_done_seccomp(mm, 0, 0);
+		resume(mm, data);
 		registers(data)[REG_EFL] &= ~(TRAP_FLAG | RESUME_FLAG);
 	} while (data->signal == SIGALRM);
 
@@ -217,7 +249,7 @@ static void run(struct mm_id *mm, struct stub_data *data)
 	unsigned long long start = 0;
 	enum thread thread;
 
-	wait_stub_done_seccomp(mm, 0, 0);
+	resume(mm, data);
 	while (data->signal == SIGALRM) {
 		/* The stub has done its own calls. */
 		mm->syscall_data_len = 0;
@@ -241,7 +273,7 @@ static void run(struct mm_id *mm, struct stub_data *data)
 			break;
 		case COMPUTES:
 			wait = wait < 1000 * MS ? 2 * wait : wait;
-			wait_stub_done_seccomp(mm, 0, 0);
+			resume(mm, data);
 		}
 	}
 	wait = 30 * MS;

@@ -427,7 +427,7 @@ impl Campaign {
     ) -> (ShrunkRun, Option<io::Error>) {
         let RunRecord { workload, seed, kind, folder, replay, .. } = run;
         let size = Size::of(&found.plan);
-        let (summary, unshrunk) = (String::new(), found.plan == *plan);
+        let (summary, unshrunk) = (String::new(), found.plan == world.complete(plan.clone()));
         let shrunk = ShrunkRun {
             workload,
             seed,

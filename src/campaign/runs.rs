@@ -69,7 +69,7 @@ impl Batch for Runs<'_> {
             return None;
         }
         let turn = self.turns.lock().unwrap_or_else(PoisonError::into_inner).next()?;
-        let plan = self.campaign.plan(turn);
+        let plan = self.world.complete(self.campaign.plan(turn));
         if !self.world.kind().is_quick() {
             // Simulated runs are over before anyone could read of their start.
             let (workload, seed) = (plan.workload.clone(), plan.seed);

@@ -100,7 +100,7 @@ impl WorldNeeds<'_> {
         let programs: Vec<PathBuf> =
             launchers.iter().flat_map(|(_, it)| it.software().programs()).collect();
         let kernel = kernel::find(None).unavailable()?;
-        let host = Host::look(self.jobs.map(NonZeroUsize::get)).unavailable()?;
+        let host = Host::look(self.jobs.map(NonZeroUsize::get)).usage()?;
         Ok(Exact::new(kernel, host, &programs, self.run_timeout))
     }
 

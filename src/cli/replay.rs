@@ -135,7 +135,7 @@ fn needs<'a>(args: &'a ReplayArgs, plan: &'a Plan) -> WorldNeeds<'a> {
 /// Looks at a node at a moment of a saved run.
 fn ask(args: &ReplayArgs, at: Nanos, targets: &Targets) -> Result<ExitCode, Failure> {
     let plan = workloads::plan(&args.what, args.seed, args.mutant.as_deref(), &[], targets)?;
-    let question = Question { at, node: args.place, words: args.node_args.clone() };
+    let question = Question { node: args.place, words: args.node_args.clone() };
     if question.words.is_empty() {
         return Err(anyhow!("--until needs a command, such as `-- ps`")).usage();
     }
@@ -148,7 +148,7 @@ fn ask(args: &ReplayArgs, at: Nanos, targets: &Targets) -> Result<ExitCode, Fail
     }
     name_changes(saved_exact_run(args).as_ref(), args, &plan, targets)?;
     let printed =
-        needs(args, &plan).exact(targets)?.ask(&plan, &question).map_err(|why| anyhow!(why));
+        needs(args, &plan).exact(targets)?.ask(&plan, at, &question).map_err(|why| anyhow!(why));
     // It is the output of the user's own command, so it stays as it is.
     io::stdout().write_all(&printed.unavailable()?).unavailable()?;
     Ok(ExitCode::Valid)

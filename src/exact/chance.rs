@@ -49,6 +49,12 @@ impl Chance {
         }
     }
 
+    /// The kernel's parameter `chaos.noise`.
+    pub fn noise_parameter(&self) -> String {
+        let Chance { noise, cost, switch, pause, .. } = self;
+        format!("{noise},{cost},{switch},{pause}")
+    }
+
     /// The behaviour of all links, clients' links included.
     pub fn links(&self) -> LinkParams {
         LinkParams { delay: self.delay, jitter: self.jitter, ..LinkParams::default() }

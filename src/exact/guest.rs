@@ -1,16 +1,22 @@
-//! `chaos inside`, the first process of a guest: carries out its order on the process backend.
+//! `chaos inside`, the first process of a guest: follows the [protocol](super::protocol) on the process backend.
 
-use super::inside::{FOLDER, Order, Task, report, switch_off};
-use crate::process::cluster::{Guest, execute};
+use super::chance::Chance;
+use super::channel::Channel;
+use super::inside::{settle, switch_off};
+use super::protocol::{Booted, Order, Pause, Report, Run, Task};
+use crate::process::cluster::{Guest, Outcome};
 use crate::process::launcher::launcher;
-use crate::process::{Isolation, enter};
+use crate::process::{Arenas, Isolation, enter};
+use crate::sys::random::reseed;
 use anyhow::Context;
+use chaos::plan::ClusterSpec;
 use chaos::targets::Targets;
 use std::fs;
 use tokio::runtime::Builder;
 use tokio::task::LocalSet;
 
-/// Powers the guest off in the end. After an error, the last line on its console says why.
+/// The host kills the guest when it has all that it needs. After an error the guest powers off, and the last line on
+/// its console says why.
 pub fn main(targets: &Targets) {
     if let Err(error) = carry_out(targets) {
         eprintln!("{error:#}");
@@ -19,24 +25,47 @@ pub fn main(targets: &Targets) {
 }
 
 fn carry_out(targets: &Targets) -> anyhow::Result<()> {
-    // The guest's own `/proc` will hide it.
-    let folder = fs::canonicalize(FOLDER).context("find the machine's folder")?;
-    let order = Order::read(&folder).context("read the order")?;
-    let question = Order::question(&folder).context("read the question")?;
-    let mut guest = Guest::new(order.chance.links(), question);
-    let opened = order.settle().context("prepare the machine")?;
-    let (execution, answer) = match &order.task {
-        Task::Boot => (None, Vec::new()),
+    let mut channel = Channel::open().context("open the channel to the host")?;
+    let order: Order = channel.receive().context("read the order")?;
+    let opened = settle(&order).context("prepare the machine")?;
+    let report = match order.task {
+        Task::Nothing => Report::Printed(Vec::new()),
         Task::Version(target) => {
-            (None, launcher(target, targets)?.software().version().unwrap_or_default().into_bytes())
+            let version = launcher(&target, targets)?.software().version();
+            Report::Printed(version.unwrap_or_default().into_bytes())
         }
-        Task::Execute(plan) => {
-            let launcher = launcher(&plan.target, targets)?;
+        Task::Boot(spec, pause) => {
             let arenas = enter(Isolation::Namespaces, None)?;
             let runtime = Builder::new_current_thread().enable_all().build()?;
-            let run = execute(plan, &arenas, launcher, None, Some(&mut guest));
-            (Some(LocalSet::new().block_on(&runtime, run)), guest.printed)
+            let run = run(&mut channel, &arenas, targets, *spec, order.chance, pause);
+            LocalSet::new().block_on(&runtime, run)?
         }
     };
-    report(&folder, execution.as_ref(), &answer, opened).context("report")
+    channel.exchange::<()>(&report).context("report")?;
+    channel.exchange(&opened.paths()?).context("report the opened files")
+}
+
+async fn run(
+    channel: &mut Channel,
+    arenas: &Arenas,
+    targets: &Targets,
+    spec: ClusterSpec,
+    chance: Chance,
+    pause: Pause,
+) -> anyhow::Result<Report> {
+    let launcher = launcher(&spec.target, targets)?;
+    let mut guest = Guest::new(spec, chance.links(), arenas, launcher)?;
+    if let Some(serves) = guest.boot(pause.0).await? {
+        let booted = Report::Booted(Booted { serves, at: guest.now() });
+        let Run { plan, pause } = channel.exchange(&booted).context("read the plan")?;
+        let chance = Chance::of(plan.seed);
+        fs::write("/sys/module/chaos/parameters/noise", chance.noise_parameter())?;
+        reseed(chance.entropy)?;
+        guest = match guest.run(&plan, chance.links(), pause.0).await? {
+            Outcome::Executed(execution) => return Ok(Report::Executed(execution)),
+            Outcome::Paused(guest) => *guest,
+        };
+    }
+    let question = channel.exchange(&Report::Paused).context("read the question")?;
+    Ok(Report::Printed(guest.answer(&question)))
 }

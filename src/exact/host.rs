@@ -1,58 +1,48 @@
 //! What this computer gives to the machines of exact runs.
 
 use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu};
-use nix::sys::statvfs::{FsFlags, statvfs};
 use nix::unistd::Pid;
 use std::env;
-use std::path::{Path, PathBuf};
 use std::thread;
 
 /// The memory that a machine with three databases uses at most, in bytes.
 const MACHINE: u64 = 512 << 20;
 
-/// A processor for each machine that can run at a time, and where the kernel keeps the memory of machines.
+/// The variable that limits the memory of snapshots.
+const SNAPSHOT_MB: &str = "CHAOS_SNAPSHOT_MB";
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Host {
+    /// A CPU for each machine that can run at a time.
     pub processors: Vec<usize>,
-    /// Its files have no name, and are gone when the machine is.
-    pub memory: PathBuf,
+    /// The most memory that snapshots take, in bytes.
+    pub snapshots: u64,
 }
 
-/// No place has enough memory for one machine.
 #[derive(Debug, thiserror::Error)]
-#[error(
-    "an exact run needs 512 MB in /dev/shm or in the temporary directory (`{}`), and both are too small or \
-     mounted `noexec`: set TMPDIR to another directory",
-    env::temp_dir().display()
-)]
-pub struct TooSmall;
+#[error("{SNAPSHOT_MB} is `{0}`: set it to a number of megabytes, or to 0 for no snapshots")]
+pub struct BadLimit(String);
 
 impl Host {
-    /// Looks at this computer. There are at most `jobs` processors, if given.
+    /// Looks at this computer. Running machines get half of its available memory, and snapshots a quarter. There are
+    /// at most `jobs` CPUs, if given.
     ///
     /// # Errors
-    /// If there is too little memory.
-    pub fn look(jobs: Option<usize>) -> Result<Host, TooSmall> {
-        // Shared memory is faster than a disk, but a container often has 64 MB of it, mounted `noexec`.
-        let places = [PathBuf::from("/dev/shm"), env::temp_dir()];
-        let rooms = places.map(|place| (machines(&place), place));
-        let best = rooms.into_iter().reduce(|shared, disk| match shared.0 {
-            0 => disk,
-            _ => shared,
-        });
-        let (room, memory) = best.filter(|(room, _)| *room > 0).ok_or(TooSmall)?;
+    /// If the user's limit for snapshots is no number.
+    pub fn look(jobs: Option<usize>) -> Result<Host, BadLimit> {
+        let available = crate::memory::left();
+        let room = usize::try_from(available / 2 / MACHINE).unwrap_or(usize::MAX);
         let mut processors = processors();
-        processors.truncate(jobs.unwrap_or(usize::MAX).clamp(1, room));
-        Ok(Host { processors, memory })
+        processors.truncate(jobs.unwrap_or(usize::MAX).min(room).max(1));
+        let snapshots = match env::var_os(SNAPSHOT_MB).filter(|text| !text.is_empty()) {
+            Some(text) => {
+                let text = text.to_string_lossy();
+                text.parse::<u64>().map_err(|_| BadLimit(text.to_string()))?.saturating_mul(1 << 20)
+            }
+            None => available / 4,
+        };
+        Ok(Host { processors, snapshots })
     }
-}
-
-/// How many machines fit in a file system. The kernel maps its memory as executable, which `noexec` forbids.
-fn machines(place: &Path) -> usize {
-    let unfit = FsFlags::ST_NOEXEC | FsFlags::ST_RDONLY;
-    let usable = statvfs(place).ok().filter(|found| !found.flags().intersects(unfit));
-    let free = usable.map(|found| found.blocks_available() * found.fragment_size());
-    usize::try_from(free.unwrap_or(0) / MACHINE).unwrap_or(usize::MAX)
 }
 
 /// The processors that this process may use. The first is the one where the kernel put it, which is likely free:

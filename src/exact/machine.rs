@@ -1,23 +1,34 @@
-//! One Linux for one run, as a process of this machine.
+//! One Linux, as a group of processes of the host.
+//!
+//! A machine alternates between running and waiting for an input. While it waits, it can be forked any number of
+//! times. `kernel/README.md` has the protocol. All its files are anonymous, and it dies with this process, so
+//! `kill -9` leaves nothing behind.
 
 use super::chance::Chance;
-use super::inside::{ANSWER, EXECUTION, FOLDER, OPENED, ORDER, Order, PROGRAM, QUESTION};
 use super::kernel::Kernel;
-use crate::process::cluster::Question;
-use crate::sys::process::{die_with_parent, pin_to_cpu};
-use chaos_property::Execution;
+use super::memory::Memory;
+use crate::sys::process::{die_with_parent, pass_descriptors, pin_to_cpu, reap};
+use nix::errno::Errno;
+use nix::sched::{CpuSet, sched_setaffinity};
+use nix::sys::memfd::{MFdFlags, memfd_create};
+use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signal::{Signal, killpg};
+use nix::sys::socket::{ControlMessage, MsgFlags, sendmsg};
+use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
-use std::collections::BTreeSet;
-use std::fs::{self, DirBuilder, File};
-use std::io;
-use std::os::unix::fs::DirBuilderExt;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::fs::File;
+use std::io::ErrorKind::{BrokenPipe, ConnectionReset, Interrupted, WouldBlock};
+use std::io::{self, IoSlice, Read, Seek, Write};
+use std::os::fd::{AsFd, AsRawFd};
+use std::os::unix::net::UnixStream;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
-use std::thread::sleep;
+use std::process::{Command, ExitStatus, Stdio};
+use std::sync::mpsc::{Sender, channel};
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
+use std::{env, thread};
 
 /// The memory that the machine sees. Only what is used costs something.
 const MEMORY: &str = "2048M";
@@ -25,119 +36,188 @@ const MEMORY: &str = "2048M";
 /// The beginning of the year 2026, in nanoseconds: certificates are valid, and no run knows today's date.
 const START: u64 = 1_767_225_600_000_000_000;
 
-/// How often a run is looked at.
-const POLL: Duration = Duration::from_millis(5);
-
-/// What the kernel prints, in the machine's folder.
-const CONSOLE: &str = "console";
+/// How often a waiting caller checks its [`Watch`].
+pub(super) const POLL: Duration = Duration::from_millis(10);
 
 /// The kernel's exit code when a program computes for so long that the run cannot go on.
 const GAVE_UP: i32 = 75;
 
-/// What a machine hands back.
-#[derive(Default)]
-pub(super) struct Output {
-    /// Empty unless it executed a plan.
-    pub(super) execution: Execution,
-    /// What the question's command printed, or the version.
-    pub(super) answer: Vec<u8>,
-    /// The host files that it opened.
-    pub(super) opened: BTreeSet<PathBuf>,
-}
+/// The headers that are no length: from the machine, and to it.
+const WAITING: u64 = u64::MAX;
+const FORK: u64 = u64::MAX;
 
-/// How a machine ended.
-pub(super) enum End {
-    Finished(Box<Output>),
+/// Why a machine has no result.
+#[derive(Debug)]
+pub(super) enum Stop {
     Cancelled,
     TimedOut,
-    /// Without a result. The text says why, as far as the machine printed it.
+    /// The text says why, as far as the machine printed it.
     Failed(String),
 }
 
-/// Starts a machine that carries out an order on one processor, and waits for its end.
-///
-/// # Errors
-/// If it cannot be started.
-pub(super) fn run(
-    (kernel, memory, processor): (&Kernel, &Path, usize),
-    (order, question): (&Order, Option<&Question>),
-    limit: Option<Duration>,
-    is_cancelled: &dyn Fn() -> bool,
-) -> io::Result<End> {
-    let folder = Folder::create()?;
-    fs::write(folder.0.join(ORDER), serde_json::to_vec(order)?)?;
-    fs::write(folder.0.join(QUESTION), serde_json::to_vec(&question)?)?;
-    let mut linux = start((kernel, memory, processor), order, &folder.0)?;
-    let began = Instant::now();
-    let status = loop {
-        if let Some(status) = linux.0.try_wait()? {
-            break status;
-        }
-        if is_cancelled() {
-            return Ok(End::Cancelled);
-        }
-        if limit.is_some_and(|limit| began.elapsed() >= limit) {
-            return Ok(End::TimedOut);
-        }
-        sleep(POLL);
-    };
-    match fs::read(folder.0.join(EXECUTION)) {
-        Ok(execution) => Ok(match output(&execution, &folder.0) {
-            Ok(output) => End::Finished(Box::new(output)),
-            Err(error) => End::Failed(format!("cannot parse the guest's result: {error}")),
-        }),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            let console = fs::read(folder.0.join(CONSOLE)).unwrap_or_default();
-            let said = last_words(&String::from_utf8_lossy(&console));
-            Ok(End::Failed(match (status.code(), status.signal()) {
-                (Some(GAVE_UP), _) => {
-                    format!("{said}, and time stands still in an exact run while one computes")
-                }
-                (Some(code), _) => format!("the machine ended with exit code {code}: {said}"),
-                (None, signal) => {
-                    format!("the machine ended with signal {}: {said}", signal.unwrap_or_default())
-                }
-            }))
-        }
-        Err(error) => Err(error),
+impl From<io::Error> for Stop {
+    fn from(error: io::Error) -> Stop {
+        Stop::Failed(format!("cannot run a machine: {error}"))
     }
 }
 
-fn output(execution: &[u8], folder: &Path) -> io::Result<Output> {
-    Ok(Output {
-        execution: serde_json::from_slice::<Option<_>>(execution)?.unwrap_or_default(),
-        answer: fs::read(folder.join(ANSWER))?,
-        opened: serde_json::from_slice(&fs::read(folder.join(OPENED))?)?,
-    })
+/// Says when to stop waiting for a machine.
+pub(super) struct Watch<'a> {
+    pub(super) deadline: Option<Instant>,
+    pub(super) is_cancelled: &'a dyn Fn() -> bool,
 }
 
-fn start(
-    (kernel, memory, processor): (&Kernel, &Path, usize),
-    order: &Order,
-    folder: &Path,
-) -> io::Result<Linux> {
-    // The guest would follow a symbolic link, and the depth of its target would change the run.
-    let (own, program) = (std::env::current_exe()?, folder.join(PROGRAM));
-    fs::hard_link(&own, &program).or_else(|_| fs::copy(&own, &program).map(drop))?;
-    let console = File::create(folder.join(CONSOLE))?;
-    let mut command = Command::new(&kernel.path);
-    command.args(arguments(&order.chance));
-    command
-        .env_clear()
-        .env("HOME", folder)
-        .env("TMPDIR", memory)
-        .env("PATH", "/usr/bin:/bin:/usr/sbin:/sbin");
-    command.stdin(Stdio::null()).stdout(console.try_clone()?).stderr(console);
-    command.current_dir(folder).process_group(0);
-    // A tester that is killed cannot end its machines.
-    die_with_parent(&mut command);
-    // Across two processors, a switch between the kernel and its processes costs several times as much.
-    pin_to_cpu(&mut command, processor)?;
-    command.spawn().map(Linux)
+impl Watch<'_> {
+    pub(super) fn check(&self) -> Result<(), Stop> {
+        match self.deadline {
+            _ if (self.is_cancelled)() => Err(Stop::Cancelled),
+            Some(deadline) if Instant::now() >= deadline => Err(Stop::TimedOut),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// A machine that waits for an input, unless a call has failed. Dropping it kills it.
+#[derive(Debug)]
+pub(super) struct Machine {
+    processes: Group,
+    socket: UnixStream,
+    console: File,
+    memory: Memory,
+    is_fork: bool,
+}
+
+impl Machine {
+    /// Boots Linux on one CPU, with this program as its first process.
+    pub(super) fn boot(
+        kernel: &Kernel,
+        chance: &Chance,
+        cpu: usize,
+        watch: &Watch<'_>,
+    ) -> Result<Machine, Stop> {
+        let (mut machine, socket) = Machine::without_processes(Memory::new()?)?;
+        let program = File::open(env::current_exe()?)?;
+        let mut command = Command::new(&kernel.path);
+        command.args(arguments(chance)).current_dir("/").process_group(0).stdin(Stdio::null());
+        // The kernel finds the top of its address space by the address of a variable.
+        command.env_clear().env("HOME", "/");
+        command.stdout(machine.console.try_clone()?).stderr(machine.console.try_clone()?);
+        pass_descriptors(&mut command, &[socket.as_fd(), machine.memory.as_fd(), program.as_fd()])?;
+        die_with_parent(&mut command);
+        // Across two CPUs, a context switch between the kernel and its processes costs several times as much.
+        pin_to_cpu(&mut command, cpu)?;
+        machine.processes = spawn(command)?;
+        drop(socket);
+        machine.output(watch)?;
+        Ok(machine)
+    }
+
+    /// A copy on this CPU, which waits for the same input. It shares no memory with this machine, and may outlive it.
+    pub(super) fn fork(&self, mut memory: Memory, cpu: usize) -> Result<Machine, Stop> {
+        // A fork that nobody waits for would stay a zombie, so only a machine that hangs is given up.
+        const HANGS: Duration = Duration::from_secs(60);
+        memory.copy_from(&self.memory)?;
+        let (mut fork, socket) = Machine::without_processes(memory)?;
+        let files = [socket.as_fd(), fork.memory.as_fd(), fork.console.as_fd()];
+        let (header, files) = (FORK.to_ne_bytes(), files.map(|file| file.as_raw_fd()));
+        let (header, files) = ([IoSlice::new(&header)], [ControlMessage::ScmRights(&files)]);
+        sendmsg::<()>(self.socket.as_raw_fd(), &header, &files, MsgFlags::MSG_NOSIGNAL, None)
+            .map_err(io::Error::from)?;
+        drop(socket);
+        let watch = Watch { deadline: Some(Instant::now() + HANGS), is_cancelled: &|| false };
+        let pid = Pid::from_raw(fork.header(&watch)? as i32);
+        (fork.processes, fork.is_fork) = (Group(Some(pid)), true);
+        let mut only = CpuSet::new();
+        only.set(cpu).and_then(|()| sched_setaffinity(pid, &only)).map_err(io::Error::from)?;
+        fork.output(&watch)?;
+        Ok(fork)
+    }
+
+    /// Also returns the kernel's end of the socket.
+    fn without_processes(memory: Memory) -> io::Result<(Machine, UnixStream)> {
+        let (socket, theirs) = UnixStream::pair()?;
+        socket.set_read_timeout(Some(POLL))?;
+        let console = memfd_create("chaos-console", MFdFlags::MFD_CLOEXEC)?.into();
+        Ok((Machine { processes: Group(None), socket, console, memory, is_fork: false }, theirs))
+    }
+
+    /// Gives the machine its input, and returns what it writes until it waits for the next.
+    pub(super) fn exchange<T: DeserializeOwned>(
+        &mut self,
+        input: &impl Serialize,
+        watch: &Watch<'_>,
+    ) -> Result<T, Stop> {
+        let input = serde_json::to_vec(input).map_err(io::Error::from)?;
+        match self.socket.write_all(&[&(input.len() as u64).to_ne_bytes()[..], &input].concat()) {
+            Err(error) if error.kind() == BrokenPipe => return Err(self.exited()),
+            written => written?,
+        }
+        serde_json::from_slice(&self.output(watch)?)
+            .map_err(|error| Stop::Failed(format!("cannot parse the guest's result: {error}")))
+    }
+
+    pub(super) fn memory(&self) -> &Memory {
+        &self.memory
+    }
+
+    /// Kills the machine. Returns the memory of a fork, which no process maps any more.
+    pub(super) fn kill(mut self) -> Option<Memory> {
+        self.processes.kill();
+        self.is_fork.then_some(self.memory)
+    }
+
+    fn output(&mut self, watch: &Watch<'_>) -> Result<Vec<u8>, Stop> {
+        let mut output = Vec::new();
+        loop {
+            let (known, length) = (output.len(), self.header(watch)?);
+            if length == WAITING {
+                return Ok(output);
+            }
+            // The kernel writes short parts. One that has corrupted its memory may write anything.
+            output.resize(known + length.min(1 << 20) as usize, 0);
+            self.read(&mut output[known..], watch)?;
+        }
+    }
+
+    fn header(&mut self, watch: &Watch<'_>) -> Result<u64, Stop> {
+        let mut header = [0; 8];
+        self.read(&mut header, watch)?;
+        Ok(u64::from_ne_bytes(header))
+    }
+
+    fn read(&mut self, mut to: &mut [u8], watch: &Watch<'_>) -> Result<(), Stop> {
+        while !to.is_empty() {
+            match self.socket.read(to) {
+                Ok(0) => return Err(self.exited()),
+                Ok(count) => to = &mut to[count..],
+                Err(error) if error.kind() == ConnectionReset => return Err(self.exited()),
+                Err(error) if matches!(error.kind(), WouldBlock | Interrupted) => watch.check()?,
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(())
+    }
+
+    /// Why the kernel has closed its socket.
+    fn exited(&mut self) -> Stop {
+        let status = self.processes.kill().unwrap_or_default();
+        let mut console = Vec::new();
+        let _ = self.console.rewind().and_then(|()| self.console.read_to_end(&mut console));
+        let said = last_words(&String::from_utf8_lossy(&console));
+        Stop::Failed(match (status.code(), status.signal()) {
+            (Some(GAVE_UP), _) => {
+                format!("{said}, and time stands still in an exact run while one computes")
+            }
+            (Some(code), _) => format!("the machine ended with exit code {code}: {said}"),
+            (None, signal) => {
+                format!("the machine ended with signal {}: {said}", signal.unwrap_or_default())
+            }
+        })
+    }
 }
 
 /// The kernel's command line. The kernel's random numbers depend on all of it, so it only holds what the seed
-/// decides. The machine finds everything else in the working directory of this process.
+/// decides.
 fn arguments(chance: &Chance) -> Vec<String> {
     let words = [
         format!("mem={MEMORY}"),
@@ -146,17 +226,11 @@ fn arguments(chance: &Chance) -> Vec<String> {
         format!("time-travel-start={START}"),
         "con=null con0=fd:0,fd:1 panic=-1 noreboot quiet seccomp=on".to_owned(),
         format!("chaos.seed={}", chance.entropy),
-        noise(chance),
+        format!("chaos.noise={}", chance.noise_parameter()),
         // What the kernel does not know becomes an argument of its first process.
-        format!("init={FOLDER}/{PROGRAM} inside"),
+        "init=/.chaos inside".to_owned(),
     ];
     words.iter().flat_map(|words| words.split(' ').map(str::to_owned)).collect()
-}
-
-/// How long system calls take, and after how many of them a thread stands still for a while.
-fn noise(chance: &Chance) -> String {
-    let Chance { noise, cost, switch, pause, .. } = chance;
-    format!("chaos.noise={noise},{cost},{switch},{pause}")
 }
 
 /// The last line that says why a machine ended. The kernel prints a stack after a panic, and complains when
@@ -177,34 +251,52 @@ fn last_words(console: &str) -> String {
     last.map_or("it printed nothing", |last| lines[last]).to_owned()
 }
 
-/// The processes of a machine. Dropping it kills them all.
-struct Linux(Child);
+/// Starts a kernel from a thread that never exits, because a kernel and its forks die with that thread.
+fn spawn(command: Command) -> io::Result<Group> {
+    type Job = (Command, Sender<io::Result<Group>>);
+    static PARENT: Mutex<Option<Sender<Job>>> = Mutex::new(None);
+    let mut parent = PARENT.lock().unwrap_or_else(PoisonError::into_inner);
+    let parent = match &mut *parent {
+        Some(parent) => parent,
+        none => {
+            set_child_subreaper(true)?;
+            let (jobs, inbox) = channel::<Job>();
+            thread::Builder::new().name("chaos-machines".to_owned()).spawn(move || {
+                for (mut command, result) in inbox {
+                    let group =
+                        command.spawn().map(|it| Group(Some(Pid::from_raw(it.id() as i32))));
+                    // It holds the kernel's end of the socket.
+                    drop(command);
+                    let _ = result.send(group);
+                }
+            })?;
+            none.insert(jobs)
+        }
+    };
+    let (result, group) = channel();
+    parent.send((command, result)).map_err(|error| io::Error::other(error.to_string()))?;
+    group.recv().map_err(io::Error::other)?
+}
 
-impl Drop for Linux {
-    fn drop(&mut self) {
-        let group = i32::try_from(self.0.id()).expect("a process id is a positive number");
-        let _ = killpg(Pid::from_raw(group), Signal::SIGKILL);
-        let _ = self.0.wait();
+/// The process group of a kernel, which has a process for each address space of the guest.
+#[derive(Debug)]
+struct Group(Option<Pid>);
+
+impl Group {
+    /// Returns the kernel's status, once. This process adopts the others and waits for them: so their CPU time counts
+    /// as that of its children, and none of them disturbs the next machine in the same memory.
+    fn kill(&mut self) -> Option<ExitStatus> {
+        let kernel = self.0.take()?;
+        let _ = killpg(kernel, Signal::SIGKILL);
+        let (status, _) = reap(kernel);
+        let all = Pid::from_raw(-kernel.as_raw());
+        while matches!(waitpid(all, None), Ok(_) | Err(Errno::EINTR)) {}
+        Some(status)
     }
 }
 
-/// A folder for the files of one machine, removed at the end.
-struct Folder(PathBuf);
-
-impl Folder {
-    fn create() -> io::Result<Folder> {
-        static MADE: AtomicU32 = AtomicU32::new(0);
-        let number = MADE.fetch_add(1, Ordering::Relaxed);
-        let name = format!("chaos-exact-{:010}-{number:010}", std::process::id());
-        let path = std::path::absolute(std::env::temp_dir())?.join(name);
-        // It holds what the environment of the run has, such as tokens.
-        DirBuilder::new().mode(0o700).create(&path)?;
-        Ok(Folder(path))
-    }
-}
-
-impl Drop for Folder {
+impl Drop for Group {
     fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
+        self.kill();
     }
 }

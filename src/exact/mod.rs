@@ -5,28 +5,34 @@
 //! nothing but its plan: the same plan gives the same bytes, on any machine, however busy.
 //!
 //! ```text
-//! Exact (a World) ─Order→ Machine: one Linux a run, pinned to one processor
-//!                            └─ `chaos inside`, its first process ─→ the world of real processes
-//!                 ←─ Execution ──────────────────────────────────────────┘
+//! Exact (a World) ─Order→ Machine: one Linux, pinned to one CPU. Its first process boots a cluster
+//!                            │ fork, for each run
+//!                 ─Plan→  Machine: runs the plan on the process backend
+//!                 ←─ Execution ─┘
 //! ```
 //!
-//! [`kernel`] finds and builds that Linux, [`Machine`](machine) starts it, and [`guest`] is what its
-//! first process does. [`Chance`](chance) draws from each seed what real machines vary by themselves.
+//! [`kernel`] finds and builds that Linux, [`machine`] starts and forks it, and [`snapshots`] keeps the booted ones.
+//! [`guest`] is its first process, and [`protocol`] what it reads. [`Chance`](chance) samples from each seed what
+//! real machines vary by themselves.
 
 pub mod builds;
 mod chance;
+mod channel;
 mod environment;
 pub mod guest;
 mod hidden;
 mod host;
-pub mod inside;
+mod inside;
 mod inventory;
 pub mod kernel;
 mod machine;
+mod memory;
 mod opened;
 pub mod pack;
+mod protocol;
+mod snapshots;
 mod world;
 
 pub use environment::Environment;
-pub use host::{Host, TooSmall};
+pub use host::{BadLimit, Host};
 pub use world::Exact;

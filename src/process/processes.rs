@@ -72,7 +72,7 @@ impl Processes {
                 let (arenas, launcher, limit) =
                     (self.arenas.clone(), self.launcher(&plan), self.run_timeout);
                 let run = async move {
-                    let execution = execute(&plan, &arenas, launcher, limit, None).await;
+                    let execution = execute(&plan, &arenas, launcher, limit).await;
                     Some(Run { number, plan, execution })
                 };
                 running.push((number, tasks.spawn_local(run)));

@@ -9,4 +9,5 @@ pub mod disk;
 pub mod isolate;
 pub mod packet;
 pub mod process;
+pub mod random;
 pub mod seccomp;

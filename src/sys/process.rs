@@ -2,13 +2,14 @@
 
 use chaos_node::Nanos;
 use nix::errno::Errno;
+use nix::fcntl::{FcntlArg, fcntl};
 use nix::sched::{CpuSet, sched_setaffinity};
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::{SigHandler, Signal, signal};
 use nix::unistd::{Pid, chdir, getppid, setsid};
 use std::io;
 use std::mem::zeroed;
-use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
+use std::os::fd::{AsRawFd, BorrowedFd, FromRawFd, OwnedFd, RawFd};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Command, ExitStatus};
 
@@ -90,6 +91,28 @@ pub fn pin_to_cpu(command: &mut Command, cpu: usize) -> io::Result<()> {
     only.set(cpu)?;
     // SAFETY: it makes one system call and allocates nothing.
     unsafe { command.pre_exec(move || Ok(sched_setaffinity(Pid::from_raw(0), &only)?)) };
+    Ok(())
+}
+
+/// Gives the process that a command will start these files as its descriptors 3, 4 and so on. The command keeps them
+/// open until it is dropped.
+pub fn pass_descriptors(command: &mut Command, files: &[BorrowedFd<'_>]) -> io::Result<()> {
+    const FIRST: RawFd = 3;
+    let above = |file| {
+        let new = fcntl(file, FcntlArg::F_DUPFD_CLOEXEC(FIRST + files.len() as RawFd))?;
+        // SAFETY: the descriptor is new, and has no other owner.
+        Ok(unsafe { OwnedFd::from_raw_fd(new) })
+    };
+    let files = files.iter().map(above).collect::<io::Result<Vec<_>>>()?;
+    let place = move || {
+        for (number, file) in (FIRST..).zip(&files) {
+            // SAFETY: what the child had under that number is not used before `exec`.
+            Errno::result(unsafe { libc::dup2(file.as_raw_fd(), number) })?;
+        }
+        Ok(())
+    };
+    // SAFETY: system calls alone, which are safe between fork and exec.
+    unsafe { command.pre_exec(place) };
     Ok(())
 }
 

@@ -1,6 +1,7 @@
 //! Exact runs.
 
 mod disks;
+mod snapshots;
 
 use crate::cli_support::{Ended, Home, names, program, repository};
 use std::collections::BTreeMap;

@@ -193,16 +193,11 @@ fn a_node_cannot_write_to_the_host() {
 }
 
 #[test(needs(Kernel, Mounts))]
-fn a_noexec_dev_shm_is_not_used() {
+fn exact_runs_need_no_room_in_dev_shm() {
     let home = Home::with("target: raft\nnodes: 1\nduration: 100ms\nfaults: []");
-    let run = |temporary: &str| {
-        let script = "mount -t tmpfs -o noexec,size=1g none /dev/shm && exec \"$@\"";
-        let mut command = Command::new("unshare");
-        command.args(["--mount", "sh", "-c", script, "sh"]);
-        command.arg(program()).args(RUN).current_dir(home.path()).env("TMPDIR", temporary);
-        Ended::from(command.output().unwrap())
-    };
-    run(env!("CARGO_TARGET_TMPDIR")).code(0);
-    let refused = run("/dev/shm").code(69);
-    assert!(refused.err.contains("`noexec`: set TMPDIR"), "{refused}");
+    let script = "mount -t tmpfs -o noexec,size=1m none /dev/shm && exec \"$@\"";
+    let mut command = Command::new("unshare");
+    command.args(["--mount", "sh", "-c", script, "sh"]);
+    command.arg(program()).args(RUN).current_dir(home.path()).env("TMPDIR", "/dev/shm");
+    Ended::from(command.output().unwrap()).code(0);
 }

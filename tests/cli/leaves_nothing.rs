@@ -65,10 +65,10 @@ fn a_killed_tester_of_databases_leaves_nothing() {
 }
 
 /// A process. Its number may be given to another one later, with another start.
-struct Process {
-    pid: u32,
-    parent: u32,
-    start: String,
+pub(crate) struct Process {
+    pub(crate) pid: u32,
+    pub(crate) parent: u32,
+    pub(crate) start: String,
 }
 
 impl Process {
@@ -82,13 +82,13 @@ impl Process {
         (fields[0] != "Z").then_some(process)
     }
 
-    fn lives(&self) -> bool {
+    pub(crate) fn lives(&self) -> bool {
         Process::read(self.pid).is_some_and(|now| now.start == self.start)
     }
 }
 
 /// All processes below this one.
-fn descendants(pid: u32) -> Vec<Process> {
+pub(crate) fn descendants(pid: u32) -> Vec<Process> {
     let pids = names(Path::new("/proc")).into_iter().filter_map(|name| name.parse().ok());
     let mut others: Vec<Process> = pids.filter_map(Process::read).collect();
     let mut family = vec![pid];

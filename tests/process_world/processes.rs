@@ -97,7 +97,7 @@ pub(crate) fn a_run_given_up_ends_all(arenas: &Arenas) {
         Arc::new(Hosted { profile, path: env!("CARGO_BIN_EXE_chaos").into(), args: Vec::new() });
     let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime");
     let (local, arenas) = (LocalSet::new(), arenas.clone());
-    let run = local.spawn_local(async move { execute(&plan, &arenas, host, None, None).await });
+    let run = local.spawn_local(async move { execute(&plan, &arenas, host, None).await });
     local.block_on(&runtime, async {
         while children(own).len() < others + nodes {
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -131,7 +131,7 @@ pub(crate) fn run_alone(
     let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime");
     let host =
         Hosted { profile: KEY_VALUE, path, args: args.iter().map(|it| (*it).to_owned()).collect() };
-    LocalSet::new().block_on(&runtime, execute(&plan, arenas, Arc::new(host), None, None))
+    LocalSet::new().block_on(&runtime, execute(&plan, arenas, Arc::new(host), None))
 }
 
 pub(crate) fn closed_output_is_no_crash(arenas: &Arenas) {

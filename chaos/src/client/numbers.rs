@@ -8,15 +8,19 @@ use super::Session;
 use crate::plan::{Plan, Timeouts};
 use chaos_checker::{Event, EventType};
 use chaos_node::Rng;
+use serde::{Deserialize, Serialize};
 
 /// The numbers of clients: those of the plan, two of the tester, and one for each operation of the script.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Clients {
     planned: u64,
     all: u64,
 }
 
 impl Clients {
+    /// Before the plan is known. No session of any plan gets the number of this probe.
+    pub const UNKNOWN: Clients = Clients { planned: 2_000_000_000, all: 2_000_000_002 };
+
     pub fn of(plan: &Plan) -> Clients {
         let planned = plan.clients.len() as u64;
         Clients { planned, all: planned + 2 + plan.submitted() as u64 }
@@ -44,7 +48,7 @@ impl Clients {
 }
 
 /// What all sessions of a cluster have in common.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Sessions {
     seed: u64,
     /// How many nodes clients talk to.
@@ -61,6 +65,11 @@ impl Sessions {
             clients: Clients::of(plan),
             timeouts: plan.timeouts,
         }
+    }
+
+    /// Those of a boot that plans with other seeds and clients share.
+    pub fn of_boot(plan: &Plan, seed: u64) -> Sessions {
+        Sessions { seed, clients: Clients::UNKNOWN, ..Sessions::of(plan) }
     }
 
     /// The first session of a client has the client's number.

@@ -68,6 +68,12 @@ impl Links {
         self
     }
 
+    /// Takes the rules of other links between the same endpoints. No message overtakes one that is under way.
+    pub fn replace(&mut self, mut new: Links) {
+        new.links.iter_mut().zip(&self.links).for_each(|(new, old)| new.floor = old.floor);
+        *self = Links { totals: self.totals, ..new };
+    }
+
     /// The endpoint of all clients.
     pub fn clients(&self) -> Endpoint {
         Endpoint(self.endpoints - 1)

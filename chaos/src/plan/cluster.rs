@@ -1,14 +1,14 @@
 //! The part of a plan that boots a cluster. It has no operations of the history and no faults.
 
 use super::script::Act;
-use super::{LoggedCrashes, Plan, PlannedOperation, TargetPlan};
+use super::{Boot, Disks, LoggedCrashes, Plan, PlannedOperation, TargetPlan};
 use crate::client::{Clients, Sessions};
-use crate::faults::Trouble;
-use crate::network::LinkParams;
+use crate::network::{LinkParams, Links};
 use chaos_node::{NodeConfig, NodeId};
+use serde::{Deserialize, Serialize};
 
 /// What a backend needs to boot a cluster.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ClusterSpec {
     pub seed: u64,
     pub target: TargetPlan,
@@ -20,8 +20,7 @@ pub struct ClusterSpec {
     pub probe: u64,
     /// A read of each key. The cluster serves when it responds to the first.
     pub reads: Vec<PlannedOperation>,
-    /// What the machines must be able to suffer, since some of it cannot be set up after the boot.
-    pub supports: Vec<Trouble>,
+    pub disks: Disks,
     /// Whether nodes report how many messages they sent.
     pub counts_messages: bool,
 }
@@ -38,9 +37,27 @@ impl ClusterSpec {
             sessions: Sessions::of(plan),
             probe: Clients::of(plan).probe(),
             reads: plan.final_reads.iter().map(|key| plan.read_of(key)).collect(),
-            supports: plan.faults.iter().filter_map(|planned| planned.fault.trouble()).collect(),
+            disks: Disks::of(plan),
             counts_messages: plan.script.iter().any(|step| matches!(step.act, Act::Count)),
         }
+    }
+
+    /// The cluster of a boot, which has nothing of the plan's seed, clients, keys and faults.
+    pub fn shared(plan: &Plan, boot: &Boot) -> ClusterSpec {
+        let sessions = Sessions::of_boot(plan, boot.seed);
+        ClusterSpec {
+            seed: boot.seed,
+            sessions,
+            probe: Clients::UNKNOWN.probe(),
+            reads: boot.keys.iter().map(|key| plan.read_of(key)).collect(),
+            disks: boot.disks,
+            ..ClusterSpec::of(plan)
+        }
+    }
+
+    /// Its links when nothing is wrong.
+    pub fn links(&self) -> Links {
+        Links::new(usize::from(self.nodes) + 1, self.network, self.seed)
     }
 
     /// All nodes, in order.

@@ -4,6 +4,7 @@
 //! before, such as which node leads when a fault strikes. For these the plan has a rule and the seed of
 //! its draw, so that removing one fault changes no other.
 
+mod boot;
 mod cluster;
 mod logged_crashes;
 pub mod script;
@@ -18,6 +19,7 @@ use server::ServerPlan;
 use std::fmt;
 
 pub use crate::properties::Property;
+pub use boot::{Boot, Disks};
 pub use cluster::ClusterSpec;
 pub use logged_crashes::LoggedCrashes;
 
@@ -48,6 +50,9 @@ pub struct Plan {
     pub workload: String,
     /// The seed that it was made from. The network and the nodes draw from it during the run.
     pub seed: u64,
+    /// How the cluster of an exact run boots. Other worlds ignore it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub boot: Option<Boot>,
     pub target: TargetPlan,
     /// The number of nodes: n1 to n`nodes`.
     pub nodes: u16,
@@ -208,11 +213,11 @@ pub enum Moment {
 }
 
 impl Plan {
-    /// Sixteen hexadecimal digits that identify the plan: a hash of its JSON. The first rules and the
+    /// Sixteen hexadecimal digits that identify the plan: a hash of its JSON. The first rules, the boot and the
     /// checks of promises have no part in it, because plans did not always name them.
     pub fn fingerprint(&self) -> String {
         let rules = if self.rules == 1 { 0 } else { self.rules };
-        let mut plan = Plan { rules, ..self.clone() };
+        let mut plan = Plan { rules, boot: None, ..self.clone() };
         plan.checks.retain(|check| !Property::OF_PROMISES.contains(check));
         let text = serde_json::to_vec(&plan);
         let text = text.expect("a plan is plain data");

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-/// A campaign shrinks an exact run for so many times as long as its boot and run take, within these limits.
+/// A campaign shrinks an exact run for so many times as long as its first trial takes, within these limits.
 const RUNS_OF_SHRINKING: u32 = 30;
 const EXACT_SHRINKING: (Duration, Duration) = (Duration::from_secs(110), Duration::from_secs(900));
 

@@ -9,7 +9,7 @@
 use super::Deadline;
 use super::{Failure, Oracle, Shrinker, reseeded, witness};
 use crate::check::{Verdict, Violation, ViolationKind, check};
-use crate::plan::{Plan, Property, Size};
+use crate::plan::{Boot, Plan, Property, Size};
 use crate::targets::Targets;
 use crate::world::{Batch, World};
 use chaos_checker::Budget;
@@ -30,6 +30,9 @@ const MAX_TRIES: usize = 8;
 
 /// The most seeds to try for a failure that another world has shown.
 const MOST_SEEDS: usize = 100_000;
+
+/// How many of those share a boot. The failure may need another first leader, and the search is short.
+const SEEDS_OF_BOOT: usize = 8;
 
 /// The most configurations that the check of a candidate may explore. A candidate that needs more is not
 /// simple enough.
@@ -65,7 +68,7 @@ pub fn shrink(
     deadline: &Deadline,
     progress: &mut dyn FnMut(&Plan),
 ) -> Shrunk {
-    let began = Instant::now();
+    let (began, plan) = (Instant::now(), &world.complete(plan.clone()));
     let (replays, failing) = replays(plan, kind, world, targets, deadline, ENOUGH);
     let Some((execution, seen)) = failing else {
         let (plan, replays) = (plan.clone(), Some(replays));
@@ -134,7 +137,12 @@ pub fn another_seed(
 ) -> Option<Plan> {
     let stop = || deadline.is_over();
     let budget = Budget { expired: &stop, ..Budget::default() };
-    let reseeded = |index: usize| Plan { seed: reseeded(plan.seed, 0, index), ..plan.clone() };
+    let plan = &world.complete(plan.clone());
+    let reseeded = |index: usize| {
+        let seed = reseeded(plan.seed, 0, index - index % SEEDS_OF_BOOT);
+        let boot = plan.boot.clone().map(|boot| Boot { seed, ..boot });
+        Plan { seed: reseeded(plan.seed, 0, index), boot, ..plan.clone() }
+    };
     let fails = |plan: &Plan, execution: &Execution| seen(plan, execution, kind, &budget);
     let found = Trials { world, targets, stop: &stop }.first(MOST_SEEDS, &reseeded, &fails)?;
     Some(reseeded(found.index))
@@ -338,11 +346,11 @@ mod tests {
     use super::super::{Deadline, Interrupt};
     use super::{MAX_TRIES, REPLAYS, Replays, Trials, shrink, tries};
     use crate::check::{ViolationKind, check, foremost};
-    use crate::plan::Plan;
+    use crate::plan::{Boot, Plan};
     use crate::targets::Targets;
     use crate::workload::{draw, load};
     use crate::world::sim::Simulator;
-    use crate::world::{Batch, World};
+    use crate::world::{Batch, World, WorldKind};
     use chaos_checker::Budget;
     use chaos_node::{ConfigError, Node, NodeConfig, Target};
     use chaos_property::Execution;
@@ -365,8 +373,8 @@ mod tests {
     }
 
     impl World for Interrupted<'_> {
-        fn kind(&self) -> crate::world::WorldKind {
-            crate::world::WorldKind::Processes
+        fn kind(&self) -> WorldKind {
+            WorldKind::Processes
         }
 
         fn breakdown(&self) -> Option<String> {
@@ -448,6 +456,44 @@ mod tests {
         let deadline = Deadline::after(Duration::MAX, &Interrupt::default());
         let found = shrink(&plan, &kind, &world, &targets, &deadline, &mut |_| {});
         assert!(!found.minimal && found.execution.is_some());
+    }
+
+    /// A simulator that names boots, as exact runs do.
+    struct Booting<'a>(Simulator<'a>);
+
+    impl World for Booting<'_> {
+        fn kind(&self) -> WorldKind {
+            WorldKind::Exact
+        }
+
+        fn jobs(&self) -> usize {
+            1
+        }
+
+        fn complete(&self, plan: Plan) -> Plan {
+            Plan { boot: Some(Boot::of(&plan)), ..plan }
+        }
+
+        fn execute(&self, batch: &dyn Batch) {
+            self.0.execute(batch);
+        }
+
+        fn record(&self, _: &Plan, execution: Execution) -> Execution {
+            execution
+        }
+    }
+
+    #[test]
+    fn every_smaller_plan_has_the_boot_of_the_original() {
+        let targets = Targets::own();
+        let (plan, kind) = failing(&targets);
+        let world = Booting(Simulator { targets: &targets, threads: 1, run_timeout: None });
+        let (boot, deadline) =
+            (Some(Boot::of(&plan)), Deadline::after(Duration::MAX, &Interrupt::default()));
+        let found =
+            shrink(&plan, &kind, &world, &targets, &deadline, &mut |it| assert_eq!(it.boot, boot));
+        assert!(found.plan.script.len() < plan.script.len());
+        assert_eq!(found.plan.boot, boot);
     }
 
     /// Raft that claims to need three nodes.

@@ -89,6 +89,7 @@ pub fn plan() -> Plan {
         tour: Vec::new(),
         final_reads: vec!["x".into(), "y".into()],
         model: "kv".to_owned(),
+        boot: None,
         logged_crashes: Default::default(),
         checks: RAFT.iter().filter_map(|name| Property::named(name)).collect(),
     }

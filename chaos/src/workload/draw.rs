@@ -35,6 +35,7 @@ pub fn plan(workload: &Workload, seed: u64) -> Plan {
         rules: RULES,
         workload: workload.name.clone(),
         seed,
+        boot: None,
         target: workload.target.clone(),
         nodes: workload.nodes,
         duration: workload.duration,

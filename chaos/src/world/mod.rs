@@ -39,6 +39,11 @@ pub trait World: Sync {
     /// The most plans that are executed at once.
     fn jobs(&self) -> usize;
 
+    /// Writes into a plan what this world would otherwise derive from it, so that it stays when the plan changes.
+    fn complete(&self, plan: Plan) -> Plan {
+        plan
+    }
+
     /// Executes the plans of a batch, several at once, and returns when all have ended.
     fn execute(&self, batch: &dyn Batch);
 

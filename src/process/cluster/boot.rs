@@ -5,14 +5,31 @@ use super::node::Node;
 use super::probe::{Prober, Served};
 use super::state::Cluster;
 use super::transport::Transport;
-use crate::process::launcher::{Site, Symptoms};
+use crate::process::Arena;
+use crate::process::launcher::{Launcher, Site, Symptoms};
 use crate::process::sockets::listeners;
 use chaos::crash_reports::{Report, STILL_RUNNING};
+use chaos::plan::ClusterSpec;
+use chaos::world::WorldKind;
 use chaos_node::{Nanos, NodeId};
+use std::sync::Arc;
 use tokio::time::sleep;
 
 /// A longer wait for a CPU may be why a cluster was late.
 const LONG_WAIT: Nanos = Nanos::from_millis(500);
+
+/// A cluster in which no node runs yet. The error says why none can.
+pub(super) fn prepare(
+    spec: ClusterSpec,
+    arena: Arena,
+    launcher: Arc<dyn Launcher>,
+    world: WorldKind,
+) -> (Cluster, Result<(), String>) {
+    let mut site = Site { places: arena.places(&spec.target.options), spec, arena };
+    let prepared =
+        launcher.prepare(&mut site).map_err(|error| format!("cannot prepare the nodes: {error}"));
+    (Cluster::new(site, launcher, world), prepared)
+}
 
 /// None if the cluster does not serve and that is its own failure. The error says why nothing can be tested.
 pub(super) async fn boot(cluster: &mut Cluster) -> Result<Option<Served>, String> {
@@ -27,8 +44,24 @@ pub(super) async fn boot(cluster: &mut Cluster) -> Result<Option<Served>, String
     for group in launcher.groups(&site.spec) {
         start(cluster, &group.nodes, group.announces).await?;
     }
-    let mut transport = Transport::new(&site, &launcher);
-    let probe = Prober::new(&mut transport, site.spec.sessions, Nanos::ZERO).serves();
+    probe(cluster, None).await
+}
+
+/// Waits until the cluster serves, with the result of [`boot`]. One that has served before is probed again from the
+/// given time.
+pub(super) async fn probe(
+    cluster: &mut Cluster,
+    again: Option<Nanos>,
+) -> Result<Option<Served>, String> {
+    let mut transport = Transport::new(&cluster.site, &cluster.launcher);
+    let mut prober =
+        Prober::new(&mut transport, cluster.site.spec.sessions, again.unwrap_or_default());
+    let probe = async move {
+        if again.is_none() {
+            prober.complete().await?;
+        }
+        prober.serves().await
+    };
     let probed = cluster
         .until(probe, |cluster| cluster.nodes.iter().any(|node| node.crashed.is_some()))
         .await?;
@@ -40,11 +73,17 @@ pub(super) async fn boot(cluster: &mut Cluster) -> Result<Option<Served>, String
                 .map_or(Ok(None), Err);
         }
     };
+    settle(cluster)?;
+    Ok(Some(served))
+}
+
+/// Flushes the disks of a cluster that serves, and gives them the latency of its seed.
+pub(super) fn settle(cluster: &Cluster) -> Result<(), String> {
     for node in &cluster.nodes {
-        let settled = node.disk.settle(site.spec.seed, node.leaders().first().copied());
+        let settled = node.disk.settle(cluster.site.spec.seed, node.leaders().first().copied());
         settled.map_err(|error| format!("cannot sync the disks of nodes: {error}"))?;
     }
-    Ok(Some(served))
+    Ok(())
 }
 
 /// Starts nodes and waits until they are ready.

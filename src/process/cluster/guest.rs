@@ -1,35 +1,43 @@
-//! What differs inside the guest of an exact run: messages take time, and somebody may look at a node.
+//! The cluster in the guest of an exact run: it boots before its plan is known, messages take time, and it can pause
+//! so that somebody looks at a node.
 
+use super::probe::Served;
 use super::state::Cluster;
-use crate::process::{Kind, NodeCommand, NodeProcess, find_program};
+use super::{boot, run};
+use crate::process::launcher::Launcher;
+use crate::process::{ArenaError, Arenas, Kind, NodeCommand, NodeProcess, find_program};
 use chaos::network::LinkParams;
+use chaos::plan::{ClusterSpec, Plan};
+use chaos::world::WorldKind;
 use chaos_node::{Nanos, NodeId};
+use chaos_property::Execution;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Read};
 use std::os::fd::AsFd;
+use std::rc::Rc;
+use std::sync::Arc;
 use std::thread::{Builder, sleep};
 use tokio::sync::oneshot;
 
-/// The machine of an exact run.
-#[derive(Debug)]
+/// The cluster of an exact run.
 pub struct Guest {
-    /// How all messages are delayed, besides what the plan says.
-    pub(super) links: LinkParams,
-    question: Option<Question>,
-    /// Whether the run reached the moment of the question.
-    pub(super) is_due: bool,
-    /// What the command of the question printed.
-    pub printed: Vec<u8>,
+    cluster: Cluster,
+    /// The result of the boot.
+    served: Result<Option<Served>, String>,
 }
 
-/// A command to run in a node at a moment of a run.
+/// How a run has ended.
+pub enum Outcome {
+    Executed(Box<Execution>),
+    Paused(Box<Guest>),
+}
+
+/// A command to run in a node of a paused cluster.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Question {
-    /// In the time of the run.
-    pub at: Nanos,
     /// The node: n1 by default.
     pub node: Option<NodeId>,
     /// The program and its arguments.
@@ -37,42 +45,111 @@ pub struct Question {
 }
 
 impl Guest {
-    pub fn new(links: LinkParams, question: Option<Question>) -> Guest {
-        Guest { links, question, is_due: false, printed: Vec::new() }
-    }
-
-    /// Returns at the moment of the question, or never.
+    /// No node runs yet. All messages of the boot have these delays, besides those of the network.
     ///
-    /// A thread waits for it, in every run. A timer among those of the tester would change when the tester
-    /// wakes up, and so the run that is looked at.
-    pub(super) fn moment(&self, now: Nanos) -> impl Future<Output = Result<(), String>> + use<> {
-        let wait =
-            self.question.as_ref().map_or(Nanos::MAX, |question| question.at).saturating_sub(now);
-        let (alarm, moment) = oneshot::channel();
-        let waiting = Builder::new().name("chaos-question".to_owned()).spawn(move || {
-            sleep(wait.into());
-            let _ = alarm.send(());
-        });
-        async move {
-            waiting.map_err(|error| format!("cannot wait for a moment of the run: {error}"))?;
-            moment.await.map_err(|error| error.to_string())
-        }
+    /// # Errors
+    /// If there is no arena.
+    pub fn new(
+        spec: ClusterSpec,
+        delays: LinkParams,
+        arenas: &Arenas,
+        launcher: Arc<dyn Launcher>,
+    ) -> Result<Guest, ArenaError> {
+        let arena = arenas.acquire(spec.links().everywhere(delays))?;
+        let (cluster, prepared) = boot::prepare(spec, arena, launcher, WorldKind::Exact);
+        Ok(Guest { cluster, served: prepared.map(|()| None) })
     }
 
-    /// Runs the command of the question in its node. The tester stands still meanwhile, and computing takes no time.
-    pub(super) fn answer(&mut self, cluster: &Cluster) {
-        let Some(Question { node, words, .. }) = self.question.as_ref().filter(|_| self.is_due)
-        else {
-            return;
-        };
-        let node = node.unwrap_or(NodeId(1));
-        let printed = command(cluster, node, words)
-            .and_then(|it| cluster.site.arena.spawn(node, &it))
-            .and_then(output);
-        self.printed = printed.unwrap_or_else(|error| {
-            format!("cannot run `{}` in {node}: {error}\n", words.join(" ")).into_bytes()
-        });
+    /// The time of the run.
+    pub fn now(&self) -> Nanos {
+        self.cluster.now()
     }
+
+    /// Returns whether the cluster serves, or None if it has paused before.
+    ///
+    /// # Errors
+    /// If it cannot wait for the pause.
+    pub async fn boot(&mut self, pause: Nanos) -> io::Result<Option<bool>> {
+        let pause = alarm(pause.saturating_sub(self.now()))?;
+        if self.served.is_ok() {
+            self.served = tokio::select! {
+                biased;
+                _ = pause => return Ok(None),
+                served = boot::boot(&mut self.cluster) => served,
+            };
+        }
+        Ok(Some(matches!(self.served, Ok(Some(_)))))
+    }
+
+    /// Runs a plan on the booted cluster, with other delays of messages.
+    ///
+    /// # Errors
+    /// If it cannot wait for the pause.
+    pub async fn run(
+        mut self,
+        plan: &Plan,
+        delays: LinkParams,
+        pause: Nanos,
+    ) -> io::Result<Outcome> {
+        let (pause, mut driver) = (alarm(pause.saturating_sub(self.now()))?, None);
+        let work = async {
+            let Some(booted) = self.served.clone()? else { return Ok(()) };
+            let Some(served) = adopt(&mut self.cluster, booted, plan, delays).await? else {
+                return Ok(());
+            };
+            run::run(&mut self.cluster, plan, served, &mut driver).await
+        };
+        let ended = tokio::select! {
+            biased;
+            _ = pause => None,
+            ended = work => Some(ended),
+        };
+        let Some(ended) = ended else { return Ok(Outcome::Paused(Box::new(self))) };
+        ended.unwrap_or_else(|reason| self.cluster.inconclusive(reason));
+        Ok(Outcome::Executed(Box::new(run::finish(self.cluster, plan, driver))))
+    }
+
+    /// What the command of a question prints. The tester stands still meanwhile, and computing takes no time.
+    pub fn answer(&self, Question { node, words }: &Question) -> Vec<u8> {
+        let node = node.unwrap_or(NodeId(1));
+        let spawn = |command| self.cluster.site.arena.spawn(node, &command);
+        let printed = command(&self.cluster, node, words).and_then(spawn).and_then(output);
+        printed.unwrap_or_else(|error| {
+            format!("cannot run `{}` in {node}: {error}\n", words.join(" ")).into_bytes()
+        })
+    }
+}
+
+/// Gives a booted cluster the seed, the keys and the delays of a plan.
+async fn adopt(
+    cluster: &mut Cluster,
+    booted: Served,
+    plan: &Plan,
+    delays: LinkParams,
+) -> Result<Option<Served>, String> {
+    let site = Rc::get_mut(&mut cluster.site).expect("the boot has no clients left");
+    site.spec = ClusterSpec { disks: site.spec.disks, ..ClusterSpec::of(plan) };
+    site.arena.with_links(|links, _| links.replace(site.spec.links().everywhere(delays)));
+    let (sessions, probing) = (site.spec.sessions, cluster.launcher.probing());
+    // The latencies of the boot say nothing about those with other delays.
+    if probing.adapts_timeouts || probing.creates_keys {
+        return boot::probe(cluster, Some(cluster.now())).await;
+    }
+    boot::settle(cluster)?;
+    Ok(Some(Served { sessions, ..booted }))
+}
+
+/// Is ready after this time.
+///
+/// A thread waits for it, in every run. A timer among those of the tester would change when the tester wakes up, and
+/// so the run that is looked at.
+fn alarm(after: Nanos) -> io::Result<oneshot::Receiver<()>> {
+    let (sender, receiver) = oneshot::channel();
+    Builder::new().name("chaos-pause".to_owned()).spawn(move || {
+        sleep(after.into());
+        let _ = sender.send(());
+    })?;
+    Ok(receiver)
 }
 
 /// Its environment has the node's address, and the variables of the node's program.

@@ -8,7 +8,8 @@
 //!
 //! | file | job |
 //! | --- | --- |
-//! | `run`, `boot`, `guest` | executes the driver's commands; starts nodes and probes them; looks into an exact run |
+//! | `guest` | boots and runs in two steps, for exact runs |
+//! | `run`, `boot` | executes the driver's commands; starts nodes and probes them |
 //! | `inject`, `probe` | executes the orders of faults; waits until the cluster serves |
 //! | `state`, `transport` | the cluster and its events; the connections of one client |
 //! | `node`, `clocks`, `timers`, `messages`, `disk` | parts of that state |
@@ -26,45 +27,35 @@ mod state;
 mod timers;
 mod transport;
 
-pub use guest::{Guest, Question};
+pub use guest::{Guest, Outcome, Question};
 
 use crate::process::Arenas;
-use crate::process::launcher::{Launcher, Site};
-use chaos::network::Links;
+use crate::process::launcher::Launcher;
 use chaos::plan::{ClusterSpec, Plan};
 use chaos::world::WorldKind;
 use chaos_property::{Execution, given_up};
-use state::Cluster;
-use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Runs a plan in an arena of the pool, within a [`tokio::task::LocalSet`]. A run that takes longer than the limit
-/// ends and is unknown.
+/// Runs a plan in real time, in an arena of the pool, within a [`tokio::task::LocalSet`]. A run that takes longer than
+/// the limit ends and is unknown.
 pub async fn execute(
     plan: &Plan,
     arenas: &Arenas,
     launcher: Arc<dyn Launcher>,
     limit: Option<Duration>,
-    mut guest: Option<&mut Guest>,
 ) -> Execution {
     let spec = ClusterSpec::of(plan);
-    let links = Links::new(usize::from(spec.nodes) + 1, spec.network, spec.seed);
-    let arena = match arenas
-        .acquire(guest.iter().fold(links, |links, guest| links.everywhere(guest.links)))
-    {
+    let arena = match arenas.acquire(spec.links()) {
         Ok(arena) => arena,
         Err(error) => {
             return Execution { trouble: Some(error.to_string()), ..Execution::default() };
         }
     };
-    let mut site = Site { places: arena.places(&spec.target.options), spec, arena };
-    let prepared = launcher.prepare(&mut site);
-    let world = if guest.is_some() { WorldKind::Exact } else { WorldKind::Processes };
-    let moment = guest.as_ref().map(|guest| guest.moment(site.arena.now()));
-    let (mut cluster, mut driver) = (Cluster::new(site, launcher, world), None);
+    let (mut cluster, prepared) = boot::prepare(spec, arena, launcher, WorldKind::Processes);
+    let mut driver = None;
     let work = async {
-        prepared.map_err(|error| format!("cannot prepare the nodes: {error}"))?;
+        prepared?;
         match boot::boot(&mut cluster).await? {
             Some(served) => run::run(&mut cluster, plan, served, &mut driver).await,
             None => Ok(()),
@@ -73,13 +64,8 @@ pub async fn execute(
     let ended = tokio::select! {
         biased;
         Some(limit) = async { tokio::time::sleep(limit?).await; limit } => Err(given_up(limit.into())),
-        asked = async { match moment { Some(moment) => moment.await, None => pending().await } } => {
-            guest.iter_mut().for_each(|guest| guest.is_due = true);
-            asked
-        }
         ended = work => ended,
     };
-    guest.into_iter().for_each(|guest| guest.answer(&cluster));
     ended.unwrap_or_else(|reason| cluster.inconclusive(reason));
     run::finish(cluster, plan, driver)
 }

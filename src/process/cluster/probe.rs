@@ -54,13 +54,19 @@ impl<'a> Prober<'a> {
         }
     }
 
+    /// Does what a new cluster needs before it can serve, such as joining its nodes.
+    pub(super) async fn complete(&mut self) -> Result<(), String> {
+        let (site, launcher) = (self.transport.site.clone(), self.transport.launcher.clone());
+        while !matches!(timeout(ATTEMPT, launcher.software().complete(&site)).await, Ok(Ok(true))) {
+            self.pause().await.ok_or("it was never complete")?;
+        }
+        Ok(())
+    }
+
     /// The error says why the cluster did not serve.
     pub(super) async fn serves(mut self) -> Result<Served, String> {
         let (site, launcher) = (self.transport.site.clone(), self.transport.launcher.clone());
         let (software, probing) = (launcher.software(), launcher.probing());
-        while !matches!(timeout(ATTEMPT, software.complete(&site)).await, Ok(Ok(true))) {
-            self.pause().await.ok_or("it was never complete")?;
-        }
         self.read().await?;
         for read in site.spec.reads.iter().filter(|_| probing.creates_keys) {
             self.insist(read).await?;

@@ -10,7 +10,6 @@ mod command;
 mod contract;
 mod hosted;
 mod link;
-pub mod own_program;
 mod program;
 mod system;
 
@@ -79,7 +78,7 @@ pub fn launcher(plan: &TargetPlan, targets: &Targets) -> Result<Arc<dyn Launcher
         None => {
             let missing =
                 |error| LaunchError::Missing(format!("the path of chaos itself: {error}"));
-            (own_program::path().map_err(missing)?, Vec::new())
+            (std::env::current_exe().map_err(missing)?, Vec::new())
         }
     };
     Ok(Arc::new(Hosted { profile: target.profile(), path, args }))

@@ -41,7 +41,7 @@ pub(super) fn check_options(
 
 /// Starts the bridge, which starts the user's command.
 pub(super) fn launch(run: &str, api: &Profile, at: &Place, process: Process) -> Process {
-    let program = crate::process::launcher::own_program::path().unwrap_or_default();
+    let program = std::env::current_exe().unwrap_or_default();
     let script = "exec \"$CHAOS\" maelstrom \"$RUN\"";
     let process = Process { args: vec!["-c".to_owned(), script.to_owned()], ..process }
         .env("CHAOS", program.to_string_lossy())

@@ -14,9 +14,9 @@ pub(super) use power::describe_power_cut;
 use crate::process::launcher::{Site, Start};
 use crate::process::volumes::Settings;
 use crate::process::{Syncs, Volume, share_mounts};
-use chaos::faults::disk::DiskTrouble::{self, BitFlip, Broken, Full, Slow};
+use chaos::faults::disk::DiskTrouble::{self, BitFlip, Full};
 use chaos::faults::{Limits, Trouble};
-use chaos::plan::ClusterSpec;
+use chaos::plan::{ClusterSpec, Disks};
 use chaos::world::troubles::Harm;
 use chaos_node::{Nanos, NodeId, Observation, Rng};
 use chaos_system::Place;
@@ -30,11 +30,11 @@ use std::path::Path;
 
 /// Whether the tester has to decide about the syncs of nodes.
 pub(super) fn intercepts_syncs(spec: &ClusterSpec) -> bool {
-    spec.supports.iter().copied().any(affects_syncs)
+    spec.disks == Disks::Failing
 }
 
 pub(super) fn affects_syncs(trouble: Trouble) -> bool {
-    matches!(trouble, Trouble::Disk(Slow { .. } | Broken))
+    Disks::needed_for(trouble) == Disks::Failing
 }
 
 #[derive(Default)]
@@ -48,9 +48,8 @@ pub(super) struct Disk {
 impl Disk {
     /// The disks of a cluster. They are volumes if a fault needs that and the world allows it.
     pub(super) fn all(site: &Site, limits: Limits) -> io::Result<Vec<Disk>> {
-        let needs_one = |trouble: &Trouble| matches!(trouble, Trouble::PowerCut | Trouble::Disk(_));
         let has_volumes =
-            limits(Trouble::Disk(Full)).is_none() && site.spec.supports.iter().any(needs_one);
+            limits(Trouble::Disk(Full)).is_none() && site.spec.disks > Disks::Reliable;
         if has_volumes {
             share_mounts(site.arena.files())?;
         }

@@ -1,0 +1,246 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Exact runs, the host's side: the socket to chaos, and forks of a machine that waits for input on it. README.md has
+ * the protocol.
+ *
+ * Linux does not notice a fork: nothing here allocates its memory, reads its clock, prints to its log or raises an
+ * interrupt. So a fork does just what its parent would do with the same input. Beware: malloc() is kmalloc() in
+ * this program, and some other functions of the C library are replaced by Linux's own.
+ */
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <as-layout.h>
+#include <chaos.h>
+#include <kern_util.h>
+#include <os.h>
+#include <skas.h>
+#include <stub-data.h>
+
+/* The descriptors that chaos passes. */
+#define CONSOLE 1
+#define SOCKET 3
+#define MEMORY 4
+
+/* The headers that are no length. */
+#define WAITING (~0UL)
+#define FORK (~0UL)
+
+/* What comes with the header FORK. */
+struct descriptors {
+	int socket, memory, console;
+};
+
+int chaos_is_fork;
+
+/* The stubs belong to the machine from which this one was forked. */
+static bool lacks_stubs;
+
+static long must(long result, const char *what)
+{
+	if (result == -1) {
+		os_warn("chaos: the kernel cannot %s: error %d\n", what, errno);
+		_exit(1);
+	}
+	return result;
+}
+
+/* Returns the file of the physical memory. */
+int chaos_memory(unsigned long long size)
+{
+	const struct rlimit none = {};
+
+	/* A panic must not leave a core file. */
+	syscall(SYS_setrlimit, RLIMIT_CORE, &none);
+	must(ftruncate(MEMORY, size), "use its memory");
+	return MEMORY;
+}
+
+/* The guest sees its first program as /.chaos. Its path on the host would be an input of the run. */
+int chaos_is_program(const char *path)
+{
+	return !strcmp(path + strspn(path, "/"), ".chaos");
+}
+
+static void send_all(const void *from, unsigned long size)
+{
+	long sent;
+
+	for (; size; from += sent, size -= sent) {
+		CATCH_EINTR(sent = send(SOCKET, from, size, MSG_NOSIGNAL));
+		must(sent, "write to chaos");
+	}
+}
+
+static void send_header(unsigned long header)
+{
+	send_all(&header, sizeof(header));
+}
+
+void chaos_send(const void *from, unsigned long size)
+{
+	send_header(size);
+	send_all(from, size);
+}
+
+/* The machine exits if chaos has closed the socket. */
+static void receive(void *to, unsigned long size, struct descriptors *descriptors)
+{
+	union {
+		char space[CMSG_SPACE(sizeof(*descriptors))];
+		struct cmsghdr header;
+	} control;
+	long got;
+
+	for (; size; to += got, size -= got) {
+		struct iovec part = { to, size };
+		struct msghdr message = {
+			.msg_iov = &part, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof(control),
+		};
+
+		CATCH_EINTR(got = syscall(SYS_recvmsg, SOCKET, &message, 0));
+		if (got <= 0)
+			_exit(1);
+		if (descriptors && message.msg_controllen == sizeof(control))
+			memcpy(descriptors, CMSG_DATA(&control.header), sizeof(*descriptors));
+	}
+}
+
+void chaos_receive(void *to, unsigned long size)
+{
+	receive(to, size, NULL);
+}
+
+/* The kernel has a line for each page of vmalloc. The host allows 65,530 lines by default. */
+#define LONGEST_MAPS (256UL << 20)
+
+/* Maps another file in the place of the physical memory, and of each piece of vmalloc. */
+static void replace_memory(int memory)
+{
+	char *maps = (char *)must((long)mmap(NULL, LONGEST_MAPS, PROT_READ | PROT_WRITE,
+					     MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0), "map memory");
+	int fd = must(open("/proc/self/maps", O_RDONLY), "open its mappings");
+	char *line, *end = maps;
+	struct stat old;
+	long got;
+
+	while ((got = must(read(fd, end, maps + LONGEST_MAPS - 1 - end), "read its mappings")))
+		end += got;
+	close(fd);
+	must(fstat(MEMORY, &old), "identify its memory");
+	must(dup2(memory, MEMORY), "replace its memory");
+
+	/* START-END rwxs OFFSET MAJOR:MINOR INODE */
+	for (line = maps; line < end; line = strchrnul(line, '\n') + 1) {
+		unsigned long from = strtoul(line, &line, 16), to = strtoul(line + 1, &line, 16);
+		char *mode = line + 1;
+		unsigned long offset = strtoul(mode + 4, &line, 16);
+
+		if (mode[3] == 's' && strtoul(strchr(line + 1, ' '), NULL, 10) == old.st_ino &&
+		    os_map_memory((void *)from, MEMORY, offset, to - from, mode[0] == 'r', mode[1] == 'w', mode[2] == 'x'))
+			must(-1, "map its memory");
+	}
+	munmap(maps, LONGEST_MAPS);
+}
+
+/* The console is 1 and 2, and its driver made a duplicate while Linux booted. */
+static void replace_console(int console)
+{
+	struct stat old, file;
+	int fd;
+
+	must(fstat(CONSOLE, &old), "identify its console");
+	for (fd = CONSOLE; fd < 256; fd++)
+		if (!fstat(fd, &file) && file.st_dev == old.st_dev && file.st_ino == old.st_ino)
+			dup2(console, fd);
+}
+
+/*
+ * The fork is a child of chaos, which therefore sees its exit status and its CPU time. It has a process group of its
+ * own, because a kernel that panics kills its group. If there is no fork, chaos finds the new socket closed.
+ */
+static void fork_machine(struct descriptors *new)
+{
+	if (new->socket < 0)
+		return;
+	if (!syscall(SYS_clone, CLONE_PARENT | SIGCHLD, 0, 0, 0, 0)) {
+		prctl(PR_SET_PDEATHSIG, SIGKILL);
+		setpgid(0, 0);
+		replace_console(new->console);
+		must(dup2(new->socket, SOCKET), "replace its socket");
+		send_header(getpid());
+		replace_memory(new->memory);
+		chaos_is_fork = lacks_stubs = true;
+		send_header(WAITING);
+	}
+	close(new->socket);
+	close(new->memory);
+	close(new->console);
+}
+
+/*
+ * The physical memory does not change from WAITING until the input. So this runs without signals, and on the first
+ * stack of the process: all others are in that memory.
+ */
+static void await_input(void *result)
+{
+	unsigned long header;
+	sigset_t all, usual;
+
+	sigfillset(&all);
+	sigprocmask(SIG_SETMASK, &all, &usual);
+	send_header(WAITING);
+	for (;;) {
+		struct descriptors new = { -1, -1, -1 };
+
+		receive(&header, sizeof(header), &new);
+		if (header != FORK)
+			break;
+		fork_machine(&new);
+	}
+	*(unsigned long *)result = header;
+	/* Stubs inherit the mask. */
+	sigprocmask(SIG_SETMASK, &usual, NULL);
+}
+
+/*
+ * All stubs start at once, although many never run: the exit of a stub is an interrupt for Linux. They have no
+ * pages. What was queued for the old stub is in the page tables, where chaos_refill() finds it.
+ */
+static void replace_stub(struct mm_id *mm)
+{
+	struct stub_data *data = (void *)mm->stack;
+
+	if (mm->pid <= 0)
+		return;
+	close(mm->sock);
+	mm->syscall_data_len = 0;
+	if (start_userspace(mm))
+		must(-1, "start a process");
+	unmap(mm, 0, STUB_START);
+	data->arch_data.sync = STUB_SYNC_FS_BASE | STUB_SYNC_GS_BASE;
+}
+
+/* Returns the length of the next input, in this machine or in a fork of it. */
+unsigned long chaos_await_input(void)
+{
+	unsigned long size;
+
+	initial_thread_cb(await_input, &size);
+	if (lacks_stubs)
+		chaos_each_mm(replace_stub);
+	lacks_stubs = false;
+	return size;
+}

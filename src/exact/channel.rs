@@ -1,0 +1,37 @@
+//! The guest's end of the [protocol](super::protocol): a device of our kernel.
+
+use nix::mount::{MntFlags, MsFlags, mount, umount2};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::fs::File;
+use std::io::{self, Read, Write};
+
+pub(super) struct Channel(File);
+
+impl Channel {
+    /// For the first process, while the root is still the host's.
+    pub(super) fn open() -> io::Result<Channel> {
+        mount(Some("devtmpfs"), "/dev", Some("devtmpfs"), MsFlags::empty(), None::<&str>)?;
+        let device = File::options().read(true).write(true).open("/dev/chaos-host")?;
+        umount2("/dev", MntFlags::MNT_DETACH)?;
+        Ok(Channel(device))
+    }
+
+    /// The machine stands still until the next input. This call returns in each fork of it.
+    pub(super) fn receive<T: DeserializeOwned>(&mut self) -> io::Result<T> {
+        let mut length = [0; size_of::<usize>()];
+        self.0.read_exact(&mut length)?;
+        let mut input = vec![0; usize::from_ne_bytes(length)];
+        self.0.read_exact(&mut input)?;
+        Ok(serde_json::from_slice(&input)?)
+    }
+
+    /// Reports, and receives the next input.
+    pub(super) fn exchange<T: DeserializeOwned>(
+        &mut self,
+        report: &impl Serialize,
+    ) -> io::Result<T> {
+        self.0.write_all(&serde_json::to_vec(report)?)?;
+        self.receive()
+    }
+}

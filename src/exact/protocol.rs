@@ -1,0 +1,93 @@
+//! What chaos and the first process of a machine say to each other, as JSON.
+//!
+//! ```text
+//! Order ─→ Booted, or Printed if there is no cluster to boot
+//!   Run ─→ Executed
+//!    () ─→ the host files that the guest opened
+//! ```
+//!
+//! At the time of a [`Pause`] the guest reports `Paused` instead. It then gets a `Question`, and reports `Printed`.
+//!
+//! The machine stands still between a report and the next input, and can be forked there. It knows only its inputs
+//! so far. So all runs with the same [`Order`] can be forks of one machine, and an order has as little of the plan as
+//! possible.
+
+use super::chance::Chance;
+use chaos::plan::{ClusterSpec, Plan, TargetPlan};
+use chaos_node::Nanos;
+use chaos_property::Execution;
+use serde::{Deserialize, Serialize};
+use std::num::ParseIntError;
+use std::path::PathBuf;
+
+/// The first input.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Order {
+    pub(super) task: Task,
+    /// What the machine itself samples, until it gets a plan.
+    pub(super) chance: Chance,
+    /// The variables of the environment that the run needs.
+    pub(super) variables: Vec<(String, String)>,
+    /// The folder in which chaos was started.
+    pub(super) folder: PathBuf,
+    /// The entries of hidden directories that stay visible.
+    pub(super) visible: Vec<PathBuf>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) enum Task {
+    /// Shows that a machine starts.
+    Nothing,
+    /// Prints the version of a target's program.
+    Version(Box<TargetPlan>),
+    Boot(Box<ClusterSpec>, Pause),
+}
+
+/// The input of a booted cluster.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Run {
+    pub(super) plan: Plan,
+    pub(super) pause: Pause,
+}
+
+/// The time of the run at which the guest pauses. Its JSON has a fixed length, so that the guest does the same until
+/// then, whatever the time is.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub(super) struct Pause(pub(super) Nanos);
+
+impl Pause {
+    pub(super) const NEVER: Pause = Pause(Nanos::MAX);
+}
+
+impl From<Pause> for String {
+    fn from(Pause(time): Pause) -> String {
+        format!("{:020}", time.0)
+    }
+}
+
+impl TryFrom<String> for Pause {
+    type Error = ParseIntError;
+
+    fn try_from(text: String) -> Result<Pause, ParseIntError> {
+        Ok(Pause(Nanos(text.parse()?)))
+    }
+}
+
+/// What the guest writes before it waits for the next input.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Report {
+    Booted(Booted),
+    Paused,
+    Executed(Box<Execution>),
+    /// A version, or the output of a question's command.
+    Printed(Vec<u8>),
+}
+
+/// A cluster that waits for its plan. If it does not serve, the execution of any plan says why.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct Booted {
+    pub(super) serves: bool,
+    /// In the time of the run.
+    pub(super) at: Nanos,
+}

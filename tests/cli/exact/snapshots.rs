@@ -1,0 +1,299 @@
+//! Exact runs as forks of a booted cluster.
+
+use super::{FORGETFUL, content, redis};
+use crate::cli_support::{Ended, Home, eventually, names, program, repository};
+use crate::leaves_nothing::{Process, descendants};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+
+const LIMIT: &str = "CHAOS_SNAPSHOT_MB";
+
+/// A cluster whose seeds sample no options, so that they share a boot.
+const CALM: &str = "target: raft\nnodes: 3\nduration: 200ms\nswarm: false\nfaults: []\n";
+
+fn run(home: &Home, out: &str, seed: &str, runs: &str) -> Command {
+    home.command(&[
+        "run",
+        "w.yaml",
+        "--exact",
+        "--no-shrink",
+        "--seed",
+        seed,
+        "-n",
+        runs,
+        "--out",
+        out,
+    ])
+}
+
+fn ended(command: &mut Command) -> Ended {
+    Ended::from(command.output().unwrap())
+}
+
+fn json(path: &Path) -> Value {
+    serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
+}
+
+/// The plans, events and logs of all runs. Reports and verdicts name their own folder.
+fn recorded(home: &Home, out: &str) -> BTreeMap<PathBuf, Vec<u8>> {
+    let runs = home.campaign(out).join("runs");
+    for seed in names(&runs) {
+        assert_eq!(json(&runs.join(seed).join("verdict.json"))["exact"]["repeat"], "alike");
+    }
+    let is_recorded = |path: &Path| {
+        path.ends_with("plan.json")
+            || path.extension().is_some_and(|it| it == "jsonl" || it == "log")
+    };
+    let files = content(&runs).into_iter().filter(|(path, _)| is_recorded(path));
+    files.map(|(path, bytes)| (path.strip_prefix(&runs).unwrap().to_owned(), bytes)).collect()
+}
+
+fn assert_forks_equal_boots(home: &Home) {
+    ended(run(home, "forks", "1", "3").arg("--keep").env(LIMIT, "4000"));
+    ended(run(home, "boots", "1", "3").arg("--keep").env(LIMIT, "0"));
+    let (forks, boots) = (recorded(home, "forks"), recorded(home, "boots"));
+    assert!(forks.keys().eq(boots.keys()));
+    for (path, bytes) in &forks {
+        assert!(*bytes == boots[path], "{} differs", path.display());
+    }
+    let histories = forks.iter().filter(|(path, _)| path.ends_with("history.jsonl"));
+    let histories: BTreeSet<_> =
+        histories.map(|(_, bytes)| bytes).filter(|it| it.len() > 999).collect();
+    assert_eq!(histories.len(), 3);
+}
+
+#[test(needs(Kernel))]
+fn forks_give_the_same_bytes_as_boots_from_scratch() {
+    assert_forks_equal_boots(&Home::with(&format!("{FORGETFUL}swarm: false")));
+}
+
+#[test(needs(Kernel))]
+fn the_path_of_chaos_is_no_input_of_a_run() {
+    let (home, elsewhere) = (Home::with(CALM), Home::new());
+    let copy = elsewhere.path().join("in/a/deep/directory/chaos-copy");
+    fs::create_dir_all(copy.parent().unwrap()).unwrap();
+    ended(Command::new("cp").arg("-p").args([program(), &copy])).code(0);
+    ended(run(&home, "here", "1", "1").arg("--keep")).code(0);
+    let mut there = Command::new(copy);
+    there.args(run(&home, "there", "1", "1").get_args()).arg("--keep").current_dir(home.path());
+    ended(&mut there).code(0);
+    assert!(recorded(&home, "here") == recorded(&home, "there"));
+}
+
+#[test(needs(Kernel, Program("redis-server")))]
+fn forks_have_disks_of_their_own() {
+    assert_forks_equal_boots(&Home::with(&redis(
+        "everysec",
+        "power-cut: { every: 400ms, lasts: 20ms }",
+    )));
+}
+
+#[test(needs(Kernel, Program("redis-server")))]
+fn forty_seeds_share_the_random_numbers_of_the_boot_but_no_later_ones() {
+    let home = Home::with(&redis("no", "").replace("run: ", "run: . ./random.sh; "));
+    home.write(
+        "random.sh",
+        "r() { echo random $(od -An -N8 -tx8 /dev/urandom); }\nr\n(sleep 1; r) &\n",
+    );
+    ended(run(&home, "out", "38", "3").arg("--keep")).code(0);
+    let [a, b, c] = [(38, 0), (39, 0), (40, 40)].map(|(seed, boot)| {
+        let run = home.campaign("out").join(format!("runs/{seed}"));
+        assert_eq!(json(&run.join("plan.json"))["boot"]["seed"], boot);
+        let log = fs::read_to_string(run.join("nodes/n1/stderr.log")).unwrap();
+        log.lines().filter(|line| line.starts_with("random")).map(str::to_owned).collect::<Vec<_>>()
+    });
+    assert!(a[0] == b[0] && b[0] != c[0] && a[1] != b[1], "{a:?} {b:?} {c:?}");
+}
+
+#[test(needs(Kernel, Program("redis-server")))]
+fn a_boot_that_does_not_serve_fails_only_its_own_seed() {
+    let workload =
+        redis("no", "").replace("1500ms", "100ms").replace("run: ", "run: . ./luck.sh; ");
+    let home = Home::with(&workload);
+    let luck = |unlucky: &str| {
+        let script = format!(
+            "n=$(od -An -N8 -tx8 /dev/urandom); echo $n; test $n != '{unlucky}' || exit 1\n"
+        );
+        home.write("luck.sh", &script);
+    };
+    luck("0000000000000000");
+    ended(run(&home, "first", "40", "1").arg("--keep")).code(0);
+    let log =
+        fs::read_to_string(home.campaign("first").join("runs/40/nodes/n1/stderr.log")).unwrap();
+    luck(log.lines().next().unwrap());
+    ended(&mut run(&home, "out", "40", "3")).code(2);
+    let statuses: Vec<_> = outcomes(&home, "out").into_values().map(|run| run[0].clone()).collect();
+    assert_eq!(statuses, ["unknown", "valid", "valid"]);
+}
+
+#[test(needs(Kernel))]
+fn a_plan_without_a_boot_gets_that_of_its_seed() {
+    let home = Home::with(&format!("{FORGETFUL}swarm: false"));
+    ended(run(&home, "out", "47", "20").args(["--fail-fast", "-j", "1"])).code(1);
+    let runs = home.campaign("out").join("runs");
+    let failed = runs.join(names(&runs).pop().unwrap());
+    let mut plan = json(&failed.join("plan.json"));
+    let boot = plan.as_object_mut().unwrap().remove("boot").unwrap();
+    assert_eq!(boot["seed"], 40);
+    home.write("old.json", &plan.to_string());
+    home.chaos(&["replay", "old.json", "--exact", "--out", "replay"]).code(1);
+    let history = |run: &Path| fs::read(run.join("history.jsonl")).unwrap();
+    assert!(
+        history(&home.campaign("replay").join(format!("runs/{}", plan["seed"])))
+            == history(&failed)
+    );
+}
+
+/// Status, duration in nanoseconds and operations, by seed.
+fn outcomes(home: &Home, out: &str) -> BTreeMap<u64, Value> {
+    let outcome = |run: &Value| json!([run["status"], run["cluster_time"], run["operations"]]);
+    home.runs(out).iter().map(|run| (run["seed"].as_u64().unwrap(), outcome(run))).collect()
+}
+
+/// A campaign in the background, which is killed at the end.
+struct Tester<'a>(Child, &'a Home);
+
+impl Tester<'_> {
+    fn start<'a>(home: &'a Home, command: &mut Command) -> Tester<'a> {
+        Tester(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap(), home)
+    }
+
+    /// Its kernels, oldest first.
+    fn machines(&self) -> Vec<Process> {
+        let mut all = descendants(self.0.id());
+        let is_kernel = |pid| {
+            fs::read(format!("/proc/{pid}/cmdline"))
+                .is_ok_and(|it| it.windows(4).any(|it| it == b"mem="))
+        };
+        all.retain(|process| process.parent == self.0.id() && is_kernel(process.pid));
+        all.sort_by_key(|process| (process.start.parse::<u64>().unwrap(), process.pid));
+        all
+    }
+
+    fn journal(&self) -> String {
+        let campaign =
+            fs::read_dir(self.1.path().join("out")).into_iter().flatten().flatten().next();
+        campaign
+            .and_then(|it| fs::read_to_string(it.path().join("runs.jsonl")).ok())
+            .unwrap_or_default()
+    }
+
+    fn await_runs(&self, more: usize) {
+        let count = self.journal().lines().count() + more;
+        eventually("runs end", || self.journal().lines().count() >= count);
+    }
+}
+
+impl Drop for Tester<'_> {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+fn sigkill(process: &Process) {
+    let _ = kill(Pid::from_raw(process.pid as i32), Signal::SIGKILL);
+}
+
+#[test(needs(Kernel))]
+fn a_killed_fork_fails_only_its_run_and_a_killed_snapshot_none() {
+    let home = Home::with(CALM);
+    let tester =
+        Tester::start(&home, run(&home, "out", "0", "9999").args(["-j", "1"]).env(LIMIT, "4000"));
+    tester.await_runs(1);
+    let snapshot = tester.machines().remove(0);
+    let mut kills = 0;
+    while !tester.journal().contains("signal 9") {
+        // A fork that has started processes has its plan.
+        eventually("a fork runs", || {
+            let fork = tester
+                .machines()
+                .pop()
+                .filter(|it| it.pid != snapshot.pid && !descendants(it.pid).is_empty());
+            fork.inspect(sigkill).is_some()
+        });
+        kills += 1;
+        tester.await_runs(1);
+    }
+    tester.await_runs(2);
+    assert!(snapshot.lives());
+    sigkill(&snapshot);
+    tester.await_runs(3);
+    drop(tester);
+
+    let disturbed = outcomes(&home, "out");
+    ended(&mut run(&home, "calm", "0", &disturbed.len().to_string())).code(0);
+    let calm = outcomes(&home, "calm");
+    let other: Vec<_> = disturbed.iter().filter(|(seed, run)| calm[seed] != **run).collect();
+    assert!((1..=kills).contains(&other.len()), "{other:?}");
+    assert!(other.iter().all(|(_, run)| run[0] == "unknown"), "{other:?}");
+}
+
+#[test(needs(Kernel))]
+fn a_snapshot_is_kept_only_within_the_memory_limit() {
+    for (limit, is_kept) in [("1", false), ("4000", true)] {
+        let home = Home::with(CALM);
+        let tester = Tester::start(
+            &home,
+            run(&home, "out", "0", "9999").args(["-j", "1"]).env(LIMIT, limit),
+        );
+        tester.await_runs(1);
+        let machines = tester.machines();
+        tester.await_runs(2);
+        assert_eq!(machines.iter().any(Process::lives), is_kept, "with {limit} MB");
+    }
+    let refused = ended(run(&Home::with(CALM), "out", "0", "1").env(LIMIT, "1G")).code(64);
+    assert!(refused.err.contains("CHAOS_SNAPSHOT_MB is `1G`"), "{refused}");
+}
+
+#[test(needs(Kernel))]
+fn a_killed_tester_leaves_no_machine_and_no_file() {
+    // During the boot, and with a snapshot and forks.
+    for (machines, runs) in [(1, 0), (2, 0), (2, 2)] {
+        let (home, temporary) = (Home::with(CALM), Home::new());
+        let mut command = run(&home, "out", "0", "9999");
+        let tester =
+            Tester::start(&home, command.env("TMPDIR", temporary.path()).env(LIMIT, "4000"));
+        tester.await_runs(runs);
+        let mut family = Vec::new();
+        eventually("machines run", || {
+            family = descendants(tester.0.id());
+            family.len() > machines && tester.machines().len() >= machines
+        });
+        drop(tester);
+        eventually("its processes are gone", || !family.iter().any(Process::lives));
+        assert_eq!(names(temporary.path()), Vec::<String>::new());
+        assert_eq!(names(home.path()), ["out", "w.yaml"]);
+    }
+}
+
+/// The benchmark reads the CPU time that the operating system reports for a campaign. In both campaigns a node computes
+/// four times, in forks or in machines of their own, and that takes most of the time.
+#[test(needs(Kernel, Program("redis-server"), Python))]
+fn the_cpu_time_of_forks_is_counted() {
+    let work = "sum(range(60_000_000))";
+    let home = Home::new();
+    let background = format!("run: (sleep 0.5; python3 -c '{work}'; sleep 99) & ");
+    let workload =
+        home.write("w.yaml", &redis("no", "").replace("run: ", &background).replace("50/s", "5/s"));
+    let timed = format!(
+        "import time; began = time.process_time(); {work}; print(time.process_time() - began)"
+    );
+    let once: f64 = ended(Command::new("python3").args(["-c", &timed])).out.trim().parse().unwrap();
+    let mut benchmark = Command::new(repository("benches/exact.py"));
+    benchmark.args([program(), program()]).arg(format!("{}:4", workload.display()));
+    let table =
+        ended(benchmark.args(["--other-env", &format!("{LIMIT}=0")]).env(LIMIT, "4000")).code(0);
+    let cells: Vec<_> = table.last_line().split(" | ").collect();
+    for seconds in [cells[2], cells[4]] {
+        assert!(
+            seconds.trim_end_matches(" s").parse::<f64>().unwrap() > 2.5 * once,
+            "{once} s, {table}"
+        );
+    }
+}
