@@ -400,7 +400,7 @@ impl Driver<'_> {
     fn due(&mut self, index: usize) {
         let client = &self.clients[index];
         match (client.state, client.planned()) {
-            (ClientState::Idle, None) => {}
+            (ClientState::Idle, None) => self.finished(index),
             (ClientState::Idle, Some(planned)) if self.workflow.is_some() => {
                 let op = planned.op.clone();
                 self.consult(index, |workflow, turn| workflow.begin(turn, &op));
@@ -512,6 +512,10 @@ impl Driver<'_> {
             false if is_open => client.next + 1,
             false => client.operations.len(),
         };
+        // A queue keeps a message for its consumer as long as that is connected.
+        if index != reader && client.is_done() {
+            self.commands.push_back(Command::Disconnect { client: index });
+        }
         if let (Some(script), Some(number)) = (&mut self.script, index.checked_sub(reader + 1)) {
             script.completed(number, succeeded);
         }
@@ -572,6 +576,28 @@ mod tests {
         assert!(driver.is_over(at(51)));
         let Phases { ready, recovered, drilled, .. } = driver.finish(at(51)).phases;
         assert_eq!([ready, recovered, drilled], [1, 50, 51].map(|time| Some(at(time))));
+    }
+
+    #[test]
+    fn a_client_disconnects_after_its_last_operation() {
+        let mut plan = plan();
+        plan.clients[1].operations = vec![plan.read_of(&Value::Nil); 2];
+        let mut driver = started(&plan, Nanos::ZERO);
+        for is_last in [false, true] {
+            let attempt = Attempt::Answered(Reply::Ok(Value::Nil));
+            driver.on(Nanos(1), Event::Alarm(Alarm::Client(1)));
+            driver.on(Nanos(2), Event::Attempt { client: 1, attempt });
+            let mut commands = std::iter::from_fn(|| driver.command());
+            assert_eq!(commands.any(|it| matches!(it, Command::Disconnect { client: 1 })), is_last);
+        }
+    }
+
+    #[test]
+    fn a_plan_without_final_reads_recovers_at_once() {
+        let plan = Plan { final_reads: Vec::new(), ..plan() };
+        let mut driver = started(&plan, Nanos::ZERO);
+        serve(&mut driver, plan.duration);
+        assert!(driver.is_over(plan.duration));
     }
 
     #[test]

@@ -28,6 +28,9 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
+/// The index of no plan's fault. It is blamed if the interception of a sync ends a node during the boot.
+const NO_FAULT: usize = usize::MAX;
+
 /// Whether the tester has to decide about the syncs of nodes.
 pub(super) fn intercepts_syncs(spec: &ClusterSpec) -> bool {
     spec.disks == Disks::Failing
@@ -61,6 +64,7 @@ impl Disk {
                 device: volume.as_ref().map(Volume::device),
                 folder,
                 shared,
+                latest: intercepts_syncs(&site.spec).then_some(NO_FAULT),
                 ..State::default()
             };
             Ok(Disk { faults, volume, cuts: Cuts::default() })
@@ -90,7 +94,8 @@ impl Disk {
     /// A node is about to start: its disk has power, and may flip a bit. Returns a note if files are gone.
     pub(super) fn power_on(&mut self, seed: u64, start: Start) -> io::Result<Option<Observation>> {
         let mut state = self.faults.lock();
-        state.interruptible_until = None;
+        // The disk is no excuse for a crash of this start, unless it fails again.
+        (state.refused, state.interruptible_until) = (None, None);
         let Some(volume) = &mut self.volume else { return Ok(None) };
         let lost = volume.start(state.troubles.full_disk().is_some())?;
         state.configure();
@@ -207,4 +212,20 @@ fn flip_a_bit(folder: &Path, mut draws: Rng) -> io::Result<bool> {
     byte[0] ^= 1 << draws.below(8);
     file.write_all_at(&byte, at)?;
     Ok(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_healed_disk_excuses_no_crash_after_a_restart() {
+        let mut disk = Disk::default();
+        disk.inject(3, Full);
+        disk.lift(3);
+        assert_eq!(disk.culprit(), Some(3), "a program needs a moment to exit");
+        let start = Start { node: NodeId(1), number: 2, is_new: false, is_upgraded: false };
+        disk.power_on(1, start).unwrap();
+        assert_eq!(disk.culprit(), None);
+    }
 }
