@@ -49,6 +49,12 @@ impl Chance {
         }
     }
 
+    /// The same magnitudes, with the random numbers of another seed.
+    pub fn reseeded(self, seed: u64) -> Chance {
+        let mut rng = Rng::stream(seed, "noise");
+        Chance { entropy: rng.next_u64(), noise: rng.next_u64(), ..self }
+    }
+
     /// The kernel's parameter `chaos.noise`.
     pub fn noise_parameter(&self) -> String {
         let Chance { noise, cost, switch, pause, .. } = self;

@@ -59,6 +59,7 @@ async fn run(
         let booted = Report::Booted(Booted { serves, at: guest.now() });
         let Run { plan, pause } = channel.exchange(&booted).context("read the plan")?;
         let chance = Chance::of(plan.seed);
+        let chance = plan.noise.last().map_or(chance, |noise| chance.reseeded(noise.seed));
         fs::write("/sys/module/chaos/parameters/noise", chance.noise_parameter())?;
         reseed(chance.entropy)?;
         guest = match guest.run(&plan, chance.links(), pause.0).await? {

@@ -74,6 +74,18 @@ impl Links {
         *self = Links { totals: self.totals, ..new };
     }
 
+    /// All later draws come from this seed, those of present faults included.
+    pub fn reseed(&mut self, seed: u64) {
+        self.seed = seed;
+        for (index, link) in self.links.iter_mut().enumerate() {
+            for (place, rule) in link.rules.iter_mut().enumerate() {
+                if let Action::Shape { rng, .. } = &mut rule.action {
+                    *rng = TimedRng::new(seed, &format!("link {index}, rule {place}"));
+                }
+            }
+        }
+    }
+
     /// The endpoint of all clients.
     pub fn clients(&self) -> Endpoint {
         Endpoint(self.endpoints - 1)

@@ -53,6 +53,9 @@ pub struct Plan {
     /// How the cluster of an exact run boots. Other worlds ignore it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<Boot>,
+    /// When an exact run changes to other noise, in order of time. Other worlds ignore it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub noise: Vec<Noise>,
     pub target: TargetPlan,
     /// The number of nodes: n1 to n`nodes`.
     pub nodes: u16,
@@ -126,6 +129,15 @@ fn is_unnamed(rules: &u32) -> bool {
 #[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 fn is_zero(time: &Nanos) -> bool {
     *time == Nanos::ZERO
+}
+
+/// From `at` on, the scheduling noise, the kernel's random numbers and the fates of messages follow `seed`. Their
+/// magnitudes and the victims of faults stay. Until then the run is that of the plan without this entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Noise {
+    pub at: Nanos,
+    pub seed: u64,
 }
 
 /// The system under test.

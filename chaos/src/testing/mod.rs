@@ -90,6 +90,7 @@ pub fn plan() -> Plan {
         final_reads: vec!["x".into(), "y".into()],
         model: "kv".to_owned(),
         boot: None,
+        noise: Vec::new(),
         logged_crashes: Default::default(),
         checks: RAFT.iter().filter_map(|name| Property::named(name)).collect(),
     }

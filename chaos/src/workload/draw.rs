@@ -36,6 +36,7 @@ pub fn plan(workload: &Workload, seed: u64) -> Plan {
         workload: workload.name.clone(),
         seed,
         boot: None,
+        noise: Vec::new(),
         target: workload.target.clone(),
         nodes: workload.nodes,
         duration: workload.duration,

@@ -48,10 +48,27 @@ impl Plan {
         if let Some((name, time)) = times.into_iter().find(|(_, time)| *time > LONGEST) {
             return Err(format!("{name}: expected at most {LONGEST}, found {time}"));
         }
+        self.check_noise()?;
         self.check_clients()?;
         self.check_faults()?;
         self.check_drill()?;
         self.check_script()
+    }
+
+    fn check_noise(&self) -> Result<(), String> {
+        if let Some(index) = self.noise.iter().position(|noise| noise.at > LONGEST) {
+            let at = self.noise[index].at;
+            return Err(format!(
+                "noise[{index}]: expected a time of at most {LONGEST}, found {at}"
+            ));
+        }
+        match self.noise.windows(2).position(|pair| pair[0].at > pair[1].at) {
+            Some(index) => Err(format!(
+                "noise[{}]: is earlier than the entry before it: sort them by `at`",
+                index + 1
+            )),
+            None => Ok(()),
+        }
     }
 
     fn check_clients(&self) -> Result<(), String> {

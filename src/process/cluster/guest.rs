@@ -130,6 +130,9 @@ async fn adopt(
     let site = Rc::get_mut(&mut cluster.site).expect("the boot has no clients left");
     site.spec = ClusterSpec { disks: site.spec.disks, ..ClusterSpec::of(plan) };
     site.arena.with_links(|links, _| links.replace(site.spec.links().everywhere(delays)));
+    if let Some(noise) = plan.noise.last() {
+        site.arena.with_links(|links, _| links.reseed(noise.seed));
+    }
     let (sessions, probing) = (site.spec.sessions, cluster.launcher.probing());
     // The latencies of the boot say nothing about those with other delays.
     if probing.adapts_timeouts || probing.creates_keys {
