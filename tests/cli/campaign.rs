@@ -138,7 +138,8 @@ fn a_node_that_exits_early_is_reported_with_its_stderr() {
     let home = Home::new();
     script(&home, "node", "echo 'no moon tonight' >&2; exit 3");
     let ended = home.chaos(&["run", "w.yaml", "-n", "2"]).code(2);
-    let words = "n1 ended before it was ready (exit status: 3): no moon tonight";
+    // Any node may be the first to exit.
+    let words = " ended before it was ready (exit status: 3): no moon tonight";
     assert!(ended.out.contains(words), "{ended}");
     assert_eq!(home.runs("reports").len(), 2);
 }
