@@ -5,17 +5,18 @@
 //! the cluster.
 //!
 //! The driver is pure. A backend passes it [`Event`]s, executes its [`Command`]s in order, and only carries time
-//! and bytes.
+//! and bytes. It may give the driver only the head of a plan, and [the rest](Driver::extend) in time.
 
 use crate::client::{Attempt, Completion, Recorder, Session, Sessions, Todo};
 use crate::faults::{Limits, Order, View};
 use crate::nemesis::{Nemesis, Script, Wish};
 use crate::network::Sent;
-use crate::plan::{Plan, PlannedOperation};
+use crate::plan::{OPEN_ENDED, Part, Plan, PlannedFault, PlannedOperation};
 use chaos_checker::EventType;
 use chaos_node::behaviour::{Api, Outcome, Route, Step, Turn, Workflow, is_idempotent};
 use chaos_node::{Nanos, NodeId, Observation, Profile, Reply, Request, Role, Value};
 use chaos_property::{Execution, Phases};
+use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::VecDeque;
 
@@ -90,9 +91,23 @@ pub struct Booted<'a> {
     pub deduplicates: bool,
 }
 
+/// What a run still does of the part of its plan that has not begun. Scripts and the final reads always stay.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Keep {
+    All,
+    /// No faults.
+    Operations,
+    Nothing,
+}
+
 /// The state of a run.
 pub struct Driver<'a> {
+    /// Perhaps only its head.
     plan: &'a Plan,
+    /// That of the plan, once it is known.
+    duration: Nanos,
+    skips_operations: bool,
     now: Nanos,
     phase: Phase,
     phases: Phases,
@@ -181,6 +196,8 @@ impl<'a> Driver<'a> {
         let operations: usize = plan.clients.iter().map(|client| client.operations.len()).sum();
         Driver {
             plan,
+            duration: plan.duration,
+            skips_operations: false,
             now: Nanos::ZERO,
             phase: Phase::Booted,
             phases: Phases::default(),
@@ -205,8 +222,46 @@ impl<'a> Driver<'a> {
         self.schedule_nemesis();
         match &mut self.script {
             Some(script) => script.begin(now),
-            None => self.wake(now + self.plan.duration, Alarm::Heal),
+            None if self.duration == OPEN_ENDED => {}
+            None => self.wake(now + self.duration, Alarm::Heal),
         }
+    }
+
+    /// Adds the next part to the head of a plan that has started.
+    pub fn extend(&mut self, now: Nanos, part: Part) {
+        self.now = now;
+        let before = self.nemesis.next();
+        self.nemesis.extend(&part);
+        for (index, operation) in part.operations {
+            let client = &mut self.clients[index];
+            let was_done = client.is_done();
+            client.operations.to_mut().push(operation);
+            if was_done {
+                self.schedule(index);
+            }
+        }
+        if let Some(ending) = part.ending {
+            self.duration = ending.duration;
+            self.wake(self.ready() + self.duration, Alarm::Heal);
+            let done = (0..self.plan.clients.len()).filter(|it| self.clients[*it].is_done());
+            self.commands.extend(done.map(|client| Command::Disconnect { client }));
+        }
+        if self.nemesis.next() != before {
+            self.schedule_nemesis();
+        }
+    }
+
+    /// Drops the rest for good, including that of later parts.
+    pub fn keep(&mut self, keep: Keep) {
+        self.skips_operations |= keep == Keep::Nothing;
+        if keep != Keep::All {
+            self.nemesis.cancel();
+        }
+    }
+
+    /// The faults that it knows so far, by the index of their orders and records.
+    pub fn faults(&self) -> &[PlannedFault] {
+        self.nemesis.faults()
     }
 
     #[inline]
@@ -320,7 +375,7 @@ impl Driver<'_> {
     }
 
     fn schedule_nemesis(&mut self) {
-        if let Some(next) = self.nemesis.next().filter(|next| *next < self.plan.duration) {
+        if let Some(next) = self.nemesis.next().filter(|next| *next < self.duration) {
             self.wake(self.ready() + next, Alarm::Nemesis);
         }
     }
@@ -401,6 +456,9 @@ impl Driver<'_> {
         let client = &self.clients[index];
         match (client.state, client.planned()) {
             (ClientState::Idle, None) => self.finished(index),
+            (ClientState::Idle, _) if self.skips_operations && index < self.plan.clients.len() => {
+                self.finished(index);
+            }
             (ClientState::Idle, Some(planned)) if self.workflow.is_some() => {
                 let op = planned.op.clone();
                 self.consult(index, |workflow, turn| workflow.begin(turn, &op));
@@ -502,7 +560,7 @@ impl Driver<'_> {
     /// A client is done with an operation of the plan and all that followed from it.
     fn finished(&mut self, index: usize) {
         let reader = self.reader();
-        let is_open = self.phase == Phase::Faults && self.plan_time() < self.plan.duration;
+        let is_open = self.phase == Phase::Faults && self.plan_time() < self.duration;
         let client = &mut self.clients[index];
         let succeeded = client.succeeded.take() == Some(true);
         client.state = ClientState::Idle;
@@ -513,7 +571,7 @@ impl Driver<'_> {
             false => client.operations.len(),
         };
         // A queue keeps a message for its consumer as long as that is connected.
-        if index != reader && client.is_done() {
+        if index != reader && client.is_done() && self.duration != OPEN_ENDED {
             self.commands.push_back(Command::Disconnect { client: index });
         }
         if let (Some(script), Some(number)) = (&mut self.script, index.checked_sub(reader + 1)) {
@@ -589,6 +647,68 @@ mod tests {
             driver.on(Nanos(2), Event::Attempt { client: 1, attempt });
             let mut commands = std::iter::from_fn(|| driver.command());
             assert_eq!(commands.any(|it| matches!(it, Command::Disconnect { client: 1 })), is_last);
+        }
+    }
+
+    /// The faults and requests of a run against a cluster that responds at once. With `parts` the driver gets the plan
+    /// in parts, and after 1 s keeps only so much.
+    fn course(plan: &Plan, parts: Option<Keep>) -> Vec<(Nanos, String)> {
+        const STEP: Nanos = Nanos::from_millis(100);
+        let (head, mut rest) = plan.split();
+        let mut driver = started(if parts.is_some() { &head } else { plan }, Nanos::ZERO);
+        let (mut now, mut checkpoint) = (Nanos::ZERO, Nanos::ZERO);
+        let (mut alarms, mut course) = (Vec::new(), Vec::new());
+        while !driver.is_over(now) {
+            match driver.command() {
+                Some(Command::Wake { at, alarm }) => alarms.push((at, alarm)),
+                Some(Command::Send { client, request, .. }) => {
+                    course.push((now, format!("send {client} {request:?}")));
+                    let attempt = Attempt::Answered(Reply::Ok(Value::Nil));
+                    driver.on(now, Event::Attempt { client, attempt });
+                }
+                Some(Command::Inject(order)) => course.push((now, format!("inject {order:?}"))),
+                Some(_) => {}
+                None => match (parts, (0..alarms.len()).min_by_key(|it| alarms[*it].0)) {
+                    (Some(keep), first) if first.is_none_or(|it| alarms[it].0 >= checkpoint) => {
+                        (now, checkpoint) = (checkpoint, checkpoint + STEP);
+                        driver.extend(now, rest.before(checkpoint));
+                        driver.keep(if now >= Nanos::from_secs(1) { keep } else { Keep::All });
+                    }
+                    (_, first) => {
+                        let (at, alarm) = alarms.remove(first.unwrap());
+                        now = at;
+                        driver.on(now, Event::Alarm(alarm));
+                    }
+                },
+            }
+        }
+        course.sort();
+        course
+    }
+
+    fn sampled(seed: u64) -> Plan {
+        use crate::workload::{draw, load};
+        let workload = load("w", "target: raft\nduration: 3s", &crate::targets::Targets::own());
+        draw::plan(&workload.unwrap(), seed)
+    }
+
+    #[test]
+    fn a_plan_in_parts_runs_like_the_whole() {
+        for plan in (0..30).map(sampled) {
+            assert_eq!(course(&plan, Some(Keep::All)), course(&plan, None), "seed {}", plan.seed);
+        }
+    }
+
+    #[test]
+    fn a_run_that_keeps_less_is_that_of_the_plan_without_it() {
+        for plan in (0..30).map(sampled) {
+            let mut less = Plan { drill: Vec::new(), tour: Vec::new(), ..plan.clone() };
+            less.faults.retain(|fault| fault.at < Nanos::from_secs(1));
+            assert_eq!(course(&plan, Some(Keep::Operations)), course(&less, None));
+            for client in &mut less.clients {
+                client.operations.retain(|operation| operation.at < Nanos::from_secs(1));
+            }
+            assert_eq!(course(&plan, Some(Keep::Nothing)), course(&less, None));
         }
     }
 

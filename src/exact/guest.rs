@@ -3,15 +3,15 @@
 use super::chance::Chance;
 use super::channel::Channel;
 use super::inside::{settle, switch_off};
-use super::protocol::{Booted, Order, Pause, Report, Run, Task};
-use crate::process::cluster::{Guest, Outcome};
+use super::protocol::{Booted, Input, Order, Report, Run, Task, Time};
+use crate::process::cluster::{Change, Guest, Outcome};
 use crate::process::launcher::launcher;
 use crate::process::{Arenas, Isolation, enter};
 use crate::sys::random::reseed;
 use anyhow::Context;
 use chaos::plan::ClusterSpec;
 use chaos::targets::Targets;
-use std::fs;
+use std::{fs, io};
 use tokio::runtime::Builder;
 use tokio::task::LocalSet;
 
@@ -51,22 +51,33 @@ async fn run(
     targets: &Targets,
     spec: ClusterSpec,
     chance: Chance,
-    pause: Pause,
+    pause: Time,
 ) -> anyhow::Result<Report> {
     let launcher = launcher(&spec.target, targets)?;
     let mut guest = Guest::new(spec, chance.links(), arenas, launcher)?;
     if let Some(serves) = guest.boot(pause.0).await? {
         let booted = Report::Booted(Booted { serves, at: guest.now() });
-        let Run { plan, pause } = channel.exchange(&booted).context("read the plan")?;
-        let chance = Chance::of(plan.seed);
-        let chance = plan.noise.last().map_or(chance, |noise| chance.reseeded(noise.seed));
-        fs::write("/sys/module/chaos/parameters/noise", chance.noise_parameter())?;
-        reseed(chance.entropy)?;
-        guest = match guest.run(&plan, chance.links(), pause.0).await? {
+        let Run { head, pause } = channel.exchange(&booted).context("read the plan")?;
+        let chance = Chance::of(head.seed);
+        follow(chance)?;
+        let mut source = || {
+            let Input { change, next } = channel.exchange(&Report::Checkpoint)?;
+            if let Change::Branch { seed, .. } = change {
+                follow(chance.reseeded(seed))?;
+            }
+            Ok((change, next.0))
+        };
+        guest = match guest.run(&head, &mut source, chance.links(), pause.0).await? {
             Outcome::Executed(execution) => return Ok(Report::Executed(execution)),
             Outcome::Paused(guest) => *guest,
         };
     }
     let question = channel.exchange(&Report::Paused).context("read the question")?;
     Ok(Report::Printed(guest.answer(&question)))
+}
+
+/// Gives the kernel its noise and its random numbers.
+fn follow(chance: Chance) -> io::Result<()> {
+    fs::write("/sys/module/chaos/parameters/noise", chance.noise_parameter())?;
+    reseed(chance.entropy)
 }

@@ -7,11 +7,12 @@
 //! ```text
 //! Exact (a World) ─Order→ Machine: one Linux, pinned to one CPU. Its first process boots a cluster
 //!                            │ fork, for each run
-//!                 ─Plan→  Machine: runs the plan on the process backend
+//!                 ─Plan→  Machine: runs the plan on the process backend, and reads it in parts
 //!                 ←─ Execution ─┘
 //! ```
 //!
 //! [`kernel`] finds and builds that Linux, [`machine`] starts and forks it, and [`snapshots`] keeps the booted ones.
+//! [`prefixes`] keeps those in the middle of a run.
 //! [`guest`] is its first process, and [`protocol`] what it reads. [`Chance`](chance) samples from each seed what
 //! real machines vary by themselves.
 
@@ -29,7 +30,9 @@ mod machine;
 mod memory;
 mod opened;
 pub mod pack;
+mod prefixes;
 mod protocol;
+mod schedule;
 mod snapshots;
 mod world;
 

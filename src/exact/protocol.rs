@@ -2,17 +2,19 @@
 //!
 //! ```text
 //! Order ─→ Booted, or Printed if there is no cluster to boot
-//!   Run ─→ Executed
+//!   Run ─→ Checkpoint
+//! Input ─→ Checkpoint, again and again, and at last Executed
 //!    () ─→ the host files that the guest opened
 //! ```
 //!
-//! At the time of a [`Pause`] the guest reports `Paused` instead. It then gets a `Question`, and reports `Printed`.
+//! At the time of a pause the guest reports `Paused` instead. It then gets a `Question`, and reports `Printed`.
 //!
 //! The machine stands still between a report and the next input, and can be forked there. It knows only its inputs
 //! so far. So all runs with the same [`Order`] can be forks of one machine, and an order has as little of the plan as
-//! possible.
+//! possible. A [`Run`] has only its head, and the rest follows by the [schedule](super::schedule).
 
 use super::chance::Chance;
+use crate::process::cluster::Change;
 use chaos::plan::{ClusterSpec, Plan, TargetPlan};
 use chaos_node::Nanos;
 use chaos_property::Execution;
@@ -40,37 +42,47 @@ pub(super) enum Task {
     Nothing,
     /// Prints the version of a target's program.
     Version(Box<TargetPlan>),
-    Boot(Box<ClusterSpec>, Pause),
+    /// With the time of the run at which the guest pauses.
+    Boot(Box<ClusterSpec>, Time),
 }
 
 /// The input of a booted cluster.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Run {
-    pub(super) plan: Plan,
-    pub(super) pause: Pause,
+    pub(super) head: Plan,
+    /// The time of the run at which the guest pauses.
+    pub(super) pause: Time,
 }
 
-/// The time of the run at which the guest pauses. Its JSON has a fixed length, so that the guest does the same until
+/// The input of a checkpoint.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Input {
+    pub(super) change: Change,
+    /// The plan's time of the next checkpoint.
+    pub(super) next: Time,
+}
+
+/// A time that the guest waits for. Its JSON has a fixed length, so that the guest does the same until
 /// then, whatever the time is.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
-pub(super) struct Pause(pub(super) Nanos);
+pub(super) struct Time(pub(super) Nanos);
 
-impl Pause {
-    pub(super) const NEVER: Pause = Pause(Nanos::MAX);
+impl Time {
+    pub(super) const NEVER: Time = Time(Nanos::MAX);
 }
 
-impl From<Pause> for String {
-    fn from(Pause(time): Pause) -> String {
+impl From<Time> for String {
+    fn from(Time(time): Time) -> String {
         format!("{:020}", time.0)
     }
 }
 
-impl TryFrom<String> for Pause {
+impl TryFrom<String> for Time {
     type Error = ParseIntError;
 
-    fn try_from(text: String) -> Result<Pause, ParseIntError> {
-        Ok(Pause(Nanos(text.parse()?)))
+    fn try_from(text: String) -> Result<Time, ParseIntError> {
+        Ok(Time(Nanos(text.parse()?)))
     }
 }
 
@@ -78,6 +90,7 @@ impl TryFrom<String> for Pause {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Report {
     Booted(Booted),
+    Checkpoint,
     Paused,
     Executed(Box<Execution>),
     /// A version, or the output of a question's command.

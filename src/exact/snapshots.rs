@@ -35,6 +35,11 @@ impl Cpu {
         Cpu { number, memory: None }
     }
 
+    /// A fork that runs here.
+    pub(super) fn fork(&mut self, snapshot: &Machine) -> Result<Machine, Stop> {
+        snapshot.fork(self.memory.take().map_or_else(Memory::new, Ok)?, self.number)
+    }
+
     /// Kills a machine whose run is over.
     pub(super) fn recycle(&mut self, machine: Machine) {
         self.memory = machine.kill();
@@ -56,6 +61,12 @@ enum Entry {
     Booting,
     Ready(Arc<Snapshot>),
     TooLarge,
+}
+
+impl Entry {
+    fn size(&self) -> u64 {
+        if let Entry::Ready(snapshot) = self { snapshot.size } else { 0 }
+    }
 }
 
 #[derive(Debug)]
@@ -97,8 +108,7 @@ impl Snapshots {
                 snapshot
             }
         };
-        let memory = cpu.memory.take().map_or_else(Memory::new, Ok)?;
-        match snapshot.machine.fork(memory, cpu.number) {
+        match cpu.fork(&snapshot.machine) {
             Ok(fork) => Ok((fork, snapshot.booted)),
             Err(_) => {
                 let is_it =
@@ -108,6 +118,11 @@ impl Snapshots {
                 boot()
             }
         }
+    }
+
+    /// The bytes that the limit leaves for snapshots inside runs, which save less than those of boots.
+    pub(super) fn room(&self) -> u64 {
+        self.limit.saturating_sub(self.entries().iter().map(|(_, entry)| entry.size()).sum())
     }
 
     /// Waits while another thread boots this key. After `None` the caller must boot it.
@@ -156,12 +171,11 @@ impl Drop for Claim<'_> {
 
 /// The least recently used entry, if there are too many of a workload or they take too much memory.
 fn surplus(entries: &[(Key, Entry)], workload: &str, limit: u64) -> Option<usize> {
-    let size = |entry: &Entry| if let Entry::Ready(snapshot) = entry { snapshot.size } else { 0 };
     let is_own =
         |(key, entry): &(Key, Entry)| key.workload == workload && !matches!(entry, Entry::Booting);
     if entries.iter().filter(|entry| is_own(entry)).count() > MOST_OF_WORKLOAD {
         return entries.iter().position(is_own);
     }
-    let is_full = entries.iter().map(|(_, entry)| size(entry)).sum::<u64>() > limit;
-    entries.iter().position(|(_, entry)| is_full && size(entry) > 0)
+    let is_full = entries.iter().map(|(_, entry)| entry.size()).sum::<u64>() > limit;
+    entries.iter().position(|(_, entry)| is_full && entry.size() > 0)
 }

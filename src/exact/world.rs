@@ -7,13 +7,16 @@ use super::host::Host;
 use super::inventory::Inventory;
 use super::kernel::Kernel;
 use super::machine::{Machine, Stop, Watch};
-use super::protocol::{Booted, Order, Pause, Report, Run, Task};
+use super::prefixes::{Prefix, Prefixes};
+use super::protocol::{Booted, Order, Report, Run, Task, Time};
+use super::schedule::Schedule;
 use super::snapshots::{Cpu, Key, Snapshots};
-use crate::process::cluster::Question;
+use crate::process::cluster::{Change, Question};
 use chaos::plan::{Boot, ClusterSpec, Plan, TargetPlan};
 use chaos::world::{Batch, World, WorldKind};
 use chaos_node::Nanos;
 use chaos_property::{Execution, Repeat, given_up};
+use serde_json::value::to_raw_value;
 use std::collections::BTreeSet;
 use std::env;
 use std::io;
@@ -26,6 +29,7 @@ use std::time::{Duration, Instant};
 pub struct Exact {
     kernel: Kernel,
     snapshots: Snapshots,
+    prefixes: Prefixes,
     /// How many machines run at a time, each on a processor of its own.
     jobs: usize,
     /// The processors that no machine uses.
@@ -44,6 +48,13 @@ struct Started {
     machine: Machine,
     booted: Booted,
     spec: ClusterSpec,
+}
+
+/// An execution that left its plan at some time.
+pub struct Branched {
+    pub execution: Execution,
+    /// The plan's time of the snapshot from which it resumed, or 0.
+    pub resumed: Nanos,
 }
 
 impl Exact {
@@ -67,7 +78,18 @@ impl Exact {
             visible.add_directory(&directory);
         }
         let (snapshots, breakdown) = (Snapshots::new(host.snapshots), OnceLock::new());
-        Exact { kernel, snapshots, jobs, free, run_timeout, inventory, visible, breakdown }
+        let prefixes = Prefixes::default();
+        Exact {
+            kernel,
+            snapshots,
+            prefixes,
+            jobs,
+            free,
+            run_timeout,
+            inventory,
+            visible,
+            breakdown,
+        }
     }
 
     /// Starts a machine without a plan.
@@ -102,7 +124,7 @@ impl Exact {
     /// # Errors
     /// Why there is no answer.
     pub fn ask(&self, plan: &Plan, at: Nanos, question: &Question) -> Result<Vec<u8>, String> {
-        let pause = Pause(at);
+        let ((head, mut schedule), pause) = (Schedule::of(plan, None), Time(at));
         let printed = self.on_cpu(&|| false, |cpu, watch| {
             let Started { mut machine, booted, spec } = self.cluster(plan, false, cpu, watch)?;
             let mut report = Report::Booted(booted);
@@ -114,8 +136,9 @@ impl Exact {
             loop {
                 report = match report {
                     Report::Booted(_) => {
-                        machine.exchange(&Run { plan: plan.clone(), pause }, watch)?
+                        machine.exchange(&Run { head: head.clone(), pause }, watch)?
                     }
+                    Report::Checkpoint => machine.exchange(&schedule.next(), watch)?,
                     Report::Paused => machine.exchange(question, watch)?,
                     Report::Printed(printed) => return Ok(printed),
                     Report::Executed(execution) => {
@@ -128,31 +151,97 @@ impl Exact {
         printed.map(Option::unwrap_or_default)
     }
 
-    /// Executes a plan. None if it was cancelled. A second execution also returns the host files that it opened.
-    fn run(
+    /// Executes a plan, with a change at a time of the plan. None if it was cancelled.
+    pub fn branch(
         &self,
         plan: &Plan,
-        is_second: bool,
+        at: Nanos,
+        change: Change,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Option<Branched> {
+        self.first(plan, Some((at, change)), cancelled)
+    }
+
+    /// The first execution of a plan, which resumes from a snapshot inside an earlier run if it can. None if it was
+    /// cancelled.
+    fn first(
+        &self,
+        plan: &Plan,
+        branch: Option<(Nanos, Change)>,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Option<Branched> {
+        let ended = self.on_cpu(cancelled, |cpu, watch| {
+            let (head, mut schedule) = Schedule::of(plan, branch);
+            let run = Run { head, pause: Time::NEVER };
+            // These two also decide whether another cluster boots instead.
+            let spec = Box::new(ClusterSpec::shared(plan, &Boot::of(plan)));
+            let start = serde_json::to_vec(&(self.order(Task::Boot(spec, Time::NEVER)), &run));
+            let mut prefix = Prefix::default().then(&start.map_err(io::Error::from)?);
+            let (mut prefixes, mut inputs) = (Vec::new(), Vec::new());
+            while !schedule.is_exhausted() {
+                let time = schedule.time();
+                let input = to_raw_value(&schedule.next()).map_err(io::Error::from)?;
+                prefixes.push(prefix);
+                prefix = prefix.then(input.get().as_bytes());
+                inputs.push((time, input));
+            }
+            let shared = self.prefixes.begin(&prefixes);
+            let (mut machine, mut index, mut trail, mut report);
+            if let Some(resumed) = self.prefixes.resume(&prefixes, cpu) {
+                (machine, index) = resumed;
+                (trail, report) = (self.prefixes.trail(shared), Ok(Report::Checkpoint));
+            } else {
+                (machine, index) = (self.cluster(plan, false, cpu, watch)?.machine, 0);
+                (trail, report) = (self.prefixes.trail(shared), machine.exchange(&run, watch));
+            }
+            let resumed = inputs.get(index).map_or(Nanos::ZERO, |(time, _)| *time);
+            while let Ok(Report::Checkpoint) = report {
+                trail.pass(index, &machine, self.snapshots.room(), cpu);
+                report = match inputs.get(index) {
+                    Some((_, input)) => machine.exchange(input, watch),
+                    None => machine.exchange(&schedule.next(), watch),
+                };
+                index += 1;
+            }
+            cpu.recycle(machine);
+            Ok((executed(report?)?, resumed))
+        });
+        let (execution, resumed) = self.explained(plan, ended)?;
+        Some(Branched { execution, resumed })
+    }
+
+    /// Executes a plan from its start, on a boot of its own. Also returns the host files that it opened.
+    fn second(
+        &self,
+        plan: &Plan,
         cancelled: &dyn Fn() -> bool,
     ) -> Option<(Execution, BTreeSet<PathBuf>)> {
-        let run = Run { plan: plan.clone(), pause: Pause::NEVER };
         let ended = self.on_cpu(cancelled, |cpu, watch| {
-            let mut machine = self.cluster(plan, is_second, cpu, watch)?.machine;
-            let ended = machine.exchange(&run, watch).and_then(|report| match report {
-                Report::Executed(execution) if is_second => {
-                    Ok((*execution, machine.exchange(&(), watch)?))
-                }
-                Report::Executed(execution) => Ok((*execution, BTreeSet::new())),
-                _ => Err(out_of_turn()),
-            });
+            let (head, mut schedule) = Schedule::of(plan, None);
+            let mut machine = self.cluster(plan, true, cpu, watch)?.machine;
+            let mut report = machine.exchange(&Run { head, pause: Time::NEVER }, watch);
+            while let Ok(Report::Checkpoint) = report {
+                report = machine.exchange(&schedule.next(), watch);
+            }
+            let ended =
+                report.and_then(executed).and_then(|it| Ok((it, machine.exchange(&(), watch)?)));
             cpu.recycle(machine);
             ended
         });
-        let (mut execution, opened) = ended.unwrap_or_else(|trouble| {
-            Some((Execution { trouble: Some(trouble), ..Execution::default() }, BTreeSet::new()))
+        self.explained(plan, ended)
+    }
+
+    /// A run without a result is an execution that says why.
+    fn explained<T: Default>(
+        &self,
+        plan: &Plan,
+        ended: Result<Option<(Execution, T)>, String>,
+    ) -> Option<(Execution, T)> {
+        let (mut execution, more) = ended.unwrap_or_else(|trouble| {
+            Some((Execution { trouble: Some(trouble), ..Execution::default() }, T::default()))
         })?;
         self.name_hidden_path(&plan.target, &mut execution);
-        Some((execution, opened))
+        Some((execution, more))
     }
 
     /// A machine that waits for this plan. If the plan's boot does not serve, the run's own seed boots another
@@ -167,7 +256,7 @@ impl Exact {
         let mut boot = Boot::of(plan);
         loop {
             let spec = ClusterSpec::shared(plan, &boot);
-            let order = self.order(Task::Boot(Box::new(spec.clone()), Pause::NEVER));
+            let order = self.order(Task::Boot(Box::new(spec.clone()), Time::NEVER));
             let bytes = serde_json::to_vec(&order).map_err(io::Error::from)?;
             let (key, number) =
                 (Key { workload: plan.workload.clone(), order: bytes, is_second }, cpu.number);
@@ -176,6 +265,7 @@ impl Exact {
                 _ => Err(out_of_turn()),
             };
             let (machine, booted) = self.snapshots.machine(&key, cpu, watch, &start)?;
+            self.prefixes.trim(self.snapshots.room());
             if booted.serves || boot.seed == plan.seed {
                 return Ok(Started { machine, booted, spec });
             }
@@ -265,12 +355,16 @@ impl Exact {
     fn work(&self, first: (usize, Plan), batch: &dyn Batch) {
         let mut job = Some(first);
         while let Some((number, plan)) = job {
-            if let Some((execution, _)) = self.run(&plan, false, &|| batch.is_cancelled(number)) {
-                batch.ended(number, plan, execution);
+            if let Some(first) = self.first(&plan, None, &|| batch.is_cancelled(number)) {
+                batch.ended(number, plan, first.execution);
             }
             job = if self.breakdown.get().is_some() { None } else { batch.next() };
         }
     }
+}
+
+fn executed(report: Report) -> Result<Execution, Stop> {
+    if let Report::Executed(execution) = report { Ok(*execution) } else { Err(out_of_turn()) }
 }
 
 fn out_of_turn() -> Stop {
@@ -322,7 +416,7 @@ impl World for Exact {
         if execution.phases.ready.is_none() || is_replaced() {
             return execution;
         }
-        let Some((again, opened)) = self.run(plan, true, stop) else { return execution };
+        let Some((again, opened)) = self.second(plan, stop) else { return execution };
         self.inventory.keep_build();
         let exact = self.inventory.record(Repeat::of(&execution, &again), &opened);
         Execution { exact: Some(exact), ..execution }

@@ -8,7 +8,7 @@
 use super::Nemesis;
 use crate::faults::kill::Kill;
 use crate::faults::{NodeSpec, Order, View};
-use crate::plan::Plan;
+use crate::plan::{Ending, Plan};
 use chaos_node::{Nanos, NodeId, Rng};
 use std::collections::VecDeque;
 
@@ -31,6 +31,11 @@ impl Drill {
         }
     }
 
+    pub(super) fn extend(&mut self, ending: &Ending) {
+        self.victims.extend(&ending.drill);
+        self.tour.extend(ending.tour.iter().cloned());
+    }
+
     /// The next node to die: if the plan does not name the leader, any other one.
     fn next(&mut self, leader: Option<NodeId>) -> Option<NodeId> {
         let rule = self.victims.pop_front()?;
@@ -48,6 +53,9 @@ impl Nemesis {
     /// The cluster serves again. Lets the next node die, or takes the next turn of the tour.
     /// No order means that the drill is over.
     pub fn drill(&mut self, now: Nanos, view: &View) -> Vec<Order> {
+        if self.is_cancelled {
+            return Vec::new();
+        }
         if let Some(majority) = self.drill.tour.pop_front() {
             return self.turn(majority, now);
         }

@@ -18,7 +18,7 @@ pub use script::{Script, Wish};
 
 use crate::faults::{Done, Fault, Limits, Order, Strike, Struck, View};
 use crate::plan::server::ServerPlan;
-use crate::plan::{Moment, Plan, PlannedFault};
+use crate::plan::{Moment, OPEN_ENDED, Part, Plan, PlannedFault};
 use chaos_node::{Nanos, NodeId, Observation, Rng};
 use chaos_property::FaultRecord;
 use drill::Drill;
@@ -40,6 +40,10 @@ pub struct Nemesis {
     reporters: BTreeMap<usize, NodeId>,
     /// The names of all events so far, if a fault may have to pick one.
     events: Option<Vec<String>>,
+    /// When the faults struck whose lengths a later part brings.
+    open_ended: BTreeMap<usize, Nanos>,
+    /// No fault begins any more.
+    is_cancelled: bool,
     records: BTreeMap<usize, FaultRecord>,
     done: Done,
     drill: Drill,
@@ -81,11 +85,38 @@ impl Nemesis {
             agenda,
             waiting: BTreeMap::new(),
             reporters: BTreeMap::new(),
-            events: plan.faults.iter().any(picks).then(Vec::new),
+            events: (plan.duration == OPEN_ENDED || plan.faults.iter().any(picks)).then(Vec::new),
+            open_ended: BTreeMap::new(),
+            is_cancelled: false,
             records: BTreeMap::new(),
             done: Done::default(),
             drill: Drill::new(plan),
         }
+    }
+
+    /// Adds the faults of a part of the plan.
+    pub fn extend(&mut self, part: &Part) {
+        for planned in &part.faults {
+            self.schedule(Step { at: planned.at, edge: Edge::Due, fault: self.faults.len() });
+            self.faults.push(planned.clone());
+        }
+        for &(fault, lasts) in &part.lengths {
+            self.faults[fault].lasts = lasts;
+            if let Some(struck) = self.open_ended.remove(&fault) {
+                self.schedule(Step { at: struck + lasts, edge: Edge::End, fault });
+            }
+        }
+        part.ending.iter().for_each(|ending| self.drill.extend(ending));
+    }
+
+    /// Drops the faults that have not begun, and the rest of the drill. Those under way end as planned.
+    pub fn cancel(&mut self) {
+        self.is_cancelled = true;
+    }
+
+    /// The faults that it knows so far, by the index of their records.
+    pub fn faults(&self) -> &[PlannedFault] {
+        &self.faults
     }
 
     /// The time of the next [`Nemesis::act`]. None if nothing is left to do.
@@ -98,6 +129,7 @@ impl Nemesis {
         let mut orders = Vec::new();
         while let Some(step) = self.agenda.pop_if(|step| step.at <= now) {
             match step.edge {
+                Edge::Due | Edge::Strike if self.is_cancelled => {}
                 Edge::Due => match self.awaited(step.fault) {
                     Some(event) => self.wait(step.fault, event, now),
                     None => self.strike(step.fault, now, view, &mut orders),
@@ -179,7 +211,10 @@ impl Nemesis {
     }
 
     fn strike(&mut self, fault: usize, now: Nanos, view: &View, orders: &mut Vec<Order>) {
-        self.schedule(Step { at: now + self.faults[fault].lasts, edge: Edge::End, fault });
+        match self.faults[fault].lasts {
+            OPEN_ENDED => _ = self.open_ended.insert(fault, now),
+            lasts => self.schedule(Step { at: now + lasts, edge: Edge::End, fault }),
+        }
         self.hit(fault, now, view, orders);
     }
 

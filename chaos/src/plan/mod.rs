@@ -7,6 +7,7 @@
 mod boot;
 mod cluster;
 mod logged_crashes;
+mod part;
 pub mod script;
 pub mod server;
 
@@ -22,6 +23,7 @@ pub use crate::properties::Property;
 pub use boot::{Boot, Disks};
 pub use cluster::ClusterSpec;
 pub use logged_crashes::LoggedCrashes;
+pub use part::{Ending, OPEN_ENDED, Part, Parts};
 
 /// The version of the plan's format.
 pub const PLAN_VERSION: u32 = 1;

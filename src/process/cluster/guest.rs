@@ -1,6 +1,7 @@
 //! The cluster in the guest of an exact run: it boots before its plan is known, messages take time, and it can pause
 //! so that somebody looks at a node.
 
+use super::checkpoints::{Alarm, Source};
 use super::probe::Served;
 use super::state::Cluster;
 use super::{boot, run};
@@ -19,8 +20,6 @@ use std::io::{self, Read};
 use std::os::fd::AsFd;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::thread::{Builder, sleep};
-use tokio::sync::oneshot;
 
 /// The cluster of an exact run.
 pub struct Guest {
@@ -70,43 +69,56 @@ impl Guest {
     /// # Errors
     /// If it cannot wait for the pause.
     pub async fn boot(&mut self, pause: Nanos) -> io::Result<Option<bool>> {
-        let pause = alarm(pause.saturating_sub(self.now()))?;
+        let pause = self.alarm(pause)?;
         if self.served.is_ok() {
             self.served = tokio::select! {
                 biased;
-                _ = pause => return Ok(None),
+                _ = pause.rung() => return Ok(None),
                 served = boot::boot(&mut self.cluster) => served,
             };
         }
         Ok(Some(matches!(self.served, Ok(Some(_)))))
     }
 
-    /// Runs a plan on the booted cluster, with other delays of messages.
+    /// Runs the head of a plan and what follows from the source, with other delays of messages.
     ///
     /// # Errors
     /// If it cannot wait for the pause.
     pub async fn run(
         mut self,
         plan: &Plan,
+        source: &mut Source<'_>,
         delays: LinkParams,
         pause: Nanos,
     ) -> io::Result<Outcome> {
-        let (pause, mut driver) = (alarm(pause.saturating_sub(self.now()))?, None);
-        let work = async {
+        let (pause, mut driver) = (self.alarm(pause)?, None);
+        let mut work = Box::pin(async {
             let Some(booted) = self.served.clone()? else { return Ok(()) };
             let Some(served) = adopt(&mut self.cluster, booted, plan, delays).await? else {
                 return Ok(());
             };
-            run::run(&mut self.cluster, plan, served, &mut driver).await
-        };
+            run::run(&mut self.cluster, plan, served, Some(source), &mut driver).await
+        });
         let ended = tokio::select! {
             biased;
-            _ = pause => None,
-            ended = work => Some(ended),
+            _ = pause.rung() => None,
+            ended = &mut work => Some(ended),
         };
-        let Some(ended) = ended else { return Ok(Outcome::Paused(Box::new(self))) };
+        let Some(ended) = ended else {
+            // The clients stay connected.
+            std::mem::forget(work);
+            return Ok(Outcome::Paused(Box::new(self)));
+        };
+        drop(work);
         ended.unwrap_or_else(|reason| self.cluster.inconclusive(reason));
-        Ok(Outcome::Executed(Box::new(run::finish(self.cluster, plan, driver))))
+        Ok(Outcome::Executed(Box::new(run::finish(self.cluster, driver))))
+    }
+
+    /// Rings at this time of the run.
+    fn alarm(&self, at: Nanos) -> io::Result<Alarm> {
+        let alarm = Alarm::new()?;
+        alarm.set(self.cluster.site.arena.epoch() + at)?;
+        Ok(alarm)
     }
 
     /// What the command of a question prints. The tester stands still meanwhile, and computing takes no time.
@@ -130,9 +142,6 @@ async fn adopt(
     let site = Rc::get_mut(&mut cluster.site).expect("the boot has no clients left");
     site.spec = ClusterSpec { disks: site.spec.disks, ..ClusterSpec::of(plan) };
     site.arena.with_links(|links, _| links.replace(site.spec.links().everywhere(delays)));
-    if let Some(noise) = plan.noise.last() {
-        site.arena.with_links(|links, _| links.reseed(noise.seed));
-    }
     let (sessions, probing) = (site.spec.sessions, cluster.launcher.probing());
     // The latencies of the boot say nothing about those with other delays.
     if probing.adapts_timeouts || probing.creates_keys {
@@ -140,19 +149,6 @@ async fn adopt(
     }
     boot::settle(cluster)?;
     Ok(Some(Served { sessions, ..booted }))
-}
-
-/// Is ready after this time.
-///
-/// A thread waits for it, in every run. A timer among those of the tester would change when the tester wakes up, and
-/// so the run that is looked at.
-fn alarm(after: Nanos) -> io::Result<oneshot::Receiver<()>> {
-    let (sender, receiver) = oneshot::channel();
-    Builder::new().name("chaos-pause".to_owned()).spawn(move || {
-        sleep(after.into());
-        let _ = sender.send(());
-    })?;
-    Ok(receiver)
 }
 
 /// Its environment has the node's address, and the variables of the node's program.

@@ -8,7 +8,7 @@ use crate::process::sockets::abort_on_exit;
 use chaos::faults::clock::Skew;
 use chaos::faults::{Fault, Order, Outage, Trouble, outage};
 use chaos::network::Endpoint;
-use chaos::plan::Plan;
+use chaos::plan::PlannedFault;
 use chaos::world::Storage;
 use chaos::world::troubles::with_effects;
 use chaos_node::{Nanos, NodeId};
@@ -21,7 +21,7 @@ const SHORTEST_TURN: Nanos = Nanos::from_millis(2);
 /// `decided` is when the driver gave the order.
 pub(super) fn inject(
     cluster: &mut Cluster,
-    plan: &Plan,
+    faults: &[PlannedFault],
     order: Order,
     decided: Nanos,
 ) -> Result<(), String> {
@@ -30,7 +30,7 @@ pub(super) fn inject(
         Order::Kill(node) => kill(cluster, node, decided),
         Order::CutPower { fault, node } => {
             // The fault's own seed stays when other faults are shrunk away.
-            let cut = cut_power(cluster, node, fault, plan.faults[fault].draw);
+            let cut = cut_power(cluster, node, fault, faults[fault].draw);
             cut.map_err(|error| format!("cannot cut the power of {node}: {error}"))?;
             kill(cluster, node, decided);
         }
@@ -125,7 +125,7 @@ fn lift(cluster: &mut Cluster, lifted: usize) {
 /// Completes the driver's records with what the faults really did.
 pub(super) fn effects(
     cluster: &mut Cluster,
-    plan: &Plan,
+    faults: &[PlannedFault],
     mut records: Vec<FaultRecord>,
 ) -> Vec<FaultRecord> {
     let (mut harm, clocks) = (std::mem::take(&mut cluster.harm), &cluster.clocks);
@@ -149,15 +149,15 @@ pub(super) fn effects(
         cluster.site.arena.with_links(|links, _| with_effects(records, links, "frames", &harm));
     if cluster.launcher.software().habits().storage == Storage::Kernel {
         let kills = records.iter_mut().filter(|it| outage(it) == Some(Outage::Killed));
-        kills.for_each(|record| what_survived(cluster, plan, record));
+        kills.for_each(|record| what_survived(cluster, faults, record));
     }
     records
 }
 
 /// Says what a kill did to the node's files.
-fn what_survived(cluster: &mut Cluster, plan: &Plan, record: &mut FaultRecord) {
+fn what_survived(cluster: &mut Cluster, faults: &[PlannedFault], record: &mut FaultRecord) {
     let Some(effect) = &mut record.effect else { return };
-    match plan.faults.get(record.index).map(|planned| &planned.fault) {
+    match faults.get(record.index).map(|planned| &planned.fault) {
         Some(Fault::Wipe(_)) => effect.push_str("; all files are lost"),
         Some(Fault::PowerCut(_)) => {
             let (site, victims) = (cluster.site.clone(), record.victims.clone());

@@ -12,9 +12,10 @@
 //! | `run`, `boot` | executes the driver's commands; starts nodes and probes them |
 //! | `inject`, `probe` | executes the orders of faults; waits until the cluster serves |
 //! | `state`, `transport` | the cluster and its events; the connections of one client |
-//! | `node`, `clocks`, `timers`, `messages`, `disk` | parts of that state |
+//! | `node`, `clocks`, `timers`, `checkpoints`, `messages`, `disk` | parts of that state |
 
 mod boot;
+mod checkpoints;
 mod clocks;
 mod disk;
 mod guest;
@@ -27,6 +28,7 @@ mod state;
 mod timers;
 mod transport;
 
+pub use checkpoints::Change;
 pub use guest::{Guest, Outcome, Question};
 
 use crate::process::Arenas;
@@ -57,7 +59,7 @@ pub async fn execute(
     let work = async {
         prepared?;
         match boot::boot(&mut cluster).await? {
-            Some(served) => run::run(&mut cluster, plan, served, &mut driver).await,
+            Some(served) => run::run(&mut cluster, plan, served, None, &mut driver).await,
             None => Ok(()),
         }
     };
@@ -67,5 +69,5 @@ pub async fn execute(
         ended = work => ended,
     };
     ended.unwrap_or_else(|reason| cluster.inconclusive(reason));
-    run::finish(cluster, plan, driver)
+    run::finish(cluster, driver)
 }

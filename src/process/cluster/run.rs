@@ -1,5 +1,6 @@
 //! Runs a plan on a booted cluster: passes events to the driver, and executes its commands.
 
+use super::checkpoints::{self, Change, Source};
 use super::disk::affects_syncs;
 use super::inject::{effects, inject};
 use super::probe::{Prober, Served};
@@ -7,26 +8,36 @@ use super::state::{Cluster, News, Timer};
 use super::transport::Transport;
 use chaos::client::Attempt;
 use chaos::driver::{Alarm, Booted, Command, Driver, Event};
-use chaos::plan::Plan;
+use chaos::plan::{Plan, PlannedFault};
+use chaos_node::Nanos;
 use chaos_property::{Execution, Phases};
 use std::collections::BTreeMap;
+use std::io;
 use tokio::task::JoinSet;
 
 struct Run<'a, 'p> {
     cluster: &'a mut Cluster,
-    plan: &'p Plan,
     driver: &'a mut Driver<'p>,
+    checkpoints: Option<Checkpoints<'a>>,
     /// By the number of the client, unless a task has it.
     transports: BTreeMap<usize, Transport>,
     /// Each returns a client's transport, with the result of an attempt or after the restart of its program.
     tasks: JoinSet<(usize, Transport, Option<Attempt>)>,
 }
 
-/// The driver is left in `driver`, so that a run can be [finished](finish) however it ends.
+/// Where the rest of a plan comes from.
+struct Checkpoints<'a> {
+    source: &'a mut Source<'a>,
+    alarm: checkpoints::Alarm,
+}
+
+/// With a source, the plan is only a head. The driver is left in `driver`, so that a run can be [finished](finish)
+/// however it ends.
 pub(super) async fn run<'p>(
     cluster: &mut Cluster,
     plan: &'p Plan,
     served: Served,
+    source: Option<&mut Source<'_>>,
     driver: &mut Option<Driver<'p>>,
 ) -> Result<(), String> {
     let reads = served.read_time * plan.last_reads().len() as u64;
@@ -36,11 +47,7 @@ pub(super) async fn run<'p>(
             "even without faults, reading all keys takes longer than `recovery` ({recovery}): try `recovery: {enough}s`"
         ));
     }
-    if let Some(fault) =
-        plan.faults.iter().position(|it| it.fault.trouble().is_some_and(affects_syncs))
-    {
-        cluster.nodes.iter().for_each(|node| node.disk.expect(fault));
-    }
+    announce(cluster, &plan.faults, 0);
     let transports = connect(cluster, plan, served).await?;
     let launcher = cluster.launcher.clone();
     let habits = launcher.software().habits();
@@ -51,9 +58,28 @@ pub(super) async fn run<'p>(
         can: &|f| launcher.software().can(f),
         deduplicates: habits.deduplicates,
     };
-    cluster.site.arena.with_links(|links, _| links.name_faults(plan.draws()));
     let driver = driver.insert(Driver::new(plan, &booted));
-    Run { cluster, plan, driver, transports, tasks: JoinSet::new() }.drive().await
+    let checkpoints = match source {
+        Some(source) => {
+            Some(Checkpoints { source, alarm: checkpoints::Alarm::new().map_err(no_checkpoint)? })
+        }
+        None => None,
+    };
+    Run { cluster, driver, checkpoints, transports, tasks: JoinSet::new() }.drive().await
+}
+
+/// Prepares links and disks for the faults from the index `new` on.
+fn announce(cluster: &Cluster, faults: &[PlannedFault], new: usize) {
+    let first = faults.iter().position(|it| it.fault.trouble().is_some_and(affects_syncs));
+    if let Some(fault) = first.filter(|first| *first >= new) {
+        cluster.nodes.iter().for_each(|node| node.disk.expect(fault));
+    }
+    cluster.site.arena.with_links(|links, _| links.name_faults(faults.iter().map(|it| it.draw)));
+}
+
+#[allow(clippy::needless_pass_by_value, reason = "for `map_err`")]
+fn no_checkpoint(error: io::Error) -> String {
+    format!("cannot read the next part of the plan: {error}")
 }
 
 /// The transports of the plan's clients and of the reader. A client program may take long to start, so each has
@@ -84,7 +110,11 @@ impl Run<'_, '_> {
     async fn drive(mut self) -> Result<(), String> {
         self.pass_news()?;
         self.cluster.forget_lag();
-        self.driver.start(self.cluster.now());
+        let ready = self.cluster.now();
+        self.driver.start(ready);
+        if !self.checkpoint(ready)? {
+            return Ok(());
+        }
         loop {
             self.pass_news()?;
             self.pass(Event::Poll(self.cluster.sent()))?;
@@ -95,6 +125,12 @@ impl Run<'_, '_> {
             }
             tokio::select! {
                 biased;
+                Some(rung) = async { Some(self.checkpoints.as_ref()?.alarm.rung().await) } => {
+                    rung.map_err(no_checkpoint)?;
+                    if !self.checkpoint(ready)? {
+                        return Ok(());
+                    }
+                }
                 Some(ended) = self.tasks.join_next() => {
                     let (client, mut transport, attempt) =
                         ended.map_err(|error| format!("a client of the tester failed: {error}"))?;
@@ -105,6 +141,29 @@ impl Run<'_, '_> {
                 stepped = self.cluster.step() => stepped?,
             }
         }
+    }
+
+    /// Takes the next input. False if it ends the run.
+    fn checkpoint(&mut self, ready: Nanos) -> Result<bool, String> {
+        let Some(Checkpoints { source, alarm }) = &mut self.checkpoints else { return Ok(true) };
+        let (change, next) = source().map_err(no_checkpoint)?;
+        let arena = &self.cluster.site.arena;
+        match change {
+            Change::Part(part) => {
+                let known = self.driver.faults().len();
+                self.driver.extend(self.cluster.now(), part);
+                if self.driver.faults().len() > known {
+                    announce(self.cluster, self.driver.faults(), known);
+                }
+            }
+            Change::Branch { seed, keep } => {
+                arena.with_links(|links, _| links.reseed(seed));
+                self.driver.keep(keep);
+            }
+            Change::End => return Ok(false),
+        }
+        alarm.set(arena.epoch() + ready + next).map_err(no_checkpoint)?;
+        Ok(true)
     }
 
     fn pass_news(&mut self) -> Result<(), String> {
@@ -165,7 +224,7 @@ impl Run<'_, '_> {
                     continue;
                 }
                 Command::Inject(order) => {
-                    inject(self.cluster, self.plan, order, now)?;
+                    inject(self.cluster, self.driver.faults(), order, now)?;
                     continue;
                 }
                 Command::Completed { note, .. } => {
@@ -187,13 +246,14 @@ impl Run<'_, '_> {
 }
 
 /// Kills the cluster and collects what happened.
-pub(super) fn finish(mut cluster: Cluster, plan: &Plan, driver: Option<Driver<'_>>) -> Execution {
+pub(super) fn finish(mut cluster: Cluster, driver: Option<Driver<'_>>) -> Execution {
     let end = cluster.now();
     let unserved =
         Execution { phases: Phases { end, ..Phases::default() }, ..Execution::default() };
+    let planned = driver.as_ref().map_or(Vec::new(), |driver| driver.faults().to_vec());
     let driven = driver.map_or(unserved, |driver| driver.finish(end));
     let nodes = cluster.end_nodes();
-    let faults = effects(&mut cluster, plan, driven.faults);
+    let faults = effects(&mut cluster, &planned, driven.faults);
     // The observations of different nodes came through different pipes.
     cluster.trace.sort_by_key(|traced| (traced.time, traced.node));
     let execution = Execution {
