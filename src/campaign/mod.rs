@@ -2,7 +2,7 @@
 //!
 //! [`Campaign::run`] is the whole story. A [`World`] executes the plans in the campaign's [`Order`],
 //! several at once. Each execution is checked, saved if it is worth it (`runs`), and reported as an
-//! [event](CampaignEvent). At the end the first failure of each kind is [shrunk](shrink).
+//! [event](crate::record::CampaignEvent). At the end the first failure of each kind is shrunk (`shrinking`).
 //!
 //! [`CampaignOptions`] describe a campaign once: the command line fills them in, the campaign follows
 //! them, and `campaign.json` keeps them with the text of the workloads ([`SavedOptions`]), so that
@@ -25,6 +25,7 @@ mod replay_command;
 mod results;
 mod runs;
 pub mod shipped;
+mod shrinking;
 pub mod workloads;
 mod world;
 
@@ -37,25 +38,20 @@ pub use replay_command::{ReplayCommand, quoted};
 pub use results::Finished;
 pub use world::WorldNeeds;
 
-use crate::record::{
-    CampaignEvent, CampaignStart, RunRecord, SavedFailure, ShrunkRun, Sink, WorkloadStart,
-};
-use crate::report::folder::{SHRUNK, link_shrunk, read_failure};
+use crate::record::{CampaignStart, SavedFailure, Sink, WorkloadStart};
+use crate::report::folder::read_failure;
 use crate::report::{
     GitHub, IndexPage, Journal, Json, JunitFile, RunsFile, Terminal, begun, is_running,
 };
 use anyhow::{Context, anyhow};
-use chaos::check::{check, foremost};
-use chaos::plan::{Plan, Size, TargetPlan};
-use chaos::shrink::{self, Deadline, Interrupt, Shrunk};
+use chaos::plan::{Plan, TargetPlan};
+use chaos::shrink::Interrupt;
 use chaos::targets::Targets;
 use chaos::workload::{Sampling, Workload, draw};
-use chaos::world::{World, WorldKind};
-use chaos_checker::Budget;
-use chaos_property::{Exactness, Repeat};
+use chaos::world::World;
 use engine::{Engine, EngineOptions, Follower, Problems};
 use folders::RunFolders;
-use options::{FormatOption, ReportOptions, WorldOptions};
+use options::{FormatOption, ReportOptions};
 use regressions::RegressionSink;
 use results::Results;
 use runs::Runs;
@@ -367,99 +363,6 @@ impl Campaign {
             Source::Plan(plan) => Plan::clone(plan),
         }
     }
-
-    /// Shrinks the first failure of each kind.
-    fn shrink_failures(
-        &self,
-        world: &dyn World,
-        targets: &Targets,
-        interrupt: &Interrupt,
-        results: &mut Results,
-    ) {
-        // On real processes a trial takes as long as the run.
-        let kinds = if world.kind().is_quick() { 8 } else { 3 };
-        for run in results.first_of_each_kind().into_iter().take(kinds) {
-            let (workload, seed) = (run.workload.clone(), run.seed);
-            let mut emit = |size| {
-                let workload = workload.clone();
-                results.emit(&CampaignEvent::Shrinking { workload, seed, size });
-            };
-            emit(None);
-            let deadline = Deadline::for_shrinking(world, interrupt);
-            let mut progress = |plan: &Plan| emit(Some(Size::of(plan)));
-            let (shrunk, unsaved) =
-                self.shrink(run, world, targets, (&deadline, interrupt), &mut progress);
-            results.shrunk(shrunk, unsaved);
-            if interrupt.is_set() {
-                return results.interrupted();
-            }
-        }
-    }
-
-    fn shrink(
-        &self,
-        run: RunRecord,
-        world: &dyn World,
-        targets: &Targets,
-        (deadline, interrupt): (&Deadline, &Interrupt),
-        progress: &mut dyn FnMut(&Plan),
-    ) -> (ShrunkRun, Option<io::Error>) {
-        let plan = self.plan(self.start.turn(&run.workload, run.seed));
-        let kind = run.kind.clone().unwrap_or_default();
-        if !world.kind().is_deterministic()
-            && let Some(again) = races::again(&plan, &kind, targets, interrupt, progress)
-        {
-            let replays = Some(shrink::measure(&plan, &kind, world, targets, deadline));
-            let found = Shrunk { replays, ..again.shrunk };
-            return self.smaller(run, &plan, found, (&*again.world, &again.options));
-        }
-        let found = shrink::shrink(&plan, &kind, world, targets, deadline, progress);
-        self.smaller(run, &plan, found, (world, &self.options.world))
-    }
-
-    /// Saves the smaller case of a run, which was found in this world.
-    fn smaller(
-        &self,
-        run: RunRecord,
-        plan: &Plan,
-        found: Shrunk,
-        (world, options): (&dyn World, &WorldOptions),
-    ) -> (ShrunkRun, Option<io::Error>) {
-        let RunRecord { workload, seed, kind, folder, replay, .. } = run;
-        let size = Size::of(&found.plan);
-        let (summary, unshrunk) = (String::new(), found.plan == world.complete(plan.clone()));
-        let shrunk = ShrunkRun {
-            workload,
-            seed,
-            kind: kind.unwrap_or_default(),
-            summary,
-            unshrunk,
-            unfinished: !found.minimal && !size.is_readable() && found.execution.is_some(),
-            size,
-            replays: found.replays,
-            simulated: world.kind() == WorldKind::Sim
-                && self.options.world.kind() != WorldKind::Sim,
-            exact: None,
-            folder: None,
-            replay,
-        };
-        let Some(execution) = found.execution else { return (shrunk, None) };
-        let outcomes = check(&found.plan, &execution, &Budget::default());
-        let summary = foremost(&outcomes).map(|violation| violation.summary.clone());
-        let shrunk = ShrunkRun { summary: summary.unwrap_or_default(), ..shrunk };
-        let execution = world.record(&found.plan, execution);
-        let shrunk = ShrunkRun { exact: execution.exact.as_ref().map(is_alike), ..shrunk };
-        let small = folder.as_ref().map(|folder| folder.join(SHRUNK));
-        let (saved, unsaved) = self.save(&found.plan, &execution, outcomes, small, options);
-        match (folder, saved.folder) {
-            (Some(folder), Some(small)) => {
-                let linked = link_shrunk(&self.start.out.join(folder), &shrunk);
-                let shrunk = ShrunkRun { folder: Some(small), replay: saved.replay, ..shrunk };
-                (shrunk, linked.err().map(io::Error::from))
-            }
-            _ => (shrunk, unsaved),
-        }
-    }
 }
 
 impl Source {
@@ -551,10 +454,6 @@ impl CampaignStart {
             done,
         }
     }
-}
-
-fn is_alike(exact: &Exactness) -> bool {
-    exact.repeat == Repeat::Alike
 }
 
 /// A campaign has the name of its only workload, or of the folder of all workloads.
