@@ -242,9 +242,15 @@ pub(super) struct ShrinkArgs {
     /// Seed, for a workload file
     #[arg(long)]
     pub(super) seed: Option<u64>,
-    /// Time limit
-    #[arg(long, default_value = "30s", value_name = "TIME")]
-    pub(super) time: chaos_node::Nanos,
+    /// Time limit [default: 30s; a large exact run gets 110s to 15m, by the cost of a trial]
+    #[arg(long, value_name = "TIME")]
+    pub(super) time: Option<chaos_node::Nanos>,
+    /// Stop once the case has at most 10 operations and 3 faults
+    #[arg(long)]
+    pub(super) until_readable: bool,
+    /// Accept only runs in which a node logs this text, so that the case keeps its bug
+    #[arg(long, value_name = "TEXT")]
+    pub(super) log: Option<String>,
     /// Number of runs at once [default: adapts to the machine]
     #[arg(short, long, value_name = "N", value_parser = positive::<NonZeroUsize>)]
     pub(super) jobs: Option<NonZeroUsize>,

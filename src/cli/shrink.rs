@@ -10,13 +10,14 @@ use crate::campaign::{
 use crate::record::Replays;
 use crate::report::folder;
 use anyhow::anyhow;
-use chaos::check::{ViolationKind, check, foremost};
+use chaos::check::{check, foremost};
 use chaos::plan::{Plan, Size};
-use chaos::shrink::{self, Deadline, Trials};
+use chaos::shrink::{self, Deadline, Goal, Trials};
 use chaos::story::Run;
 use chaos::targets::Targets;
-use chaos::world::World;
+use chaos::world::{World, WorldKind};
 use chaos_checker::Budget;
+use chaos_node::Nanos;
 use chaos_property::Execution;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -24,6 +25,9 @@ use std::time::{Duration, Instant};
 
 /// The shortest time between two lines of progress.
 const PACE: Duration = Duration::from_millis(500);
+
+/// The default time limit, except for exact runs.
+const TIME: Duration = Duration::from_secs(30);
 
 /// How often a plan is executed to see a violation on real processes.
 const ATTEMPTS: usize = 10;
@@ -42,27 +46,39 @@ pub(super) fn shrink(args: &ShrinkArgs, targets: &Targets) -> Result<ExitCode, F
     let name = format!("shrunk-{}", plan.workload);
     let (world, out) = needs.open(targets, || folders::create(&args.out, &name))?;
     let world = &*world;
-    let deadline = Deadline::after(args.time.into(), &interrupt_on_signals().unavailable()?);
-    let Some(kind) = violation(&plan, world, targets, &deadline) else {
+    let (began, deadline) = (Instant::now(), deadline(args, world)?);
+    let Some((goal, execution)) = violation(&plan, args.log.as_ref(), world, targets, &deadline)
+    else {
         // Nothing is left behind.
         let _ = std::fs::remove_dir(&out).and_then(|()| std::fs::remove_dir(&args.out));
         return nothing(args, world, &deadline);
     };
-    complain(&format!("{kind}\nfrom {}", Size::of(&plan)));
-    let found = shrink::shrink(&plan, &kind, world, targets, &deadline, &mut progress());
+    complain(&format!("{}\nfrom {}", goal.kind, Size::of(&plan)));
+    let (start, deadline) = ((&plan, Some(execution)), deadline.for_cost(began.elapsed()));
+    let found = shrink::shrink_to(start, &goal, world, targets, &deadline, &mut progress());
+    let took = Nanos::from_secs(began.elapsed().as_secs().max(1));
     let Some(execution) = found.execution else {
         return nothing(args, world, &deadline);
     };
     let replay = ReplayCommand::of_folder(&out, &args.world).to_string();
     let summary = save(&found.plan, execution, world, &out, &replay)?;
     let (size, trials) = (Size::of(&found.plan), found.trials);
-    let end = if found.minimal { "nothing more can be removed" } else { "the time is over" };
+    let end = match found.minimal {
+        true => "nothing more can be removed",
+        false if size.is_readable() && !deadline.is_over() => "that is small enough to read",
+        false => "the time is over",
+    };
     let end = world.breakdown().unwrap_or_else(|| end.to_owned());
     let end = match found.minimal {
         true => end,
         false => {
             let (folder, world) = (quoted(&out.to_string_lossy()), &args.world);
-            format!("{end}\n\ncontinue:\nchaos shrink {folder}{world} --time {}", args.time * 2)
+            let log = args
+                .log
+                .as_ref()
+                .map_or(String::new(), |it| format!(" {}", quoted(&format!("--log={it}"))));
+            let time = args.time.unwrap_or(took) * 2;
+            format!("{end}\n\ncontinue:\nchaos shrink {folder}{world}{log} --time {time}")
         }
     };
     let often = match found.replays {
@@ -75,6 +91,15 @@ pub(super) fn shrink(args: &ShrinkArgs, targets: &Targets) -> Result<ExitCode, F
     Ok(ExitCode::Violation)
 }
 
+fn deadline(args: &ShrinkArgs, world: &dyn World) -> Result<Deadline, Failure> {
+    let interrupt = interrupt_on_signals().unavailable()?;
+    let deadline = match args.time {
+        None if world.kind() == WorldKind::Exact => Deadline::for_shrinking(world, &interrupt),
+        time => Deadline::after(time.map_or(TIME, Duration::from), &interrupt),
+    };
+    Ok(if args.until_readable { deadline.or_readable() } else { deadline })
+}
+
 /// Ends where no violation came back. On real processes that proves nothing.
 fn nothing(args: &ShrinkArgs, world: &dyn World, deadline: &Deadline) -> Result<ExitCode, Failure> {
     if deadline.is_over() {
@@ -82,7 +107,9 @@ fn nothing(args: &ShrinkArgs, world: &dyn World, deadline: &Deadline) -> Result<
         say(&format!("{what}: stopped before a violation came back; try a longer --time\n"))?;
         return Ok(ExitCode::Unknown);
     }
-    let message = format!("{}: no violation, nothing to shrink", args.what.display());
+    let logged =
+        args.log.as_ref().map_or(String::new(), |it| format!(" with `{it}` in a node's log"));
+    let message = format!("{}: no violation{logged}, nothing to shrink", args.what.display());
     match world.kind().is_deterministic() {
         true => Err(anyhow!(message)).usage(),
         false => {
@@ -92,21 +119,24 @@ fn nothing(args: &ShrinkArgs, world: &dyn World, deadline: &Deadline) -> Result<
     }
 }
 
-/// The kind of violation that the plan shows first.
+/// The violation that the plan shows first, and an execution with it.
 fn violation(
     plan: &Plan,
+    log: Option<&String>,
     world: &dyn World,
     targets: &Targets,
     deadline: &Deadline,
-) -> Option<ViolationKind> {
+) -> Option<(Goal, Execution)> {
     let attempts = if world.kind().is_deterministic() { 1 } else { ATTEMPTS };
     let stop = || deadline.is_over();
     let judge = |plan: &Plan, execution: &Execution| {
         let outcomes = check(plan, execution, &Budget { expired: &stop, ..Budget::default() });
-        foremost(&outcomes).map(|violation| violation.kind())
+        let goal = Goal::new(foremost(&outcomes)?.kind(), log.cloned());
+        goal.is_logged(execution).then_some(goal)
     };
     let trials = Trials { world, targets, stop: &stop };
-    trials.first(attempts, &|_| plan.clone(), &judge).map(|found| found.what)
+    let found = trials.first(attempts, &|_| world.complete(plan.clone()), &judge)?;
+    Some((found.what, found.execution))
 }
 
 /// Prints the size of the smallest plan now and then.

@@ -59,10 +59,18 @@ impl Deadline {
     }
 
     /// The deadline of a search whose first run took this long.
-    pub(super) fn for_cost(&self, run: Duration) -> Deadline {
+    #[must_use]
+    pub fn for_cost(&self, run: Duration) -> Deadline {
         let (least, most) = EXACT_SHRINKING;
         let needed = run.saturating_mul(RUNS_OF_SHRINKING).clamp(least, most);
-        self.earlier(if self.follows_cost { most.saturating_sub(needed) } else { Duration::ZERO })
+        let by = if self.follows_cost { most.saturating_sub(needed) } else { Duration::ZERO };
+        Deadline { follows_cost: false, ..self.earlier(by) }
+    }
+
+    /// Also ends as soon as the case is small enough to read.
+    #[must_use]
+    pub fn or_readable(self) -> Deadline {
+        Deadline { enough: Some(Instant::now()), ..self }
     }
 
     /// Whether the time for a small case is over.

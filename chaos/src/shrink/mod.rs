@@ -8,6 +8,8 @@
 //! candidates and try each: fewer nodes, clients and keys, a shorter run, milder faults, shorter scripts,
 //! a simpler network.
 //!
+//! **Exact runs** cost seconds each, so a [`guided`] search does most of the work before these passes begin.
+//!
 //! **Chaos.** Removing one operation changes much of the run after it, and a rare race may not happen again
 //! although nothing that matters was removed. In the simulator all random draws depend on the time, not on
 //! how many came before, so that the rest changes little. And each candidate is tried with several seeds.
@@ -24,6 +26,7 @@ mod ddmin;
 #[allow(clippy::disallowed_methods, reason = "an edge: it limits the real time of a search")]
 mod deadline;
 mod faults;
+mod guided;
 mod operations;
 mod steps;
 mod time;
@@ -33,7 +36,7 @@ mod witness;
 
 use ddmin::ddmin;
 pub use deadline::{Deadline, Interrupt};
-pub use trials::{Replays, Shrunk, Trials, another_seed, measure, shrink};
+pub use trials::{Goal, Replays, Shrunk, Trials, another_seed, measure, shrink, shrink_to};
 
 use crate::plan::{Plan, Size};
 use chaos_node::{Nanos, Rng};
@@ -89,6 +92,9 @@ fn search(plan: &Plan, shrinker: Shrinker<'_>) -> Smallest {
     let (plan, seen) = (plan.clone(), shrinker.seen);
     let mut search = Search { plan, seen, shrinker, trials: 0, seeds: 1, pieces: 1, turn: 0 };
     for (seeds, pieces) in COARSE {
+        if !search.shrinker.is_quick && Size::of(&search.plan).is_readable() {
+            break;
+        }
         (search.seeds, search.pieces) = (seeds, pieces);
         search.remove();
     }
@@ -149,6 +155,7 @@ impl Search<'_> {
                 time::focus(self);
             } else {
                 time::end(self);
+                steps::submit_less(self);
                 operations::remove(self);
                 operations::unused_keys(self);
             }
@@ -226,6 +233,11 @@ impl Search<'_> {
 fn size(plan: &Plan) -> usize {
     let Size { operations, faults, steps, .. } = Size::of(plan);
     operations + faults + steps
+}
+
+/// Equal for plans whose executions are equal in a deterministic world.
+fn identity(plan: &Plan) -> String {
+    format!("{} {:?}", plan.fingerprint(), plan.boot)
 }
 
 /// A different seed, short enough to be read aloud.

@@ -46,16 +46,18 @@ pub(super) fn simplify(search: &mut Search<'_>) {
 
 /// Removes the final reads of all keys that no operation names, at once: there may be thousands.
 pub(super) fn unused_keys(search: &mut Search<'_>) {
-    search.fixpoint(&|plan| {
-        let operations = plan.clients.iter().flat_map(|client| &client.operations);
-        let mut named: BTreeSet<&Value> = plan.final_reads.first().into_iter().collect();
-        for PlannedOperation { op, .. } in operations {
-            named.insert(&op.key);
-            add_parts(&op.value, &mut named);
-        }
-        let final_reads = plan.final_reads.iter().filter(|key| named.contains(key)).cloned();
-        vec![Plan { final_reads: final_reads.collect(), ..plan.clone() }]
-    });
+    search.fixpoint(&|plan| vec![without_unused_keys(plan)]);
+}
+
+pub(super) fn without_unused_keys(plan: &Plan) -> Plan {
+    let operations = plan.clients.iter().flat_map(|client| &client.operations);
+    let mut named: BTreeSet<&Value> = plan.final_reads.first().into_iter().collect();
+    for PlannedOperation { op, .. } in operations {
+        named.insert(&op.key);
+        add_parts(&op.value, &mut named);
+    }
+    let final_reads = plan.final_reads.iter().filter(|key| named.contains(key)).cloned();
+    Plan { final_reads: final_reads.collect(), ..plan.clone() }
 }
 
 /// Arguments name keys, too: the steps of a transaction do.

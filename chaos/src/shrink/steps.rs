@@ -32,6 +32,15 @@ pub(super) fn end(search: &mut Search<'_>) {
 
 /// Halves waits and the numbers of submitted operations.
 pub(super) fn simplify(search: &mut Search<'_>) {
+    halve(search, less);
+}
+
+/// Halves only the numbers of submitted operations.
+pub(super) fn submit_less(search: &mut Search<'_>) {
+    halve(search, |act| less(act).filter(|act| matches!(act, Act::Submit { .. })));
+}
+
+fn halve(search: &mut Search<'_>, less: fn(&Act) -> Option<Act>) {
     search.fixpoint(&|plan| {
         let simpler = |(index, act): (usize, Option<Act>)| {
             let mut plan = plan.clone();

@@ -1,7 +1,8 @@
 //! Makes the run shorter.
 
 use super::Search;
-use crate::plan::Plan;
+use super::witness::Failed;
+use crate::plan::{Plan, Property};
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
 
@@ -9,6 +10,9 @@ use std::collections::BTreeSet;
 const SHORT: Nanos = Nanos::from_millis(1);
 /// Plans with more moments are not compacted, since each moment needs a trial.
 const MOST_MOMENTS: usize = 48;
+
+/// How much longer than in the failing run a trial waits at least for the final reads.
+const LEAST_RECOVERY: Nanos = Nanos::from_secs(6);
 
 /// About how long a simulated cluster needs to start and to recover, whatever the plan.
 const AROUND: Nanos = Nanos::from_millis(300);
@@ -59,6 +63,24 @@ fn since(plan: &Plan, from: Nanos) -> Plan {
     plan
 }
 
+/// The plan without a long wait for a cluster that does not recover, unless the violation needs that. It then checks
+/// no property with a time limit.
+pub(super) fn hurried(plan: &Plan, failed: &Failed, violated: Option<Property>) -> Plan {
+    let healed = failed.execution.phases.healed.unwrap_or_default();
+    let needed = failed.evidence.time.map_or(plan.recovery, |seen| seen.saturating_sub(healed));
+    let recovery = needed * 2 + LEAST_RECOVERY;
+    if violated.is_none_or(|it| it.definition().timed) || recovery >= plan.recovery {
+        return plan.clone();
+    }
+    let checks = plan.checks.iter().copied().filter(|it| !it.definition().timed).collect();
+    Plan { recovery, checks, ..plan.clone() }
+}
+
+/// Undoes [`hurried`].
+pub(super) fn unhurried(plan: &Plan, original: &Plan) -> Plan {
+    Plan { recovery: original.recovery, checks: original.checks.clone(), ..plan.clone() }
+}
+
 pub(super) fn shorten(search: &mut Search<'_>) {
     const SIXTEENTHS: [u64; 5] = [2, 4, 8, 12, 15];
     search.fixpoint(&|plan| {
@@ -102,7 +124,7 @@ pub(super) fn compact(search: &mut Search<'_>) {
 }
 
 /// When operations and faults begin.
-fn moments(plan: &Plan) -> BTreeSet<Nanos> {
+pub(super) fn moments(plan: &Plan) -> BTreeSet<Nanos> {
     let operations = plan.clients.iter().flat_map(|client| &client.operations);
     let operations = operations.map(|operation| operation.at);
     operations.chain(plan.faults.iter().map(|fault| fault.at)).collect()

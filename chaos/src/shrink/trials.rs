@@ -7,17 +7,20 @@
 //! it is tried as often once more.
 
 use super::Deadline;
-use super::{Failure, Oracle, Shrinker, reseeded, witness};
-use crate::check::{Verdict, Violation, ViolationKind, check};
+use super::witness::Failed;
+use super::{Failure, Oracle, Shrinker, guided, identity, reseeded, time, witness};
+use crate::check::{Verdict, ViolationKind, check};
+use crate::faults::disk::POSIX_ONLY;
 use crate::plan::{Boot, Plan, Property, Size};
 use crate::targets::Targets;
-use crate::world::{Batch, World};
+use crate::world::{Batch, World, WorldKind};
 use chaos_checker::Budget;
-use chaos_node::Nanos;
-use chaos_property::Execution;
+use chaos_node::Observation;
+use chaos_property::{Evidence, Execution};
 use serde::{Deserialize, Serialize};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 /// How often a plan is executed to measure how often it fails.
@@ -59,6 +62,28 @@ pub struct Shrunk {
     pub minimal: bool,
 }
 
+/// What a smaller plan must show.
+#[derive(Clone, Debug)]
+pub struct Goal {
+    pub kind: ViolationKind,
+    /// Text in the log of some node, which tells the bug from others of its kind.
+    pub log: Option<String>,
+    /// Whether it may follow a disk state that POSIX allows but ext4 never produces.
+    posix_only: bool,
+}
+
+impl Goal {
+    pub fn new(kind: ViolationKind, log: Option<String>) -> Goal {
+        Goal { kind, log, posix_only: true }
+    }
+
+    /// Whether a node has logged the text, if there is one.
+    pub fn is_logged(&self, execution: &Execution) -> bool {
+        let is_in_log = |text: &String| execution.nodes.iter().any(|it| it.stderr.contains(text));
+        self.log.as_ref().is_none_or(is_in_log)
+    }
+}
+
 /// Shrinks a plan that shows a violation of this kind.
 pub fn shrink(
     plan: &Plan,
@@ -68,16 +93,33 @@ pub fn shrink(
     deadline: &Deadline,
     progress: &mut dyn FnMut(&Plan),
 ) -> Shrunk {
+    shrink_to((plan, None), &Goal::new(kind.clone(), None), world, targets, deadline, progress)
+}
+
+/// Shrinks a plan that shows the goal. In a deterministic world, an execution of the plan saves the first trial.
+pub fn shrink_to(
+    (plan, known): (&Plan, Option<Execution>),
+    goal: &Goal,
+    world: &dyn World,
+    targets: &Targets,
+    deadline: &Deadline,
+    progress: &mut dyn FnMut(&Plan),
+) -> Shrunk {
     let (began, plan) = (Instant::now(), &world.complete(plan.clone()));
-    let (replays, failing) = replays(plan, kind, world, targets, deadline, ENOUGH);
-    let Some((execution, seen)) = failing else {
+    let (replays, failing) = match known.filter(|_| world.kind().is_deterministic()) {
+        Some(execution) => (Replays { failed: 1, of: 1 }, Some(execution)),
+        None => replays(plan, goal, world, targets, deadline, ENOUGH),
+    };
+    let Some(execution) = failing else {
         let (plan, replays) = (plan.clone(), Some(replays));
         return Shrunk { plan, execution: None, replays, trials: 0, minimal: false };
     };
     // One lost write shows as a stale or as an impossible value, by the operations around it. Slow worlds have
     // no time to keep that.
-    let is_loose = !world.kind().is_quick() && kind.property() == Some(Property::LINEARIZABLE);
-    let kind = if is_loose { &ViolationKind::any(Property::LINEARIZABLE) } else { kind };
+    let mut goal = goal.clone();
+    if !world.kind().is_quick() && goal.kind.property() == Some(Property::LINEARIZABLE) {
+        goal.kind = ViolationKind::any(Property::LINEARIZABLE);
+    }
     // Measuring the result will take as long again.
     let search = match world.kind().is_deterministic() {
         true => deadline.for_cost(began.elapsed()),
@@ -91,19 +133,23 @@ pub fn shrink(
         progress(plan);
     };
     let budget = Budget { expired: &expired, ..Budget::default() };
-    let evidence =
-        violation(plan, &execution, kind, &budget).map(|it| it.evidence).unwrap_or_default();
-    let cuts = witness::candidates(plan, &execution, &evidence);
+    let evidence = evidence(plan, &execution, &goal, &budget).unwrap_or_default();
+    goal.posix_only = is_posix_only(&evidence, &execution);
     let candidates = Candidates {
         trials: Trials { world, targets, stop: &expired },
-        kind,
+        goal: &goal,
         tries: tries(replays),
-        failing: Mutex::new(execution),
+        last: Mutex::new(Failed { execution, evidence }),
+        passed: (world.kind() == WorldKind::Exact).then(Mutex::default),
+        executed: AtomicU64::new(0),
     };
-    let cut = candidates.first(cuts.len(), &|index| cuts[index].clone());
-    let (start, seen) = cut.map_or((plan, seen), |cut| (&cuts[cut.index], cut.seen));
-    progress(start);
-    let promised = kind.property() == Some(Property::SCRIPT);
+    let promised = goal.kind.property() == Some(Property::SCRIPT);
+    let start = match world.kind() == WorldKind::Exact && plan.script.is_empty() {
+        true => candidates.guided(plan, progress, &|| is_small.store(false, Ordering::Relaxed)),
+        false => candidates.witnessed(plan),
+    };
+    progress(&start);
+    let seen = candidates.last().seen(&start);
     let shrinker = Shrinker {
         oracle: &candidates,
         expired: &expired,
@@ -112,17 +158,22 @@ pub fn shrink(
         promised,
         is_quick: world.kind().is_quick(),
     };
-    let found = super::search(start, shrinker);
+    let found = super::search(&start, shrinker);
     let replays = match (world.kind().is_deterministic(), found.plan == *plan) {
         (true, _) => None,
         (false, true) => Some(replays),
-        (false, false) => Some(measure(&found.plan, kind, world, targets, deadline)),
+        (false, false) => {
+            Some(self::replays(&found.plan, &goal, world, targets, deadline, REPLAYS).0)
+        }
     };
+    let is_exact = world.kind() == WorldKind::Exact;
     Shrunk {
         plan: found.plan,
-        execution: Some(candidates.failing.into_inner().unwrap_or_else(PoisonError::into_inner)),
+        trials: if is_exact { candidates.executed.into_inner() } else { found.trials },
+        execution: Some(
+            candidates.last.into_inner().unwrap_or_else(PoisonError::into_inner).execution,
+        ),
         replays: replays.filter(|replays| replays.of > 0),
-        trials: found.trials,
         minimal: found.minimal,
     }
 }
@@ -143,7 +194,8 @@ pub fn another_seed(
         let boot = plan.boot.clone().map(|boot| Boot { seed, ..boot });
         Plan { seed: reseeded(plan.seed, 0, index), boot, ..plan.clone() }
     };
-    let fails = |plan: &Plan, execution: &Execution| seen(plan, execution, kind, &budget);
+    let goal = Goal::new(kind.clone(), None);
+    let fails = |plan: &Plan, execution: &Execution| evidence(plan, execution, &goal, &budget);
     let found = Trials { world, targets, stop: &stop }.first(MOST_SEEDS, &reseeded, &fails)?;
     Some(reseeded(found.index))
 }
@@ -156,32 +208,33 @@ pub fn measure(
     targets: &Targets,
     deadline: &Deadline,
 ) -> Replays {
-    replays(plan, kind, world, targets, deadline, REPLAYS).0
+    replays(plan, &Goal::new(kind.clone(), None), world, targets, deadline, REPLAYS).0
 }
 
-/// Measures how often a plan fails, and returns an execution that does, with the time when the violation
-/// was visible. Stops after `enough` failures. One execution suffices in the simulator.
+/// Measures how often a plan fails, and returns an execution that does. Stops after `enough` failures.
+/// One execution suffices in a deterministic world.
 fn replays(
     plan: &Plan,
-    kind: &ViolationKind,
+    goal: &Goal,
     world: &dyn World,
     targets: &Targets,
     deadline: &Deadline,
     enough: usize,
-) -> (Replays, Option<(Execution, Nanos)>) {
+) -> (Replays, Option<Execution>) {
     let (failed, of) = (AtomicUsize::new(0), AtomicUsize::new(0));
     let failing = Mutex::new(None);
     let stop = || deadline.is_over();
     let count = if world.kind().is_deterministic() { 1 } else { REPLAYS };
     Trials { world, targets, stop: &stop }.first(count, &|_| plan.clone(), &|plan, execution| {
-        let seen = seen(plan, execution, kind, &Budget { expired: &stop, ..Budget::default() });
+        let budget = Budget { expired: &stop, ..Budget::default() };
+        let fails = evidence(plan, execution, goal, &budget).is_some();
         let mut failures = 0;
-        if let Some(seen) = seen {
+        if fails {
             failures = failed.fetch_add(1, Ordering::Relaxed) + 1;
             let mut failing = failing.lock().unwrap_or_else(PoisonError::into_inner);
-            failing.get_or_insert_with(|| (execution.clone(), seen));
+            failing.get_or_insert_with(|| execution.clone());
         }
-        if seen.is_some() || execution.trouble.is_none() {
+        if fails || execution.trouble.is_none() {
             of.fetch_add(1, Ordering::Relaxed);
         }
         (failures >= enough).then_some(())
@@ -197,40 +250,43 @@ fn tries(replays: Replays) -> usize {
     (1..MAX_TRIES as u32).find(surely).map_or(MAX_TRIES, |tries| tries as usize)
 }
 
-/// When a violation of this kind was visible in an execution, in the plan's time. None if there is
-/// none. Other properties are not checked.
-fn seen(
+/// What shows the goal in an execution, if anything does. Other properties are not checked.
+fn evidence(
     plan: &Plan,
     execution: &Execution,
-    kind: &ViolationKind,
+    goal: &Goal,
     budget: &Budget<'_>,
-) -> Option<Nanos> {
-    let violation = violation(plan, execution, kind, budget)?;
-    let ready = execution.phases.ready.unwrap_or_default();
-    let time = violation.time.map(|time| time.saturating_sub(ready));
-    Some(time.map_or(plan.duration, |time| time.min(plan.duration)))
+) -> Option<Evidence> {
+    let property = goal.kind.property().filter(|_| goal.is_logged(execution))?;
+    let judged = Plan { checks: vec![property], ..plan.clone() };
+    check(&judged, execution, budget)
+        .into_iter()
+        .find_map(|outcome| match outcome.verdict {
+            Verdict::Invalid(violation) if goal.kind.matches(&violation.kind()) => {
+                Some(violation.evidence)
+            }
+            _ => None,
+        })
+        .filter(|evidence| goal.posix_only || !is_posix_only(evidence, execution))
 }
 
-fn violation(
-    plan: &Plan,
-    execution: &Execution,
-    kind: &ViolationKind,
-    budget: &Budget<'_>,
-) -> Option<Violation> {
-    let judged = Plan { checks: vec![kind.property()?], ..plan.clone() };
-    check(&judged, execution, budget).into_iter().find_map(|outcome| match outcome.verdict {
-        Verdict::Invalid(violation) if kind.matches(&violation.kind()) => Some(*violation),
-        _ => None,
-    })
+fn is_posix_only(evidence: &Evidence, execution: &Execution) -> bool {
+    let mut before =
+        execution.trace.iter().filter(|it| evidence.time.is_none_or(|at| it.time <= at));
+    before
+        .any(|it| matches!(&it.observation, Observation::Note { topic, .. } if topic == POSIX_ONLY))
 }
 
 /// Candidates of a search, tried in a world.
 struct Candidates<'a> {
     trials: Trials<'a>,
-    kind: &'a ViolationKind,
+    goal: &'a Goal,
     tries: usize,
-    /// The execution of the last plan that failed.
-    failing: Mutex<Execution>,
+    /// What the last plan that failed did.
+    last: Mutex<Failed>,
+    /// The identities of plans that passed, where a second trial would cost much and show the same.
+    passed: Option<Mutex<BTreeSet<String>>>,
+    executed: AtomicU64,
 }
 
 impl Oracle for Candidates<'_> {
@@ -246,24 +302,66 @@ impl Oracle for Candidates<'_> {
                 };
                 found = again;
             }
-            *self.failing.lock().unwrap_or_else(PoisonError::into_inner) = found.execution;
-            return Some(Failure { index, seen: found.what });
+            let failed = Failed { execution: found.execution, evidence: found.what };
+            let seen = failed.seen(&plan(index));
+            *self.last() = failed;
+            return Some(Failure { index, seen });
         }
         None
     }
 }
 
 impl Candidates<'_> {
+    fn last(&self) -> MutexGuard<'_, Failed> {
+        self.last.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The plan with only the operations around the evidence, if that fails, or else the plan itself.
+    fn witnessed(&self, plan: &Plan) -> Plan {
+        let cuts = witness::candidates(plan, &self.last());
+        let cut = self.first(cuts.len(), &|index| cuts[index].clone());
+        cut.map_or(plan, |cut| &cuts[cut.index]).clone()
+    }
+
+    /// The result of the guided search. `prolong` allows a trial after the case is small enough.
+    fn guided(&self, plan: &Plan, progress: &mut dyn FnMut(&Plan), prolong: &dyn Fn()) -> Plan {
+        progress(plan);
+        let failed = self.last().clone();
+        let first = |count: usize, plan: &(dyn Fn(usize) -> Plan + Sync)| {
+            Some((self.first(count, plan)?.index, self.last().clone()))
+        };
+        let hurried = time::hurried(plan, &failed, self.goal.kind.property());
+        let found = guided::search(&hurried, &failed, &first, progress);
+        let patient = time::unhurried(&found, plan);
+        if found == hurried || found == patient {
+            return patient;
+        }
+        prolong();
+        if self.first(1, &|_| patient.clone()).is_some() { patient } else { found }
+    }
+
     /// The first plan that fails in one of its tries.
-    fn once(&self, count: usize, plan: &(dyn Fn(usize) -> Plan + Sync)) -> Option<Found<Nanos>> {
+    fn once(&self, count: usize, plan: &(dyn Fn(usize) -> Plan + Sync)) -> Option<Found<Evidence>> {
         let budget = Budget {
             configurations: MAX_CONFIGURATIONS,
             expired: self.trials.stop,
             ..Budget::default()
         };
-        let fails = |plan: &Plan, execution: &Execution| seen(plan, execution, self.kind, &budget);
-        let nth = |trial: usize| plan(trial / self.tries);
-        let found = self.trials.first(count * self.tries, &nth, &fails)?;
+        let passed =
+            || self.passed.as_ref().map(|it| it.lock().unwrap_or_else(PoisonError::into_inner));
+        let fails = |plan: &Plan, execution: &Execution| {
+            self.executed.fetch_add(1, Ordering::Relaxed);
+            let evidence = evidence(plan, execution, self.goal, &budget);
+            if let (None, Some(mut passed)) = (&evidence, passed()) {
+                passed.insert(identity(plan));
+            }
+            evidence
+        };
+        let nth = |trial: usize| {
+            let plan = plan(trial / self.tries);
+            passed().is_none_or(|passed| !passed.contains(&identity(&plan))).then_some(plan)
+        };
+        let found = self.trials.first_of_some(count * self.tries, &nth, &fails)?;
         Some(Found { index: found.index / self.tries, ..found })
     }
 }
@@ -296,6 +394,16 @@ impl Trials<'_> {
         plan: &(dyn Fn(usize) -> Plan + Sync),
         judge: &Judge<'_, T>,
     ) -> Option<Found<T>> {
+        self.first_of_some(count, &|index| Some(plan(index)), judge)
+    }
+
+    /// The same, but skips the numbers without a plan.
+    fn first_of_some<T: Send>(
+        &self,
+        count: usize,
+        plan: &(dyn Fn(usize) -> Option<Plan> + Sync),
+        judge: &Judge<'_, T>,
+    ) -> Option<Found<T>> {
         let (next, end, found) = (AtomicUsize::new(0), AtomicUsize::new(count), Mutex::new(None));
         let batch = FirstOf { trials: self, plan, judge, next, end, found };
         self.world.execute(&batch);
@@ -305,7 +413,7 @@ impl Trials<'_> {
 
 struct FirstOf<'a, T> {
     trials: &'a Trials<'a>,
-    plan: &'a (dyn Fn(usize) -> Plan + Sync),
+    plan: &'a (dyn Fn(usize) -> Option<Plan> + Sync),
     judge: &'a Judge<'a, T>,
     next: AtomicUsize,
     /// Plans from here on are no longer of interest.
@@ -320,9 +428,10 @@ impl<T: Send> Batch for FirstOf<'_, T> {
             if self.is_cancelled(index) {
                 return None;
             }
-            let plan = (self.plan)(index);
             // A target may refuse a smaller cluster.
-            if plan.check(self.trials.targets).is_ok() {
+            if let Some(plan) =
+                (self.plan)(index).filter(|it| it.check(self.trials.targets).is_ok())
+            {
                 return Some((index, plan));
             }
         }
