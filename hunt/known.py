@@ -1,22 +1,32 @@
 #!/usr/bin/env python3
-"""Looks for known bugs of published software in exact runs, and prints the table of docs/findings/known.md.
+"""Looks for known bugs of published software in exact runs, and prints the tables of docs/findings/known.md.
 
 It ends with 1 if a bug was missed that chaos is known to find, and else with 69 if one could not be tried.
+Results stay in --out. The same command continues an interrupted one, as long as chaos and the workloads are the same.
 """
 
 import argparse
+import hashlib
 import json
 import os
 import shutil
 import subprocess
 import sys
+import time
 import tomllib
+from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parent.parent
-HEAD = ["reported", "workload", "runs", "processor minutes", "smallest case", "exactly"]
+LISTS = [ROOT / "hunt/known.toml", ROOT / "hunt/found.toml"]
+HEAD = ["workload", "runs", "CPU minutes", "shrinking", "smallest case", "exactly"]
+# The most that a readable case has.
+READABLE = {"operation": 10, "fault": 3}
+# The steps of a script that count as faults.
+FAULT_STEPS = {"cut", "split", "kill", "links"}
 
 
 @dataclass
@@ -31,6 +41,7 @@ class Bug:
     logs: str = ""
     runs: int = 20
     elusive: bool = False
+    shrink: str = "5m"
 
 
 class NotTried(Exception):
@@ -38,17 +49,17 @@ class NotTried(Exception):
 
 
 def chaos(bug: Bug, *arguments: object) -> "subprocess.CompletedProcess[str]":
-    # One job, so that the runs until a failure do not depend on the machine.
-    command = [ROOT / "hunt/with", bug.software, options.chaos, *arguments, "--exact", "-j", 1]
+    command = [ROOT / "hunt/with", bug.software, options.chaos, *arguments, "--exact"]
     return subprocess.run([str(word) for word in command], cwd=ROOT, capture_output=True, text=True)
 
 
-def search(bug: Bug) -> tuple[int, Path | None]:
+def search(bug: Bug, out: Path) -> tuple[int, Path | None]:
     """How many runs it took, and the one that shows the bug. Other violations do not count."""
     done = 0
     while done < bug.runs:
         seeds = ["--seed", options.seed + done, "-n", bug.runs - done, "--fail-fast", "--no-regressions"]
-        ended = chaos(bug, "run", bug.workload, *seeds, "--no-shrink", "--format", "json", "--out", options.out)
+        # One job, so that the runs until a failure do not depend on the machine.
+        ended = chaos(bug, "run", bug.workload, *seeds, "-j", 1, "--no-shrink", "--format", "json", "--out", out)
         if ended.returncode not in (0, 1, 2):
             raise NotTried(ended.stderr.strip())
         report = json.loads(ended.stdout)
@@ -68,20 +79,29 @@ def has_logged(bug: Bug, run: Path) -> bool:
     return not bug.logs or any(bug.logs.encode() in log.read_bytes() for log in run.glob("nodes/*/stderr.log"))
 
 
-def smallest(bug: Bug, run: Path) -> Path:
-    chaos(bug, "shrink", run, "--time", options.shrink, "--out", run)
-    return next((file.parent for file in run.glob("shrunk-*/verdict.json") if has_logged(bug, file.parent)), run)
-
-
 def read(file: Path) -> Any:
     return json.loads(file.read_text())
 
 
-def size(run: Path) -> str:
+def counts(run: Path) -> dict[str, int]:
     plan = read(run / "plan.json")
-    operations = sum(len(client["operations"]) for client in plan["clients"])
-    counts = {"operation": operations, "fault": len(plan["faults"]), "step": len(plan.get("script", []))}
-    return ", ".join(f"{count} {word}{'s' * (count > 1)}" for word, count in counts.items() if count)
+    acts = [step["act"] for step in plan.get("script", [])]
+    acts = [act for act in acts if isinstance(act, dict)]
+    operations = [*plan["clients"], *(act["submit"] for act in acts if "submit" in act)]
+    faults = [*plan["faults"], *plan.get("drill", []), *plan.get("tour", []), *(act for act in acts if FAULT_STEPS & set(act))]
+    return {
+        "operation": sum(len(some["operations"]) for some in operations),
+        "fault": len(faults),
+        "step": len(plan.get("script", [])),
+    }
+
+
+def size(run: Path) -> str:
+    return ", ".join(f"{count} {word}{'s' * (count > 1)}" for word, count in counts(run).items() if count)
+
+
+def is_readable(run: Path) -> bool:
+    return all(counts(run)[word] <= most for word, most in READABLE.items())
 
 
 def minutes() -> float:
@@ -89,57 +109,113 @@ def minutes() -> float:
     return (times.children_user + times.children_system) / 60
 
 
-def measure(bug: Bug) -> tuple[bool, list[str]]:
-    """Whether it was found, and its cells from `runs` on."""
+def once(file: Path, inputs: object, work: Callable[[], dict[str, Any]]) -> dict[str, Any]:
+    """The result of the work, which the file keeps for as long as the inputs stay and its folder exists."""
+    with suppress(OSError, ValueError, KeyError):
+        saved: dict[str, Any] = read(file)
+        if saved["inputs"] == repr(inputs) and (not saved["folder"] or Path(saved["folder"]).is_dir()):
+            return saved
+    result = {"inputs": repr(inputs), **work()}
+    file.parent.mkdir(parents=True, exist_ok=True)
+    file.write_text(json.dumps(result))
+    return result
+
+
+def find(bug: Bug, out: Path) -> dict[str, Any]:
     # Installing does not count.
     if subprocess.run([ROOT / "hunt/with", bug.software, "env", "true"]).returncode:
         raise NotTried(f"{bug.software} is not installed")
     began = minutes()
-    runs, run = search(bug)
-    cost = f"{minutes() - began:.2f}"
-    if run is None:
-        return False, [f"**missed** in {runs}", cost, "", ""]
-    case = smallest(bug, run)
+    runs, run = search(bug, out)
+    return {"runs": runs, "minutes": minutes() - began, "folder": run and str(run)}
+
+
+def shrink(bug: Bug, run: Path, arguments: list[str]) -> dict[str, Any]:
+    before, began = set(run.glob("shrunk-*")), time.monotonic()
+    ended = chaos(bug, "shrink", run, *arguments, "--out", run)
+    if ended.returncode == 130:
+        raise KeyboardInterrupt
+    cases = [file.parent for file in run.glob("shrunk-*/verdict.json") if file.parent not in before]
+    if not cases:
+        print(ended.stdout + ended.stderr, file=sys.stderr)
+    return {"seconds": time.monotonic() - began, "folder": str(cases[0] if cases else run)}
+
+
+def digest(file: Path) -> str:
+    try:
+        with file.open("rb") as content:
+            return hashlib.file_digest(content, "sha256").hexdigest()
+    except OSError as error:
+        raise NotTried(error) from error
+
+
+def measure(name: str, bug: Bug) -> tuple[Path | None, list[str]]:
+    """The smallest case if the bug was found, and its cells from `runs` on."""
+    out = options.out / f"known-{name}"
+    inputs = (bug, options.seed, digest(Path(options.chaos)), digest(ROOT / bug.workload))
+    found = once(out / "found.json", inputs, lambda: find(bug, out))
+    cost = f"{found['minutes']:.2f}"
+    if not found["folder"]:
+        return None, [f"**missed** in {found['runs']}", cost, "", "", ""]
+    run = Path(found["folder"])
+    # For chaos, a script has no faults.
+    stops = not options.minimize and not counts(run)["step"]
+    arguments = ["--time", options.shrink or bug.shrink, *["--until-readable"] * stops, *[f"--log={bug.logs}"] * bool(bug.logs)]
+    shrunk = once(out / "shrunk.json", (str(run), arguments), lambda: shrink(bug, run, arguments))
+    case = Path(shrunk["folder"])
     print(f"hunt/with '{bug.software}' chaos replay {case}", file=sys.stderr)
-    alike = all(read(it / "verdict.json")["exact"]["repeat"] == "alike" for it in (run, case))
-    return True, [str(runs), cost, size(case) + ": not shrunk" * (size(case) == size(run)), "yes" if alike else "**no**"]
+    alike = all(read(it / "verdict.json").get("exact", {}).get("repeat") == "alike" for it in (run, case))
+    smallest = size(case) + ": not shrunk" * (size(case) == size(run))
+    return case, [str(found["runs"]), cost, f"{shrunk['seconds']:.0f} s", smallest, "yes" if alike else "**no**"]
 
 
 def row(*cells: str) -> None:
     print("|", " | ".join(cells), "|", flush=True)
 
 
-def table(bugs: dict[str, Bug]) -> int:
-    row(*HEAD)
-    row(*["---"] * len(HEAD))
-    code = 0
-    for name, bug in bugs.items():
-        try:
-            found, cells = measure(bug)
-            code = code if found or bug.elusive else 1
-        except NotTried as reason:
-            print(f"{name}: {reason}", file=sys.stderr)
-            code, cells = code or 69, ["**not tried**", "", "", ""]
-        row(f"[{bug.what}]({bug.report})", f"[{name}](../../{bug.workload})", *cells)
+def tables(lists: list[tuple[Path, dict[str, Bug]]]) -> int:
+    code, cases = 0, []
+    for file, bugs in lists:
+        row("found" if file.stem == "found" else "reported", *HEAD)
+        row(*["---"] * (len(HEAD) + 1))
+        for name, bug in bugs.items():
+            try:
+                case, cells = measure(name, bug)
+                cases += [case] if case else []
+                code = code if case or bug.elusive else 1
+            except NotTried as reason:
+                print(f"{name}: {reason}", file=sys.stderr)
+                code, cells = code or 69, ["**not tried**", "", "", "", ""]
+            row(f"[{bug.what}]({bug.report})", f"[{name}](../../{bug.workload})", *cells)
+        print()
+    most = " and ".join(f"{most} {word}s" for word, most in READABLE.items())
+    print(f"{sum(map(is_readable, cases))} of {len(cases)} failures shrank to at most {most}.")
     return code
+
+
+def load(file: Path) -> dict[str, Bug]:
+    try:
+        return {name: Bug(**keys) for name, keys in tomllib.loads(file.read_text()).items()}
+    except (OSError, TypeError, ValueError) as error:
+        parser.error(f"{file}: {error}")
 
 
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("names", nargs="*", help="the bugs to look for: all by default")
-parser.add_argument("--bugs", type=argparse.FileType("rb"), default=str(ROOT / "hunt/known.toml"), help="their list")
+parser.add_argument("--bugs", type=Path, action="append", help="a list of them: hunt/known.toml and hunt/found.toml by default")
 parser.add_argument("--chaos", default="chaos", help="the program")
 parser.add_argument("--seed", type=int, default=1, help="of the first run")
-parser.add_argument("--shrink", default="2m", metavar="TIME", help="for each bug: 2m by default")
+parser.add_argument("--shrink", metavar="TIME", help="for each bug: by default 5m, or what its list says")
+parser.add_argument("--minimize", action="store_true", help="keep shrinking a case that has at most 10 operations and 3 faults")
 parser.add_argument("--out", type=lambda path: Path(path).absolute(), default="reports", help="the folder for results")
 options = parser.parse_args()
 options.chaos = os.path.abspath(shutil.which(options.chaos) or parser.error(f"`{options.chaos}` was not found: see --chaos"))
+known = [(file, load(file)) for file in options.bugs or LISTS]
+names = [name for _, bugs in known for name in bugs]
+if unknown := [name for name in options.names if name not in names]:
+    parser.error(f"`{unknown[0]}` is none of {', '.join(names)}")
+chosen = [(file, {name: bugs[name] for name in options.names or bugs if name in bugs}) for file, bugs in known]
 try:
-    known = {name: Bug(**keys) for name, keys in tomllib.load(options.bugs).items()}
-except (TypeError, ValueError) as mistake:
-    parser.error(f"{options.bugs.name}: {mistake}")
-if unknown := [name for name in options.names if name not in known]:
-    parser.error(f"`{unknown[0]}` is none of {', '.join(known)}")
-try:
-    sys.exit(table({name: known[name] for name in options.names or known}))
+    sys.exit(tables([(file, bugs) for file, bugs in chosen if bugs]))
 except KeyboardInterrupt:
     sys.exit(130)

@@ -182,14 +182,31 @@ fn the_benchmark_tells_a_found_bug_from_a_missed_one() {
         format!("[{sync}]\nwhat = '{sync}'\nreport = 'r'\nworkload = {file:?}\nruns = 2\n")
     };
     home.write("bugs.toml", &["no", "always"].map(bug).concat());
-    let mut known = Command::new(repository("hunt/known.py"));
-    known
-        .args(["--bugs", "bugs.toml", "--shrink", "1ms", "--out", "out", "--chaos"])
-        .arg(program());
-    let ended = Ended::from(known.current_dir(home.path()).output().expect("it starts")).code(1);
+    let known = |time: &str| {
+        let mut known = Command::new(repository("hunt/known.py"));
+        known.args(["--bugs", "bugs.toml", "--shrink", time, "--out", "out", "--chaos"]);
+        known.arg(program()).current_dir(home.path());
+        Ended::from(known.output().expect("it starts")).code(1)
+    };
+    let ended = known("1ms");
     let rows: Vec<&str> = ended.out.lines().skip(2).collect();
     assert!(rows[0].contains(") | 1 | ") && rows[0].ends_with("not shrunk | yes |"), "{ended}");
     assert!(rows[1].contains("**missed** in 2"), "{ended}");
+    assert!(rows[3].starts_with("0 of 1 failures shrank"), "{ended}");
+
+    // Only the shrinking is done again, and ends as soon as the case is readable.
+    let again = known("10m");
+    assert!(again.out.contains("1 of 1 failures shrank to at most 10 operations"), "{again}");
+    let entries = std::fs::read_dir(home.path().join("out/known-no")).unwrap();
+    assert_eq!(entries.filter(|it| it.as_ref().unwrap().path().is_dir()).count(), 1);
+    assert_eq!(known("10m").out, again.out);
+}
+
+#[test(needs(Kernel))]
+fn a_run_without_the_wanted_log_line_is_not_shrunk() {
+    let args = ["shrink", "w.yaml", "--exact", "--seed", "1", "--log", "no node says this"];
+    let ended = Home::with(FORGETFUL).chaos(&args).code(64);
+    assert!(ended.err.contains("no violation with `no node says this`"), "{ended}");
 }
 
 #[test]
