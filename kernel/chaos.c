@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Exact runs, the kernel's side: virtual time for programs that read the processor's counter, noise, and the
- * pages of a fork's processes.
+ * Exact runs, the kernel's side: virtual time for programs that read the processor's counter, and noise.
  *
  * Without noise, computing takes no time, so requests never overlap and races stay hidden. With
  * `chaos.noise=SEED,COST,SWITCH,PAUSE`, each system call of a node costs up to COST nanoseconds, and after one
@@ -23,7 +22,6 @@
 #include <as-layout.h>
 #include <chaos.h>
 #include <kern_util.h>
-#include <mem.h>
 #include <os.h>
 #include <stub-data.h>
 
@@ -231,39 +229,15 @@ void chaos_stop_clock(struct chaos_clock *clock)
 		time_travel_ndelay(clock->passed);
 }
 
-/* What a stub may do with a page, if Linux believes that it has mapped it there. See update_pte_range(). */
-static int granted(pte_t pte)
-{
-	if (!pte_present(pte) || pte_needsync(pte) || !pte_read(pte))
-		return 0;
-	if (!pte_young(pte))
-		return UM_PROT_EXEC;
-	return UM_PROT_EXEC | UM_PROT_READ | (pte_write(pte) && pte_dirty(pte) ? UM_PROT_WRITE : 0);
-}
-
-/* How many pages a stub gets at a time. */
-#define AROUND 32
-
 /*
- * The stubs of a fork start without pages. If that is the reason for a fault, this queues the page and its
- * neighbours, and Linux never hears of it. Otherwise it returns false.
+ * Precedes each time that a program runs. A loop must reach the kernel now and then, or time would stand still. A
+ * tracer or a filter must see every call.
  */
-int chaos_refill(struct mm_id *mm, unsigned long address, int writes)
+void chaos_identify(struct chaos_stub *stub)
 {
-	pte_t *pte = address < TASK_SIZE ? virt_to_pte(current->mm, address) : NULL;
-	unsigned long long offset;
-	int i, fd;
+	bool is_watched = current->ptrace || test_thread_flag(TIF_SECCOMP);
 
-	if (!pte || !(granted(*pte) & (writes ? UM_PROT_WRITE : UM_PROT_EXEC)))
-		return false;
-	pte -= (address >> PAGE_SHIFT) % AROUND;
-	address = round_down(address, AROUND * PAGE_SIZE);
-	mm->syscall_data_len = 0;
-	for (i = 0; i < AROUND; i++) {
-		if (!granted(pte[i]))
-			continue;
-		fd = phys_mapping(pte_val(pte[i]) & PAGE_MASK, &offset);
-		map(mm, address + i * PAGE_SIZE, PAGE_SIZE, granted(pte[i]), fd, offset);
-	}
-	return true;
+	stub->pid = task_tgid_vnr(current);
+	stub->tid = task_pid_vnr(current);
+	stub->answers = is_watched ? 0 : 64;
 }

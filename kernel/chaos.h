@@ -6,9 +6,10 @@
 #include <sysdep/ptrace.h>
 
 struct chaos_clock;
+struct chaos_stub;
 struct mm_id;
 struct stub_data;
-struct timespec;
+struct vm_area_struct;
 
 /* chaos.c */
 void chaos_syscall(void);
@@ -19,6 +20,10 @@ int chaos_answer_tsc(struct uml_pt_regs *regs);
 void chaos_place_clock(unsigned long *vdso);
 void chaos_start_clock(struct chaos_clock *clock);
 void chaos_stop_clock(struct chaos_clock *clock);
+void chaos_identify(struct chaos_stub *stub);
+
+/* pages.c */
+void chaos_fault_ahead(struct vm_area_struct *vma, unsigned long address);
 int chaos_refill(struct mm_id *mm, unsigned long address, int writes);
 
 /* hooks.diff */
@@ -27,8 +32,8 @@ void chaos_each_mm(void (*each)(struct mm_id *mm));
 /* host.c */
 int chaos_random(void *to, unsigned long len);
 void chaos_forbid_tsc(void);
-const struct timespec *chaos_patience(int in_stub);
-void chaos_alarm(struct mm_id *mm);
+void chaos_wake_stub(struct stub_data *data);
+int chaos_await_stub(struct mm_id *mm, int in_stub);
 void chaos_run(struct mm_id *mm, struct stub_data *data);
 
 /* snapshot.c */

@@ -16,7 +16,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
+#include <linux/futex.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <sys/ucontext.h>
 #include <chaos.h>
 #include <init.h>
@@ -93,22 +96,31 @@ static unsigned long long used_by(struct mm_id *mm)
 	return time.tv_sec * 1000 * MS + time.tv_nsec;
 }
 
-const struct timespec *chaos_patience(int in_stub)
+void chaos_wake_stub(struct stub_data *data)
 {
-	static struct timespec time;
-
-	time.tv_sec = wait / (1000 * MS);
-	time.tv_nsec = wait % (1000 * MS);
-	return in_stub ? NULL : &time;
+	chaos_store(data->futex, FUTEX_IN_CHILD);
+	if (chaos_load(data->stub.stub_sleeps))
+		syscall(SYS_futex, &data->futex, FUTEX_WAKE, 1, NULL, NULL, 0);
 }
 
-/* The patience for this thread is over: its registers are needed. */
-void chaos_alarm(struct mm_id *mm)
+/* Like FUTEX_WAIT. A thread of a program that runs for too long gets SIGALRM, because its registers are needed. */
+int chaos_await_stub(struct mm_id *mm, int in_stub)
 {
-	kill(mm->pid, SIGALRM);
+	struct timespec time = { wait / (1000 * MS), wait % (1000 * MS) };
+	struct stub_data *data = (void *)mm->stack;
+	int result = 0;
+
+	chaos_store(data->stub.kernel_sleeps, 1);
+	if (chaos_load(data->futex) == FUTEX_IN_CHILD)
+		result = syscall(SYS_futex, &data->futex, FUTEX_WAIT, FUTEX_IN_CHILD, in_stub ? NULL : &time, NULL, 0);
+	data->stub.kernel_sleeps = 0;
+	if (result >= 0 || errno != ETIMEDOUT)
+		return result;
+	if (mm->pid > 0)
+		kill(mm->pid, SIGALRM);
+	return 0;
 }
 
-#define TRAP_FLAG 0x100
 #define RESUME_FLAG 0x10000
 
 static greg_t *registers(struct stub_data *data)
@@ -125,14 +137,15 @@ static unsigned long long mix(unsigned long long hash, const void *from, unsigne
 	return hash;
 }
 
-/* A hash of the general registers, the vector registers, and perhaps the flags. */
+/* A hash of the general registers, the vector registers, perhaps the flags, and the stub's own count. */
 static unsigned long long state(struct stub_data *data, bool flags)
 {
 	mcontext_t *context = (mcontext_t *)&data->sigstack[data->mctx_offset];
 	unsigned long place = (unsigned long)context->fpregs & (UM_KERN_PAGE_SIZE - 1);
 	const struct _libc_fpstate *vectors = (void *)&data->sigstack[place];
+	unsigned long long general = mix(data->stub.answers, context->gregs, REG_EFL + flags);
 
-	return mix(mix(0, context->gregs, REG_EFL + flags), vectors->_xmm, sizeof(vectors->_xmm) / 8);
+	return mix(general, vectors->_xmm, sizeof(vectors->_xmm) / 8);
 }
 
 static int code(struct stub_data *data)
@@ -166,14 +179,14 @@ static void resume(struct mm_id *mm, struct stub_data *data)
 static bool step(struct mm_id *mm, struct stub_data *data)
 {
 	do {
-		registers(data)[REG_EFL] |= TRAP_FLAG;
+		registers(data)[REG_EFL] |= CHAOS_TRAP_FLAG;
 		resume(mm, data);
-		registers(data)[REG_EFL] &= ~(TRAP_FLAG | RESUME_FLAG);
+		registers(data)[REG_EFL] &= ~(CHAOS_TRAP_FLAG | RESUME_FLAG);
 	} while (data->signal == SIGALRM);
 
 	/* The instruction `syscall` copies the flags. */
 	if (data->signal == SIGSYS)
-		registers(data)[REG_R11] &= ~TRAP_FLAG;
+		registers(data)[REG_R11] &= ~CHAOS_TRAP_FLAG;
 	return data->signal == SIGTRAP && code(data) == TRAP_TRACE;
 }
 
@@ -281,6 +294,7 @@ static void run(struct mm_id *mm, struct stub_data *data)
 
 void chaos_run(struct mm_id *mm, struct stub_data *data)
 {
+	chaos_identify(&data->stub);
 	chaos_start_clock(&data->clock);
 	run(mm, data);
 	chaos_stop_clock(&data->clock);

@@ -23,7 +23,7 @@
 //! and sends it on, delays it or drops it. So a cut can be one-way, works for any program, and
 //! needs no firewall. All nodes have the same hardware address and need no ARP, so no frame is ever
 //! rewritten. Frames are carried with their offload header: a node's write of 64 KiB crosses as one
-//! frame, which is also the unit that is lost or delayed.
+//! frame, which is also the unit that is lost or delayed. In an exact run the kernel does the carrying: see `offload`.
 //!
 //! Namespaces have no names: only descriptors hold them, so the kernel removes them when the tester
 //! dies. `cleanup` describes what ends everything else.
@@ -49,6 +49,7 @@ pub mod launcher;
 mod load;
 mod namespaces;
 mod node;
+mod offload;
 mod processes;
 mod relay;
 mod rtnl;

@@ -6,11 +6,13 @@
 //! was received, so no frame arrives before its delay is over. What is due leaves before new frames
 //! are judged by the same clock, so each link keeps its order.
 
-use super::addresses::{LONGEST_FRAME, destination};
+use super::addresses::{LONGEST_FRAME, destination, of_endpoint};
+use super::offload::Offload;
 use super::wire::{device, endpoint};
 use crate::host::true_time;
 use crate::sys::packet::{BATCH, Batch, Outgoing, PacketSocket};
 use crate::sys::process::{niceness, schedule_promptly};
+use crate::sys::switch::Device;
 use chaos::network::{Endpoint, Fate, Links};
 use chaos_node::Nanos;
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};
@@ -20,9 +22,10 @@ use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFl
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 use std::io;
+use std::os::fd::AsFd;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread::Builder;
 
 /// Events of the poll that belong to no cluster.
@@ -37,6 +40,8 @@ pub(super) struct SharedLinks {
     number: AtomicU64,
     lost: AtomicU64,
     late: AtomicU64,
+    /// Set if the kernel carries the frames.
+    offload: OnceLock<Offload>,
 }
 
 /// The links of one run.
@@ -73,6 +78,9 @@ impl SharedLinks {
     pub(super) fn with<R>(&self, work: impl FnOnce(&mut Links, Nanos) -> R) -> R {
         let mut run = self.lock();
         let run = run.as_mut().expect("an arena's links are open");
+        if let Some(offload) = self.offload.get() {
+            self.lose(offload.recall(&mut run.links));
+        }
         let now = true_time().saturating_sub(run.epoch);
         work(&mut run.links, now)
     }
@@ -147,11 +155,29 @@ impl Switch {
 
     /// Carries the frames of one more cluster from now on.
     pub(super) fn plug(&self, port: Port) -> io::Result<()> {
+        let end = |end| (device(end), of_endpoint(port.slot, end, port.nodes));
+        let ends: Vec<_> = (0..=port.nodes).map(Endpoint).map(end).collect();
+        if let Some(device) = Device::plug(port.tap.as_fd(), &ends)? {
+            return offload(Offload::new(device, ends.len()), port.links);
+        }
         let gone = |_| io::Error::other("the switch is gone");
         self.ports.as_ref().map_or(Ok(()), |ports| ports.send(port)).map_err(gone)?;
         self.wake.write(1)?;
         Ok(())
     }
+}
+
+/// Leaves the frames to the kernel, and starts the thread that makes its forecasts.
+fn offload(offload: Offload, shared: Arc<SharedLinks>) -> io::Result<()> {
+    shared.offload.get_or_init(|| offload);
+    Builder::new().name("chaos-offload".to_owned()).spawn(move || {
+        prefer_this_thread();
+        while let Some(offload) = shared.offload.get() {
+            let link = offload.starved();
+            offload.forecast(link, shared.lock().as_mut().map(|run| &mut run.links));
+        }
+    })?;
+    Ok(())
 }
 
 impl Drop for Switch {

@@ -46,6 +46,26 @@ fn params() -> impl Strategy<Value = LinkParams> {
 
 proptest! {
     #[test]
+    fn a_forecast_is_what_will_be_judged(base in params(), fault in params(), used in 0..50_usize, seed: u64) {
+        let mut judged = Links::new(4, base, seed);
+        judged.degrade(0, A, B, fault);
+        let mut offloaded = judged.clone();
+        for (i, passage) in offloaded.forecast(A, B, 50).into_iter().take(used).enumerate() {
+            // So seldom that no message waits for another.
+            let now = Nanos::from_millis(1_000 * i as u64);
+            let forecast = passage.map(|it| (now + it.delay + it.hold.unwrap_or_default(), it.copy.is_some()));
+            let fate = match judged.judge(A, B, now) {
+                Fate::Deliver { at, copy } => Some((at, copy.is_some())),
+                Fate::Drop(_) => None,
+            };
+            prop_assert_eq!(forecast, fate);
+        }
+        offloaded.advance(A, B, used);
+        prop_assert_eq!((offloaded.totals(), offloaded.effect(0)), (judged.totals(), judged.effect(0)));
+        prop_assert_eq!(offloaded.forecast(A, B, 10), judged.forecast(A, B, 10));
+    }
+
+    #[test]
     fn a_cut_drops_all_one_way_and_nothing_else(base in params(), seed: u64) {
         let base = LinkParams { loss: Ppm(0), ..base };
         let mut links = Links::new(4, base, seed);

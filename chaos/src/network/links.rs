@@ -137,18 +137,38 @@ impl Links {
 
     /// Decides about a message that is sent now.
     pub fn judge(&mut self, from: Endpoint, to: Endpoint, now: Nanos) -> Fate {
-        let counted = from != self.clients() && to != self.clients();
-        let index = self.index(from, to);
-        let link = &mut self.links[index];
-        let moment = if self.timed { now } else { Nanos::ZERO };
-        let passage = pass(&mut link.rules, moment, &mut self.effects);
-        if counted {
-            self.totals.count(passage.as_ref().ok());
-        }
-        match passage {
-            Ok(passage) => link.deliver(now, passage),
+        match self.pass(from, to, if self.timed { now } else { Nanos::ZERO }) {
+            Ok(passage) => self.link_mut(from, to).deliver(now, passage),
             Err(cause) => Fate::Drop(cause),
         }
+    }
+
+    /// What will happen to the next messages of a link unless its rules change. None drops a message.
+    ///
+    /// # Panics
+    /// If the links are [timed](Links::timed).
+    pub fn forecast(&self, from: Endpoint, to: Endpoint, count: usize) -> Vec<Option<Passage>> {
+        assert!(!self.timed, "the times of future messages are unknown");
+        let mut rules = self.links[self.index(from, to)].rules.clone();
+        let mut effects = self.effects.clone();
+        (0..count).map(|_| pass(&mut rules, Nanos::ZERO, &mut effects).ok()).collect()
+    }
+
+    /// Counts so many messages, which somebody else has carried by a [forecast](Links::forecast).
+    pub fn advance(&mut self, from: Endpoint, to: Endpoint, count: usize) {
+        for _ in 0..count {
+            _ = self.pass(from, to, Nanos::ZERO);
+        }
+    }
+
+    #[inline]
+    fn pass(&mut self, from: Endpoint, to: Endpoint, moment: Nanos) -> Result<Passage, Cause> {
+        let index = self.index(from, to);
+        let passage = pass(&mut self.links[index].rules, moment, &mut self.effects);
+        if from != self.clients() && to != self.clients() {
+            self.totals.count(passage.as_ref().ok());
+        }
+        passage
     }
 
     pub fn effect(&self, fault: usize) -> Effect {
@@ -212,6 +232,7 @@ fn pass(rules: &mut [Rule], moment: Nanos, effects: &mut [Effect]) -> Result<Pas
 }
 
 impl Link {
+    /// `kernel/switch.c` does the same.
     fn deliver(&mut self, now: Nanos, passage: Passage) -> Fate {
         let alone = now + passage.delay;
         let hold = passage.hold.unwrap_or_default();
@@ -253,14 +274,14 @@ enum Action {
     Shape { params: LinkParams, rng: TimedRng },
 }
 
-/// What a rule does to a message that it does not drop.
-#[derive(Clone, Copy, Debug, Default)]
-struct Passage {
-    delay: Nanos,
+/// What rules do to a message that they do not drop.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Passage {
+    pub delay: Nanos,
     /// How much longer it is held back, if it is.
-    hold: Option<Nanos>,
+    pub hold: Option<Nanos>,
     /// How much later its copy follows, if it is duplicated.
-    copy: Option<Nanos>,
+    pub copy: Option<Nanos>,
 }
 
 impl Rule {

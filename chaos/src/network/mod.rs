@@ -19,7 +19,7 @@
 
 mod links;
 
-pub use links::Links;
+pub use links::{Links, Passage};
 
 use chaos_node::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};

@@ -14,14 +14,17 @@ const HOOKS: &str = include_str!("../../../kernel/hooks.diff");
 const CONFIG: &str = include_str!("../../../kernel/config");
 
 /// Our files, and their places in the tree of Linux.
-const FILES: [(&str, &str); 9] = [
+const FILES: [(&str, &str); 12] = [
     ("arch/um/include/shared/chaos.h", include_str!("../../../kernel/chaos.h")),
     ("arch/um/include/shared/chaos_clock.h", include_str!("../../../kernel/clock.h")),
     ("arch/um/include/shared/chaos_disk.h", include_str!("../../../kernel/disk.h")),
+    ("arch/um/include/shared/chaos_stub.h", include_str!("../../../kernel/stub.h")),
     ("arch/um/kernel/chaos.c", include_str!("../../../kernel/chaos.c")),
     ("arch/um/kernel/chaos_channel.c", include_str!("../../../kernel/channel.c")),
     ("arch/um/kernel/chaos_disk.c", include_str!("../../../kernel/disk.c")),
     ("arch/um/kernel/chaos_files.c", include_str!("../../../kernel/files.c")),
+    ("arch/um/kernel/chaos_pages.c", include_str!("../../../kernel/pages.c")),
+    ("arch/um/kernel/chaos_switch.c", include_str!("../../../kernel/switch.c")),
     ("arch/um/os-Linux/skas/chaos.c", include_str!("../../../kernel/host.c")),
     ("arch/um/os-Linux/skas/chaos_snapshot.c", include_str!("../../../kernel/snapshot.c")),
 ];

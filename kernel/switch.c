@@ -1,0 +1,280 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Exact runs, the kernel's side: /dev/chaos-switch, which carries the frames of the cluster.
+ *
+ * A switch in the tester needs five system calls for each frame. Here the tester only decides: it forecasts what will
+ * happen to the next frames of a link, and this file does that to them. A frame without a forecast waits until the
+ * tester has made one, which takes no virtual time. When the rules of the links change, the tester recalls all
+ * forecasts, and learns how much of each was used. src/sys/switch.rs has the same numbers and structures.
+ */
+
+#include <linux/etherdevice.h>
+#include <linux/fs.h>
+#include <linux/hrtimer.h>
+#include <linux/ip.h>
+#include <linux/miscdevice.h>
+#include <linux/net.h>
+#include <linux/rtnetlink.h>
+#include <linux/uaccess.h>
+#include <linux/wait.h>
+#include <net/sock.h>
+
+enum { PLUG = 0xc500, AWAIT, FORECAST, RECALL };
+
+#define MOST_ENDPOINTS 256
+#define MOST_PASSAGES 4096
+#define MOST_BYTES (128 << 20)
+
+/* In the place of a time: the frame is dropped, is not held back, or has no copy. */
+#define NONE U64_MAX
+
+/* What happens to one frame, in nanoseconds: see `Passage` in chaos/src/network/links.rs. */
+struct passage {
+	u64 delay, hold, copy;
+};
+
+struct plug {
+	/* Any socket in the namespace of the devices. */
+	u32 socket;
+	u32 count;
+	struct {
+		u32 device;
+		__be32 address;
+	} endpoints[MOST_ENDPOINTS];
+};
+
+struct forecast {
+	u32 link, count;
+	struct passage __user *passages;
+};
+
+struct link {
+	struct passage *passages;
+	u32 count, used;
+	/* When the last frame arrives. Later frames do not arrive before that. */
+	u64 floor;
+	/* The frames without a forecast. A link that has some is in `starved`. */
+	struct sk_buff_head waiting;
+	struct list_head place;
+};
+
+struct held {
+	struct hrtimer timer;
+	struct sk_buff *frame;
+};
+
+/* A machine has one cluster, until its end. Link `from * plugged.count + to` connects two of its endpoints. */
+static struct plug plugged;
+static struct net_device *devices[MOST_ENDPOINTS];
+static struct link *links;
+static LIST_HEAD(starved);
+static DECLARE_WAIT_QUEUE_HEAD(tester);
+static unsigned long held_bytes;
+/* Frames for which there was no memory, since the last recall. */
+static u32 lost;
+
+#define sent_at(frame) (*(u64 *)(frame)->cb)
+
+static enum hrtimer_restart arrive(struct hrtimer *timer)
+{
+	struct held *held = container_of(timer, struct held, timer);
+
+	held_bytes -= held->frame->truesize;
+	dev_queue_xmit(held->frame);
+	kfree(held);
+	return HRTIMER_NORESTART;
+}
+
+/* Timers of the same time expire in the order of their starts. */
+static void deliver(struct sk_buff *frame, u64 at)
+{
+	struct held *held = frame && held_bytes < MOST_BYTES ? kmalloc(sizeof(*held), GFP_ATOMIC) : NULL;
+
+	if (!held) {
+		lost++;
+		kfree_skb(frame);
+		return;
+	}
+	held_bytes += frame->truesize;
+	held->frame = frame;
+	hrtimer_setup(&held->timer, arrive, CLOCK_MONOTONIC, HRTIMER_MODE_ABS_SOFT);
+	hrtimer_start(&held->timer, at, HRTIMER_MODE_ABS_SOFT);
+}
+
+/* The same as `Link::deliver` in chaos/src/network/links.rs. */
+static void carry(struct link *link, struct sk_buff *frame, const struct passage *passage)
+{
+	u64 alone = sent_at(frame) + passage->delay, hold = passage->hold == NONE ? 0 : passage->hold;
+	u64 at = max(link->floor, alone) + hold;
+
+	if (passage->delay == NONE) {
+		kfree_skb(frame);
+		return;
+	}
+	if (passage->copy != NONE) {
+		deliver(skb_clone(frame, GFP_ATOMIC), at);
+		at = max(at, alone + hold + passage->copy);
+	}
+	deliver(frame, at);
+	if (passage->hold == NONE)
+		link->floor = at;
+}
+
+/* With bottom halves disabled. */
+static void advance(struct link *link)
+{
+	while (link->used < link->count && !skb_queue_empty(&link->waiting))
+		carry(link, __skb_dequeue(&link->waiting), &link->passages[link->used++]);
+	if (skb_queue_empty(&link->waiting)) {
+		list_del_init(&link->place);
+	} else if (list_empty(&link->place)) {
+		list_add_tail(&link->place, &starved);
+		wake_up(&tester);
+	}
+}
+
+/* The endpoint that a frame is for, or -1. */
+static int destination(struct sk_buff *frame)
+{
+	int to;
+
+	if (frame->protocol != htons(ETH_P_IP) || !pskb_may_pull(frame, sizeof(struct iphdr)))
+		return -1;
+	for (to = 0; to < plugged.count; to++)
+		if (plugged.endpoints[to].address == ((struct iphdr *)frame->data)->daddr)
+			return to;
+	return -1;
+}
+
+static rx_handler_result_t receive(struct sk_buff **received)
+{
+	unsigned long from = (unsigned long)rcu_dereference((*received)->dev->rx_handler_data);
+	struct sk_buff *frame = skb_share_check(*received, GFP_ATOMIC);
+	int to = frame ? destination(frame) : -1;
+	struct link *link;
+
+	if (to < 0) {
+		kfree_skb(frame);
+		return RX_HANDLER_CONSUMED;
+	}
+	/* It has left the sender, whose TCP would otherwise wait for it. */
+	skb_orphan(frame);
+	skb_clear_tstamp(frame);
+	skb_push(frame, ETH_HLEN);
+	frame->dev = devices[to];
+	sent_at(frame) = ktime_get_ns();
+	link = &links[from * plugged.count + to];
+	__skb_queue_tail(&link->waiting, frame);
+	advance(link);
+	return RX_HANDLER_CONSUMED;
+}
+
+static long plug(const void __user *from)
+{
+	struct socket *socket;
+	struct net *net;
+	unsigned long i;
+	int error = 0;
+
+	if (links)
+		return -EBUSY;
+	if (copy_from_user(&plugged, from, sizeof(plugged)) || plugged.count > MOST_ENDPOINTS)
+		return -EINVAL;
+	socket = sockfd_lookup(plugged.socket, &error);
+	if (!socket)
+		return error;
+	net = get_net(sock_net(socket->sk));
+	sockfd_put(socket);
+	links = kvcalloc(plugged.count * plugged.count, sizeof(*links), GFP_KERNEL);
+	if (!links)
+		return -ENOMEM;
+	for (i = 0; i < plugged.count * plugged.count; i++) {
+		__skb_queue_head_init(&links[i].waiting);
+		INIT_LIST_HEAD(&links[i].place);
+	}
+	for (i = 0; i < plugged.count; i++)
+		if (!(devices[i] = dev_get_by_index(net, plugged.endpoints[i].device)))
+			return -ENODEV;
+	rtnl_lock();
+	for (i = 0; i < plugged.count && !error; i++)
+		error = netdev_rx_handler_register(devices[i], receive, (void *)i);
+	rtnl_unlock();
+	return error;
+}
+
+/* Returns the number of a link whose forecast is used up, and which has a frame. */
+static long await(void)
+{
+	return wait_event_interruptible(tester, !list_empty(&starved)) ?:
+	       list_first_entry(&starved, struct link, place) - links;
+}
+
+static long forecast(const void __user *from)
+{
+	struct forecast new;
+	struct passage *passages;
+	struct link *link;
+
+	if (copy_from_user(&new, from, sizeof(new)) || new.link >= plugged.count * plugged.count ||
+	    new.count > MOST_PASSAGES)
+		return -EINVAL;
+	passages = vmemdup_array_user(new.passages, new.count, sizeof(*passages));
+	if (IS_ERR(passages))
+		return PTR_ERR(passages);
+	link = &links[new.link];
+	local_bh_disable();
+	swap(link->passages, passages);
+	link->count = new.count;
+	link->used = 0;
+	advance(link);
+	local_bh_enable();
+	kvfree(passages);
+	return 0;
+}
+
+/* Writes how much of each link's forecast was used. Returns the number of lost frames. */
+static long recall(u32 __user *to)
+{
+	unsigned int i;
+
+	/* First all links stop, because frames may come while this waits for a page. */
+	local_bh_disable();
+	for (i = 0; i < plugged.count * plugged.count; i++)
+		links[i].count = 0;
+	local_bh_enable();
+	for (i = 0; i < plugged.count * plugged.count; i++)
+		if (put_user(xchg(&links[i].used, 0), to + i))
+			return -EFAULT;
+	return xchg(&lost, 0);
+}
+
+static long control(struct file *file, unsigned int command, unsigned long argument)
+{
+	void __user *data = (void __user *)argument;
+
+	if (command != PLUG && !links)
+		return -ENXIO;
+	switch (command) {
+	case PLUG:
+		return plug(data);
+	case AWAIT:
+		return await();
+	case FORECAST:
+		return forecast(data);
+	case RECALL:
+		return recall(data);
+	default:
+		return -ENOTTY;
+	}
+}
+
+/* Nodes are root, too. */
+static int open_switch(struct inode *inode, struct file *file)
+{
+	return task_tgid_nr(current) == 1 ? 0 : -EPERM;
+}
+
+static const struct file_operations operations = { .open = open_switch, .unlocked_ioctl = control };
+
+static struct miscdevice device = { .minor = MISC_DYNAMIC_MINOR, .name = "chaos-switch", .fops = &operations };
+builtin_misc_device(device);

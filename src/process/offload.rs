@@ -1,0 +1,66 @@
+//! In an exact run the kernel carries the frames, because system calls are expensive there.
+//!
+//! The [`Links`] still decide. What happens to the next frames of a link depends only on its rules, so it is forecast in
+//! batches. The links learn how many frames have passed before anybody looks at them or changes them.
+
+use crate::sys::switch::Device;
+use chaos::network::{Endpoint, Links};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// The lengths of forecasts. They double while the rules stay the same.
+const SHORTEST: usize = 32;
+const LONGEST: usize = 1024;
+
+const SAME_MACHINE: &str = "the kernel's switch works as long as its machine";
+
+#[derive(Debug)]
+pub(super) struct Offload {
+    device: Device,
+    endpoints: usize,
+    /// The length of each link's forecast.
+    forecasts: Mutex<Vec<usize>>,
+}
+
+impl Offload {
+    pub(super) fn new(device: Device, endpoints: usize) -> Offload {
+        Offload { device, endpoints, forecasts: Mutex::new(vec![0; endpoints.pow(2)]) }
+    }
+
+    /// Waits for a link that needs a forecast.
+    pub(super) fn starved(&self) -> usize {
+        self.device.starved().expect(SAME_MACHINE)
+    }
+
+    /// Replaces the forecast of a [starved](Offload::starved) link. Without links its frames are dropped.
+    pub(super) fn forecast(&self, link: usize, links: Option<&mut Links>) {
+        let ((from, to), length) = (self.ends(link), &mut self.forecasts()[link]);
+        let used = std::mem::replace(length, (*length * 2).clamp(SHORTEST, LONGEST));
+        let passages = match links {
+            Some(links) => {
+                links.advance(from, to, used);
+                links.forecast(from, to, *length)
+            }
+            None => vec![None; *length],
+        };
+        self.device.forecast(link, &passages).expect(SAME_MACHINE);
+    }
+
+    /// Brings the links up to date. Frames wait until the next forecast. Returns the number of lost frames.
+    pub(super) fn recall(&self, links: &mut Links) -> u64 {
+        let (used, lost) = self.device.recall().expect(SAME_MACHINE);
+        self.forecasts().fill(0);
+        for (link, used) in used.into_iter().enumerate() {
+            let (from, to) = self.ends(link);
+            links.advance(from, to, used as usize);
+        }
+        lost
+    }
+
+    fn ends(&self, link: usize) -> (Endpoint, Endpoint) {
+        (Endpoint((link / self.endpoints) as u16), Endpoint((link % self.endpoints) as u16))
+    }
+
+    fn forecasts(&self) -> MutexGuard<'_, Vec<usize>> {
+        self.forecasts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,98 @@
+//! The switch in the kernel of exact runs. `kernel/switch.c` has the same numbers and structures.
+
+#![allow(unsafe_code, reason = "ioctls have no safe interface")]
+
+use chaos::network::Passage;
+use chaos_node::Nanos;
+use nix::errno::Errno;
+use std::fs::File;
+use std::io;
+use std::net::Ipv4Addr;
+use std::os::fd::{AsRawFd, BorrowedFd};
+
+const MOST_ENDPOINTS: usize = 256;
+
+#[derive(Clone, Copy)]
+enum Request {
+    Plug = 0xc500,
+    Await,
+    Forecast,
+    Recall,
+}
+
+#[repr(C)]
+struct Plug {
+    socket: u32,
+    count: u32,
+    endpoints: [[u32; 2]; MOST_ENDPOINTS],
+}
+
+#[repr(C)]
+struct Forecast {
+    link: u32,
+    count: u32,
+    passages: *const [u64; 3],
+}
+
+/// It carries the frames of one cluster. Link `from * endpoints + to` connects two endpoints.
+#[derive(Debug)]
+pub struct Device {
+    control: File,
+    links: usize,
+}
+
+impl Device {
+    /// Takes all frames of these network devices, which are in the namespace of the socket and lead to these
+    /// addresses. None except in the first process of an exact run.
+    pub fn plug(socket: BorrowedFd<'_>, ends: &[(u32, Ipv4Addr)]) -> io::Result<Option<Device>> {
+        let Ok(control) = File::open("/dev/chaos-switch") else { return Ok(None) };
+        let (socket, count) = (socket.as_raw_fd() as u32, ends.len() as u32);
+        let mut plug = Plug { socket, count, endpoints: [[0; 2]; MOST_ENDPOINTS] };
+        for (endpoint, (device, address)) in plug.endpoints.iter_mut().zip(ends) {
+            *endpoint = [*device, address.to_bits().to_be()];
+        }
+        let device = Device { control, links: ends.len().pow(2) };
+        // SAFETY: the kernel reads a `Plug`.
+        unsafe { device.call(Request::Plug, &raw mut plug) }?;
+        Ok(Some(device))
+    }
+
+    /// Waits until a link has a frame and has used up its forecast, and returns that link.
+    pub fn starved(&self) -> io::Result<usize> {
+        // SAFETY: it has no argument.
+        unsafe { self.call::<()>(Request::Await, std::ptr::null_mut()) }
+    }
+
+    /// Says what happens to the next frames of a link. None drops a frame.
+    pub fn forecast(&self, link: usize, passages: &[Option<Passage>]) -> io::Result<()> {
+        let time = |time: Option<Nanos>| time.map_or(u64::MAX, |time| time.0);
+        let words = |passage: &Option<Passage>| match *passage {
+            Some(Passage { delay, hold, copy }) => [Some(delay), hold, copy].map(time),
+            None => [None; 3].map(time),
+        };
+        let passages: Vec<[u64; 3]> = passages.iter().map(words).collect();
+        let (link, count) = (link as u32, passages.len() as u32);
+        let mut forecast = Forecast { link, count, passages: passages.as_ptr() };
+        // SAFETY: the kernel reads a `Forecast`, and as many passages as that has.
+        unsafe { self.call(Request::Forecast, &raw mut forecast) }.map(drop)
+    }
+
+    /// Takes back all forecasts. Returns how much of each was used, and how many frames were lost for lack of memory.
+    pub fn recall(&self) -> io::Result<(Vec<u32>, u64)> {
+        let mut used = vec![0_u32; self.links];
+        // SAFETY: the kernel writes a number for each link.
+        let lost = unsafe { self.call(Request::Recall, used.as_mut_ptr()) }?;
+        Ok((used, lost as u64))
+    }
+
+    unsafe fn call<T>(&self, request: Request, argument: *mut T) -> io::Result<usize> {
+        loop {
+            // SAFETY: the caller passes what the request needs.
+            let result = unsafe { libc::ioctl(self.control.as_raw_fd(), request as _, argument) };
+            match Errno::result(result) {
+                Err(Errno::EINTR) => {}
+                result => return Ok(result? as usize),
+            }
+        }
+    }
+}
