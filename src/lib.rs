@@ -39,6 +39,8 @@ pub mod server;
 mod sys;
 #[doc(hidden)]
 pub mod targets;
+#[allow(clippy::disallowed_methods, reason = "an edge: it runs futures on threads")]
+mod why;
 
 pub use cli::{ExitCode, main};
 pub use sys::allocator::Allocator;

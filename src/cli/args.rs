@@ -5,6 +5,7 @@ use super::cache::CacheArgs;
 use super::export::Format;
 use super::pack::PackArgs;
 use super::saved_build::BuildArgs;
+use super::why::WhyArgs;
 use crate::campaign::engine::pod::Errand;
 use crate::campaign::options::{WorldOptions, positive};
 use crate::campaign::{CampaignOptions, MergeOptions};
@@ -53,6 +54,8 @@ pub(super) enum Command {
     Export(ExportArgs),
     /// Reduce a failing run to the few events that matter
     Shrink(ShrinkArgs),
+    /// Find when the failure of an exact run became inevitable
+    Why(WhyArgs),
     /// Write one file that reproduces an exact run on another machine
     Pack(PackArgs),
     /// Measure how fast each known bug of a target is found
@@ -135,10 +138,10 @@ pub(super) struct ReplayArgs {
     pub(super) node_args: Vec<String>,
     #[command(flatten)]
     pub(super) world: WorldOptions,
-    /// Stop an exact run at this time, and run the command after `--` in a node
+    /// Stop an exact run at this time, and open a shell in a node, or run the command after `--` there
     #[arg(long, value_name = "TIME")]
     pub(super) until: Option<chaos_node::Nanos>,
-    /// The node to run the command in [default: n1]
+    /// The node of the shell or the command [default: n1]
     #[arg(long = "in", value_name = "NODE", requires = "until")]
     pub(super) place: Option<chaos_node::NodeId>,
     /// At the end, print the events of the first failing run, one column per node

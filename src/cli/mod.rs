@@ -23,7 +23,9 @@ mod run;
 mod saved_build;
 mod say;
 mod serve;
+mod shell;
 mod shrink;
+mod why;
 
 pub use exit::ExitCode;
 use exit::Failure;
@@ -111,6 +113,7 @@ fn command(command: Command, targets: &Targets) -> Result<ExitCode, Failure> {
             origin::enter(&mut args.what, &mut args.out)?;
             shrink::shrink(&args, targets)
         }
+        Command::Why(args) => why::why(args, targets),
         Command::Pack(args) => pack::pack(&args),
         Command::Cache(args) => cache::cache(&args),
         Command::Mutants(args) => mutants::mutants(&args, targets),

@@ -5,20 +5,20 @@ use super::exit::{Blame, ExitCode, Failure};
 use super::logs::{LogsSink, look};
 use super::saved_build::search;
 use super::say::complain;
+use super::shell::{User, question};
 use crate::campaign::options::WorldOptions;
 use crate::campaign::{Campaign, CampaignOptions, WorldNeeds, quoted, workloads};
-use crate::exact::Environment;
 use crate::exact::kernel::has_write_cache;
-use crate::process::cluster::Question;
+use crate::exact::{Environment, Exact};
 use crate::record::{CampaignEnd, Sink, listed};
 use crate::report::folder::{SavedRun, read_environment, read_origin, read_without_messages};
 use anyhow::anyhow;
 use chaos::faults::Trouble;
 use chaos::plan::Plan;
 use chaos::targets::Targets;
-use chaos_node::Nanos;
+use chaos_node::{Nanos, NodeId};
+use chaos_property::Exactness;
 use std::collections::BTreeSet;
-use std::io::{self, Write};
 use std::path::Path;
 
 pub(super) fn replay(args: ReplayArgs, targets: &Targets) -> Result<ExitCode, Failure> {
@@ -29,9 +29,10 @@ pub(super) fn replay(args: ReplayArgs, targets: &Targets) -> Result<ExitCode, Fa
     let (mutant, node_args) = (args.mutant.as_deref(), &args.node_args);
     let mut plan = workloads::plan(&args.what, args.seed, mutant, node_args, targets)?;
     let saved = saved_exact_run(&args);
-    let changes = name_changes(saved.as_ref(), &args, &plan, targets)?;
+    let mut changes = None;
     if let Some(exact) = saved.as_ref().and_then(|saved| saved.execution.exact.as_ref()) {
         let world = needs(&args, &plan).exact(targets)?;
+        changes = Some(name_changes(exact, &args, &plan, &world));
         plan = search(plan, exact, &args, &world, targets)?;
     }
     // Older runs list only the programs that the tester started.
@@ -73,18 +74,9 @@ fn saved_exact_run(args: &ReplayArgs) -> Option<SavedRun> {
     (args.world.exact && args.what.is_dir()).then(|| read_without_messages(&args.what).ok())?
 }
 
-/// Prints and returns the inputs of a saved run that have changed. None if it has no record of them.
-fn name_changes(
-    saved: Option<&SavedRun>,
-    args: &ReplayArgs,
-    plan: &Plan,
-    targets: &Targets,
-) -> Result<Option<Vec<String>>, Failure> {
-    let Some(saved) = saved.and_then(|saved| saved.execution.exact.as_ref()) else {
-        return Ok(None);
-    };
-    let inventory = needs(args, plan).exact(targets)?.inventory;
-    let changes = inventory.changes(saved, read_origin(&args.what).as_deref());
+/// Prints and returns the inputs of a saved run that have changed.
+fn name_changes(saved: &Exactness, args: &ReplayArgs, plan: &Plan, world: &Exact) -> Vec<String> {
+    let changes = world.inventory.changes(saved, read_origin(&args.what).as_deref());
     let changes: Vec<String> = changes.iter().map(ToString::to_string).collect();
     if !changes.is_empty() {
         complain(&format!("this replay may differ from the saved run: {}", listed(&changes)));
@@ -98,7 +90,7 @@ fn name_changes(
              disk faults act as they do now. To reproduce it exactly, use the version of chaos that saved it",
         );
     }
-    Ok(Some(changes))
+    changes
 }
 
 /// If a replay diverged, names the files that only it opened: a new program earlier in `PATH`, the new target of a
@@ -135,21 +127,21 @@ fn needs<'a>(args: &'a ReplayArgs, plan: &'a Plan) -> WorldNeeds<'a> {
 /// Looks at a node at a moment of a saved run.
 fn ask(args: &ReplayArgs, at: Nanos, targets: &Targets) -> Result<ExitCode, Failure> {
     let plan = workloads::plan(&args.what, args.seed, args.mutant.as_deref(), &[], targets)?;
-    let question = Question { node: args.place, words: args.node_args.clone() };
-    if question.words.is_empty() {
-        return Err(anyhow!("--until needs a command, such as `-- ps`")).usage();
-    }
-    if let Some(node) = question.node.filter(|node| !(1..=plan.nodes).contains(&node.0)) {
+    let node = args.place.unwrap_or(NodeId(1));
+    if !(1..=plan.nodes).contains(&node.0) {
         return Err(anyhow!("no node `{node}`: the cluster has {} nodes", plan.nodes)).usage();
     }
     if !args.world.exact {
         let what = args.what.display();
         return Err(anyhow!("{what}: only exact runs can be stopped: add --exact")).usage();
     }
-    name_changes(saved_exact_run(args).as_ref(), args, &plan, targets)?;
-    let printed =
-        needs(args, &plan).exact(targets)?.ask(&plan, at, &question).map_err(|why| anyhow!(why));
-    // It is the output of the user's own command, so it stays as it is.
-    io::stdout().write_all(&printed.unavailable()?).unavailable()?;
+    let question = question(node, &args.node_args)?;
+    let world = needs(args, &plan).exact(targets)?;
+    if let Some(exact) = saved_exact_run(args).and_then(|saved| saved.execution.exact) {
+        name_changes(&exact, args, &plan, &world);
+    }
+    let mut user = User::new(&question, at);
+    let asked = world.ask(&plan, at, &question, &mut |screen| user.respond(screen));
+    asked.map_err(|why| anyhow!(why)).unavailable()?;
     Ok(ExitCode::Valid)
 }

@@ -4,7 +4,7 @@ use super::chance::Chance;
 use super::channel::Channel;
 use super::inside::{settle, switch_off};
 use super::protocol::{Booted, Input, Order, Report, Run, Task, Time};
-use crate::process::cluster::{Change, Guest, Outcome};
+use crate::process::cluster::{Activity, Change, Guest, Keys, Outcome, Question, Screen};
 use crate::process::launcher::launcher;
 use crate::process::{Arenas, Isolation, enter};
 use crate::sys::random::reseed;
@@ -14,6 +14,8 @@ use chaos::targets::Targets;
 use std::{fs, io};
 use tokio::runtime::Builder;
 use tokio::task::LocalSet;
+
+const NOISE: &str = "/sys/module/chaos/parameters/noise";
 
 /// The host kills the guest when it has all that it needs. After an error the guest powers off, and the last line on
 /// its console says why.
@@ -73,11 +75,30 @@ async fn run(
         };
     }
     let question = channel.exchange(&Report::Paused).context("read the question")?;
-    Ok(Report::Printed(guest.answer(&question)))
+    Ok(Report::Screen(converse(channel, &guest, &question)?))
+}
+
+/// Runs the command of a question, and returns its last screen.
+fn converse(channel: &mut Channel, guest: &Guest, question: &Question) -> io::Result<Screen> {
+    // No pauses, and system calls of 2 µs on average. If they took no time, `yes` could never be interrupted.
+    fs::write(NOISE, "0,4000")?;
+    let mut console = match guest.console(question) {
+        Ok(console) => console,
+        Err(error) => {
+            let Question { node, words, .. } = question;
+            let bytes = format!("cannot run `{}` in {node}: {error}\n", words.join(" ")).into();
+            return Ok(Screen { bytes, activity: Activity::Exited, now: guest.now() });
+        }
+    };
+    let mut screen = console.advance(Keys::default())?;
+    while screen.activity != Activity::Exited {
+        screen = console.advance(channel.exchange(&Report::Screen(screen))?)?;
+    }
+    Ok(screen)
 }
 
 /// Gives the kernel its noise and its random numbers.
 fn follow(chance: Chance) -> io::Result<()> {
-    fs::write("/sys/module/chaos/parameters/noise", chance.noise_parameter())?;
+    fs::write(NOISE, chance.noise_parameter())?;
     reseed(chance.entropy)
 }

@@ -7,14 +7,15 @@
 //!    () ─→ the host files that the guest opened
 //! ```
 //!
-//! At the time of a pause the guest reports `Paused` instead. It then gets a `Question`, and reports `Printed`.
+//! At the time of a pause the guest reports `Paused` instead. It then gets a `Question`, and reports a `Screen`, and
+//! another for each input of `Keys`.
 //!
 //! The machine stands still between a report and the next input, and can be forked there. It knows only its inputs
 //! so far. So all runs with the same [`Order`] can be forks of one machine, and an order has as little of the plan as
 //! possible. A [`Run`] has only its head, and the rest follows by the [schedule](super::schedule).
 
 use super::chance::Chance;
-use crate::process::cluster::Change;
+use crate::process::cluster::{Change, Screen};
 use chaos::plan::{ClusterSpec, Plan, TargetPlan};
 use chaos_node::Nanos;
 use chaos_property::Execution;
@@ -93,7 +94,8 @@ pub(super) enum Report {
     Checkpoint,
     Paused,
     Executed(Box<Execution>),
-    /// A version, or the output of a question's command.
+    Screen(Screen),
+    /// A version.
     Printed(Vec<u8>),
 }
 

@@ -11,7 +11,7 @@ use super::prefixes::{Prefix, Prefixes};
 use super::protocol::{Booted, Order, Report, Run, Task, Time};
 use super::schedule::Schedule;
 use super::snapshots::{Cpu, Key, Snapshots};
-use crate::process::cluster::{Change, Question};
+use crate::process::cluster::{Activity, Change, Keys, Question, Screen};
 use chaos::plan::{Boot, ClusterSpec, Plan, TargetPlan};
 use chaos::world::{Batch, World, WorldKind};
 use chaos_node::Nanos;
@@ -119,13 +119,20 @@ impl Exact {
         printed.map(Option::unwrap_or_default)
     }
 
-    /// Executes a plan up to a time of the run, and returns what the command of a question prints then.
+    /// Executes a plan up to a time of the run, and runs the command of a question then. The user gets each screen,
+    /// and the machine stands still until they respond.
     ///
     /// # Errors
     /// Why there is no answer.
-    pub fn ask(&self, plan: &Plan, at: Nanos, question: &Question) -> Result<Vec<u8>, String> {
+    pub fn ask(
+        &self,
+        plan: &Plan,
+        at: Nanos,
+        question: &Question,
+        user: &mut dyn FnMut(&Screen) -> io::Result<Keys>,
+    ) -> Result<(), String> {
         let ((head, mut schedule), pause) = (Schedule::of(plan, None), Time(at));
-        let printed = self.on_cpu(&|| false, |cpu, watch| {
+        let asked = self.on_cpu(&|| false, |cpu, watch| {
             let Started { mut machine, booted, spec } = self.cluster(plan, false, cpu, watch)?;
             let mut report = Report::Booted(booted);
             if at < booted.at {
@@ -140,7 +147,15 @@ impl Exact {
                     }
                     Report::Checkpoint => machine.exchange(&schedule.next(), watch)?,
                     Report::Paused => machine.exchange(question, watch)?,
-                    Report::Printed(printed) => return Ok(printed),
+                    Report::Screen(screen) => {
+                        let keys =
+                            user(&screen).map_err(|error| Stop::Failed(error.to_string()))?;
+                        if screen.activity == Activity::Exited {
+                            return Ok(());
+                        }
+                        machine.exchange(&keys, watch)?
+                    }
+                    Report::Printed(_) => return Err(out_of_turn()),
                     Report::Executed(execution) => {
                         let over = format!("the run is over at {}", execution.phases.end);
                         return Err(Stop::Failed(execution.trouble.unwrap_or(over)));
@@ -148,7 +163,7 @@ impl Exact {
                 };
             }
         });
-        printed.map(Option::unwrap_or_default)
+        asked.map(drop)
     }
 
     /// Executes a plan, with a change at a time of the plan. None if it was cancelled.

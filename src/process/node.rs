@@ -12,14 +12,16 @@ use super::stat::cpu_of;
 use super::stderr::{StderrThread, Tail, lock, set_nonblocking};
 use super::syncs::{Syncs, intercept};
 use crate::sys::isolate::isolate;
-use crate::sys::process::{die_with_parent, reap};
+use crate::sys::process::{control_terminal, die_with_parent, reap};
 use chaos_node::Nanos;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::Pid;
 use std::ffi::OsString;
+use std::fs::File;
 use std::io;
 use std::os::fd::OwnedFd;
+use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
@@ -63,6 +65,8 @@ pub enum Kind {
     },
     /// It is a client, which reads requests from its standard input.
     Client,
+    /// It is a user's shell, isolated like a system, on the terminal `/dev/pts/NUMBER`.
+    Terminal { number: u32 },
 }
 
 /// Whether a node was running when a signal was sent.
@@ -119,14 +123,24 @@ pub(super) fn start(
 ) -> io::Result<NodeProcess> {
     let mut builder = Command::new(&command.program);
     builder.args(&command.args).env_clear().envs(command.env.iter().cloned());
-    builder.current_dir(folder).process_group(0);
+    builder.current_dir(folder);
     let (stdout, output) = io::pipe()?;
     let (errors, error_output) = match command.kind {
         Kind::Hosted | Kind::Client => io::pipe().map(|(errors, output)| (Some(errors), output))?,
-        Kind::System { .. } => (None, output.try_clone()?),
+        Kind::System { .. } | Kind::Terminal { .. } => (None, output.try_clone()?),
     };
     let input = if command.kind == Kind::Client { Stdio::piped() } else { Stdio::null() };
     builder.stdin(input).stdout(output).stderr(error_output);
+    if let Kind::Terminal { number } = command.kind {
+        let mut options = File::options();
+        options.read(true).write(true).custom_flags(libc::O_NOCTTY);
+        let terminal = options.open(format!("/dev/pts/{number}"))?;
+        builder.stdin(terminal.try_clone()?).stdout(terminal.try_clone()?).stderr(terminal);
+        control_terminal(&mut builder);
+        isolate(&mut builder, false, hosts);
+    } else {
+        builder.process_group(0);
+    }
     if home.is_none() {
         die_with_parent(&mut builder);
     }

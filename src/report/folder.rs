@@ -9,6 +9,7 @@
 //! messages.jsonl a header, then the messages between nodes; from the simulator only
 //! nodes/n1/      stderr.log, and notes.log with the node's notes and roles
 //! report.html    the page
+//! why.json       what `chaos why` found, if it ran
 //! shrunk/        the same for the smallest case that was found, if the run was shrunk
 //! ```
 
@@ -18,6 +19,7 @@ use super::file::{
 use super::{html, words};
 use crate::exact::Environment;
 use crate::record::{SavedFailure, ShrunkRun, Status};
+use crate::why::Finding;
 use chaos::check::{Outcome, foremost};
 use chaos::client::{self, Clients};
 use chaos::plan::{PLAN_VERSION, Plan};
@@ -159,6 +161,20 @@ pub fn link_shrunk(folder: &Path, shrunk: &ShrunkRun) -> Result<(), FolderError>
     };
     link(folder.join(PAGE), &format!("{SHRUNK}/{PAGE}"), &words::shrunk(shrunk))?;
     link(folder.join(SHRUNK).join(PAGE), &format!("../{PAGE}"), "the run before it was shrunk")
+}
+
+/// Saves what `chaos why` found, and adds it to the report.
+pub(crate) fn write_why(
+    folder: &Path,
+    run: &Run<'_>,
+    finding: &Finding,
+) -> Result<(), FolderError> {
+    put(folder, "why.json", |out| json(out, finding))?;
+    let known = file::read(&folder.join(PAGE), MOST_JSON).unwrap_or_default();
+    let page = html::with_why(&String::from_utf8_lossy(&known), run, finding)
+        .or_else(|| html::with_why(&html::run_page(run), run, finding))
+        .expect("a new report has a header");
+    put(folder, PAGE, |out| out.write_all(page.as_bytes()))
 }
 
 fn create(folder: &Path) -> Result<(), FolderError> {

@@ -56,6 +56,26 @@ pub fn exit_now(code: u8) -> ! {
     unsafe { libc::_exit(code.into()) }
 }
 
+/// Starts the process in a session of its own, whose controlling terminal is its standard input.
+pub fn control_terminal(command: &mut Command) {
+    let take = || {
+        setsid()?;
+        // SAFETY: `TIOCSCTTY` takes a number.
+        Errno::result(unsafe { libc::ioctl(libc::STDIN_FILENO, libc::TIOCSCTTY, 0) })?;
+        Ok(())
+    };
+    // SAFETY: between fork and exec it only makes system calls.
+    unsafe { command.pre_exec(take) };
+}
+
+/// Sets the size of a terminal, which signals its foreground job.
+pub fn resize_terminal(terminal: BorrowedFd<'_>, rows: u16, columns: u16) -> io::Result<()> {
+    let size = libc::winsize { ws_row: rows, ws_col: columns, ws_xpixel: 0, ws_ypixel: 0 };
+    // SAFETY: `TIOCSWINSZ` reads a `winsize`.
+    Errno::result(unsafe { libc::ioctl(terminal.as_raw_fd(), libc::TIOCSWINSZ, &raw const size) })?;
+    Ok(())
+}
+
 /// In a forked child: leaves the terminal's session, lets the kernel reap children, and closes all descriptors but
 /// `kept`, which is the only inherited one that `work` may use. Exits after `work`.
 pub fn daemonize(kept: &OwnedFd, work: impl FnOnce()) -> ! {

@@ -1,7 +1,9 @@
 //! Exact runs.
 
 mod disks;
+mod shell;
 mod snapshots;
+mod why;
 
 use crate::cli_support::{Ended, Home, names, program, repository};
 use std::collections::BTreeMap;

@@ -2,22 +2,18 @@
 //! so that somebody looks at a node.
 
 use super::checkpoints::{Alarm, Source};
+use super::console::{Console, Question};
 use super::probe::Served;
 use super::state::Cluster;
 use super::{boot, run};
 use crate::process::launcher::Launcher;
-use crate::process::{ArenaError, Arenas, Kind, NodeCommand, NodeProcess, find_program};
+use crate::process::{ArenaError, Arenas};
 use chaos::network::LinkParams;
 use chaos::plan::{ClusterSpec, Plan};
 use chaos::world::WorldKind;
-use chaos_node::{Nanos, NodeId};
+use chaos_node::Nanos;
 use chaos_property::Execution;
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use serde::{Deserialize, Serialize};
-use std::ffi::OsString;
-use std::fs::File;
-use std::io::{self, Read};
-use std::os::fd::AsFd;
+use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -32,15 +28,6 @@ pub struct Guest {
 pub enum Outcome {
     Executed(Box<Execution>),
     Paused(Box<Guest>),
-}
-
-/// A command to run in a node of a paused cluster.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Question {
-    /// The node: n1 by default.
-    pub node: Option<NodeId>,
-    /// The program and its arguments.
-    pub words: Vec<String>,
 }
 
 impl Guest {
@@ -121,14 +108,12 @@ impl Guest {
         Ok(alarm)
     }
 
-    /// What the command of a question prints. The tester stands still meanwhile, and computing takes no time.
-    pub fn answer(&self, Question { node, words }: &Question) -> Vec<u8> {
-        let node = node.unwrap_or(NodeId(1));
-        let spawn = |command| self.cluster.site.arena.spawn(node, &command);
-        let printed = command(&self.cluster, node, words).and_then(spawn).and_then(output);
-        printed.unwrap_or_else(|error| {
-            format!("cannot run `{}` in {node}: {error}\n", words.join(" ")).into_bytes()
-        })
+    /// Starts a command in a node of the paused cluster.
+    ///
+    /// # Errors
+    /// If it cannot be started.
+    pub fn console(&self, question: &Question) -> io::Result<Console<'_>> {
+        Console::open(&self.cluster, question)
     }
 }
 
@@ -149,41 +134,4 @@ async fn adopt(
     }
     boot::settle(cluster)?;
     Ok(Some(Served { sessions, ..booted }))
-}
-
-/// Its environment has the node's address, and the variables of the node's program.
-fn command(cluster: &Cluster, node: NodeId, words: &[String]) -> io::Result<NodeCommand> {
-    let (program, args) = words.split_first().ok_or(io::ErrorKind::InvalidInput)?;
-    let place = cluster.site.place(node);
-    let mut env = cluster.launcher.software().environment(place);
-    let facts = [
-        ("NODE", node.to_string()),
-        ("ADDRESS", place.ip().to_string()),
-        ("PORT", place.port(0).to_string()),
-    ];
-    env.extend(facts.map(|(name, value)| (name.to_owned(), value)));
-    let env = env.into_iter().map(|(name, value)| (name.into(), value.into()));
-    Ok(NodeCommand {
-        program: find_program(program)?,
-        args: args.iter().map(OsString::from).collect(),
-        env: env.chain([("PATH".into(), std::env::var_os("PATH").unwrap_or_default())]).collect(),
-        folder: None,
-        kind: Kind::System { ordinary_user: false },
-        intercepted: false,
-    })
-}
-
-/// All that a process prints until it has ended.
-fn output(mut process: NodeProcess) -> io::Result<Vec<u8>> {
-    let mut printed = Vec::new();
-    let Some(stdout) = process.take_stdout() else { return Ok(printed) };
-    let mut stdout = File::from(stdout);
-    loop {
-        match stdout.read_to_end(&mut printed) {
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                poll(&mut [PollFd::new(stdout.as_fd(), PollFlags::POLLIN)], PollTimeout::NONE)?;
-            }
-            read => return read.map(|_| printed),
-        }
-    }
 }

@@ -9,6 +9,7 @@
 //! | file | job |
 //! | --- | --- |
 //! | `guest` | boots and runs in two steps, for exact runs |
+//! | `console` | a command or a shell in a paused cluster |
 //! | `run`, `boot` | executes the driver's commands; starts nodes and probes them |
 //! | `inject`, `probe` | executes the orders of faults; waits until the cluster serves |
 //! | `state`, `transport` | the cluster and its events; the connections of one client |
@@ -17,6 +18,7 @@
 mod boot;
 mod checkpoints;
 mod clocks;
+mod console;
 mod disk;
 mod guest;
 mod inject;
@@ -29,7 +31,8 @@ mod timers;
 mod transport;
 
 pub use checkpoints::Change;
-pub use guest::{Guest, Outcome, Question};
+pub use console::{Activity, Console, Keys, Question, Screen, Size, Stdin};
+pub use guest::{Guest, Outcome};
 
 use crate::process::Arenas;
 use crate::process::launcher::Launcher;

@@ -5,11 +5,13 @@ mod counterexample;
 mod cycle;
 mod data;
 mod run;
+mod why;
 
 pub use campaign::index_page;
 pub(crate) use campaign::running_page;
 pub use run::run_page;
 pub(super) use run::with_link;
+pub(super) use why::with_why;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};

@@ -251,6 +251,25 @@ fn a_snapshot_is_kept_only_within_the_memory_limit() {
     assert!(refused.err.contains("CHAOS_SNAPSHOT_MB is `1G`"), "{refused}");
 }
 
+/// A campaign has the snapshot of its boot. A replay also has that of its second executions.
+#[test(needs(Kernel, Program("redis-server"), Python))]
+fn only_runs_that_repeat_others_leave_snapshots() {
+    let background = "run: (sleep 0.5; python3 -c 'sum(range(20_000_000))'; sleep 99) & ";
+    let home = Home::with(&redis("no", "").replace("run: ", background).replace("50/s", "5/s"));
+    for (command, repeats) in [("run", false), ("replay", true)] {
+        let mut command = home.command(&[command, "w.yaml", "--exact", "--seed", "0", "-n", "40"]);
+        let tester =
+            Tester::start(&home, command.args(["-j", "1", "--out", "out"]).env(LIMIT, "4000"));
+        tester.await_runs(2);
+        let machines = tester.machines();
+        tester.await_runs(2);
+        let snapshots = machines.iter().filter(|it| it.lives()).count();
+        assert!(if repeats { snapshots > 2 } else { snapshots == 1 }, "{snapshots}");
+        drop(tester);
+        fs::remove_dir_all(home.path().join("out")).unwrap();
+    }
+}
+
 #[test(needs(Kernel))]
 fn a_killed_tester_leaves_no_machine_and_no_file() {
     // During the boot, and with a snapshot and forks.

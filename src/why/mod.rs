@@ -1,0 +1,177 @@
+//! When did a failure become inevitable? Forks an exact run at several moments, and counts the futures that fail.
+//!
+//! A future has the run's past and other noise. It gets no new faults: with them, a failure that a fault causes would be
+//! inevitable from the start. It keeps the operations, because they show the failure. If those alone cause it, a second
+//! search drops them, too.
+
+mod curve;
+mod finding;
+
+pub use curve::{Interval, Tally};
+pub use finding::{Finding, injected, of};
+
+use crate::exact::Exact;
+use crate::process::cluster::Change;
+use chaos::check::{Property, Verdict, Violation, ViolationKind, check};
+use chaos::driver::Keep;
+use chaos::plan::Plan;
+use chaos::shrink::{Deadline, Interrupt};
+use chaos::world::World;
+use chaos_checker::Budget;
+use chaos_node::{Nanos, NodeId, Rng};
+use chaos_property::Execution;
+use curve::{Curve, Search};
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+use std::thread;
+
+/// A failing run, and the means to fork it.
+pub struct Why<'a> {
+    pub world: &'a Exact,
+    pub plan: &'a Plan,
+    pub execution: &'a Execution,
+    pub violation: &'a Violation,
+    /// The most futures of a moment.
+    pub futures: u32,
+    pub deadline: &'a Deadline,
+    pub interrupt: &'a Interrupt,
+}
+
+impl Why<'_> {
+    /// Without `keep` it chooses what futures keep. `progress` gets the finding after each round.
+    pub fn find(&self, keep: Option<Keep>, progress: &mut dyn FnMut(&Finding)) -> Finding {
+        let has_script = !self.plan.script.is_empty();
+        let first = keep.unwrap_or(if has_script { Keep::All } else { Keep::Operations });
+        let mut found = self.search(first, None, progress);
+        if keep.is_none() && !has_script && found.is_complete && found.fails_from_the_start() {
+            found = self.search(Keep::Nothing, found.moments.0.values().next().copied(), progress);
+        }
+        Finding { logs: found.jump.and_then(|jump| self.logs(jump)), ..found }
+    }
+
+    fn search(
+        &self,
+        keep: Keep,
+        with_operations: Option<Tally>,
+        progress: &mut dyn FnMut(&Finding),
+    ) -> Finding {
+        let faults = self.execution.faults.iter().filter_map(|fault| fault.applied);
+        let search = Search {
+            run: Interval { from: self.ready(), to: self.execution.phases.end.max(self.ready()) },
+            suspects: faults.chain(self.violation.time).collect(),
+            futures: self.futures,
+        };
+        let mut found = Finding {
+            version: 1,
+            violation: self.kind(),
+            keep,
+            with_operations,
+            moments: Curve::default(),
+            jump: None,
+            is_complete: false,
+            logs: None,
+        };
+        loop {
+            let moments = search.next(&found.moments);
+            found.is_complete = moments.is_empty();
+            if found.is_complete || self.deadline.is_over() {
+                return found;
+            }
+            self.round(&moments, keep, &mut found.moments);
+            found.jump = found.moments.jump();
+            progress(&found);
+        }
+    }
+
+    /// One lost write shows as a stale or as an impossible value, by the operations around it.
+    fn kind(&self) -> ViolationKind {
+        match self.violation.property == Property::LINEARIZABLE {
+            true => ViolationKind::any(Property::LINEARIZABLE),
+            false => self.violation.kind(),
+        }
+    }
+
+    fn ready(&self) -> Nanos {
+        self.execution.phases.ready.unwrap_or_default()
+    }
+
+    /// Executes a future of each moment.
+    fn round(&self, moments: &[Nanos], keep: Keep, curve: &mut Curve) {
+        let futures = moments.iter().enumerate().map(|(index, moment)| {
+            let before = moments[..index].iter().filter(|other| *other == moment).count();
+            let number = curve.0.get(moment).map_or(0, |tally| tally.all()) as usize + before;
+            (
+                *moment,
+                Rng::stream(self.plan.seed, &format!("future {} {number}", moment.0)).next_u64(),
+            )
+        });
+        let futures = Mutex::new(futures.collect::<Vec<_>>().into_iter());
+        let next = || futures.lock().unwrap_or_else(PoisonError::into_inner).next();
+        let curve = Mutex::new(curve);
+        let work = || {
+            while let Some((moment, seed)) = next().filter(|_| !self.deadline.is_over()) {
+                let Some((fails, resumed)) = self.future(moment, Change::Branch { seed, keep })
+                else {
+                    return;
+                };
+                let mut curve = curve.lock().unwrap_or_else(PoisonError::into_inner);
+                let tally = curve.0.entry(moment).or_default();
+                tally.resumed += u32::from(resumed);
+                match fails {
+                    Some(true) => tally.failed += 1,
+                    Some(false) => tally.passed += 1,
+                    None => tally.unknown += 1,
+                }
+            }
+        };
+        thread::scope(|scope| (0..self.world.jobs()).for_each(|_| drop(scope.spawn(work))));
+    }
+
+    /// Whether it fails, if that is known, and whether it resumed from a snapshot. None if the time ran out.
+    fn future(&self, moment: Nanos, change: Change) -> Option<(Option<bool>, bool)> {
+        let expired = || self.deadline.is_over();
+        let future = self.world.branch(self.plan, moment - self.ready(), change, &expired)?;
+        let plan = Plan { checks: vec![self.violation.property], ..self.plan.clone() };
+        let budget = Budget { expired: &expired, ..Budget::default() };
+        let fails = match check(&plan, &future.execution, &budget).pop()?.verdict {
+            Verdict::Invalid(violation) => Some(self.kind().matches(&violation.kind())),
+            Verdict::Valid => Some(false),
+            Verdict::Unknown(_) if expired() => return None,
+            Verdict::Unknown(_) => None,
+        };
+        Some((fails, future.resumed > Nanos::ZERO))
+    }
+
+    /// What nodes printed in an interval. Logs have no times, so the run is cut off at both ends.
+    fn logs(&self, Interval { from, to }: Interval) -> Option<BTreeMap<NodeId, String>> {
+        let until = |moment: Nanos| {
+            let cut = self
+                .world
+                .branch(self.plan, moment - self.ready(), Change::End, &|| self.interrupt.is_set());
+            cut.map(|cut| cut.execution.nodes).filter(|nodes| !nodes.is_empty())
+        };
+        let logs = until(from)?.into_iter().zip(until(to)?);
+        let logs = logs.map(|(before, after)| added(&before.stderr, &after.stderr).to_owned());
+        Some((1..).map(NodeId).zip(logs).filter(|(_, log)| !log.is_empty()).collect())
+    }
+}
+
+/// What a log has gained. It may have lost its beginning meanwhile.
+fn added<'a>(before: &str, after: &'a str) -> &'a str {
+    const OVERLAP: usize = 1024;
+    let end = &before[before.floor_char_boundary(before.len().saturating_sub(OVERLAP))..];
+    after.strip_prefix(before).or_else(|| Some(after.split_once(end)?.1)).unwrap_or(after)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_new_lines_of_a_log_are_found_after_it_was_cut() {
+        let lines =
+            |range: std::ops::Range<u32>| range.map(|it| format!("é {it}\n")).collect::<String>();
+        for start in [0, 300] {
+            assert_eq!(super::added(&lines(0..900), &lines(start..903)), lines(900..903));
+        }
+        assert_eq!(super::added(&lines(0..900), &lines(950..960)), lines(950..960));
+    }
+}
