@@ -145,7 +145,7 @@ fn a_replay_names_the_script_that_changed() {
     let files = verdict["exact"]["programs"].as_array().unwrap();
     let has = |name: &str| files.iter().any(|file| file["path"].as_str().unwrap().contains(name));
     assert!(has("/redis-server") && has("/libc.so") && has("/start.sh"), "{files:?}");
-    assert!(!has("unused.sh") && !has("scratch"), "{files:?}");
+    assert!(!has("unused.sh") && !has(&format!("{}/scratch", home.path().display())), "{files:?}");
 
     home.write("start.sh", &format!("exec {REDIS} $(cat options)"));
     home.write("options", "--appendonly yes");

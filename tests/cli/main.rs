@@ -18,6 +18,7 @@ mod campaign;
 mod clusters;
 mod exact;
 mod exact_inputs;
+mod exact_kernel;
 mod export;
 mod histories;
 mod http;

@@ -1,0 +1,83 @@
+//! What the kernel of exact runs does in the place of the tester or of Linux, as programs see it.
+
+use crate::cli_support::Home;
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::fs;
+
+/// n1 sends 500 numbered datagrams to n2, which prints the number and the delay of each. Nothing else passes between them.
+const DATAGRAMS: &str = r#"
+import os, socket, time
+udp = socket.socket(type=socket.SOCK_DGRAM)
+udp.bind(("0.0.0.0", 7))
+if os.environ["CHAOS_ID"] == "n1":
+    time.sleep(0.5)
+    for number in range(500):
+        udp.sendto(b"%d %d" % (number, time.monotonic_ns()), (os.environ["CHAOS_IPS"].split(",")[1], 7))
+        time.sleep(0.001)
+else:
+    while True:
+        number, sent = map(int, udp.recv(99).split())
+        print("got", number, time.monotonic_ns() - sent, flush=True)
+"#;
+
+/// The numbers of the datagrams that arrive, their delays in milliseconds, and the traffic that chaos reports.
+fn datagrams(network: &str) -> (Vec<u64>, Vec<u64>, Value) {
+    let home = Home::with(&format!(
+        "target:\n  run: python3 datagrams.py & exec redis-server --port $CHAOS_PORT --protected-mode no\n  client: redis\n\
+         nodes: 2\nrate: 5/s\nduration: 3s\nswarm: false\nfaults: []\nchecks: [no-crash]\nnetwork: {network}"
+    ));
+    home.write("datagrams.py", DATAGRAMS);
+    let args = ["run", "w.yaml", "--exact", "--seed", "1", "-n", "1", "--keep", "--out", "out"];
+    home.chaos(&args).code(0);
+    let read = |name| fs::read_to_string(home.campaign("out").join("runs/1").join(name)).unwrap();
+    let log = read("nodes/n2/stderr.log");
+    let lines = log.lines().filter_map(|line| line.strip_prefix("got ")?.split_once(' '));
+    let number = |text: &str| text.parse::<u64>().unwrap();
+    let (numbers, delays) = lines.map(|(n, delay)| (number(n), number(delay) / 1_000_000)).unzip();
+    let verdict: Value = serde_json::from_str(&read("verdict.json")).unwrap();
+    (numbers, delays, verdict["traffic"].clone())
+}
+
+#[test(needs(Kernel, Python, Program("redis-server")))]
+fn frames_are_delayed_and_keep_their_order() {
+    let (numbers, delays, traffic) = datagrams("{ delay: 200ms, jitter: 50ms }");
+    assert_eq!(numbers, (0..500).collect::<Vec<_>>());
+    assert!(delays.iter().all(|delay| (200..400).contains(delay)), "{delays:?}");
+    assert_eq!(traffic["delivered"], 500);
+}
+
+#[test(needs(Kernel, Python, Program("redis-server")))]
+fn frames_are_lost_duplicated_and_reordered_as_reported() {
+    let (numbers, _, traffic) =
+        datagrams("{ loss: 20%, duplicate: 10%, reorder: 10%, hold: 50ms }");
+    let distinct = numbers.iter().collect::<BTreeSet<_>>().len();
+    assert!((350..450).contains(&distinct) && numbers.len() > distinct + 20, "{numbers:?}");
+    assert!(numbers.windows(2).filter(|pair| pair[0] > pair[1]).count() > 10, "{numbers:?}");
+    assert_eq!(traffic["delivered"], numbers.len());
+    assert_eq!(traffic["dropped"], 500 - distinct);
+    assert_eq!(traffic["duplicated"], numbers.len() - distinct);
+}
+
+/// `/proc` may belong to another PID namespace, so the last of a task's ids counts.
+const IDS: &str = r#"
+import os, threading
+def check():
+    ids = {line.split()[0]: line.split()[-1] for line in open("/proc/thread-self/status") if line.startswith("NS")}
+    seen = {(os.getpid(), threading.get_native_id()) for _ in range(200)}
+    os.write(1, b"%r " % (seen == {(int(ids["NStgid:"]), int(ids["NSpid:"]))}))
+threads = [threading.Thread(target=check) for _ in range(3)]
+[thread.start() for thread in threads]
+[thread.join() for thread in threads]
+child = os.fork()
+check()
+child and os.wait()
+"#;
+
+#[test(needs(Kernel, Python))]
+fn each_thread_and_process_gets_its_own_ids() {
+    let home = Home::with("target: raft\nnodes: 1\nduration: 200ms\nfaults: []\n");
+    let args = ["replay", "w.yaml", "--exact", "--seed", "1", "--until", "100ms", "--in", "n1"];
+    let ended = home.chaos(&[&args[..], &["--", "python3", "-c", IDS]].concat()).code(0);
+    assert_eq!(ended.out.trim(), "True True True True True", "{ended}");
+}
