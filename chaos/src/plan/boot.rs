@@ -1,7 +1,7 @@
 //! The boot of an exact run, which many runs share.
 //!
 //! Runs with the same boot are forks of one machine. So they have the same first leader, and their programs have drawn
-//! the same random seeds. Shrinking keeps the boot, whatever it removes from a plan.
+//! the same random seeds. The boot stays, whatever shrinking removes from a plan.
 
 use super::Plan;
 use crate::faults::Trouble;
