@@ -5,6 +5,9 @@ use std::collections::BTreeMap;
 use std::pin::Pin;
 use tokio::time::{Duration, Instant, Sleep, sleep_until};
 
+/// That of Tokio's timers.
+const RESOLUTION: Nanos = Nanos::from_millis(1);
+
 /// Times count from the epoch of the arena.
 pub(super) struct Timers<T> {
     /// By time, then in the order in which they were set.
@@ -12,12 +15,16 @@ pub(super) struct Timers<T> {
     count: u64,
     epoch: Instant,
     sleep: Pin<Box<Sleep>>,
+    /// For the timer after the next. Nobody waits for it. Tokio needs two system calls for a timer that is earlier than all
+    /// that it knows.
+    ahead: Pin<Box<Sleep>>,
 }
 
 impl<T> Timers<T> {
     pub(super) fn new(now: Nanos) -> Timers<T> {
         let epoch = Instant::now() - Duration::from(now);
-        Timers { set: BTreeMap::new(), count: 0, epoch, sleep: Box::pin(sleep_until(epoch)) }
+        let [sleep, ahead] = [epoch; 2].map(|epoch| Box::pin(sleep_until(epoch)));
+        Timers { set: BTreeMap::new(), count: 0, epoch, sleep, ahead }
     }
 
     /// A time in the past is now: the caller waited for the cluster, which says nothing about the tester.
@@ -39,9 +46,12 @@ impl<T> Timers<T> {
     pub(super) async fn next(&mut self, now: Nanos) -> Option<(Nanos, T)> {
         let at = self.first()?;
         if at > now {
-            let deadline = self.epoch + Duration::from(at);
-            if self.sleep.deadline() != deadline {
-                self.sleep.as_mut().reset(deadline);
+            let later = self.set.range((at + RESOLUTION, 0)..).next().map(|((at, _), _)| *at);
+            for (sleep, at) in [(&mut self.sleep, Some(at)), (&mut self.ahead, later)] {
+                let deadline = at.map(|at| self.epoch + Duration::from(at));
+                if let Some(deadline) = deadline.filter(|it| *it != sleep.deadline()) {
+                    sleep.as_mut().reset(deadline);
+                }
             }
             self.sleep.as_mut().await;
         }
