@@ -66,7 +66,7 @@ pub struct Shrunk {
 #[derive(Clone, Debug)]
 pub struct Goal {
     pub kind: ViolationKind,
-    /// Text in the log of some node, which tells the bug from others of its kind.
+    /// Text in the log of some node, which distinguishes the bug from others of its kind.
     pub log: Option<String>,
     /// Whether it may follow a disk state that POSIX allows but ext4 never produces.
     posix_only: bool,

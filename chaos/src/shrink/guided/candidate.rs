@@ -71,6 +71,9 @@ impl Candidate {
         let mut builder = Builder { case, swap: Swap::of(case, &parts), variation, rng };
         let mut plan = Plan { clients: Vec::new(), faults: Vec::new(), ..case.plan.clone() };
         let mut draft = builder.draft(&plan, &parts);
+        if variation.cleared || variation.chained || variation.aimed {
+            races::clear(case, &mut draft);
+        }
         if variation.chained {
             races::chain(case, &mut draft);
         }
@@ -199,6 +202,7 @@ struct Variation {
     later: bool,
     earlier: bool,
     /// See [`races`].
+    cleared: bool,
     chained: bool,
     aimed: bool,
     /// Keys that no operation names are read at the end, too.
@@ -219,7 +223,8 @@ impl Variation {
             longer: is(0.15),
             later: is(0.25),
             earlier: is(0.1),
-            chained: is(0.25),
+            cleared: is(0.2),
+            chained: is(0.2),
             aimed: is(0.3),
             reads_all: is(0.05),
         }
@@ -303,7 +308,8 @@ impl Builder<'_> {
             }
         }
         if self.variation.longer && self.rng.below(2) == 0 {
-            let more = self.rng.time(Nanos::ZERO..=(part.end - part.start));
+            let room = self.case.origin.longest(&fault) - fault.lasts;
+            let more = self.rng.time(Nanos::ZERO..=room.min(part.end - part.start));
             if self.rng.below(2) == 0 {
                 end += more;
                 fault.lasts += more;

@@ -26,7 +26,7 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
 /// The search ends after so many passes in a row: if the case is readable, and if it is not.
-const MOST_PASSES: (usize, usize) = (8, 400);
+const MOST_PASSES: (usize, usize) = (8, 2000);
 
 /// After so many passes the plan is only cut off at the violation, which needs no luck.
 const PASSES_BEFORE_CUT: usize = 16;

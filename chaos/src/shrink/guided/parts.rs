@@ -86,6 +86,15 @@ pub(super) struct Origin {
     pub(super) faults: Vec<(Id, PlannedFault)>,
 }
 
+impl Origin {
+    /// No fault is made longer than the longest of its kind: a system may only promise to survive short ones.
+    pub(super) fn longest(&self, like: &PlannedFault) -> Nanos {
+        let faults = self.faults.iter().map(|(_, planned)| planned);
+        let alike = faults.filter(|it| it.fault.kind() == like.fault.kind());
+        alike.map(|it| it.lasts).fold(like.lasts, Nanos::max)
+    }
+}
+
 impl Case {
     pub(super) fn first(plan: Plan, failed: &Failed) -> Case {
         let scale = Scale::of(&plan, &failed.execution);
@@ -321,7 +330,7 @@ impl<'a> Run<'a> {
                     && last.is_some_and(|it| named.contains(it))
             };
             let needs = [
-                (earlier.iter().rposition(connected), 0.25),
+                (earlier.iter().rposition(connected), 0.5),
                 (earlier.iter().rposition(wrote), 0.9),
             ];
             for (other, share) in needs {
