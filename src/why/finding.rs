@@ -69,17 +69,16 @@ impl Finding {
         self.jump.is_none() && self.moments.0.values().next().is_some_and(|it| it.share() >= 0.5)
     }
 
-    /// Where the share leaves 0 before the jump, and where it reaches 1 after it.
+    /// Where the share leaves 0 and where it reaches 1, unless that is the jump.
     fn other_steps(&self, execution: &Execution) -> Vec<String> {
         /// Fewer futures say too little.
         const ENOUGH: u32 = 4;
-        let Some(jump) = self.jump else { return Vec::new() };
         let (moments, tallies): (Vec<_>, Vec<_>) = self.moments.checked().unzip();
         let mut steps = Vec::new();
         if let Some(first @ 1..) = tallies.iter().position(|it| it.failed > 0)
             && let (from, to, before) =
                 (moments[first - 1], moments[first], pooled(&tallies[..first]))
-            && to <= jump.from
+            && self.jump.is_none_or(|jump| to <= jump.from)
             && before.checked() >= ENOUGH
         {
             let (cause, from, to) =
@@ -91,7 +90,7 @@ impl Finding {
         }
         if let Some(last) = tallies.iter().rposition(|it| it.passed > 0)
             && let after = pooled(&tallies[last + 1..])
-            && moments[last] >= jump.to
+            && self.jump.is_none_or(|jump| moments[last] >= jump.to)
             && after.checked() >= ENOUGH
         {
             steps.push(format!(
@@ -128,10 +127,7 @@ impl Finding {
             remarks.push(format!("{unknown} could not be checked, and did not count."));
         }
         if !self.is_complete {
-            remarks.push(
-                "The search was not finished: a longer `--time` may find a shorter interval."
-                    .to_owned(),
-            );
+            remarks.push("The search was not finished: a longer `--time` may say more.".to_owned());
         }
         remarks
     }

@@ -40,7 +40,7 @@ pub struct Nemesis {
     reporters: BTreeMap<usize, NodeId>,
     /// The names of all events so far, if a fault may have to pick one.
     events: Option<Vec<String>>,
-    /// When the faults struck whose lengths a later part brings.
+    /// When faults were injected whose lengths a later part brings.
     open_ended: BTreeMap<usize, Nanos>,
     /// No fault begins any more.
     is_cancelled: bool,
