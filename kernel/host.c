@@ -153,6 +153,8 @@ static int code(struct stub_data *data)
 	return ((siginfo_t *)&data->sigstack[data->si_offset])->si_code;
 }
 
+#define PAGE_FAULT 14
+#define FAULT_PRESENT 1
 #define FAULT_WRITES 2
 
 /* Whether the process has stopped for a page that it had before the machine was forked. Then it gets it back. */
@@ -173,6 +175,9 @@ static void resume(struct mm_id *mm, struct stub_data *data)
 	do
 		wait_stub_done_seccomp(mm, 0, 0);
 	while (refill(mm, data));
+	/* A program's signal handler must not learn whether the host had the page: after a fork it has none. */
+	if (data->signal == SIGSEGV && registers(data)[REG_TRAPNO] == PAGE_FAULT)
+		registers(data)[REG_ERR] &= ~FAULT_PRESENT;
 }
 
 /* Executes one instruction. Returns false if it needs the kernel. */

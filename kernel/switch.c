@@ -70,7 +70,7 @@ static struct link *links;
 static LIST_HEAD(starved);
 static DECLARE_WAIT_QUEUE_HEAD(tester);
 static unsigned long held_bytes;
-/* Frames for which there was no memory, since the last recall. */
+/* Frames for which there was no room, since the last recall. */
 static u32 lost;
 
 #define sent_at(frame) (*(u64 *)(frame)->cb)
@@ -80,7 +80,8 @@ static enum hrtimer_restart arrive(struct hrtimer *timer)
 	struct held *held = container_of(timer, struct held, timer);
 
 	held_bytes -= held->frame->truesize;
-	dev_queue_xmit(held->frame);
+	if (dev_queue_xmit(held->frame))
+		lost++;
 	kfree(held);
 	return HRTIMER_NORESTART;
 }

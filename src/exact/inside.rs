@@ -37,6 +37,8 @@ pub(super) fn settle(order: &Order) -> io::Result<Opened> {
         mount(Some(kind), &root.join(place), Some(kind), MsFlags::empty(), None::<&str>)?;
     }
     complete_devices(&root.join("dev"))?;
+    // When a delay ends, all frames that it held arrive at once.
+    fs::write(root.join("proc/sys/net/core/netdev_max_backlog"), "1000000")?;
     name_machine(&root)?;
     let opened = Opened::watch_root()?;
     chdir(&root)?;

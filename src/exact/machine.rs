@@ -147,6 +147,7 @@ impl Machine {
         input: &impl Serialize,
         watch: &Watch<'_>,
     ) -> Result<T, Stop> {
+        watch.check()?;
         let input = serde_json::to_vec(input).map_err(io::Error::from)?;
         match self.socket.write_all(&[&(input.len() as u64).to_ne_bytes()[..], &input].concat()) {
             Err(error) if error.kind() == BrokenPipe => return Err(self.exited()),

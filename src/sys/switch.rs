@@ -77,7 +77,7 @@ impl Device {
         unsafe { self.call(Request::Forecast, &raw mut forecast) }.map(drop)
     }
 
-    /// Takes back all forecasts. Returns how much of each was used, and how many frames were lost for lack of memory.
+    /// Takes back all forecasts. Returns how much of each was used, and how many frames were lost for lack of room.
     pub fn recall(&self) -> io::Result<(Vec<u32>, u64)> {
         let mut used = vec![0_u32; self.links];
         // SAFETY: the kernel writes a number for each link.

@@ -5,16 +5,18 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
 
-/// n1 sends 500 numbered datagrams to n2, which prints the number and the delay of each. Nothing else passes between them.
+/// n1 sends `COUNT` numbered datagrams to n2, one every `PAUSE` seconds, and n2 prints the number and the delay of each.
+/// Nothing else passes between them.
 const DATAGRAMS: &str = r#"
 import os, socket, time
 udp = socket.socket(type=socket.SOCK_DGRAM)
+udp.setsockopt(socket.SOL_SOCKET, 33, 8 << 20)  # SO_RCVBUFFORCE
 udp.bind(("0.0.0.0", 7))
 if os.environ["CHAOS_ID"] == "n1":
     time.sleep(0.5)
-    for number in range(500):
+    for number in range(COUNT):
         udp.sendto(b"%d %d" % (number, time.monotonic_ns()), (os.environ["CHAOS_IPS"].split(",")[1], 7))
-        time.sleep(0.001)
+        time.sleep(PAUSE)
 else:
     while True:
         number, sent = map(int, udp.recv(99).split())
@@ -22,12 +24,12 @@ else:
 "#;
 
 /// The numbers of the datagrams that arrive, their delays in milliseconds, and the traffic that chaos reports.
-fn datagrams(network: &str) -> (Vec<u64>, Vec<u64>, Value) {
+fn datagrams(count: u64, pause: f64, duration: &str, network: &str) -> (Vec<u64>, Vec<u64>, Value) {
     let home = Home::with(&format!(
         "target:\n  run: python3 datagrams.py & exec redis-server --port $CHAOS_PORT --protected-mode no\n  client: redis\n\
-         nodes: 2\nrate: 5/s\nduration: 3s\nswarm: false\nfaults: []\nchecks: [no-crash]\nnetwork: {network}"
+         nodes: 2\nrate: 2/s\nduration: {duration}\nswarm: false\nfaults: []\nchecks: [no-crash]\nnetwork: {network}"
     ));
-    home.write("datagrams.py", DATAGRAMS);
+    home.write("datagrams.py", &format!("COUNT, PAUSE = {count}, {pause}{DATAGRAMS}"));
     let args = ["run", "w.yaml", "--exact", "--seed", "1", "-n", "1", "--keep", "--out", "out"];
     home.chaos(&args).code(0);
     let read = |name| fs::read_to_string(home.campaign("out").join("runs/1").join(name)).unwrap();
@@ -41,7 +43,7 @@ fn datagrams(network: &str) -> (Vec<u64>, Vec<u64>, Value) {
 
 #[test(needs(Kernel, Python, Program("redis-server")))]
 fn frames_are_delayed_and_keep_their_order() {
-    let (numbers, delays, traffic) = datagrams("{ delay: 200ms, jitter: 50ms }");
+    let (numbers, delays, traffic) = datagrams(500, 0.001, "3s", "{ delay: 200ms, jitter: 50ms }");
     assert_eq!(numbers, (0..500).collect::<Vec<_>>());
     assert!(delays.iter().all(|delay| (200..400).contains(delay)), "{delays:?}");
     assert_eq!(traffic["delivered"], 500);
@@ -50,13 +52,20 @@ fn frames_are_delayed_and_keep_their_order() {
 #[test(needs(Kernel, Python, Program("redis-server")))]
 fn frames_are_lost_duplicated_and_reordered_as_reported() {
     let (numbers, _, traffic) =
-        datagrams("{ loss: 20%, duplicate: 10%, reorder: 10%, hold: 50ms }");
+        datagrams(500, 0.001, "3s", "{ loss: 20%, duplicate: 10%, reorder: 10%, hold: 50ms }");
     let distinct = numbers.iter().collect::<BTreeSet<_>>().len();
     assert!((350..450).contains(&distinct) && numbers.len() > distinct + 20, "{numbers:?}");
     assert!(numbers.windows(2).filter(|pair| pair[0] > pair[1]).count() > 10, "{numbers:?}");
     assert_eq!(traffic["delivered"], numbers.len());
     assert_eq!(traffic["dropped"], 500 - distinct);
     assert_eq!(traffic["duplicated"], numbers.len() - distinct);
+}
+
+/// Most of them wait for a few with a long delay. Linux queues only 1000 frames by default.
+#[test(needs(Kernel, Python, Program("redis-server")))]
+fn thousands_of_frames_may_arrive_at_once() {
+    let (numbers, ..) = datagrams(5_000, 0.0, "12s", "{ jitter: 10s }");
+    assert_eq!(numbers, (0..5_000).collect::<Vec<_>>());
 }
 
 /// `/proc` may belong to another PID namespace, so the last of a task's ids counts.
