@@ -51,20 +51,21 @@ impl Watchdog {
 
     /// Kills the processes that left their node's process group and outlived it, and their
     /// children, and so on: all that live in this network namespace. The kernel makes orphans
-    /// children of the namespace's first process, which has no others.
-    pub(super) fn kill_orphans(&self, home: &Netns) {
+    /// children of the namespace's first process, which has no others. False if some are left.
+    pub(super) fn kill_orphans(&self, home: &Netns) -> bool {
         // Each round kills one generation.
         const ROUNDS: usize = 200;
         for _ in 0..ROUNDS {
             // A process that ends leaves its namespace before it closes its ports and files.
             if children(self.pid.as_raw()).into_iter().all(|pid| home.holds(pid) == Some(false)) {
-                return;
+                return true;
             }
             for pid in self.orphans(home) {
                 let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
             }
             sleep(Duration::from_millis(1));
         }
+        false
     }
 
     /// The processes in this network namespace that outlived their parents.

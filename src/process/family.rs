@@ -3,6 +3,7 @@
 use super::stat::parent;
 use std::fs;
 use std::path::Path;
+use std::sync::LazyLock;
 
 /// A process with its children, their children, and so on.
 pub(crate) fn family(pid: i32) -> Vec<i32> {
@@ -24,13 +25,15 @@ pub(super) fn children(pid: i32) -> Vec<i32> {
 enum Tree {
     /// The kernel lists the children of each thread.
     Listed,
-    /// Each process with its parent, where it does not, as in exact runs.
+    /// Each process with its parent, where it does not.
     Scanned(Vec<(i32, i32)>),
 }
 
 impl Tree {
     fn read() -> Tree {
-        if Path::new("/proc/thread-self/children").exists() { Tree::Listed } else { Tree::scan() }
+        static IS_LISTED: LazyLock<bool> =
+            LazyLock::new(|| Path::new("/proc/thread-self/children").exists());
+        if *IS_LISTED { Tree::Listed } else { Tree::scan() }
     }
 
     fn scan() -> Tree {

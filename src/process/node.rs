@@ -25,6 +25,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 /// Shared by all arenas, and dropped with the last of them.
@@ -94,6 +95,8 @@ pub(super) struct Body {
     home: Option<(Arc<Base>, Arc<Netns>)>,
     /// Clients share their network, so its orphans may belong to others.
     is_client: bool,
+    /// It was killed, and left no process behind.
+    is_gone: AtomicBool,
 }
 
 /// The process that leads the group.
@@ -168,7 +171,13 @@ pub(super) fn start(
     let home = home.map(|(base, home)| (base.clone(), home));
     Ok(NodeProcess {
         id: child.id(),
-        body: Arc::new(Body { leader, stderr, home, is_client: command.kind == Kind::Client }),
+        body: Arc::new(Body {
+            leader,
+            stderr,
+            home,
+            is_client: command.kind == Kind::Client,
+            is_gone: AtomicBool::new(false),
+        }),
         stdin,
         stdout: Some(stdout),
         syncs: syncs.flatten(),
@@ -206,6 +215,11 @@ impl NodeProcess {
         let mut leader = self.body.leader();
         leader.has_ended();
         leader.ended.map(|ended| ended.status)
+    }
+
+    /// Whether it is known to have ended. This needs no system call.
+    pub(super) fn is_reaped(&self) -> bool {
+        self.body.leader().ended.is_some()
     }
 
     /// The writing end of a client's standard input, non-blocking; only once.
@@ -260,8 +274,9 @@ impl Body {
         drop(leader);
         if let Some((base, home)) = &self.home
             && !self.is_client
+            && !self.is_gone.load(Ordering::Relaxed)
         {
-            base.watchdog.kill_orphans(home);
+            self.is_gone.store(base.watchdog.kill_orphans(home), Ordering::Relaxed);
         }
         let by_us = status.signal() == Some(Signal::SIGKILL as i32);
         if before.is_none() && by_us { Signalled::Alive } else { Signalled::Dead }
@@ -309,11 +324,20 @@ impl Body {
     }
 }
 
+/// Whether any child of the tester has exited and was not reaped yet, or it has none.
+pub(super) fn any_has_exited() -> bool {
+    has_exited(Id::All)
+}
+
+fn has_exited(child: Id<'_>) -> bool {
+    let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+    waitid(child, flags) != Ok(WaitStatus::StillAlive)
+}
+
 impl Leader {
     /// Whether it has ended. If so, the rest of its group is killed.
     fn has_ended(&mut self) -> bool {
-        let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
-        if self.ended.is_none() && waitid(Id::Pid(self.pid), flags) != Ok(WaitStatus::StillAlive) {
+        if self.ended.is_none() && has_exited(Id::Pid(self.pid)) {
             self.kill();
         }
         self.ended.is_some()

@@ -7,7 +7,8 @@ use super::node::{Ended, Hold, Node};
 use super::timers::Timers;
 use crate::host::true_time;
 use crate::process::launcher::{Launcher, Output, Site, Start};
-use crate::process::{Signalled, Waits};
+use crate::process::node::any_has_exited;
+use crate::process::{NodeProcess, Signalled, Waits};
 use chaos::driver::Alarm;
 use chaos::network::{Endpoint, Sent};
 use chaos::world::WorldKind;
@@ -207,7 +208,11 @@ impl Cluster {
             Timer::Tick => {
                 self.after(TICK, Timer::Tick);
                 self.measure();
-                self.nodes.iter_mut().for_each(Node::sweep);
+                // Mostly all are alive, which one system call can say.
+                let mut processes = self.nodes.iter().flat_map(|node| &node.processes);
+                if processes.any(NodeProcess::is_reaped) || any_has_exited() {
+                    self.nodes.iter_mut().for_each(Node::sweep);
+                }
             }
             Timer::Exit { node, start, pause } => return self.check_exit(node, start, pause),
             Timer::Slow { fault, node, step, stops } => {
