@@ -86,6 +86,10 @@ impl Deadline {
         Deadline { end, ..self.clone() }
     }
 
+    pub(super) fn is_interrupted(&self) -> bool {
+        self.interrupt.is_set()
+    }
+
     pub fn is_over(&self) -> bool {
         self.interrupt.is_set() || self.end.is_some_and(|end| Instant::now() >= end)
     }

@@ -125,9 +125,10 @@ pub fn shrink_to(
         true => deadline.for_cost(began.elapsed()),
         false => deadline.earlier(began.elapsed()),
     };
-    let is_small = AtomicBool::new(false);
+    let (is_small, in_overtime) = (AtomicBool::new(false), AtomicBool::new(false));
     let is_enough = || is_small.load(Ordering::Relaxed) && search.is_enough();
-    let expired = || search.is_over() || is_enough() || world.breakdown().is_some();
+    let is_late = || !in_overtime.load(Ordering::Relaxed) && (search.is_over() || is_enough());
+    let expired = || is_late() || search.is_interrupted() || world.breakdown().is_some();
     let progress = &mut |plan: &Plan| {
         is_small.store(Size::of(plan).is_readable(), Ordering::Relaxed);
         progress(plan);
@@ -145,7 +146,7 @@ pub fn shrink_to(
     };
     let promised = goal.kind.property() == Some(Property::SCRIPT);
     let start = match world.kind() == WorldKind::Exact && plan.script.is_empty() {
-        true => candidates.guided(plan, progress, &|| is_small.store(false, Ordering::Relaxed)),
+        true => candidates.guided(plan, progress, &in_overtime),
         false => candidates.witnessed(plan),
     };
     progress(&start);
@@ -323,8 +324,14 @@ impl Candidates<'_> {
         cut.map_or(plan, |cut| &cuts[cut.index]).clone()
     }
 
-    /// The result of the guided search. `prolong` allows a trial after the case is small enough.
-    fn guided(&self, plan: &Plan, progress: &mut dyn FnMut(&Plan), prolong: &dyn Fn()) -> Plan {
+    /// The result of the guided search. Its last trial sets `in_overtime`, and then has no time limit: without that
+    /// trial the case would lack some checks.
+    fn guided(
+        &self,
+        plan: &Plan,
+        progress: &mut dyn FnMut(&Plan),
+        in_overtime: &AtomicBool,
+    ) -> Plan {
         progress(plan);
         let failed = self.last().clone();
         let first = |count: usize, plan: &(dyn Fn(usize) -> Plan + Sync)| {
@@ -336,8 +343,10 @@ impl Candidates<'_> {
         if found == hurried || found == patient {
             return patient;
         }
-        prolong();
-        if self.first(1, &|_| patient.clone()).is_some() { patient } else { found }
+        in_overtime.store(true, Ordering::Relaxed);
+        let fails = self.first(1, &|_| patient.clone()).is_some();
+        in_overtime.store(false, Ordering::Relaxed);
+        if fails { patient } else { found }
     }
 
     /// The first plan that fails in one of its tries.
