@@ -4,8 +4,9 @@
     benches/exact.py target/release/chaos OLD/chaos --other-kernel OLD/linux
     benches/exact.py target/release/chaos target/release/chaos --other-env CHAOS_SNAPSHOT_MB=0 etcd-stale:10
 
-Both run the same seeds at the same time, with one job each, so that other load affects them alike. The time includes
-all their processes, and the second execution of each failure. It exits with 1 if a run has no verdict.
+Both run the same seeds at the same time, with one job each, and the faster repeats its campaign until the slower has
+finished. So other load affects them alike. The mean time includes all their processes, and the second execution of each
+failure. It exits with 1 if a run has no verdict.
 """
 
 import argparse
@@ -15,8 +16,10 @@ import subprocess
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
+from statistics import mean
+from threading import Event
 
 ROOT = Path(__file__).resolve().parent.parent
 CAMPAIGNS = ["redis-failover:40", "zookeeper-stale:40", "rabbitmq-lost:8", "etcd-stale:40", "postgres-lost-update:40"]
@@ -55,6 +58,23 @@ def campaign(program: Program, workload: Path, runs: int, seed: int) -> Result:
     return Result(used.ru_utime + used.ru_stime, counts["invalid"], runs - counts["valid"] - counts["invalid"])
 
 
+def side_by_side(programs: list[Program], workload: Path, runs: int, seed: int) -> list[Result]:
+    results: list[list[Result]] = [[] for _ in programs]
+    failed = Event()
+
+    def repeat(index: int) -> None:
+        try:
+            while not all(results) and not failed.is_set():
+                results[index].append(campaign(programs[index], workload, runs, seed))
+        except BaseException:
+            failed.set()
+            raise
+
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(repeat, range(len(programs))))
+    return [replace(each[0], seconds=mean(result.seconds for result in each)) for each in results]
+
+
 def program(path: Path, kernel: Path | None, variables: list[str]) -> Program:
     environment = dict(os.environ) | dict(variable.split("=", 1) for variable in variables)
     return Program(path.resolve(), environment | ({"CHAOS_KERNEL": str(kernel.resolve())} if kernel else {}))
@@ -87,9 +107,7 @@ def main() -> int:
     for text in options.campaigns:
         name, _, runs = text.rpartition(":")
         workload = Path(name).resolve() if Path(name).is_file() else ROOT / "workloads" / f"{name}.yaml"
-        with ThreadPoolExecutor() as pool:
-            running = [pool.submit(campaign, each, workload, int(runs), options.seed) for each in programs]
-            this, other = (future.result() for future in running)
+        this, other = side_by_side(programs, workload, int(runs), options.seed)
         row(f"`{workload.stem}`", runs, *this.cells(), *other.cells(), f"{this.seconds / other.seconds:.2f}")
         unknown += this.unknown + other.unknown
     return 1 if unknown else 0
