@@ -41,6 +41,11 @@ struct plug {
 		u32 device;
 		__be32 address;
 	} endpoints[MOST_ENDPOINTS];
+	/* More addresses of endpoints, up to the first that is 0. */
+	struct {
+		u32 endpoint;
+		__be32 address;
+	} aliases[MOST_ENDPOINTS];
 };
 
 struct forecast {
@@ -137,13 +142,18 @@ static void advance(struct link *link)
 /* The endpoint that a frame is for, or -1. */
 static int destination(struct sk_buff *frame)
 {
-	int to;
+	__be32 address;
+	int i;
 
 	if (frame->protocol != htons(ETH_P_IP) || !pskb_may_pull(frame, sizeof(struct iphdr)))
 		return -1;
-	for (to = 0; to < plugged.count; to++)
-		if (plugged.endpoints[to].address == ((struct iphdr *)frame->data)->daddr)
-			return to;
+	address = ((struct iphdr *)frame->data)->daddr;
+	for (i = 0; i < plugged.count; i++)
+		if (plugged.endpoints[i].address == address)
+			return i;
+	for (i = 0; i < MOST_ENDPOINTS && plugged.aliases[i].address; i++)
+		if (plugged.aliases[i].address == address && plugged.aliases[i].endpoint < plugged.count)
+			return plugged.aliases[i].endpoint;
 	return -1;
 }
 

@@ -157,7 +157,7 @@ impl Switch {
     pub(super) fn plug(&self, port: Port) -> io::Result<()> {
         let end = |end| (device(end), of_endpoint(port.slot, end, port.nodes));
         let ends: Vec<_> = (0..=port.nodes).map(Endpoint).map(end).collect();
-        if let Some(device) = Device::plug(port.tap.as_fd(), &ends)? {
+        if let Some(device) = Device::plug(port.tap.as_fd(), &ends, &[])? {
             return offload(Offload::new(device, ends.len()), port.links);
         }
         let gone = |_| io::Error::other("the switch is gone");

@@ -25,6 +25,7 @@ struct Plug {
     socket: u32,
     count: u32,
     endpoints: [[u32; 2]; MOST_ENDPOINTS],
+    aliases: [[u32; 2]; MOST_ENDPOINTS],
 }
 
 #[repr(C)]
@@ -43,14 +44,20 @@ pub struct Device {
 
 impl Device {
     /// Takes all frames of these network devices, which are in the namespace of the socket and lead to these
-    /// addresses. None except in the first process of an exact run.
-    pub fn plug(socket: BorrowedFd<'_>, ends: &[(u32, Ipv4Addr)]) -> io::Result<Option<Device>> {
+    /// addresses. An alias is a further address of the endpoint with that index. None except in the first process of an
+    /// exact run.
+    pub fn plug(
+        socket: BorrowedFd<'_>,
+        ends: &[(u32, Ipv4Addr)],
+        aliases: &[(u32, Ipv4Addr)],
+    ) -> io::Result<Option<Device>> {
         let Ok(control) = File::open("/dev/chaos-switch") else { return Ok(None) };
         let (socket, count) = (socket.as_raw_fd() as u32, ends.len() as u32);
-        let mut plug = Plug { socket, count, endpoints: [[0; 2]; MOST_ENDPOINTS] };
-        for (endpoint, (device, address)) in plug.endpoints.iter_mut().zip(ends) {
-            *endpoint = [*device, address.to_bits().to_be()];
-        }
+        let table = |rows: &[(u32, Ipv4Addr)]| {
+            let row = |(number, address): &(u32, Ipv4Addr)| [*number, address.to_bits().to_be()];
+            std::array::from_fn(|index| rows.get(index).map_or([0; 2], row))
+        };
+        let mut plug = Plug { socket, count, endpoints: table(ends), aliases: table(aliases) };
         let device = Device { control, links: ends.len().pow(2) };
         // SAFETY: the kernel reads a `Plug`.
         unsafe { device.call(Request::Plug, &raw mut plug) }?;
