@@ -23,6 +23,9 @@ pub mod exact;
 #[doc(hidden)]
 #[allow(clippy::disallowed_methods, reason = "an edge: it runs nodes on sockets, clocks and files")]
 pub mod host;
+#[doc(hidden)]
+#[allow(clippy::disallowed_methods, reason = "an edge: it stores files and runs container engines")]
+pub mod image;
 #[allow(clippy::disallowed_methods, reason = "an edge: it reads limits of the system")]
 mod memory;
 mod output;

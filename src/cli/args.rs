@@ -68,7 +68,7 @@ pub(super) enum Command {
     Doctor,
     /// Build the Linux kernel that exact runs need
     Kernel(KernelArgs),
-    /// List or prune the builds of chaos and of the kernel that saved exact runs need
+    /// List or prune the cached images, and the builds that saved exact runs need
     Cache(CacheArgs),
     /// Print the JSON Schema of workload files or of `--format json`, or a job for Kubernetes
     Schema(SchemaArgs),

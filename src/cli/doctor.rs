@@ -4,11 +4,13 @@ use super::exit::{ExitCode, Failure};
 use super::say::say;
 use crate::exact::kernel::{self, KernelError};
 use crate::exact::{Exact, Host};
-use crate::process::{Finding, diagnose};
+use crate::image::installed_engines;
+use crate::process::{Finding, container_ids, diagnose};
 
 pub(super) fn doctor() -> Result<ExitCode, Failure> {
     let findings = diagnose();
     say(&findings.iter().map(line).collect::<String>())?;
+    say(&containers())?;
     say(&exact())?;
     match findings.iter().all(|finding| finding.ok) {
         true => Ok(ExitCode::Valid),
@@ -19,6 +21,20 @@ pub(super) fn doctor() -> Result<ExitCode, Failure> {
 fn line(finding: &Finding) -> String {
     let mark = if finding.ok { "ok" } else { "missing" };
     told(mark, finding.name, &finding.detail, finding.remedy.as_deref())
+}
+
+/// Only workloads with images need these, so nothing is called missing.
+fn containers() -> String {
+    const NAME: &str = "images";
+    let images = match installed_engines().join(", ").as_str() {
+        "" => {
+            let remedy = "to build and pull, install docker, podman or buildah";
+            told("no", NAME, "only from `--images PATH` and the cache", Some(remedy))
+        }
+        engines => told("ok", NAME, &format!("{engines} installed"), None),
+    };
+    let Finding { name, ok, detail, remedy } = container_ids();
+    images + &told(if ok { "ok" } else { "no" }, name, &detail, remedy.as_deref())
 }
 
 /// Everything else works without exact runs, so nothing is called missing.

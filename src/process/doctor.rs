@@ -1,5 +1,6 @@
 //! Examines this machine, and suggests what to do about missing features.
 
+use super::ids::{Ids, Mapping};
 use super::namespaces::{Refusal, Step, is_privileged, rehearse};
 use nix::errno::Errno;
 use nix::sys::resource::{Resource, getrlimit};
@@ -20,6 +21,24 @@ pub struct Finding {
 /// thread exists, because it tries namespaces in a child process.
 pub fn diagnose() -> Vec<Finding> {
     vec![user(), namespaces(), files(), processors(), tcp()]
+}
+
+/// Whether containers can have several users in real time. Nothing else needs that.
+pub fn container_ids() -> Finding {
+    const NAME: &str = "users in containers";
+    let why = match (is_privileged(), Ids::current()) {
+        (true, Ids::All) => return good(NAME, "all ids"),
+        (true, Ids::Subordinate) => return good(NAME, "the ids of this user namespace"),
+        (true, Ids::Single) => "this user namespace has too few ids".to_owned(),
+        (false, _) => match Mapping::working() {
+            Ok(_) => return good(NAME, "subordinate ids"),
+            Err(error) => error.to_string(),
+        },
+    };
+    let remedy = "use `--exact`, or install `uidmap` and run `sudo usermod --add-subuids \
+                  100000-165535 --add-subgids 100000-165535 $USER` with a free range";
+    let detail = format!("only one in real time: {why}");
+    Finding { name: NAME, ok: false, detail, remedy: Some(remedy.to_owned()) }
 }
 
 fn user() -> Finding {

@@ -3,7 +3,8 @@
 use super::arena::Arenas;
 use super::cleanup::Watchdog;
 use super::doctor::remedy;
-use super::namespaces::{self, Netns, Refusal};
+use super::ids::Mapping;
+use super::namespaces::{self, Netns, Refusal, is_privileged};
 use super::node::Base;
 use crate::host::true_time;
 use crate::sys::process::thread_count;
@@ -52,6 +53,24 @@ pub enum EnterError {
 /// If other threads exist already, or `isolation` is [`Isolation::Namespaces`] and they are
 /// refused.
 pub fn enter(isolation: Isolation, data_dir: Option<&Path>) -> Result<Arenas, EnterError> {
+    enter_mapped(isolation, data_dir, None)
+}
+
+/// Like [`enter`], but an ordinary user's namespace also gets the subordinate ids, if there are any.
+/// [`Ids::current`](super::Ids::current) has the outcome.
+///
+/// # Errors
+/// As for [`enter`].
+pub fn enter_with_ids(isolation: Isolation, data_dir: Option<&Path>) -> Result<Arenas, EnterError> {
+    let ids = if is_privileged() { None } else { Mapping::working().ok() };
+    enter_mapped(isolation, data_dir, ids.as_ref())
+}
+
+fn enter_mapped(
+    isolation: Isolation,
+    data_dir: Option<&Path>,
+    ids: Option<&Mapping>,
+) -> Result<Arenas, EnterError> {
     let threads = thread_count();
     if threads > 1 {
         return Err(EnterError::Threads(threads));
@@ -59,8 +78,8 @@ pub fn enter(isolation: Isolation, data_dir: Option<&Path>) -> Result<Arenas, En
     raise_file_limit();
     let memory = match isolation {
         Isolation::Loopback => Err("it was asked for".to_owned()),
-        Isolation::Namespaces => Ok(enter_namespaces()?),
-        Isolation::Auto => enter_namespaces().map_err(|error| error.to_string()),
+        Isolation::Namespaces => Ok(enter_namespaces(ids)?),
+        Isolation::Auto => enter_namespaces(ids).map_err(|error| error.to_string()),
     };
     let on_disk = data_dir.is_some() || memory.is_err();
     let files = match memory {
@@ -74,9 +93,9 @@ pub fn enter(isolation: Isolation, data_dir: Option<&Path>) -> Result<Arenas, En
     Ok(Arenas::new(Base { watchdog, files, home }, loopback)?)
 }
 
-fn enter_namespaces() -> Result<&'static Path, EnterError> {
+fn enter_namespaces(ids: Option<&Mapping>) -> Result<&'static Path, EnterError> {
     namespaces::rehearse()?.map_err(refused)?;
-    namespaces::enter().map_err(refused)
+    namespaces::enter(ids).map_err(refused)
 }
 
 fn refused(refusal: Refusal) -> EnterError {

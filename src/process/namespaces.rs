@@ -4,6 +4,7 @@
 //! child process first tries all steps, down to a link between two devices, and reports the first
 //! that fails. The tester itself takes only steps that the child could take.
 
+use super::ids::{Gated, Mapping};
 use super::rtnl::{End, FIRST_DEVICE, LOOPBACK, Rtnl};
 use crate::sys::packet::PacketSocket;
 use crate::sys::process::{exit_now, fork};
@@ -73,9 +74,9 @@ impl Step {
 
 /// Takes this process into namespaces of its own. There must be no other thread. Returns the folder for the nodes'
 /// files, which is in memory.
-pub(super) fn enter() -> Result<&'static Path, Refusal> {
+pub(super) fn enter(ids: Option<&Mapping>) -> Result<&'static Path, Refusal> {
     if !is_privileged() {
-        own_user_namespace()?;
+        own_user_namespace(ids)?;
     }
     at(Step::MountNamespace, own_mounts())?;
     let memory = at(Step::Tmpfs, mount_memory())?;
@@ -108,15 +109,20 @@ pub(super) fn is_privileged() -> bool {
 }
 
 fn try_all() -> Result<(), Refusal> {
-    enter()?;
+    enter(None)?;
     at(Step::PidNamespace, unshare(CloneFlags::CLONE_NEWPID).map_err(io::Error::from))?;
     at(Step::Link, try_link())?;
     at(Step::PacketSocket, PacketSocket::open().map(drop))
 }
 
-fn own_user_namespace() -> Result<(), Refusal> {
+fn own_user_namespace(ids: Option<&Mapping>) -> Result<(), Refusal> {
     let (user, group) = (getuid(), getgid());
+    let mappers =
+        at(Step::UserMapping, ids.map(|ids| ids.prepare(std::process::id())).transpose())?;
     at(Step::UserNamespace, unshare(CloneFlags::CLONE_NEWUSER).map_err(io::Error::from))?;
+    if let Some(mappers) = mappers {
+        return at(Step::UserMapping, mappers.into_iter().try_for_each(Gated::finish));
+    }
     let map = || -> io::Result<()> {
         fs::write("/proc/self/setgroups", "deny")?;
         fs::write("/proc/self/uid_map", format!("0 {user} 1"))?;

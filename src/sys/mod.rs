@@ -12,3 +12,4 @@ pub mod process;
 pub mod random;
 pub mod seccomp;
 pub mod switch;
+pub mod user_namespace;

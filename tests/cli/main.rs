@@ -22,6 +22,7 @@ mod exact_kernel;
 mod export;
 mod histories;
 mod http;
+mod images;
 mod init;
 mod leaves_nothing;
 mod maelstrom;
