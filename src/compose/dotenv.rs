@@ -1,12 +1,7 @@
 //! `.env` and the files of `env_file`.
 
-use super::text::{Reference, Text};
-use super::variables::{Interpolator, Variables, name_length};
+use super::variables::{Interpolator, Variables};
 use std::path::Path;
-
-/// Parts of the names of variables that hold secrets.
-const SECRETS: [&str; 10] =
-    ["AUTH", "CREDENTIAL", "DSN", "KEY", "PASS", "PRIVATE", "PWD", "SALT", "SECRET", "TOKEN"];
 
 /// An env file with the variables that it may refer to.
 pub(super) struct EnvFile<'a> {
@@ -24,14 +19,9 @@ impl EnvFile<'_> {
         defined: &mut Variables,
         with: &mut Interpolator,
     ) -> Result<(), String> {
-        let mut own = std::collections::BTreeSet::new();
         let mut rest = self.text;
         loop {
             let start = rest.trim_start();
-            let is_at_margin = self.text[..self.text.len() - start.len()]
-                .bytes()
-                .next_back()
-                .is_none_or(|c| c == b'\n');
             if start.is_empty() {
                 return Ok(());
             }
@@ -45,17 +35,7 @@ impl EnvFile<'_> {
             });
             let (name, value);
             (name, value, rest) = entry?;
-            let Some(mut value) = value else { continue };
-            let is_first = own.insert(name);
-            if is_secret(name, &value) {
-                let frame = frame(line(start).0, name, &value).filter(|_| is_first && is_at_margin);
-                let file = Some(self.path.to_owned());
-                value = Text::referring(
-                    value.to_string(),
-                    Reference { name: name.to_owned(), file, frame },
-                );
-            }
-            defined.insert(name.to_owned(), value);
+            defined.extend(value.map(|value| (name.to_owned(), value)));
         }
     }
 
@@ -65,7 +45,7 @@ impl EnvFile<'_> {
         text: &'t str,
         defined: &Variables,
         with: &mut Interpolator,
-    ) -> Result<(&'t str, Option<Text>, &'t str), String> {
+    ) -> Result<(&'t str, Option<String>, &'t str), String> {
         let exported = text.strip_prefix("export").filter(|rest| rest.starts_with([' ', '\t']));
         let text = exported.map_or(text, str::trim_start);
         let (name, rest) = text.split_at(text.find(['=', ':', '\n']).unwrap_or(text.len()));
@@ -124,26 +104,4 @@ fn quoted(text: &str, quote: char) -> Result<(String, &str), String> {
         }
     }
     Err(format!("the quote `{quote}` is not closed"))
-}
-
-/// Whether the name or a literal part suggests a secret: a password in a URL, or a long token.
-fn is_secret(name: &str, value: &Text) -> bool {
-    let name = name.to_ascii_uppercase();
-    let is_token = |word: &str| word.len() >= 16 && word.contains(|c: char| c.is_ascii_digit());
-    let mut literals = value.pieces().iter().filter(|piece| piece.reference.is_none());
-    literals.any(|piece| {
-        let credentials = piece.text.split_once('@').map(|(before, _)| before.rsplit("//").next());
-        SECRETS.iter().any(|word| name.contains(word))
-            || credentials.flatten().is_some_and(|it| it.contains(':'))
-            || piece.text.to_ascii_lowercase().contains("password=")
-            || piece.text.split(|c: char| !c.is_ascii_alphanumeric()).any(is_token)
-    })
-}
-
-/// What surrounds the value, if the line is just `NAME=value`, perhaps with `export` or quotes.
-fn frame(line: &str, name: &str, value: &Text) -> Option<(String, String)> {
-    let value = value.literal().filter(|_| name_length(name) == name.len())?;
-    let export = if line.starts_with("export ") { "export " } else { "" };
-    let frames = ["", "\"", "'"].map(|quote| (format!("{export}{name}={quote}"), quote.to_owned()));
-    frames.into_iter().find(|(before, after)| line == format!("{before}{value}{after}"))
 }

@@ -1,33 +1,15 @@
-//! A service, from the short or long syntax of each of its keys.
+//! A service, read from the merged tree of its project.
 
-use super::dockerfile::Image;
-use super::text::Text;
-use super::yaml::{Map, Node, Value};
-use super::{Problems, joined};
-use indexmap::IndexMap;
+use super::loader::Loader;
+use super::mounts::{self, Mount};
+use super::syntax::{DEFAULT_CONTEXT, is_remote};
+use super::variables::Variables;
+use super::yaml::{Node, Value};
+use super::{Problems, check_name, joined, support, words};
+use indexmap::{IndexMap, IndexSet};
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
-
-/// The keys that [`Service`] has fields for.
-const KNOWN: [&str; 18] = [
-    "build",
-    "command",
-    "container_name",
-    "depends_on",
-    "entrypoint",
-    "env_file",
-    "environment",
-    "expose",
-    "extends",
-    "hostname",
-    "image",
-    "links",
-    "networks",
-    "ports",
-    "profiles",
-    "scale",
-    "volumes",
-    "working_dir",
-];
+use std::time::Duration;
 
 /// A service. Paths on the host are relative to the project's directory, or absolute.
 #[derive(Clone, Debug, Default)]
@@ -35,32 +17,80 @@ pub struct Service {
     pub name: String,
     pub image: Option<String>,
     pub build: Option<Build>,
-    pub entrypoint: Option<Vec<Text>>,
-    pub command: Option<Vec<Text>>,
+    pub pull_policy: Option<String>,
+    pub entrypoint: Option<Vec<String>>,
+    pub command: Option<Vec<String>>,
     pub working_dir: Option<String>,
-    /// From `env_file` and `environment`. `None` is a pass-through variable that is not set.
-    pub environment: IndexMap<String, Option<Text>>,
-    /// The container's side of `ports`, followed by `expose`.
-    pub ports: Vec<Port>,
+    /// From `env_file` and `environment`. `None` is a pass-through variable that is not set, which also removes
+    /// the image's.
+    pub environment: IndexMap<String, Option<String>>,
+    pub user: Option<String>,
+    pub group_add: Vec<String>,
+    pub init: bool,
+    pub read_only: bool,
+    pub shm_size: Option<u64>,
+    pub sysctls: Vec<(String, String)>,
+    /// From `volumes_from`, `volumes`, `tmpfs`, `configs` and `secrets`, each target once, and each after those
+    /// that contain it.
     pub mounts: Vec<Mount>,
-    /// From `depends_on` and `links`.
-    pub depends_on: IndexMap<String, Condition>,
+    pub hostname: Option<String>,
+    pub container_name: Option<String>,
     /// Its other host names: `container_name`, `hostname`, and those in `networks`.
     pub aliases: Vec<String>,
-    /// The names by which it knows other services, from `links`.
-    pub link_aliases: Vec<String>,
+    /// `default` if it names none.
+    pub networks: Vec<String>,
+    /// Its fixed addresses.
+    pub addresses: Vec<Ipv4Addr>,
+    /// Host names with their IP addresses.
+    pub extra_hosts: Vec<(String, String)>,
+    /// The names by which it knows other services, with those services.
+    pub links: Vec<(String, String)>,
+    /// The container's side of `ports`, followed by `expose`, each once.
+    pub ports: Vec<Port>,
+    /// From `depends_on`, `links` and `volumes_from`.
+    pub depends_on: IndexMap<String, Condition>,
+    pub health: Option<HealthCheck>,
+    pub restart: Restart,
+    pub stop_signal: Option<String>,
+    pub stop_grace_period: Option<Duration>,
     pub replicas: u64,
     pub profiles: Vec<String>,
-    pub restart: Option<String>,
-    /// Its other keys, and `restart`.
-    pub other_keys: Vec<String>,
+    /// Its keys that chaos does not apply, such as `deploy.resources`, sorted.
+    pub ignored: Vec<String>,
+    /// Why chaos cannot run it as Compose would: whole sentences, which name the service.
+    pub refused: Vec<String>,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Build {
     pub context: PathBuf,
-    /// What the Dockerfile says, if it could be read.
-    pub image: Option<Image>,
+    /// From the project's directory, not from the context.
+    pub dockerfile: PathBuf,
+    /// The text to use instead of that file.
+    pub inline: Option<String>,
+    pub args: Vec<(String, String)>,
+    pub target: Option<String>,
+}
+
+/// What is `None` comes from the image, or else is Docker's default.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct HealthCheck {
+    /// A program with its arguments. Empty if the check is disabled.
+    pub test: Option<Vec<String>>,
+    pub interval: Option<Duration>,
+    pub timeout: Option<Duration>,
+    pub start_period: Option<Duration>,
+    pub retries: Option<u32>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Restart {
+    #[default]
+    No,
+    /// At most so many times.
+    OnFailure(Option<u32>),
+    /// Also `unless-stopped`.
+    Always,
 }
 
 /// A port of a container, or the first of a range.
@@ -69,21 +99,6 @@ pub struct Port {
     pub number: u16,
     pub is_tcp: bool,
     pub is_published: bool,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mount {
-    pub source: Source,
-    pub target: String,
-    pub read_only: bool,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Source {
-    Bind(PathBuf),
-    Volume(String),
-    /// An anonymous volume or a tmpfs.
-    Anonymous,
 }
 
 /// What a service waits for in one that it depends on.
@@ -95,147 +110,215 @@ pub enum Condition {
 }
 
 impl Service {
-    /// Reads a [normalized](normalize) service, except for what is in other files.
+    /// Reads all but what depends on other services.
     pub(super) fn read(
         name: &str,
         node: &Node,
-        problems: &mut Problems,
+        project: &Node,
+        loader: &mut Loader<'_>,
     ) -> Result<Service, String> {
-        let strings = |key| node.list(key).iter().filter_map(Node::text).map(Text::to_string);
-        let replicas =
-            node.get("deploy").and_then(|it| it.string("replicas")).or(node.string("scale"));
-        let replicas = replicas.map_or(Ok(1), |count| {
-            count.parse().map_err(|_| format!("expected a number of replicas, found `{count}`"))
-        });
-        let networks = node.get("networks").into_iter().flat_map(Node::entries);
-        let aliases = networks.flat_map(|(_, network)| network.list("aliases"));
-        let aliases =
-            ["container_name", "hostname"].iter().filter_map(|key| node.get(key)).chain(aliases);
-        let is_known = |key: &str, value: &Node| {
-            KNOWN.contains(&key)
-                || key.starts_with("x-")
-                || (key == "deploy" && value.entries().all(|(key, _)| key == "replicas"))
-        };
-        let others = node.entries().filter(|(key, value)| !is_known(key, value));
-        let mut mounts = IndexMap::new();
-        for volume in node.list("volumes") {
-            let mount = mount(volume).ok_or("a volume has no `target`")?;
-            mounts.insert(mount.target.clone(), mount);
-        }
-        Ok(Service {
+        check_name(name)?;
+        check_shapes(node)?;
+        let environment = environment(name, node, loader)?;
+        let problems = &mut loader.with.problems;
+        let mut service = Service {
             name: name.to_owned(),
-            image: node.string("image"),
+            image: node.owned("image")?,
+            build: node.get("build").map(build).transpose().map_err(within("build"))?,
+            pull_policy: node.owned("pull_policy")?,
             entrypoint: command(name, node, "entrypoint", problems)?,
             command: command(name, node, "command", problems)?,
-            working_dir: node.string("working_dir"),
-            ports: ports(name, node, problems),
-            mounts: mounts.into_values().collect(),
-            depends_on: dependencies(node)?,
-            aliases: aliases.filter_map(Node::text).map(Text::to_string).collect(),
-            link_aliases: strings("links")
-                .filter_map(|it| Some(it.split_once(':')?.1.to_owned()))
-                .collect(),
-            replicas: replicas?,
-            profiles: strings("profiles").collect(),
-            restart: node.string("restart"),
-            other_keys: others.map(|(key, _)| key.clone()).collect(),
+            working_dir: node.owned("working_dir")?,
+            environment,
+            user: node.owned("user")?,
+            group_add: unique(node.strings("group_add")),
+            init: node.is_on("init")?,
+            read_only: node.is_on("read_only")?,
+            shm_size: node.bytes("shm_size")?.filter(|size| *size > 0),
+            sysctls: assignments(node, "sysctls")?,
+            hostname: node.owned("hostname")?,
+            container_name: node.owned("container_name")?,
+            ports: ports(node)?,
+            health: node
+                .get("healthcheck")
+                .map(health)
+                .transpose()
+                .map_err(within("healthcheck"))?,
+            restart: restart(node)?,
+            stop_signal: node.owned("stop_signal")?,
+            stop_grace_period: node.duration("stop_grace_period")?,
+            replicas: replicas(node)?,
+            profiles: unique(node.strings("profiles")),
             ..Service::default()
-        })
-    }
-
-    /// The program and its arguments. A service's own `entrypoint` also discards the image's `CMD`.
-    pub fn argv(&self, image: Option<&Image>) -> Vec<Text> {
-        let entrypoint = self.entrypoint.as_ref().or(image.map(|image| &image.entrypoint));
-        let inherited = image.filter(|_| self.entrypoint.is_none()).map(|image| &image.command);
-        let mut words = entrypoint.cloned().unwrap_or_default();
-        words.extend(self.command.as_ref().or(inherited).into_iter().flatten().cloned());
-        words
-    }
-}
-
-/// Rewrites short syntax as long syntax, and paths as seen from the project's directory, so that definitions
-/// from different files can be merged. `directory` is that of the service's file.
-pub(super) fn normalize(service: &mut Node, directory: &Path) {
-    let rebase = |node: Option<&mut Node>| {
-        if let Some(Node { value: Value::Scalar(path), .. }) = node {
-            *path = joined(directory, &path.to_string()).to_string_lossy().as_ref().into();
+        };
+        service.connect(node, project, problems)?;
+        mounts::read(&mut service, node, project, &mut loader.with)?;
+        support::review(&mut service, node)?;
+        let errors = &mut loader.with.problems.errors;
+        if service.image.is_none() && service.build.is_none() && service.refused.is_empty() {
+            errors.insert(format!("the service `{name}` has neither `image` nor `build`"));
         }
-    };
-    for key in ["environment", "depends_on", "networks"] {
-        as_map(service.get_mut(key));
-    }
-    if let Some(build) = service.get_mut("build") {
-        as_long(build, "context");
-        as_map(build.get_mut("args"));
-        rebase(build.get_mut("context"));
-    }
-    for file in elements(service.get_mut("env_file")) {
-        as_long(file, "path");
-        rebase(file.get_mut("path"));
-    }
-    for volume in elements(service.get_mut("volumes")) {
-        if let Some(short) = volume.text().map(Text::to_string) {
-            volume.value = long_volume(&short);
+        if service.replicas > 1
+            && (service.container_name.is_some() || !service.addresses.is_empty())
+        {
+            errors.insert(format!(
+                "the replicas of `{name}` cannot share a `container_name` or an `ipv4_address`: remove it"
+            ));
         }
-        if volume.string("type").as_deref() == Some("bind") {
-            rebase(volume.get_mut("source"));
+        Ok(service)
+    }
+
+    /// The program and its arguments, given the image's `ENTRYPOINT` and `CMD`. A service's own `entrypoint`
+    /// discards both.
+    pub fn argv(&self, entrypoint: &[String], command: &[String]) -> Vec<String> {
+        let inherited = if self.entrypoint.is_none() { command } else { &[] };
+        let own = self.command.as_deref().filter(|own| !own.is_empty());
+        [self.entrypoint.as_deref().unwrap_or(entrypoint), own.unwrap_or(inherited)].concat()
+    }
+
+    /// `what` continues a sentence that starts with the service.
+    pub(super) fn refuse(&mut self, what: &str) {
+        self.refused.push(format!("the service `{}` {what}", self.name));
+    }
+
+    /// Reads its networks, and the names and addresses in them.
+    fn connect(
+        &mut self,
+        node: &Node,
+        project: &Node,
+        problems: &mut Problems,
+    ) -> Result<(), String> {
+        let mut aliases =
+            Vec::from_iter(self.container_name.iter().chain(&self.hostname).map(|it| &**it));
+        for (name, own) in node.entries_of("networks") {
+            match project.get("networks").and_then(|all| all.entry(name)) {
+                Some(network) if mounts::is_external(network)? => {
+                    problems.warnings.insert(format!(
+                        "the network `{name}` is external, but only this project's services are in it"
+                    ));
+                }
+                None if name != "default" => {
+                    return Err(format!("networks: `{name}` is not in the top-level `networks`"));
+                }
+                _ => {}
+            }
+            self.networks.push(name.clone());
+            aliases.extend(own.strings("aliases"));
+            let address = own.parsed("ipv4_address", "an IPv4 address", |it| it.parse().ok());
+            self.addresses.extend::<Option<Ipv4Addr>>(address.map_err(within("networks"))?);
+        }
+        self.aliases = unique(aliases.into_iter());
+        if self.networks.is_empty() {
+            self.networks.push("default".to_owned());
+        }
+        for link in unique(node.strings("links")) {
+            let (service, alias) = link.split_once(':').unwrap_or((&link, &link));
+            self.links.push((alias.to_owned(), service.to_owned()));
+        }
+        for host in unique(node.strings("extra_hosts")) {
+            let invalid = || format!("extra_hosts: expected `name=address`, found `{host}`");
+            let (name, address) =
+                host.split_once('=').or(host.split_once(':')).ok_or_else(invalid)?;
+            match address.trim().trim_matches(['[', ']']) {
+                "host-gateway" => self.ignored.push(format!("extra_hosts.{name}")),
+                address if address.parse::<IpAddr>().is_ok() => {
+                    self.extra_hosts.push((name.to_owned(), address.to_owned()));
+                }
+                _ => return Err(invalid()),
+            }
+        }
+        let hosts = self.extra_hosts.iter().chain(&self.links).map(|(name, _)| name);
+        let is_invalid =
+            |it: &&String| it.is_empty() || it.contains(|c: char| c <= ' ' || c == '#');
+        match hosts.chain(&self.aliases).find(is_invalid) {
+            Some(name) => Err(format!("`{}` is not a host name", name.escape_debug())),
+            None => Ok(()),
         }
     }
 }
 
-/// Turns a list of `NAME=value` or `NAME` into a map.
-fn as_map(node: Option<&mut Node>) {
-    let Some(node) = node else { return };
-    let Value::List(all) = &node.value else { return };
-    let pairs = all.iter().filter_map(Node::text).map(Text::assignment);
-    let entry =
-        |(name, value): (_, Option<_>)| (name, value.map_or(Value::Null, Value::Scalar).into());
-    node.value = Value::Map(pairs.map(entry).collect());
+pub(super) fn within(key: &str) -> impl Fn(String) -> String {
+    move |why| format!("{key}: {why}")
 }
 
-/// Turns a single value into a map with this key.
-fn as_long(node: &mut Node, key: &str) {
-    if node.text().is_some() {
-        let value = std::mem::take(&mut node.value);
-        node.value = Value::Map(Map::from([(key.to_owned(), value.into())]));
+fn unique<'a>(all: impl Iterator<Item = &'a str>) -> Vec<String> {
+    IndexSet::<&str>::from_iter(all).into_iter().map(str::to_owned).collect()
+}
+
+/// Without this, a list in the place of a map would read as an empty map.
+fn check_shapes(service: &Node) -> Result<(), String> {
+    for key in ["build", "deploy", "healthcheck"] {
+        service.get(key).map_or(Ok(()), |it| it.expect_map("a map")).map_err(within(key))?;
     }
-}
-
-/// Turns a single value into a list, and returns the elements.
-fn elements(node: Option<&mut Node>) -> &mut [Node] {
-    let Some(node) = node else { return &mut [] };
-    if node.text().is_some() {
-        node.value = Value::List(vec![std::mem::take(&mut node.value).into()]);
+    for key in ["depends_on", "networks"] {
+        let Some(all) = service.get(key) else { continue };
+        let each = all.entries().map(|(_, details)| details);
+        let checked = [all]
+            .into_iter()
+            .chain(each)
+            .try_for_each(|it| it.expect_map("a list or a map of names"));
+        checked.map_err(within(key))?;
     }
-    if let Value::List(all) = &mut node.value { all } else { &mut [] }
+    for key in ["extra_hosts", "group_add", "links", "profiles", "tmpfs", "volumes_from"] {
+        if service.strings(key).count() < service.list(key).len() {
+            return Err(format!("{key}: expected a list of strings"));
+        }
+    }
+    Ok(())
 }
 
-/// `[source:]target[:options]`
-fn long_volume(short: &str) -> Value {
-    let mut parts = short.splitn(3, ':');
-    let (first, second) = (parts.next().unwrap_or_default(), parts.next());
-    let read_only = parts.next().is_some_and(|options| options.split(',').any(|it| it == "ro"));
-    let is_path = second.is_some() && first.starts_with(['.', '/', '~']);
-    let keys = [
-        ("type", Some(if is_path { "bind" } else { "volume" })),
-        ("source", second.and(Some(first))),
-        ("target", second.or(Some(first))),
-        ("read_only", read_only.then_some("true")),
-    ];
-    let entry = |(key, value): (&str, Option<&str>)| {
-        Some((key.to_owned(), Value::Scalar(value?.into()).into()))
+fn variables<'a>(node: &'a Node, key: &str) -> Result<Vec<(&'a String, Option<&'a str>)>, String> {
+    let expected = "a map, or a list of `NAME=value`; put an entry with `: ` in quotes";
+    node.get(key).map_or(Ok(()), |all| all.expect_map(expected)).map_err(within(key))?;
+    let variable = |(name, node): (&'a String, &'a Node)| match node.value {
+        Value::List(_) | Value::Map(_) => Err(format!("{key}: {name}: expected a string")),
+        _ => Ok((name, node.text())),
     };
-    Value::Map(keys.into_iter().filter_map(entry).collect())
+    node.entries_of(key).map(variable).collect()
 }
 
-fn mount(volume: &Node) -> Option<Mount> {
-    let source = match (volume.string("type").as_deref(), volume.string("source")) {
-        (Some("bind"), Some(path)) => Source::Bind(path.into()),
-        (_, Some(name)) => Source::Volume(name),
-        (_, None) => Source::Anonymous,
-    };
-    let target = joined(Path::new("/"), &volume.string("target")?).to_string_lossy().into_owned();
-    Some(Mount { source, target, read_only: volume.string("read_only").as_deref() == Some("true") })
+/// The variables that have a value.
+fn assignments(node: &Node, key: &str) -> Result<Vec<(String, String)>, String> {
+    let all = variables(node, key)?.into_iter();
+    Ok(all.filter_map(|(name, value)| Some((name.clone(), value?.to_owned()))).collect())
+}
+
+fn environment(
+    name: &str,
+    node: &Node,
+    loader: &mut Loader<'_>,
+) -> Result<IndexMap<String, Option<String>>, String> {
+    let mut defined = Variables::new();
+    for file in node.list("env_file") {
+        let path = file.string("path").ok_or("env_file: an entry has no `path`")?;
+        let raw = file.string("format") == Some("raw");
+        if !loader.env_file(Path::new(path), raw, &mut defined)?
+            && file.flag("required").map_err(within("env_file"))? != Some(false)
+        {
+            let missing = format!("the `env_file` {path} of `{name}` does not exist");
+            loader.with.problems.errors.insert(missing);
+        }
+    }
+    let own = variables(node, "environment")?.into_iter();
+    let own = own.map(|(name, value)| (name.clone(), value.map(str::to_owned)));
+    Ok(defined.into_iter().map(|(name, value)| (name, Some(value))).chain(own).collect())
+}
+
+fn build(node: &Node) -> Result<Build, String> {
+    let context = node.owned("context")?.or(node.owned(DEFAULT_CONTEXT)?).unwrap_or_default();
+    let dockerfile = node.owned("dockerfile")?.unwrap_or_else(|| "Dockerfile".to_owned());
+    Ok(Build {
+        dockerfile: joined(Path::new(if is_remote(&context) { "" } else { &context }), &dockerfile),
+        context: context.into(),
+        inline: node.owned("dockerfile_inline")?,
+        args: assignments(node, "args")?,
+        target: node.owned("target")?,
+    })
+}
+
+fn list_of_words(node: &Node, key: &str) -> Result<Vec<String>, String> {
+    let words = node.list(key).iter().map(|word| word.text().map(str::to_owned));
+    words.collect::<Option<_>>().ok_or(format!("{key}: expected a string or a list of strings"))
 }
 
 fn command(
@@ -243,70 +326,94 @@ fn command(
     node: &Node,
     key: &str,
     problems: &mut Problems,
-) -> Result<Option<Vec<Text>>, String> {
-    let expected = || format!("{key}: expected a string or a list of strings");
-    match node.get(key).map(|node| &node.value) {
-        None => Ok(None),
-        Some(Value::List(words)) => {
-            let words = words.iter().map(|word| word.text().cloned().ok_or_else(expected));
-            words.collect::<Result<_, _>>().map(Some)
+) -> Result<Option<Vec<String>>, String> {
+    let Some(command) = node.get(key) else { return Ok(None) };
+    let Some(line) = command.text() else { return list_of_words(node, key).map(Some) };
+    let (words, operator) = words::split(line).map_err(within(key))?;
+    problems.warnings.extend(operator.map(|operator| {
+        format!(
+            "the `{key}` of `{name}` ends at `{operator}`, because Compose runs it without a shell"
+        )
+    }));
+    Ok(Some(words))
+}
+
+fn health(node: &Node) -> Result<HealthCheck, String> {
+    let shell = |rest: &[String]| [&["/bin/sh".to_owned(), "-c".to_owned()], rest].concat();
+    let words = list_of_words(node, "test")?;
+    let test = match words.split_first().map(|(kind, rest)| (kind.as_str(), rest)) {
+        _ if node.is_on("disable")? => Some(Vec::new()),
+        None => None,
+        Some(_) if node.string("test").is_some() => Some(shell(&words)),
+        Some(("NONE", _)) => Some(Vec::new()),
+        Some(("CMD", rest @ [_, ..])) => Some(rest.to_vec()),
+        Some(("CMD-SHELL", rest @ [_, ..])) => Some(shell(rest)),
+        Some(_) => {
+            return Err("test: expected `CMD` or `CMD-SHELL` and a command, or `NONE`".into());
         }
-        Some(Value::Scalar(line)) => {
-            let (words, operator) = line.words().map_err(|why| format!("{key}: {why}"))?;
-            problems.warnings.extend(operator.map(|operator| {
-                format!("the `{key}` of `{name}` ends at `{operator}`, because Compose runs it without a shell")
-            }));
-            Ok(Some(words))
+    };
+    // To Docker, zero means that it is not set.
+    let duration = |key| Ok::<_, String>(node.duration(key)?.filter(|it| !it.is_zero()));
+    Ok(HealthCheck {
+        test,
+        interval: duration("interval")?,
+        timeout: duration("timeout")?,
+        start_period: duration("start_period")?,
+        retries: node.parsed("retries", "a number", |it| it.parse().ok())?.filter(|it| *it > 0),
+    })
+}
+
+fn restart(service: &Node) -> Result<Restart, String> {
+    let on_failure = |times: Option<u32>| Restart::OnFailure(times.filter(|times| *times > 0));
+    let kind = |text: &str| match text {
+        "no" | "none" | "false" => Some(Restart::No),
+        "always" | "any" | "unless-stopped" => Some(Restart::Always),
+        "on-failure" => Some(on_failure(None)),
+        _ => Some(on_failure(Some(text.strip_prefix("on-failure:")?.trim().parse().ok()?))),
+    };
+    let Some(policy) = service.at(&["deploy", "restart_policy"]) else {
+        let expected = "`no`, `always`, `unless-stopped` or `on-failure`";
+        return Ok(service.parsed("restart", expected, kind)?.unwrap_or_default());
+    };
+    let within = within("deploy: restart_policy");
+    let times = policy.parsed("max_attempts", "a number", |it| it.parse().ok()).map_err(&within)?;
+    Ok(
+        match policy.parsed("condition", "`none`, `on-failure` or `any`", kind).map_err(&within)? {
+            Some(Restart::OnFailure(_)) => on_failure(times),
+            other => other.unwrap_or(Restart::Always),
+        },
+    )
+}
+
+fn replicas(service: &Node) -> Result<u64, String> {
+    let count = |node: &Node, key| node.parsed(key, "a number", |it| it.parse::<u64>().ok());
+    let deployed = service.get("deploy").map(|deploy| count(deploy, "replicas"));
+    match (deployed.transpose().map_err(within("deploy"))?.flatten(), count(service, "scale")?) {
+        (Some(one), Some(other)) if one != other => {
+            Err("`scale` and `deploy.replicas` differ: remove one".to_owned())
         }
-        Some(_) => Err(expected()),
+        (one, other) => Ok(one.or(other).unwrap_or(1)),
     }
 }
 
-impl Port {
-    /// `[[host:]published:]target[/protocol]`, where a port may be a range.
-    pub(super) fn parse(text: &str, is_published: bool) -> Option<Port> {
-        let (ports, protocol) = text.split_once('/').unwrap_or((text, "tcp"));
-        let number =
-            ports.rsplit(':').next()?.split('-').next()?.parse().ok().filter(|it| *it > 0)?;
-        Some(Port { number, is_tcp: protocol.eq_ignore_ascii_case("tcp"), is_published })
-    }
-}
-
-fn ports(name: &str, node: &Node, problems: &mut Problems) -> Vec<Port> {
-    let mut all = Vec::new();
-    for key in ["ports", "expose"] {
-        for port in node.list(key) {
-            let long = || {
-                let protocol = port.string("protocol").unwrap_or_else(|| "tcp".to_owned());
-                format!("{}/{protocol}", port.string("target").unwrap_or_default())
-            };
-            let text = port.text().map_or_else(long, Text::to_string);
-            match Port::parse(&text, key == "ports") {
-                Some(port) => all.push(port),
-                None => drop(
-                    problems
-                        .errors
-                        .insert(format!("`{text}` in `{key}` of `{name}` is not a port")),
-                ),
-            }
-        }
-    }
-    all
-}
-
-fn dependencies(node: &Node) -> Result<IndexMap<String, Condition>, String> {
+fn ports(service: &Node) -> Result<Vec<Port>, String> {
     let mut all = IndexMap::new();
-    for link in node.list("links").iter().filter_map(Node::text).map(Text::to_string) {
-        all.insert(link.split(':').next().unwrap_or_default().to_owned(), Condition::Started);
+    for key in ["ports", "expose"] {
+        for port in service.list(key) {
+            // `[[host:]published:]target[/protocol]`, where a port may be a range.
+            let (text, protocol) = match port.text() {
+                Some(text) => text.split_once('/').unwrap_or((text, "")),
+                None => {
+                    (port.string("target").unwrap_or(""), port.string("protocol").unwrap_or(""))
+                }
+            };
+            let first = text.rsplit(':').next().and_then(|range| range.split('-').next());
+            let number = first.and_then(|first| first.parse::<u16>().ok()).filter(|it| *it > 0);
+            let number = number.ok_or_else(|| format!("{key}: `{text}` is not a port"))?;
+            let is_tcp = protocol.is_empty() || protocol.eq_ignore_ascii_case("tcp");
+            let port = Port { number, is_tcp, is_published: key == "ports" };
+            all.entry((number, is_tcp)).or_insert(port);
+        }
     }
-    for (name, details) in node.get("depends_on").into_iter().flat_map(Node::entries) {
-        let condition = match details.string("condition").as_deref() {
-            None | Some("service_started") => Condition::Started,
-            Some("service_healthy") => Condition::Healthy,
-            Some("service_completed_successfully") => Condition::Completed,
-            Some(other) => return Err(format!("depends_on: unknown condition `{other}`")),
-        };
-        all.insert(name.clone(), condition);
-    }
-    Ok(all)
+    Ok(all.into_values().collect())
 }

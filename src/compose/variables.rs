@@ -1,7 +1,6 @@
 //! Interpolation: `$NAME`, `${NAME}`, `${NAME:-default}`, `${NAME:+other}`, `${NAME:?error}` and `$$`.
 
 use super::Problems;
-use super::text::Text;
 use std::collections::BTreeMap;
 
 /// How deep defaults may nest.
@@ -10,7 +9,10 @@ const DEEPEST: usize = 32;
 /// each line of a file.
 const MOST_BYTES: usize = 16 << 20;
 
-pub(super) type Variables = BTreeMap<String, Text>;
+/// How the warning about a variable that is not set begins.
+pub(super) const UNSET: &str = "the variable";
+
+pub(super) type Variables = BTreeMap<String, String>;
 
 /// The state of interpolation across all files of a project.
 #[derive(Default)]
@@ -20,7 +22,7 @@ pub(super) struct Interpolator {
 }
 
 /// The length of the variable name that `text` starts with.
-pub(super) fn name_length(text: &str) -> usize {
+fn name_length(text: &str) -> usize {
     match text.starts_with(|c: char| c.is_ascii_digit()) {
         true => 0,
         false => text.bytes().take_while(|c| c.is_ascii_alphanumeric() || *c == b'_').count(),
@@ -28,7 +30,7 @@ pub(super) fn name_length(text: &str) -> usize {
 }
 
 /// The position of the brace that closes the one that `text` starts with.
-pub(super) fn closing_brace(text: &str) -> Option<usize> {
+fn closing_brace(text: &str) -> Option<usize> {
     let mut open = 0_isize;
     text.bytes().position(|c| {
         open += isize::from(c == b'{') - isize::from(c == b'}');
@@ -38,7 +40,11 @@ pub(super) fn closing_brace(text: &str) -> Option<usize> {
 
 impl Interpolator {
     /// A variable has the value of the first scope that defines it.
-    pub(super) fn expand(&mut self, template: &str, scopes: &[&Variables]) -> Result<Text, String> {
+    pub(super) fn expand(
+        &mut self,
+        template: &str,
+        scopes: &[&Variables],
+    ) -> Result<String, String> {
         self.nested(template, scopes, 0)
     }
 
@@ -47,15 +53,10 @@ impl Interpolator {
         &mut self,
         name: &str,
         scopes: &[&Variables],
-    ) -> Result<Option<Text>, String> {
+    ) -> Result<Option<String>, String> {
         let value = scopes.iter().find_map(|scope| scope.get(name));
-        let pieces = value.into_iter().flat_map(Text::pieces);
-        self.spend(pieces.map(|piece| piece.text.len() + size_of_val(piece)).sum())?;
+        self.spend(value.map_or(0, String::len))?;
         Ok(value.cloned())
-    }
-
-    pub(super) fn spent(&self) -> usize {
-        self.spent
     }
 
     pub(super) fn spend(&mut self, bytes: usize) -> Result<(), String> {
@@ -71,11 +72,11 @@ impl Interpolator {
         template: &str,
         scopes: &[&Variables],
         depth: usize,
-    ) -> Result<Text, String> {
+    ) -> Result<String, String> {
         if depth > DEEPEST {
             return Err(format!("variables are nested more than {DEEPEST} deep"));
         }
-        let (mut text, mut rest) = (Text::default(), template);
+        let (mut text, mut rest) = (String::new(), template);
         while let Some((before, after)) = rest.split_once('$') {
             text.push_str(before);
             let (expression, length) = match name_length(after) {
@@ -91,7 +92,7 @@ impl Interpolator {
                 }
                 length => (&after[..length], length),
             };
-            text.append(self.substitute(expression, scopes, depth)?.pieces());
+            text += &self.substitute(expression, scopes, depth)?;
             rest = &after[length..];
         }
         text.push_str(rest);
@@ -103,7 +104,7 @@ impl Interpolator {
         expression: &str,
         scopes: &[&Variables],
         depth: usize,
-    ) -> Result<Text, String> {
+    ) -> Result<String, String> {
         let (name, modifier) = expression.split_at(name_length(expression));
         let value = self.lookup(name, scopes)?;
         let value = value.filter(|value| !(modifier.starts_with(':') && value.is_empty()));
@@ -116,16 +117,18 @@ impl Interpolator {
             (Some('-'), None) | (Some('+'), Some(_)) => {
                 self.nested(argument.as_str(), scopes, depth + 1)
             }
-            (Some('+'), None) => Ok(Text::default()),
+            (Some('+'), None) => Ok(String::new()),
             (None, None) => {
                 self.problems
                     .warnings
-                    .insert(format!("the variable `{name}` is not set, so it is empty"));
-                Ok(Text::default())
+                    .insert(format!("{UNSET} `{name}` is not set, so it is empty"));
+                Ok(String::new())
             }
             (Some('?'), None) => {
-                self.problems.errors.insert(format!("the required variable `{name}` is not set"));
-                Ok(Text::of_environment(name, ""))
+                let hint = if argument.as_str().is_empty() { "" } else { ": " };
+                let unset = format!("the required variable `{name}` is not set{hint}");
+                self.problems.errors.insert(unset + argument.as_str());
+                Ok(String::new())
             }
             (Some(_), _) => Err(invalid()),
         }

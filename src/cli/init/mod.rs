@@ -1,107 +1,87 @@
-//! `chaos init`: a first workload for the service in this folder.
+//! `chaos init`: a first workload for the project in this directory.
 
-mod paths;
-mod project;
-mod script;
-mod services;
+mod client;
+mod command;
+mod containers;
+mod openapi;
 
 use super::args::InitArgs;
 use super::exit::{Blame, ExitCode, Failure};
 use super::say::say;
+use crate::compose;
 use anyhow::{Context, anyhow};
-use chaos::notation::unknown;
 use chaos::story::text::one_line;
 use chaos::targets::Targets;
 use chaos::workload::load;
-use project::{Part, Project};
-use script::FINISHED;
-use serde_json::Value;
+use client::Client;
+use command::Commands;
+use containers::Containers;
 use std::fs::File;
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 
 const FILE: &str = "workload.yaml";
 
-/// Kinds of service, each with its client API and its rules for HTTP.
-const KINDS: [(&str, &str, &[&str]); 7] = [
-    ("kv", "kv", &["get: GET /kv/${key}", "put: PUT /kv/${key}"]),
-    (
-        "notes",
-        "kv",
-        &[
-            r#"create: { request: 'POST /notes {"text": "${value}"}', id: /id }"#,
-            "get: { request: 'GET /notes/${id}', value: /text }",
-            r#"put: 'PUT /notes/${id} {"text": "${value}"}'"#,
-        ],
-    ),
-    (
-        "cart",
-        "set",
-        &[
-            r#"add: 'POST /carts/${key}/items {"sku": "${value}"}'"#,
-            "remove: DELETE /carts/${key}/items/${value}",
-            "list: { request: 'GET /carts/${key}', value: /items, each: /sku }",
-        ],
-    ),
-    ("counter", "counter", &["add: POST /counters/${key}", "read: GET /counters/${key}"]),
-    (
-        "queue",
-        "queue",
-        &[
-            r#"enqueue: 'POST /queues/${key} {"body": "${value}"}'"#,
-            "dequeue: { request: 'POST /queues/${key}/next', value: /body, id: /id }",
-            "ack: DELETE /queues/${key}/${id}",
-        ],
-    ),
-    (
-        "lock",
-        "lock",
-        &[
-            "acquire: PUT /locks/${key}/${value}",
-            "release: DELETE /locks/${key}/${value}",
-            "holder: GET /locks/${key}",
-        ],
-    ),
-    ("redis", "kv", &[]),
-];
-
 pub(super) fn init(args: &InitArgs, targets: &Targets) -> Result<ExitCode, Failure> {
     if Path::new(FILE).exists() {
         return Err(anyhow!("{FILE} exists already: run it with `chaos run {FILE}`, or remove it"))
             .usage();
     }
-    let given = args.run.as_deref().map(str::trim).filter(|run| !run.is_empty());
-    let mut project = Project::of(Path::new("."), given).usage()?;
-    let guess = project.server.script.command();
-    let run = answer(args.run.as_deref(), "Which command starts your server?", guess)?;
-    if run != guess {
-        project = Project::of(Path::new("."), Some(&run)).usage()?;
-    }
+    let (folder, mut notes) = (Path::new("."), Vec::new());
+    let containers = match args.run.as_deref().is_some_and(|run| !run.trim().is_empty()) {
+        true => None,
+        false => Containers::of(folder, &mut notes).usage()?,
+    };
+    let client = match args.client.as_deref().map(str::trim).filter(|kind| !kind.is_empty()) {
+        Some(kind) => Some(Client::of_kind(kind).usage()?),
+        None => openapi::propose(folder, &mut notes),
+    };
+    let next = match containers.is_some() && client.is_none() {
+        true => "add a `client` to check your data too",
+        false => "compare its `client` with your server",
+    };
+    let text = match containers {
+        Some(containers) => containers.workload(client.as_ref()),
+        None => {
+            let text = of_commands(args, client, &mut notes)?;
+            load(FILE, &text, targets).usage()?;
+            text
+        }
+    };
+    write(&format!("# chaos run {FILE} -n 10\n{text}")).context(FILE).unavailable()?;
+    let notes: String = notes.iter().map(|note| format!("note     {}\n", one_line(note))).collect();
+    say(&format!("wrote {FILE}: {next}\n{notes}next     chaos run {FILE} -n 10\n"))?;
+    Ok(ExitCode::Valid)
+}
+
+/// The workload of a server that runs without a container.
+fn of_commands(
+    args: &InitArgs,
+    client: Option<Client>,
+    notes: &mut Vec<String>,
+) -> Result<String, Failure> {
+    let folder = Path::new(".");
+    let run = match args.run.as_deref() {
+        Some(run) if !run.trim().is_empty() => run.trim().to_owned(),
+        given => {
+            let guess = command::guess(folder, notes).usage()?.unwrap_or_default();
+            answer(given, "Which command starts your server?", &guess)?
+        }
+    };
     if run.is_empty() {
         return Err(anyhow!(
             "nothing in this folder says how your server starts: add --run COMMAND"
         ))
         .usage();
     }
-    let kinds = KINDS.map(|(kind, ..)| kind);
-    let question = format!("What is it most like: {}?", kinds.join(", "));
-    let kind = answer(args.client.as_deref(), &question, kinds[0])?;
-    let found = KINDS.iter().find(|(known, ..)| *known == kind);
-    let (_, api, rules) = found.ok_or_else(|| unknown("kind", &kind, &kinds)).usage()?;
-    // Variables need not be set until the workload runs.
-    load(FILE, &workload(&project, api, rules, &[]), targets).usage()?;
-    let text =
-        workload(&project, api, rules, &Vec::from_iter(project.secrets.variables.iter().cloned()));
-    File::create_new(FILE)
-        .and_then(|mut file| file.write_all(text.as_bytes()))
-        .context(FILE)
-        .unavailable()?;
-    let notes: String =
-        project.notes.iter().map(|note| format!("note     {}\n", one_line(note))).collect();
-    say(&format!(
-        "wrote {FILE}: compare its `client` with your server\n{notes}next     chaos run {FILE} -n 10\n"
-    ))?;
-    Ok(ExitCode::Valid)
+    let client = match client {
+        Some(client) => client,
+        None => {
+            let question = format!("What is it most like: {}?", client::kinds().join(", "));
+            Client::of_kind(&answer(args.client.as_deref(), &question, "kv")?).usage()?
+        }
+    };
+    Ok(Commands::of(folder, &run, notes).workload(&client))
 }
 
 /// What the command line says, or else the user at a terminal, or else the guess.
@@ -114,78 +94,51 @@ fn answer(given: Option<&str>, question: &str, guess: &str) -> Result<String, Fa
     Ok(if line.trim().is_empty() { guess } else { line.trim() }.to_owned())
 }
 
-fn workload(project: &Project, api: &str, rules: &[&str], variables: &[String]) -> String {
-    let Project { server, others, .. } = project;
-    let (target, nodes) = match others[..] {
-        [] if !project.needs_role => (
-            start(server, "  "),
-            format!("# If nodes share their data, try 3.\nnodes: {}\n", server.nodes),
-        ),
-        _ => {
-            let roles: String = [server].into_iter().chain(others).map(role).collect();
-            (
-                format!(
-                    "  # Clients talk to the first role. The last one starts first. Their names are host names.\n  roles:\n{roles}"
-                ),
-                String::new(),
-            )
-        }
-    };
-    let client = match rules {
-        [] => " redis\n".to_owned(),
-        _ => format!(
-            "\n    # One request for each operation. `value` says where an answer of JSON has the result.\n    \
-             http:\n      {}\n    # headers: {{ Authorization: 'Bearer ${{TOKEN}}' }}\n",
-            rules.join("\n      ")
-        ),
-    };
-    let env = match variables {
-        [] => "# env: [TOKEN]".to_owned(),
-        _ => format!("env: {}", Value::from(variables)),
-    };
-    format!(
-        "# chaos run {FILE} -n 10
-target:
-  # Each node has an address of its own, $CHAOS_IP, and those of its kind are in $CHAOS_IPS.
-  # It must listen on $CHAOS_PORT, and keep its files in $CHAOS_DATA.
-{target}  # How long the start may take.
-  patience: 30s
-  # Variables of your environment that nodes need.
-  {env}
-  api: {api}
-  client:{client}{nodes}rate: 50/s
-duration: 5s
-# How soon after the last fault it must serve again.
-recovery: 10s
-# When it is valid without faults, remove this line: then nodes are killed, paused and cut off.
-faults: []
-"
-    )
+fn write(text: &str) -> io::Result<()> {
+    File::create_new(FILE)?.write_all(text.as_bytes())
 }
 
-fn role(part: &Part) -> String {
-    let mut keys: String = part.keys.iter().map(|key| format!("      {key}\n")).collect();
-    if part.script.runs_once {
-        keys += &format!(
-            "      # It runs once, and the roles above wait for it.\n      ready: {FINISHED}\n      faults: []\n"
-        );
+fn read(path: &Path) -> io::Result<String> {
+    let text = compose::read_text(File::open(path)?)?;
+    Ok(text.trim_start_matches('\u{feff}').to_owned())
+}
+
+/// Whether YAML needs an escape for it.
+fn is_special(c: char) -> bool {
+    c.is_control() || "\u{feff}\u{2028}\u{2029}".contains(c)
+}
+
+/// Any text as a YAML scalar on one line.
+fn scalar(text: &str) -> String {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-/".contains(c);
+    let is_keyword = ["true", "false", "null", "yes", "no", "on", "off", "y", "n"]
+        .contains(&text.to_ascii_lowercase().as_str());
+    if text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '/')
+        && text.chars().all(is_plain)
+        && !is_keyword
+    {
+        return text.to_owned();
     }
-    let name = Value::from(&*part.name);
-    format!("    - name: {name}\n      nodes: {}\n{}{keys}", part.nodes, start(part, "      "))
+    if !text.contains(is_special) {
+        return format!("'{}'", text.replace('\'', "''"));
+    }
+    let escape = |c| if is_special(c) { format!("\\u{:04x}", u32::from(c)) } else { c.to_string() };
+    serde_json::Value::from(text).to_string().chars().map(escape).collect()
 }
 
-/// The keys `run` and `port`. In a block of YAML no character has a meaning, but it cannot hold all of them.
-fn start(part: &Part, indent: &str) -> String {
-    let script = part.script.text();
-    let is_special = |c: char| (c.is_control() && c != '\n' && c != '\t') || c == '\u{feff}';
-    let run = if script.contains(is_special) {
-        let escape = |c: char| {
-            if is_special(c) { format!("\\u{:04x}", u32::from(c)) } else { c.to_string() }
-        };
-        Value::from(script).to_string().chars().map(escape).collect::<String>() + "\n"
-    } else {
-        script.lines().fold("|\n".to_owned(), |block, line| block + indent + "  " + line + "\n")
-    };
-    let port = part.port.map(|port| format!("{indent}port: {port}\n")).unwrap_or_default();
-    format!("{indent}run: {run}{port}")
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn any_text_stays_one_scalar(text in "(null|1|[a/ :#'\"\\\\\n\u{85}\u{feff},{}é-]){0,6}") {
+            let yaml = format!("{{ a: {} }}", super::scalar(&text));
+            let read: serde_json::Value = serde_saphyr::from_str(&yaml).unwrap();
+            prop_assert_eq!(read, serde_json::json!({ "a": text }));
+        }
+    }
 }

@@ -1,4 +1,4 @@
-//! The input is a Compose file, an env file and a Dockerfile, separated by NUL bytes.
+//! The input is a Compose file, an env file and any other file, separated by NUL bytes.
 
 #![no_main]
 
@@ -8,19 +8,20 @@ mod compose;
 
 use std::path::Path;
 
-libfuzzer_sys::fuzz_target!(|input: &str| {
+libfuzzer_sys::fuzz_target!(|input: &[u8]| {
+    let _ = compose::read_text(input).map(|text| compose::is_compose_file(&text));
     let files = |path: &Path| {
         let index = match path.to_string_lossy() {
-            name if name.ends_with(".yaml") => 0,
+            name if name == "compose.yaml" => 0,
             name if name.ends_with("env") => 1,
             _ => 2,
         };
-        Ok(input.split('\0').nth(index).ok_or(std::io::ErrorKind::NotFound)?.to_owned())
+        compose::read_text(input.split(|it| *it == 0).nth(index).ok_or(std::io::ErrorKind::NotFound)?)
     };
     let environment = [("SET".to_owned(), "a b".to_owned())].into();
-    if let Ok(Some(project)) = compose::Project::load(&files, &environment) {
+    if let Ok(Some(project)) = compose::Project::load(&files, &environment, "fuzz") {
         for service in &project.services {
-            service.argv(service.build.as_ref().and_then(|build| build.image.as_ref()));
+            assert!(service.mounts.iter().all(|mount| mount.target.starts_with('/')));
         }
     }
 });

@@ -1,0 +1,119 @@
+//! The workload of a Compose project or a Dockerfile, which names them and leaves the rest to chaos.
+
+use super::client::{Client, EXAMPLE};
+use super::{read, scalar};
+use crate::compose::{Condition, Project, Service};
+use anyhow::anyhow;
+use chaos::story::text::one_line;
+use std::cmp::Reverse;
+use std::path::Path;
+
+/// Words in the names of services that clients talk to, the likeliest first.
+const FRONT: [&str; 6] = ["api", "backend", "server", "app", "web", "gateway"];
+/// Words in the names of those that they do not.
+const AUXILIARY: [&str; 14] = [
+    "admin",
+    "adminer",
+    "client",
+    "dashboard",
+    "docs",
+    "exporter",
+    "flower",
+    "frontend",
+    "grafana",
+    "mail",
+    "pgadmin",
+    "prometheus",
+    "ui",
+    "worker",
+];
+const REDIS: u16 = 6379;
+/// The ports of debuggers, databases and brokers.
+const NOT_HTTP: [u16; 14] =
+    [22, 1433, 2181, 2345, 3306, 5005, 5432, 5672, 5678, REDIS, 9092, 9229, 11211, 27017];
+
+pub(super) enum Containers {
+    Compose(Project),
+    Dockerfile,
+}
+
+impl Containers {
+    pub(super) fn of(folder: &Path, notes: &mut Vec<String>) -> anyhow::Result<Option<Containers>> {
+        let environment = std::env::vars_os().filter_map(|(name, value)| {
+            Some((name.into_string().ok()?, value.into_string().ok()?))
+        });
+        let absolute = folder.canonicalize()?;
+        let name = absolute.file_name().unwrap_or_default().to_string_lossy();
+        let project =
+            Project::load(&|path| read(&folder.join(path)), &environment.collect(), &name);
+        let Some(project) = project.map_err(|why| anyhow!("{}", one_line(&why)))? else {
+            return Ok(folder.join("Dockerfile").is_file().then_some(Containers::Dockerfile));
+        };
+        let refused = project.services.iter().flat_map(|service| &service.refused);
+        let errors = project.problems.errors.iter().chain(refused);
+        notes.extend(errors.map(|why| format!("it cannot run yet: {why}")));
+        Ok(Some(Containers::Compose(project)))
+    }
+
+    pub(super) fn workload(&self, client: Option<&Client>) -> String {
+        let keys = client.map_or(EXAMPLE.to_owned(), Client::keys);
+        let Containers::Compose(project) = self else {
+            return format!("target:\n  build: .\n{keys}nodes: 1\n");
+        };
+        let mut text =
+            format!("target:\n  compose: {}\n", scalar(&project.files[0].to_string_lossy()));
+        let is_redis = client.is_some_and(Client::is_redis);
+        if let Some(service) = front(project, is_redis) {
+            text += &format!(
+                "  # The service that clients talk to.\n  service: {}\n",
+                scalar(&service.name)
+            );
+            if let Some(port) = ports(service, is_redis).next().filter(|_| service.ports.len() > 1)
+            {
+                text += &format!("  port: {port}\n");
+            }
+        }
+        text + &keys
+    }
+}
+
+/// The ports on which a service may serve the client.
+fn ports(service: &Service, is_redis: bool) -> impl Iterator<Item = u16> {
+    let all = service.ports.iter().filter(|port| port.is_tcp).map(|port| port.number);
+    all.filter(move |port| if is_redis { *port == REDIS } else { !NOT_HTTP.contains(port) })
+}
+
+/// The service that clients most likely talk to: the first of those that rank highest.
+fn front(project: &Project, is_redis: bool) -> Option<&Service> {
+    let all = project.services.iter().filter(|service| {
+        let awaits =
+            |other: &Service| other.depends_on.get(&service.name) == Some(&Condition::Completed);
+        service.replicas > 0 && !project.services.iter().any(awaits)
+    });
+    let has = |name: &str, word: &str| {
+        name.split(|c: char| !c.is_ascii_alphabetic()).any(|it| it.eq_ignore_ascii_case(word))
+    };
+    if is_redis {
+        let is_store = |service: &&Service| {
+            let mut names = service.image.iter().chain([&service.name]);
+            names.any(|name| has(name, "redis") || has(name, "valkey"))
+        };
+        if let Some(found) =
+            all.clone().find(is_store).or(all.clone().find(|it| ports(it, true).next().is_some()))
+        {
+            return Some(found);
+        }
+    }
+    all.min_by_key(|service| {
+        let has_port = ports(service, is_redis).next().is_some();
+        let word = FRONT.iter().position(|word| has(&service.name, word));
+        Reverse((
+            !AUXILIARY.iter().any(|word| has(&service.name, word)),
+            has_port || word.is_some(),
+            service.build.is_some(),
+            has_port,
+            Reverse(word.unwrap_or(FRONT.len())),
+            service.ports.iter().any(|port| port.is_published),
+        ))
+    })
+}

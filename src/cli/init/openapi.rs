@@ -1,0 +1,495 @@
+//! Proposes HTTP rules from an OpenAPI 3 or Swagger 2 description.
+//!
+//! Rules need a resource whose text a client can write and read back. In order of preference:
+//!
+//! 1. `GET` and `PUT` or `PATCH` of `/notes/{id}`, with `POST /notes` to create it;
+//! 2. `GET` and `PUT` of `/notes/{name}`, where the client chooses the name;
+//! 3. `POST` and `GET` of `/notes`, if that lists all of them.
+
+use super::client::Client;
+use super::{read, scalar};
+use serde_json::{Map, Value, json};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// How deep, and in how many directories, a description is looked for.
+const LEVELS: usize = 4;
+const MOST_DIRECTORIES: usize = 2000;
+const MOST_FILES: usize = 8;
+const FOREIGN: [&str; 5] = ["node_modules", "site-packages", "target", "vendor", "venv"];
+/// How many schemas a body may be made of. They can refer to each other.
+const MOST_SCHEMAS: usize = 64;
+/// Fields that usually take any text, and need not be unique. The likeliest is first.
+const FREE_TEXT: [&str; 8] =
+    ["value", "text", "content", "body", "description", "message", "title", "name"];
+/// Stands for `${id}` without quotes.
+const NUMERIC_ID: &str = "${numeric id}";
+
+/// The rules for the first description in which a resource fits.
+pub(super) fn propose(folder: &Path, notes: &mut Vec<String>) -> Option<Client> {
+    let mut failures = Vec::new();
+    for path in descriptions(folder) {
+        let name = path.strip_prefix(folder).unwrap_or(&path).display();
+        let root = match read(&path).map_err(|it| it.to_string()).and_then(|text| parse(&text)) {
+            Ok(root) if root["paths"].is_object() => root,
+            Ok(_) => continue,
+            Err(why) => {
+                failures.push(format!("cannot read {name}: {why}"));
+                continue;
+            }
+        };
+        let Some(client) = Description(&root).client() else {
+            failures
+                .push(format!("{name} has no resource whose text can be written and read back"));
+            continue;
+        };
+        notes.push(format!("the rules for HTTP come from {name}"));
+        if [&root["components"]["securitySchemes"], &root["securityDefinitions"]]
+            .iter()
+            .any(|it| it.is_object())
+        {
+            notes.push(
+                "the API has authentication: if these requests need it, add `headers`".into(),
+            );
+        }
+        return Some(client);
+    }
+    notes.append(&mut failures);
+    None
+}
+
+/// Files such as `docs/openapi.yaml` and `openapi/v1.json`, the nearest first.
+fn descriptions(folder: &Path) -> Vec<PathBuf> {
+    let (mut found, mut level) = (Vec::new(), vec![folder.to_owned()]);
+    for _ in 0..LEVELS {
+        let entries = level.iter().take(MOST_DIRECTORIES).filter_map(|it| fs::read_dir(it).ok());
+        let mut entries: Vec<_> = entries.flatten().flatten().collect();
+        entries.sort_by_key(fs::DirEntry::path);
+        level.clear();
+        for entry in entries {
+            let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
+            let whole = path.strip_prefix(folder).unwrap_or(&path).to_string_lossy().to_lowercase();
+            if entry.file_type().is_ok_and(|it| it.is_dir()) {
+                level
+                    .extend((!name.starts_with('.') && !FOREIGN.contains(&&*name)).then_some(path));
+            } else if [".json", ".yaml", ".yml"].iter().any(|end| whole.ends_with(end))
+                && (whole.contains("openapi")
+                    || whole.contains("swagger")
+                    || name.starts_with("api."))
+                && path.is_file()
+            {
+                found.push(path);
+            }
+        }
+    }
+    found.truncate(MOST_FILES);
+    found
+}
+
+fn parse(text: &str) -> Result<Value, String> {
+    if let Ok(json) = serde_json::from_str(text) {
+        return Ok(json);
+    }
+    let mut options = serde_saphyr::Options::default();
+    options.strict_booleans = true;
+    options.with_snippet = false;
+    serde_saphyr::from_str_with_options(text, options).map_err(|error| error.to_string())
+}
+
+#[derive(Clone, Copy)]
+struct Description<'a>(&'a Value);
+
+/// An object's schema, with its `allOf` merged.
+#[derive(Default)]
+struct Object<'a> {
+    fields: Vec<(&'a str, &'a Value)>,
+    required: Vec<&'a str>,
+}
+
+impl<'a> Object<'a> {
+    fn field(&self, name: &str) -> Option<&'a Value> {
+        self.fields.iter().find(|(own, _)| *own == name).map(|(_, schema)| *schema)
+    }
+}
+
+/// A method of a path that needs nothing but the path's parameter and a body.
+struct Operation<'a> {
+    /// The schemas of the request and of the response, if they are JSON.
+    body: Option<&'a Value>,
+    response: Option<&'a Value>,
+    /// Whether those are plain text or bytes instead.
+    takes_text: bool,
+    returns_text: bool,
+    parameters: Vec<&'a Value>,
+}
+
+impl<'a> Description<'a> {
+    fn client(self) -> Option<Client> {
+        let paths = self.0["paths"].as_object()?.keys().map(String::as_str);
+        let is_sendable = |path: &&str| {
+            path.starts_with('/') && path.chars().all(|c| c.is_ascii_graphic() && c != '$')
+        };
+        let mut paths: Vec<&str> = paths.filter(is_sendable).collect();
+        // Accounts have passwords and unique names, and short paths are the main resources.
+        paths.sort_by_key(|path| {
+            (path.contains("user") || path.contains("admin"), path.matches('/').count())
+        });
+        let first =
+            |fits: fn(Self, &str) -> Option<Client>| paths.iter().find_map(|path| fits(self, path));
+        first(Self::created).or_else(|| first(Self::named)).or_else(|| first(Self::listed))
+    }
+
+    fn created(self, path: &str) -> Option<Client> {
+        let (before, parameter, after) = split(path).filter(|it| ["", "/"].contains(&it.2))?;
+        let mut parents = [before.trim_end_matches('/'), before].into_iter();
+        let (parent, post) = parents.find_map(|it| Some((it, self.operation(it, "post")?)))?;
+        let (method, put) =
+            ["put", "patch"].into_iter().find_map(|it| Some((it, self.operation(path, it)?)))?;
+        let get = self.operation(path, "get")?;
+        let (field, pointer) = self.shared_field(&[post.body?, put.body?], get.response?)?;
+        let id = post.response.and_then(|created| {
+            let (prefix, object) = self.unwrapped(created);
+            let name =
+                [parameter, "id", "_id", "uuid"].into_iter().find(|it| object.field(it).is_some());
+            Some(format!("{prefix}/{}", escaped(name?)))
+        });
+        let (base, item) = (self.base(), format!("{}{before}${{id}}{after}", self.base()));
+        let create = format!("POST {base}{parent} {}", self.body(post.body?, field, None)?);
+        let body = self.body(put.body?, field, Some((parameter, "${id}")))?;
+        let rules = vec![
+            rule("create", &create, &[("id", id.as_deref().unwrap_or("/id"))]),
+            rule("get", &format!("GET {item}"), &[("value", &pointer)]),
+            rule("put", &format!("{} {item} {body}", method.to_uppercase()), &[]),
+        ];
+        Some(Client { api: "kv", rules })
+    }
+
+    fn named(self, path: &str) -> Option<Client> {
+        let (before, parameter, after) = split(path)?;
+        let (get, put) = (self.operation(path, "get")?, self.operation(path, "put")?);
+        let key = put.parameters.iter().find(|it| it["in"] == "path")?;
+        // Where objects are created by POST, a PUT only updates them.
+        let has_post = [before.trim_end_matches('/'), before]
+            .iter()
+            .any(|it| self.0["paths"][*it]["post"].is_object());
+        if has_post || !self.is_free_text(key.get("schema").unwrap_or(key)) {
+            return None;
+        }
+        let item = format!("{}{before}${{key}}{after}", self.base());
+        let (read, write) = (format!("GET {item}"), format!("PUT {item}"));
+        if put.takes_text && get.returns_text {
+            return Some(Client {
+                api: "kv",
+                rules: vec![rule("get", &read, &[]), rule("put", &write, &[])],
+            });
+        }
+        let (field, pointer) = self.shared_field(&[put.body?], get.response?)?;
+        let write =
+            format!("{write} {}", self.body(put.body?, field, Some((parameter, "${key}")))?);
+        Some(Client {
+            api: "kv",
+            rules: vec![rule("get", &read, &[("value", &pointer)]), rule("put", &write, &[])],
+        })
+    }
+
+    fn listed(self, path: &str) -> Option<Client> {
+        let (get, post) = (self.operation(path, "get")?, self.operation(path, "post")?);
+        // A parameter may page or filter the list, and then elements would seem lost.
+        if path.contains('{') || get.parameters.iter().any(|it| it["in"] == "query") {
+            return None;
+        }
+        let element = self.resolved(get.response?).get("items")?;
+        let (field, pointer) = self.shared_field(&[post.body?], element)?;
+        let path = format!("{}{path}", self.base());
+        let add = format!("POST {path} {}", self.body(post.body?, field, None)?);
+        let rules = vec![
+            rule("add", &add, &[]),
+            rule("list", &format!("GET {path}"), &[("each", &pointer)]),
+        ];
+        Some(Client { api: "set", rules })
+    }
+
+    /// What all paths start with.
+    fn base(self) -> String {
+        let server = &self.0["servers"][0];
+        let url = server["url"].as_str().or(self.0["basePath"].as_str()).unwrap_or_default();
+        let variables = server["variables"].as_object().into_iter().flatten().take(8);
+        let url = variables.fold(url.to_owned(), |url, (name, variable)| {
+            url.replacen(
+                &format!("{{{name}}}"),
+                variable["default"].as_str().unwrap_or_default(),
+                1,
+            )
+        });
+        let path = url
+            .split_once("//")
+            .map_or(&*url, |(_, rest)| rest.find('/').map_or("", |at| &rest[at..]));
+        let is_plain = path.starts_with('/')
+            && path.chars().all(|c| c.is_ascii_graphic() && !"${?#".contains(c));
+        if is_plain { path.trim_end_matches('/') } else { "" }.to_owned()
+    }
+
+    /// Follows `$ref` within the file, and takes the type of a nullable value.
+    fn resolved(self, mut value: &'a Value) -> &'a Value {
+        for _ in 0..8 {
+            let target =
+                value["$ref"].as_str().and_then(|it| self.0.pointer(it.strip_prefix('#')?));
+            let nullable = match value["anyOf"].as_array().map(Vec::as_slice) {
+                Some([one, other]) if other["type"] == "null" => Some(one),
+                _ => None,
+            };
+            let Some(next) = target.or(nullable) else { break };
+            value = next;
+        }
+        value
+    }
+
+    fn operation(self, path: &str, method: &str) -> Option<Operation<'a>> {
+        let item = self.resolved(&self.0["paths"][path]);
+        let operation = item.get(method)?;
+        let parameters = [item, operation].into_iter().filter_map(|it| it["parameters"].as_array());
+        let parameters: Vec<&Value> = parameters.flatten().map(|it| self.resolved(it)).collect();
+        if parameters
+            .iter()
+            .any(|it| it["required"] == true && it["in"] != "path" && it["in"] != "body")
+        {
+            return None;
+        }
+        let request = parameters.iter().copied().find(|it| it["in"] == "body");
+        let request = request.unwrap_or_else(|| self.resolved(&operation["requestBody"]));
+        let response = ["200", "201", "2XX", "default"]
+            .into_iter()
+            .find_map(|it| operation["responses"].get(it));
+        let response = self.resolved(response.unwrap_or(&Value::Null));
+        let json =
+            |it: &'a Value| it["content"]["application/json"].get("schema").or(it.get("schema"));
+        let is_text = |it: &Value| {
+            ["text/plain", "application/octet-stream"]
+                .iter()
+                .any(|kind| it["content"].get(kind).is_some())
+        };
+        Some(Operation {
+            body: json(request),
+            response: json(response),
+            takes_text: is_text(request),
+            returns_text: is_text(response) && json(response).is_none(),
+            parameters,
+        })
+    }
+
+    fn object(self, schema: &'a Value) -> Object<'a> {
+        let (mut object, mut parts) = (Object::default(), vec![schema]);
+        for _ in 0..MOST_SCHEMAS {
+            let Some(part) = parts.pop().map(|part| self.resolved(part)) else { break };
+            let fields = part["properties"].as_object().into_iter().flatten();
+            object.fields.extend(
+                fields.take(MOST_SCHEMAS).map(|(name, it)| (name.as_str(), self.resolved(it))),
+            );
+            let required = part["required"].as_array().into_iter().flatten();
+            object.required.extend(required.take(MOST_SCHEMAS).filter_map(Value::as_str));
+            parts.extend(part["allOf"].as_array().into_iter().flatten().take(MOST_SCHEMAS));
+        }
+        object
+    }
+
+    /// The object of a response, which may be in an envelope such as `{"data": …}`, with the pointer to it.
+    fn unwrapped(self, schema: &'a Value) -> (&'static str, Object<'a>) {
+        let outer = self.object(schema);
+        let inner =
+            outer.field("data").map(|data| self.object(data)).filter(|it| !it.fields.is_empty());
+        inner.map_or(("", outer), |inner| ("/data", inner))
+    }
+
+    /// Whether a short number is a valid text for it.
+    fn is_free_text(self, schema: &'a Value) -> bool {
+        let schema = self.resolved(schema);
+        type_of(schema) == Some("string")
+            && ["enum", "const", "format", "pattern"].iter().all(|key| schema.get(key).is_none())
+            && schema["minLength"].as_u64().is_none_or(|least| least <= 1)
+            && schema["maxLength"].as_u64().is_none_or(|most| most >= 8)
+            && schema["readOnly"] != true
+            && schema["writeOnly"] != true
+    }
+
+    /// A field of free text that all requests and the response have, and the pointer to it in the latter.
+    fn shared_field(
+        self,
+        requests: &[&'a Value],
+        response: &'a Value,
+    ) -> Option<(&'a str, String)> {
+        let (prefix, response) = self.unwrapped(response);
+        let requests: Vec<Object<'_>> = requests.iter().map(|schema| self.object(schema)).collect();
+        let is_written = |name: &&str| {
+            let is_special = ["id", "key", "url", "email", "password", "slug", "type", "status"];
+            !is_special.iter().any(|end| name.to_lowercase().ends_with(end))
+                && requests.iter().all(|it| it.field(name).is_some_and(|it| self.is_free_text(it)))
+        };
+        let names = response.fields.iter().map(|(name, _)| *name).filter(is_written);
+        let name = names.min_by_key(|name| {
+            FREE_TEXT.iter().position(|it| it == name).unwrap_or(FREE_TEXT.len())
+        })?;
+        Some((name, format!("{prefix}/{}", escaped(name))))
+    }
+
+    /// A body with `${value}` in `field`, and a valid value in each required one. `key` is the name of the path's
+    /// parameter with its placeholder.
+    fn body(self, schema: &'a Value, field: &str, key: Option<(&str, &str)>) -> Option<String> {
+        let object = self.object(schema);
+        let mut body = Map::from_iter([(field.to_owned(), json!("${value}"))]);
+        for name in object.required.iter().filter(|name| **name != field) {
+            let schema = object.field(name)?;
+            let value = match key.filter(|(parameter, _)| name == parameter || *name == "id") {
+                _ if schema["readOnly"] == true => continue,
+                Some((_, "${id}")) if type_of(schema) == Some("integer") => json!(NUMERIC_ID),
+                Some((_, placeholder)) => json!(placeholder),
+                None => self.example(name, schema).filter(|it| !it.to_string().contains("${"))?,
+            };
+            body.insert((*name).to_owned(), value);
+        }
+        if body.keys().any(|name| name.contains("${")) {
+            return None;
+        }
+        let fields = body.iter().map(|(name, value)| format!("{}: {value}", json!(name)));
+        let text = format!("{{{}}}", Vec::from_iter(fields).join(", "));
+        Some(text.replace(&json!(NUMERIC_ID).to_string(), "${id}"))
+    }
+
+    /// A value that the server should accept. There is none for a reference to another object.
+    fn example(self, name: &str, schema: &'a Value) -> Option<Value> {
+        if name.ends_with("_id") || name.ends_with("Id") {
+            return None;
+        }
+        let stated = [
+            &schema["const"],
+            &schema["default"],
+            &schema["example"],
+            &schema["examples"][0],
+            &schema["enum"][0],
+        ];
+        if let Some(stated) = stated.into_iter().find(|it| !it.is_null()) {
+            return Some(stated.clone());
+        }
+        Some(match (type_of(schema)?, schema["format"].as_str()) {
+            ("string", Some("date")) => json!("2030-01-01"),
+            ("string", Some("date-time")) => json!("2030-01-01T00:00:00Z"),
+            ("string", _) if self.is_free_text(schema) => json!("chaos"),
+            ("integer" | "number", _) => {
+                json!(schema["minimum"].as_i64().map_or(1, |least| least.max(1)))
+            }
+            ("boolean", _) => json!(false),
+            ("array", _) if schema["minItems"].as_u64().is_none_or(|least| least == 0) => json!([]),
+            ("object", _) if self.object(schema).required.is_empty() => json!({}),
+            _ => return None,
+        })
+    }
+}
+
+/// In OpenAPI 3.1 a nullable type is a list.
+fn type_of(schema: &Value) -> Option<&str> {
+    schema["type"].as_str().or(schema["type"][0].as_str())
+}
+
+/// A path with one parameter: the text before it, its name, and the text after it.
+fn split(path: &str) -> Option<(&str, &str, &str)> {
+    let (before, rest) = path.split_once('{')?;
+    let (name, after) = rest.split_once('}')?;
+    (!after.contains('{')).then_some((before, name, after))
+}
+
+/// A name as a segment of a JSON Pointer.
+fn escaped(name: &str) -> String {
+    name.replace('~', "~0").replace('/', "~1")
+}
+
+fn rule(name: &str, request: &str, pointers: &[(&str, &str)]) -> String {
+    let more: String =
+        pointers.iter().map(|(key, it)| format!(", {key}: {}", scalar(it))).collect();
+    match pointers {
+        [] => format!("{name}: {}", scalar(request)),
+        _ => format!("{name}: {{ request: {}{more} }}", scalar(request)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Description, parse};
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    const NOTES: &str = "
+servers: [{ url: 'https://{host}/{v}/', variables: { host: { default: a.example }, v: { default: v1 } } }]
+paths:
+  /notes:
+    get: { responses: { 200: { content: { application/json: { schema: { type: array, items: &note { $ref: '#/Note' } } } } } } }
+    post: &write
+      requestBody: &json { content: { application/json: { schema: *note } } }
+      responses: { 201: *json }
+  /notes/{note}:
+    parameters: [{ name: note, in: path, required: true, schema: { type: string } }]
+    get: { responses: { 200: *json } }
+    put: *write
+Note:
+  allOf: [{ $ref: '#/Note' }]
+  required: [id, kind, done]
+  properties:
+    id: { type: integer, readOnly: true }
+    kind: { type: string, enum: [it's] }
+    done: { type: boolean }
+    name: { type: string }
+    text: { anyOf: [{ type: string }, { type: 'null' }] }";
+
+    fn rules(text: &str) -> Option<Vec<String>> {
+        Description(&parse(text).ok()?).client().map(|client| client.rules)
+    }
+
+    #[test]
+    fn each_shape_of_resource_gets_its_rules() {
+        let body = r#"{"done": false, "kind": "it''s", "text": "${value}"}"#;
+        let created = [
+            format!("create: {{ request: 'POST /v1/notes {body}', id: /id }}"),
+            "get: { request: 'GET /v1/notes/${id}', value: /text }".to_owned(),
+            format!("put: 'PUT /v1/notes/${{id}} {body}'"),
+        ];
+        assert_eq!(rules(NOTES).unwrap(), created);
+        let named = created[1..].iter().map(|rule| rule.replace("${id}", "${key}"));
+        assert_eq!(rules(&NOTES.replace("post:", "x-post:")).unwrap(), Vec::from_iter(named));
+        let listed = [
+            format!("add: 'POST /v1/notes {body}'"),
+            "list: { request: 'GET /v1/notes', each: /text }".to_owned(),
+        ];
+        assert_eq!(rules(&NOTES.replace("put:", "delete:")).unwrap(), listed);
+    }
+
+    #[test]
+    fn what_would_not_work_is_not_proposed() {
+        let paged = "get: { parameters: [{ name: page, in: query }], responses: { 200: { content";
+        for changes in [
+            &[("put:", "delete:"), ("get: { responses: { 200: { content", paged)][..],
+            &[("post:", "x-post:"), ("schema: { type: string }", "schema: { type: integer }")],
+            &[("{ type: string }", "{ type: string, format: uuid }")],
+            &[("done", "owner_id")],
+            &[("it's", "'${key}'")],
+        ] {
+            let text =
+                changes.iter().fold(NOTES.to_owned(), |text, (old, new)| text.replace(old, new));
+            assert!(parse(&text).is_ok() && rules(&text).is_none(), "{changes:?}");
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 64, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn any_name_gives_rules_that_are_yaml(name in r#"[a~/'"\\ #:{}$\n]{1,6}"#) {
+            let named = NOTES.replace(" text:", &format!(" {}:", serde_json::json!(name))).replace("name: {", "x: { enum: [],");
+            let Some(rules) = rules(&named) else {
+                prop_assert!(name.contains("${"), "no rules");
+                return Ok(());
+            };
+            let rules = parse(&rules.join("\n")).unwrap();
+            let body = rules["put"].as_str().unwrap().splitn(3, ' ').nth(2).unwrap();
+            let body: serde_json::Value = serde_json::from_str(body).unwrap();
+            prop_assert_eq!(body.pointer(rules["get"]["value"].as_str().unwrap()).unwrap(), "${value}");
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Sorts the keys of a service into those that chaos applies, ignores and refuses.
+//!
+//! A key is refused if the service would do something else without it, so that a verdict would be about another
+//! system. Any key that is neither applied nor refused is ignored by name, also one that is misspelled or new.
+
+use super::service::Service;
+use super::syntax::is_remote;
+use super::yaml::{Node, Value};
+
+/// The keys that [`Service`] has fields for. `*` is any name, and a key covers all below it.
+const APPLIED: &str = "
+    build.args build.context build.dockerfile build.dockerfile_inline build.target command configs container_name
+    depends_on deploy.replicas deploy.restart_policy.condition deploy.restart_policy.max_attempts entrypoint env_file
+    environment expose extra_hosts group_add healthcheck.disable healthcheck.interval healthcheck.retries
+    healthcheck.start_period healthcheck.test healthcheck.timeout hostname image init links networks.*.aliases
+    networks.*.ipv4_address ports profiles pull_policy read_only restart scale secrets shm_size stop_grace_period
+    stop_signal sysctls tmpfs user volumes volumes_from working_dir";
+
+const NO_DEVICES: &str = "a node has none of the host's devices";
+const NO_HOOKS: &str =
+    "chaos runs no hooks, so move the command into a service that others depend on";
+
+/// Keys that are refused whatever their value, with the reason.
+const REFUSED: [(&str, &str); 11] = [
+    (
+        "build.additional_contexts",
+        "chaos builds from one context, so build the image first and remove `build`",
+    ),
+    ("deploy.resources.reservations.devices", NO_DEVICES),
+    ("device_cgroup_rules", NO_DEVICES),
+    ("devices", NO_DEVICES),
+    ("gpus", NO_DEVICES),
+    ("models", "chaos has no model runner"),
+    ("post_start", NO_HOOKS),
+    ("pre_start", NO_HOOKS),
+    ("privileged", "a node has no privileges on the host"),
+    ("provider", "it is not a container, and chaos cannot inject faults into it"),
+    ("use_api_socket", "chaos runs no container engine, and the host's is outside the test"),
+];
+
+/// Keys that can name the namespace of the host or of another container.
+const NAMESPACES: [(&str, &str); 3] = [
+    ("network_mode", "each node needs a network of its own, so that chaos can partition it"),
+    ("pid", "each node needs processes of its own, so that chaos can kill and pause it"),
+    ("ipc", "nodes share no memory"),
+];
+
+pub(super) fn review(service: &mut Service, node: &Node) -> Result<(), String> {
+    let mut refused = Vec::new();
+    for (key, why) in REFUSED {
+        if node.at(&Vec::from_iter(key.split('.'))).is_some_and(has_effect) {
+            service.refuse(&format!("has `{key}`: {why}"));
+            refused.push(key);
+        }
+    }
+    for (key, why) in NAMESPACES {
+        if let Some(mode) = node.owned(key)?.filter(|it| it == "host" || it.contains(':')) {
+            service.refuse(&format!("has `{key}: {mode}`: {why}"));
+            refused.push(key);
+        }
+    }
+    let context = node.get("build").and_then(|build| build.string("context"));
+    if let Some(url) = context.filter(|context| is_remote(context)) {
+        service.refuse(&format!(
+            "is built from `{url}`: chaos builds only local directories, so clone it"
+        ));
+    }
+    let handled = APPLIED.split_whitespace().chain(refused);
+    let handled: Vec<Vec<&str>> = handled.map(|key| key.split('.').collect()).collect();
+    add_ignored(node, "", &Vec::from_iter(handled.iter().map(Vec::as_slice)), &mut service.ignored);
+    service.ignored.sort();
+    service.ignored.dedup();
+    Ok(())
+}
+
+/// Whether a value differs from leaving the key out.
+fn has_effect(node: &Node) -> bool {
+    match &node.value {
+        Value::Null | Value::Reset => false,
+        Value::Text(text) => !["", "false", "no", "off"].contains(&&*text.to_ascii_lowercase()),
+        Value::Number(_) => true,
+        Value::List(all) => !all.is_empty(),
+        Value::Map(_) => node.entries().next().is_some(),
+    }
+}
+
+/// `handled` are paths from `node`, and `prefix` is the path to it.
+fn add_ignored(node: &Node, prefix: &str, handled: &[&[&str]], ignored: &mut Vec<String>) {
+    for (key, value) in node.entries().filter(|(key, it)| !key.starts_with("x-") && has_effect(it))
+    {
+        let below = handled.iter().filter(|path| path[0] == key || path[0] == "*");
+        let below: Vec<&[&str]> = below.map(|path| &path[1..]).collect();
+        if below.is_empty() {
+            ignored.push(format!("{prefix}{key}"));
+        } else if below.iter().all(|rest| !rest.is_empty()) {
+            add_ignored(value, &format!("{prefix}{key}."), &below, ignored);
+        }
+    }
+}
