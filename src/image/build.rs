@@ -106,6 +106,10 @@ impl<'a> Job<'a> {
             Brand::Docker => engine.command(&["build"]),
             _ => engine.command(&["build", "--format=docker", "--layers"]),
         };
+        if engine.lacks_runtime() {
+            progress("neither crun nor runc is installed: buildah runs the steps in a chroot");
+            command.arg("--isolation=chroot");
+        }
         // An attestation holds the time of the build, which would change the id.
         command.env("BUILDX_NO_DEFAULT_ATTESTATIONS", "1");
         command.args(match (pull, brand) {

@@ -65,6 +65,14 @@ impl Engine {
         self.brand != Brand::Skopeo
     }
 
+    /// Distributions install Buildah without an OCI runtime, which its default isolation needs.
+    pub(super) fn lacks_runtime(&self) -> bool {
+        let is_set = |variable| std::env::var_os(variable).is_some();
+        self.brand == Brand::Buildah
+            && !["BUILDAH_ISOLATION", "BUILDAH_RUNTIME"].into_iter().any(is_set)
+            && ["crun", "runc"].iter().all(|runtime| which::which(runtime).is_err())
+    }
+
     pub(super) fn command(&self, args: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
         command.args(args).stdin(Stdio::null());
