@@ -153,9 +153,9 @@ def differences(ours: Json, reference: Json, project: Json, directory: Path) -> 
         elif one != other:
             found.append(f"{key}: {one!r} instead of {other!r}")
     named = " ".join(ours["ignored"] + ours["refused"])
-    keys = {**reference, **reference.get("deploy", {})}
+    keys = [key for key, it in {**reference, **reference.get("deploy", {})}.items() if it and it != [""]]
     read = [*wanted, *RENAMED, "deploy", "restart_policy"]
-    return found + [f"{key}: not named" for key, it in keys.items() if it and key not in read and key not in named]
+    return found + [f"{key}: not named" for key in keys if key not in read and key not in named]
 
 
 def run(command: list[str], directory: Path) -> tuple[str, str]:
@@ -173,6 +173,8 @@ def compare(reader: str, compose: str, file: Path) -> tuple[str, list[str]]:
     ours, our_error = run([reader, ".", *flags[1:]], file.parent)
     # The reference escapes dollar signs again.
     project, reading = json.loads(theirs.replace("$$", "$") or "{}"), json.loads(ours or "{}")
+    # Without services the reference prints an empty project, and refuses to start it.
+    their_error = their_error or ("" if project["services"] else "no services")
     our_error += "; ".join(reading.get("errors", []))
     if their_error:
         return "rejected" if our_error else "lenient", [f"reference: {their_error}", f"chaos: {our_error}"]

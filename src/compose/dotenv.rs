@@ -9,7 +9,7 @@ pub(super) struct EnvFile<'a> {
     pub(super) text: &'a str,
     /// `format: raw`: quotes and dollar signs have no meaning.
     pub(super) raw: bool,
-    pub(super) outer: &'a Variables,
+    pub(super) outer: [&'a Variables; 2],
 }
 
 impl EnvFile<'_> {
@@ -54,7 +54,7 @@ impl EnvFile<'_> {
             return Err("expected `NAME=value`".to_owned());
         }
         let Some(rest) = rest.strip_prefix(['=', ':']) else {
-            return Ok((name, with.lookup(name, &[self.outer])?, rest));
+            return Ok((name, with.lookup(name, &self.outer)?, rest));
         };
         if self.raw {
             let (value, rest) = line(rest);
@@ -68,12 +68,12 @@ impl EnvFile<'_> {
                 (value.split(" #").next().unwrap_or_default().trim_end().to_owned(), rest)
             }
         };
-        let value = with.expand(&template, &[self.outer, defined]).map_err(|why| {
-            match why.contains("${") {
+        let value = with.expand(&template, &[self.outer[0], self.outer[1], defined]).map_err(
+            |why| match why.contains("${") {
                 true => format!("`{name}` has an invalid `${{`; put the value in single quotes"),
                 false => why,
-            }
-        });
+            },
+        );
         Ok((name, Some(value?), rest))
     }
 }
@@ -97,6 +97,10 @@ fn quoted(text: &str, quote: char) -> Result<(String, &str), String> {
                 (Some('n'), '"') => template.push('\n'),
                 (Some('r'), '"') => template.push('\r'),
                 (Some('t'), '"') => template.push('\t'),
+                (Some('a'), '"') => template.push('\x07'),
+                (Some('b'), '"') => template.push('\x08'),
+                (Some('f'), '"') => template.push('\x0c'),
+                (Some('v'), '"') => template.push('\x0b'),
                 (Some('\\'), '"') => template.push('\\'),
                 (Some(c), _) => template.extend(['\\', c]),
             },

@@ -55,10 +55,10 @@ impl<'a> Loader<'a> {
     fn add_defaults(&mut self, named: &[PathBuf], directory: &Path) -> Result<(), String> {
         let mut defaults = Variables::new();
         if named.is_empty() {
-            self.env_file(&joined(directory, ".env"), false, &mut defaults)?;
+            self.env_file(&joined(directory, ".env"), false, &Variables::new(), &mut defaults)?;
         }
         for path in named {
-            if !self.env_file(path, false, &mut defaults)? {
+            if !self.env_file(path, false, &Variables::new(), &mut defaults)? {
                 return Err(format!("{}: no such file", path.display()));
             }
         }
@@ -67,15 +67,16 @@ impl<'a> Loader<'a> {
         Ok(())
     }
 
-    /// Returns whether the file exists.
+    /// Returns whether the file exists. It may refer to `own`, the `environment` of its service.
     pub(super) fn env_file(
         &mut self,
         path: &Path,
         raw: bool,
+        own: &Variables,
         into: &mut Variables,
     ) -> Result<bool, String> {
         let Some(text) = self.read(path)? else { return Ok(false) };
-        EnvFile { path, text: &text, raw, outer: &self.scope }.read(into, &mut self.with)?;
+        EnvFile { path, text: &text, raw, outer: [&self.scope, own] }.read(into, &mut self.with)?;
         Ok(true)
     }
 
@@ -107,7 +108,7 @@ impl<'a> Loader<'a> {
     }
 
     /// The files of `COMPOSE_FILE`.
-    fn listed(&self) -> Vec<PathBuf> {
+    pub(super) fn listed(&self) -> Vec<PathBuf> {
         let separator = self.scope.get("COMPOSE_PATH_SEPARATOR").filter(|it| !it.is_empty());
         let separator = separator.map_or(":", String::as_str);
         let listed = self.scope.get("COMPOSE_FILE").into_iter().flat_map(|it| it.split(separator));
@@ -207,6 +208,14 @@ impl<'a> Loader<'a> {
                 model.merge(merged);
             }
             self.reading.pop();
+        }
+        for (_, service) in model.get_mut("services").into_iter().flat_map(Node::entries_mut) {
+            if let Some(build) = service.get_mut("build").filter(|it| it.get("context").is_none()) {
+                build.insert(
+                    "context",
+                    Value::Text(joined(directory, ".").to_string_lossy().into()),
+                );
+            }
         }
         Ok(model)
     }

@@ -91,15 +91,20 @@ impl Project {
         let mut loader = Loader::new(files, environment)?;
         let paths = loader.files_for(named)?;
         let main = paths.first().ok_or("no Compose file is named")?.display().to_string();
-        let name = loader.name_project(&paths, directory_name)?;
-        let model = loader.model(&paths, Path::new(""))?;
-        let read = services(&mut loader, &model, profiles);
+        // `COMPOSE_FILE` moves the project to the directory of its first file.
+        let directory = paths[0].parent().filter(|_| paths == loader.listed());
+        let directory = directory.unwrap_or(Path::new(""));
+        let own_name = directory.file_name().and_then(|name| name.to_str());
+        let name = loader.name_project(&paths, own_name.unwrap_or(directory_name))?;
+        let read = loader.model(&paths, directory).and_then(|model| {
+            services(&mut loader, &model, profiles).map_err(|why| format!("{main}: {why}"))
+        });
         let problems = loader.with.problems;
         // A variable that is not set is often the cause of a malformed value.
         let (services, disabled) = read.map_err(|why| {
             let unset = problems.warnings.iter().filter(|it| it.starts_with(variables::UNSET));
             let causes = problems.errors.iter().chain(unset).take(3);
-            causes.fold(format!("{main}: {why}"), |all, cause| all + "; " + cause)
+            causes.fold(why, |all, cause| all + "; " + cause)
         })?;
         Ok(Project { name, files: paths, services, disabled, problems })
     }

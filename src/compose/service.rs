@@ -2,7 +2,7 @@
 
 use super::loader::Loader;
 use super::mounts::{self, Mount};
-use super::syntax::{DEFAULT_CONTEXT, is_remote};
+use super::syntax::is_remote;
 use super::variables::Variables;
 use super::yaml::{Node, Value};
 use super::{Problems, check_name, joined, support, words};
@@ -202,6 +202,9 @@ impl Service {
                 }
                 _ => {}
             }
+            let keys = project.at(&["networks", name]).into_iter().flat_map(Node::entries);
+            let keys = keys.filter(|(key, value)| support::changes_network(key, value));
+            self.ignored.extend(keys.map(|(key, _)| format!("networks.{name}.{key}")));
             self.networks.push(name.clone());
             aliases.extend(own.strings("aliases"));
             let address = own.parsed("ipv4_address", "an IPv4 address", |it| it.parse().ok());
@@ -288,11 +291,12 @@ fn environment(
     node: &Node,
     loader: &mut Loader<'_>,
 ) -> Result<IndexMap<String, Option<String>>, String> {
-    let mut defined = Variables::new();
+    let (mut defined, own) =
+        (Variables::new(), Variables::from_iter(assignments(node, "environment")?));
     for file in node.list("env_file") {
         let path = file.string("path").ok_or("env_file: an entry has no `path`")?;
         let raw = file.string("format") == Some("raw");
-        if !loader.env_file(Path::new(path), raw, &mut defined)?
+        if !loader.env_file(Path::new(path), raw, &own, &mut defined)?
             && file.flag("required").map_err(within("env_file"))? != Some(false)
         {
             let missing = format!("the `env_file` {path} of `{name}` does not exist");
@@ -305,7 +309,7 @@ fn environment(
 }
 
 fn build(node: &Node) -> Result<Build, String> {
-    let context = node.owned("context")?.or(node.owned(DEFAULT_CONTEXT)?).unwrap_or_default();
+    let context = node.owned("context")?.unwrap_or_default();
     let dockerfile = node.owned("dockerfile")?.unwrap_or_else(|| "Dockerfile".to_owned());
     Ok(Build {
         dockerfile: joined(Path::new(if is_remote(&context) { "" } else { &context }), &dockerfile),

@@ -73,6 +73,13 @@ pub(super) fn review(service: &mut Service, node: &Node) -> Result<(), String> {
     Ok(())
 }
 
+/// Whether a key of a top-level network asks for more than services that reach each other.
+pub(super) fn changes_network(key: &str, value: &Node) -> bool {
+    ["driver", "driver_opts", "enable_ipv6", "internal"].contains(&key)
+        && has_effect(value)
+        && value.text() != Some("bridge")
+}
+
 /// Whether a value differs from leaving the key out.
 fn has_effect(node: &Node) -> bool {
     match &node.value {

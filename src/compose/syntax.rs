@@ -82,10 +82,6 @@ impl Origin<'_> {
             as_long(build, "context");
             self.variables(build.get_mut("args"))?;
             self.rebase(build.get_mut("context"))?;
-            if matches!(build.value, Value::Map(_)) {
-                let directory = joined(self.directory, ".").to_string_lossy().into_owned();
-                build.insert(DEFAULT_CONTEXT, Value::Text(directory));
-            }
         }
         for file in elements(service.get_mut("env_file")) {
             as_long(file, "path");
@@ -134,9 +130,6 @@ impl Origin<'_> {
         Ok(())
     }
 }
-
-/// The key under which `build` remembers the directory of its file, in case no file has a `context`.
-pub(super) const DEFAULT_CONTEXT: &str = "x-default-context";
 
 pub(super) fn is_remote(path: &str) -> bool {
     path.contains("://") || path.starts_with("git@") || path.starts_with("github.com/")

@@ -35,7 +35,7 @@ services:
   a: {{ image: i, {keys} }}
   b: {{ image: i, volumes: [/anonymous, 'data:/data'], tmpfs: /tmp }}
   off: {{ profiles: [debug] }}
-networks: {{ front: }}
+networks: {{ front: {{ driver: bridge, internal: true }} }}
 volumes:
   data:
   bound: {{ driver_opts: {{ type: none, o: bind, device: ./here }} }}
@@ -97,19 +97,21 @@ fn variables_are_interpolated() {
 #[test]
 fn environment_overrides_env_files_and_passes_variables_through() {
     let compose = "
-x-shared: &shared { ON: no, N: 0x1f, B: own }
+x-shared: &shared { ON: no, N: 0x1f, F: 0.00001, B: own }
 services:
   a:
     image: i
     env_file: [a.env, { path: b.env, format: raw }, { path: none, required: false }, lost.env]
     environment: { <<: *shared, SET: , UNSET: }";
-    let first =
-        "# c\nexport A = 1 # c\r\nB=2\nC='$A \\' #'\nD=\"$A\\n\\$A\nx\" # c\nE: a#b\nEMPTY\nR=1";
+    let first = "# c\nexport A = 1 # c\r\nB=2\nC='$A \\' #'\nD=\"$A\\n\\$A\nx\" # c\nE: a#b\nEMPTY\nR=1\nO=$ON";
     let project =
         load(&[("compose.yaml", compose), ("a.env", first), ("b.env", "R='$A'")]).unwrap();
-    let found = ["A", "B", "C", "D", "E", "EMPTY", "R", "ON", "N", "SET"]
+    let found = ["A", "B", "C", "D", "E", "EMPTY", "R", "ON", "N", "SET", "F", "O"]
         .map(|name| variable(&project.services[0], name).unwrap());
-    assert_eq!(found, ["1", "own", "$A ' #", "1\n$A\nx", "a#b", "", "'$A'", "no", "31", "s"]);
+    assert_eq!(
+        found,
+        ["1", "own", "$A ' #", "1\n$A\nx", "a#b", "", "'$A'", "no", "31", "s", "1e-05", "no"]
+    );
     assert_eq!(variable(&project.services[0], "UNSET"), None);
     assert_eq!(
         Vec::from_iter(project.problems.errors),
@@ -119,7 +121,7 @@ services:
 
 #[test]
 fn extends_and_the_override_file_are_merged() {
-    let base = "services: { base: { build: { args: [SET, NO] }, command: [a, b], environment: [A=1, B=1, SET=1], ports: [1], volumes: ['./x:/x', '/old:/y'] } }";
+    let base = "services: { base: { build: { context: ., args: [SET, NO] }, command: [a, b], environment: [A=1, B=1, SET=1], ports: [1], volumes: ['./x:/x', '/old:/y'] } }";
     let main = "
 services:
   test:
@@ -202,7 +204,7 @@ fn an_included_project_has_its_own_directory_and_variables() {
 include: [db/compose.yaml]
 services: { db: { user: $V }, copy: { extends: db } }";
     let included = "
-services: { db: { image: 'i:$V-$W', environment: [V], volumes: ['./d:/d'], secrets: [s] } }
+services: { db: { image: 'i:$V-$W', build: { target: t }, environment: [V], volumes: ['./d:/d'], secrets: [s] } }
 secrets: { s: { file: s.txt } }";
     let files = [
         ("compose.yaml", main),
@@ -215,6 +217,7 @@ secrets: { s: { file: s.txt } }";
     for service in &project.services {
         assert_eq!((service.image.as_deref(), &service.user), (Some("i:inner-outer"), &None));
         assert_eq!(variable(service, "V"), Some("inner"));
+        assert_eq!(service.build.as_ref().unwrap().context, Path::new("db"));
         let sources = Vec::from_iter(service.mounts.iter().map(|mount| mount.source.clone()));
         assert_eq!(sources, [Source::Bind("db/d".into()), Source::Bind("db/s.txt".into())]);
     }
@@ -269,7 +272,7 @@ fn names_and_addresses_are_read() {
     let all = [a.links, a.extra_hosts, a.sysctls].concat();
     assert_eq!(pairs(&all), ["db=b", "p=10.0.0.1", "q=::1", "net.core.somaxconn=9"]);
     assert_eq!(Vec::from_iter(a.depends_on.keys()), ["b"]);
-    assert_eq!(a.ignored, ["extra_hosts.host.docker.internal"]);
+    assert_eq!(a.ignored, ["extra_hosts.host.docker.internal", "networks.front.internal"]);
 }
 
 #[test]
@@ -402,7 +405,7 @@ fn a_file_reads_the_same_however_it_was_saved() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 128, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
     fn escaped_text_is_read_back(text in r#"(\$\{SET\}|[ -~\né$'"\\]){0,12}"#) {

@@ -23,7 +23,7 @@ pub(super) enum Value {
     Reset,
     /// Also a boolean.
     Text(String),
-    /// In decimal notation.
+    /// In base ten.
     Number(String),
     List(Vec<Node>),
     Map(Map),
@@ -244,8 +244,22 @@ impl<'de> Visitor<'de> for AnyValue {
 
     scalars!(
         visit_bool bool => Text, visit_str &str => Text,
-        visit_i64 i64 => Number, visit_u64 u64 => Number, visit_f64 f64 => Number
+        visit_i64 i64 => Number, visit_u64 u64 => Number
     );
+
+    /// As Go prints it.
+    fn visit_f64<E>(self, value: f64) -> Result<Value, E> {
+        let scientific = format!("{value:e}");
+        let parts = scientific.split_once('e');
+        Ok(Value::Number(
+            match parts.and_then(|(digits, it)| Some((digits, it.parse::<i32>().ok()?))) {
+                Some((digits, exponent)) if !(-4..6).contains(&exponent) => {
+                    format!("{digits}e{exponent:+03}")
+                }
+                _ => value.to_string(),
+            },
+        ))
+    }
 
     fn visit_unit<E>(self) -> Result<Value, E> {
         Ok(Value::Null)
