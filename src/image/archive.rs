@@ -2,7 +2,7 @@
 
 use super::config::{Document, Platform};
 use super::digest::Digest;
-use super::layer::{BUFFER, decompress, is_compressed};
+use super::layer::{BUFFER, MAX_HEADERS, Metered, decompress, is_compressed};
 use super::reference::Reference;
 use super::squashfs::MAX_SIZE;
 use super::store::Store;
@@ -10,6 +10,7 @@ use super::tree::{self, MAX_ENTRIES};
 use super::{invalid, shown};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Read, Seek, SeekFrom, Take, Write};
@@ -284,7 +285,9 @@ fn open_regular(path: &Path) -> io::Result<File> {
 
 fn members(file: &File) -> io::Result<BTreeMap<Vec<u8>, Member>> {
     let mut members = BTreeMap::new();
-    for entry in tar::Archive::new(file).entries_with_seek()? {
+    let allowance = &Cell::new(MAX_HEADERS);
+    for entry in tar::Archive::new(Metered { stream: file, allowance }).entries_with_seek()? {
+        allowance.set(MAX_HEADERS);
         let entry = entry?;
         let path = tree::clean(&entry.path_bytes());
         let member = match entry.link_name_bytes() {

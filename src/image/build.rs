@@ -1,10 +1,10 @@
 //! Builds an image from a Dockerfile, with an engine and its layer cache.
 
 use super::ImageError;
+use super::bases::bases;
 use super::digest::Digest;
 use super::engine::{self, Brand, Engine};
 use super::resolve::Pull;
-use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -34,6 +34,7 @@ pub(super) struct Job<'a> {
     context: PathBuf,
     file: Option<PathBuf>,
     text: Vec<u8>,
+    is_rebased: bool,
 }
 
 impl<'a> Job<'a> {
@@ -51,7 +52,7 @@ impl<'a> Job<'a> {
                 (Some(path), text)
             }
         };
-        Ok(Job { build, context, file, text })
+        Ok(Job { build, context, file, text, is_rebased: false })
     }
 
     /// The Dockerfile, for messages.
@@ -66,38 +67,27 @@ impl<'a> Job<'a> {
         format!("{:?}", (&self.context, &self.file, &self.build.args, &self.build.target))
     }
 
-    /// The names after `FROM` that are not stages, with build arguments substituted.
-    pub(super) fn bases(&self) -> Vec<String> {
-        let text = String::from_utf8_lossy(&self.text).replace("\\\n", " ");
-        let (mut variables, mut stages, mut bases) = (BTreeMap::new(), Vec::new(), Vec::new());
-        let mut in_stage = false;
-        for line in text.lines() {
-            let mut words = line.split_whitespace().filter(|word| !word.starts_with("--"));
-            let instruction = words.next().unwrap_or_default();
-            if instruction.eq_ignore_ascii_case("ARG") && !in_stage {
-                for (name, default) in words.map(|it| it.split_once('=').unwrap_or((it, ""))) {
-                    let given = self.build.args.iter().rfind(|arg| arg.0 == name);
-                    let default = substitute(default.trim_matches(['"', '\'']), &variables);
-                    variables.insert(name, given.map_or(default, |arg| arg.1.clone()));
-                }
-            } else if instruction.eq_ignore_ascii_case("FROM") {
-                in_stage = true;
-                let base = substitute(words.next().unwrap_or_default(), &variables);
-                if base != "scratch" && !stages.contains(&base) && !bases.contains(&base) {
-                    bases.push(base);
-                }
-                stages.extend(words.nth(1).map(str::to_lowercase));
+    /// Replaces each base image for which `replacement` returns another name.
+    pub(super) fn rebase(
+        &mut self,
+        replacement: impl Fn(&str) -> Result<Option<String>, ImageError>,
+    ) -> Result<(), ImageError> {
+        let Ok(text) = str::from_utf8(&self.text) else { return Ok(()) };
+        for base in bases(text, &self.build.args).into_iter().rev() {
+            if let Some(name) = replacement(&base.name)? {
+                self.text.splice(base.span, name.into_bytes());
+                self.is_rebased = true;
             }
         }
-        bases
+        Ok(())
     }
 
-    /// Returns the engine's id of the image. `replaced` maps names after `FROM` to images in the engine's store.
+    /// Returns the engine's id of the image.
     pub(super) fn run(
         &self,
         engine: &Engine,
-        (tag, pull): (&str, Pull),
-        replaced: &[(String, String)],
+        tag: &str,
+        pull: Pull,
         scratch: &Path,
         progress: &dyn Fn(&str),
     ) -> Result<Digest, ImageError> {
@@ -113,7 +103,8 @@ impl<'a> Job<'a> {
         // An attestation holds the time of the build, which would change the id.
         command.env("BUILDX_NO_DEFAULT_ATTESTATIONS", "1");
         command.args(match (pull, brand) {
-            (Pull::Always, _) if !replaced.is_empty() => None,
+            // No registry has the replacement.
+            (Pull::Always, _) if self.is_rebased => None,
             (Pull::Always, Brand::Docker) => Some("--pull"),
             (Pull::Always, _) => Some("--pull-always"),
             (Pull::Never, Brand::Podman | Brand::Buildah) => Some("--pull-never"),
@@ -124,9 +115,6 @@ impl<'a> Job<'a> {
         command.args(
             self.build.args.iter().map(|(name, value)| format!("--build-arg={name}={value}")),
         );
-        for (base, image) in replaced {
-            command.arg(format!("--build-context={base}=docker-image://{image}"));
-        }
         self.pass_files(brand, scratch, &mut command)?;
         command.arg(&self.context);
         engine::run(command, progress).map_err(|error| ImageError::usage(error.message))?;
@@ -136,23 +124,30 @@ impl<'a> Job<'a> {
 
     /// Docker has no option for the ignore file, but prefers the one beside the Dockerfile.
     fn pass_files(&self, brand: Brand, scratch: &Path, command: &mut Command) -> io::Result<()> {
-        let ignored = self.ignore_file(brand);
-        let copy = scratch.join("Dockerfile");
+        let excluded = self.excluded_patterns();
+        if let Some(file) = self.file.as_ref().filter(|_| excluded.is_empty() && !self.is_rebased) {
+            command.arg("--file").arg(file);
+            return Ok(());
+        }
+        let candidates = [
+            self.file.as_ref().map(|file| file.with_added_extension("dockerignore")),
+            (brand != Brand::Docker).then(|| self.context.join(".containerignore")),
+            Some(self.context.join(".dockerignore")),
+        ];
+        let theirs = candidates.into_iter().flatten().find(|path| path.exists());
+        let theirs = theirs.map_or(Ok(Vec::new()), fs::read)?;
+        let (copy, ignore) = (scratch.join("Dockerfile"), scratch.join("Dockerfile.dockerignore"));
         fs::write(&copy, &self.text)?;
-        let original = self.file.as_ref().filter(|_| brand != Brand::Docker || ignored.is_none());
-        command.arg("--file").arg(original.unwrap_or(&copy));
-        if let Some(patterns) = ignored {
-            let path = copy.with_added_extension("dockerignore");
-            fs::write(&path, patterns)?;
-            if brand != Brand::Docker {
-                command.arg("--ignorefile").arg(path);
-            }
+        fs::write(&ignore, [&theirs, excluded.as_bytes(), b"\n"].concat())?;
+        command.arg("--file").arg(copy);
+        if brand != Brand::Docker {
+            command.arg("--ignorefile").arg(ignore);
         }
         Ok(())
     }
 
-    /// The project's patterns and the excluded paths, if any of those is in the context.
-    fn ignore_file(&self, brand: Brand) -> Option<Vec<u8>> {
+    /// The lines of an ignore file for the excluded paths in the context.
+    fn excluded_patterns(&self) -> String {
         let pattern = |path: &PathBuf| {
             let path = std::path::absolute(path).ok()?;
             let (existing, real) =
@@ -163,27 +158,6 @@ impl<'a> Job<'a> {
             let escaped = "\\*?[]".chars().fold(inside.to_owned(), escape);
             (!inside.is_empty() && !inside.contains('\n')).then(|| format!("\n/{escaped}"))
         };
-        let ours: String = self.build.excluded.iter().filter_map(pattern).collect();
-        let candidates = [
-            self.file.as_ref().map(|file| file.with_added_extension("dockerignore")),
-            (brand != Brand::Docker).then(|| self.context.join(".containerignore")),
-            Some(self.context.join(".dockerignore")),
-        ];
-        let theirs = candidates.into_iter().flatten().find(|path| path.exists());
-        // If theirs cannot be read, the engine reports that.
-        let theirs = theirs.map_or(Ok(Vec::new()), fs::read).ok()?;
-        (!ours.is_empty()).then(|| [&theirs, ours.as_bytes(), b"\n"].concat())
+        self.build.excluded.iter().filter_map(pattern).collect()
     }
-}
-
-/// Replaces `$NAME`, `${NAME}` and `${NAME:-default}`.
-fn substitute(text: &str, variables: &BTreeMap<&str, String>) -> String {
-    let pattern =
-        regex_lite::Regex::new(r"\$(?:(\w+)|\{(\w+)(?::-([^}]*))?\})").expect("it is valid");
-    let value = |found: &regex_lite::Captures| {
-        let group = |index| found.get(index).map(|it| it.as_str());
-        let value = group(1).or(group(2)).and_then(|name| variables.get(name));
-        value.map(String::as_str).filter(|it| !it.is_empty()).or(group(3)).unwrap_or("").to_owned()
-    };
-    pattern.replace_all(text, value).into_owned()
 }

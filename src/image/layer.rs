@@ -12,13 +12,13 @@ use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
 use tar::EntryType;
 
 const WHITEOUT: &[u8] = b".wh.";
 const OPAQUE: &[u8] = b".wh..wh..opq";
 /// The `tar` crate holds the extension headers of an entry in memory.
-const MAX_HEADERS: u64 = 1 << 20;
+pub(super) const MAX_HEADERS: u64 = 1 << 20;
 /// Paths and link targets in all layers.
 const MAX_PATH_BYTES: usize = 256 << 20;
 pub(super) const BUFFER: usize = 128 << 10;
@@ -209,9 +209,9 @@ fn at(path: &[u8], error: &io::Error) -> io::Error {
 }
 
 /// Fails when more than the allowance is read.
-struct Metered<'a, R> {
-    stream: R,
-    allowance: &'a Cell<u64>,
+pub(super) struct Metered<'a, R> {
+    pub(super) stream: R,
+    pub(super) allowance: &'a Cell<u64>,
 }
 
 impl<R: Read> Read for Metered<'_, R> {
@@ -221,6 +221,12 @@ impl<R: Read> Read for Metered<'_, R> {
         self.allowance
             .set(left.ok_or_else(|| invalid("a tar header or the padding is too large"))?);
         Ok(count)
+    }
+}
+
+impl<R: Seek> Seek for Metered<'_, R> {
+    fn seek(&mut self, position: SeekFrom) -> io::Result<u64> {
+        self.stream.seek(position)
     }
 }
 

@@ -14,6 +14,7 @@
 //! of the host.
 
 mod archive;
+mod bases;
 mod build;
 mod config;
 mod digest;

@@ -108,7 +108,7 @@ impl Resolver<'_> {
             let job = Job::new(build)?;
             key = format!("{key} {}", job.key());
             let what = format!("cannot build `{}` from {}", self.request.name, job.source());
-            self.build(&job, &key).map_err(|error| error.context(what))?
+            self.build(job, &key).map_err(|error| error.context(what))?
         } else {
             self.fetch(&key)?
         };
@@ -178,22 +178,19 @@ impl Resolver<'_> {
         Ok(image)
     }
 
-    fn build(&self, job: &Job, key: &str) -> Result<Image, ImageError> {
+    fn build(&self, mut job: Job, key: &str) -> Result<Image, ImageError> {
         let mut broken = Vec::new();
         let Some(engine) = self.working(&mut broken).find(|engine| engine.has_store()) else {
             return self.without_engine(key, "docker, podman or buildah", &broken);
         };
-        let mut replaced = Vec::new();
-        for base in job.bases() {
+        job.rebase(|base| {
             // The engine reports a malformed name.
-            let Ok(reference) = Reference::parse(&base) else { continue };
-            if let Some(found) = self.search(&reference)? {
-                replaced.push((base, self.import(&engine, found)?));
-            }
-        }
+            let Ok(reference) = Reference::parse(base) else { return Ok(None) };
+            self.search(&reference)?.map(|found| self.import(&engine, found)).transpose()
+        })?;
         let (Request { name, pull, .. }, scratch) = (self.request, self.scratch()?);
         (self.progress)(&format!("building {name} with {engine}"));
-        let id = job.run(&engine, (name, *pull), &replaced, &scratch.path, self.progress)?;
+        let id = job.run(&engine, name, *pull, &scratch.path, self.progress)?;
         self.export(&engine, &id)
     }
 

@@ -147,7 +147,7 @@ impl Store {
     pub fn add_blob(&self, bytes: &[u8]) -> io::Result<Digest> {
         let digest = Digest::of(bytes);
         if self.blob(&digest).is_err() {
-            self.replace(&self.entry(BLOBS, &digest), bytes)?;
+            self.replace(BLOBS, &digest, bytes)?;
         }
         Ok(digest)
     }
@@ -226,30 +226,24 @@ impl Store {
 
     /// What [`Store::remember`] stored for this key.
     pub(super) fn recall<T: DeserializeOwned>(&self, key: &str) -> Option<T> {
-        let path = self.memo(key);
+        let path = self.entry(MEMOS, &memo(key));
         mark_used(&path);
         serde_json::from_slice(&fs::read(path).ok()?).ok()
     }
 
     /// A memo only saves work, so a read-only cache stays usable.
     pub(super) fn remember(&self, key: &str, value: &impl Serialize) {
-        let (path, json) =
-            (self.memo(key), serde_json::to_vec(value).expect("memos are plain data"));
-        if !fs::read(&path).is_ok_and(|old| old == json) {
-            let _ = self.replace(&path, &json);
+        let (name, json) = (memo(key), serde_json::to_vec(value).expect("memos are plain data"));
+        if !fs::read(self.entry(MEMOS, &name)).is_ok_and(|old| old == json) {
+            let _ = self.replace(MEMOS, &name, &json);
         }
     }
 
-    fn memo(&self, key: &str) -> PathBuf {
-        self.entry(MEMOS, &Digest::of(format!("{VERSION} {key}").as_bytes()))
-    }
-
-    fn replace(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
+    fn replace(&self, kind: &str, name: &Digest, bytes: &[u8]) -> io::Result<()> {
         let partial = self.partial()?;
         let new = partial.path.join("new");
         fs::write(&new, bytes)?;
-        fs::create_dir_all(path.parent().expect("it is in the store"))?;
-        fs::rename(new, path)
+        fs::rename(new, self.create(kind)?.join(name.to_string()))
     }
 
     pub(super) fn partial(&self) -> io::Result<Partial> {
@@ -284,6 +278,10 @@ impl Store {
         };
         io::Error::new(error.kind(), message)
     }
+}
+
+fn memo(key: &str) -> Digest {
+    Digest::of(format!("{VERSION} {key}").as_bytes())
 }
 
 fn publish(partial: &Partial, path: &Path) -> io::Result<()> {

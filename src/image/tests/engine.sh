@@ -28,7 +28,10 @@ case "$1" in
         while [ $# -gt 0 ]; do
             case $1 in
                 --iidfile) echo "$id" >"$2" ;;
-                --file) [ ! -e "$2.dockerignore" ] || cp "$2.dockerignore" ignored ;;
+                --file)
+                    cp "$2" Dockerfile
+                    [ ! -e "$2.dockerignore" ] || cp "$2.dockerignore" ignored
+                    ;;
                 --ignorefile) cp "$2" ignored ;;
             esac
             shift

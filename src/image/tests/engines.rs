@@ -103,16 +103,15 @@ fn the_search_path_replaces_a_build_or_its_base() {
         "images/base.tar",
         docker_archive("python:3-slim", &[tar(&["a = 1"])], &Value::Null),
     );
-    let dockerfile =
-        "ARG TAG=2\nfrom --platform=x python:${TAG}-${KIND:-slim} AS one\nFROM one AS last";
+    let dockerfile = "ARG TAG=2\nfrom --platform=x \\\n  python:${TAG}-${KIND:-slim} AS one\n\
+                      RUN cat <<'END'\nFROM python:3-slim\nEND\nFROM one AS last\nFROM redis";
     let request = Request { search: vec![fixture.path("images")], ..build(&fixture, dockerfile) };
     fixture.image(&request).unwrap();
     let base = fixture.search("python:3-slim", "images").unwrap();
-    let (name, called) = (format!("localhost/chaos-base:{}", base.id), calls(&fixture));
-    assert!(
-        called.contains(&format!("[--build-context=python:3-slim=docker-image://{name}]")),
-        "{called}"
-    );
+    let name = format!("localhost/chaos-base:{}", base.id);
+    let built = fs::read_to_string(fixture.path("bin/Dockerfile")).unwrap();
+    assert_eq!(built, dockerfile.replace("python:${TAG}-${KIND:-slim}", &name));
+    assert!(calls(&fixture).contains("podman [load]"));
     assert_eq!(fixture.search(&name, "bin/loaded.tar").unwrap(), base);
 
     assert_eq!(fixture.image(&Request { name: "python:3-slim".into(), ..request }).unwrap(), base);

@@ -1,6 +1,7 @@
 //! Names, archives and configurations.
 
 use super::{Fixture, assert_error, configuration, docker_archive, seeded, tar};
+use crate::image::bases::bases;
 use crate::image::config::Platform;
 use crate::image::reference::Reference;
 use crate::image::{Config, Digest, Health};
@@ -35,6 +36,14 @@ fn names_are_normalized_as_docker_does() {
 
 proptest! {
     #![proptest_config(seeded(256))]
+
+    #[test]
+    fn a_base_is_a_word_of_the_dockerfile(text in r"((FROM |ARG a=|# |RUN <<)?[aé$ ]{1,3}( AS a)?\\?\r?\n){0,8}") {
+        for base in bases(&text, &[]) {
+            let word = &text[base.span];
+            prop_assert!(word.contains('$') || word == base.name);
+        }
+    }
 
     #[test]
     fn a_qualified_name_names_the_same_image(text in "(localhost/|a.b/|-)?[ab._]{1,3}[ab/:]{0,4}.?") {
