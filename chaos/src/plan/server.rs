@@ -281,6 +281,9 @@ pub struct HttpRules {
     /// list with the leader and a number that is new for each leader: `["n2", 7]`. The rule `create` makes the
     /// object of a key, if the server chooses its `${id}`.
     pub http: BTreeMap<String, Rule>,
+    /// Whether requests are sent over TLS. The server's certificate is not verified.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub https: bool,
     /// The status codes that mean that there is no such key: 404 by default.
     #[serde(default = "not_found")]
     pub missing: Vec<u16>,
