@@ -1,4 +1,4 @@
-//! The HTTP client against servers with common habits: redirects, conflicts and headers.
+//! The HTTP client against servers with common habits: redirects, conflicts, headers and TLS.
 
 use crate::cli_support::{Ended, Home, repository};
 use std::fs;
@@ -139,10 +139,40 @@ fn an_id_in_a_location_is_encoded_once() {
     is_valid("create:303", client, 1, "");
 }
 
+#[test(needs(Namespaces, Python, Program("openssl")))]
+fn https_is_spoken_when_the_rules_or_a_redirect_ask_for_it() {
+    is_valid(
+        "tls sni",
+        &format!("{KV}, https: true, headers: {{ Host: 'shop.example:1' }}"),
+        1,
+        "",
+    );
+    is_valid("secure:301", KV, 1, "");
+}
+
+#[test(needs(Namespaces, Python, Program("openssl")))]
+fn the_wrong_protocol_is_named_with_its_fix() {
+    for (habit, https, fix) in
+        [("tls", false, "add `https: true`"), ("plain", true, "remove `https: true`")]
+    {
+        first(&home(habit, &format!("{KV}, https: {https}"), 1, "2s"), |ended, _| {
+            assert_eq!(ended.status.code(), Some(2), "{ended}");
+            ended.words().contains(fix)
+        });
+    }
+}
+
+#[test(needs(Namespaces, Python))]
+fn a_value_is_read_back_from_the_text_around_it() {
+    let client = "http: { get: 'GET /kv/${key}', put: 'PUT /kv/${key} note ${value} of ${key}.' }";
+    is_valid("plain", client, 1, "");
+    is_violated("truncates", client);
+}
+
 #[test]
 fn rules_that_cannot_be_sent_are_refused() {
     for (client, said) in [
-        ("http: { get: 'GET https://x/${key}' }", "HTTPS is not supported yet"),
+        ("http: { get: 'GET https://x/${key}' }", "add `https: true`"),
         ("http: { get: 'GET http://x/${key}' }", "write only the path"),
         ("http: { get: GET / }, headers: { 'a b': c }", "not a header name"),
         ("http: { get: GET / }, headers: { A: '${LINES}' }", "line break"),

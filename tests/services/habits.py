@@ -2,6 +2,8 @@
 
 import itertools
 import os
+import ssl
+import subprocess
 import sys
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -31,13 +33,15 @@ def cas(key, expected, value):
     return 204, ""
 
 
-def redirect(method, path, key):
+def redirect(method, path, key, is_tls):
     """A redirect of a request that is not executed."""
     match HABIT.split(":", 2):
         case ["slash", status] if not path.endswith("/"):
             return int(status), "", f"{key}/"
         case ["leader", status] if os.environ["CHAOS_ID"] != "n1":
             return int(status), "", f"http://n1:{PORT}{path}"
+        case ["secure", status] if not is_tls:
+            return int(status), "", f"https://n1:8443{path}"
         case ["forward"] if os.environ["CHAOS_ID"] != "n1":
             return 307, "", f"//n1:{PORT}/v2{path}"
         case ["login", status, page] if key.startswith("k") and store and sometimes(key):
@@ -47,11 +51,11 @@ def redirect(method, path, key):
     return None
 
 
-def respond(method, path, headers, body):
+def respond(method, path, headers, body, is_tls):
     key = unquote(path.rstrip("/").split("/")[-1])
     if key in ("login", "welcome", "thanks"):
         return 200, "a page"
-    if moved := redirect(method, path, key):
+    if moved := redirect(method, path, key, is_tls):
         return moved
     if HABIT == "headers":
         value = f"v{body}" if method == "PUT" else None
@@ -60,6 +64,8 @@ def respond(method, path, headers, body):
             return 400, repr(found)
     seen.update(store.values())
     if method == "GET":
+        if HABIT == "truncates" and key in store and sometimes(key):
+            return 200, store[key][:-1]
         return (200, store[key]) if key in store else (404, "")
     if method == "POST":
         store[key := f"n:{next(ids)}"] = body
@@ -81,7 +87,8 @@ class Handler(BaseHTTPRequestHandler):
     def answer(self):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
         with lock:
-            status, text, *location = respond(self.command, self.path, self.headers, body)
+            is_tls = isinstance(self.connection, ssl.SSLSocket)
+            status, text, *location = respond(self.command, self.path, self.headers, body, is_tls)
         self.send_response(status)
         if location:
             self.send_header("Location", location[0])
@@ -92,7 +99,24 @@ class Handler(BaseHTTPRequestHandler):
     do_GET = do_PUT = do_POST = answer
 
 
+def listen(port, is_tls):
+    server = ThreadingHTTPServer((os.environ["CHAOS_IP"], port), Handler)
+    if is_tls:
+        pem = os.path.join(os.environ["CHAOS_DATA"], "self-signed.pem")
+        make = "openssl req -x509 -nodes -subj /CN=other -newkey ec -pkeyopt ec_paramgen_curve:P-256"
+        subprocess.run([*make.split(), "-keyout", pem + ".key", "-out", pem], check=True, capture_output=True)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(pem, pem + ".key")
+        if "sni" in sys.argv:
+            refusal = ssl.ALERT_DESCRIPTION_UNRECOGNIZED_NAME
+            context.sni_callback = lambda _, name, __: None if name == "shop.example" else refusal
+        server.socket = context.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
+    return server
+
+
 ThreadingHTTPServer.request_queue_size = 64
-server = ThreadingHTTPServer((os.environ["CHAOS_IP"], PORT), Handler)
+if HABIT.startswith("secure"):
+    threading.Thread(target=listen(8443, is_tls=True).serve_forever).start()
+server = listen(PORT, is_tls=HABIT == "tls")
 print("listening", flush=True)
 server.serve_forever()

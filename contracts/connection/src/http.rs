@@ -23,6 +23,8 @@ const LONGEST: usize = 16 << 20;
 #[derive(Debug)]
 pub struct Connection {
     host: SocketAddr,
+    /// The name of the server, if the connection has TLS.
+    tls: Option<String>,
     sender: SendRequest<Full<Bytes>>,
     /// The task that carries the bytes.
     carrier: AbortHandle,
@@ -45,11 +47,30 @@ impl Connection {
     /// # Errors
     /// If there is no connection. No request was sent.
     pub async fn open(host: SocketAddr) -> io::Result<Connection> {
+        Connection::connect(host, None).await
+    }
+
+    /// Connects to a server over TLS, and accepts any certificate. `name` is sent as the server's name (SNI), unless
+    /// it is empty or an address.
+    ///
+    /// # Errors
+    /// As for [`open`](Connection::open). The kind is [`io::ErrorKind::InvalidData`] if the server responds in
+    /// another protocol.
+    pub async fn open_tls(host: SocketAddr, name: &str) -> io::Result<Connection> {
+        Connection::connect(host, Some(name.to_owned())).await
+    }
+
+    async fn connect(host: SocketAddr, tls: Option<String>) -> io::Result<Connection> {
         let stream = TcpStream::connect(host).await?;
         stream.set_nodelay(true)?;
+        let stream: Box<dyn Duplex> = match &tls {
+            // The state of a handshake is large, and would be part of every client's future.
+            Some(name) => Box::new(Box::pin(crate::tls::connect(stream, name)).await?),
+            None => Box::new(stream),
+        };
         let (sender, connection) = http1::handshake(Stream(stream)).await.map_err(failed)?;
         let carrier = tokio::task::spawn_local(connection).abort_handle();
-        Ok(Connection { host, sender, carrier })
+        Ok(Connection { host, tls, sender, carrier })
     }
 
     /// Sends a request and waits for the whole answer.
@@ -83,7 +104,7 @@ impl Connection {
         let request = request.body(Full::new(Bytes::from(body))).map_err(io::Error::other)?;
         // Many servers close the connection after each answer. Nothing was sent yet.
         if self.sender.ready().await.is_err() {
-            *self = Connection::open(self.host).await?;
+            *self = Connection::connect(self.host, self.tls.clone()).await?;
             self.sender.ready().await.map_err(failed)?;
         }
         let (head, body) = self.sender.send_request(request).await.map_err(failed)?.into_parts();
@@ -117,15 +138,20 @@ impl Drop for Connection {
     }
 }
 
+/// With it, hyper is compiled once for both kinds of stream.
+trait Duplex: AsyncRead + AsyncWrite + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> Duplex for S {}
+
 fn failed(error: hyper::Error) -> io::Error {
     io::Error::other(error)
 }
 
 /// Lets hyper use a stream of tokio.
 #[derive(Debug)]
-pub struct Stream(pub TcpStream);
+pub struct Stream<S = TcpStream>(pub S);
 
-impl Read for Stream {
+impl<S: AsyncRead + Unpin> Read for Stream<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         ctx: &mut Context<'_>,
@@ -135,13 +161,17 @@ impl Read for Stream {
         let mut bytes = [0; 8 << 10];
         let room = cursor.remaining().min(bytes.len());
         let mut buffer = ReadBuf::new(&mut bytes[..room]);
-        ready!(Pin::new(&mut self.0).poll_read(ctx, &mut buffer))?;
+        match ready!(Pin::new(&mut self.0).poll_read(ctx, &mut buffer)) {
+            // Many servers end a response by closing the socket, without TLS's `close_notify`.
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {}
+            other => other?,
+        }
         cursor.put_slice(buffer.filled());
         Poll::Ready(Ok(()))
     }
 }
 
-impl Write for Stream {
+impl<S: AsyncWrite + Unpin> Write for Stream<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         ctx: &mut Context<'_>,

@@ -1,5 +1,6 @@
 //! A client that sends the request of an operation, follows its redirects, and interprets the response.
 
+use super::frames::Frames;
 use super::redirect::{self, Hosts, Route, Url};
 use super::request::Template;
 use super::result::{self, returns};
@@ -14,12 +15,15 @@ use std::collections::btree_map::{BTreeMap, Entry};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 /// The value of a new object, which reads as nil. Many servers refuse an empty text.
 const EMPTY: &str = "-1";
 /// A value that no key ever has.
 const NEVER_WRITTEN: &str = "-2";
 const MOST_REDIRECTS: usize = 10;
+/// How long a server may take to show that it serves TLS.
+const HANDSHAKE: Duration = Duration::from_secs(1);
 
 pub(in crate::server) fn connect<'a>(
     plan: &'a ServerPlan,
@@ -29,10 +33,23 @@ pub(in crate::server) fn connect<'a>(
     to: &'a Place,
 ) -> Promise<'a, io::Result<Box<dyn Client>>> {
     Box::pin(async move {
-        let address = to.socket(0);
+        let root = Url {
+            node: to.node,
+            address: to.socket(0),
+            is_tls: rules.https,
+            target: String::new(),
+        };
+        let connection = open(&root, rules).await.map_err(|error| match error.kind() {
+            io::ErrorKind::InvalidData => io::Error::other(format!(
+                "{error} on port {}: remove `https: true`, or name its HTTPS port in `port`",
+                root.address.port()
+            )),
+            _ => error,
+        })?;
         Ok(Box::new(HttpClient {
-            connections: BTreeMap::from([(address, Connection::open(address).await?)]),
-            root: Url { node: to.node, address, target: String::new() },
+            connections: BTreeMap::from([((root.address, root.is_tls), connection)]),
+            root,
+            frames: Frames::of(rules),
             hosts: Hosts::of(plan, to),
             has_trial: !plan.has_one_key() && offers(rules, "put"),
             rules: rules.clone(),
@@ -42,10 +59,24 @@ pub(in crate::server) fn connect<'a>(
     })
 }
 
+async fn open(to: &Url, rules: &HttpRules) -> io::Result<Connection> {
+    match to.is_tls {
+        true => {
+            Connection::open_tls(
+                to.address,
+                &headers::host_name(&rules.headers).unwrap_or_default(),
+            )
+            .await
+        }
+        false => Connection::open(to.address).await,
+    }
+}
+
 struct HttpClient {
-    /// To its own node, and to those that redirects named.
-    connections: BTreeMap<SocketAddr, Connection>,
+    /// To its own node, and to those that redirects named, by their address and whether they have TLS.
+    connections: BTreeMap<(SocketAddr, bool), Connection>,
     root: Url,
+    frames: Frames,
     hosts: Hosts,
     /// Whether a `put` to [`Probe::KEY`] precedes the run.
     has_trial: bool,
@@ -187,9 +218,11 @@ impl HttpClient {
         self.hosts.alias = host.map(|(_, host)| host.clone());
         loop {
             let Exchange { method, url, headers, body, .. } = &exchange;
-            let connection = self.connections.get_mut(&url.address).expect("it was opened");
+            let connection =
+                self.connections.get_mut(&(url.address, url.is_tls)).expect("it was opened");
             let body = body.clone().into();
-            let answer = connection.send_with(method.clone(), &url.target, headers, body).await?;
+            let sent = connection.send_with(method.clone(), &url.target, headers, body).await;
+            let answer = self.with_tls_hint(sent).await?;
             let mut listed = self.rules.missing.iter().chain(&self.rules.refused);
             if !redirect::is_redirect(answer.status) || listed.any(|it| *it == answer.status) {
                 return Ok(exchange.end(answer));
@@ -198,6 +231,28 @@ impl HttpClient {
                 return Ok(outcome);
             }
         }
+    }
+
+    /// A TLS server responds to plain HTTP with 400, or drops the connection. If the cluster's first request ends
+    /// so, a handshake shows whether that is the cause.
+    async fn with_tls_hint(&self, sent: io::Result<Answer>) -> io::Result<Answer> {
+        if self.root.is_tls || sent.as_ref().is_ok_and(|answer| answer.status != 400) {
+            lock(&self.learned).needs_tls = Some(false);
+            return sent;
+        }
+        if lock(&self.learned).needs_tls.is_none() {
+            let handshake =
+                async { open(&Url { is_tls: true, ..self.root.clone() }, &self.rules).await };
+            let found = tokio::time::timeout(HANDSHAKE, handshake).await.is_ok_and(|it| it.is_ok());
+            lock(&self.learned).needs_tls.get_or_insert(found);
+        }
+        if lock(&self.learned).needs_tls == Some(true) {
+            let port = self.root.address.port();
+            let hint =
+                format!("the server speaks TLS on port {port}: add `https: true` beside `http`");
+            return Err(io::Error::other(hint));
+        }
+        sent
     }
 
     /// Points the exchange at the target of a redirect, or returns how it ends.
@@ -248,8 +303,8 @@ impl HttpClient {
             return unknown(why);
         }
         exchange.executed |= acknowledges;
-        if let Entry::Vacant(entry) = self.connections.entry(to.address) {
-            match Connection::open(to.address).await {
+        if let Entry::Vacant(entry) = self.connections.entry((to.address, to.is_tls)) {
+            match open(&to, &self.rules).await {
                 Ok(connection) => entry.insert(connection),
                 Err(_) if is_handover => return handover,
                 Err(error) => {
@@ -314,6 +369,13 @@ impl HttpClient {
                 }
                 result => result?,
             };
+        let result = match shape {
+            Returns::Text | Returns::Texts | Returns::Message => {
+                let names = [op.key.plain()].into_iter().chain(self.id(op, &Value::Nil));
+                self.frames.remove(result, &Vec::from_iter(names))
+            }
+            _ => result,
+        };
         let element = match (shape, &result) {
             _ if op.f == CREATE => &Value::Nil,
             (_, Value::Text(text)) if text == EMPTY && offers(&self.rules, CREATE) => {

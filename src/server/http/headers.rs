@@ -45,6 +45,13 @@ pub(super) fn of(
     headers
 }
 
+/// The name in the header `Host`, without its port.
+pub(super) fn host_name(headers: &BTreeMap<String, String>) -> Option<String> {
+    let (_, template) = headers.iter().find(|(name, _)| name.eq_ignore_ascii_case("host"))?;
+    let host = value(template, &Op { f: String::new(), key: Value::Nil, value: Value::Nil }, None)?;
+    host.split(':').next().map(str::to_owned)
+}
+
 /// `None` if the template names something that the operation does not have.
 fn value(template: &str, op: &Op, id: Option<&str>) -> Option<String> {
     let mut applies = true;

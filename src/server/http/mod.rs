@@ -2,6 +2,7 @@
 
 mod client;
 mod conflict;
+mod frames;
 mod headers;
 mod redirect;
 mod request;
@@ -24,6 +25,8 @@ pub(super) struct Learned {
     ids: BTreeMap<(Value, Value), String>,
     conflicts: conflict::Conflicts,
     routes: redirect::Routes,
+    /// Whether it serves TLS although the rules do not say so. `None` until a request has succeeded or failed.
+    needs_tls: Option<bool>,
 }
 
 /// The running clusters, by the address of their first nodes.

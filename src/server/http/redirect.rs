@@ -56,6 +56,7 @@ pub(super) fn is_redirect(status: u16) -> bool {
 pub(super) struct Url {
     pub(super) node: NodeId,
     pub(super) address: SocketAddr,
+    pub(super) is_tls: bool,
     /// The path and the query.
     pub(super) target: String,
 }
@@ -80,24 +81,29 @@ impl Hosts {
         const NO_URL: &str = "the `Location` is not a valid URL";
         const OUTSIDE: &str = "chaos does not follow redirects out of the cluster";
         let location = valid(location.ok_or("the redirect has no `Location`")?.trim());
-        let base = valid(&format!("http://{}{}", from.address, from.target));
+        let scheme = if from.is_tls { "https" } else { "http" };
+        let base = valid(&format!("{scheme}://{}{}", from.address, from.target));
         let base = UriAbsoluteStr::new(&base).map_err(|_| NO_URL)?;
         let reference = UriReferenceStr::new(&location).map_err(|_| NO_URL)?;
         let url = reference.resolve_against(base).to_string();
         let url = UriReferenceStr::new(&url).map_err(|_| NO_URL)?;
-        match url.scheme_str().unwrap_or_default().to_ascii_lowercase().as_str() {
-            "http" => {}
-            "https" => return Err("HTTPS is not supported yet"),
-            _ => return Err(OUTSIDE),
-        }
+        let (is_tls, usual) =
+            match url.scheme_str().unwrap_or_default().to_ascii_lowercase().as_str() {
+                "http" => (false, "80"),
+                "https" => (true, "443"),
+                _ => return Err(OUTSIDE),
+            };
         let authority = url.authority_components().ok_or(NO_URL)?;
-        let port = authority.port().filter(|port| !port.is_empty()).unwrap_or("80");
+        let port = authority.port().filter(|port| !port.is_empty()).unwrap_or(usual);
         let (host, port) = (authority.host(), port.parse().map_err(|_| NO_URL)?);
         let path = Some(url.path_str()).filter(|path| !path.is_empty()).unwrap_or("/");
         let target = url.query_str().map_or(path.to_owned(), |query| format!("{path}?{query}"));
         let alias = self.alias.as_deref().and_then(|alias| alias.split(':').next());
         if alias.is_some_and(|alias| alias.eq_ignore_ascii_case(host)) {
-            return Ok(Url { target, ..from.clone() });
+            // The port in such a URL is often that of a proxy, but another scheme must have another port.
+            let port = if is_tls == from.is_tls { from.address.port() } else { port };
+            let address = SocketAddr::new(from.address.ip(), port);
+            return Ok(Url { node: from.node, address, is_tls, target });
         }
         let is_named = |node: &NodeId| {
             let role = self.roles.get(usize::from(node.0) - 1).cloned();
@@ -106,7 +112,7 @@ impl Hosts {
         };
         let node =
             [from.node].into_iter().chain(self.place.nodes()).find(is_named).ok_or(OUTSIDE)?;
-        Ok(Url { node, address: SocketAddr::from((self.place.ip_of(node), port)), target })
+        Ok(Url { node, address: SocketAddr::from((self.place.ip_of(node), port)), is_tls, target })
     }
 
     /// Whether clients talk to this node.
@@ -217,7 +223,12 @@ mod tests {
     }
 
     fn request() -> Url {
-        Url { node: NodeId(2), address: ([10, 0, 0, 2], 81).into(), target: "/kv/k1?a".to_owned() }
+        Url {
+            node: NodeId(2),
+            address: ([10, 0, 0, 2], 81).into(),
+            is_tls: false,
+            target: "/kv/k1?a".to_owned(),
+        }
     }
 
     #[test]
@@ -231,7 +242,8 @@ mod tests {
             ("http://app:81/x", "10.0.0.2:81/x"),
             ("http://db:9/x", "10.0.0.3:9/x"),
             ("http://Shop.example/x", "10.0.0.2:81/x"),
-            ("https://n1/x", "HTTPS"),
+            ("https://n1/x", "10.0.0.1:443/x"),
+            ("https://shop.example:8443/x", "10.0.0.2:8443/x"),
             ("http://n4/x", "out of the cluster"),
             ("http://10.0.0.4/x", "out of the cluster"),
             ("http://n1@other.example/x", "out of the cluster"),
@@ -251,6 +263,7 @@ mod tests {
             (302, "/kv/k1/", true),
             (302, "//n1:81/kv/k1", true),
             (302, "/v2/kv/k1", true),
+            (302, "https://n2/kv/k1", true),
             (302, "/kv/k1", false),
             (302, "/view/k1", false),
             (303, "//n1:81/kv/k1", false),

@@ -10,14 +10,15 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b
 
 pub(super) struct Template<'a> {
     pub(super) method: Method,
-    path: &'a str,
-    body: &'a str,
+    pub(super) path: &'a str,
+    pub(super) body: &'a str,
 }
 
 impl Template<'_> {
     pub(super) fn read(text: &str) -> Result<Template<'_>, String> {
         const FORM: &str = "expected a method and a path, such as `GET /kv/${key}`";
-        const HTTPS: &str = "HTTPS is not supported yet: let the server accept plain HTTP, and write only the path, or use a client program";
+        const HTTPS: &str =
+            "chaos chooses the node, so write only the path, and add `https: true` beside `http`";
         const ABSOLUTE: &str = "chaos chooses the node, so write only the path; a host name goes into `headers: { Host: … }`";
         let (method, rest) = text.trim().split_once(' ').ok_or(FORM)?;
         let method = Method::from_bytes(method.as_bytes()).map_err(|_| FORM)?;
