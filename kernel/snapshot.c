@@ -68,9 +68,17 @@ int chaos_memory(unsigned long long size)
 	return MEMORY;
 }
 
-/* The guest sees its first program as /.chaos. Its path on the host would be an input of the run. */
+/*
+ * The guest sees its first program as /.chaos. Its path on the host would be an input of the run. The guest's root is
+ * that of the host, or this process's working directory.
+ */
 int chaos_is_program(const char *path)
 {
+	static const char here[] = "proc/self/cwd/./";
+
+	path += strspn(path, "/");
+	if (!strncmp(path, here, strlen(here)))
+		path += strlen(here);
 	return !strcmp(path + strspn(path, "/"), ".chaos");
 }
 

@@ -18,6 +18,9 @@ mod cli;
 #[doc(hidden)]
 pub mod compose;
 #[doc(hidden)]
+#[allow(clippy::disallowed_methods, reason = "an edge: it reads projects and starts containers")]
+pub mod container;
+#[doc(hidden)]
 #[allow(clippy::disallowed_methods, reason = "an edge: it runs clusters in a Linux of their own")]
 pub mod exact;
 #[doc(hidden)]

@@ -35,6 +35,7 @@ pub fn builtin() -> Targets {
     let systems = chaos_third_party::systems().into_iter().map(Subject::System);
     let known = hosted.into_iter().map(Subject::Hosted).chain(systems).collect();
     Targets::new(known, |plan| Ok(Arc::new(Server::new(plan)?)))
+        .with_compose(crate::container::project::read)
 }
 
 #[cfg(test)]

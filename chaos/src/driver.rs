@@ -310,6 +310,11 @@ impl<'a> Driver<'a> {
         }
     }
 
+    /// When the faults ended, if they have.
+    pub fn healed(&self) -> Option<Nanos> {
+        self.phases.healed
+    }
+
     /// The history, the faults, the script's result and the phases. The backend adds the rest.
     pub fn finish(self, now: Nanos) -> Execution {
         let ready = self.ready();

@@ -1,8 +1,8 @@
 //! The systems under test.
 
 use crate::plan::TargetPlan;
-use crate::plan::server::{Mistake, ServerPlan};
-use chaos_node::{ConfigError, Mutant, Profile, Target, Value};
+use crate::plan::server::{ComposePlan, Mistake, RolePlan, ServerPlan};
+use chaos_node::{ConfigError, Mutant, Nanos, Profile, Target, Value};
 use chaos_system::System;
 use std::sync::Arc;
 
@@ -107,6 +107,19 @@ impl Subject {
 pub struct Targets {
     known: Vec<Subject>,
     server: Option<Describe>,
+    compose: Option<ReadProject>,
+}
+
+/// Reads the Compose project that a workload names. The text is the path of the workload.
+pub type ReadProject = fn(&str, ComposePlan) -> Result<Project, Mistake>;
+
+/// What a workload needs to know of a Compose project.
+pub struct Project {
+    /// With paths from the working directory, and with the services that clients talk to.
+    pub plan: ComposePlan,
+    pub roles: Vec<RolePlan>,
+    /// The longest `start_period` of its health checks.
+    pub start_period: Nanos,
 }
 
 /// Makes a system of the server that a workload describes.
@@ -115,12 +128,18 @@ pub type Describe = fn(&ServerPlan) -> Result<Arc<dyn System>, Mistake>;
 impl Targets {
     /// No target, and no server that a workload describes.
     pub fn none() -> Targets {
-        Targets { known: Vec::new(), server: None }
+        Targets { known: Vec::new(), server: None, compose: None }
     }
 
     /// These.
     pub fn new(known: Vec<Subject>, server: Describe) -> Targets {
-        Targets { known, server: Some(server) }
+        Targets { known, server: Some(server), compose: None }
+    }
+
+    /// With a reader of Compose projects.
+    #[must_use]
+    pub fn with_compose(self, read: ReadProject) -> Targets {
+        Targets { compose: Some(read), ..self }
     }
 
     /// These as well; one of the same name as an earlier one takes its place.
@@ -167,6 +186,15 @@ impl Targets {
                 Err(Mistake { key: "run", message })
             }
         }
+    }
+
+    /// The Compose project that a workload names.
+    ///
+    /// # Errors
+    /// If it cannot be read or run.
+    pub fn project(&self, workload: &str, named: ComposePlan) -> Result<Project, Mistake> {
+        let message = "only the program `chaos` runs Compose projects".to_owned();
+        self.compose.ok_or(Mistake { key: "compose", message })?(workload, named)
     }
 
     /// Their names.

@@ -1,10 +1,11 @@
 //! Errors in the logs of nodes that kept running. An uncaught exception violates nothing, but its user should hear
 //! of it, and find the log.
 
+use chaos::check::EXITED;
 use chaos::crash_reports::Report;
 use chaos::plan::Plan;
 use chaos::story::text::shortened;
-use chaos_node::NodeId;
+use chaos_node::{NodeId, Observation};
 use chaos_property::Execution;
 
 /// Characters of an error.
@@ -15,8 +16,22 @@ pub(super) fn logged_error(plan: &Plan, execution: &Execution) -> Option<String>
     let allowed = plan.logged_crashes.allowed().unwrap_or_default();
     let nodes = (1..).map(NodeId).zip(&execution.nodes);
     let mut survivors = nodes.filter(|(_, record)| record.crashed.is_none());
-    survivors.find_map(|(node, record)| {
+    let printed = survivors.find_map(|(node, record)| {
         let report = Report::all(&record.stderr).find(|report| !report.is_allowed(&allowed))?;
+        let node = plan.target.names().of(node);
         Some(format!("{node} printed: {}", shortened(&report.headline(), MOST)))
+    });
+    exit(plan, execution).or(printed)
+}
+
+/// The first container that exited after the boot, with an excuse.
+fn exit(plan: &Plan, execution: &Execution) -> Option<String> {
+    let ready = execution.phases.ready.filter(|_| plan.target.has_containers())?;
+    let mut later = execution.trace.iter().filter(|traced| traced.time >= ready);
+    later.find_map(|traced| match &traced.observation {
+        Observation::Note { topic, text } if topic == EXITED => {
+            Some(format!("{} {}", plan.target.names().of(traced.node), shortened(text, MOST)))
+        }
+        _ => None,
     })
 }

@@ -8,6 +8,7 @@
 //! them, and `campaign.json` keeps them with the text of the workloads ([`SavedOptions`]), so that
 //! `--resume` and `chaos merge` work even if the workload files have changed.
 
+pub mod containers;
 mod coverage;
 pub mod engine;
 mod failure;
@@ -112,9 +113,10 @@ impl Campaign {
             sampling: Sampling::CURRENT,
             origin: None,
         };
-        let loaded = saved.load(targets)?;
+        let mut loaded = saved.load(targets)?;
         saved.origin = origin::here(&loaded);
         saved.options.world.suit(&loaded, targets)?;
+        saved.pin(&mut loaded)?;
         let single = options.runs.is_none_or(|runs| runs.get() == 1)
             && options.budget.is_none()
             && !options.until_fail;
@@ -151,11 +153,18 @@ impl Campaign {
         saved.options.verbose = options.verbose;
         saved.options.keep_regressions |= options.keep_regressions;
         let recipe = Some(serde_json::to_value(&saved).usage()?);
-        let (source, files) = (Source::Workloads(saved.load(targets)?), saved.files());
         let origin = saved.origin.clone().map(PathBuf::from);
         let origin = origin.or_else(|| origin::above(folder, &journal.start.out));
         let mut out = folder.to_owned();
-        origin::enter_for(origin.as_deref(), &source.systems(), &mut [&mut out])?;
+        // A Compose file is read with its workload.
+        if saved.workloads.iter().any(|own| own.pinned.is_some() && !own.file.exists()) {
+            origin.iter().try_for_each(|origin| origin::change_to(origin, &mut [&mut out]))?;
+        }
+        let mut loaded = saved.load(targets)?;
+        let systems: Vec<_> = loaded.iter().map(|own| &own.target).collect();
+        origin::enter_for(origin.as_deref(), &systems, &mut [&mut out])?;
+        saved.pin(&mut loaded)?;
+        let (source, files) = (Source::Workloads(loaded), saved.files());
         let start = CampaignStart { out, recipe, ..journal.start.clone() };
         if !saved.options.engine.is_local() {
             // The journals of the shards have all runs.
@@ -191,9 +200,11 @@ impl Campaign {
             ..options
         };
         // A job starts in the directory that its cluster gives it.
-        let saved = SavedOptions { options, workloads, sampling, origin: None };
+        let mut saved = SavedOptions { options, workloads, sampling, origin: None };
         let recipe = Some(serde_json::to_value(&saved).usage()?);
-        let (source, files) = (Source::Workloads(saved.load(targets)?), saved.files());
+        let mut loaded = saved.load(targets)?;
+        saved.pin(&mut loaded)?;
+        let (source, files) = (Source::Workloads(loaded), saved.files());
         let start = CampaignStart { out, recipe, ..start };
         Ok(Campaign::of(saved.options, source, files, start, BTreeSet::new()))
     }
@@ -312,6 +323,7 @@ impl Campaign {
             sizes: self.source.sizes(),
         };
         self.start.versions.extend(needs.versions(targets));
+        let warnings = needs.warnings(targets);
         let chosen = !self.start.out.as_os_str().is_empty();
         let (world, out) = needs.open(targets, || match chosen {
             true => Ok(self.start.out.clone()),
@@ -321,7 +333,8 @@ impl Campaign {
         self.start.jobs = world.jobs();
         self.start.world = world.name().to_owned();
         let throttled = world.throttled().filter(|_| self.start.runs.is_none_or(|runs| runs > 2));
-        self.start.warnings = world.warning().into_iter().chain(throttled).collect();
+        self.start.warnings =
+            warnings.into_iter().chain(world.warning()).chain(throttled).collect();
         self.start.marks = coverage::marks(&self.source.systems(), targets);
         Ok(world)
     }
@@ -375,6 +388,7 @@ impl Source {
                     target: own.target.name.clone(),
                     expect: own.expect,
                     faults: own.fault_names(),
+                    clientless: own.target.is_clientless(),
                 })
                 .collect(),
             // A replay asks whether a violation comes back, expected or not.
@@ -383,6 +397,7 @@ impl Source {
                 target: plan.target.name.clone(),
                 expect: None,
                 faults: plan.faults.iter().map(|fault| fault.fault.kind().to_owned()).collect(),
+                clientless: plan.target.is_clientless(),
             }],
         }
     }
@@ -430,6 +445,15 @@ impl SavedOptions {
         loaded.iter_mut().for_each(|workload| workload.sampling = self.sampling);
         workloads::check_names(&self.workloads, &loaded)?;
         Ok(loaded)
+    }
+
+    /// Gets the images of the loaded workloads, and remembers them.
+    fn pin(&mut self, loaded: &mut [Workload]) -> Result<(), Failure> {
+        for (text, Workload { target, .. }) in self.workloads.iter_mut().zip(loaded) {
+            containers::pin(target, &self.options.world, &self.options.out)?;
+            text.pinned = target.server.as_ref().and_then(|server| server.pinned.clone());
+        }
+        Ok(())
     }
 }
 

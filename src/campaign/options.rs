@@ -15,7 +15,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 /// The options that cannot be given with `--resume`: the campaign's folder has them.
-const FIXED: [&str; 18] = [
+const FIXED: [&str; 19] = [
     "on",
     "shards",
     "on_args",
@@ -33,12 +33,13 @@ const FIXED: [&str; 18] = [
     "exact",
     "isolation",
     "data_dir",
+    "images",
     "node_args",
 ];
 
 #[derive(Clone, Debug, Default, PartialEq, Args, Serialize, Deserialize)]
 pub struct CampaignOptions {
-    /// Workload files, or folders with workload files
+    /// Workload files, folders with workload files, or Compose files
     #[arg(required_unless_present = "resume", value_name = "WORKLOAD")]
     pub workloads: Vec<PathBuf>,
     /// Number of runs per workload [default: 1, or unlimited with --budget or --until-fail]
@@ -142,6 +143,10 @@ pub struct WorldOptions {
     /// Keep the nodes' files on this disk during a run, instead of in memory
     #[arg(long, value_name = "DIR", conflicts_with = "sim")]
     pub data_dir: Option<PathBuf>,
+    /// Take container images from this OCI layout or archive, or from a directory of them; can be repeated
+    #[arg(long, value_name = "PATH", conflicts_with = "sim")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub images: Vec<PathBuf>,
 }
 
 impl WorldOptions {
@@ -168,6 +173,9 @@ impl fmt::Display for WorldOptions {
             Isolation::Auto => {}
             Isolation::Namespaces => f.write_str(" --isolation namespaces")?,
             Isolation::Loopback => f.write_str(" --isolation loopback")?,
+        }
+        for path in &self.images {
+            write!(f, " --images {}", quoted(&path.to_string_lossy()))?;
         }
         match &self.data_dir {
             Some(folder) => write!(f, " --data-dir {}", quoted(&folder.to_string_lossy())),

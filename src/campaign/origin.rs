@@ -52,7 +52,8 @@ fn go_to(
 ) -> Result<(), Failure> {
     let commands = targets.iter().flat_map(|target| {
         let commands = target.server.iter().flat_map(|server| server.commands());
-        commands.chain(target.program.iter().flatten())
+        let projects = target.server.iter().filter_map(|server| server.compose.as_ref());
+        commands.chain(target.program.iter().flatten()).chain(projects.flat_map(|it| &it.files))
     });
     let words = commands.flat_map(|command| command.split([' ', '\n', '=', ';', '"', '\'']));
     // Commands such as `npm start` name no file.
@@ -64,12 +65,15 @@ fn go_to(
         [] => env::current_dir().is_ok_and(|here| here == origin) || !origin.is_dir(),
         _ => known.iter().all(|word| Path::new(word).exists()),
     };
-    if !is_here {
-        for path in paths {
-            **path = absolute(&**path).usage()?;
-        }
-        env::set_current_dir(origin).unavailable()?;
-        print_error(&format!("nodes start in {}, where the run began", origin.display()));
+    if is_here { Ok(()) } else { change_to(origin, paths) }
+}
+
+/// Changes the working directory. The paths keep their meaning.
+pub(super) fn change_to(origin: &Path, paths: &mut [&mut PathBuf]) -> Result<(), Failure> {
+    for path in paths {
+        **path = absolute(&**path).usage()?;
     }
+    env::set_current_dir(origin).unavailable()?;
+    print_error(&format!("nodes start in {}, where the run began", origin.display()));
     Ok(())
 }

@@ -47,15 +47,16 @@ impl Runs<'_> {
     }
 
     /// Whether more runs would be in vain: no cluster has ever served, in several runs.
-    fn is_useless(&self, execution: &Execution) -> bool {
-        const ENOUGH: usize = 5;
+    fn is_useless(&self, plan: &Plan, execution: &Execution) -> bool {
+        // Containers get a minute for each boot.
+        let enough = if plan.target.has_containers() { 2 } else { 5 };
         if self.world.kind().is_quick() {
             return false;
         }
         let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
         let never_served = execution.phases.ready.is_none() && execution.trouble.is_some();
         *idle = idle.filter(|_| never_served).map(|idle| idle + 1);
-        idle.is_some_and(|idle| idle >= ENOUGH)
+        idle.is_some_and(|idle| idle >= enough)
     }
 
     fn is_stopped(&self) -> bool {
@@ -93,7 +94,7 @@ impl Batch for Runs<'_> {
             return;
         }
         let status = Status::of(&outcomes);
-        let useless = self.is_useless(&execution);
+        let useless = self.is_useless(&plan, &execution);
         let logged_error = logged_error(&plan, &execution);
         let folder = self.campaign.folders.choose(&plan, status, logged_error.is_some());
         let saves = status == Status::Invalid || folder.is_some();

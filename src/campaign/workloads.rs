@@ -4,6 +4,8 @@ use super::failure::{Blame, Failure};
 use super::folders::file_name;
 use super::replay_command::quoted;
 use super::shipped;
+use crate::compose::{is_compose_file, read_text};
+use crate::container::project::workload_of;
 use crate::report::file::{MOST_JSON, read as read_file};
 use anyhow::{Context, anyhow};
 use chaos::plan::{PLAN_VERSION, Plan};
@@ -23,12 +25,23 @@ const MAX_BYTES: u64 = 256 << 20;
 pub struct WorkloadText {
     pub file: PathBuf,
     pub text: String,
+    /// The manifest of its containers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pinned: Option<String>,
 }
 
 impl WorkloadText {
-    /// Reads a workload file.
+    /// Reads a workload file, or makes one for a Compose file.
     pub fn read(file: PathBuf) -> Result<WorkloadText, Failure> {
-        Ok(WorkloadText { text: text(&file).usage()?, file })
+        // It may be in UTF-16, which a workload may not.
+        let whole = fs::metadata(&file)
+            .ok()
+            .filter(fs::Metadata::is_file)
+            .and_then(|_| fs::File::open(&file).ok());
+        let is_compose =
+            whole.and_then(|it| read_text(it).ok()).is_some_and(|it| is_compose_file(&it));
+        let text = if is_compose { workload_of(&file) } else { text(&file).usage()? };
+        Ok(WorkloadText { text, file, pinned: None })
     }
 
     /// Parses the workload, and changes its target as the command line says.
@@ -45,6 +58,7 @@ impl WorkloadText {
             check_mutant(mutant, &target.name, targets)?;
             target.mutant = Some(mutant.to_owned());
         }
+        target.server.iter_mut().for_each(|server| server.pinned.clone_from(&self.pinned));
         if let Some(server) = target.server.as_mut().filter(|server| server.roles.is_empty()) {
             server.run = command(node_args).or(server.run.take());
             let missing = || {
@@ -52,7 +66,9 @@ impl WorkloadText {
                     "{place}: which program is a node? Add its command: `chaos run {place} -- ./my-node`"
                 )
             };
-            server.run.as_ref().ok_or_else(missing).usage()?;
+            if server.run.is_none() && !server.has_containers() {
+                return Err(missing()).usage();
+            }
             return Ok(workload);
         }
         match (&mut target.program, node_args) {

@@ -1,10 +1,14 @@
 //! Opens the world that the options name.
 
+use super::containers;
 use super::failure::{Blame, Failure};
 use super::options::WorldOptions;
+use crate::container::Manifest;
 use crate::exact::{Exact, Host, kernel};
 use crate::process::launcher::{LaunchError, launcher, storage, unsimulated};
-use crate::process::{Isolation, Launchers, Load, MOST_SLOTS, Processes, Throttle, enter};
+use crate::process::{
+    Isolation, Launchers, Load, MOST_SLOTS, Processes, Throttle, enter, enter_with_ids,
+};
 use crate::report::folder::read_world;
 use anyhow::{Context, anyhow};
 use chaos::faults::Trouble;
@@ -38,8 +42,21 @@ impl WorldOptions {
         self.exact |= known == Some(WorldKind::Exact);
     }
 
-    /// Workloads that cut the power of other software get exact runs without being asked.
+    /// Chooses exact runs for workloads that need them.
     pub(super) fn suit(
+        &mut self,
+        workloads: &[Workload],
+        targets: &Targets,
+    ) -> Result<(), Failure> {
+        self.suit_power_cuts(workloads, targets)?;
+        if workloads.iter().any(|own| own.target.has_containers()) {
+            containers::suit_ids(self);
+        }
+        Ok(())
+    }
+
+    /// Workloads that cut the power of other software get exact runs without being asked.
+    fn suit_power_cuts(
         &mut self,
         workloads: &[Workload],
         targets: &Targets,
@@ -101,7 +118,8 @@ impl WorldNeeds<'_> {
             launchers.iter().flat_map(|(_, it)| it.software().programs()).collect();
         let kernel = kernel::find(None).unavailable()?;
         let host = Host::look(self.jobs.map(NonZeroUsize::get)).usage()?;
-        Ok(Exact::new(kernel, host, &programs, self.run_timeout))
+        let exact = Exact::new(kernel, host, &programs, self.run_timeout);
+        exact.with_images(&self.systems).context("cannot prepare the images").unavailable()
     }
 
     pub(super) fn simulator<'t>(&self, targets: &'t Targets) -> Result<Simulator<'t>, Failure> {
@@ -131,6 +149,8 @@ impl WorldNeeds<'_> {
             let place = || format!("--data-dir {}", dir.display());
             fs::create_dir_all(dir).with_context(place).usage()?;
         }
+        let has_containers = self.systems.iter().any(|plan| plan.has_containers());
+        let enter = if has_containers { enter_with_ids } else { enter };
         let arenas = enter(self.options.isolation, data_dir).unavailable()?;
         if let (Some(why), Some(name)) =
             (arenas.loopback(), software().find_map(|it| it.needs_namespaces()))
@@ -140,6 +160,9 @@ impl WorldNeeds<'_> {
             ))
             .unavailable();
         }
+        for (_, launcher) in &launchers {
+            launcher.install().context("cannot unpack the images").unavailable()?;
+        }
         let folder = folder()?;
         let world = Processes::new(arenas, launchers, throttle, self.run_timeout);
         Ok((world.unavailable()?, folder))
@@ -147,6 +170,23 @@ impl WorldNeeds<'_> {
 
     /// The versions of the programs under test that are installed. Exact runs ask them in a guest.
     pub fn versions(&self, targets: &Targets) -> Vec<String> {
+        let manifests = self.manifests(targets);
+        let images = manifests.iter().flat_map(|it| it.containers.values()).map(|it| &it.image);
+        let images = images.map(|(name, id)| format!("{name} (image {})", id.short()));
+        images.chain(self.printed_versions(targets)).collect()
+    }
+
+    /// What chaos does differently from what the targets' files say.
+    pub fn warnings(&self, targets: &Targets) -> Vec<String> {
+        self.manifests(targets).into_iter().flat_map(|manifest| manifest.warnings).collect()
+    }
+
+    fn manifests(&self, targets: &Targets) -> Vec<Manifest> {
+        let contained = self.systems.iter().filter(|plan| plan.has_containers());
+        contained.filter_map(|plan| launcher(plan, targets).ok()?.manifest().cloned()).collect()
+    }
+
+    fn printed_versions(&self, targets: &Targets) -> Vec<String> {
         if self.options.kind() != WorldKind::Exact {
             let version = |plan: &&TargetPlan| launcher(plan, targets).ok()?.software().version();
             return self.systems.iter().filter_map(version).collect();

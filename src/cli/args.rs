@@ -91,6 +91,13 @@ pub(super) enum Command {
     /// Carry out the order of an exact run, as the first process of its machine
     #[command(hide = true)]
     Inside,
+    /// Start the container of a node, or a command in it
+    #[command(hide = true)]
+    Container {
+        state: PathBuf,
+        #[arg(last = true)]
+        command: Vec<String>,
+    },
     /// Host one node as a real process
     #[command(hide = true)]
     Node(NodeArgs),
@@ -141,9 +148,12 @@ pub(super) struct ReplayArgs {
     /// Stop an exact run at this time, and open a shell in a node, or run the command after `--` there
     #[arg(long, value_name = "TIME")]
     pub(super) until: Option<chaos_node::Nanos>,
-    /// The node of the shell or the command [default: n1]
+    /// The node or the service of the shell or the command [default: n1]
     #[arg(long = "in", value_name = "NODE", requires = "until")]
-    pub(super) place: Option<chaos_node::NodeId>,
+    pub(super) place: Option<String>,
+    /// Use the project's present images and files instead of the saved ones, to test a fix
+    #[arg(long)]
+    pub(super) rebuild: bool,
     /// At the end, print the events of the first failing run, one column per node
     #[arg(long)]
     pub(super) trace: bool,

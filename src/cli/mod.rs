@@ -60,6 +60,9 @@ pub fn main(more: &[&'static dyn chaos_node::Target]) -> process::ExitCode {
     if let Command::Maelstrom { command } = &cli.command {
         return node::maelstrom(command);
     }
+    if let Command::Container { state, command } = &cli.command {
+        crate::container::runtime::main(state, command);
+    }
     if matches!(cli.command, Command::Inside) {
         if process::id() != 1 {
             complain(
@@ -130,7 +133,10 @@ fn command(command: Command, targets: &Targets) -> Result<ExitCode, Failure> {
         Command::Man => manual::man(),
         Command::Shard(args) => run::shard(&args, targets),
         Command::Pod(args) => run::pod(&args, targets),
-        Command::Node(_) | Command::Maelstrom { .. } | Command::Inside => {
+        Command::Node(_)
+        | Command::Maelstrom { .. }
+        | Command::Container { .. }
+        | Command::Inside => {
             unreachable!("`main` handles this command")
         }
     }

@@ -5,8 +5,10 @@ use super::exit::{Blame, ExitCode, Failure};
 use super::saved_build::missing;
 use super::say::{complain, say};
 use crate::campaign::{folders, quoted};
+use crate::container::Manifest;
 use crate::exact::builds::{Build, Cache, MB};
 use crate::exact::pack::{self, EXTENSION, HOST_FILES};
+use crate::image::Store;
 use crate::report::folder::{read_origin, read_without_messages};
 use anyhow::{Context, anyhow};
 use chaos::story::words::count;
@@ -43,15 +45,25 @@ pub(super) fn pack(args: &PackArgs) -> Result<ExitCode, Failure> {
         return Err(anyhow!("--output `{found}`: the name must end in `.{EXTENSION}`")).usage();
     }
     let host = build.others(&exact);
-    let size = write(&output, &args.run, &build, &host);
+    let (store, server) = (Store::open().unavailable()?, saved.plan.target.server.as_ref());
+    let pinned = server.and_then(|server| server.pinned.as_deref());
+    if pinned.is_some_and(|pinned| Manifest::load(&store, pinned).is_err()) {
+        return Err(anyhow!("the run's images are no longer in the cache: {advice}")).unavailable();
+    }
+    let size = write(&output, |to| {
+        pack::write(to, &args.run, &build, &host, pinned.map(|it| (&store, it)))
+    });
     let size =
         size.with_context(|| format!("cannot write `{}`", output.display())).unavailable()?;
     if exact.repeat != Repeat::Alike {
         complain("warning: this run differed from its second execution, so it may not reproduce");
     }
     let output = quoted(&output.to_string_lossy());
+    let containers = pinned.map_or("", |_| {
+        "It also has the images, and the environment variables, secrets and mounted files of the containers.\n"
+    });
     say(&format!(
-        "wrote {output} ({} MB) with the run, its logs, chaos and the kernel\n\n{}\nreplay  chaos replay {output} \
+        "wrote {output} ({} MB) with the run, its logs, chaos and the kernel\n\n{containers}{}\nreplay  chaos replay {output} \
          --trust\n",
         size.div_ceil(MB),
         requirements(&host, read_origin(&args.run).as_deref())
@@ -60,17 +72,20 @@ pub(super) fn pack(args: &PackArgs) -> Result<ExitCode, Failure> {
 }
 
 /// Returns the size of the pack. An older file stays if it fails.
-fn write(output: &Path, run: &Path, build: &Build, host: &[ProgramFile]) -> io::Result<u64> {
+fn write(output: &Path, pack: impl FnOnce(BufWriter<&File>) -> io::Result<()>) -> io::Result<u64> {
     let directory = std::path::absolute(output)?.with_file_name("");
     let partial = tempfile::Builder::new()
         .permissions(Permissions::from_mode(0o666))
         .tempfile_in(directory)?;
-    pack::write(BufWriter::new(partial.as_file()), run, build, host)?;
+    pack(BufWriter::new(partial.as_file()))?;
     Ok(partial.persist(output)?.metadata()?.len())
 }
 
 /// Names the project's files and the programs, and counts libraries and the like.
 fn requirements(host: &[ProgramFile], origin: Option<&Path>) -> String {
+    if host.is_empty() {
+        return "It needs no other file.\n".to_owned();
+    }
     let named = |file: &ProgramFile| {
         let path = Path::new(&file.path);
         let is_program = path.metadata().is_ok_and(|it| it.permissions().mode() & 0o111 != 0);
@@ -109,9 +124,10 @@ pub(super) fn unpack_for(replay: &mut ReplayArgs) -> Result<(), Failure> {
         .usage();
     }
     let cache = Cache::open().context("a pack needs the cache").usage()?;
+    let store = Store::open().context("a pack needs the cache").usage()?;
     let content = File::open(file).with_context(|| name.to_string()).usage()?;
     let folder = folders::create(out, &file.file_stem().unwrap_or_default().to_string_lossy())?;
-    if let Err(error) = pack::unpack(content, &folder, &cache) {
+    if let Err(error) = pack::unpack(content, &folder, &cache, &store) {
         let _ = fs::remove_dir_all(&folder).and_then(|()| fs::remove_dir(out));
         let blame =
             if error.raw_os_error().is_some() { Failure::Unavailable } else { Failure::Usage };

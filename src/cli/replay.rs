@@ -7,11 +7,13 @@ use super::saved_build::search;
 use super::say::complain;
 use super::shell::{User, question};
 use crate::campaign::options::WorldOptions;
-use crate::campaign::{Campaign, CampaignOptions, WorldNeeds, quoted, workloads};
+use crate::campaign::{Campaign, CampaignOptions, WorldNeeds, containers, quoted, workloads};
 use crate::exact::kernel::has_write_cache;
 use crate::exact::{Environment, Exact};
 use crate::record::{CampaignEnd, Sink, listed};
-use crate::report::folder::{SavedRun, read_environment, read_origin, read_without_messages};
+use crate::report::folder::{
+    SavedRun, read_environment, read_origin, read_plan, read_without_messages,
+};
 use anyhow::anyhow;
 use chaos::faults::Trouble;
 use chaos::plan::Plan;
@@ -28,8 +30,9 @@ pub(super) fn replay(args: ReplayArgs, targets: &Targets) -> Result<ExitCode, Fa
     }
     let (mutant, node_args) = (args.mutant.as_deref(), &args.node_args);
     let mut plan = workloads::plan(&args.what, args.seed, mutant, node_args, targets)?;
-    let saved = saved_exact_run(&args);
-    let mut changes = None;
+    pin(&mut plan, &args)?;
+    let saved = saved_exact_run(&args).filter(|_| !args.rebuild);
+    let mut changes = args.rebuild.then(|| vec!["the images were built again".to_owned()]);
     if let Some(exact) = saved.as_ref().and_then(|saved| saved.execution.exact.as_ref()) {
         let world = needs(&args, &plan).exact(targets)?;
         changes = Some(name_changes(exact, &args, &plan, &world));
@@ -59,9 +62,27 @@ pub(super) fn replay(args: ReplayArgs, targets: &Targets) -> Result<ExitCode, Fa
     Ok(ExitCode::of(&finished))
 }
 
+fn pin(plan: &mut Plan, args: &ReplayArgs) -> Result<(), Failure> {
+    let Some(server) = plan.target.server.as_mut().filter(|it| it.has_containers()) else {
+        let nothing = || Err(anyhow!("--rebuild: the target has no containers")).usage();
+        return if args.rebuild { nothing() } else { Ok(()) };
+    };
+    let saved = server.pinned.clone().filter(|_| !args.rebuild);
+    server.pinned.clone_from(&saved);
+    containers::pin(&mut plan.target, &args.world, &args.out)?;
+    if saved.is_some() && plan.target.server.as_ref().is_some_and(|it| it.pinned == saved) {
+        complain(
+            "using the saved images and files; to test a change of the project, add --rebuild",
+        );
+    }
+    Ok(())
+}
+
 /// Gives this process the `PATH` of a saved exact run. There must be no other thread.
 pub(super) fn restore_environment(what: &Path, world: &WorldOptions) {
-    if world.exact && read_environment(what).is_some_and(Environment::restore) {
+    let uses_path =
+        || !read_plan(&what.join("plan.json")).is_ok_and(|it| it.target.is_self_contained());
+    if world.exact && read_environment(what).is_some_and(Environment::restore) && uses_path() {
         let plan = what.join("plan.json");
         complain(&format!(
             "using the PATH of the saved run; for your current one, pass {} --exact",
@@ -126,16 +147,14 @@ fn needs<'a>(args: &'a ReplayArgs, plan: &'a Plan) -> WorldNeeds<'a> {
 
 /// Looks at a node at a moment of a saved run.
 fn ask(args: &ReplayArgs, at: Nanos, targets: &Targets) -> Result<ExitCode, Failure> {
-    let plan = workloads::plan(&args.what, args.seed, args.mutant.as_deref(), &[], targets)?;
-    let node = args.place.unwrap_or(NodeId(1));
-    if !(1..=plan.nodes).contains(&node.0) {
-        return Err(anyhow!("no node `{node}`: the cluster has {} nodes", plan.nodes)).usage();
-    }
+    let mut plan = workloads::plan(&args.what, args.seed, args.mutant.as_deref(), &[], targets)?;
+    let node = args.place.as_deref().map_or(Ok(NodeId(1)), |name| node_named(name, &plan))?;
     if !args.world.exact {
         let what = args.what.display();
         return Err(anyhow!("{what}: only exact runs can be stopped: add --exact")).usage();
     }
-    let question = question(node, &args.node_args)?;
+    let question = question(node, &args.node_args, plan.target.has_containers())?;
+    pin(&mut plan, args)?;
     let world = needs(args, &plan).exact(targets)?;
     if let Some(exact) = saved_exact_run(args).and_then(|saved| saved.execution.exact) {
         name_changes(&exact, args, &plan, &world);
@@ -144,4 +163,15 @@ fn ask(args: &ReplayArgs, at: Nanos, targets: &Targets) -> Result<ExitCode, Fail
     let asked = world.ask(&plan, at, &question, &mut |screen| user.respond(screen));
     asked.map_err(|why| anyhow!(why)).unavailable()?;
     Ok(ExitCode::Valid)
+}
+
+fn node_named(name: &str, plan: &Plan) -> Result<NodeId, Failure> {
+    let names = plan.target.names();
+    let numbered = name.parse().ok().filter(|node: &NodeId| (1..=plan.nodes).contains(&node.0));
+    let known = match names.services() {
+        [] => format!("{} nodes", plan.nodes),
+        services => services.join(", "),
+    };
+    let found = names.find(name).first().copied().or(numbered);
+    found.ok_or_else(|| anyhow!("no node `{name}`: the cluster has {known}")).usage()
 }

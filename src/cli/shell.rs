@@ -21,11 +21,21 @@ const MOST_INPUT: u64 = 1 << 20;
 const RESIZE: Duration = Duration::from_millis(200);
 
 /// The command, or else a shell that reads the standard input.
-pub(super) fn question(node: NodeId, words: &[String]) -> Result<Question, Failure> {
+pub(super) fn question(
+    node: NodeId,
+    words: &[String],
+    in_container: bool,
+) -> Result<Question, Failure> {
     if !words.is_empty() {
         return Ok(Question { node, words: words.to_vec(), stdin: Stdin::Empty });
     }
-    let shell: &[&str] = if find_program("bash").is_ok() { &["bash", "--norc"] } else { &["sh"] };
+    let shell: &[&str] = match find_program("bash") {
+        _ if in_container => {
+            &["sh", "-c", "command -v bash > /dev/null && exec bash --norc; exec sh"]
+        }
+        Ok(_) => &["bash", "--norc"],
+        Err(_) => &["sh"],
+    };
     let stdin = if io::stdin().is_terminal() {
         Stdin::Terminal(env::var("TERM").unwrap_or_else(|_| "dumb".to_owned()), size())
     } else {

@@ -5,7 +5,7 @@ use super::exit::{Blame, ExitCode, Failure};
 use super::replay::restore_environment;
 use super::say::{complain, say};
 use crate::campaign::{
-    ReplayCommand, WorldNeeds, folders, interrupt_on_signals, quoted, workloads,
+    ReplayCommand, WorldNeeds, containers, folders, interrupt_on_signals, quoted, workloads,
 };
 use crate::record::Replays;
 use crate::report::folder;
@@ -34,8 +34,9 @@ const ATTEMPTS: usize = 10;
 
 pub(super) fn shrink(args: &ShrinkArgs, targets: &Targets) -> Result<ExitCode, Failure> {
     restore_environment(&args.what, &args.world);
-    let plan =
+    let mut plan =
         workloads::plan(&args.what, args.seed, args.mutant.as_deref(), &args.node_args, targets)?;
+    containers::pin(&mut plan.target, &args.world, &args.out)?;
     let needs = WorldNeeds {
         options: &args.world,
         jobs: args.jobs,

@@ -4,7 +4,7 @@ use super::exit::{Blame, ExitCode, Failure};
 use super::replay::restore_environment;
 use super::say::{complain, say};
 use crate::campaign::options::{WorldOptions, positive};
-use crate::campaign::{WorldNeeds, interrupt_on_signals, origin, quoted, workloads};
+use crate::campaign::{WorldNeeds, containers, interrupt_on_signals, origin, quoted, workloads};
 use crate::exact::Exact;
 use crate::record::listed;
 use crate::report::folder::{self, SavedRun};
@@ -64,7 +64,9 @@ pub(super) fn why(mut args: WhyArgs, targets: &Targets) -> Result<ExitCode, Fail
     let options = WorldOptions { exact: true, ..WorldOptions::default() };
     origin::enter(&mut args.run, &mut PathBuf::from("."))?;
     restore_environment(&args.run, &options);
-    let plan = &workloads::plan(&args.run, None, None, &[], targets)?;
+    let mut plan = workloads::plan(&args.run, None, None, &[], targets)?;
+    containers::pin(&mut plan.target, &options, Path::new("reports"))?;
+    let plan = &plan;
     let (systems, sizes) = (vec![&plan.target], BTreeSet::from([plan.nodes]));
     let needs =
         WorldNeeds { options: &options, jobs: args.jobs, run_timeout: None, systems, sizes };

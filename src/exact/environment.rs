@@ -60,7 +60,8 @@ pub(super) fn path() -> &'static str {
 pub(super) fn variables(target: Option<&TargetPlan>) -> Vec<(String, String)> {
     let value = |name: &str| Some((name.to_owned(), env::var(name).ok()?));
     let named = target.into_iter().flat_map(names).filter_map(value);
-    [("PATH".to_owned(), path().to_owned())].into_iter().chain(named).collect()
+    let path = if target.is_some_and(TargetPlan::is_self_contained) { "" } else { path() };
+    [("PATH".to_owned(), path.to_owned())].into_iter().chain(named).collect()
 }
 
 fn names(target: &TargetPlan) -> impl Iterator<Item = &str> {

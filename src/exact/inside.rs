@@ -7,6 +7,7 @@
 use super::hidden::HIDDEN;
 use super::opened::Opened;
 use super::protocol::Order;
+use crate::container::GUEST_FILES;
 use crate::sys::process::set_env;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sys::reboot::{RebootMode, reboot};
@@ -28,6 +29,11 @@ pub(super) fn settle(order: &Order) -> io::Result<Opened> {
     }
     let layers = format!("lowerdir=/,upperdir={},workdir={}", upper.display(), work.display());
     mount(Some("files"), &root, Some("overlay"), MsFlags::empty(), Some(layers.as_str()))?;
+    if let Some(images) = &order.images {
+        let inside = |path: &Path| root.join(path.strip_prefix("/").unwrap_or(path));
+        fs::create_dir(inside(Path::new(GUEST_FILES)))?;
+        bind(&inside(images), &inside(Path::new(GUEST_FILES)))?;
+    }
     for directory in HIDDEN {
         hide(Path::new(directory), &root, &kept, &order.visible)?;
     }

@@ -24,6 +24,7 @@ use std::io::{self, IoSlice, Read, Seek, Write};
 use std::os::fd::{AsFd, AsRawFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::path::Path;
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Mutex, PoisonError};
@@ -88,17 +89,19 @@ pub(super) struct Machine {
 }
 
 impl Machine {
-    /// Boots Linux on one CPU, with this program as its first process.
+    /// Boots Linux on one CPU, with this program as its first process. Its files are those of `root`, or of the host.
     pub(super) fn boot(
         kernel: &Kernel,
         chance: &Chance,
+        root: Option<&Path>,
         cpu: usize,
         watch: &Watch<'_>,
     ) -> Result<Machine, Stop> {
         let (mut machine, socket) = Machine::without_processes(Memory::new()?)?;
         let program = File::open(env::current_exe()?)?;
         let mut command = Command::new(&kernel.path);
-        command.args(arguments(chance)).current_dir("/").process_group(0).stdin(Stdio::null());
+        command.args(arguments(chance, root.is_some())).current_dir(root.unwrap_or(Path::new("/")));
+        command.process_group(0).stdin(Stdio::null());
         // The kernel finds the top of its address space by the address of a variable.
         command.env_clear().env("HOME", "/");
         command.stdout(machine.console.try_clone()?).stderr(machine.console.try_clone()?);
@@ -219,10 +222,12 @@ impl Machine {
 
 /// The kernel's command line. The kernel's random numbers depend on all of it, so it only holds what the seed
 /// decides.
-fn arguments(chance: &Chance) -> Vec<String> {
+fn arguments(chance: &Chance, has_own_root: bool) -> Vec<String> {
+    // The root's own path would be an input of the run.
+    let root = if has_own_root { "/proc/self/cwd/." } else { "/" };
     let words = [
         format!("mem={MEMORY}"),
-        "root=/dev/root rootfstype=hostfs rootflags=/ ro".to_owned(),
+        format!("root=/dev/root rootfstype=hostfs rootflags={root} ro"),
         "time-travel=inf-cpu".to_owned(),
         format!("time-travel-start={START}"),
         "con=null con0=fd:0,fd:1 panic=-1 noreboot quiet seccomp=on".to_owned(),

@@ -32,6 +32,7 @@ mod opened;
 pub mod pack;
 mod prefixes;
 mod protocol;
+mod root;
 mod schedule;
 mod snapshots;
 mod world;

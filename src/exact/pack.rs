@@ -6,12 +6,15 @@
 //! format              `chaos pack 1`
 //! run/host-files.txt  the other files that the guest opened, which the pack does not contain
 //! run/…               the run's folder
+//! blobs/…, trees/…    the manifest and the images of its containers, by their digests
 //! chaos, linux        the build
 //! ```
 //!
 //! Anyone may have written a pack. Only these names are unpacked, and sizes are checked before anything is read.
 
 use super::builds::{Build, Cache, Part};
+use crate::container::Manifest;
+use crate::image::{Digest, Store};
 use chaos::plan::MOST_NODES;
 use chaos_property::{Exactness, ProgramFile};
 use flate2::Compression;
@@ -30,7 +33,9 @@ pub const HOST_FILES: &str = "host-files.txt";
 
 const FORMAT: (&str, &str) = ("format", "chaos pack 1\n");
 /// The most bytes that a pack unpacks to.
-const MAX_SIZE: u64 = 2 << 30;
+const MAX_SIZE: u64 = 16 << 30;
+/// The most bytes of a blob, which is read into memory.
+const MAX_BLOB: u64 = 256 << 20;
 /// The most bytes after the last file. tar pads an archive to a block of 10 KiB.
 const MAX_PADDING: u64 = 1 << 20;
 
@@ -42,11 +47,17 @@ fn run_files() -> Vec<String> {
     own.into_iter().chain(lines).chain((1..=MOST_NODES).flat_map(logs)).collect()
 }
 
-/// Packs the folder of a run.
+/// Packs the folder of a run, with the containers that it pins.
 ///
 /// # Errors
 /// If a file cannot be read or written, or the pack would be too large to unpack.
-pub fn write(to: impl Write, run: &Path, build: &Build, host: &[ProgramFile]) -> io::Result<()> {
+pub fn write(
+    to: impl Write,
+    run: &Path,
+    build: &Build,
+    host: &[ProgramFile],
+    pinned: Option<(&Store, &str)>,
+) -> io::Result<()> {
     let mut archive = Builder::new(GzEncoder::new(to, Compression::new(3)));
     let mut room = MAX_SIZE;
     let mut append = |name: &str, size: u64, content: &mut dyn Read| {
@@ -68,18 +79,29 @@ pub fn write(to: impl Write, run: &Path, build: &Build, host: &[ProgramFile]) ->
         files.filter(|(_, path)| path.is_file() && path.canonicalize().is_ok_and(|it| it == *path));
     let programs = Part::ALL.map(|part| part.file_name().to_owned());
     let programs = programs.into_iter().zip([build.chaos.clone(), build.kernel.clone()]);
-    for (name, path) in files.chain(programs) {
+    let mut trees = Vec::new();
+    if let Some((store, pinned)) = pinned {
+        let (manifest, own) = (Manifest::load(store, pinned)?, Manifest::digest(pinned)?);
+        for digest in manifest.support.values().chain([&own]) {
+            let blob = store.blob(digest)?;
+            append(&format!("blobs/{digest}"), blob.len() as u64, &mut &blob[..])?;
+        }
+        for tree in manifest.trees() {
+            trees.push((format!("trees/{tree}"), store.squashfs(tree)?));
+        }
+    }
+    for (name, path) in files.chain(trees).chain(programs) {
         let mut file = File::open(path)?;
         append(&name, file.metadata()?.len(), &mut file)?;
     }
     archive.into_inner()?.finish()?.flush()
 }
 
-/// Writes the run of a pack into an empty folder, and adds its build to the cache. It runs nothing.
+/// Writes the run of a pack into an empty folder, and adds its build and its images to the caches. It runs nothing.
 ///
 /// # Errors
 /// If the pack is malformed or damaged, or a file cannot be written.
-pub fn unpack(pack: impl Read, folder: &Path, cache: &Cache) -> io::Result<()> {
+pub fn unpack(pack: impl Read, folder: &Path, cache: &Cache, store: &Store) -> io::Result<()> {
     let mut archive = Archive::new(GzDecoder::new(pack));
     // Without `raw`, extended headers of any size would be read into memory.
     let mut entries = archive.entries()?.raw(true);
@@ -92,6 +114,18 @@ pub fn unpack(pack: impl Read, folder: &Path, cache: &Cache) -> io::Result<()> {
         room = room.checked_sub(entry.size()).ok_or_else(too_large)?;
         let is_file = entry.header().entry_type() == EntryType::Regular;
         let of_run = expected.iter().position(|it| name.strip_prefix("run/") == Some(it));
+        let digest = |prefix| name.strip_prefix(prefix)?.parse::<Digest>().ok().filter(|_| is_file);
+        if let Some(tree) = digest("trees/") {
+            store.add_tree(entry, &tree)?;
+            continue;
+        } else if let Some(blob) = digest("blobs/").filter(|_| entry.size() <= MAX_BLOB) {
+            let mut bytes = Vec::new();
+            entry.read_to_end(&mut bytes)?;
+            if store.add_blob(&bytes)? != blob {
+                return Err(invalid(format!("`{name}` is damaged")));
+            }
+            continue;
+        }
         match (of_run, Part::ALL.get(programs.len())) {
             (Some(index), _) if is_file => {
                 let path = folder.join(expected.swap_remove(index));
@@ -177,7 +211,7 @@ mod tests {
 
     fn packed(root: &TempDir, build: &Build) -> Vec<u8> {
         let mut bytes = Vec::new();
-        write(&mut bytes, &root.path().join("run"), build, &[]).unwrap();
+        write(&mut bytes, &root.path().join("run"), build, &[], None).unwrap();
         bytes
     }
 
@@ -185,7 +219,8 @@ mod tests {
     fn unpacked(pack: &[u8]) -> io::Result<TempDir> {
         let root = tempfile::tempdir().unwrap();
         let cache = Cache { directory: root.path().join("cache"), limit: 0 };
-        unpack(pack, &root.path().join("out"), &cache).map(|()| root)
+        unpack(pack, &root.path().join("out"), &cache, &Store::at(root.path().join("images")))
+            .map(|()| root)
     }
 
     /// A pack whose second entry has this header and no content.
@@ -222,10 +257,12 @@ mod tests {
             ("run/../escaped", EntryType::Regular, 0, "unexpected entry"),
             ("/run/plan.json", EntryType::Regular, 0, "unexpected entry"),
             ("run/nodes/n26/notes.log", EntryType::Regular, 0, "unexpected entry"),
+            ("trees/../escaped", EntryType::Regular, 0, "unexpected entry"),
+            (&format!("blobs/{}", "0".repeat(64)), EntryType::Regular, 0, "is damaged"),
             ("run/plan.json", EntryType::Symlink, 0, "unexpected entry"),
             ("run/plan.json", EntryType::Link, 0, "unexpected entry"),
             ("././@LongLink", EntryType::GNULongName, 1 << 30, "unexpected entry"),
-            ("run/plan.json", EntryType::Regular, MAX_SIZE + 1, "at most 2 GiB"),
+            ("run/plan.json", EntryType::Regular, MAX_SIZE + 1, "at most 16 GiB"),
             ("run/plan.json", EntryType::Regular, 0, "`chaos` is missing"),
             ("chaos", EntryType::Regular, 0, "`run/verdict.json` is missing"),
         ] {

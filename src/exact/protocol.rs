@@ -35,6 +35,9 @@ pub(super) struct Order {
     pub(super) folder: PathBuf,
     /// The entries of hidden directories that stay visible.
     pub(super) visible: Vec<PathBuf>,
+    /// The host's directory with the images, unless the guest's root has them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) images: Option<PathBuf>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -45,6 +48,16 @@ pub(super) enum Task {
     Version(Box<TargetPlan>),
     /// With the time of the run at which the guest pauses.
     Boot(Box<ClusterSpec>, Time),
+}
+
+impl Task {
+    pub(super) fn target(&self) -> Option<&TargetPlan> {
+        match self {
+            Task::Nothing => None,
+            Task::Version(target) => Some(target),
+            Task::Boot(spec, _) => Some(&spec.target),
+        }
+    }
 }
 
 /// The input of a booted cluster.

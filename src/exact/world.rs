@@ -9,15 +9,17 @@ use super::kernel::Kernel;
 use super::machine::{Machine, Stop, Watch};
 use super::prefixes::{Prefix, Prefixes};
 use super::protocol::{Booted, Order, Report, Run, Task, Time};
+use super::root::Root;
 use super::schedule::Schedule;
 use super::snapshots::{Cpu, Key, Snapshots};
+use crate::image::Store;
 use crate::process::cluster::{Activity, Change, Keys, Question, Screen};
 use chaos::plan::{Boot, ClusterSpec, Plan, TargetPlan};
 use chaos::world::{Batch, World, WorldKind};
 use chaos_node::Nanos;
 use chaos_property::{Execution, Repeat, given_up};
 use serde_json::value::to_raw_value;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::io;
 use std::path::PathBuf;
@@ -39,6 +41,8 @@ pub struct Exact {
     pub inventory: Inventory,
     /// What all runs see of the hidden directories.
     visible: Visible,
+    /// The files of targets with containers, by their manifests.
+    roots: BTreeMap<String, Root>,
     /// Set by the first run that cannot start, and says why.
     breakdown: OnceLock<String>,
 }
@@ -88,8 +92,24 @@ impl Exact {
             run_timeout,
             inventory,
             visible,
+            roots: BTreeMap::new(),
             breakdown,
         }
+    }
+
+    /// Makes the images of these targets available to guests.
+    ///
+    /// # Errors
+    /// If the cache lacks them, or cannot be written.
+    pub fn with_images(mut self, targets: &[&TargetPlan]) -> io::Result<Exact> {
+        for pinned in targets.iter().filter_map(|it| it.server.as_ref()?.pinned.as_ref()) {
+            self.roots.insert(pinned.clone(), Root::new(&Store::open()?, pinned)?);
+        }
+        Ok(self)
+    }
+
+    fn root(&self, target: &TargetPlan) -> Option<&Root> {
+        self.roots.get(target.server.as_ref()?.pinned.as_ref()?)
     }
 
     /// Starts a machine without a plan.
@@ -296,7 +316,10 @@ impl Exact {
         cpu: usize,
         watch: &Watch<'_>,
     ) -> Result<(Machine, Report), Stop> {
-        let mut machine = Machine::boot(&self.kernel, &order.chance, cpu, watch)?;
+        let root =
+            order.task.target().filter(|it| it.is_self_contained()).and_then(|it| self.root(it));
+        let mut machine =
+            Machine::boot(&self.kernel, &order.chance, root.map(Root::path), cpu, watch)?;
         let report = machine.exchange(order, watch)?;
         Ok((machine, report))
     }
@@ -324,16 +347,15 @@ impl Exact {
     }
 
     fn order(&self, task: Task) -> Order {
-        let (target, seed) = match &task {
-            Task::Nothing => (None, 0),
-            Task::Version(target) => (Some(&**target), 0),
-            Task::Boot(spec, _) => (Some(&spec.target), spec.seed),
-        };
+        let (target, seed) =
+            (task.target(), if let Task::Boot(spec, _) = &task { spec.seed } else { 0 });
+        let sees_host = !target.is_some_and(TargetPlan::is_self_contained);
         Order {
             chance: Chance::of(seed),
             variables: environment::variables(target),
-            folder: env::current_dir().unwrap_or_else(|_| PathBuf::from("/")),
-            visible: self.visible(target).into_paths(),
+            folder: env::current_dir().ok().filter(|_| sees_host).unwrap_or_else(|| "/".into()),
+            visible: if sees_host { self.visible(target).into_paths() } else { Vec::new() },
+            images: target.filter(|_| sees_host).and_then(|it| self.root(it)).map(Root::images),
             task,
         }
     }
@@ -349,7 +371,8 @@ impl Exact {
 
     /// If a cluster never served and complains of a path that only the host has, says why.
     fn name_hidden_path(&self, target: &TargetPlan, execution: &mut Execution) {
-        let (None, Some(trouble)) = (execution.phases.ready, &mut execution.trouble) else {
+        let trouble = execution.trouble.as_mut().filter(|_| !target.has_containers());
+        let (None, Some(trouble)) = (execution.phases.ready, trouble) else {
             return;
         };
         let visible = self.visible(Some(target));
@@ -431,7 +454,11 @@ impl World for Exact {
         if execution.phases.ready.is_none() || is_replaced() {
             return execution;
         }
-        let Some((again, opened)) = self.second(plan, stop) else { return execution };
+        let Some((again, mut opened)) = self.second(plan, stop) else { return execution };
+        // The manifest pins these.
+        let root = self.root(&plan.target).and_then(|root| root.path().canonicalize().ok());
+        let is_image = |path: &PathBuf| root.as_ref().is_some_and(|root| path.starts_with(root));
+        opened.retain(|path| !plan.target.is_self_contained() && !is_image(path));
         self.inventory.keep_build();
         let exact = self.inventory.record(Repeat::of(&execution, &again), &opened);
         Execution { exact: Some(exact), ..execution }

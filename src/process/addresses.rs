@@ -2,7 +2,7 @@
 //!
 //! Cluster *k* has the network 10.*k*.0.0/24: its node *i* is 10.*k*.0.*i*, and all its clients are
 //! 10.*k*.0.254. So the last byte of a frame's destination names the endpoint, and the switch needs
-//! no table.
+//! no table, except for [`Fixed`] addresses.
 //!
 //! Ports change from run to run. The kernel goes on retransmitting for a dead node for a while, and
 //! that must not reach the next run of the same slot.
@@ -27,6 +27,9 @@ pub(super) const LONGEST_FRAME: usize = VNET_HEADER + ETHERNET + 65_536;
 /// The offset of the destination's address in a frame.
 const DESTINATION: usize = VNET_HEADER + ETHERNET + 16;
 const CLIENTS: u8 = 254;
+
+/// Addresses that nodes have besides their own, because their configuration names them. Clients do not reach them.
+pub(super) type Fixed = Vec<(NodeId, Ipv4Addr)>;
 
 /// Where a node listens and reaches the others.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,6 +79,17 @@ pub(super) fn on_loopback(slot: u8, node: u16) -> Ipv4Addr {
 pub(super) fn of_endpoint(slot: u8, endpoint: Endpoint, nodes: u16) -> Ipv4Addr {
     let last = if endpoint.0 == nodes { CLIENTS } else { endpoint.0 as u8 + 1 };
     Ipv4Addr::new(10, slot, 0, last)
+}
+
+/// The endpoint that has the destination of a frame as a fixed address.
+pub(super) fn fixed_destination(frame: &[u8], fixed: &Fixed) -> Option<Endpoint> {
+    let bytes = frame.get(DESTINATION..DESTINATION + 4)?;
+    fixed.iter().find(|(_, address)| address.octets() == bytes).map(|(node, _)| Endpoint::of(*node))
+}
+
+/// Whether a fixed address is in the network of a slot.
+pub(super) fn collides(slot: u8, fixed: &Fixed) -> bool {
+    fixed.iter().any(|(_, address)| address.octets()[..3] == [10, slot, 0])
 }
 
 /// The endpoint that a frame is for, if it is one of this cluster.

@@ -4,7 +4,9 @@
 //! again. So each network is used over and over: an [`Arena`] is a lease of one of the [`Slot`]s
 //! that [`Arenas`] keeps.
 
-use super::addresses::{Addresses, MOST_NODES, MOST_SLOTS, Ports, on_loopback, on_wire};
+use super::addresses::{
+    Addresses, Fixed, MOST_NODES, MOST_SLOTS, Ports, collides, on_loopback, on_wire,
+};
 use super::namespaces::{NamespaceThread, Netns};
 use super::node::{Base, Body, NodeCommand, NodeProcess, start};
 use super::relay::{RelayThread, Relays};
@@ -84,6 +86,7 @@ enum Network {
 struct Slot {
     number: u8,
     nodes: u16,
+    fixed: Fixed,
     /// The namespace of each node, n1 first; empty on loopback.
     homes: Vec<Arc<Netns>>,
     links: Arc<SharedLinks>,
@@ -126,8 +129,13 @@ impl Arenas {
     /// If there is no cluster of that size, the kernel refuses to make one more, or the nodes'
     /// folders cannot be made.
     pub fn acquire(&self, links: Links) -> Result<Arena, ArenaError> {
+        self.acquire_with(links, Fixed::new())
+    }
+
+    /// The same for nodes with fixed addresses.
+    pub(super) fn acquire_with(&self, links: Links, fixed: Fixed) -> Result<Arena, ArenaError> {
         let pool = self.pool.clone();
-        let slot = pool.take(links.clients().0)?;
+        let slot = pool.take(links.clients().0, fixed)?;
         let ports = Ports::of_run(pool.runs.fetch_add(1, Ordering::Relaxed));
         let prepared = pool.make_folders(&slot);
         let epoch = slot.links.open(links);
@@ -142,33 +150,42 @@ impl Arenas {
 
 impl Pool {
     /// A free slot for a cluster of this size, or a new one.
-    fn take(&self, nodes: u16) -> Result<Slot, ArenaError> {
+    fn take(&self, nodes: u16, fixed: Fixed) -> Result<Slot, ArenaError> {
         if !(1..=MOST_NODES).contains(&nodes) {
             return Err(ArenaError::Nodes(nodes));
         }
         let number = {
             let mut slots = self.slots();
-            if let Some(free) = slots.free.iter().rposition(|slot| slot.nodes == nodes) {
+            if let Some(free) =
+                slots.free.iter().rposition(|slot| slot.nodes == nodes && slot.fixed == fixed)
+            {
                 return Ok(slots.free.swap_remove(free));
             }
-            let number = u8::try_from(slots.made).map_err(|_| ArenaError::Full)?;
-            slots.made += 1;
+            let mut unused = (0..=u8::MAX).skip(slots.made);
+            let number = unused.find(|it| !collides(*it, &fixed)).ok_or(ArenaError::Full)?;
+            slots.made = usize::from(number) + 1;
             number
         };
         let what = format!("make a network for {nodes} nodes");
-        self.make(number, nodes).map_err(ArenaError::system(what))
+        self.make(number, nodes, fixed).map_err(ArenaError::system(what))
     }
 
-    fn make(&self, number: u8, nodes: u16) -> io::Result<Slot> {
+    fn make(&self, number: u8, nodes: u16, fixed: Fixed) -> io::Result<Slot> {
         let links = Arc::new(SharedLinks::default());
         let mut homes = Vec::new();
         if let Network::Wired { home, switch } = &self.network {
-            let home = home.clone();
-            let wires = self.launcher.run(move || wire::lay(number, nodes, &home))?;
-            switch.plug(Port { slot: number, nodes, tap: wires.tap, links: links.clone() })?;
+            let (home, aliases) = (home.clone(), fixed.clone());
+            let wires = self.launcher.run(move || wire::lay(number, nodes, &aliases, &home))?;
+            switch.plug(Port {
+                slot: number,
+                nodes,
+                fixed: fixed.clone(),
+                tap: wires.tap,
+                links: links.clone(),
+            })?;
             homes = wires.nodes;
         }
-        Ok(Slot { number, nodes, homes, links })
+        Ok(Slot { number, nodes, fixed, homes, links })
     }
 
     fn slots(&self) -> MutexGuard<'_, Slots> {

@@ -79,5 +79,6 @@ pub use processes::{Launchers, Processes, find_program};
 pub use syncs::{Sync, Syncs};
 pub use throttle::Throttle;
 pub use usage::cpu_time;
+pub(crate) use volumes::{OVERLAY_WORK, mke2fs};
 pub use volumes::{Volume, share_mounts};
 pub use waits::Waits;

@@ -51,6 +51,16 @@ pub struct NodeCommand {
     pub kind: Kind,
     /// Whether its syncs wait for the tester: see [`NodeProcess::take_syncs`].
     pub intercepted: bool,
+    /// The file of its standard input.
+    pub input: Option<PathBuf>,
+}
+
+impl NodeCommand {
+    /// Without arguments and variables.
+    pub fn new(program: PathBuf, kind: Kind) -> NodeCommand {
+        let (args, env) = (Vec::new(), Vec::new());
+        NodeCommand { program, args, env, folder: None, kind, intercepted: false, input: None }
+    }
 }
 
 /// The kind of a node's program.
@@ -64,6 +74,8 @@ pub enum Kind {
         /// It believes to be an ordinary user.
         ordinary_user: bool,
     },
+    /// It isolates itself, and everything that it prints is on its standard output.
+    Container,
     /// It is a client, which reads requests from its standard input.
     Client,
     /// It is a user's shell, isolated like a system, on the terminal `/dev/pts/NUMBER`.
@@ -130,9 +142,15 @@ pub(super) fn start(
     let (stdout, output) = io::pipe()?;
     let (errors, error_output) = match command.kind {
         Kind::Hosted | Kind::Client => io::pipe().map(|(errors, output)| (Some(errors), output))?,
-        Kind::System { .. } | Kind::Terminal { .. } => (None, output.try_clone()?),
+        Kind::System { .. } | Kind::Container | Kind::Terminal { .. } => {
+            (None, output.try_clone()?)
+        }
     };
-    let input = if command.kind == Kind::Client { Stdio::piped() } else { Stdio::null() };
+    let input = match &command.input {
+        Some(path) => File::open(path)?.into(),
+        None if command.kind == Kind::Client => Stdio::piped(),
+        None => Stdio::null(),
+    };
     builder.stdin(input).stdout(output).stderr(error_output);
     if let Kind::Terminal { number } = command.kind {
         let mut options = File::options();

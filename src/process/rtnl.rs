@@ -1,4 +1,4 @@
-//! The few requests that we make of the kernel's rtnetlink: add a pair of devices, add an address,
+//! The few requests that we make of the kernel's rtnetlink: add a pair of devices, an address or a route,
 //! bring a device up.
 //!
 //! A request is a header, a fixed structure and attributes, all in the machine's byte order; see
@@ -8,6 +8,7 @@
 //! header      length u32, type u16, flags u16, sequence u32, port u32
 //! link        family u8, pad u8, type u16, index i32, flags u32, changed flags u32
 //! address     family u8, prefix length u8, flags u8, scope u8, device u32
+//! route       family u8, prefix lengths 2 × u8, tos u8, table u8, origin u8, scope u8, type u8, flags u32
 //! attribute   length u16, type u16, then its value: bytes, a number, or more attributes
 //! ```
 //!
@@ -85,6 +86,17 @@ impl<'a> Rtnl<'a> {
             out.extend(device.to_ne_bytes());
             attribute(out, libc::IFA_LOCAL, |out| out.extend(address.octets()));
             attribute(out, libc::IFA_ADDRESS, |out| out.extend(address.octets()));
+        });
+    }
+
+    /// Sends what is for one address out of a device, from a preferred address of that device.
+    pub(super) fn route(&mut self, device: u32, to: Ipv4Addr, from: Ipv4Addr) {
+        self.request(libc::RTM_NEWROUTE, libc::NLM_F_CREATE | libc::NLM_F_EXCL, |out| {
+            out.extend([libc::AF_INET as u8, 32, 0, 0, libc::RT_TABLE_MAIN, libc::RTPROT_BOOT]);
+            out.extend([libc::RT_SCOPE_LINK, libc::RTN_UNICAST, 0, 0, 0, 0]);
+            attribute(out, libc::RTA_DST, |out| out.extend(to.octets()));
+            attribute(out, libc::RTA_PREFSRC, |out| out.extend(from.octets()));
+            attribute(out, libc::RTA_OIF, |out| out.extend(device.to_ne_bytes()));
         });
     }
 

@@ -6,7 +6,7 @@
 //! was received, so no frame arrives before its delay is over. What is due leaves before new frames
 //! are judged by the same clock, so each link keeps its order.
 
-use super::addresses::{LONGEST_FRAME, destination, of_endpoint};
+use super::addresses::{Fixed, LONGEST_FRAME, destination, fixed_destination, of_endpoint};
 use super::offload::Offload;
 use super::wire::{device, endpoint};
 use crate::host::true_time;
@@ -137,6 +137,7 @@ pub(super) struct Switch {
 pub(super) struct Port {
     pub(super) slot: u8,
     pub(super) nodes: u16,
+    pub(super) fixed: Fixed,
     pub(super) tap: PacketSocket,
     pub(super) links: Arc<SharedLinks>,
 }
@@ -157,7 +158,9 @@ impl Switch {
     pub(super) fn plug(&self, port: Port) -> io::Result<()> {
         let end = |end| (device(end), of_endpoint(port.slot, end, port.nodes));
         let ends: Vec<_> = (0..=port.nodes).map(Endpoint).map(end).collect();
-        if let Some(device) = Device::plug(port.tap.as_fd(), &ends, &[])? {
+        let alias = |(node, address): &(_, _)| (Endpoint::of(*node).0.into(), *address);
+        let aliases: Vec<_> = port.fixed.iter().map(alias).collect();
+        if let Some(device) = Device::plug(port.tap.as_fd(), &ends, &aliases)? {
             return offload(Offload::new(device, ends.len()), port.links);
         }
         let gone = |_| io::Error::other("the switch is gone");
@@ -340,7 +343,8 @@ impl Port {
 
     fn ends(&self, came_by: u32, frame: &[u8]) -> Option<(Endpoint, Endpoint)> {
         let from = endpoint(came_by).filter(|from| from.0 <= self.nodes)?;
-        let to = destination(frame, self.slot, self.nodes)?;
+        let to = destination(frame, self.slot, self.nodes)
+            .or_else(|| fixed_destination(frame, &self.fixed))?;
         Some((from, to))
     }
 }

@@ -38,6 +38,9 @@ use std::time::Duration;
 /// The size of a disk. Only what is written takes memory.
 const SIZE: usize = 1 << 30;
 
+/// The name of a directory that belongs to overlayfs, not to the node.
+pub(crate) const OVERLAY_WORK: &str = ".overlay-work";
+
 /// Lets unmounts reach the mount namespaces of nodes. Each begins with a copy of the tester's mounts, and would
 /// otherwise keep the disks of all nodes in use. `above` is the mount that holds the folders of nodes.
 pub fn share_mounts(above: &Path) -> io::Result<()> {
@@ -177,6 +180,9 @@ impl Volume {
         while let Some(folder) = folders.pop() {
             for entry in fs::read_dir(self.files().join(&folder))? {
                 let entry = entry?;
+                if entry.file_name() == OVERLAY_WORK {
+                    continue;
+                }
                 let (path, name) = (entry.path(), folder.join(entry.file_name()));
                 let is_folder = entry.file_type()?.is_dir();
                 if self.device.is_unsynced(&without_opening.open(&path)?)? {
@@ -253,6 +259,11 @@ impl Volume {
     }
 }
 
+/// The program that formats disks, if it is installed.
+pub(crate) fn mke2fs() -> Option<&'static str> {
+    ["/sbin/mke2fs", "/usr/sbin/mke2fs"].into_iter().find(|path| Path::new(path).exists())
+}
+
 fn make_file_system(device: &Path) -> io::Result<()> {
     const OPTIONS: [&str; 10] = [
         "-q",
@@ -266,10 +277,8 @@ fn make_file_system(device: &Path) -> io::Result<()> {
         "-E",
         "lazy_itable_init=1,lazy_journal_init=1,nodiscard",
     ];
-    let program =
-        ["/sbin/mke2fs", "/usr/sbin/mke2fs"].into_iter().find(|path| Path::new(path).exists());
     let missing = || io::Error::other("the program `mke2fs` was not found: install e2fsprogs");
-    let made = Command::new(program.ok_or_else(missing)?).args(OPTIONS).arg(device).output()?;
+    let made = Command::new(mke2fs().ok_or_else(missing)?).args(OPTIONS).arg(device).output()?;
     match made.status.success() {
         true => Ok(()),
         false => Err(io::Error::other(String::from_utf8_lossy(&made.stderr).trim().to_owned())),

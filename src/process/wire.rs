@@ -1,6 +1,6 @@
 //! The wires of one cluster: a network namespace for each node, each linked to the switch's.
 
-use super::addresses::{MOST_NODES, of_endpoint};
+use super::addresses::{Fixed, MOST_NODES, of_endpoint};
 use super::namespaces::Netns;
 use super::rtnl::{End, FIRST_DEVICE, LOOPBACK, Rtnl};
 use crate::sys::packet::PacketSocket;
@@ -38,9 +38,9 @@ pub(super) fn endpoint(device: u32) -> Option<Endpoint> {
 
 /// Makes the wires of a cluster, on the [`NamespaceThread`](super::namespaces::NamespaceThread).
 /// The thread ends up in `home`, the namespace of the clients.
-pub(super) fn lay(slot: u8, nodes: u16, home: &Netns) -> io::Result<Wires> {
+pub(super) fn lay(slot: u8, nodes: u16, fixed: &Fixed, home: &Netns) -> io::Result<Wires> {
     assert!(nodes <= MOST_NODES, "the address plan has no room for {nodes} nodes");
-    let laid = lay_nodes(slot, nodes);
+    let laid = lay_nodes(slot, nodes, fixed);
     home.enter()?;
     let (wires, mut switch) = laid?;
     lay_clients(slot, nodes, &switch.namespace)?;
@@ -55,11 +55,11 @@ struct SwitchSide {
     rtnl: Rtnl<'static>,
 }
 
-fn lay_nodes(slot: u8, nodes: u16) -> io::Result<(Wires, SwitchSide)> {
+fn lay_nodes(slot: u8, nodes: u16, fixed: &Fixed) -> io::Result<(Wires, SwitchSide)> {
     let namespace = Netns::create()?;
     let tap = PacketSocket::open()?;
     let switch = SwitchSide { namespace, rtnl: Rtnl::open()? };
-    let node = |i| lay_node(slot, nodes, Endpoint(i), &switch.namespace).map(Arc::new);
+    let node = |i| lay_node(slot, nodes, Endpoint(i), fixed, &switch.namespace).map(Arc::new);
     let nodes = (0..nodes).map(node).collect::<io::Result<_>>()?;
     Ok((Wires { nodes, tap }, switch))
 }
@@ -73,12 +73,23 @@ fn lay_clients(slot: u8, nodes: u16, switch: &Netns) -> io::Result<()> {
     rtnl.commit()
 }
 
-fn lay_node(slot: u8, nodes: u16, node: Endpoint, switch: &Netns) -> io::Result<Netns> {
+fn lay_node(
+    slot: u8,
+    nodes: u16,
+    node: Endpoint,
+    fixed: &Fixed,
+    switch: &Netns,
+) -> io::Result<Netns> {
     let namespace = Netns::create()?;
     let mut rtnl = Rtnl::open()?;
     rtnl.up(LOOPBACK);
     rtnl.veth(&node_end(NODE_DEVICE), &switch_end(node), switch.as_fd());
-    rtnl.address(NODE_DEVICE, of_endpoint(slot, node, nodes), PREFIX);
+    let usual = of_endpoint(slot, node, nodes);
+    let (own, others): (Fixed, _) = fixed.iter().partition(|it| Endpoint::of(it.0) == node);
+    own.iter().for_each(|(_, address)| rtnl.address(NODE_DEVICE, *address, 32));
+    rtnl.address(NODE_DEVICE, usual, PREFIX);
+    let source = own.first().map_or(usual, |(_, address)| *address);
+    others.iter().for_each(|(_, address)| rtnl.route(NODE_DEVICE, *address, source));
     rtnl.commit()?;
     Ok(namespace)
 }

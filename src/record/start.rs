@@ -68,6 +68,9 @@ pub struct WorkloadStart {
     /// The names of the faults that may be injected.
     #[serde(default)]
     pub faults: BTreeSet<String>,
+    /// Whether it has no clients, so that no data is checked.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub clientless: bool,
 }
 
 /// A saved failure, which later campaigns run first: a line of `regressions.jsonl`, which is sorted.

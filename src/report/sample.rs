@@ -53,6 +53,7 @@ pub(crate) fn campaign() -> CampaignEnd {
             target: "raft".to_owned(),
             expect: None,
             faults: ["kill", "links"].map(str::to_owned).into(),
+            clientless: false,
         }],
         runs: Some(8),
         jobs: 4,

@@ -99,6 +99,13 @@ pub(super) fn caveats(end: &CampaignEnd) -> Vec<String> {
             _ => format!("{}: {UNNOTICED}", text::shortened(&unnoticed.join(", "), 200)),
         });
     }
+    if end.start.workloads.iter().any(|workload| workload.clientless) && end.runs.tally.valid > 0 {
+        caveats.push(
+            "only crashes and health were checked, and no data. To add clients, run `chaos init`, or see \
+             docs/COMPOSE.md"
+                .to_owned(),
+        );
+    }
     if end.runs.unknown_causes.contains(&UnknownCause::Overloaded) {
         let advice = "stop other programs, or run fewer clusters at once with `-j`";
         caveats.push(format!("some runs are unknown because they waited for a CPU: {advice}"));

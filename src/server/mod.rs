@@ -63,7 +63,11 @@ impl Server {
             _ => *api,
         };
         let client = match &plan.client {
-            ClientRules::Program(_) => Ok(()),
+            ClientRules::None if !plan.has_containers() => Err("it is missing".to_owned()),
+            ClientRules::Maelstrom if plan.has_containers() => {
+                Err("nodes for Maelstrom cannot run in containers".to_owned())
+            }
+            ClientRules::None | ClientRules::Program(_) => Ok(()),
             ClientRules::Http(rules) => http::check(rules, api),
             ClientRules::Redis => redis::check(api),
             ClientRules::Maelstrom => maelstrom::check(api),
@@ -76,6 +80,7 @@ impl Server {
             return Err(Mistake { key: "env", message });
         }
         check_ports(plan).map_err(|message| Mistake { key: "port", message })?;
+        check_containers(plan).map_err(|message| Mistake { key: "image", message })?;
         let ready_of = roles::read(plan).map_err(|message| Mistake { key: "roles", message })?;
         Ok(Server {
             plan: plan.clone(),
@@ -166,6 +171,16 @@ fn check_ports(plan: &ServerPlan) -> Result<(), String> {
     }
 }
 
+fn check_containers(plan: &ServerPlan) -> Result<(), String> {
+    let own = (&plan.image, &plan.build, &plan.upgrade, plan.user);
+    let roles = plan.roles.iter().map(|role| (&role.image, &role.build, &role.upgrade, role.user));
+    let mut contained = roles.chain([own]).filter(|it| it.0.is_some() || it.1.is_some());
+    match contained.any(|(_, _, upgrade, user)| upgrade.is_some() || user != User::Own) {
+        true => Err("the keys `upgrade` and `user` do not work with an image".to_owned()),
+        false => Ok(()),
+    }
+}
+
 fn pattern(key: &'static str, text: &Option<String>) -> Result<Option<Regex>, Mistake> {
     let parsed = text.as_deref().map(Regex::new).transpose();
     parsed.map_err(|error| Mistake { key, message: format!("not a regular expression: {error}") })
@@ -186,6 +201,12 @@ impl System for Server {
             &["linearizable", "election-safety", "one-leader", "no-crash", "recovery"];
         let asks = self.api.checks == KEY_VALUE_AND_WHO.checks;
         match self.tells_terms() {
+            true if self.plan.client.is_none() => {
+                Profile { checks: &["election-safety", "no-crash"], model: None, ..*self.api }
+            }
+            _ if self.plan.client.is_none() => {
+                Profile { checks: &["no-crash"], model: None, ..*self.api }
+            }
             true if asks => Profile { checks: WITH_BOTH, ..*self.api },
             true if self.api.model.is_some() => Profile { checks: WITH_TERMS, ..*self.api },
             _ => *self.api,
@@ -200,7 +221,8 @@ impl System for Server {
     }
 
     fn programs(&self) -> Vec<Program> {
-        vec![Program { name: "sh".to_owned(), package: None, folders: Vec::new() }]
+        let shell = Program { name: "sh".to_owned(), package: None, folders: Vec::new() };
+        if self.plan.is_self_contained() { Vec::new() } else { vec![shell] }
     }
 
     fn min_nodes(&self) -> u16 {
@@ -265,8 +287,8 @@ impl System for Server {
             }
             ClientRules::Redis => redis::connect(to),
             ClientRules::Maelstrom => maelstrom::connect(self.api, to),
-            ClientRules::Program(_) => {
-                Box::pin(async { Err(io::Error::other("its client is a program")) })
+            ClientRules::None | ClientRules::Program(_) => {
+                Box::pin(async { Err(io::Error::other("it has no client of its own")) })
             }
         }
     }
@@ -275,6 +297,7 @@ impl System for Server {
     /// reads and one that writes.
     fn offers(&self, f: &str) -> bool {
         match &self.plan.client {
+            ClientRules::None => false,
             ClientRules::Http(rules) => http::offers(rules, f),
             ClientRules::Redis => redis::command(f).is_some(),
             ClientRules::Maelstrom => maelstrom::offers(self.api, f),
@@ -292,7 +315,7 @@ impl System for Server {
     fn client(&self, at: &Place) -> Option<Process> {
         match &self.plan.client {
             ClientRules::Program(command) => Some(self.shell(command, at)),
-            ClientRules::Http(_) | ClientRules::Redis | ClientRules::Maelstrom => None,
+            _ => None,
         }
     }
 
@@ -308,6 +331,10 @@ impl System for Server {
 
     fn patience(&self) -> Nanos {
         self.plan.patience
+    }
+
+    fn clusters_per_processor(&self) -> usize {
+        if self.plan.has_containers() { 1 } else { 3 }
     }
 }
 

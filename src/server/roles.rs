@@ -12,11 +12,13 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) fn read(plan: &ServerPlan) -> Result<BTreeMap<String, Regex>, String> {
     let Some(nodes) = plan.nodes() else { return Ok(BTreeMap::new()) };
     if plan.run.is_some()
+        || plan.image.is_some()
+        || plan.build.is_some()
         || plan.ready.is_some()
         || plan.upgrade.is_some()
         || plan.user != User::Own
     {
-        return Err("with `roles`, the keys `run`, `ready`, `upgrade` and `user` belong to a role"
+        return Err("with `roles`, the keys `run`, `image`, `build`, `ready`, `upgrade` and `user` belong to a role"
             .to_owned());
     }
     if plan.client == ClientRules::Maelstrom {
@@ -31,8 +33,15 @@ pub(super) fn read(plan: &ServerPlan) -> Result<BTreeMap<String, Regex>, String>
     let (mut variables, mut ready) = (BTreeSet::new(), BTreeMap::new());
     for role in &plan.roles {
         let name = &role.name;
-        if !variables.insert(variable(role)) {
+        if plan.compose.is_none() && !variables.insert(variable(role)) {
             return Err(format!("two roles are called `{name}`"));
+        }
+        if plan.compose.is_none()
+            && role.run.is_empty()
+            && role.image.is_none()
+            && role.build.is_none()
+        {
+            return Err(format!("the role `{name}` needs `run`, `image` or `build`"));
         }
         if let Some(fault) = role.faults.iter().flatten().find(|it| !faults.contains(&it.as_str()))
         {

@@ -16,6 +16,7 @@ mod harness;
 
 mod campaign;
 mod clusters;
+mod compose;
 mod exact;
 mod exact_inputs;
 mod exact_kernel;

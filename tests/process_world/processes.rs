@@ -210,12 +210,8 @@ pub(crate) fn the_work_of_children_counts(arenas: &Arenas) {
     // The child computes until the kernel says that it has had a second.
     let script = "(ulimit -St 1; trap 'echo done; sleep 600' XCPU; while :; do :; done) & wait";
     let command = NodeCommand {
-        program: "/bin/sh".into(),
         args: vec!["-c".into(), script.into()],
-        env: Vec::new(),
-        folder: None,
-        kind: Kind::Hosted,
-        intercepted: false,
+        ..NodeCommand::new("/bin/sh".into(), Kind::Hosted)
     };
     let mut node = arena.spawn(NodeId(1), &command).expect("a shell starts");
     assert_eq!(Ear::new(node.take_stdout().expect("its first time")).wait(1), ["done"]);
@@ -225,15 +221,7 @@ pub(crate) fn the_work_of_children_counts(arenas: &Arenas) {
 
 pub(crate) fn a_missing_program_is_an_error(arenas: &Arenas) {
     let arena = arenas.acquire(links(1)).expect("an arena");
-    let program = "/nowhere/at/all".into();
-    let command = NodeCommand {
-        program,
-        args: Vec::new(),
-        env: Vec::new(),
-        folder: None,
-        kind: Kind::Hosted,
-        intercepted: false,
-    };
+    let command = NodeCommand::new("/nowhere/at/all".into(), Kind::Hosted);
     let error = arena.spawn(NodeId(1), &command).expect_err("there is no such program");
     assert_eq!(error.kind(), std::io::ErrorKind::NotFound);
     let node = cast(&arena, 1, &["sleep"]);

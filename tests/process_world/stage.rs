@@ -53,7 +53,7 @@ fn command(program: PathBuf, words: &[&str]) -> NodeCommand {
     let args = ["node"].iter().chain(words).map(|word| (*word).into()).collect();
     let mark = std::env::var_os(MARK).map(|mark| (MARK.into(), mark));
     let env = mark.into_iter().collect();
-    NodeCommand { program, args, env, folder: None, kind: Kind::Hosted, intercepted: false }
+    NodeCommand { args, env, ..NodeCommand::new(program, Kind::Hosted) }
 }
 
 /// A datagram that arrived: its sender (the last number of its address), its number, how long it

@@ -6,12 +6,13 @@ mod noticed;
 mod posix_only;
 
 pub use crate::properties::Property;
+pub use crate::properties::health::{EXITED, HEALTHY, UNHEALTHY};
 pub use chaos_property::{Evidence, Fact};
 pub use costs::{Costs, Span};
 pub use kind::{UnknownCause, ViolationKind};
 pub use noticed::{UNNOTICED, noticed};
 
-use crate::plan::Plan;
+use crate::plan::{Names, Plan};
 use crate::properties::linearizable;
 use chaos_checker::{Budget, Retold};
 use chaos_node::Nanos;
@@ -92,9 +93,24 @@ impl Status {
 pub fn check(plan: &Plan, execution: &Execution, budget: &Budget<'_>) -> Vec<Outcome> {
     let timeline = &Timeline::of(execution);
     let run = Run { execution, timeline, terms: terms(plan), budget };
-    let outcome =
-        |property: &Property| Outcome { property: *property, verdict: judge(*property, &run) };
+    let names = plan.target.names();
+    let outcome = |property: &Property| Outcome {
+        property: *property,
+        verdict: named(judge(*property, &run), &names),
+    };
     plan.checks.iter().map(outcome).collect()
+}
+
+fn named(mut verdict: Verdict, names: &Names) -> Verdict {
+    match &mut verdict {
+        Verdict::Valid => {}
+        Verdict::Unknown(reason) => names.apply(reason),
+        Verdict::Invalid(violation) => {
+            names.apply(&mut violation.summary);
+            violation.facts.iter_mut().for_each(|fact| names.apply(&mut fact.text));
+        }
+    }
+    verdict
 }
 
 pub fn terms(plan: &Plan) -> Terms<'_> {

@@ -13,11 +13,11 @@ pub const UNNOTICED: &str = "no fault caused a failed request, a retry or a lead
     was not tested. Set `lasts` of a fault above the system's timeouts, and `duration` above that";
 
 /// Whether a request failed or was retried, or a leader was elected, from the first fault on. None if no fault
-/// took effect, or if a script says itself what must be seen.
+/// took effect, if there are no clients, or if a script says itself what must be seen.
 pub fn noticed(plan: &Plan, execution: &Execution) -> Option<bool> {
     let effective = execution.faults.iter().filter(|fault| fault.effect.is_some());
-    let first =
-        effective.filter_map(|fault| fault.applied).min().filter(|_| plan.script.is_empty())?;
+    let is_telling = plan.script.is_empty() && !plan.target.is_clientless();
+    let first = effective.filter_map(|fault| fault.applied).min().filter(|_| is_telling)?;
     let mut later = execution.trace.iter().filter(|traced| traced.time >= first);
     let reacted = later.any(|traced| match &traced.observation {
         Observation::Role { role, .. } => *role == Role::Leader,

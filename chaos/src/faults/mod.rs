@@ -244,7 +244,7 @@ macro_rules! faults {
                 match self {
                     $(FaultFile::$name(keys) => {
                         let timing = keys.timing();
-                        Ok(Source::new($module::KIND.name, timing, keys.read(reader)?))
+                        Ok(Source::new($module::KIND.name, timing, reader.pace, keys.read(reader)?))
                     })+
                 }
             }

@@ -4,6 +4,7 @@ use super::{Fault, FaultFile, NodeSpec};
 use crate::notation::units::Time;
 use crate::notation::{Diagnostic, Document};
 use crate::notation::{Location, Spanned};
+use crate::plan::Names;
 use chaos_node::{Nanos, Rng};
 use std::fmt;
 use std::sync::Arc;
@@ -125,17 +126,25 @@ pub(super) struct Timing {
 }
 
 /// Rules that choose nodes, each with its place in the file.
-pub(super) type Victims = Spanned<Vec<Spanned<NodeSpec>>>;
+pub(super) type Victims = Spanned<Vec<Spanned<Victim>>>;
+
+/// Which nodes: one, minority, majority, all, leader, a name such as n2, or a service of the Compose project.
+#[derive(Debug, serde::Deserialize, schemars::JsonSchema)]
+#[serde(transparent)]
+pub(super) struct Victim(String);
 
 /// Reads the faults of a workload file.
 pub struct Reader<'a> {
     pub document: Document<'a>,
     /// The size of the cluster, or of the smallest one if seeds draw it.
     pub nodes: u16,
+    pub names: &'a Names,
     /// For how long faults strike.
     pub duration: Nanos,
     /// Whether nodes report their leader. Otherwise a fault that waits for an election never strikes.
     pub leaders: bool,
+    /// Faults are so many times longer and rarer than their defaults.
+    pub pace: u64,
     /// The place of the fault that is being read.
     pub place: Location,
 }
@@ -207,19 +216,30 @@ impl Reader<'_> {
             };
             return Ok(default.iter().copied().filter(strikes).collect());
         };
-        for spec in &victims.value {
-            let possible = spec.value.check(self.nodes);
-            possible.map_err(|message| self.mistake(spec.place, message))?;
+        let mut specs = Vec::new();
+        for Spanned { value: Victim(name), place } in &victims.value {
+            specs.extend(self.named(name).map_err(|message| self.mistake(*place, message))?);
         }
-        let specs = self.list("victims", Some(victims), &[])?;
-        Ok(specs.into_iter().map(|spec| spec.value).collect())
+        self.list("victims", Some(Spanned { value: specs, place: victims.place }), &[])
+    }
+
+    /// A service stands for any one of its replicas.
+    fn named(&self, name: &str) -> Result<Vec<NodeSpec>, String> {
+        let (replicas, services) = (self.names.find(name), self.names.services());
+        match name.parse::<NodeSpec>() {
+            _ if !replicas.is_empty() => Ok(replicas.into_iter().map(NodeSpec::Node).collect()),
+            Ok(spec) => spec.check(self.nodes).map(|()| vec![spec]),
+            Err(message) if services.is_empty() => Err(message),
+            Err(message) => Err(format!("{message}. The services are: {}", services.join(", "))),
+        }
     }
 }
 
 impl Source {
-    pub(super) fn new(kind: &'static str, timing: Timing, draw: Draw) -> Source {
+    pub(super) fn new(kind: &'static str, timing: Timing, pace: u64, draw: Draw) -> Source {
         let Timing { every, lasts, has_default_length, when } = timing;
-        let every = every.map_or(Nanos::from_millis(800), |time| time.value.0);
+        let every = every.map_or(Nanos::from_millis(800) * pace, |time| time.value.0);
+        let lasts = if has_default_length { lasts * pace } else { lasts };
         Source { kind, draw, every, lasts, has_default_length, when }
     }
 }

@@ -92,7 +92,7 @@ string_schema!(Rate, r"^[0-9]+/(ms|s|m|h)$", "a rate: 50/s, 3000/m");
 string_schema!(Percent, r"^[0-9]{1,3}(\.[0-9]{1,4})?%$", "a share: 0.1%, 50%");
 
 /// A value, or a list of values from which each seed draws one.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct OneOf<T>(pub(crate) Vec<T>);
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for OneOf<T> {

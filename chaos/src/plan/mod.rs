@@ -7,6 +7,7 @@
 mod boot;
 mod cluster;
 mod logged_crashes;
+mod names;
 mod part;
 pub mod script;
 pub mod server;
@@ -23,6 +24,7 @@ pub use crate::properties::Property;
 pub use boot::{Boot, Disks};
 pub use cluster::ClusterSpec;
 pub use logged_crashes::LoggedCrashes;
+pub use names::Names;
 pub use part::{Ending, OPEN_ENDED, Part, Parts};
 
 /// The version of the plan's format.
@@ -228,11 +230,13 @@ pub enum Moment {
 
 impl Plan {
     /// Sixteen hexadecimal digits that identify the plan: a hash of its JSON. The first rules, the boot and the
-    /// checks of promises have no part in it, because plans did not always name them.
+    /// checks of promises have no part in it, because plans did not always name them. Nor have pinned images, because
+    /// a saved failure is meant to be tried on later builds.
     pub fn fingerprint(&self) -> String {
         let rules = if self.rules == 1 { 0 } else { self.rules };
         let mut plan = Plan { rules, boot: None, ..self.clone() };
         plan.checks.retain(|check| !Property::OF_PROMISES.contains(check));
+        plan.target.server.iter_mut().for_each(|server| server.pinned = None);
         let text = serde_json::to_vec(&plan);
         let text = text.expect("a plan is plain data");
         format!("{:016x}", fnv1a(&text))
@@ -309,10 +313,22 @@ impl Timeouts {
 impl TargetPlan {
     /// How many of so many nodes clients talk to, from n1 on.
     pub fn serving(&self, nodes: u16) -> u16 {
-        self.server
-            .as_ref()
-            .and_then(|server| server.roles.first())
-            .map_or(nodes, |role| role.nodes)
+        self.server.as_ref().and_then(ServerPlan::serving).unwrap_or(nodes)
+    }
+
+    /// Whether any node runs in a container.
+    pub fn has_containers(&self) -> bool {
+        self.server.as_ref().is_some_and(ServerPlan::has_containers)
+    }
+
+    /// Whether a run needs no file of the host.
+    pub fn is_self_contained(&self) -> bool {
+        self.server.as_ref().is_some_and(ServerPlan::is_self_contained)
+    }
+
+    /// Whether it is tested without clients.
+    pub fn is_clientless(&self) -> bool {
+        self.server.as_ref().is_some_and(|server| server.client.is_none())
     }
 
     /// Whether the same programs run its nodes. Settings and mutants do not matter.

@@ -25,7 +25,20 @@ pub struct ServerPlan {
     /// The command that starts a node. Only the command line may add it later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
+    /// The image in which nodes run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image: Option<String>,
+    /// The directory with the Dockerfile of that image.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub build: Option<String>,
+    /// The Compose project whose services are the roles.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compose: Option<ComposePlan>,
+    /// The digest of the manifest that pins the images, files and settings of its containers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pinned: Option<String>,
     /// How clients talk to it.
+    #[serde(default, skip_serializing_if = "ClientRules::is_none")]
     pub client: ClientRules,
     /// The name of the client API.
     pub api: String,
@@ -60,15 +73,35 @@ pub struct ServerPlan {
     pub roles: Vec<RolePlan>,
 }
 
+/// A Compose project.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ComposePlan {
+    /// Later ones override earlier ones.
+    pub files: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub profiles: Vec<String>,
+    /// The services that clients talk to. They are the first roles.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub serving: Vec<String>,
+}
+
 /// Nodes that run the same command.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Role")]
 pub struct RolePlan {
     /// Its name. All nodes find the addresses of the role `db` in `CHAOS_DB_IPS`, and under the host name `db`.
     pub name: String,
-    /// The command that starts a node.
+    /// The command that starts a node. With `image` or `build` it is optional, and replaces the image's entrypoint.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub run: String,
+    /// The container image in which its nodes run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image: Option<String>,
+    /// The directory with the Dockerfile of that image.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub build: Option<String>,
     /// The number of its nodes: 1 by default.
     #[serde(default = "one")]
     pub nodes: u16,
@@ -95,6 +128,44 @@ fn one() -> u16 {
 }
 
 impl ServerPlan {
+    /// Whether any node runs in a container.
+    pub fn has_containers(&self) -> bool {
+        self.compose.is_some()
+            || self.image.is_some()
+            || self.build.is_some()
+            || self.roles.iter().any(|role| role.image.is_some() || role.build.is_some())
+    }
+
+    /// Whether all programs are in containers, so that a run needs no file of the host.
+    pub fn is_self_contained(&self) -> bool {
+        let is_container = |role: &RolePlan| role.image.is_some() || role.build.is_some();
+        self.has_containers()
+            && (self.compose.is_some() || self.roles.iter().all(is_container))
+            && !matches!(self.client, ClientRules::Program(_))
+            && self.version.is_none()
+    }
+
+    /// How many nodes clients talk to, from n1 on, if roles decide it.
+    pub fn serving(&self) -> Option<u16> {
+        let roles = self.compose.as_ref().map_or(1, |compose| compose.serving.len().max(1));
+        self.roles.iter().take(roles).map(|role| role.nodes).reduce(u16::saturating_add)
+    }
+
+    /// The number of a node within its role, from 1.
+    pub fn replica_of(&self, node: NodeId) -> u16 {
+        let same = |other: &u16| self.role_of(NodeId(*other)) == self.role_of(node);
+        (1..=node.0).filter(same).count() as u16
+    }
+
+    /// The name of a node that is a service of a Compose project: `db`, or `web-2` for a replica.
+    pub fn service_name(&self, node: NodeId) -> Option<String> {
+        let role = self.role_of(node).filter(|_| self.compose.is_some())?;
+        Some(match role.nodes {
+            1 => role.name.clone(),
+            _ => format!("{}-{}", role.name, self.replica_of(node)),
+        })
+    }
+
     /// The number of nodes, if roles decide it.
     pub fn nodes(&self) -> Option<u16> {
         self.roles.iter().map(|role| role.nodes).reduce(u16::saturating_add)
@@ -203,8 +274,11 @@ pub struct Mistake {
 }
 
 /// How clients talk to the user's server.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum ClientRules {
+    /// There are no clients. Only containers can be tested without them.
+    #[default]
+    None,
     /// This command starts a client, which gets requests as lines of JSON.
     Program(String),
     /// By requests that these rules make.
@@ -215,12 +289,19 @@ pub enum ClientRules {
     Maelstrom,
 }
 
+impl ClientRules {
+    pub fn is_none(&self) -> bool {
+        *self == ClientRules::None
+    }
+}
+
 const REDIS: &str = "redis";
 const MAELSTROM: &str = "maelstrom";
 
 impl Serialize for ClientRules {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
+            ClientRules::None => serializer.serialize_none(),
             ClientRules::Program(command) => serializer.serialize_str(command),
             ClientRules::Http(rules) => rules.serialize(serializer),
             ClientRules::Redis => serializer.serialize_str(REDIS),

@@ -13,6 +13,7 @@ mod efficiency;
 mod election_safety;
 mod evidence;
 mod fate;
+pub(crate) mod health;
 mod last_reads;
 mod leader_append_only;
 mod leader_completeness;
@@ -78,4 +79,5 @@ const GENERAL: &[&Definition] = &[
     &queue::ORDER,
     &promises::PROPERTY,
     &log_durability::PROPERTY,
+    &health::PROPERTY,
 ];

@@ -34,6 +34,8 @@ impl Property {
     pub const LINEARIZABLE: Property = Property(&linearizable::PROPERTY);
     /// Every step of a workload's script holds.
     pub const SCRIPT: Property = Property(&script::PROPERTY);
+    /// Every container is healthy again once faults are over.
+    pub const HEALTH: Property = Property(&super::health::PROPERTY);
 
     /// Those that take what nodes report for promises. A program of the user's is held to them only on
     /// request, because it may mean less.

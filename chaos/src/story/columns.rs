@@ -7,6 +7,7 @@
 use super::text::{self, Paint};
 use super::{Operation, Run, words};
 use crate::check::{Fact, Verdict, Violation};
+use crate::plan::Names;
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation, Role};
 use chaos_property::{
     Drop, Execution, FaultRecord, Outage, OutageKind, Phases, RoleSpan, Timeline,
@@ -359,6 +360,7 @@ const MOST_LINES: usize = 8;
 /// How items become lines.
 struct Layout {
     nodes: Vec<(NodeId, Vec<RoleSpan>, Vec<Outage>)>,
+    names: Names,
     /// The width of a column with the sign before it, if there is room for columns.
     column: Option<usize>,
     width: usize,
@@ -375,13 +377,20 @@ impl Layout {
         let width = look.width.clamp(40, 1000);
         let column = (width - TIME) / (nodes.len() + 1);
         let column = (column > NARROWEST + 1).then_some(column);
-        Layout { nodes, column, width, paint: Paint::new(look.colours) }
+        Layout {
+            nodes,
+            names: run.plan.target.names(),
+            column,
+            width,
+            paint: Paint::new(look.colours),
+        }
     }
 
     fn head(&self) -> Vec<String> {
         let signs = "│ follower  ┆ candidate  ┃ leader  ╳ down  ‖ paused".to_owned();
         let Some(column) = self.column else { return vec![signs, String::new()] };
-        let names = self.nodes.iter().map(|(node, ..)| padded(&format!(" {node}"), column));
+        let names =
+            self.nodes.iter().map(|(node, ..)| padded(&format!(" {}", self.name(*node)), column));
         vec![
             signs,
             String::new(),
@@ -438,7 +447,7 @@ impl Layout {
 
     fn below(&self, item: &Item, place: usize) -> Vec<String> {
         let node = match self.nodes.get(place) {
-            Some((node, ..)) => format!("{} {node}", self.sign(place, item.time)),
+            Some((node, ..)) => format!("{} {}", self.sign(place, item.time), self.name(*node)),
             None => "  --".to_owned(),
         };
         let line = |(number, part): (usize, String)| {
@@ -449,6 +458,15 @@ impl Layout {
             }
         };
         wrapped(&item.text, self.width - TIME - 8).into_iter().enumerate().map(line).collect()
+    }
+
+    fn name(&self, node: NodeId) -> String {
+        let name = self.names.of(node);
+        text::shortened(
+            &text::one_line(&name),
+            self.column.map_or(24, |it| it.saturating_sub(2).max(4)),
+        )
+        .into_owned()
     }
 
     /// A node's state at this time.

@@ -3,6 +3,7 @@
 //! [`File`] declares the keys. Its documentation is the documentation of the format: `chaos schema`
 //! prints it. [`Loader`] checks the values and puts defaults for missing keys.
 
+use super::defaults::Defaults;
 use super::possible::known_model;
 use super::script::{self, Steps};
 use super::target::{TargetFile, TargetReader};
@@ -21,8 +22,6 @@ use std::path::Path;
 /// The most operations that clients may start in a run.
 pub(super) const MOST_OPERATIONS: u64 = 1_000_000;
 
-const RECOVERY: Nanos = Nanos::from_secs(3);
-
 /// How long nodes that answer with what they have themselves may differ after the last fault.
 const TIME_TO_AGREE: Nanos = Nanos::from_secs(2);
 
@@ -38,15 +37,15 @@ struct File {
     /// The system under test.
     #[schemars(with = "TargetFile")]
     target: Option<Spanned<TargetFile>>,
-    /// The number of nodes: 1 to 25, 5 by default. Here and below, each seed draws one value of a list.
+    /// The number of nodes: 1 to 25, 5 by default, and 1 for an `image`. Here and below, each seed draws one value of a list.
     #[schemars(with = "Option<OneOf<u16>>")]
     nodes: Option<Spanned<OneOf<String>>>,
     /// The number of clients that work at once: 1 to 100, 5 by default.
     #[schemars(with = "Option<OneOf<u16>>")]
     clients: Option<Spanned<OneOf<String>>>,
-    /// For how long clients work and faults are injected: by default 2500ms, plus the time of a long fault.
+    /// For how long clients work and faults are injected: by default 2500ms (8s with containers), plus the time of a long fault.
     duration: Option<Spanned<Time>>,
-    /// The rate at which all clients together start operations: 150/s by default.
+    /// The rate at which all clients together start operations: 150/s by default, and 30/s with containers.
     #[schemars(with = "Option<OneOf<Rate>>")]
     rate: Option<Spanned<OneOf<String>>>,
     /// The number of keys that clients share: 1 to 10000, 3 by default.
@@ -81,7 +80,7 @@ struct File {
     /// The operation that reads a key at the end, and shows that the cluster serves: the target's own
     /// by default.
     read: Option<Spanned<String>>,
-    /// How soon after the last fault the cluster must serve again: 3s by default.
+    /// How soon after the last fault the cluster must serve again: 3s by default, and 30s with containers.
     recovery: Option<Time>,
     /// Whether nodes die one after the other at the end of a run, until only a majority is left. The
     /// cluster must serve again within `recovery` after each death. So a node that no longer takes
@@ -132,7 +131,15 @@ struct TimeoutsFile {
 pub fn load(file: &str, text: &str, targets: &Targets) -> Result<Workload, Diagnostic> {
     let document = Document { name: file, text };
     let raw = Tree::parse(text).and_then(|tree| tree.read());
-    Loader { document, targets }.workload(raw.map_err(|misfit| document.misfit(misfit))?)
+    let mut raw: File = raw.map_err(|misfit| document.misfit(misfit))?;
+    let mut defaults = Defaults::USUAL;
+    if let Some(target) = &mut raw.target {
+        TargetReader { document, targets }.read_project(&mut target.value)?;
+        if target.value.has_containers() {
+            defaults = Defaults::CONTAINERS;
+        }
+    }
+    Loader { document, targets, defaults }.workload(raw)
 }
 
 /// The JSON Schema of workload files, as text.
@@ -143,6 +150,7 @@ pub fn schema() -> String {
 struct Loader<'a> {
     document: Document<'a>,
     targets: &'a Targets,
+    defaults: Defaults,
 }
 
 impl Loader<'_> {
@@ -153,6 +161,7 @@ impl Loader<'_> {
         let nodes = sizes.iter().copied().min().unwrap_or(1);
         let reader = TargetReader { document: self.document, targets: self.targets };
         let (target, subject, options) = reader.target(raw.target.take(), &sizes)?;
+        self.check_clientless(&raw, &target)?;
         let mut profile = subject.profile();
         profile.write = profile.write.filter(|write| subject.can(write));
         let scripted = raw.steps.is_some();
@@ -164,12 +173,12 @@ impl Loader<'_> {
         let checks = checks(&raw, &profile, &target);
         let variety = if scripted { Vec::new() } else { variety(&subject, &target) };
         let leaders = subject.system().is_none_or(|system| system.tells_leaders());
-        let mut reader =
-            faults::Reader { document: self.document, nodes, duration, leaders, place };
+        let (document, pace, names) = (self.document, self.defaults.pace, &target.names());
+        let mut reader = faults::Reader { document, nodes, names, duration, leaders, pace, place };
         let faults = if scripted { Vec::new() } else { reader.faults(raw.faults)? };
         self.check_upgrade(&faults, &target, nodes)?;
         let clients = match raw.clients {
-            None if scripted => vec![0],
+            None if scripted || target.is_clientless() => vec![0],
             clients => self.bounded(clients, 5, 1..=100, "clients")?,
         };
         let work = if clients == [0] { Nanos::ZERO } else { duration };
@@ -178,7 +187,7 @@ impl Loader<'_> {
         let operations = self.operations(raw.operations, &profile, &subject)?;
         let read = self.read(raw.read, &profile)?;
         let settle = if read.own_state { TIME_TO_AGREE } else { Nanos::ZERO };
-        let recovery = raw.recovery.map_or(RECOVERY, |Time(nanos)| nanos);
+        let recovery = raw.recovery.map_or(self.defaults.recovery, |Time(nanos)| nanos);
         Ok(Workload {
             name: raw.name.unwrap_or_else(|| stem(self.document.name)),
             about: raw.about.unwrap_or_default(),
@@ -186,9 +195,7 @@ impl Loader<'_> {
             clients: clients[0],
             duration,
             has_default_duration,
-            // A system that recovers within this time has no longer timeout.
-            assumed_timeout: (subject.system().is_some() || recovery > RECOVERY)
-                .then_some(recovery),
+            assumed_timeout: self.assumed_timeout(&subject, recovery),
             sampling: Sampling::CURRENT,
             every: every[0],
             keys: keys[0],
@@ -197,7 +204,7 @@ impl Loader<'_> {
             timeouts: self.timeouts(&raw.timeouts)?,
             network: raw.network.params(),
             faults,
-            script: script::read(self.document, raw.steps, nodes, profile.write)?,
+            script: script::read(self.document, raw.steps, nodes, names, profile.write)?,
             swarm: raw.swarm.unwrap_or(true),
             drill: self.ending("drill", raw.drill, scripted, nodes, read)?,
             tour: self.ending("tour", raw.tour, scripted, target.serving(nodes), read)?
@@ -225,6 +232,31 @@ impl Loader<'_> {
         self.document.mistake(location, message)
     }
 
+    /// A system that recovers within some time has no longer timeout.
+    fn assumed_timeout(&self, subject: &Subject, recovery: Nanos) -> Option<Nanos> {
+        let is_unknown = subject.system().is_some() || recovery > Defaults::USUAL.recovery;
+        let default = self.defaults.timeout.filter(|_| recovery == self.defaults.recovery);
+        default.or(is_unknown.then_some(recovery))
+    }
+
+    /// Rejects keys about clients if there are none.
+    fn check_clientless(&self, raw: &File, target: &TargetPlan) -> Result<(), Diagnostic> {
+        let places = [
+            raw.clients.as_ref().map(|it| it.place),
+            raw.rate.as_ref().map(|it| it.place),
+            raw.keys.as_ref().map(|it| it.place),
+            raw.operations.as_ref().map(|it| it.place),
+            raw.model.as_ref().map(|it| it.place),
+            raw.drill.as_ref().filter(|it| it.value).map(|it| it.place),
+            raw.tour.as_ref().filter(|it| it.value).map(|it| it.place),
+        ];
+        let Some(place) = places.into_iter().flatten().next().filter(|_| target.is_clientless())
+        else {
+            return Ok(());
+        };
+        Err(self.mistake(place, "this key needs clients: add `client` to the target".to_owned()))
+    }
+
     fn logged_crashes(
         &self,
         written: Option<Spanned<LoggedCrashes>>,
@@ -248,7 +280,7 @@ impl Loader<'_> {
         target: Option<&Spanned<TargetFile>>,
     ) -> Result<Vec<u16>, Diagnostic> {
         match (target.and_then(|target| target.value.nodes()), written) {
-            (None, written) => self.bounded(written, 5, 1..=MOST_NODES, "nodes"),
+            (None, written) => self.bounded(written, self.defaults.nodes, 1..=MOST_NODES, "nodes"),
             (Some(nodes), None) => Ok(vec![nodes]),
             (Some(_), Some(written)) => Err(self.mistake(
                 written.place,
@@ -262,6 +294,9 @@ impl Loader<'_> {
         written: Option<Spanned<OneOf<String>>>,
         target: &TargetPlan,
     ) -> Result<Vec<u16>, Diagnostic> {
+        if target.is_clientless() {
+            return Ok(vec![0]);
+        }
         let has_one = target.server.as_ref().is_some_and(|server| server.has_one_key());
         let place = written.as_ref().map_or(Location::UNKNOWN, |keys| keys.place);
         let keys = self.bounded(written, if has_one { 1 } else { 3 }, 1..=10_000, "keys")?;
@@ -341,7 +376,7 @@ impl Loader<'_> {
         place: Location,
     ) -> Result<Vec<Nanos>, Diagnostic> {
         let (all, place) = match written {
-            None => (vec![Nanos::from_secs(1) / 150], place),
+            None => (vec![Nanos::from_secs(1) / self.defaults.rate], place),
             Some(Spanned { value: OneOf(rates), place }) => {
                 let every = |text: &String| text.parse().map(|Rate { every }| every);
                 let all = rates.iter().map(every).collect::<Result<_, _>>();
@@ -368,7 +403,7 @@ impl Loader<'_> {
         let range = Nanos::from_millis(100)..=Nanos::from_secs(24 * 3600);
         match written {
             None if scripted => Ok(Nanos::from_secs(120)),
-            None => Ok(Nanos::from_millis(2500)),
+            None => Ok(self.defaults.duration),
             Some(time) if range.contains(&time.value.0) => Ok(time.value.0),
             Some(time) => {
                 let message = format!("expected 100ms to 24h, found {}", time.value.0);
@@ -539,6 +574,9 @@ fn checks(file: &File, profile: &Profile, target: &TargetPlan) -> Vec<Property> 
         let own = own.filter(|it| target.program.is_none() || !Property::OF_PROMISES.contains(it));
         let promises = target.server.as_ref().is_some_and(|server| !server.promises.is_empty());
         let own = own.chain(promises.then(|| known("promises")));
+        // A drill leaves nodes dead.
+        let ends_whole = [&file.drill, &file.tour].into_iter().flatten().all(|it| !it.value);
+        let own = own.chain((target.has_containers() && ends_whole).then_some(Property::HEALTH));
         own.chain(file.steps.is_some().then_some(Property::SCRIPT)).collect()
     });
     let efficiency = file.messages_per_operation.map(|_| known("efficiency"));

@@ -8,6 +8,7 @@
 //! 2. A [`Workload`] is the result. It is valid.
 //! 3. `draw.rs` makes a [`Plan`](crate::plan::Plan) of it and a seed.
 
+mod defaults;
 pub mod draw;
 mod file;
 mod long_fault;

@@ -9,6 +9,7 @@ use crate::faults::NodeSpec;
 use crate::notation::Spanned;
 use crate::notation::units::{Percent, Time};
 use crate::notation::{Diagnostic, Document, LinksFile};
+use crate::plan::Names;
 use crate::plan::script::{Act, MOST_STEPS, MOST_SUBMITTED, NodeRef, ScriptStep};
 use chaos_node::{Nanos, Op, Rng, Value, Values};
 use schemars::JsonSchema;
@@ -293,12 +294,13 @@ pub(super) fn read(
     document: Document<'_>,
     written: Option<Spanned<Steps>>,
     nodes: u16,
+    services: &Names,
     write: Option<&'static str>,
 ) -> Result<Vec<Part>, Diagnostic> {
     let Some(written) = written else { return Ok(Vec::new()) };
     let place = written.place;
-    let parts =
-        Reader { document, nodes, write, names: BTreeSet::new() }.parts(written.value, 0)?;
+    let parts = Reader { document, nodes, services, write, names: BTreeSet::new() }
+        .parts(written.value, 0)?;
     let Size { steps, operations, bytes } = Size::of(&parts);
     let message = match () {
         () if steps == 0 => "`steps` is empty: add a step, or remove the key".to_owned(),
@@ -319,6 +321,7 @@ struct Reader<'a> {
     nodes: u16,
     /// The target's operation that writes a value.
     write: Option<&'static str>,
+    services: &'a Names,
     /// The names that earlier steps gave.
     names: BTreeSet<String>,
 }
@@ -428,7 +431,11 @@ impl Reader<'_> {
         let checked = match &written.value {
             NodeRef::Spec(spec @ NodeSpec::Node(_)) => spec.check(self.nodes),
             NodeRef::Named(name) if !self.names.contains(name) => {
-                let known: Vec<&str> = self.names.iter().map(String::as_str).collect();
+                if let [node] = self.services.find(name)[..] {
+                    return Ok(NodeRef::Spec(NodeSpec::Node(node)));
+                }
+                let known = self.names.iter().chain(self.services.services());
+                let known: Vec<&str> = known.map(String::as_str).collect();
                 Err(match known.is_empty() {
                     true => format!("no earlier step gives the name `{name}`"),
                     false => {

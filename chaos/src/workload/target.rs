@@ -1,10 +1,10 @@
 //! The key `target` of a workload file: a known system with its settings, or a server of the user's own.
 
 use super::possible::check_size;
-use crate::notation::units::Time;
+use crate::notation::units::{OneOf, Time};
 use crate::notation::{Diagnostic, Document, Location, Spanned, did_you_mean};
 use crate::plan::TargetPlan;
-use crate::plan::server::{self, ClientRules, Mistake, RolePlan, ServerPlan, User};
+use crate::plan::server::{self, ClientRules, ComposePlan, Mistake, RolePlan, ServerPlan, User};
 use crate::targets::{OptionValues, Subject, Targets};
 use chaos_node::{ConfigError, KEY_VALUE, Nanos, Options, Value};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -14,6 +14,10 @@ use serde::de::{Deserializer, MapAccess, Visitor};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
+
+/// How long a cluster may take until it serves, by default.
+const BOOT: Nanos = Nanos::from_secs(10);
+const BOOT_OF_CONTAINERS: Nanos = Nanos::from_secs(60);
 
 /// The system under test: its name, or a map with its name and settings.
 #[derive(Debug)]
@@ -32,8 +36,23 @@ pub(super) struct TargetSettings {
     /// in the folder where chaos was started, with `CHAOS_ID`, `CHAOS_IP`, `CHAOS_IPS`, `CHAOS_PORT`,
     /// `CHAOS_PEER_PORT` and `CHAOS_DATA` in its environment. `chaos run FILE -- COMMAND` takes its place.
     run: Option<Spanned<String>>,
+    /// Instead of `run`: a Compose file, or several of which later ones override earlier ones. Each service is a
+    /// role. Paths are relative to the workload, or else to the working directory.
+    compose: Option<Spanned<OneOf<String>>>,
+    /// The service of the Compose project that clients talk to, or several that form a cluster. By default it is the
+    /// only one that publishes a port.
+    service: Option<Spanned<OneOf<String>>>,
+    /// The profiles of the Compose project to enable.
+    profiles: Option<Spanned<Vec<String>>>,
+    /// The container image in which nodes run. Then `run` is optional, and replaces the image's entrypoint.
+    image: Option<String>,
+    /// The directory with the Dockerfile of that image, such as `.`.
+    build: Option<String>,
+    /// What was read of the Compose project.
+    #[serde(skip)]
+    project: Option<(ComposePlan, Nanos)>,
     /// How clients talk to your server: a command that starts a client, `redis`, `maelstrom`, or rules
-    /// for HTTP.
+    /// for HTTP. Without it, containers are only checked for crashes and health.
     client: Option<Spanned<ClientRules>>,
     /// The client API of your server: `kv` by default. `chaos list` prints all of them.
     api: Option<Spanned<String>>,
@@ -46,7 +65,7 @@ pub(super) struct TargetSettings {
     /// The port on which your server listens for clients, if it is fixed: by default chaos chooses one. Nodes get
     /// it as `CHAOS_PORT`.
     port: Option<Spanned<u16>>,
-    /// How long a cluster of your server may take until it serves: 10s by default.
+    /// How long a cluster of your server may take until it serves: 10s by default, and 60s with containers.
     patience: Option<Time>,
     /// Who runs the nodes of your server, as they see it: `ordinary` for programs that refuse to run as root.
     user: Option<User>,
@@ -75,7 +94,21 @@ pub(super) struct TargetSettings {
     options: BTreeMap<String, Spanned<Value>>,
 }
 
+impl TargetSettings {
+    fn has_containers(&self) -> bool {
+        let mut roles = self.roles.iter().flat_map(|roles| &roles.value);
+        self.compose.is_some()
+            || self.image.is_some()
+            || self.build.is_some()
+            || roles.any(|role| role.image.is_some() || role.build.is_some())
+    }
+}
+
 impl TargetFile {
+    pub(super) fn has_containers(&self) -> bool {
+        matches!(self, TargetFile::Settings(settings) if settings.has_containers())
+    }
+
     /// The number of nodes, if roles decide it.
     pub(super) fn nodes(&self) -> Option<u16> {
         let TargetFile::Settings(settings) = self else { return None };
@@ -128,6 +161,52 @@ pub(super) struct TargetReader<'a> {
 }
 
 impl TargetReader<'_> {
+    /// Turns the services of a Compose project into roles.
+    pub(super) fn read_project(&self, target: &mut TargetFile) -> Result<(), Diagnostic> {
+        let TargetFile::Settings(raw) = target else { return Ok(()) };
+        let service = raw.service.as_ref().map(|service| service.place);
+        let Some(Spanned { value: OneOf(files), place }) = raw.compose.clone() else {
+            let stray = service.or(raw.profiles.as_ref().map(|profiles| profiles.place));
+            let message = "this key belongs to a Compose project: add `compose: compose.yaml`";
+            return stray.map_or(Ok(()), |it| Err(self.document.mistake(it, message.to_owned())));
+        };
+        let others = [
+            ("run", raw.run.is_some()),
+            ("roles", raw.roles.is_some()),
+            ("image", raw.image.is_some()),
+            ("build", raw.build.is_some()),
+            ("user", raw.user.is_some()),
+            ("upgrade", raw.upgrade.is_some()),
+        ];
+        if let Some((key, _)) = others.into_iter().find(|(_, is_set)| *is_set) {
+            let message = format!("the Compose file says how nodes start: remove `{key}`");
+            return Err(self.document.mistake(place, message));
+        }
+        let named = ComposePlan {
+            files,
+            profiles: raw.profiles.clone().map(|it| it.value).unwrap_or_default(),
+            serving: raw.service.clone().map(|it| it.value.0).unwrap_or_default(),
+        };
+        let mistake = |Mistake { key, message }| {
+            self.document.mistake(service.filter(|_| key == "service").unwrap_or(place), message)
+        };
+        let mut project = self.targets.project(self.document.name, named).map_err(mistake)?;
+        if raw.client.is_some() && project.plan.serving.is_empty() {
+            let names: Vec<&str> = project.roles.iter().map(|role| role.name.as_str()).collect();
+            let names = names.join(", ");
+            let message =
+                format!("which service do clients talk to? Add `service:` with one of: {names}");
+            return Err(self.document.mistake(place, message));
+        }
+        // The target's `ready` is for the services that clients talk to.
+        let ready = raw.ready.take().map(|ready| ready.value);
+        let serving = project.roles.iter_mut().take(project.plan.serving.len().max(1));
+        serving.for_each(|role| role.ready.clone_from(&ready));
+        raw.roles = Some(Spanned { value: project.roles, place });
+        raw.project = Some((project.plan, project.start_period));
+        Ok(())
+    }
+
     /// The target with the first value of each option, and all values of each option.
     pub(super) fn target(
         &self,
@@ -188,6 +267,7 @@ impl TargetReader<'_> {
         let described = described.map(|key| key.place);
         let described = described.or(raw.client.as_ref().map(|client| client.place));
         let is_own = raw.roles.is_some()
+            || raw.has_containers()
             || raw.port.is_some()
             || raw.upgrade.is_some()
             || raw.version.is_some()
@@ -198,18 +278,24 @@ impl TargetReader<'_> {
             let message = "a target has a `name`, or `run` and `client` for a server of your own";
             return Err(self.document.mistake(described, message.to_owned()));
         }
-        let Some(client) = &raw.client else {
+        if raw.client.is_none() && !raw.has_containers() {
             return self.named(raw, place).map(|name| (name, None));
-        };
+        }
+        let start_period = raw.project.as_ref().map_or(Nanos::ZERO, |(_, period)| *period);
+        let boot = if raw.has_containers() { BOOT_OF_CONTAINERS + start_period } else { BOOT };
         let text = |text: &Option<Spanned<String>>| text.as_ref().map(|text| text.value.clone());
         let described = ServerPlan {
             run: text(&raw.run),
-            client: client.value.clone(),
+            image: raw.image.clone(),
+            build: raw.build.clone(),
+            compose: raw.project.as_ref().map(|(plan, _)| plan.clone()),
+            pinned: None,
+            client: raw.client.as_ref().map(|client| client.value.clone()).unwrap_or_default(),
             api: text(&raw.api).unwrap_or_else(|| KEY_VALUE.name.to_owned()),
             leader: text(&raw.leader),
             ready: text(&raw.ready),
             port: raw.port.as_ref().map(|port| port.value),
-            patience: raw.patience.map_or(Nanos::from_secs(10), |time| time.0),
+            patience: raw.patience.map_or(boot, |time| time.0),
             user: raw.user.unwrap_or_default(),
             upgrade: raw.upgrade.clone(),
             version: raw.version.clone(),
@@ -223,7 +309,7 @@ impl TargetReader<'_> {
             "ready" => raw.ready.as_ref().map(|ready| ready.place),
             "port" => raw.port.as_ref().map(|port| port.place),
             "roles" => raw.roles.as_ref().map(|roles| roles.place),
-            "client" => Some(client.place),
+            "client" => raw.client.as_ref().map(|client| client.place),
             _ => None,
         };
         match self.targets.server(&described) {

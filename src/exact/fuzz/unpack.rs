@@ -4,6 +4,7 @@
 
 use chaos_cli::exact::builds::Cache;
 use chaos_cli::exact::pack::unpack;
+use chaos_cli::image::Store;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use std::io::Write;
@@ -13,9 +14,10 @@ libfuzzer_sys::fuzz_target!(|archive: &[u8]| {
     pack.write_all(archive).unwrap();
     let root = tempfile::tempdir().unwrap();
     let cache = Cache { directory: root.path().join("cache"), limit: 1 << 20 };
-    let _ = unpack(&pack.finish().unwrap()[..], &root.path().join("run"), &cache);
+    let store = Store::at(root.path().join("images"));
+    let _ = unpack(&pack.finish().unwrap()[..], &root.path().join("run"), &cache, &store);
     for entry in root.path().read_dir().unwrap() {
         let name = entry.unwrap().file_name();
-        assert!(name == "run" || name == "cache", "{name:?} is outside");
+        assert!(name == "run" || name == "cache" || name == "images", "{name:?} is outside");
     }
 });

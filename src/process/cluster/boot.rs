@@ -1,7 +1,8 @@
 //! Boots a cluster: starts its nodes, and waits until they serve or says why they do not.
 
 use super::disk::Disk;
-use super::node::Node;
+use super::health;
+use super::node::{Node, log_end};
 use super::probe::{Prober, Served};
 use super::state::Cluster;
 use super::transport::Transport;
@@ -25,7 +26,8 @@ pub(super) fn prepare(
     launcher: Arc<dyn Launcher>,
     world: WorldKind,
 ) -> (Cluster, Result<(), String>) {
-    let mut site = Site { places: arena.places(&spec.target.options), spec, arena };
+    let mut site =
+        Site { places: arena.places(&spec.target.options), spec, mounts: Vec::new(), arena };
     let prepared =
         launcher.prepare(&mut site).map_err(|error| format!("cannot prepare the nodes: {error}"));
     (Cluster::new(site, launcher, world), prepared)
@@ -38,11 +40,14 @@ pub(super) async fn boot(cluster: &mut Cluster) -> Result<Option<Served>, String
         .start_surroundings()
         .map_err(|error| format!("cannot prepare the surroundings of the nodes: {error}"))?;
     let limits = cluster.world.limits(launcher.software().habits().storage);
-    let disks = Disk::all(&site, limits)
+    let disks = Disk::all(&site, limits, &*launcher)
         .map_err(|error| format!("cannot make the disks of nodes: {error}"))?;
     cluster.nodes.iter_mut().zip(disks).for_each(|(node, disk)| node.disk = disk);
     for group in launcher.groups(&site.spec) {
         start(cluster, &group.nodes, group.announces).await?;
+    }
+    if cluster.nodes.iter().any(|node| node.service.is_some()) {
+        health::boot(cluster).await?;
     }
     probe(cluster, None).await
 }
@@ -137,17 +142,5 @@ fn symptoms<'a>(cluster: &mut Cluster, site: &'a Site, id: NodeId) -> Symptoms<'
     let is_overloaded = cluster.lag > LONG_WAIT;
     let node = cluster.node(id);
     let listens_on = node.leaders().first().map(|pid| listeners(*pid)).unwrap_or_default();
-    Symptoms { place: site.place(id), log: log_end(&node.last_words()), listens_on, is_overloaded }
-}
-
-/// The end of a node's log, for a sentence about the node: the last line that names an error, if it
-/// is near the end.
-fn log_end(last_words: &str) -> String {
-    const NEAR: usize = 40;
-    let mut lines = last_words.lines().rev().take(NEAR);
-    let error = lines.find(|line| ["rror: ", "xception: "].iter().any(|word| line.contains(word)));
-    match error.or(last_words.lines().last()) {
-        Some(line) => format!("; its log ends: {line}"),
-        None => "; it printed nothing".to_owned(),
-    }
+    Symptoms { place: site.place(id), log: node.log_end(), listens_on, is_overloaded }
 }

@@ -93,9 +93,7 @@ impl<'a> Console<'a> {
             Stdin::Empty => {}
             Stdin::Bytes(bytes) => {
                 fs::write(INPUT, bytes)?;
-                let program = std::mem::replace(&mut command.program, find_program("sh")?);
-                let redirect = format!("exec \"$0\" \"$@\" < {INPUT}");
-                command.args.splice(..0, ["-c".into(), redirect.into(), program.into()]);
+                command.input = Some(INPUT.into());
             }
             Stdin::Terminal(name, size) => {
                 let flags = OFlag::O_RDWR | OFlag::O_NOCTTY | OFlag::O_NONBLOCK | OFlag::O_CLOEXEC;
@@ -209,8 +207,10 @@ impl Wait {
 /// Its environment has the node's address, and the variables of the node's program.
 fn command(cluster: &Cluster, Question { node, words, .. }: &Question) -> io::Result<NodeCommand> {
     let (program, args) = words.split_first().ok_or(io::ErrorKind::InvalidInput)?;
-    let place = cluster.site.place(*node);
-    let mut env = cluster.launcher.software().environment(place);
+    let (place, inside) =
+        (cluster.site.place(*node), cluster.launcher.exec(&cluster.site, *node, words));
+    let mut env =
+        if inside.is_some() { Vec::new() } else { cluster.launcher.software().environment(place) };
     let facts = [
         ("NODE", node.to_string()),
         ("ADDRESS", place.ip().to_string()),
@@ -218,12 +218,12 @@ fn command(cluster: &Cluster, Question { node, words, .. }: &Question) -> io::Re
     ];
     env.extend(facts.map(|(name, value)| (name.to_owned(), value)));
     let env = env.into_iter().map(|(name, value)| (name.into(), value.into()));
+    if let Some(inside) = inside {
+        return Ok(NodeCommand { env: env.collect(), ..inside });
+    }
     Ok(NodeCommand {
-        program: find_program(program)?,
         args: args.iter().map(OsString::from).collect(),
         env: env.chain([("PATH".into(), std::env::var_os("PATH").unwrap_or_default())]).collect(),
-        folder: None,
-        kind: Kind::System { ordinary_user: false },
-        intercepted: false,
+        ..NodeCommand::new(find_program(program)?, Kind::System { ordinary_user: false })
     })
 }

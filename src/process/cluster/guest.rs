@@ -41,7 +41,8 @@ impl Guest {
         arenas: &Arenas,
         launcher: Arc<dyn Launcher>,
     ) -> Result<Guest, ArenaError> {
-        let arena = arenas.acquire(spec.links().everywhere(delays))?;
+        let arena = arenas
+            .acquire_with(spec.links().everywhere(delays), launcher.fixed_addresses(&spec))?;
         let (cluster, prepared) = boot::prepare(spec, arena, launcher, WorldKind::Exact);
         Ok(Guest { cluster, served: prepared.map(|()| None) })
     }

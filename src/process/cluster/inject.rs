@@ -48,9 +48,11 @@ pub(super) fn inject(
             cluster.misses.extend(missed.then_some((decided, node)));
         }
         Order::Resume(node) => cluster.node(node).release(Hold::Pause),
-        // A node that crashed is left as it is: its crash is the finding.
-        Order::Start(node) if cluster.node(node).crashed.is_some() => {}
-        Order::Start(node) => _ = cluster.start(node)?,
+        Order::Start(node) if cluster.node(node).is_over() => {}
+        Order::Start(node) => {
+            cluster.node(node).service.iter_mut().for_each(|service| service.is_revived = true);
+            cluster.start(node)?;
+        }
         Order::Cut { fault, from, to } => {
             site.arena
                 .with_links(|links, _| links.cut(fault, Endpoint::of(from), Endpoint::of(to)));
@@ -150,6 +152,10 @@ pub(super) fn effects(
     if cluster.launcher.software().habits().storage == Storage::Kernel {
         let kills = records.iter_mut().filter(|it| outage(it) == Some(Outage::Killed));
         kills.for_each(|record| what_survived(cluster, faults, record));
+    }
+    let names = cluster.site.spec.target.names();
+    for record in &mut records {
+        record.effect.iter_mut().chain([&mut record.what]).for_each(|text| names.apply(text));
     }
     records
 }

@@ -11,9 +11,9 @@
 //! | `guest` | boots and runs in two steps, for exact runs |
 //! | `console` | a command or a shell in a paused cluster |
 //! | `run`, `boot` | executes the driver's commands; starts nodes and probes them |
-//! | `inject`, `probe` | executes the orders of faults; waits until the cluster serves |
+//! | `inject`, `probe`, `health` | executes the orders of faults; waits until the cluster serves, or is healthy |
 //! | `state`, `transport` | the cluster and its events; the connections of one client |
-//! | `node`, `clocks`, `timers`, `checkpoints`, `messages`, `disk` | parts of that state |
+//! | `node`, `service`, `clocks`, `timers`, `checkpoints`, `messages`, `disk` | parts of that state |
 
 mod boot;
 mod checkpoints;
@@ -21,11 +21,13 @@ mod clocks;
 mod console;
 mod disk;
 mod guest;
+mod health;
 mod inject;
 mod messages;
 mod node;
 mod probe;
 mod run;
+mod service;
 mod state;
 mod timers;
 mod transport;
@@ -51,7 +53,7 @@ pub async fn execute(
     limit: Option<Duration>,
 ) -> Execution {
     let spec = ClusterSpec::of(plan);
-    let arena = match arenas.acquire(spec.links()) {
+    let arena = match arenas.acquire_with(spec.links(), launcher.fixed_addresses(&spec)) {
         Ok(arena) => arena,
         Err(error) => {
             return Execution { trouble: Some(error.to_string()), ..Execution::default() };

@@ -1,6 +1,7 @@
 //! A node: its processes, its log, and whether it has crashed.
 
 use super::disk::Disk;
+use super::service::{Exit, Service};
 use crate::process::{NodeProcess, Signalled};
 use chaos::crash_reports::CrashScanner;
 use chaos::plan::LoggedCrashes;
@@ -38,9 +39,12 @@ pub(super) struct Node {
     pub(super) is_upgraded: bool,
     pub(super) ready: bool,
     pub(super) crashed: Option<Crash>,
+    pub(super) service: Option<Service>,
     pub(super) disk: Disk,
     /// It has ended because of its disk, and starts again when the disk works.
     pub(super) awaits_disk: bool,
+    /// It has exited, and its restart policy starts it again.
+    pub(super) awaits_restart: bool,
     /// The end of its standard error, or of its log.
     stderr: Vec<u8>,
     /// Looks for a crash that the node's process survives.
@@ -56,7 +60,11 @@ pub(super) struct Ended {
 }
 
 impl Node {
-    pub(super) fn new(id: NodeId, logged_crashes: &LoggedCrashes) -> Node {
+    pub(super) fn new(
+        id: NodeId,
+        logged_crashes: &LoggedCrashes,
+        service: Option<Service>,
+    ) -> Node {
         Node {
             id,
             processes: Vec::new(),
@@ -67,8 +75,10 @@ impl Node {
             is_upgraded: false,
             ready: false,
             crashed: None,
+            service,
             disk: Disk::default(),
             awaits_disk: false,
+            awaits_restart: false,
             stderr: Vec::new(),
             scanner: CrashScanner::new(logged_crashes),
             cpu: Nanos::ZERO,
@@ -110,7 +120,7 @@ impl Node {
 
     pub(super) fn kill(&mut self, now: Nanos) -> Signalled {
         self.holds.clear();
-        self.awaits_disk = false;
+        (self.awaits_disk, self.awaits_restart) = (false, false);
         let processes = std::mem::take(&mut self.processes);
         if processes.is_empty() {
             return Signalled::Dead;
@@ -123,7 +133,7 @@ impl Node {
         let dead = signalled.iter().position(|signalled| *signalled == Signalled::Dead);
         let Some(dead) = self.culprit.take().or(dead) else { return Signalled::Alive };
         // It ended by itself a moment before.
-        if self.disk.culprit().is_none() {
+        if self.classify(&processes[dead], now) == Exit::Crash && self.disk.culprit().is_none() {
             self.crashed = self.crashed.take().or_else(|| Some(self.crash(&processes[dead], now)));
         }
         Signalled::Dead
@@ -184,15 +194,43 @@ impl Node {
         self.runs(self.starts);
     }
 
-    /// The crash of this start, if it ended by itself.
-    pub(super) fn own_end(&mut self, start: u32, now: Nanos) -> Option<Crash> {
+    /// The exit of this start, if it ended by itself.
+    pub(super) fn own_end(&mut self, start: u32, now: Nanos) -> Option<(Exit, Crash)> {
         if start != self.starts {
             return None;
         }
         let processes = std::mem::take(&mut self.processes);
         processes.iter().for_each(|process| self.keep(process, now));
         let culprit = self.culprit.take().unwrap_or(0);
-        processes.get(culprit).map(|process| self.crash(process, now))
+        processes
+            .get(culprit)
+            .map(|process| (self.classify(process, now), self.crash(process, now)))
+    }
+
+    /// What the exit of a process means. A job is done from then on.
+    fn classify(&mut self, process: &NodeProcess, now: Nanos) -> Exit {
+        let Some((service, status)) = self.service.as_mut().zip(process.try_wait()) else {
+            return Exit::Crash;
+        };
+        let exit = service.classify(status, now);
+        service.is_done = exit == Exit::Done;
+        // No policy excuses a panic, unless that is how it waits for a dependency.
+        let has_panicked = exit == Exit::Restart && self.scanner.take().is_some();
+        if has_panicked && !service.is_starting(now) { Exit::Crash } else { exit }
+    }
+
+    /// Whether it has exited for good: a crash is the finding, and a job runs once.
+    pub(super) fn is_over(&self) -> bool {
+        self.crashed.is_some() || self.service.as_ref().is_some_and(|service| service.is_done)
+    }
+
+    pub(super) fn is_held(&self) -> bool {
+        !self.holds.is_empty()
+    }
+
+    /// See [`log_end`].
+    pub(super) fn log_end(&self) -> String {
+        log_end(&self.last_words())
     }
 
     fn crash(&self, process: &NodeProcess, now: Nanos) -> Crash {
@@ -204,5 +242,17 @@ impl Node {
     pub(super) fn last_words(&self) -> String {
         let start = self.stderr.len().saturating_sub(LAST_WORDS);
         String::from_utf8_lossy(&self.stderr[start..]).trim().to_owned()
+    }
+}
+
+/// The end of a node's log, for a sentence about the node: the last line that names an error, if it
+/// is near the end.
+pub(super) fn log_end(last_words: &str) -> String {
+    const NEAR: usize = 40;
+    let mut lines = last_words.lines().rev().take(NEAR);
+    let error = lines.find(|line| ["rror: ", "xception: "].iter().any(|word| line.contains(word)));
+    match error.or(last_words.lines().last()) {
+        Some(line) => format!("; its log ends: {line}"),
+        None => "; it printed nothing".to_owned(),
     }
 }

@@ -2,13 +2,14 @@
 
 use super::checkpoints::{self, Change, Source};
 use super::disk::affects_syncs;
+use super::health;
 use super::inject::{effects, inject};
 use super::probe::{Prober, Served};
 use super::state::{Cluster, News, Timer};
 use super::transport::Transport;
 use chaos::client::Attempt;
 use chaos::driver::{Alarm, Booted, Command, Driver, Event};
-use chaos::plan::{Plan, PlannedFault};
+use chaos::plan::{Plan, PlannedFault, Property};
 use chaos_node::Nanos;
 use chaos_property::{Execution, Phases};
 use std::collections::BTreeMap;
@@ -65,7 +66,11 @@ pub(super) async fn run<'p>(
         }
         None => None,
     };
-    Run { cluster, driver, checkpoints, transports, tasks: JoinSet::new() }.drive().await
+    Run { cluster, driver, checkpoints, transports, tasks: JoinSet::new() }.drive().await?;
+    match driver.healed().filter(|_| plan.checks.contains(&Property::HEALTH)) {
+        Some(healed) => health::recover(cluster, healed + plan.settle + plan.recovery).await,
+        None => Ok(()),
+    }
 }
 
 /// Prepares links and disks for the faults from the index `new` on.
@@ -245,6 +250,12 @@ impl Run<'_, '_> {
     }
 }
 
+/// Whether the kernel has ever killed a process for lack of memory.
+fn was_out_of_memory() -> bool {
+    let counters = std::fs::read_to_string("/proc/vmstat").unwrap_or_default();
+    counters.lines().any(|line| line.starts_with("oom_kill ") && line != "oom_kill 0")
+}
+
 /// Kills the cluster and collects what happened.
 pub(super) fn finish(mut cluster: Cluster, driver: Option<Driver<'_>>) -> Execution {
     let end = cluster.now();
@@ -252,7 +263,16 @@ pub(super) fn finish(mut cluster: Cluster, driver: Option<Driver<'_>>) -> Execut
         Execution { phases: Phases { end, ..Phases::default() }, ..Execution::default() };
     let planned = driver.as_ref().map_or(Vec::new(), |driver| driver.faults().to_vec());
     let driven = driver.map_or(unserved, |driver| driver.finish(end));
-    let nodes = cluster.end_nodes();
+    let mut nodes = cluster.end_nodes();
+    if cluster.world.is_deterministic()
+        && cluster.site.spec.target.has_containers()
+        && was_out_of_memory()
+    {
+        nodes.iter_mut().for_each(|end| end.record.crashed = None);
+        let reason =
+            "the containers need more than the 2 GiB of an exact run: run them in real time";
+        cluster.trouble = Some(reason.to_owned());
+    }
     let faults = effects(&mut cluster, &planned, driven.faults);
     // The observations of different nodes came through different pipes.
     cluster.trace.sort_by_key(|traced| (traced.time, traced.node));

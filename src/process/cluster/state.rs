@@ -4,17 +4,19 @@ use super::clocks::ClockFaults;
 use super::disk;
 use super::messages::MessageLog;
 use super::node::{Ended, Hold, Node};
+use super::service::{Exit, Service};
 use super::timers::Timers;
 use crate::host::true_time;
 use crate::process::launcher::{Launcher, Output, Site, Start};
 use crate::process::node::any_has_exited;
 use crate::process::{NodeProcess, Signalled, Waits};
+use chaos::check::EXITED;
 use chaos::driver::Alarm;
 use chaos::network::{Endpoint, Sent};
 use chaos::world::WorldKind;
 use chaos::world::troubles::Harm;
 use chaos_node::{Nanos, NodeId, Observation};
-use chaos_property::Traced;
+use chaos_property::{Crash, Traced};
 use chaos_system::Passage;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
@@ -84,6 +86,11 @@ pub(super) enum Timer {
         start: u32,
         pause: Nanos,
     },
+    /// A node's restart policy starts it again after this start.
+    Restart {
+        node: NodeId,
+        start: u32,
+    },
     /// A slow node stands still for a step, or continues.
     Slow {
         fault: usize,
@@ -130,7 +137,13 @@ impl Cluster {
             nodes: site
                 .spec
                 .node_ids()
-                .map(|id| Node::new(id, &site.spec.logged_crashes))
+                .map(|id| {
+                    Node::new(
+                        id,
+                        &site.spec.logged_crashes,
+                        launcher.lifecycle(id).map(Service::new),
+                    )
+                })
                 .collect(),
             site: Rc::new(site),
             launcher,
@@ -215,6 +228,11 @@ impl Cluster {
                 }
             }
             Timer::Exit { node, start, pause } => return self.check_exit(node, start, pause),
+            Timer::Restart { node, start } => match self.node(node) {
+                own if own.starts != start || !own.awaits_restart => {}
+                own if own.is_held() => self.after(TICK, timer),
+                _ => _ = self.start(node)?,
+            },
             Timer::Slow { fault, node, step, stops } => {
                 if !stops {
                     self.node(node).release(Hold::Slow(fault));
@@ -286,6 +304,8 @@ impl Cluster {
         let site = self.site.clone();
         let node = self.node(id);
         node.starts += 1;
+        node.awaits_restart = false;
+        node.service.iter_mut().for_each(|service| service.started = site.arena.now());
         let is_new = std::mem::take(&mut node.is_new);
         let start = Start { node: id, number: node.starts, is_new, is_upgraded: node.is_upgraded };
         let note = node.disk.power_on(site.spec.seed, start);
@@ -321,16 +341,36 @@ impl Cluster {
         }
         let now = self.now();
         let node = self.node(id);
-        let Some(crash) = node.own_end(start, now) else { return Ok(()) };
+        let Some((exit, crash)) = node.own_end(start, now) else { return Ok(()) };
         // Most programs exit when an fsync fails. That is no crash.
-        let culprit = node.disk.culprit();
-        match culprit {
-            Some(_) => node.awaits_disk = true,
-            None => _ = node.crashed.get_or_insert(crash),
+        let culprit = node.disk.culprit().filter(|_| exit != Exit::Done);
+        match (culprit, exit) {
+            (Some(_), _) => node.awaits_disk = true,
+            (None, Exit::Crash) => _ = node.crashed.get_or_insert(crash),
+            (None, Exit::Restart) => self.restart_later(id, &crash),
+            (None, Exit::Done) => {
+                self.note_exit(id, "exited with 0, and counts as a finished job".to_owned())
+            }
         }
-        self.news.push_back(News::Down { node: id, crashed: culprit.is_none() });
+        let crashed = culprit.is_none() && exit == Exit::Crash;
+        self.news.push_back(News::Down { node: id, crashed });
         culprit.into_iter().for_each(|fault| self.harm.entry(fault).or_default().ended += 1);
         self.restart_after_disk(id)
+    }
+
+    fn restart_later(&mut self, id: NodeId, crash: &Crash) {
+        let line = crash.telling_line().map(|line| format!(": {line}")).unwrap_or_default();
+        let (exit, now) = (format!("{}{line}", crash.status), self.now());
+        self.note_exit(id, format!("exited and was restarted ({exit})"));
+        let node = self.node(id);
+        let delay = node.service.as_mut().map_or(Nanos::ZERO, |it| it.restart(exit, now));
+        let timer = Timer::Restart { node: id, start: node.starts };
+        node.awaits_restart = true;
+        self.after(delay, timer);
+    }
+
+    fn note_exit(&mut self, id: NodeId, text: String) {
+        self.note(id, Observation::Note { topic: EXITED.to_owned(), text });
     }
 
     /// Starts a node that waits for its disk, if the disk works.

@@ -71,23 +71,28 @@ impl Launcher for Commands {
     }
 
     fn not_serving(&self, why: &str, symptoms: &Symptoms<'_>) -> Option<String> {
-        Some(self.system.not_serving(why, symptoms)? + &wrong_address(symptoms).unwrap_or_default())
+        Some(
+            self.system.not_serving(why, symptoms)?
+                + &wrong_address(symptoms, &self.server).unwrap_or_default(),
+        )
     }
 }
 
 /// Says where the server listens, if clients cannot reach that.
-fn wrong_address(symptoms: &Symptoms<'_>) -> Option<String> {
+fn wrong_address(symptoms: &Symptoms<'_>, server: &ServerPlan) -> Option<String> {
+    let beside = if server.has_containers() { "client" } else { "run" };
     let (found, wanted) = (&symptoms.listens_on, symptoms.place.socket(0));
     let is_reachable = |it: &&SocketAddr| it.ip().is_unspecified() || it.ip() == wanted.ip();
     let reachable: Vec<u16> = found.iter().filter(is_reachable).map(SocketAddr::port).collect();
     let advice = match reachable.first() {
         _ if reachable.contains(&wanted.port()) => return None,
+        Some(port) if server.has_containers() => format!("add `port: {port}` beside `client`"),
         Some(port) => format!("add `port: {port}` beside `run`, or listen on `$CHAOS_PORT`"),
         None => {
             let advice = "clients cannot reach a node's localhost, so listen on 0.0.0.0";
             match found.first()?.port() {
                 _ if found.iter().any(|it| it.port() == wanted.port()) => advice.to_owned(),
-                port => format!("{advice}, and add `port: {port}` beside `run`"),
+                port => format!("{advice}, and add `port: {port}` beside `{beside}`"),
             }
         }
     };

@@ -1,6 +1,7 @@
 //! What the process backend asks of a target.
 
 use super::link::Link;
+use crate::container::{Lifecycle, Manifest, Mounted};
 use crate::process::{Arena, NodeCommand};
 use chaos::network::Sent;
 use chaos::plan::ClusterSpec;
@@ -11,13 +12,28 @@ use chaos_property::Execution;
 use chaos_system::{Place, Promise, Witness};
 use std::collections::BTreeSet;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 /// How nodes start.
 pub trait Launcher: Send + Sync {
     /// What runs once they have started.
     fn software(&self) -> &dyn Software;
+
+    /// Does slow work that all runs share. The tester is in its namespaces.
+    fn install(&self) -> io::Result<()> {
+        Ok(())
+    }
+
+    /// Its containers, if it has any.
+    fn manifest(&self) -> Option<&Manifest> {
+        None
+    }
+
+    /// The addresses that nodes have besides their own.
+    fn fixed_addresses(&self, _spec: &ClusterSpec) -> Vec<(NodeId, Ipv4Addr)> {
+        Vec::new()
+    }
 
     /// Adapts a site before any node starts.
     fn prepare(&self, _site: &mut Site) -> io::Result<()> {
@@ -26,6 +42,26 @@ pub trait Launcher: Send + Sync {
 
     /// The nodes in the order in which they boot. A group starts when the one before is ready.
     fn groups(&self, spec: &ClusterSpec) -> Vec<Group>;
+
+    /// Instead of groups: what a node waits for, and what its exit means.
+    fn lifecycle(&self, _node: NodeId) -> Option<Lifecycle> {
+        None
+    }
+
+    /// Whether a node has a file system of its own, all of which is on its disk.
+    fn is_container(&self, _node: NodeId) -> bool {
+        false
+    }
+
+    /// The directories that are not on a node's disk, as it sees them.
+    fn elsewhere(&self, site: &Site, node: NodeId) -> Vec<PathBuf> {
+        site.place(node).drive.canonicalize().into_iter().collect()
+    }
+
+    /// Runs a command inside a node, if that is a container.
+    fn exec(&self, _site: &Site, _node: NodeId, _words: &[String]) -> Option<NodeCommand> {
+        None
+    }
 
     /// The processes of a node, and how long the next node of a booting cluster waits.
     fn launch(&self, site: &Site, start: Start) -> io::Result<(Vec<NodeCommand>, Nanos)>;
@@ -128,6 +164,8 @@ pub struct Habits {
 #[derive(Debug)]
 pub struct Site {
     pub spec: ClusterSpec,
+    /// Before the arena, which removes their directories.
+    pub mounts: Vec<Mounted>,
     pub arena: Arena,
     /// n1 first.
     pub places: Vec<Place>,

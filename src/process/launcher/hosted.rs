@@ -65,6 +65,7 @@ impl Launcher for Hosted {
             folder: None,
             kind: Kind::Hosted,
             intercepted: false,
+            input: None,
         };
         Ok((vec![command], Nanos::ZERO))
     }

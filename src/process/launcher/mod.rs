@@ -5,8 +5,10 @@
 //! | [`Hosted`] | Rust protocols inside chaos itself, or a `program:` that behaves like it |
 //! | `system` | known software such as etcd |
 //! | `command` | the user's server, as `run` or `roles` describe it |
+//! | `container` | the same with images, or a Compose project |
 
 mod command;
+mod container;
 mod contract;
 mod hosted;
 mod link;
@@ -61,10 +63,14 @@ fn system(plan: &TargetPlan, targets: &Targets) -> Option<Arc<dyn System>> {
 pub fn launcher(plan: &TargetPlan, targets: &Targets) -> Result<Arc<dyn Launcher>, LaunchError> {
     if let Some(system) = system(plan, targets) {
         let system = system::Installed::find(system).map_err(LaunchError::Missing)?;
-        return Ok(match plan.server.clone() {
-            Some(server) => Arc::new(command::Commands { system, server }),
-            None => Arc::new(system),
-        });
+        let Some(server) = plan.server.clone() else { return Ok(Arc::new(system)) };
+        let commands = command::Commands { system, server };
+        if !plan.has_containers() {
+            return Ok(Arc::new(commands));
+        }
+        let missing =
+            |error| LaunchError::Missing(format!("the images are not in the cache: {error}"));
+        return Ok(Arc::new(container::Containers::new(commands).map_err(missing)?));
     }
     let target = targets.find(&plan.name).and_then(|target| target.hosted());
     let target =

@@ -64,6 +64,7 @@ impl Installed {
             folder: process.beside_chaos.then(|| std::env::current_dir().unwrap_or_default()),
             kind,
             intercepted: false,
+            input: None,
         }
     }
 }

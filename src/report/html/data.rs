@@ -40,6 +40,9 @@ const LONGEST: usize = 300;
 #[derive(Serialize)]
 pub(super) struct Data {
     nodes: u16,
+    /// Those of services, n1 first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    names: Vec<String>,
     end: u64,
     /// The part of the run to show first.
     window: [u64; 2],
@@ -174,6 +177,7 @@ impl Data {
         let clients = Clients::of(run.plan).count();
         Data {
             nodes,
+            names: run.plan.target.names().services().to_vec(),
             end: micros(end),
             window: [micros(window.start), micros(window.end)],
             moment: moment.map(micros),

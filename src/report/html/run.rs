@@ -7,6 +7,7 @@ use super::{Stage, page};
 use crate::record::Status;
 use crate::report::words;
 use chaos::check::{Fact, Outcome, Verdict, Violation};
+use chaos::plan::Names;
 use chaos::story::{self, Operation, nodes, outages, roles};
 use chaos::story::{Run, text};
 use chaos_node::{Nanos, NodeId, Role};
@@ -54,7 +55,7 @@ pub fn run_page(run: &Run<'_>) -> String {
         (header(run, violation))
         @if let Some(violation) = violation {
             (counterexample(run, violation, &operations))
-            (facts(violation))
+            (facts(violation, &run.plan.target.names()))
         }
         (timeline(run))
         (operation_table(&operations, &guilty, &window))
@@ -187,13 +188,13 @@ fn circumstances(run: &Run<'_>, violation: &Violation) -> Vec<String> {
 }
 
 /// The facts of a violation, numbered as on the timeline.
-fn facts(violation: &Violation) -> Markup {
+fn facts(violation: &Violation, names: &Names) -> Markup {
     let fact = |number: usize, fact: &Fact| {
         html! {
             li id={ "fact" (number) } {
                 span.number { (number) }
                 span.time { (words::at(fact.time)) }
-                @if let Some(node) = fact.node { strong { (node) } " " }
+                @if let Some(node) = fact.node { strong { (names.of(node)) } " " }
                 (text::one_line(&fact.text))
             }
         }
@@ -353,7 +354,7 @@ fn faults(run: &Run<'_>) -> Markup {
                                 th scope="col" { "effect" }
                             }
                         }
-                        tbody { @for fault in faults { (fault_row(fault)) } }
+                        tbody { @for fault in faults { (fault_row(fault, &run.plan.target.names())) } }
                     }
                 }
             }
@@ -361,8 +362,8 @@ fn faults(run: &Run<'_>) -> Markup {
     }
 }
 
-fn fault_row(fault: &FaultRecord) -> Markup {
-    let victims: Vec<_> = fault.victims.iter().map(NodeId::to_string).collect();
+fn fault_row(fault: &FaultRecord, names: &Names) -> Markup {
+    let victims: Vec<_> = fault.victims.iter().map(|node| names.of(*node)).collect();
     let time = |time: Option<Nanos>| time.map_or("never".to_owned(), words::at);
     let effect = text::one_line(fault.effect.as_deref().unwrap_or("none"));
     html! {
@@ -414,7 +415,7 @@ fn node(run: &Run<'_>, id: NodeId, record: &NodeRecord) -> Markup {
     html! {
         details open[record.crashed.is_some()] {
             summary {
-                strong { (id) } " " (words::count(u64::from(record.starts), "start"))
+                strong { (run.plan.target.names().of(id)) } " " (words::count(u64::from(record.starts), "start"))
                 @if let Some(crash) = &record.crashed {
                     " " span.badge.invalid { "crashed" } " at " (words::at(crash.time))
                     ": " (text::one_line(&crash.status))

@@ -366,7 +366,7 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
     match (runs, *invalid + *unknown) {
         (0, _) => paint.doubtful(&format!("no run has finished, {time}")),
         // A violation can be the reason why no cluster served.
-        _ if *operations == OperationCounts::default() && *invalid == 0 => {
+        _ if *operations == OperationCounts::default() && *invalid + *valid == 0 => {
             let runs = words::count(runs, "run");
             let early = if of.is_empty() { "" } else { "stopped early, because " };
             paint.doubtful(&format!("{early}no cluster has served: {runs}{of} {time}"))

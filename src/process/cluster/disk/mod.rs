@@ -11,7 +11,7 @@ mod syncs;
 
 pub(super) use power::describe_power_cut;
 
-use crate::process::launcher::{Site, Start};
+use crate::process::launcher::{Launcher, Site, Start};
 use crate::process::volumes::Settings;
 use crate::process::{Syncs, Volume, share_mounts};
 use chaos::faults::disk::DiskTrouble::{self, BitFlip, Full};
@@ -50,7 +50,11 @@ pub(super) struct Disk {
 
 impl Disk {
     /// The disks of a cluster. They are volumes if a fault needs that and the world allows it.
-    pub(super) fn all(site: &Site, limits: Limits) -> io::Result<Vec<Disk>> {
+    pub(super) fn all(
+        site: &Site,
+        limits: Limits,
+        launcher: &dyn Launcher,
+    ) -> io::Result<Vec<Disk>> {
         let has_volumes =
             limits(Trouble::Disk(Full)).is_none() && site.spec.disks > Disks::Reliable;
         if has_volumes {
@@ -59,11 +63,12 @@ impl Disk {
         let disk = |node| {
             let folder = site.arena.data_dir(node);
             let volume = has_volumes.then(|| Volume::create(&folder)).transpose()?;
-            let (faults, shared) = (Shared::default(), site.place(node).drive.canonicalize().ok());
+            let (faults, shared) = (Shared::default(), launcher.elsewhere(site, node));
             *faults.lock() = State {
                 device: volume.as_ref().map(Volume::device),
                 folder,
                 shared,
+                holds_all: launcher.is_container(node),
                 latest: intercepts_syncs(&site.spec).then_some(NO_FAULT),
                 ..State::default()
             };
@@ -128,6 +133,7 @@ impl Disk {
         let outside = self
             .volume
             .iter()
+            .filter(|_| !self.faults.lock().holds_all)
             .flat_map(|it| it.take_outside().expect("a device always lists them"));
         self.cuts.find_unreached(outside, place);
     }

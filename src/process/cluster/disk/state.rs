@@ -33,8 +33,10 @@ pub(super) struct State {
     pub(super) broken_by: Option<usize>,
     /// The node's folder.
     pub(super) folder: PathBuf,
-    /// The folder that all nodes share, which is on no node's disk.
-    pub(super) shared: Option<PathBuf>,
+    /// The directories that are on no node's disk.
+    pub(super) shared: Vec<PathBuf>,
+    /// Whether all files of the node are on this disk, whatever their paths are.
+    pub(super) holds_all: bool,
     /// That of its volume.
     pub(super) device: Option<Arc<Device>>,
     /// The time that the device takes for a flush.

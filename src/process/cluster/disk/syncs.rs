@@ -97,9 +97,9 @@ impl State {
     /// Whether a fault applies to this sync here: not if the file is shared, nor if the volume does it.
     fn is_ours(&self, sync: &Sync) -> bool {
         let path = sync.path().unwrap_or_default();
-        let is_shared = self.shared.as_ref().is_some_and(|shared| path.starts_with(shared));
+        let is_shared = self.shared.iter().any(|shared| path.starts_with(shared));
         let volume_does_it = match sync.subject {
-            Subject::File(_) => path.starts_with(&self.folder),
+            Subject::File(_) => self.holds_all || path.starts_with(&self.folder),
             Subject::Mapping => true,
             Subject::FileSystem(_) => false,
         };

@@ -14,6 +14,8 @@ const decoded = (base64) => {
   return new Response(json).json();
 };
 
+const nodeName = (run, node) => run.names?.[node - 1] ?? `n${node}`;
+
 // A sorted column is stored as differences.
 const summed = (differences) => {
   const column = new Float64Array(differences.length);
@@ -185,20 +187,20 @@ const makeItems = (run) => {
       lines: (row) => {
         const end = ops.took[row] < 0 ? `called ${seconds(ops.call[row], 6)}, never completed`
           : between(ops.call[row], ops.end[row]);
-        const lines = [`${OUTCOME_WORDS[ops.outcome[row]]}${ops.node[row] ? `, n${ops.node[row]}` : ''}; ${end}`];
+        const lines = [`${OUTCOME_WORDS[ops.outcome[row]]}${ops.node[row] ? `, ${nodeName(run, ops.node[row])}` : ''}; ${end}`];
         if (ops.guilty[row]) lines.push('part of the violation');
         return lines;
       },
       related: messagesOfOperation,
       about: (row) => {
         if (carriersOf(row).length > 0) return 'Messages that carry it';
-        return ops.node[row] ? `Messages of n${ops.node[row]} meanwhile` : '';
+        return ops.node[row] ? `Messages of ${nodeName(run, ops.node[row])} meanwhile` : '';
       },
     },
     span: {
       from: (row) => spans.from[row],
       to: (row) => spans.to[row],
-      title: (row) => `${spans.node[row] ? `n${spans.node[row]}: ` : ''}${texts[spans.text[row]]}`,
+      title: (row) => `${spans.node[row] ? `${nodeName(run, spans.node[row])}: ` : ''}${texts[spans.text[row]]}`,
       lines: (row) => [between(spans.from[row], spans.to[row])],
     },
     fault: {
@@ -210,13 +212,13 @@ const makeItems = (run) => {
     fact: {
       from: (row) => facts[row].time,
       to: (row) => facts[row].time,
-      title: (row) => `fact ${row + 1}: ${facts[row].node ? `n${facts[row].node} ` : ''}${facts[row].text}`,
+      title: (row) => `fact ${row + 1}: ${facts[row].node ? `${nodeName(run, facts[row].node)} ` : ''}${facts[row].text}`,
       lines: (row) => [seconds(facts[row].time, 6)],
     },
     message: {
       from: (row) => messages.sent[row],
       to: (row) => (Number.isNaN(messages.at[row]) ? messages.sent[row] : messages.at[row]),
-      title: (row) => `n${messages.from[row]} → n${messages.to[row]}: ${messageText(row, run)}`,
+      title: (row) => `${nodeName(run, messages.from[row])} → ${nodeName(run, messages.to[row])}: ${messageText(row, run)}`,
       lines: (row) => [`sent ${seconds(messages.sent[row], 6)}; ${fate(row)}`],
       related: (row) => {
         const carried = messages.carriedBy(row);
@@ -230,7 +232,7 @@ const makeItems = (run) => {
     log: {
       from: (row) => logs.time[row],
       to: (row) => logs.time[row],
-      title: (row) => `n${logs.node[row]}: ${texts[logs.text[row]]}`,
+      title: (row) => `${nodeName(run, logs.node[row])}: ${texts[logs.text[row]]}`,
       lines: (row) => [`${logs.topics[logs.topic[row]]}, ${seconds(logs.time[row], 6)}`],
     },
   };

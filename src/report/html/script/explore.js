@@ -263,7 +263,7 @@ const makeFilters = (run, bar, changed) => {
   field('key', key);
   const lanes = [...new Set(ops.lane)].sort((a, b) => a - b);
   const client = select('client', [['', lanes.map((lane) => [String(lane), String(lane)])]]);
-  const nodes = Array.from({ length: run.nodes }, (_, at) => [`n${at + 1}`, String(at + 1)]);
+  const nodes = Array.from({ length: run.nodes }, (_, at) => [nodeName(run, at + 1), String(at + 1)]);
   const node = select('node', [['', nodes]]);
   const kind = select('kind', [
     ['operations', [...[...new Set(ops.f)].map((f) => [texts[f], `f${f}`]), ['ok', 'o0'], ['failed', 'o1'],

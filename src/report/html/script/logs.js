@@ -47,7 +47,7 @@ const makeLogs = (scene, box, select) => {
     view.style.setProperty('--columns', columns.length);
     head.replaceChildren();
     make('span', 'at', head).textContent = 'time';
-    for (const node of columns) make('span', '', head).textContent = `n${node}`;
+    for (const node of columns) make('span', '', head).textContent = nodeName(run, node);
     last = -1;
   };
 

@@ -55,7 +55,7 @@ const drawNodeLines = (g, scene) => {
   const right = axis.gutter + axis.plot();
   for (let node = 1; node <= run.nodes; node++) {
     const y = nodeY(node, run);
-    drawLabel(g, axis, c, `n${node}`, y - 10, 20);
+    drawLabel(g, axis, c, nodeName(run, node), y - 10, 20);
     g.fillStyle = c.line;
     g.fillRect(axis.gutter, y - 0.5, axis.plot(), 1);
   }

@@ -45,7 +45,7 @@ const timelineLanes = (run, filter) => {
     if (node === 0 ? rows.length === 0 : !filter.node(node)) return;
     const facts = run.facts.map((_, row) => row).filter((row) => run.facts[row].node === node);
     const height = NODE_ROW + (node > 0 && commits[node].length > 0 ? 16 : 0);
-    const label = node === 0 ? 'elections' : `n${node}`;
+    const label = node === 0 ? 'elections' : nodeName(run, node);
     add({ kind: 'span', label, node, height, rows, facts, commits: commits[node] });
   });
   for (const lane of leaseLanes(run, filter)) add(lane);

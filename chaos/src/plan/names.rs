@@ -1,0 +1,81 @@
+//! The names of nodes for people: those of a Compose project's services, and else `n1`, `n2` and so on.
+//!
+//! Plans, histories and other data always have the numbers.
+
+use super::TargetPlan;
+use chaos_node::NodeId;
+
+/// Those of services, n1 first.
+#[derive(Clone, Debug, Default)]
+pub struct Names(Vec<String>);
+
+impl TargetPlan {
+    pub fn names(&self) -> Names {
+        let name = |node| self.server.as_ref()?.service_name(NodeId(node));
+        Names((1..=u16::MAX).map_while(name).collect())
+    }
+}
+
+impl Names {
+    pub fn of(&self, node: NodeId) -> String {
+        let service = usize::from(node.0).checked_sub(1).and_then(|index| self.0.get(index));
+        service.cloned().unwrap_or_else(|| node.to_string())
+    }
+
+    pub fn services(&self) -> &[String] {
+        &self.0
+    }
+
+    /// The node of this name, or else the replicas of this service.
+    pub fn find(&self, name: &str) -> Vec<NodeId> {
+        let is_replica = |own: &str| {
+            own.rsplit_once('-')
+                .is_some_and(|(it, number)| it == name && number.parse::<u16>().is_ok())
+        };
+        let matching = |matches: &dyn Fn(&str) -> bool| -> Vec<NodeId> {
+            (1..).map(NodeId).zip(&self.0).filter(|(_, own)| matches(own)).map(|it| it.0).collect()
+        };
+        Some(matching(&|own| own == name))
+            .filter(|it| !it.is_empty())
+            .unwrap_or_else(|| matching(&is_replica))
+    }
+
+    /// Replaces the numbers in a sentence. Quoted values and paths stay.
+    pub fn apply(&self, text: &mut String) {
+        if self.0.is_empty() {
+            return;
+        }
+        let is_part = |c: char| c.is_alphanumeric() || "_-/=\"'`".contains(c);
+        let piece = |piece: &str| {
+            let word = piece.trim_end_matches(|c| !is_part(c));
+            match word.parse() {
+                Ok(node) => self.of(node) + &piece[word.len()..],
+                Err(_) => piece.to_owned(),
+            }
+        };
+        *text = text.split_inclusive(|c| !is_part(c)).map(piece).collect();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Names, NodeId};
+
+    fn names() -> Names {
+        Names(["web-1", "web-2", "db"].map(str::to_owned).into())
+    }
+
+    #[test]
+    fn only_whole_unquoted_numbers_are_replaced() {
+        let mut text = "kill n1 n3; n2→n3: read \"n1\" in nodes/n1/log, n12, in1, n3.".to_owned();
+        names().apply(&mut text);
+        assert_eq!(text, "kill web-1 db; web-2→db: read \"n1\" in nodes/n1/log, n12, in1, db.");
+    }
+
+    #[test]
+    fn a_service_stands_for_its_replicas() {
+        assert_eq!(names().find("web"), [NodeId(1), NodeId(2)]);
+        assert_eq!(names().find("web-2"), [NodeId(2)]);
+        assert_eq!(names().find("cache"), []);
+    }
+}

@@ -1,0 +1,36 @@
+//! The values of keys that a workload leaves out, where they depend on the target.
+
+use chaos_node::Nanos;
+
+pub(super) struct Defaults {
+    pub(super) nodes: u16,
+    pub(super) duration: Nanos,
+    /// Operations per second.
+    pub(super) rate: u64,
+    pub(super) recovery: Nanos,
+    /// Faults are so many times longer and rarer than their own defaults.
+    pub(super) pace: u64,
+    /// The timeout that a long fault outlasts, if it is not `recovery`.
+    pub(super) timeout: Option<Nanos>,
+}
+
+impl Defaults {
+    pub(super) const USUAL: Defaults = Defaults {
+        nodes: 5,
+        duration: Nanos::from_millis(2500),
+        rate: 150,
+        recovery: Nanos::from_secs(3),
+        pace: 1,
+        timeout: None,
+    };
+
+    /// Containers have their production settings: they take seconds to start, and to notice a fault.
+    pub(super) const CONTAINERS: Defaults = Defaults {
+        nodes: 1,
+        duration: Nanos::from_secs(8),
+        rate: 30,
+        recovery: Nanos::from_secs(30),
+        pace: 4,
+        timeout: Some(Nanos::from_secs(4)),
+    };
+}

@@ -1,0 +1,65 @@
+//! Pins the containers of a target before its first run, and chooses a world that can run them.
+
+use super::failure::{Blame, Failure};
+use super::options::WorldOptions;
+use crate::container::{self, Manifest, PinError, Sources};
+use crate::exact::kernel;
+use crate::image::Store;
+use crate::output::print_error;
+use crate::process::{Ids, Isolation};
+use anyhow::anyhow;
+use chaos::plan::TargetPlan;
+use chaos::world::WorldKind;
+use std::path::Path;
+
+/// Builds or pulls the images of a target, unless it is pinned to ones that the cache has. `out` is the directory for
+/// results.
+pub fn pin(target: &mut TargetPlan, world: &WorldOptions, out: &Path) -> Result<(), Failure> {
+    let Some(server) = target.server.as_mut().filter(|it| it.has_containers() && !world.sim) else {
+        return Ok(());
+    };
+    let store = Store::open().unavailable()?;
+    if server.pinned.as_ref().is_some_and(|pinned| Manifest::load(&store, pinned).is_ok()) {
+        return Ok(());
+    }
+    let sources = Sources { images: &world.images, out, progress: &print_error };
+    let pinned = container::pin(server, &sources).map_err(|error| match &error {
+        PinError::Project(_) => Failure::Usage(error.into()),
+        PinError::Image { error: cause, .. } if cause.is_usage() => Failure::Usage(error.into()),
+        PinError::Image { .. } | PinError::Cache(_) => Failure::Unavailable(error.into()),
+    })?;
+    let services = Manifest::load(&store, &pinned).unavailable()?.containers;
+    let is_same = services.len() == server.roles.len()
+        && server.roles.iter().all(|it| services.contains_key(&it.name));
+    if server.compose.is_some() && !is_same {
+        return Err(anyhow!(
+            "the project has other services than the saved run: start a new campaign"
+        ))
+        .usage();
+    }
+    if server.pinned.replace(pinned.clone()).is_some_and(|saved| saved != pinned) {
+        print_error(
+            "warning: the saved images and files are not in the cache, so the project's present ones run",
+        );
+    }
+    Ok(())
+}
+
+/// Many images switch users. If this user has only one id, that works in exact runs alone.
+pub(super) fn suit_ids(world: &mut WorldOptions) {
+    let is_free = world.isolation == Isolation::Auto && world.data_dir.is_none();
+    if world.kind() != WorldKind::Processes || Ids::available() != Ids::Single {
+        return;
+    }
+    let remedy = "install `uidmap` and add yourself to /etc/subuid and /etc/subgid";
+    world.exact = is_free && kernel::find(None).is_ok();
+    print_error(&match world.exact {
+        true => format!(
+            "using exact runs, because you have no subordinate ids. For real time, {remedy}"
+        ),
+        false => format!(
+            "warning: you have no subordinate ids, so an image that switches users will not start. Use exact runs \
+             (`chaos kernel`), or {remedy}"
+        ),
+    });
+}

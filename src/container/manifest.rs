@@ -1,0 +1,164 @@
+//! All that decides how the containers of a target run.
+
+use crate::image::{Digest, Store};
+use chaos_node::Nanos;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Manifest {
+    /// By the name of the role, which is empty for a target without roles.
+    pub containers: BTreeMap<String, Container>,
+    /// The tree with bind mounts, secrets and configs.
+    pub files: Option<Digest>,
+    /// The [blobs that chaos itself needs](super::support) in an exact run, by their paths.
+    pub support: BTreeMap<String, Digest>,
+    /// What chaos does differently from Docker.
+    pub warnings: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Container {
+    /// The name of the image, and the digest of its configuration.
+    pub image: (String, Digest),
+    pub tree: Digest,
+    pub argv: Vec<String>,
+    pub env: BTreeMap<String, String>,
+    pub directory: String,
+    pub user: User,
+    /// Parents first.
+    pub mounts: Vec<Mount>,
+    pub read_only: bool,
+    /// Whether process 1 is an init that reaps orphans.
+    pub init: bool,
+    /// In bytes.
+    pub shm_size: u64,
+    pub sysctls: Vec<(String, String)>,
+    pub network: Network,
+    pub lifecycle: Lifecycle,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct User {
+    pub uid: u32,
+    pub gid: u32,
+    pub groups: Vec<u32>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Network {
+    pub hostname: Option<String>,
+    /// The names of all replicas, besides that of the role.
+    pub aliases: Vec<String>,
+    /// A replica is also called by this prefix and its number.
+    pub prefix: Option<String>,
+    /// It resolves the names of services that are in one of these.
+    pub networks: Vec<String>,
+    pub addresses: Vec<Ipv4Addr>,
+    /// Its own names for other roles.
+    pub links: Vec<(String, String)>,
+    /// Names and their addresses.
+    pub extra_hosts: Vec<(String, String)>,
+    /// The port for clients, unless the workload states one.
+    pub port: Option<u16>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Mount {
+    pub source: Source,
+    pub target: String,
+    pub read_only: bool,
+}
+
+/// What several nodes share is on the cluster's drive. All else is on the node's disk.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Source {
+    /// With `is_seeded` it starts as a copy of what the image has at the target.
+    Volume {
+        name: String,
+        is_shared: bool,
+        is_seeded: bool,
+    },
+    /// An entry of [`Manifest::files`], copied on write.
+    Files {
+        name: String,
+        is_shared: bool,
+    },
+    Tmpfs {
+        size: Option<u64>,
+        mode: Option<u32>,
+    },
+    /// A device that every container has, such as `/dev/null`.
+    Device(PathBuf),
+    /// The whole drive.
+    Drive,
+}
+
+/// When a node starts, how it shows that it is healthy, and what its exit means.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lifecycle {
+    /// By the names of roles.
+    pub needs: Vec<(String, Condition)>,
+    pub restart: Restart,
+    /// Whether others wait for its exit.
+    pub is_job: bool,
+    /// Whether an exit with 0 is an error even before it has served.
+    pub is_server: bool,
+    pub check: Option<Check>,
+    /// The TCP ports on which it may listen.
+    pub ports: Vec<u16>,
+    /// Whether it has not started until it listens.
+    pub must_listen: bool,
+    /// Whether it logs a line when it is ready.
+    #[serde(skip)]
+    pub announces: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Condition {
+    Started,
+    Healthy,
+    Completed,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Restart {
+    #[default]
+    No,
+    /// At most so often.
+    OnFailure(Option<u32>),
+    Always,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Check {
+    pub argv: Vec<String>,
+    pub timeout: Nanos,
+}
+
+impl Manifest {
+    /// Reads the manifest that a plan pins.
+    ///
+    /// # Errors
+    /// If the store lacks it or any of its parts.
+    pub fn load(store: &Store, pinned: &str) -> io::Result<Manifest> {
+        let manifest: Manifest = serde_json::from_slice(&store.blob(&Manifest::digest(pinned)?)?)?;
+        manifest.trees().into_iter().try_for_each(|tree| store.squashfs(tree).map(drop))?;
+        manifest.support.values().try_for_each(|blob| store.blob(blob).map(drop))?;
+        Ok(manifest)
+    }
+
+    /// # Errors
+    /// If the text is no digest.
+    pub fn digest(pinned: &str) -> io::Result<Digest> {
+        let invalid = |_| io::Error::new(io::ErrorKind::InvalidData, "`pinned` is not a digest");
+        pinned.parse().map_err(invalid)
+    }
+
+    pub fn trees(&self) -> BTreeSet<&Digest> {
+        self.containers.values().map(|container| &container.tree).chain(&self.files).collect()
+    }
+}

@@ -1,0 +1,305 @@
+//! Gets the images and the files of a target's containers into the store, and describes them in a [`Manifest`].
+
+use super::manifest::{Check, Condition, Container, Lifecycle, Manifest, Network, Restart};
+use super::mounts::Mounts;
+use super::{project, support, users};
+use crate::compose::{self, Project, Service};
+use crate::image::{self, Image, ImageError, Pull, Request, Store};
+use chaos::plan::server::ServerPlan;
+use chaos_node::Nanos;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::{env, io};
+
+/// Docker's defaults.
+const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+const SHM_SIZE: u64 = 64 << 20;
+const CHECK_TIMEOUT: Nanos = Nanos::from_secs(30);
+
+/// Where images come from.
+pub struct Sources<'a> {
+    /// The paths of `--images`.
+    pub images: &'a [PathBuf],
+    /// The directory for results, which is no part of the project.
+    pub out: &'a Path,
+    pub progress: &'a dyn Fn(&str),
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum PinError {
+    #[error("{0}")]
+    Project(String),
+    #[error("{what}: {error}")]
+    Image { what: String, error: ImageError },
+    #[error("cannot write to the image cache: {0}")]
+    Cache(#[from] io::Error),
+}
+
+/// Returns the digest of the manifest.
+///
+/// # Errors
+/// If an image or a file is missing, or a container could not start.
+pub fn pin(server: &ServerPlan, sources: &Sources<'_>) -> Result<String, PinError> {
+    let (project, directory) = match &server.compose {
+        Some(compose) => project::load(compose).map_err(PinError::Project)?,
+        None => of_roles(server)?,
+    };
+    let (store, excluded) = (Store::open()?, vec![std::path::absolute(sources.out)?]);
+    let mut pinner = Pinner {
+        store: &store,
+        sources,
+        excluded: &excluded,
+        project: &project,
+        directory: &directory,
+        images: Vec::new(),
+        mounts: Mounts::new(&project, &directory),
+        warnings: project.problems.warnings.clone(),
+    };
+    let mut containers = BTreeMap::new();
+    for service in &project.services {
+        containers.insert(service.name.clone(), pinner.container(service)?);
+    }
+    pinner.name_ignored_keys();
+    pinner.warnings.append(&mut pinner.mounts.warnings);
+    let entries = &pinner.mounts.entries;
+    let snapshot = (!entries.is_empty()).then(|| store.snapshot(entries, &excluded));
+    let what = "cannot copy the bind mounts".to_owned();
+    let files = snapshot.transpose().map_err(|error| PinError::Image { what, error })?;
+    let (support, warnings) = (support::collect(&store)?, pinner.warnings.into_iter().collect());
+    let manifest = Manifest { containers, files, support, warnings };
+    Ok(store.add_blob(&serde_json::to_vec(&manifest).map_err(io::Error::from)?)?.to_string())
+}
+
+/// The target, or its roles with an image, as the services of a project.
+fn of_roles(server: &ServerPlan) -> io::Result<(Project, PathBuf)> {
+    let own = ("", &server.image, &server.build, server.run.as_deref().unwrap_or_default());
+    let roles = server.roles.iter().map(|it| (&*it.name, &it.image, &it.build, &*it.run));
+    let contained = roles.chain([own]).filter(|it| it.1.is_some() || it.2.is_some());
+    let service = |(name, image, build, run): (&str, &Option<String>, &Option<String>, &str)| {
+        let build = build.as_ref().map(|context| compose::Build {
+            context: context.into(),
+            dockerfile: Path::new(context).join("Dockerfile"),
+            ..compose::Build::default()
+        });
+        Service {
+            name: name.to_owned(),
+            image: image.clone(),
+            build,
+            entrypoint: (!run.is_empty()).then(|| ["/bin/sh", "-c", run].map(Into::into).into()),
+            replicas: 1,
+            ..Service::default()
+        }
+    };
+    let project = Project {
+        name: "chaos".to_owned(),
+        files: Vec::new(),
+        services: contained.map(service).collect(),
+        disabled: Vec::new(),
+        problems: compose::Problems::default(),
+    };
+    Ok((project, env::current_dir()?))
+}
+
+struct Pinner<'a> {
+    store: &'a Store,
+    sources: &'a Sources<'a>,
+    excluded: &'a [PathBuf],
+    project: &'a Project,
+    directory: &'a Path,
+    /// By what they were made from, since services often share one.
+    images: Vec<(String, Image)>,
+    mounts: Mounts<'a>,
+    warnings: BTreeSet<String>,
+}
+
+impl Pinner<'_> {
+    fn container(&mut self, service: &Service) -> Result<Container, PinError> {
+        let label = if service.name.is_empty() {
+            "the target".to_owned()
+        } else {
+            format!("`{}`", service.name)
+        };
+        let invalid = |why: String| PinError::Project(format!("{label}: {why}"));
+        let (name, image) = self
+            .image(service)
+            .map_err(|error| PinError::Image { what: format!("the image of {label}"), error })?;
+        let config = &image.config;
+        let text = |path| -> io::Result<String> {
+            Ok(String::from_utf8_lossy(&self.store.read(&image.tree, path)?.unwrap_or_default())
+                .into_owned())
+        };
+        let user = service.user.as_ref().unwrap_or(&config.user);
+        let (user, home) =
+            users::resolve(user, &service.group_add, &text("/etc/passwd")?, &text("/etc/group")?)
+                .map_err(invalid)?;
+        let mut env =
+            BTreeMap::from([("PATH".to_owned(), PATH.to_owned()), ("HOME".to_owned(), home)]);
+        env.extend(config.env.iter().cloned());
+        env.extend(
+            service
+                .environment
+                .iter()
+                .filter_map(|(name, value)| Some((name.clone(), value.clone()?))),
+        );
+        let directory = service.working_dir.as_ref().unwrap_or(&config.working_dir);
+        let argv = argv(service, config);
+        if argv.is_empty() {
+            return Err(invalid(format!("neither it nor the image `{name}` has a command")));
+        }
+        let lifecycle = self.lifecycle(service, config);
+        Ok(Container {
+            argv,
+            env,
+            directory: compose::joined(Path::new("/"), directory).to_string_lossy().into_owned(),
+            mounts: self.mounts.of(service, config, &user),
+            user,
+            read_only: service.read_only,
+            init: service.init,
+            shm_size: service.shm_size.unwrap_or(SHM_SIZE),
+            sysctls: service
+                .sysctls
+                .iter()
+                .filter(|(name, _)| self.is_own_sysctl(name))
+                .cloned()
+                .collect(),
+            network: self.network(service, config),
+            lifecycle,
+            image: (name, image.id),
+            tree: image.tree,
+        })
+    }
+
+    /// Others would change the machine. Docker refuses them.
+    fn is_own_sysctl(&mut self, name: &str) -> bool {
+        let prefixes = ["net.", "kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue."];
+        let is_own = prefixes.iter().any(|it| name.starts_with(it)) && !name.contains('/');
+        self.warnings.extend(
+            (!is_own).then(|| format!("the sysctl `{name}` is ignored: it is not namespaced")),
+        );
+        is_own
+    }
+
+    /// With its name.
+    fn image(&mut self, service: &Service) -> Result<(String, Image), ImageError> {
+        // A service may use the image that another one builds.
+        let builds = |other: &&Service| {
+            other.build.is_some() && other.image.is_some() && other.image == service.image
+        };
+        let builder = self.project.services.iter().find(builds).filter(|_| service.build.is_none());
+        let service = builder.unwrap_or(service);
+        let own = if service.name.is_empty() { "node" } else { &service.name };
+        let name = service
+            .image
+            .clone()
+            .unwrap_or_else(|| format!("{}-{own}", self.project.name).to_lowercase());
+        let key = service
+            .build
+            .as_ref()
+            .map_or_else(|| name.clone(), |build| format!("{:?} {build:?}", service.image));
+        if let Some((_, image)) = self.images.iter().find(|(known, _)| *known == key) {
+            return Ok((name, image.clone()));
+        }
+        let build = service.build.as_ref().map(|build| image::Build {
+            context: self.directory.join(&build.context),
+            dockerfile: match &build.inline {
+                Some(text) => image::Dockerfile::Inline(text.clone()),
+                None => image::Dockerfile::Path(self.directory.join(&build.dockerfile)),
+            },
+            args: build.args.clone(),
+            target: build.target.clone(),
+            excluded: self.excluded.to_vec(),
+        });
+        let pull = match service.pull_policy.as_deref() {
+            Some("always") => Pull::Always,
+            Some("never") => Pull::Never,
+            _ => Pull::Missing,
+        };
+        let request =
+            Request { name: name.clone(), build, pull, search: self.sources.images.to_vec() };
+        let image = self.store.image(&request, self.sources.progress)?;
+        self.images.push((key, image.clone()));
+        Ok((name, image))
+    }
+
+    fn lifecycle(&self, service: &Service, config: &image::Config) -> Lifecycle {
+        // A worker often has the image of its web server, but neither its port nor its health check.
+        let is_built = |other: &Service| other.build.is_some() && other.image == service.image;
+        let has_own_command = service.command.is_some() || service.entrypoint.is_some();
+        let mut ports = tcp_ports(service);
+        let is_worker =
+            ports.is_empty() && has_own_command && self.project.services.iter().any(is_built);
+        let is_published = service.ports.iter().any(|port| port.is_published && port.is_tcp);
+        if ports.is_empty() && !is_worker {
+            ports.clone_from(&config.ports);
+        }
+        let (own, inherited) =
+            (service.health.as_ref(), config.health.as_ref().filter(|_| !is_worker));
+        let test = own.and_then(|it| it.test.clone());
+        let test = test.or_else(|| Some(inherited?.test.clone())).filter(|it| !it.is_empty());
+        let timeout = own.and_then(|it| it.timeout).or_else(|| inherited?.timeout);
+        let timeout = timeout.filter(|it| !it.is_zero()).map_or(CHECK_TIMEOUT, Nanos::from);
+        let need = |(name, condition): (&String, &compose::Condition)| {
+            let condition = match condition {
+                compose::Condition::Started => Condition::Started,
+                compose::Condition::Healthy => Condition::Healthy,
+                compose::Condition::Completed => Condition::Completed,
+            };
+            (name.clone(), condition)
+        };
+        Lifecycle {
+            needs: service.depends_on.iter().map(need).collect(),
+            restart: match service.restart {
+                compose::Restart::No => Restart::No,
+                compose::Restart::OnFailure(most) => Restart::OnFailure(most),
+                compose::Restart::Always => Restart::Always,
+            },
+            is_job: project::is_job(service, self.project),
+            is_server: is_published || self.project.services.len() == 1,
+            must_listen: is_published || (service.build.is_none() && !has_own_command),
+            check: test.map(|argv| Check { argv, timeout }),
+            ports,
+            announces: false,
+        }
+    }
+
+    fn network(&self, service: &Service, config: &image::Config) -> Network {
+        Network {
+            hostname: service.hostname.clone(),
+            aliases: service.aliases.clone(),
+            prefix: Some(format!("{}-{}", self.project.name, service.name))
+                .filter(|_| !service.networks.is_empty()),
+            networks: service.networks.clone(),
+            addresses: service.addresses.clone(),
+            links: service.links.clone(),
+            extra_hosts: service.extra_hosts.clone(),
+            port: tcp_ports(service).iter().chain(&config.ports).next().copied(),
+        }
+    }
+
+    fn name_ignored_keys(&mut self) {
+        let mut users: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for service in &self.project.services {
+            service
+                .ignored
+                .iter()
+                .for_each(|key| users.entry(key).or_default().push(&service.name));
+        }
+        let each: Vec<_> =
+            users.iter().map(|(key, users)| format!("`{key}` ({})", users.join(", "))).collect();
+        if !each.is_empty() {
+            self.warnings.insert(format!("these keys are ignored: {}", each.join(", ")));
+        }
+    }
+}
+
+/// A service's own `entrypoint` also discards the image's `CMD`.
+fn argv(service: &Service, config: &image::Config) -> Vec<String> {
+    let entrypoint = service.entrypoint.clone();
+    let inherited = if entrypoint.is_none() { config.command.clone() } else { Vec::new() };
+    let command = service.command.clone().unwrap_or(inherited);
+    [entrypoint.unwrap_or_else(|| config.entrypoint.clone()), command].concat()
+}
+
+fn tcp_ports(service: &Service) -> Vec<u16> {
+    service.ports.iter().filter(|port| port.is_tcp).map(|port| port.number).collect()
+}

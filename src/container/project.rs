@@ -1,0 +1,123 @@
+//! Reads the Compose project of a workload from the disk, and makes a role of each service.
+
+use crate::compose::{self, Condition, Project, Service};
+use chaos::notation::did_you_mean;
+use chaos::plan::MOST_NODES;
+use chaos::plan::server::{ComposePlan, Mistake, RolePlan};
+use chaos::targets;
+use chaos_node::Nanos;
+use std::fs::File;
+use std::path::{Path, PathBuf, absolute};
+use std::{env, io};
+
+/// The workload that a Compose file stands for on the command line.
+pub fn workload_of(file: &Path) -> String {
+    let directory = absolute(file).ok().and_then(|it| Some(it.parent()?.file_name()?.to_owned()));
+    let name = directory.map_or("compose".to_owned(), |it| it.to_string_lossy().into_owned());
+    let file = file.file_name().unwrap_or_default().to_string_lossy();
+    format!("{}\n", serde_json::json!({ "name": name, "target": { "compose": file } }))
+}
+
+/// See [`targets::ReadProject`].
+///
+/// # Errors
+/// If the project cannot be read, or cannot run in chaos.
+pub fn read(workload: &str, mut plan: ComposePlan) -> Result<targets::Project, Mistake> {
+    let mistake = |message| Mistake { key: "compose", message };
+    let beside = Path::new(workload).parent().unwrap_or(Path::new(""));
+    for file in &mut plan.files {
+        let found = [compose::joined(beside, file), PathBuf::from(&file)];
+        let found = found.into_iter().find(|path| path.is_file());
+        let missing =
+            || format!("`{file}` is neither beside the workload nor in the working directory");
+        *file = found.ok_or_else(missing).map_err(mistake)?.to_string_lossy().into_owned();
+    }
+    let (project, _) = load(&plan).map_err(mistake)?;
+    let mut services: Vec<&Service> = project.services.iter().collect();
+    if plan.serving.is_empty() {
+        let publishes = |it: &&&Service| it.ports.iter().any(|port| port.is_published);
+        let candidates: Vec<_> = services.iter().filter(publishes).collect();
+        if let ([only], _) | (_, [only]) =
+            (&candidates[..], &services.iter().collect::<Vec<_>>()[..])
+        {
+            plan.serving.push(only.name.clone());
+        }
+    }
+    check_serving(&plan.serving, &project)
+        .map_err(|message| Mistake { key: "service", message })?;
+    let place = |it: &&Service| plan.serving.iter().position(|name| *name == it.name);
+    services.sort_by_key(|service| place(service).unwrap_or(usize::MAX));
+    let role = |service: &&Service| RolePlan {
+        name: service.name.clone(),
+        nodes: service.replicas as u16,
+        // It has exited before the faults begin.
+        faults: is_job(service, &project).then(Vec::new),
+        ..RolePlan::default()
+    };
+    let periods = services.iter().filter_map(|service| service.health.as_ref()?.start_period);
+    let start_period = periods.max().map_or(Nanos::ZERO, Nanos::from);
+    Ok(targets::Project { roles: services.iter().map(role).collect(), plan, start_period })
+}
+
+fn check_serving(serving: &[String], project: &Project) -> Result<(), String> {
+    let names: Vec<&str> = project.services.iter().map(|service| service.name.as_str()).collect();
+    for (index, name) in serving.iter().enumerate() {
+        if serving[..index].contains(name) {
+            return Err(format!("`{name}` is named twice"));
+        } else if project.disabled.contains(name) {
+            return Err(format!("`{name}` is not enabled: name its profile in `profiles`"));
+        } else if !names.contains(&name.as_str()) {
+            let help = did_you_mean(name, names.iter().copied()).unwrap_or_default();
+            let message =
+                format!("no service `{name}`, expected one of: {}. {help}", names.join(", "));
+            return Err(message.trim_end().to_owned());
+        }
+    }
+    Ok(())
+}
+
+/// Whether another service waits for its exit.
+pub(super) fn is_job(service: &Service, project: &Project) -> bool {
+    let awaits =
+        |other: &Service| other.depends_on.get(&service.name) == Some(&Condition::Completed);
+    project.services.iter().any(awaits)
+}
+
+/// The project without services that have no replica, and its directory.
+pub(super) fn load(plan: &ComposePlan) -> Result<(Project, PathBuf), String> {
+    let whole = |file: &String| absolute(file).map_err(|error| format!("`{file}`: {error}"));
+    let files = plan.files.iter().map(whole).collect::<Result<Vec<_>, _>>()?;
+    let directory = files.first().and_then(|it| it.parent()).ok_or("`compose` is empty")?;
+    let directory = directory.canonicalize().unwrap_or_else(|_| directory.to_owned());
+    let inside = |file: &PathBuf| match file.parent().and_then(|it| it.canonicalize().ok()) {
+        Some(parent) if parent == directory => file.file_name().unwrap_or_default().into(),
+        _ => file.clone(),
+    };
+    let named: Vec<PathBuf> = files.iter().map(inside).collect();
+    let environment = env::vars_os()
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
+        .collect();
+    let read = |path: &Path| -> io::Result<String> {
+        compose::read_text(File::open(directory.join(path))?)
+    };
+    let name = directory.file_name().unwrap_or_default().to_string_lossy();
+    let mut project = Project::load_files(&read, &environment, &named, &plan.profiles, &name)?;
+    project.services.retain(|service| service.replicas > 0);
+    check(&project)?;
+    Ok((project, directory))
+}
+
+fn check(project: &Project) -> Result<(), String> {
+    let refused = project.services.iter().flat_map(|service| &service.refused);
+    let errors: Vec<&str> =
+        project.problems.errors.iter().chain(refused).map(String::as_str).collect();
+    let containers = project.services.iter().fold(0, |sum, it| it.replicas.saturating_add(sum));
+    match (&errors[..], containers) {
+        ([_, ..], _) => Err(errors.join("\n")),
+        (_, 0) => Err("the project has no service that is enabled: add `profiles`".to_owned()),
+        (_, count) if count > MOST_NODES.into() => {
+            Err(format!("the project has {count} containers, and a cluster at most {MOST_NODES}"))
+        }
+        _ => Ok(()),
+    }
+}

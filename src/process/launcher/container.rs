@@ -1,0 +1,237 @@
+//! The user's server, if any of its nodes is a container. The others start as commands.
+
+use super::command::Commands;
+use super::contract::{Group, Launcher, Probing, Site, Software, Start, Symptoms};
+use crate::container::{
+    Condition, Container, Lifecycle, Manifest, Mount, Mounted, Source, Trees, runtime,
+};
+use crate::process::{Kind, NodeCommand};
+use chaos::plan::ClusterSpec;
+use chaos::plan::server::ServerPlan;
+use chaos_node::{Nanos, NodeId};
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+use std::{env, io};
+
+/// `CHAOS_DATA` and `CHAOS_SHARED` of a role with an image.
+const DATA: &str = "/chaos/data";
+const SHARED: &str = "/chaos/shared";
+
+pub(super) struct Containers {
+    commands: Commands,
+    manifest: Manifest,
+    trees: Trees,
+    chaos: PathBuf,
+}
+
+impl Containers {
+    pub(super) fn new(commands: Commands) -> io::Result<Containers> {
+        let (trees, pinned) = (Trees::open()?, commands.server.pinned.as_deref());
+        let manifest = trees.manifest(pinned.ok_or(io::ErrorKind::NotFound)?)?;
+        Ok(Containers { commands, manifest, trees, chaos: env::current_exe()? })
+    }
+
+    fn server(&self) -> &ServerPlan {
+        &self.commands.server
+    }
+
+    fn role(&self, node: NodeId) -> &str {
+        self.server().role_of(node).map_or("", |role| &role.name)
+    }
+
+    fn container(&self, node: NodeId) -> Option<&Container> {
+        self.manifest.containers.get(self.role(node))
+    }
+
+    fn command(&self, site: &Site, node: NodeId, words: &[String]) -> NodeCommand {
+        let mut args = vec!["container".into(), state(site, node).into(), "--".into()];
+        args.extend(words.iter().map(Into::into));
+        NodeCommand {
+            // Its own directory would keep the disk in use.
+            folder: Some(PathBuf::from("/")),
+            args,
+            ..NodeCommand::new(self.chaos.clone(), Kind::Container)
+        }
+    }
+
+    fn hostname(&self, node: NodeId) -> String {
+        let own = self.container(node).and_then(|it| it.network.hostname.clone());
+        own.or_else(|| self.server().service_name(node)).unwrap_or_else(|| node.to_string())
+    }
+
+    /// The `/etc/hosts` of a container.
+    fn hosts(&self, site: &Site, node: NodeId, own: &Container) -> String {
+        let mut text = "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n".to_owned();
+        let mut add = |address: &dyn std::fmt::Display, name: &str| {
+            if !name.is_empty() && !name.contains(|c: char| c.is_whitespace() || c == '#') {
+                let _ = writeln!(text, "{address} {name}");
+            }
+        };
+        own.network.extra_hosts.iter().for_each(|(name, address)| add(address, name));
+        // Resolvers that take the first address of a name would all choose the same replica.
+        let nodes = (1..=site.spec.nodes).map(NodeId).cycle().skip(usize::from(node.0) - 1);
+        for other in nodes.take(site.places.len()) {
+            let theirs = self.container(other).map(|it| it.network.clone()).unwrap_or_default();
+            let is_near = |network| own.network.networks.contains(network);
+            if !theirs.networks.is_empty() && !theirs.networks.iter().any(is_near) {
+                continue;
+            }
+            let links = own.network.links.iter().filter(|(_, role)| role == self.role(other));
+            let replica = self.server().replica_of(other);
+            let mut names = vec![self.hostname(other), self.role(other).to_owned()];
+            names.extend(theirs.aliases.iter().chain(links.map(|(alias, _)| alias)).cloned());
+            names.extend(theirs.prefix.map(|prefix| format!("{prefix}-{replica}")));
+            names.extend(self.server().compose.is_none().then(|| other.to_string()));
+            let address = theirs.addresses.first().copied().unwrap_or(site.place(other).ip());
+            let mut seen = BTreeSet::new();
+            names.iter().filter(|name| seen.insert(*name)).for_each(|name| add(&address, name));
+        }
+        text
+    }
+
+    /// Gives a role with an image the variables and directories that commands have.
+    fn add_conventions(&self, site: &Site, node: NodeId, container: &mut Container) {
+        container.env.extend(self.software().environment(site.place(node)));
+        let data = Source::Volume { name: "data".to_owned(), is_shared: false, is_seeded: false };
+        for (name, target, source) in
+            [("CHAOS_DATA", DATA, data), ("CHAOS_SHARED", SHARED, Source::Drive)]
+        {
+            container.env.insert(name.to_owned(), target.to_owned());
+            container.mounts.push(Mount { source, target: target.to_owned(), read_only: false });
+        }
+    }
+}
+
+/// The state directory of a node's container.
+fn state(site: &Site, node: NodeId) -> PathBuf {
+    site.place(node).data.with_extension("container")
+}
+
+impl Launcher for Containers {
+    fn software(&self) -> &dyn Software {
+        self.commands.software()
+    }
+
+    fn install(&self) -> io::Result<()> {
+        self.manifest.trees().into_iter().try_for_each(|tree| self.trees.directory(tree).map(drop))
+    }
+
+    fn manifest(&self) -> Option<&Manifest> {
+        Some(&self.manifest)
+    }
+
+    fn fixed_addresses(&self, spec: &ClusterSpec) -> Vec<(NodeId, Ipv4Addr)> {
+        let of = |node| {
+            self.container(node)
+                .into_iter()
+                .flat_map(|it| &it.network.addresses)
+                .map(move |it| (node, *it))
+        };
+        spec.node_ids().flat_map(of).collect()
+    }
+
+    fn prepare(&self, site: &mut Site) -> io::Result<()> {
+        for place in &mut site.places {
+            let port = self.container(place.node).and_then(|it| it.network.port);
+            place.first_port = port.unwrap_or(place.first_port);
+        }
+        let mounts = self.manifest.containers.values().flat_map(|it| &it.mounts);
+        let shared = mounts.filter_map(|mount| match &mount.source {
+            Source::Files { name, is_shared: true } => Some(name),
+            _ => None,
+        });
+        for (name, files) in
+            shared.collect::<BTreeSet<_>>().into_iter().zip(self.manifest.files.iter().cycle())
+        {
+            let original = self.trees.directory(files)?.join(name);
+            if original.is_dir() {
+                site.mounts.push(Mounted::overlay(&original, site.places[0].drive.join(name))?);
+            }
+        }
+        self.commands.prepare(site)
+    }
+
+    fn groups(&self, _: &ClusterSpec) -> Vec<Group> {
+        Vec::new()
+    }
+
+    fn lifecycle(&self, node: NodeId) -> Option<Lifecycle> {
+        let (server, container) = (self.server(), self.container(node));
+        let mut lifecycle = container.map(|it| it.lifecycle.clone()).unwrap_or_default();
+        lifecycle.announces = server.role_of(node).map_or(&server.ready, |it| &it.ready).is_some();
+        if let Some(port) = server.role_of(node).and_then(|role| role.port) {
+            lifecycle.ports = vec![port];
+        }
+        let serves = node.0 <= server.serving().unwrap_or(u16::MAX) && !server.client.is_none();
+        if serves {
+            // The probe waits for it.
+            lifecycle.ports.extend(server.port);
+        }
+        lifecycle.is_server |= serves || server.compose.is_none();
+        if server.compose.is_none() {
+            // A role needs those after it.
+            let later = server.roles.iter().skip_while(|role| role.name != self.role(node)).skip(1);
+            lifecycle.needs = later.map(|role| (role.name.clone(), Condition::Healthy)).collect();
+        }
+        Some(lifecycle)
+    }
+
+    fn launch(&self, site: &Site, start: Start) -> io::Result<(Vec<NodeCommand>, Nanos)> {
+        let Start { node, is_new, .. } = start;
+        let Some(mut container) = self.container(node).cloned() else {
+            return self.commands.launch(site, start);
+        };
+        let (place, hostname) = (site.place(node), self.hostname(node));
+        container.env.entry("HOSTNAME".to_owned()).or_insert_with(|| hostname.clone());
+        if self.server().compose.is_none() {
+            self.add_conventions(site, node, &mut container);
+        }
+        let start = runtime::Start {
+            image: self.trees.directory(&container.tree)?,
+            files: self.manifest.files.as_ref().map(|it| self.trees.directory(it)).transpose()?,
+            disk: place.data.clone(),
+            drive: place.drive.clone(),
+            is_new,
+            may_lose_power: matches!(self.trees, Trees::Guest),
+            hosts: self.hosts(site, node, &container),
+            hostname,
+            container,
+        };
+        start.write(&state(site, node))?;
+        Ok((vec![self.command(site, node, &[])], Nanos::ZERO))
+    }
+
+    fn is_container(&self, node: NodeId) -> bool {
+        self.container(node).is_some()
+    }
+
+    fn elsewhere(&self, site: &Site, node: NodeId) -> Vec<PathBuf> {
+        let Some(container) = self.container(node) else {
+            return self.commands.elsewhere(site, node);
+        };
+        let is_elsewhere = |mount: &&Mount| match mount.source {
+            Source::Volume { is_shared, .. } | Source::Files { is_shared, .. } => is_shared,
+            Source::Tmpfs { .. } | Source::Device(_) | Source::Drive => true,
+        };
+        let targets = container.mounts.iter().filter(is_elsewhere).map(|mount| &*mount.target);
+        targets.chain([SHARED, "/dev"]).map(PathBuf::from).collect()
+    }
+
+    fn exec(&self, site: &Site, node: NodeId, words: &[String]) -> Option<NodeCommand> {
+        self.container(node).map(|_| self.command(site, node, words))
+    }
+
+    fn probing(&self) -> Probing {
+        self.commands.probing()
+    }
+
+    fn not_ready(&self, symptoms: &Symptoms<'_>) -> String {
+        self.commands.not_ready(symptoms)
+    }
+
+    fn not_serving(&self, why: &str, symptoms: &Symptoms<'_>) -> Option<String> {
+        self.commands.not_serving(why, symptoms)
+    }
+}

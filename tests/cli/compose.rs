@@ -1,0 +1,338 @@
+//! Compose projects and roles with images, in real time and in exact runs.
+
+use crate::cli_support::images::{BUSYBOX, Layer, Layout, busybox_layer};
+use crate::cli_support::{Ended, Home, program, repository};
+use chaos_cli::exact::kernel;
+use serde_json::json;
+use std::fs;
+use std::os::unix::fs::chown;
+use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
+use std::process::Command;
+
+const NOBODY: u32 = 65_534;
+
+/// A directory with a project, its images and a cache.
+struct Project {
+    home: Home,
+    /// Who runs chaos, and their copy of it.
+    user: Option<(u32, PathBuf)>,
+    kernel: PathBuf,
+}
+
+impl Project {
+    fn empty() -> Project {
+        let kernel = kernel::find(None).map(|kernel| kernel.path).unwrap_or_default();
+        Project { home: Home::new(), user: None, kernel }
+    }
+
+    /// With the image `box`.
+    fn new(compose: &str) -> Project {
+        let project = Project::empty();
+        let seeded = Layer::new().owner(999, 999).directory("state", 0o700).file(
+            "state/seed",
+            0o600,
+            "seeded",
+        );
+        let config = json!({ "Cmd": ["sleep", "1000"], "Env": ["FROM_IMAGE=image"] });
+        Layout::new(&project.home.path().join("images")).image(
+            "box",
+            &[busybox_layer(), seeded],
+            &config,
+        );
+        project.home.write("compose.yaml", compose);
+        project
+    }
+
+    fn owned_by(mut self, user: u32) -> Project {
+        let copy = self.home.path().join("chaos");
+        // A file that this process has open for writing cannot be executed by another test's child.
+        assert!(Command::new("cp").arg(program()).arg(&copy).status().unwrap().success());
+        chown(self.home.path(), Some(user), Some(user)).unwrap();
+        (self.user, self.kernel) = (Some((user, copy)), "none".into());
+        self
+    }
+
+    fn chaos(&self, line: &str) -> Ended {
+        let mut command = Command::new(self.user.as_ref().map_or(program(), |(_, copy)| copy));
+        if let Some((user, _)) = self.user {
+            command.uid(user).gid(user);
+        }
+        command.args(line.split(' ')).current_dir(self.home.path()).env("NO_COLOR", "1");
+        command
+            .env("XDG_CACHE_HOME", self.home.path().join("cache"))
+            .env("CHAOS_KERNEL", &self.kernel);
+        command.output().unwrap().into()
+    }
+
+    /// One saved run of the project with these keys of a workload.
+    fn run(&self, keys: &str, flags: &str) -> Ended {
+        self.home.write("w.yaml", &format!("target: {{ compose: compose.yaml }}\n{keys}"));
+        self.chaos(
+            format!("run w.yaml --images images --seed 1 --keep --no-shrink {flags}").trim_end(),
+        )
+    }
+
+    fn log(&self, node: u16) -> String {
+        let path = self.home.campaign("reports").join(format!("runs/1/nodes/n{node}/stderr.log"));
+        fs::read_to_string(path).unwrap()
+    }
+}
+
+const RESTART: &str = "steps: [kill: { nodes: [db] }, wait: 100ms, start: { nodes: [db] }]";
+
+const WHOLE: &str = r#"
+services:
+  db:
+    image: box
+    user: app
+    hostname: primary
+    command:
+      - sh
+      - -c
+      - |
+        echo "start after: $$(cat /state/seed /state/log /tmp/layer /scratch/note | xargs)"
+        echo volume >> /state/log; echo layer > /tmp/layer; echo tmpfs > /scratch/note
+        echo "I am $$$$ of $$(hostname) as $$(id -u)" > /dev/stdout
+        exec httpd -f -p 80 -h /state
+    volumes: [data:/state]
+    tmpfs: [/scratch]
+    healthcheck: { test: "wget -qO- http://127.0.0.1/seed" }
+    networks: { default: { aliases: [postgres], ipv4_address: 10.0.0.77 } }
+  migrate:
+    image: box
+    command: sh -c "wget -qO /shared/done http://postgres/seed"
+    volumes: [shared:/shared]
+    depends_on: { db: { condition: service_healthy } }
+  app:
+    image: box
+    init: true
+    read_only: true
+    stdin_open: true
+    cpus: 2
+    env_file: app.env
+    secrets: [token]
+    working_dir: /project
+    command:
+      - sh
+      - -c
+      - |
+        echo changed > file; touch /new || echo read-only
+        echo $$(cat /shared/done /run/secrets/token file) $$FROM_IMAGE $$FROM_FILE ${FROM_DOTENV}
+        echo fixed $$(wget -qO- http://10.0.0.77/seed)
+        exec sleep 1000
+    volumes: [./project:/project, shared:/shared]
+    depends_on: { migrate: { condition: service_completed_successfully } }
+volumes: { data: , shared: }
+secrets: { token: { file: token.txt } }
+networks: { default: { ipam: { config: [subnet: 10.0.0.0/24] } } }
+"#;
+
+fn behaves_as_in_docker(project: &Project, flags: &str) {
+    let home = &project.home;
+    fs::create_dir(home.path().join("project")).unwrap();
+    let file = home.write("project/file", "original");
+    home.write("token.txt", " hunter2 ");
+    home.write("app.env", "FROM_FILE=file");
+    home.write(".env", "FROM_DOTENV=dotenv");
+    let ended = project.run(RESTART, flags).code(0);
+    assert!(ended.words().contains("only crashes and health were checked"), "{ended}");
+    assert!(ended.err.contains("`cpus` (app)"), "{ended}");
+    assert!(ended.err.contains("the volume `shared` is shared"), "{ended}");
+
+    let db = project.log(1);
+    assert!(db.contains("start after: seeded\n"), "{db}");
+    assert!(db.contains("start after: seededvolume layer\n"), "{db}");
+    assert_eq!(db.matches("I am 1 of primary as 999\n").count(), 2, "{db}");
+    let app = project.log(3);
+    for line in ["read-only\n", "seeded hunter2 changed image file dotenv\n", "fixed seeded\n"] {
+        assert!(app.contains(line), "{app}");
+    }
+    assert_eq!(fs::read_to_string(file).unwrap(), "original");
+    let plan = fs::read_to_string(home.campaign("reports").join("runs/1/plan.json")).unwrap();
+    assert!(!plan.contains("hunter2") && !plan.contains("dotenv"), "{plan}");
+}
+
+#[test(needs(Namespaces, Root, Program(BUSYBOX)))]
+fn a_project_behaves_as_in_docker() {
+    behaves_as_in_docker(&Project::new(WHOLE), "");
+}
+
+#[test(needs(Kernel, Program(BUSYBOX)))]
+fn a_project_behaves_as_in_docker_in_an_exact_run() {
+    behaves_as_in_docker(&Project::new(WHOLE), "--exact");
+}
+
+#[test(needs(Namespaces, UnprivilegedNamespaces, Program(BUSYBOX)))]
+fn a_user_with_one_id_runs_images_with_one_user() {
+    behaves_as_in_docker(&Project::new(WHOLE).owned_by(NOBODY), "");
+}
+
+/// A service that does this if it finds the file of an earlier start.
+fn second_start(then: &str, keys: &str) -> Project {
+    let script = format!("if [ -e /lock ]; then {then}; fi; touch /lock; exec httpd -f -p 80");
+    Project::new(&format!(
+        "services: {{ db: {{ image: box, command: [sh, -c, '{script}'], {keys} }} }}"
+    ))
+}
+
+#[test(needs(Kernel, Program(BUSYBOX)))]
+fn a_service_that_does_not_recover_is_a_violation() {
+    for (then, keys, expected) in [
+        ("echo stale lock; exit 3", "", "db stopped by itself (exit status: 3): stale lock"),
+        (
+            "echo stale lock; exit 3",
+            "restart: always",
+            "times, last with exit status: 3: stale lock",
+        ),
+        ("sleep 1000", "expose: [80]", "it does not listen on port 80"),
+        (
+            "httpd -f -p 127.0.0.1:80",
+            "expose: [80]",
+            "not listen on 0.0.0.0:80, but on 127.0.0.1:80",
+        ),
+        (
+            "touch /sick",
+            "healthcheck: { test: '! ls /sick' }",
+            "its health check failed (exit status: 1): /sick",
+        ),
+    ] {
+        let ended =
+            second_start(then, keys).run(&format!("{RESTART}\nrecovery: 5s"), "--exact").code(1);
+        assert!(ended.words().contains(expected), "{keys}: {ended}");
+    }
+}
+
+#[test(needs(Kernel, Program(BUSYBOX)))]
+fn a_restart_policy_excuses_an_exit() {
+    let project = second_start("rm /lock; exit 3", "restart: on-failure");
+    let ended = project.run(RESTART, "--exact").code(0);
+    assert!(ended.words().contains("db exited and was restarted (exit status: 3"), "{ended}");
+    let notes = project.home.campaign("reports").join("runs/1/nodes/n1/notes.log");
+    assert!(fs::read_to_string(notes).unwrap().contains("exited and was restarted"));
+}
+
+#[test(needs(Kernel, Program(BUSYBOX)))]
+fn a_power_cut_reaches_the_writable_layer_and_volumes() {
+    let script = "for f in /tmp/f /state/f; do [ -e $$f ] && echo $$f has $$(wc -l < $$f); done; \
+                  while echo >> /tmp/f && echo >> /state/f; do usleep 100000; done";
+    let service = format!("db: {{ image: box, command: [sh, -c, '{script}'], volumes: [/state] }}");
+    let faults = |name| {
+        format!("duration: 4s\nswarm: false\nfaults: [{name}: {{ every: 2s, lasts: 10ms }}]")
+    };
+    let lines = |fault| {
+        let project = Project::new(&format!("services: {{ {service} }}"));
+        project.run(&faults(fault), "--exact").code(0);
+        let log = project.log(1);
+        let last = |file| {
+            log.lines().filter_map(|it| it.strip_prefix(file)?.parse::<u32>().ok()).next_back()
+        };
+        ["/tmp/f has ", "/state/f has "].map(|file| last(file).unwrap())
+    };
+    let (killed, cut) = (lines("kill"), lines("power-cut"));
+    assert!(cut[0] + 2 < killed[0] && cut[1] + 2 < killed[1], "{cut:?} {killed:?}");
+}
+
+#[test(needs(Kernel, Program(BUSYBOX)))]
+fn a_project_that_does_not_start_is_unknown_and_says_why() {
+    for (keys, expected) in [
+        (
+            "command: missing",
+            "web did not start: it exited (exit status: 125): chaos: cannot execute `missing`",
+        ),
+        ("command: 'false', restart: always", "times, last with exit status: 1"),
+        ("command: 'true', ports: ['80:80']", "web did not start: it exited (exit status: 0)"),
+    ] {
+        let project = Project::new(&format!("services: {{ web: {{ image: box, {keys} }} }}"));
+        let ended = project.chaos("run compose.yaml --images images --exact").code(2);
+        assert!(ended.words().contains(expected), "{ended}");
+    }
+}
+
+#[test(needs(Program(BUSYBOX)))]
+fn errors_are_reported_before_any_run() {
+    let two = "services: { web: { image: box }, db: { image: box } }";
+    for (compose, workload, expected) in [
+        ("services: { web: { image: box, privileged: true } }", "}", "`privileged`"),
+        ("services: { web: { image: box, user: nobody } }", "}", "the image has no user `nobody`"),
+        (
+            "services: { web: { image: box, volumes: ['/proc:/host'] } }",
+            "}",
+            "mounts `/proc` of the host",
+        ),
+        (two, ", service: wep }", "no service `wep`"),
+        (two, ", client: redis }", "Add `service:` with one of: web, db"),
+        (two, ", run: x }", "remove `run`"),
+        (two, "}\nrate: 5/s", "this key needs clients"),
+        (two, "}\nfaults: [kill: { victims: [cache] }]", "The services are: web, db"),
+    ] {
+        let project = Project::new(compose);
+        project.home.write("w.yaml", &format!("target: {{ compose: compose.yaml {workload}"));
+        let ended = project.chaos("run w.yaml --images images").code(64);
+        assert!(
+            ended.err.split_whitespace().collect::<Vec<_>>().join(" ").contains(expected),
+            "{ended}"
+        );
+        assert!(!project.home.path().join("reports").exists());
+    }
+}
+
+#[test(needs(Kernel, Program(BUSYBOX), Program("redis-server")))]
+fn a_role_with_an_image_runs_beside_a_command() {
+    let project = Project::new("");
+    let workload = "target:
+  client: redis
+  roles:
+    - { name: store, run: 'busybox wget -O- http://files/port && exec redis-server --port $CHAOS_PORT --protected-mode no' }
+    - { name: files, image: box, port: 80, run: 'echo port $CHAOS_PORT > $CHAOS_DATA/port; exec httpd -f -h $CHAOS_DATA' }
+duration: 300ms
+faults: []";
+    project.home.write("w.yaml", workload);
+    project.chaos("run w.yaml --images images --exact --seed 1 --keep").code(0);
+    assert!(project.log(1).contains("port 80\n"), "{}", project.log(1));
+}
+
+#[test(needs(Kernel, Root, Python, Program(BUSYBOX), Program("redis-server")))]
+fn the_example_loses_a_write_that_another_user_reproduces_from_a_pack() {
+    let project = Project::empty();
+    let home = &project.home;
+    for name in ["compose.yaml", "durable.yaml", "lost.yaml", "notes.py"] {
+        fs::copy(repository("examples/compose").join(name), home.path().join(name)).unwrap();
+    }
+    let made = Command::new(repository("examples/compose/stand-ins"))
+        .arg(home.path().join("images"))
+        .status();
+    assert!(made.unwrap().success());
+    project.chaos("run lost.yaml --images images --exact --seed 1 --until-fail --no-shrink -j 1 --out found").code(0);
+    let failed = home.runs("found").into_iter().find(|run| run["status"] == "invalid").unwrap();
+    let failed = home.campaign("found").join(failed["folder"].as_str().unwrap());
+    project
+        .chaos(&format!("shrink {} --until-readable --time 10m --out small", failed.display()))
+        .code(1);
+    let small = home.campaign("small");
+    let plan = serde_json::from_slice(&fs::read(small.join("plan.json")).unwrap()).unwrap();
+    assert!(chaos::plan::Size::of(&plan).is_readable());
+    let small = small.display();
+    let inside = project
+        .chaos(&format!("replay {small} --until 1500ms --in store -- redis-cli ping"))
+        .code(0);
+    assert_eq!(inside.out.trim(), "PONG");
+    let packed = project.chaos(&format!("pack {small} -o lost.chaospack")).code(0);
+    assert!(packed.out.contains("It needs no other file"), "{packed}");
+
+    let other = Project::empty().owned_by(NOBODY);
+    fs::rename(home.path().join("lost.chaospack"), other.home.path().join("lost.chaospack"))
+        .unwrap();
+    let replayed = other.chaos("replay lost.chaospack --trust --search 0s").code(1);
+    assert!(!replayed.err.contains("may differ"), "{replayed}");
+    let histories = Command::new("find")
+        .arg(other.home.path().join("reports"))
+        .args(["-name", "history.jsonl"])
+        .output();
+    let histories = String::from_utf8(histories.unwrap().stdout).unwrap();
+    let histories: Vec<_> = histories.lines().map(|path| fs::read(path).unwrap()).collect();
+    assert!(histories.len() == 2 && histories[0] == histories[1], "the same bytes as in the pack");
+
+    fs::copy(home.path().join("durable.yaml"), home.path().join("compose.override.yaml")).unwrap();
+    project.chaos(&format!("replay {small} --rebuild --images images")).code(3);
+}
