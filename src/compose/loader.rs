@@ -76,6 +76,8 @@ impl<'a> Loader<'a> {
         into: &mut Variables,
     ) -> Result<bool, String> {
         let Some(text) = self.read(path)? else { return Ok(false) };
+        // A file without line feeds would otherwise be one long value.
+        let text = if text.contains('\n') { text } else { text.replace('\r', "\n") };
         EnvFile { path, text: &text, raw, outer: [&self.scope, own] }.read(into, &mut self.with)?;
         Ok(true)
     }

@@ -395,6 +395,7 @@ fn a_file_reads_the_same_however_it_was_saved() {
     let windows = |text: &str| format!("\u{feff}{}", text.replace('\n', "\r\n"));
     let plain = read(&|text| text.into());
     assert_eq!(read(&|text| windows(text).into()), plain);
+    assert_eq!(read(&|text| text.replace('\n', "\r").into()), plain);
     for unit in [u16::to_le_bytes, u16::to_be_bytes] {
         assert_eq!(read(&|text| windows(text).encode_utf16().flat_map(unit).collect()), plain);
         assert_eq!(read(&|text| text.encode_utf16().flat_map(unit).collect()), plain);

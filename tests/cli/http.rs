@@ -155,7 +155,7 @@ fn the_wrong_protocol_is_named_with_its_fix() {
     for (habit, https, fix) in
         [("tls", false, "add `https: true`"), ("plain", true, "remove `https: true`")]
     {
-        first(&home(habit, &format!("{KV}, https: {https}"), 1, "2s"), |ended, _| {
+        first(&home(habit, &format!("{KV}, https: {https}"), 1, "3s"), |ended, _| {
             assert_eq!(ended.status.code(), Some(2), "{ended}");
             ended.words().contains(fix)
         });

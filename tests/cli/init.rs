@@ -57,15 +57,24 @@ services:
     let files = [("docker-compose.yml", compose), (".env", "PASSWORD=hunter2"), ("Dockerfile", "")];
     let home = project(&files);
     let ended = home.chaos(&["init"]).code(0);
-    assert!(ended.words().contains("add a `client`"), "{ended}");
+    assert!(ended.words().contains("add a `client`") && !ended.out.contains("note"), "{ended}");
     let short = json!({ "compose": "docker-compose.yml", "service": "web", "port": 8000 });
     assert_eq!(workload(&home), json!({ "target": short }));
     assert!(text(&home).contains("# client:") && !text(&home).contains("hunter2"));
 
     let home = project(&files);
-    home.chaos(&["init", "--client", "redis"]).code(0);
+    assert!(!home.chaos(&["init", "--client", "redis"]).code(0).out.contains("note"));
     let redis = json!({ "compose": "docker-compose.yml", "service": "cache", "client": "redis" });
     assert_eq!(workload(&home)["target"], redis);
+}
+
+#[test]
+fn clients_talk_to_all_nodes_of_a_cluster() {
+    let compose =
+        "services: { kv1: &kv { image: a, expose: [80] }, kv2: *kv, kv3: { image: b }, ui: *kv }";
+    let home = project(&[("compose.yaml", compose)]);
+    assert!(!home.chaos(&["init", "--client", "kv"]).code(0).out.contains("note"));
+    assert_eq!(workload(&home)["target"]["service"], json!(["kv1", "kv2"]));
 }
 
 #[test]
@@ -80,7 +89,7 @@ fn what_keeps_a_project_from_running_is_noted() {
 fn a_dockerfile_is_built_unless_a_command_is_given() {
     let files = [("Dockerfile", "FROM a"), ("server.py", "")];
     let home = project(&files);
-    home.chaos(&["init"]).code(0);
+    assert!(!home.chaos(&["init"]).code(0).out.contains("note"));
     assert_eq!(workload(&home), json!({ "target": { "build": "." }, "nodes": 1 }));
 
     let (home, command) = (project(&files), "./a: '{b}' # c\r\u{85}d");

@@ -38,7 +38,7 @@ pub(super) enum Containers {
 }
 
 impl Containers {
-    pub(super) fn of(folder: &Path, notes: &mut Vec<String>) -> anyhow::Result<Option<Containers>> {
+    pub(super) fn of(folder: &Path) -> anyhow::Result<Option<Containers>> {
         let environment = std::env::vars_os().filter_map(|(name, value)| {
             Some((name.into_string().ok()?, value.into_string().ok()?))
         });
@@ -49,9 +49,6 @@ impl Containers {
         let Some(project) = project.map_err(|why| anyhow!("{}", one_line(&why)))? else {
             return Ok(folder.join("Dockerfile").is_file().then_some(Containers::Dockerfile));
         };
-        let refused = project.services.iter().flat_map(|service| &service.refused);
-        let errors = project.problems.errors.iter().chain(refused);
-        notes.extend(errors.map(|why| format!("it cannot run yet: {why}")));
         Ok(Some(Containers::Compose(project)))
     }
 
@@ -64,9 +61,14 @@ impl Containers {
             format!("target:\n  compose: {}\n", scalar(&project.files[0].to_string_lossy()));
         let is_redis = client.is_some_and(Client::is_redis);
         if let Some(service) = front(project, is_redis) {
+            let peers = project.services.iter().filter(|other| are_peers(service, other));
+            let names = Vec::from_iter(peers.map(|peer| scalar(&peer.name)));
+            let names =
+                if names.len() > 1 { format!("[{}]", names.join(", ")) } else { names.concat() };
             text += &format!(
-                "  # The service that clients talk to.\n  service: {}\n",
-                scalar(&service.name)
+                "  # What clients talk to.
+  service: {names}
+"
             );
             if let Some(port) = ports(service, is_redis).next().filter(|_| service.ports.len() > 1)
             {
@@ -75,6 +77,15 @@ impl Containers {
         }
         text + &keys
     }
+}
+
+/// Whether two services are nodes of one cluster, such as `etcd1` and `etcd2`.
+fn are_peers(one: &Service, other: &Service) -> bool {
+    let stem = |service: &Service| service.name.replace(|c: char| c.is_ascii_digit(), "");
+    let ports = |service: &Service| Vec::from_iter(service.ports.iter().map(|port| port.number));
+    other.replicas > 0
+        && stem(one) == stem(other)
+        && (&one.image, &one.build, ports(one)) == (&other.image, &other.build, ports(other))
 }
 
 /// The ports on which a service may serve the client.
@@ -108,10 +119,10 @@ fn front(project: &Project, is_redis: bool) -> Option<&Service> {
         let has_port = ports(service, is_redis).next().is_some();
         let word = FRONT.iter().position(|word| has(&service.name, word));
         Reverse((
+            has_port || word.is_some() || service.build.is_some(),
             !AUXILIARY.iter().any(|word| has(&service.name, word)),
-            has_port || word.is_some(),
-            service.build.is_some(),
             has_port,
+            service.build.is_some(),
             Reverse(word.unwrap_or(FRONT.len())),
             service.ports.iter().any(|port| port.is_published),
         ))

@@ -30,7 +30,7 @@ pub(super) fn init(args: &InitArgs, targets: &Targets) -> Result<ExitCode, Failu
     let (folder, mut notes) = (Path::new("."), Vec::new());
     let containers = match args.run.as_deref().is_some_and(|run| !run.trim().is_empty()) {
         true => None,
-        false => Containers::of(folder, &mut notes).usage()?,
+        false => Containers::of(folder).usage()?,
     };
     let client = match args.client.as_deref().map(str::trim).filter(|kind| !kind.is_empty()) {
         Some(kind) => Some(Client::of_kind(kind).usage()?),
@@ -41,7 +41,14 @@ pub(super) fn init(args: &InitArgs, targets: &Targets) -> Result<ExitCode, Failu
         false => "compare its `client` with your server",
     };
     let text = match containers {
-        Some(containers) => containers.workload(client.as_ref()),
+        Some(containers) => {
+            let text = containers.workload(client.as_ref());
+            // The workload stays right when the user has set a variable or changed the project.
+            if let Err(error) = load(FILE, &text, targets) {
+                notes.extend(error.message.lines().map(|why| format!("it cannot run yet: {why}")));
+            }
+            text
+        }
         None => {
             let text = of_commands(args, client, &mut notes)?;
             load(FILE, &text, targets).usage()?;

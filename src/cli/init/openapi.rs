@@ -146,7 +146,8 @@ impl<'a> Description<'a> {
         let (method, put) =
             ["put", "patch"].into_iter().find_map(|it| Some((it, self.operation(path, it)?)))?;
         let get = self.operation(path, "get")?;
-        let (field, pointer) = self.shared_field(&[post.body?, put.body?], get.response?)?;
+        let (field, pointer) =
+            self.shared_field(&[post.body?, put.body?], get.response?, parameter)?;
         let id = post.response.and_then(|created| {
             let (prefix, object) = self.unwrapped(created);
             let name =
@@ -154,7 +155,8 @@ impl<'a> Description<'a> {
             Some(format!("{prefix}/{}", escaped(name?)))
         });
         let (base, item) = (self.base(), format!("{}{before}${{id}}{after}", self.base()));
-        let create = format!("POST {base}{parent} {}", self.body(post.body?, field, None)?);
+        let create = self.body(post.body?, field, Some((parameter, "${key}")))?;
+        let create = format!("POST {base}{parent} {create}");
         let body = self.body(put.body?, field, Some((parameter, "${id}")))?;
         let rules = vec![
             rule("create", &create, &[("id", id.as_deref().unwrap_or("/id"))]),
@@ -183,7 +185,7 @@ impl<'a> Description<'a> {
                 rules: vec![rule("get", &read, &[]), rule("put", &write, &[])],
             });
         }
-        let (field, pointer) = self.shared_field(&[put.body?], get.response?)?;
+        let (field, pointer) = self.shared_field(&[put.body?], get.response?, parameter)?;
         let write =
             format!("{write} {}", self.body(put.body?, field, Some((parameter, "${key}")))?);
         Some(Client {
@@ -199,7 +201,7 @@ impl<'a> Description<'a> {
             return None;
         }
         let element = self.resolved(get.response?).get("items")?;
-        let (field, pointer) = self.shared_field(&[post.body?], element)?;
+        let (field, pointer) = self.shared_field(&[post.body?], element, "")?;
         let path = format!("{}{path}", self.base());
         let add = format!("POST {path} {}", self.body(post.body?, field, None)?);
         let rules = vec![
@@ -311,17 +313,20 @@ impl<'a> Description<'a> {
             && schema["writeOnly"] != true
     }
 
-    /// A field of free text that all requests and the response have, and the pointer to it in the latter.
+    /// A field of free text that all requests and the response have, and the pointer to it in the latter. It is
+    /// not the path's `parameter`, which names the object.
     fn shared_field(
         self,
         requests: &[&'a Value],
         response: &'a Value,
+        parameter: &str,
     ) -> Option<(&'a str, String)> {
         let (prefix, response) = self.unwrapped(response);
         let requests: Vec<Object<'_>> = requests.iter().map(|schema| self.object(schema)).collect();
         let is_written = |name: &&str| {
             let is_special = ["id", "key", "url", "email", "password", "slug", "type", "status"];
-            !is_special.iter().any(|end| name.to_lowercase().ends_with(end))
+            *name != parameter
+                && !is_special.iter().any(|end| name.to_lowercase().ends_with(end))
                 && requests.iter().all(|it| it.field(name).is_some_and(|it| self.is_free_text(it)))
         };
         let names = response.fields.iter().map(|(name, _)| *name).filter(is_written);
@@ -336,11 +341,17 @@ impl<'a> Description<'a> {
     fn body(self, schema: &'a Value, field: &str, key: Option<(&str, &str)>) -> Option<String> {
         let object = self.object(schema);
         let mut body = Map::from_iter([(field.to_owned(), json!("${value}"))]);
-        for name in object.required.iter().filter(|name| **name != field) {
+        // Descriptions often forget to require the name that the client chooses.
+        let is_chosen = |name: &&str| {
+            *name != "id" && object.field(name).is_some_and(|it| self.is_free_text(it))
+        };
+        let chosen = key.map(|(parameter, _)| parameter).filter(is_chosen);
+        for name in object.required.iter().chain(&chosen).filter(|name| **name != field) {
             let schema = object.field(name)?;
             let value = match key.filter(|(parameter, _)| name == parameter || *name == "id") {
                 _ if schema["readOnly"] == true => continue,
                 Some((_, "${id}")) if type_of(schema) == Some("integer") => json!(NUMERIC_ID),
+                Some((_, "${key}")) if !self.is_free_text(schema) => return None,
                 Some((_, placeholder)) => json!(placeholder),
                 None => self.example(name, schema).filter(|it| !it.to_string().contains("${"))?,
             };
@@ -458,6 +469,16 @@ Note:
             "list: { request: 'GET /v1/notes', each: /text }".to_owned(),
         ];
         assert_eq!(rules(&NOTES.replace("put:", "delete:")).unwrap(), listed);
+    }
+
+    #[test]
+    fn the_name_of_an_object_is_not_its_value() {
+        let found = rules(&NOTES.replace("{note}", "{text}")).unwrap();
+        assert!(
+            found[0].contains(r#""name": "${value}", "text": "${key}"}', id: /text"#),
+            "{found:?}"
+        );
+        assert!(found[2].contains(r#""name": "${value}", "text": "${id}"}"#), "{found:?}");
     }
 
     #[test]

@@ -66,6 +66,8 @@ pub(super) struct Hosts {
     place: Place,
     /// The role of each node, if there are roles.
     roles: Vec<String>,
+    /// See [`ServerPlan::serving`].
+    serving: Option<u16>,
     /// The user's `Host` header, which stands for the node that was asked.
     pub(super) alias: Option<String>,
 }
@@ -73,7 +75,7 @@ pub(super) struct Hosts {
 impl Hosts {
     pub(super) fn of(plan: &ServerPlan, place: &Place) -> Hosts {
         let roles = place.nodes().filter_map(|node| Some(plan.role_of(node)?.name.clone()));
-        Hosts { place: place.clone(), roles: roles.collect(), alias: None }
+        Hosts { place: place.clone(), roles: roles.collect(), serving: plan.serving(), alias: None }
     }
 
     /// The error says why the redirect is not followed.
@@ -117,7 +119,7 @@ impl Hosts {
 
     /// Whether clients talk to this node.
     pub(super) fn serves(&self, node: NodeId) -> bool {
-        self.roles.get(usize::from(node.0) - 1) == self.roles.first()
+        self.serving.is_none_or(|count| node.0 <= count)
     }
 }
 
@@ -219,7 +221,7 @@ mod tests {
             options: Default::default(),
         };
         let roles = ["app", "app", "db"].map(str::to_owned).to_vec();
-        Hosts { place, roles, alias: Some("shop.example:8443".to_owned()) }
+        Hosts { place, roles, serving: Some(2), alias: Some("shop.example:8443".to_owned()) }
     }
 
     fn request() -> Url {
