@@ -142,7 +142,7 @@ impl Pinner<'_> {
                 .filter_map(|(name, value)| Some((name.clone(), value.clone()?))),
         );
         let directory = service.working_dir.as_ref().unwrap_or(&config.working_dir);
-        let argv = argv(service, config);
+        let argv = service.argv(&config.entrypoint, &config.command);
         if argv.is_empty() {
             return Err(invalid(format!("neither it nor the image `{name}` has a command")));
         }
@@ -290,14 +290,6 @@ impl Pinner<'_> {
             self.warnings.insert(format!("these keys are ignored: {}", each.join(", ")));
         }
     }
-}
-
-/// A service's own `entrypoint` also discards the image's `CMD`.
-fn argv(service: &Service, config: &image::Config) -> Vec<String> {
-    let entrypoint = service.entrypoint.clone();
-    let inherited = if entrypoint.is_none() { config.command.clone() } else { Vec::new() };
-    let command = service.command.clone().unwrap_or(inherited);
-    [entrypoint.unwrap_or_else(|| config.entrypoint.clone()), command].concat()
 }
 
 fn tcp_ports(service: &Service) -> Vec<u16> {

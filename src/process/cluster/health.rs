@@ -271,7 +271,7 @@ impl Checker {
                 Some(status) if status.success() => (self.running, self.has_passed) = (None, true),
                 Some(status) => self.fail(&format!("failed ({status})"), now),
                 None if now > *began + check.timeout => {
-                    self.fail(&format!("took longer than {}", check.timeout), now)
+                    self.fail(&format!("took longer than {}", check.timeout), now);
                 }
                 None => {}
             }
@@ -280,7 +280,7 @@ impl Checker {
             let command = command.expect("only containers have health checks");
             match cluster.site.arena.spawn(node.id, &command) {
                 Ok(mut process) => {
-                    self.running = process.take_stdout().map(|it| (process, it.into(), now))
+                    self.running = process.take_stdout().map(|it| (process, it.into(), now));
                 }
                 Err(error) => self.fail(&format!("did not start ({error})"), now),
             }

@@ -349,7 +349,7 @@ impl Cluster {
             (None, Exit::Crash) => _ = node.crashed.get_or_insert(crash),
             (None, Exit::Restart) => self.restart_later(id, &crash),
             (None, Exit::Done) => {
-                self.note_exit(id, "exited with 0, and counts as a finished job".to_owned())
+                self.note_exit(id, "exited with 0, and counts as a finished job".to_owned());
             }
         }
         let crashed = culprit.is_none() && exit == Exit::Crash;
