@@ -41,7 +41,7 @@ def image() -> bytes:
 
 
 def seconds(chaos: Path, folder: Path, target: dict[str, str], nodes: int, flags: list[str]) -> float:
-    client = {"api": "counter", "port": 8000, "client": {"http": {"read": "GET /k", "incr": "GET /k"}}}
+    client = {"api": "counter", "port": 8000, "client": {"http": {"read": "GET /k", "add": "POST /k"}}}
     keys = {"nodes": nodes, "clients": 1, "operations": {"read": 1}, "rate": "10/s", "duration": "100ms", "faults": [], "checks": ["no-crash"]}
     (folder / "w.yaml").write_text(json.dumps({"target": {"run": SERVE, **client, **target}, **keys}))
     before = os.times()

@@ -147,7 +147,8 @@ impl Manifest {
     pub fn load(store: &Store, pinned: &str) -> io::Result<Manifest> {
         let manifest: Manifest = serde_json::from_slice(&store.blob(&Manifest::digest(pinned)?)?)?;
         manifest.trees().into_iter().try_for_each(|tree| store.squashfs(tree).map(drop))?;
-        manifest.support.values().try_for_each(|blob| store.blob(blob).map(drop))?;
+        let mut missing = manifest.support.values().filter(|blob| !store.has_blob(blob));
+        missing.try_for_each(|blob| store.blob(blob).map(drop))?;
         Ok(manifest)
     }
 

@@ -151,10 +151,6 @@ impl Builder<'_> {
         for target in targets.chain(container.read_only.then_some("/")) {
             protect(target).with_context(|| format!("make `{target}` read-only"))?;
         }
-        if self.start.is_new && self.start.may_lose_power {
-            // No power cut may lose what Docker would have set up. A broken disk is the node's problem.
-            let _ = syncfs(&self.disk.0);
-        }
         Ok(())
     }
 
@@ -163,22 +159,33 @@ impl Builder<'_> {
         if is_shared { &self.drive } else { &self.disk }.join(name)
     }
 
+    /// Makes a volume that does not exist yet. A shared one is filled by the first node that has files for it.
     fn seed(&self, source: &Source, target: &Path) -> io::Result<()> {
         let Source::Volume { name, is_shared, is_seeded } = source else { return Ok(()) };
-        let place = self.place(name, *is_shared);
-        if place.exists() && !self.start.is_new {
+        let (place, user) = (self.place(name, *is_shared), &self.start.container.user);
+        let fill = |place: &Path| match is_seeded {
+            true if target.is_dir() => copy(&target.canonicalize()?, place),
+            false if self.ids != Ids::Single => chown(place, Some(user.uid), Some(user.gid)),
+            _ => Ok(()),
+        };
+        if *is_shared {
+            fs::create_dir_all(&place)?;
+            let _lock =
+                Flock::lock(File::open(&place)?, FlockArg::LockExclusive).map_err(|it| it.1)?;
+            return fs::read_dir(&place)?.next().map_or_else(|| fill(&place), |_| Ok(()));
+        } else if place.exists() {
             return Ok(());
         }
-        fs::create_dir_all(&place)?;
-        let _lock = Flock::lock(File::open(&place)?, FlockArg::LockExclusive).map_err(|it| it.1)?;
-        let user = &self.start.container.user;
-        match fs::read_dir(&place)?.next() {
-            None if *is_seeded && target.is_dir() => copy(&target.canonicalize()?, &place),
-            None if !is_seeded && self.ids != Ids::Single => {
-                chown(place, Some(user.uid), Some(user.gid))
-            }
-            _ => Ok(()),
+        // A fault may interrupt this.
+        let partial = place.with_extension("partial");
+        let _ = fs::remove_dir_all(&partial);
+        fs::create_dir(&partial)?;
+        fill(&partial)?;
+        if self.start.may_lose_power {
+            // A broken disk is the node's problem.
+            let _ = syncfs(&self.disk.0);
         }
+        fs::rename(partial, place)
     }
 
     fn mount(&self, source: &Source, target: &Path) -> io::Result<()> {

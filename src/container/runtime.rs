@@ -45,8 +45,6 @@ pub struct Start {
     pub files: Option<PathBuf>,
     pub disk: PathBuf,
     pub drive: PathBuf,
-    /// Whether the disk is empty.
-    pub is_new: bool,
     pub may_lose_power: bool,
     pub hostname: String,
     /// The text of `/etc/hosts`.

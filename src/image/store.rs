@@ -146,7 +146,7 @@ impl Store {
     /// If the cache cannot be written.
     pub fn add_blob(&self, bytes: &[u8]) -> io::Result<Digest> {
         let digest = Digest::of(bytes);
-        if self.blob(&digest).is_err() {
+        if !fs::read(self.entry(BLOBS, &digest)).is_ok_and(|stored| stored == bytes) {
             self.replace(BLOBS, &digest, bytes)?;
         }
         Ok(digest)
@@ -161,6 +161,11 @@ impl Store {
             return Err(self.unreadable("blob", digest, &invalid("it is damaged")));
         }
         Ok(bytes)
+    }
+
+    /// Whether the cache has a blob. It may still be damaged.
+    pub fn has_blob(&self, digest: &Digest) -> bool {
+        self.entry(BLOBS, digest).is_file()
     }
 
     /// Adds a tree from a source that is not trusted.

@@ -168,6 +168,32 @@ fn a_user_with_one_id_runs_images_with_one_user() {
     behaves_as_in_docker(&Project::new(WHOLE).owned_by(NOBODY), "");
 }
 
+/// The grant is in a private mount namespace, so the machine's files stay as they are.
+#[test(needs(Mounts, UnprivilegedNamespaces, Program("newuidmap"), Program(BUSYBOX)))]
+fn an_image_that_switches_users_needs_subordinate_ids() {
+    let script = "chown app /home && exec su app -c \"id && exec httpd -f -p 80\"";
+    let compose = format!(
+        "services: {{ db: {{ image: box, command: [sh, -c, '{script}'], expose: [80] }} }}"
+    );
+    let project = Project::new(&compose).owned_by(NOBODY);
+    project.home.write("w.yaml", "target: { compose: compose.yaml }\nduration: 100ms\nfaults: []");
+    let run = |grant: &str, out: &str| {
+        project.home.write("granted", grant);
+        let script = format!(
+            "mount --bind granted /etc/subuid && mount --bind granted /etc/subgid && XDG_CACHE_HOME=$PWD/cache \
+             exec setpriv --reuid={NOBODY} --regid={NOBODY} --clear-groups ./chaos run w.yaml --images images --seed 1 \
+             --keep --out {out}"
+        );
+        let mut command = Command::new("unshare");
+        command.args(["--mount", "sh", "-c", &script]).current_dir(project.home.path());
+        Ended::from(command.env_remove("CHAOS_KERNEL").output().unwrap())
+    };
+    let refused = run("", "refused").code(2);
+    assert!(refused.err.contains("you have no subordinate ids"), "{refused}");
+    run(&format!("{NOBODY}:500000:65536\n"), "reports").code(0);
+    assert!(project.log(1).starts_with("uid=999(app) gid=999(app)"), "{}", project.log(1));
+}
+
 /// A service that does this if it finds the file of an earlier start.
 fn second_start(then: &str, keys: &str) -> Project {
     let script = format!("if [ -e /lock ]; then {then}; fi; touch /lock; exec httpd -f -p 80");

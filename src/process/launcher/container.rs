@@ -179,7 +179,7 @@ impl Launcher for Containers {
     }
 
     fn launch(&self, site: &Site, start: Start) -> io::Result<(Vec<NodeCommand>, Nanos)> {
-        let Start { node, is_new, .. } = start;
+        let node = start.node;
         let Some(mut container) = self.container(node).cloned() else {
             return self.commands.launch(site, start);
         };
@@ -193,7 +193,6 @@ impl Launcher for Containers {
             files: self.manifest.files.as_ref().map(|it| self.trees.directory(it)).transpose()?,
             disk: place.data.clone(),
             drive: place.drive.clone(),
-            is_new,
             may_lose_power: matches!(self.trees, Trees::Guest),
             hosts: self.hosts(site, node, &container),
             hostname,
