@@ -70,7 +70,10 @@ fn pin(plan: &mut Plan, args: &ReplayArgs) -> Result<(), Failure> {
     let saved = server.pinned.clone().filter(|_| !args.rebuild);
     server.pinned.clone_from(&saved);
     containers::pin(&mut plan.target, &args.world, &args.out)?;
-    if saved.is_some() && plan.target.server.as_ref().is_some_and(|it| it.pinned == saved) {
+    if saved.is_some()
+        && !args.build.trust
+        && plan.target.server.as_ref().is_some_and(|it| it.pinned == saved)
+    {
         complain(
             "using the saved images and files; to test a change of the project, add --rebuild",
         );
@@ -159,7 +162,7 @@ fn ask(args: &ReplayArgs, at: Nanos, targets: &Targets) -> Result<ExitCode, Fail
     if let Some(exact) = saved_exact_run(args).and_then(|saved| saved.execution.exact) {
         name_changes(&exact, args, &plan, &world);
     }
-    let mut user = User::new(&question, at);
+    let mut user = User::new(&question, plan.target.names().of(node), at);
     let asked = world.ask(&plan, at, &question, &mut |screen| user.respond(screen));
     asked.map_err(|why| anyhow!(why)).unavailable()?;
     Ok(ExitCode::Valid)

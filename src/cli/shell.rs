@@ -69,6 +69,8 @@ fn size() -> Size {
 /// Dropping it restores the terminal.
 pub(super) struct User<'a> {
     question: &'a Question,
+    /// That of the node, for people.
+    name: String,
     /// The terminal's mode before the first screen.
     cooked: Option<Termios>,
     size: Option<Size>,
@@ -77,15 +79,15 @@ pub(super) struct User<'a> {
 }
 
 impl User<'_> {
-    pub(super) fn new(question: &Question, at: Nanos) -> User<'_> {
-        User { question, cooked: None, size: None, last: (Instant::now(), at) }
+    pub(super) fn new(question: &Question, name: String, at: Nanos) -> User<'_> {
+        User { question, name, cooked: None, size: None, last: (Instant::now(), at) }
     }
 
     /// Shows a screen, and waits for keys: at a prompt for ever, and otherwise until real time has caught up.
     pub(super) fn respond(&mut self, screen: &Screen) -> io::Result<Keys> {
         let is_terminal = matches!(self.question.stdin, Stdin::Terminal(..));
         if is_terminal && self.cooked.is_none() {
-            let (node, at) = (self.question.node, words::at(self.last.1));
+            let (node, at) = (&self.name, words::at(self.last.1));
             complain(&format!(
                 "{node} at {at}. Time passes only while a command runs. Ctrl-D exits."
             ));
@@ -137,7 +139,7 @@ impl Drop for User<'_> {
     fn drop(&mut self) {
         if let Some(cooked) = &self.cooked {
             let _ = tcsetattr(io::stdin(), SetArg::TCSADRAIN, cooked);
-            complain(&format!("left {} at {}", self.question.node, words::at(self.last.1)));
+            complain(&format!("left {} at {}", self.name, words::at(self.last.1)));
         }
     }
 }

@@ -3,7 +3,7 @@
 use crate::cli_support::images::{BUSYBOX, Layer, Layout, busybox_layer};
 use crate::cli_support::{Ended, Home, program, repository};
 use chaos_cli::exact::kernel;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::fs;
 use std::os::unix::fs::chown;
 use std::os::unix::process::CommandExt;
@@ -338,9 +338,12 @@ fn the_example_loses_a_write_that_another_user_reproduces_from_a_pack() {
     let small = home.campaign("small");
     let plan = serde_json::from_slice(&fs::read(small.join("plan.json")).unwrap()).unwrap();
     assert!(chaos::plan::Size::of(&plan).is_readable());
-    let small = small.display();
+    let verdict: Value =
+        serde_json::from_slice(&fs::read(small.join("verdict.json")).unwrap()).unwrap();
+    let (small, booted) =
+        (small.display(), verdict["phases"]["ready"].as_u64().unwrap() / 1_000_000);
     let inside = project
-        .chaos(&format!("replay {small} --until 1500ms --in store -- redis-cli ping"))
+        .chaos(&format!("replay {small} --until {booted}ms --in store -- redis-cli ping"))
         .code(0);
     assert_eq!(inside.out.trim(), "PONG");
     let packed = project.chaos(&format!("pack {small} -o lost.chaospack")).code(0);

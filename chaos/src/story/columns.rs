@@ -109,7 +109,10 @@ fn foot(run: &Run<'_>, look: &Look) -> Vec<String> {
     for (id, node) in (1..).map(NodeId).zip(&run.execution.nodes) {
         if wanted && look.wants_node(id) && !node.stderr.trim().is_empty() {
             let (tail, _) = text::tail(&node.stderr, 4096);
-            lines.push(format!("end of the standard error of {id}:"));
+            lines.push(format!(
+                "end of the standard error of {}:",
+                text::one_line(&run.plan.target.names().of(id))
+            ));
             let line = |line| format!("  {}", text::shortened(&text::one_line(line), 400));
             lines.extend(tail.lines().map(line));
         }
@@ -182,7 +185,7 @@ fn items(run: &Run<'_>) -> Vec<Item> {
     }
     for outcome in run.outcomes {
         if let Verdict::Invalid(each) = &outcome.verdict {
-            violation(each, execution, &mut items);
+            violation(each, run, &mut items);
         }
     }
     items.sort_by_key(|item| item.time);
@@ -223,7 +226,9 @@ fn clients(run: &Run<'_>, items: &mut Vec<Item>) {
         Verdict::Valid | Verdict::Unknown(_) => None,
     });
     let guilty: BTreeSet<u64> = violations.flatten().copied().collect();
-    for operation in super::operations(&Timeline::of(run.execution)) {
+    let mut operations = super::operations(&Timeline::of(run.execution));
+    super::name_nodes(&mut operations, &run.plan.target.names());
+    for operation in operations {
         client(&operation, guilty.contains(&operation.index), items);
     }
 }
@@ -268,16 +273,16 @@ fn messages(execution: &Execution, items: &mut Vec<Item>) {
     }
 }
 
-fn violation(violation: &Violation, execution: &Execution, items: &mut Vec<Item>) {
+fn violation(violation: &Violation, run: &Run<'_>, items: &mut Vec<Item>) {
     let mut add = |time, said: &str| {
         items.push(Item::new(time, Place::Across, VIOLATION, Tone::Bad, said));
     };
-    let property = violation.property;
+    let (property, names) = (violation.property, run.plan.target.names());
     for Fact { time, node, text } in &violation.facts {
-        let node = node.map_or(String::new(), |node| format!("{node}: "));
+        let node = node.map_or(String::new(), |node| format!("{}: ", names.of(node)));
         add(*time, &format!("▲ {property}: {node}{text}"));
     }
-    let time = violation.time.unwrap_or(execution.phases.end);
+    let time = violation.time.unwrap_or(run.execution.phases.end);
     add(time, &format!("▲ violated {property}: {}", violation.summary));
 }
 

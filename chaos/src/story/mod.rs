@@ -5,7 +5,7 @@ pub mod text;
 pub mod words;
 
 use crate::check::{Outcome as Judged, Status, Violation, foremost};
-use crate::plan::Plan;
+use crate::plan::{Names, Plan};
 use chaos_checker::transactions::in_words;
 use chaos_checker::{Event, EventType, Value};
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation, Role, is_transaction};
@@ -78,6 +78,14 @@ pub fn operations(timeline: &Timeline<'_>) -> Vec<Operation> {
         .iter()
         .map(|operation| operation_of(operation.call, operation.end))
         .collect()
+}
+
+/// Gives the nodes of operations their names for people.
+pub fn name_nodes(operations: &mut [Operation], names: &Names) {
+    operations
+        .iter_mut()
+        .flat_map(|it| it.node.iter_mut().chain(&mut it.error))
+        .for_each(|it| names.apply(it));
 }
 
 fn operation_of(call: &Event, end: Option<&Event>) -> Operation {

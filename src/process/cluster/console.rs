@@ -102,7 +102,7 @@ impl<'a> Console<'a> {
                 resize_terminal(pty.as_fd(), size.rows, size.columns)?;
                 let number = ptsname_r(&pty)?.trim_start_matches("/dev/pts/").parse();
                 command.kind = Kind::Terminal { number: number.map_err(io::Error::other)? };
-                let prompt = format!("{}# ", question.node);
+                let prompt = format!("{}# ", cluster.site.spec.target.names().of(question.node));
                 let env = [("TERM", name), ("PS1", &prompt)];
                 command.env.extend(env.map(|(name, value)| (name.into(), value.into())));
                 master = Some(OwnedFd::from(pty));

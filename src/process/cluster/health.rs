@@ -133,7 +133,7 @@ pub(super) async fn recover(cluster: &mut Cluster, deadline: Nanos) -> Result<()
     };
     for (id, health) in cluster.site.spec.node_ids().zip(health) {
         let (topic, text) = match health {
-            Ok(()) => (HEALTHY, "healthy".to_owned()),
+            Ok(()) => (HEALTHY, evidence(service(cluster.node(id))).to_owned()),
             // It did not get its time.
             Err(_) if has_crashed && cluster.node(id).crashed.is_none() => continue,
             Err(why) => (UNHEALTHY, why),
@@ -141,6 +141,16 @@ pub(super) async fn recover(cluster: &mut Cluster, deadline: Nanos) -> Result<()
         cluster.note(id, Observation::Note { topic: topic.to_owned(), text });
     }
     Ok(())
+}
+
+/// What shows that a service is healthy.
+fn evidence(service: &Service) -> &'static str {
+    match service {
+        Service { is_done: true, .. } => "it has finished",
+        _ if service.lifecycle.check.is_some() => "its health check passed",
+        _ if !service.ports.is_empty() => "it listens",
+        _ => "it runs",
+    }
 }
 
 fn service(node: &Node) -> &Service {

@@ -44,18 +44,20 @@ pub(crate) fn with_link(page: &str, href: &str, text: &str) -> String {
 
 /// The page of a run: one self-contained file.
 pub fn run_page(run: &Run<'_>) -> String {
-    let operations = story::operations(&Timeline::of(run.execution));
+    let mut operations = story::operations(&Timeline::of(run.execution));
     let violation = run.violation();
     let guilty: BTreeSet<u64> =
         violation.map_or(BTreeSet::new(), |v| v.events.iter().copied().collect());
     let about: Vec<_> = operations.iter().filter(|op| guilty.contains(&op.index)).collect();
     let window = window(run, violation, violation.and_then(|v| culprit(&about, v)));
     let data = Data::of(run, &operations, window.clone(), end(run));
+    let names = run.plan.target.names();
+    story::name_nodes(&mut operations, &names);
     let content = html! {
         (header(run, violation))
         @if let Some(violation) = violation {
             (counterexample(run, violation, &operations))
-            (facts(violation, &run.plan.target.names()))
+            (facts(violation, &names))
         }
         (timeline(run))
         (operation_table(&operations, &guilty, &window))
