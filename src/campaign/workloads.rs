@@ -52,7 +52,13 @@ impl WorkloadText {
         targets: &Targets,
     ) -> Result<Workload, Failure> {
         let place = self.file.display();
-        let mut workload = load(&place.to_string(), &self.text, targets).usage()?;
+        let mut workload = match load(&place.to_string(), &self.text, targets) {
+            // The user never saw that text.
+            Err(error) if self.text == workload_of(&self.file) => {
+                return Err(anyhow!(error.message.clone())).usage();
+            }
+            loaded => loaded.usage()?,
+        };
         let target = &mut workload.target;
         if let Some(mutant) = mutant {
             check_mutant(mutant, &target.name, targets)?;

@@ -73,6 +73,12 @@ impl<'a> Mounts<'a> {
             compose::Source::Bind(written) => {
                 let path = compose::joined(self.directory, &written.to_string_lossy());
                 let is_shared = self.is_shared(mount, &format!("`{}`", written.display()));
+                if mount.read_only && !path.exists() {
+                    let (path, target) = (written.display(), &mount.target);
+                    self.warnings.insert(format!(
+                        "`{path}` does not exist, so `{target}` is an empty directory"
+                    ));
+                }
                 // Docker creates a missing one.
                 if !path.exists() || fs::read_dir(&path).is_ok_and(|mut all| all.next().is_none()) {
                     let name = self.name(format!("directory {}", path.display()));

@@ -303,6 +303,14 @@ fn errors_are_reported_before_any_run() {
     }
 }
 
+#[test]
+fn an_error_in_a_compose_file_does_not_show_the_workload_that_stands_for_it() {
+    let project = Project::empty();
+    project.home.write("compose.yaml", "services: { web: {} }");
+    let ended = project.chaos("run compose.yaml").code(64);
+    assert_eq!(ended.err, "error: the service `web` has neither `image` nor `build`\n");
+}
+
 #[test(needs(Kernel, Program(BUSYBOX), Program("redis-server")))]
 fn a_role_with_an_image_runs_beside_a_command() {
     let project = Project::new("");
