@@ -23,6 +23,8 @@ pub struct Mount {
     /// An absolute path without `.` and `..`.
     pub target: String,
     pub read_only: bool,
+    /// Whether the file of a bind must exist. Otherwise it is created as a directory.
+    pub is_required: bool,
     /// Of [`Source::Content`]: 0o444 if it is not given.
     pub mode: Option<u32>,
 }
@@ -89,7 +91,7 @@ pub(super) fn is_external(resource: &Node) -> Result<bool, String> {
 impl Mount {
     fn new(source: Source, directory: &str, target: &str) -> Mount {
         let target = joined(Path::new(directory), target).to_string_lossy().into_owned();
-        Mount { source, target, read_only: false, mode: None }
+        Mount { source, target, read_only: false, is_required: false, mode: None }
     }
 
     /// Roughly its size in memory.
@@ -244,6 +246,11 @@ impl<'a> Reader<'a> {
         let unapplied = unapplied.into_iter().filter(|key| node.get(key).is_some());
         self.service.ignored.extend(unapplied.map(|key| format!("{kind}.{key}")));
         let target = node.owned("target")?.unwrap_or(name);
-        Ok(Some(Mount { read_only: true, mode, ..Mount::new(source, directory, &target) }))
+        Ok(Some(Mount {
+            read_only: true,
+            is_required: true,
+            mode,
+            ..Mount::new(source, directory, &target)
+        }))
     }
 }

@@ -110,7 +110,9 @@ pub struct Lifecycle {
     pub check: Option<Check>,
     /// The TCP ports on which it may listen.
     pub ports: Vec<u16>,
-    /// Whether it has not started until it listens.
+    /// Those of them on which others rely.
+    pub published: Vec<u16>,
+    /// Whether it has not started until it listens, on whatever port.
     pub must_listen: bool,
     /// Whether it logs a line when it is ready.
     #[serde(skip)]

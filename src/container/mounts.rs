@@ -24,6 +24,16 @@ impl<'a> Mounts<'a> {
         Mounts { project, directory, entries, names, warnings }
     }
 
+    /// The first file that a service needs, but that does not exist.
+    pub(super) fn missing<'s>(&self, service: &'s Service) -> Option<&'s Path> {
+        service.mounts.iter().filter(|mount| mount.is_required).find_map(|mount| {
+            match &mount.source {
+                compose::Source::Bind(path) if !self.directory.join(path).exists() => Some(&**path),
+                _ => None,
+            }
+        })
+    }
+
     /// Those of a service and of its image, parents first.
     pub(super) fn of(
         &mut self,

@@ -120,6 +120,12 @@ impl Pinner<'_> {
             format!("`{}`", service.name)
         };
         let invalid = |why: String| PinError::Project(format!("{label}: {why}"));
+        if let Some(path) = self.mounts.missing(service) {
+            return Err(invalid(format!(
+                "the file `{}` of a secret or config does not exist",
+                path.display()
+            )));
+        }
         let (name, image) = self
             .image(service)
             .map_err(|error| PinError::Image { what: format!("the image of {label}"), error })?;
@@ -135,12 +141,12 @@ impl Pinner<'_> {
         let mut env =
             BTreeMap::from([("PATH".to_owned(), PATH.to_owned()), ("HOME".to_owned(), home)]);
         env.extend(config.env.iter().cloned());
-        env.extend(
-            service
-                .environment
-                .iter()
-                .filter_map(|(name, value)| Some((name.clone(), value.clone()?))),
-        );
+        for (name, value) in &service.environment {
+            match value {
+                Some(value) => env.insert(name.clone(), value.clone()),
+                None => env.remove(name),
+            };
+        }
         let directory = service.working_dir.as_ref().unwrap_or(&config.working_dir);
         let argv = service.argv(&config.entrypoint, &config.command);
         if argv.is_empty() {
@@ -228,7 +234,8 @@ impl Pinner<'_> {
         let mut ports = tcp_ports(service);
         let is_worker =
             ports.is_empty() && has_own_command && self.project.services.iter().any(is_built);
-        let is_published = service.ports.iter().any(|port| port.is_published && port.is_tcp);
+        let published = service.ports.iter().filter(|port| port.is_published && port.is_tcp);
+        let published: Vec<u16> = published.map(|port| port.number).collect();
         if ports.is_empty() && !is_worker {
             ports.clone_from(&config.ports);
         }
@@ -254,8 +261,9 @@ impl Pinner<'_> {
                 compose::Restart::Always => Restart::Always,
             },
             is_job: project::is_job(service, self.project),
-            is_server: is_published || self.project.services.len() == 1,
-            must_listen: is_published || (service.build.is_none() && !has_own_command),
+            is_server: !published.is_empty() || self.project.services.len() == 1,
+            must_listen: service.build.is_none() && !has_own_command,
+            published,
             check: test.map(|argv| Check { argv, timeout }),
             ports,
             announces: false,

@@ -116,6 +116,7 @@ impl Store {
             if !extracted.exists() {
                 let partial = self.partial()?;
                 extract(&Reader::new(&file)?.tree()?, &file, &partial.path.join(ROOT), ids)?;
+                nix::unistd::syncfs(File::open(&partial.path)?)?;
                 publish(&partial, &extracted)?;
             }
             let _ = file.unlock();

@@ -211,6 +211,7 @@ fn a_service_that_does_not_recover_is_a_violation() {
             "restart: always",
             "times, last with exit status: 3: stale lock",
         ),
+        ("httpd -p 80; sleep 2; exit 3", "expose: [80]", "db stopped by itself (exit status: 3)"),
         ("sleep 1000", "expose: [80]", "it does not listen on port 80"),
         (
             "httpd -f -p 127.0.0.1:80",
@@ -236,6 +237,19 @@ fn a_restart_policy_excuses_an_exit() {
     assert!(ended.words().contains("db exited and was restarted (exit status: 3"), "{ended}");
     let notes = project.home.campaign("reports").join("runs/1/nodes/n1/notes.log");
     assert!(fs::read_to_string(notes).unwrap().contains("exited and was restarted"));
+}
+
+#[test(needs(Kernel, Program(BUSYBOX)))]
+fn an_exit_with_0_is_judged_by_what_the_service_did_before() {
+    let beside = |keys: &str| {
+        Project::new(&format!(
+            "services: {{ db: {{ image: box, {keys} }}, idle: {{ image: box }} }}"
+        ))
+    };
+    beside("command: sleep 5, restart: always").run("faults: []", "--exact").code(0);
+    let ended =
+        beside("command: sh -c 'mkdir /pid && sleep 1000; true'").run(RESTART, "--exact").code(1);
+    assert!(ended.words().contains("db stopped by itself (exit status: 0)"), "{ended}");
 }
 
 #[test(needs(Kernel, Program(BUSYBOX)))]
@@ -267,6 +281,7 @@ fn a_project_that_does_not_start_is_unknown_and_says_why() {
             "web did not start: it exited (exit status: 125): chaos: cannot execute `missing`",
         ),
         ("command: 'false', restart: always", "times, last with exit status: 1"),
+        ("command: httpd -f -p 9100, ports: ['80:80']", "not listen on 0.0.0.0:80, but on"),
         ("command: 'true', ports: ['80:80']", "web did not start: it exited (exit status: 0)"),
     ] {
         let project = Project::new(&format!("services: {{ web: {{ image: box, {keys} }} }}"));
@@ -285,6 +300,11 @@ fn errors_are_reported_before_any_run() {
             "services: { web: { image: box, volumes: ['/proc:/host'] } }",
             "}",
             "mounts `/proc` of the host",
+        ),
+        (
+            "services: { web: { image: box, secrets: [s] } }\nsecrets: { s: { file: gone } }",
+            "}",
+            "`gone` of a secret",
         ),
         (two, ", service: wep }", "no service `wep`"),
         (two, ", client: redis }", "Add `service:` with one of: web, db"),

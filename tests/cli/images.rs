@@ -77,7 +77,7 @@ fn an_ordinary_user_deletes_the_files_of_subordinate_ids() {
     let home = Home::new();
     let (store, tree) = convert(&home, &[Layer::new().file("private/a", 0o600, "1")]);
     let private = store.directory(&tree, Ids::All).unwrap().join("private");
-    fs::copy(program(), home.path().join("chaos")).unwrap();
+    assert!(Command::new("cp").arg(program()).arg(home.path()).status().unwrap().success());
     let script = format!(
         "chown -R 65534:65534 .; chown -R 500998:500998 '{}'
         : >granted; mount --bind granted /etc/subuid; mount --bind granted /etc/subgid

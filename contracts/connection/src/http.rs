@@ -139,9 +139,9 @@ impl Drop for Connection {
 }
 
 /// With it, hyper is compiled once for both kinds of stream.
-trait Duplex: AsyncRead + AsyncWrite + Unpin {}
+trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {}
 
-impl<S: AsyncRead + AsyncWrite + Unpin> Duplex for S {}
+impl<S: AsyncRead + AsyncWrite + Unpin + Send> Duplex for S {}
 
 fn failed(error: hyper::Error) -> io::Error {
     io::Error::other(error)

@@ -57,8 +57,16 @@ impl Containers {
         let Containers::Compose(project) = self else {
             return format!("target:\n  build: .\n{keys}nodes: 1\n");
         };
-        let mut text =
-            format!("target:\n  compose: {}\n", scalar(&project.files[0].to_string_lossy()));
+        let files = Vec::from_iter(project.files.iter().map(|it| scalar(&it.to_string_lossy())));
+        let files = match &files[..] {
+            [only] => only.clone(),
+            // A run finds this one by itself.
+            [main, other] if main.replacen("compose.", "compose.override.", 1) == *other => {
+                main.clone()
+            }
+            all => format!("[{}]", all.join(", ")),
+        };
+        let mut text = format!("target:\n  compose: {files}\n");
         let is_redis = client.is_some_and(Client::is_redis);
         if let Some(service) = front(project, is_redis) {
             let peers = project.services.iter().filter(|other| are_peers(service, other));

@@ -161,15 +161,10 @@ fn poll(cluster: &mut Cluster, checkers: &mut [Checker], phase: Phase) -> Vec<He
     let ids = cluster.site.spec.node_ids();
     let of = |(id, checker): (NodeId, &mut Checker)| {
         let node = &cluster.nodes[usize::from(id.0) - 1];
-        let listens = match phase {
-            Phase::Boot if service(node).has_served => Ok(()),
-            _ => listens(node, cluster.now(), phase),
-        };
-        let has_port = listens.is_ok() && !service(node).lifecycle.ports.is_empty();
-        let has_port =
-            has_port && !service(node).has_served && !reachable(&addresses(node)).is_empty();
+        let addresses = addresses(node);
+        let listens = listens(node, &addresses, cluster.now(), phase);
         let health = health(cluster, node, listens, checker, phase);
-        let has_served = checker.has_passed || has_port;
+        let has_served = checker.has_passed || !reachable(&addresses).is_empty();
         cluster.node(id).service.iter_mut().for_each(|service| service.has_served |= has_served);
         health
     };
@@ -197,19 +192,22 @@ fn health(
     // First the port: while a database initializes itself, a temporary server passes the usual checks.
     listens?;
     match &service.lifecycle.check {
-        Some(check) => checker.poll(cluster, node, check),
-        None if is_steady || node.ready => Ok(()),
-        None => Err(exit(node)),
+        Some(check) if is_steady || !service.is_revived => checker.poll(cluster, node, check),
+        None if is_steady || (node.ready && phase == Phase::Boot) => Ok(()),
+        _ => Err(exit(node)),
     }
 }
 
-/// Whether a node listens as it should: at the boot on any of its ports, and later on the same as then.
-fn listens(node: &Node, now: Nanos, phase: Phase) -> Health {
-    let (service, addresses) = (service(node), addresses(node));
-    let (wanted, open) = (&service.lifecycle.ports, reachable(&addresses));
+/// Whether a node listens as it should: at the boot on its ports, and later on the same as then.
+fn listens(node: &Node, addresses: &BTreeSet<SocketAddr>, now: Nanos, phase: Phase) -> Health {
+    let (service, open) = (service(node), reachable(addresses));
+    let (wanted, published) = (&service.lifecycle.ports, &service.lifecycle.published);
     let is_late = now > service.started + GRACE;
     let closed = match phase {
         Phase::Recovery => service.ports.difference(&open).next(),
+        // A debugger's port may never open.
+        Phase::Boot if is_late && published.iter().any(|port| open.contains(port)) => None,
+        Phase::Boot if !published.is_empty() => published.iter().find(|port| !open.contains(port)),
         Phase::Boot if wanted.iter().any(|port| open.contains(port)) => None,
         // Its configuration may name another port than its image.
         Phase::Boot if is_late && !(open.is_empty() && service.lifecycle.must_listen) => None,

@@ -213,7 +213,7 @@ impl Node {
             return Exit::Crash;
         };
         let exit = service.classify(status, now);
-        service.is_done = exit == Exit::Done;
+        (service.is_done, service.has_succeeded) = (exit == Exit::Done, status.success());
         // No policy excuses a panic, unless that is how it waits for a dependency.
         let has_panicked = exit == Exit::Restart && self.scanner.take().is_some();
         if has_panicked && !service.is_starting(now) { Exit::Crash } else { exit }

@@ -21,6 +21,7 @@ const STABLE: Nanos = Nanos::from_secs(10);
 /// A container without a port or a check must run for so long. During the boot it may be a job, which needs longer.
 const STEADY: Nanos = Nanos::from_secs(3);
 const JOB: Nanos = Nanos::from_secs(5);
+const PERIOD: Nanos = Nanos::from_secs(1);
 
 const FATAL: [i32; 6] =
     [libc::SIGILL, libc::SIGTRAP, libc::SIGABRT, libc::SIGBUS, libc::SIGFPE, libc::SIGSEGV];
@@ -48,6 +49,8 @@ pub(super) struct Service {
     delay: Nanos,
     /// How long it had run then.
     last_uptime: Nanos,
+    /// Whether its last exit was with 0.
+    pub(super) has_succeeded: bool,
     has_booted: bool,
     /// Whether a fault started it, and it has not been stable since.
     pub(super) is_revived: bool,
@@ -67,8 +70,10 @@ impl Service {
     /// Whether it has run for so long that it is neither in a crash loop nor about to finish.
     pub(super) fn is_steady(&self, now: Nanos) -> bool {
         let needed = match self.lifecycle.restart {
+            // Its restart policy repeats a periodic job.
+            _ if self.last_exit.is_some() && self.has_succeeded && !self.has_served => PERIOD,
             _ if self.last_exit.is_some() => (self.last_uptime * 2).clamp(STEADY, STABLE),
-            _ if self.has_served => Nanos::ZERO,
+            _ if self.has_served && !self.is_revived => Nanos::ZERO,
             Restart::No | Restart::OnFailure(_) if !self.has_booted => JOB,
             _ => STEADY,
         };
@@ -86,7 +91,9 @@ impl Service {
         // A shell or an init reports a signal by a code above 128.
         let signal = status.signal().or(status.code().map(|code| code - 128));
         let is_daemon = self.has_booted && self.lifecycle.restart == Restart::Always;
-        let is_server = self.has_served || self.lifecycle.is_server || is_daemon;
+        // It ran through the whole boot, so it has not done its work in a moment.
+        let gave_up = self.is_revived && now < self.started + STEADY;
+        let is_server = self.has_served || self.lifecycle.is_server || is_daemon || gave_up;
         match self.lifecycle.restart {
             _ if status.success() && (self.lifecycle.is_job || !is_server) => Exit::Done,
             _ if signal.is_some_and(|it| FATAL.contains(&it)) => Exit::Crash,

@@ -34,7 +34,9 @@ impl Frames {
         let texts =
             BTreeSet::from_iter(texts.filter(|it| it.contains(VALUE) && !it.contains(OTHER)));
         // If values also travel bare, `1${value}` must not make a 7 of 17.
-        let is_ambiguous = |text: &String| texts.contains(VALUE) && text.chars().all(is_in_value);
+        let is_ambiguous = |text: &String| {
+            texts.contains(VALUE) && !text.contains(KEY) && text.chars().all(is_in_value)
+        };
         let frames = texts.iter().filter(|text| !is_ambiguous(text));
         let mut all: Vec<Vec<String>> =
             frames.map(|text| text.split(VALUE).map(str::to_owned).collect()).collect();
