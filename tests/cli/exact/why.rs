@@ -36,7 +36,8 @@ class Handler(BaseHTTPRequestHandler):
 HTTPServer(("", int(os.environ["CHAOS_PORT"])), Handler).serve_forever()
 "#;
 
-const WORKLOAD: &str = "target:\n  run: python3 server.py\n  client: { http: { get: 'GET /${key}', put: 'PUT /${key}' } }\n\
+/// Without `-I`, Python lists the working directory, which gains the results of each run.
+const WORKLOAD: &str = "target:\n  run: python3 -I server.py\n  client: { http: { get: 'GET /${key}', put: 'PUT /${key}' } }\n\
                         nodes: 1\nclients: 1\nkeys: 1\nrate: 30/s\nduration: 1s\nswarm: false\nfaults: []\n";
 
 fn home(doom: &str) -> Home {
