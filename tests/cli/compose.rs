@@ -120,7 +120,8 @@ services:
         echo changed > file; touch /new || echo read-only
         echo $$(cat /shared/done /run/secrets/token file) $$FROM_IMAGE $$FROM_FILE ${FROM_DOTENV}
         echo fixed $$(wget -qO- http://10.0.0.77/seed)
-        exec sleep 1000
+        touch ready; exec sleep 1000
+    healthcheck: { test: test -e ready }
     volumes: [./project:/project, shared:/shared]
     depends_on: { migrate: { condition: service_completed_successfully } }
 volumes: { data: , shared: }

@@ -5,7 +5,6 @@ use crate::cli_support::{Ended, Home, names, program};
 use chaos_cli::image::{Digest, Request, Store};
 use chaos_cli::process::Ids;
 use serde_json::json;
-use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::process::Command;
 
