@@ -125,7 +125,7 @@ fn map(granted: &str, owner: [&str; 2], own: u32) -> Option<Vec<[u32; 3]>> {
     (next > Ids::LAST_SUBORDINATE).then_some(lines)
 }
 
-/// A process that executes its program only when it is reported to.
+/// A process that waits for a signal from its parent before it executes its program.
 pub(super) struct Gated(Option<Child>);
 
 impl Gated {
