@@ -30,6 +30,7 @@ global_asm!(
     ".fill {SEGMENTS} + {COUNT} * {SEGMENT}",
     // int clock_gettime(clockid_t edi, struct timespec *rsi)
     "chaos_clock_gettime:",
+    "3: movzx r10d, byte ptr [rip + chaos_clock_data + {LATEST}]",
     "mov eax, 228",
     "syscall",
     "test eax, eax",
@@ -47,9 +48,9 @@ global_asm!(
     // r9 is the true time in nanoseconds.
     "2: imul r9, [rsi], 1000000000",
     "add r9, [rsi + 8]",
+    "push rdi",
     "lea rdi, [rip + chaos_clock_data]",
     // Finds the latest segment that has begun, and gives up after the oldest.
-    "3: movzx r10d, byte ptr [rdi + {LATEST}]",
     "mov r11d, r10d",
     "4: mov ecx, r11d",
     "and ecx, {COUNT} - 1",
@@ -68,8 +69,9 @@ global_asm!(
     "add rax, r9",
     "add rax, [rcx + r8 + 16]",
     "add rax, [rdi + r8 + {EXTRA}]",
-    // The segment may have been overwritten meanwhile.
+    // A preempted thread starts over: the segment for its time may have been overwritten.
     "cmp r10b, [rdi + {LATEST}]",
+    "pop rdi",
     "jne 3b",
     "cqo",
     "mov ecx, 1000000000",

@@ -55,6 +55,12 @@ impl Face {
         [0, 1].map(|clock| shift[clock].saturating_add(gained(clock) as i64))
     }
 
+    /// The raw time from which another change can be announced. Before it, the change after that one could overwrite
+    /// the segment that is in effect.
+    pub(super) fn has_room_from(&self) -> i64 {
+        self.segments[(self.changes + 3) % COUNT].since[1]
+    }
+
     /// The number of the latest segment, as processes know it.
     pub(super) fn latest(&self) -> u8 {
         self.changes as u8

@@ -89,6 +89,9 @@ impl Clocks {
 
     fn change(&mut self, processes: &[i32], change: impl Fn(&mut Face, Pair)) -> io::Result<usize> {
         let (mut tables, mut failure) = self.tables(processes);
+        if let Ok(wait) = u64::try_from(self.face.has_room_from() - now()[1]) {
+            std::thread::sleep(std::time::Duration::from_nanos(wait));
+        }
         let mut notice = NOTICE;
         loop {
             let mut face = self.face.clone();
