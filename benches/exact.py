@@ -6,7 +6,7 @@
 
 Both run the same seeds at the same time, with one job each, and the faster repeats its campaign until the slower has
 finished. So other load affects them alike. The mean time includes all their processes, and the second execution of each
-failure. It exits with 1 if a run has no verdict.
+failure. With --once the faster does not repeat, for a machine whose cores are all busy anyway. It exits with 1 if a run has no verdict.
 """
 
 import argparse
@@ -58,13 +58,13 @@ def campaign(program: Program, workload: Path, runs: int, seed: int) -> Result:
     return Result(used.ru_utime + used.ru_stime, counts["invalid"], runs - counts["valid"] - counts["invalid"])
 
 
-def side_by_side(programs: list[Program], workload: Path, runs: int, seed: int) -> list[Result]:
+def side_by_side(programs: list[Program], workload: Path, runs: int, seed: int, once: bool) -> list[Result]:
     results: list[list[Result]] = [[] for _ in programs]
     failed = Event()
 
     def repeat(index: int) -> None:
         try:
-            while not all(results) and not failed.is_set():
+            while not (results[index] if once else all(results)) and not failed.is_set():
                 results[index].append(campaign(programs[index], workload, runs, seed))
         except BaseException:
             failed.set()
@@ -93,6 +93,7 @@ def main() -> int:
     parser.add_argument("--other-kernel", type=Path)
     parser.add_argument("--other-env", action="append", default=[], metavar="NAME=VALUE")
     parser.add_argument("--seed", type=int, default=1000, help="the first seed (default: 1000)")
+    parser.add_argument("--once", action="store_true", help="run each campaign once")
     options = parser.parse_intermixed_args()
     if not all(text.rpartition(":")[2].isdigit() for text in options.campaigns):
         parser.error("a campaign is WORKLOAD:RUNS, such as etcd-stale:10")
@@ -107,7 +108,7 @@ def main() -> int:
     for text in options.campaigns:
         name, _, runs = text.rpartition(":")
         workload = Path(name).resolve() if Path(name).is_file() else ROOT / "workloads" / f"{name}.yaml"
-        this, other = side_by_side(programs, workload, int(runs), options.seed)
+        this, other = side_by_side(programs, workload, int(runs), options.seed, options.once)
         row(f"`{workload.stem}`", runs, *this.cells(), *other.cells(), f"{this.seconds / other.seconds:.2f}")
         unknown += this.unknown + other.unknown
     return 1 if unknown else 0
