@@ -1,11 +1,30 @@
-//! Puts the files of `workloads` into the program: see `src/campaign/shipped.rs`.
+//! Puts the files of `workloads` into the program (`src/campaign/shipped.rs`), and the library that the SDKs of
+//! Antithesis load (`src/antithesis/mod.rs`).
 
 #![allow(clippy::disallowed_methods, reason = "it reads the package's own files")]
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::{env, fs, io};
 
 fn main() -> io::Result<()> {
+    let out = PathBuf::from(env::var_os("OUT_DIR").ok_or(io::ErrorKind::NotFound)?);
+    workloads(&out)?;
+    library(&out)
+}
+
+fn library(out: &Path) -> io::Result<()> {
+    const SOURCE: &str = "src/antithesis/voidstar.c";
+    println!("cargo::rerun-if-changed={SOURCE}");
+    // The flags of the profile do not apply: it is loaded into other people's programs.
+    let mut compiler = Command::new(cc::Build::new().get_compiler().path());
+    compiler.args(["-O2", "-s", "-shared", "-fPIC", "-nostdlib", "-fno-stack-protector", SOURCE]);
+    compiler.args(["-Wl,-soname,libvoidstar.so", "-o"]).arg(out.join("libvoidstar.so"));
+    let status = compiler.status()?;
+    status.success().then_some(()).ok_or(io::Error::other(format!("{compiler:?}: {status}")))
+}
+
+fn workloads(out: &Path) -> io::Result<()> {
     println!("cargo::rerun-if-changed=workloads");
     let (mut folders, mut entries) = (vec![PathBuf::from("workloads")], Vec::new());
     while let Some(folder) = folders.pop() {
@@ -22,6 +41,5 @@ fn main() -> io::Result<()> {
         }
     }
     entries.sort();
-    let out = env::var_os("OUT_DIR").ok_or(io::ErrorKind::NotFound)?;
-    fs::write(Path::new(&out).join("workloads.rs"), format!("&[{}]", entries.concat()))
+    fs::write(out.join("workloads.rs"), format!("&[{}]", entries.concat()))
 }

@@ -11,6 +11,9 @@
 
 #![allow(unreachable_pub, reason = "`pub` says what a module offers to the others")]
 
+#[doc(hidden)]
+#[allow(clippy::disallowed_methods, reason = "an edge: it reads what programs write")]
+pub mod antithesis;
 #[allow(clippy::disallowed_methods, reason = "an edge: it drives campaigns by the clock")]
 mod campaign;
 #[allow(clippy::disallowed_methods, reason = "an edge: it reads the user's files")]

@@ -23,7 +23,7 @@ pub struct Form {
     pub name: &'static str,
     /// With its article, for a sentence.
     pub noun: &'static str,
-    is_crash: bool,
+    pub(crate) is_crash: bool,
     message: Message,
     starts_at: fn(&str) -> bool,
 }
@@ -132,7 +132,7 @@ fn is_number(text: &str) -> bool {
 }
 
 /// Removes ANSI colour codes, and blanks at the end.
-fn without_colours(line: &str) -> Cow<'_, str> {
+pub(crate) fn without_colours(line: &str) -> Cow<'_, str> {
     let Some((start, rest)) = line.split_once("\x1b[") else { return line.trim_end().into() };
     let texts = rest.split("\x1b[").map(|part| {
         let after = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');

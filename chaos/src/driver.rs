@@ -7,10 +7,11 @@
 //! The driver is pure. A backend passes it [`Event`]s, executes its [`Command`]s in order, and only carries time
 //! and bytes. It may give the driver only the head of a plan, and [the rest](Driver::extend) in time.
 
-use crate::client::{Attempt, Completion, Recorder, Session, Sessions, Todo};
+use crate::client::{Attempt, Completion, Gate, Recorder, Session, Sessions, Todo};
 use crate::faults::{Limits, Order, View};
 use crate::nemesis::{Nemesis, Script, Wish};
 use crate::network::Sent;
+use crate::plan::template::TestCommand;
 use crate::plan::{OPEN_ENDED, Part, Plan, PlannedFault, PlannedOperation};
 use chaos_checker::EventType;
 use chaos_node::behaviour::{Api, Outcome, Route, Step, Turn, Workflow, is_idempotent};
@@ -121,6 +122,7 @@ pub struct Driver<'a> {
     workflow: Option<Box<dyn Workflow>>,
     /// By [number](crate::client::Clients).
     clients: Vec<Client<'a>>,
+    gate: Gate,
     recorder: Recorder,
     commands: VecDeque<Command>,
 }
@@ -209,6 +211,7 @@ impl<'a> Driver<'a> {
             deduplicates: cluster.deduplicates,
             workflow: Api::of(&cluster.profile).workflow(cluster.can),
             clients: all.zip(0..).map(client).collect(),
+            gate: Gate::default(),
             recorder: Recorder::with_room((2 * operations).min(MOST_ROOM)),
             commands: VecDeque::new(),
         }
@@ -438,7 +441,11 @@ impl Driver<'_> {
         if orders.is_empty() {
             self.phases.drilled = (deaths > 0).then_some(self.now);
             let drains = self.workflow.as_ref().is_some_and(|workflow| workflow.drains());
-            self.phase = Phase::Stragglers { deadline: (!drains).then_some(deadline) };
+            let deadline = match &self.plan.template {
+                Some(template) => template.interrupts_drivers().then_some(self.now),
+                None => (!drains).then_some(deadline),
+            };
+            self.phase = Phase::Stragglers { deadline };
             return;
         }
         self.inject(orders);
@@ -450,7 +457,12 @@ impl Driver<'_> {
 }
 
 /// Clients.
-impl Driver<'_> {
+impl<'a> Driver<'a> {
+    /// The test command that a client's operation names.
+    fn test_command(&self, index: usize) -> Option<&'a TestCommand> {
+        self.plan.template.as_ref()?.named(&self.clients[index].planned()?.op.f)
+    }
+
     fn schedule(&mut self, client: usize) {
         if let Some(planned) = self.clients[client].planned() {
             self.wake(self.now.max(self.ready() + planned.at), Alarm::Client(client));
@@ -458,6 +470,9 @@ impl Driver<'_> {
     }
 
     fn due(&mut self, index: usize) {
+        if self.test_command(index).is_some_and(|command| !self.gate.enter(index, command.kind)) {
+            return;
+        }
         let client = &self.clients[index];
         match (client.state, client.planned()) {
             (ClientState::Idle, None) => self.finished(index),
@@ -518,10 +533,15 @@ impl Driver<'_> {
     }
 
     fn send(&mut self, index: usize) {
+        let command = self.test_command(index);
         let Client { session, operations, next, follow_up, state, .. } = &mut self.clients[index];
         let mut planned = Cow::Borrowed(follow_up.as_ref().unwrap_or_else(|| &operations[*next]));
         if !self.deduplicates && !is_idempotent(&self.profile, &planned.op.f) {
             planned.to_mut().once = true;
+        }
+        if let Some(command) = command {
+            let planned = planned.to_mut();
+            (planned.first, planned.stays) = (command.node.or(Some(NodeId(1))), true);
         }
         *state = ClientState::Sending;
         self.recorder.invoked(self.now, index as u64, &planned.op);
@@ -564,6 +584,9 @@ impl Driver<'_> {
 
     /// A client is done with an operation of the plan and all that followed from it.
     fn finished(&mut self, index: usize) {
+        for admitted in self.gate.leave(index) {
+            self.wake(self.now, Alarm::Client(admitted));
+        }
         let reader = self.reader();
         let is_open = self.phase == Phase::Faults && self.plan_time() < self.duration;
         let client = &mut self.clients[index];

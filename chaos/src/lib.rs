@@ -37,6 +37,8 @@ pub mod network;
 #[doc(hidden)]
 pub mod notation;
 #[doc(hidden)]
+pub mod notes;
+#[doc(hidden)]
 pub mod plan;
 mod properties;
 #[allow(clippy::disallowed_methods, reason = "an edge: it keeps failing seeds in a file")]
@@ -49,6 +51,8 @@ mod simulation;
 pub mod story;
 #[doc(hidden)]
 pub mod targets;
+#[doc(hidden)]
+pub mod test_output;
 #[doc(hidden)]
 pub mod testing;
 #[doc(hidden)]

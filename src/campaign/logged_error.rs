@@ -15,7 +15,8 @@ const MOST: usize = 200;
 pub(super) fn logged_error(plan: &Plan, execution: &Execution) -> Option<String> {
     let allowed = plan.logged_crashes.allowed().unwrap_or_default();
     let nodes = (1..).map(NodeId).zip(&execution.nodes);
-    let mut survivors = nodes.filter(|(_, record)| record.crashed.is_none());
+    let mut survivors =
+        nodes.filter(|(_, record)| record.crashed.is_none() && !plan.target.is_test());
     let printed = survivors.find_map(|(node, record)| {
         let report = Report::all(&record.stderr).find(|report| !report.is_allowed(&allowed))?;
         let node = plan.target.names().of(node);

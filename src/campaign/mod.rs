@@ -388,7 +388,10 @@ impl Source {
                     target: own.target.name.clone(),
                     expect: own.expect,
                     faults: own.fault_names(),
-                    clientless: own.target.is_clientless(),
+                    clientless: own.target.is_clientless()
+                        && !own.target.is_test()
+                        && own.templates.is_empty(),
+                    test: own.target.is_test(),
                 })
                 .collect(),
             // A replay asks whether a violation comes back, expected or not.
@@ -397,7 +400,8 @@ impl Source {
                 target: plan.target.name.clone(),
                 expect: None,
                 faults: plan.faults.iter().map(|fault| fault.fault.kind().to_owned()).collect(),
-                clientless: plan.target.is_clientless(),
+                clientless: plan.target.is_clientless() && plan.template.is_none(),
+                test: plan.target.is_test(),
             }],
         }
     }
@@ -449,9 +453,9 @@ impl SavedOptions {
 
     /// Gets the images of the loaded workloads, and remembers them.
     fn pin(&mut self, loaded: &mut [Workload]) -> Result<(), Failure> {
-        for (text, Workload { target, .. }) in self.workloads.iter_mut().zip(loaded) {
-            containers::pin(target, &self.options.world, &self.options.out)?;
-            text.pinned = target.server.as_ref().and_then(|server| server.pinned.clone());
+        for (text, workload) in self.workloads.iter_mut().zip(loaded) {
+            workloads::complete(workload, &self.options.world, &self.options.out)?;
+            text.pinned = workload.target.server.as_ref().and_then(|server| server.pinned.clone());
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use super::order::Turn;
 use super::refusals::{left_out, refusals};
 use super::results::Results;
 use super::{Campaign, ReplayCommand};
-use crate::record::{CampaignEvent, FaultCounts, OperationCounts, RunRecord, Status};
+use crate::record::{CampaignEvent, FaultCounts, OperationCounts, RunRecord, Status, cases};
 use crate::report;
 use chaos::check::{Costs, Outcome, Violation, check, foremost, noticed};
 use chaos::plan::Plan;
@@ -140,6 +140,8 @@ impl Campaign {
             left_out: left_out(&execution.faults),
             coverage: coverage(execution),
             reached: reached(execution, self.start.marks.get(&plan.target.name)),
+            tests: cases::tests(plan, execution),
+            assertions: cases::assertions(execution),
             // Simulated systems are compared by other means.
             costs: (world.kind() != WorldKind::Sim).then(|| Costs::of(plan, execution)).flatten(),
             cluster_time: execution.phases.end,

@@ -1,11 +1,15 @@
 //! Reads what a command line names: workload files, folders of them, and plans.
 
+use super::containers;
 use super::failure::{Blame, Failure};
 use super::folders::file_name;
+use super::options::WorldOptions;
 use super::replay_command::quoted;
 use super::shipped;
+use crate::antithesis::templates;
 use crate::compose::{is_compose_file, read_text};
 use crate::container::project::workload_of;
+use crate::output::print_error;
 use crate::report::file::{MOST_JSON, read as read_file};
 use anyhow::{Context, anyhow};
 use chaos::plan::{PLAN_VERSION, Plan};
@@ -72,7 +76,7 @@ impl WorkloadText {
                     "{place}: which program is a node? Add its command: `chaos run {place} -- ./my-node`"
                 )
             };
-            if server.run.is_none() && !server.has_containers() {
+            if server.run.is_none() && !server.has_containers() && server.test.is_none() {
                 return Err(missing()).usage();
             }
             return Ok(workload);
@@ -112,6 +116,7 @@ pub fn plan(
     seed: Option<u64>,
     mutant: Option<&str>,
     node_args: &[String],
+    (world, out): (&WorldOptions, &Path),
     targets: &Targets,
 ) -> Result<Plan, Failure> {
     let place = what.display();
@@ -133,8 +138,21 @@ pub fn plan(
         return Err(anyhow!("{place}: no such file or folder")).usage();
     }
     let seed = seed.ok_or_else(|| anyhow!("{place}: a workload needs its --seed")).usage()?;
-    let workload = WorkloadText::read(what.to_owned())?.load(mutant, node_args, targets)?;
+    let mut workload = WorkloadText::read(what.to_owned())?.load(mutant, node_args, targets)?;
+    complete(&mut workload, world, out)?;
     Ok(draw::plan(&workload, seed))
+}
+
+/// Gets the images of a workload, and finds its test templates.
+pub(super) fn complete(
+    workload: &mut Workload,
+    world: &WorldOptions,
+    out: &Path,
+) -> Result<(), Failure> {
+    containers::pin(&mut workload.target, world, out)?;
+    let warnings = templates::find(workload).map_err(|message| anyhow!(message)).usage()?;
+    warnings.iter().for_each(|warning| print_error(&format!("warning: {warning}")));
+    Ok(())
 }
 
 /// Reads a plan, which may have been edited by hand.

@@ -5,6 +5,7 @@ use super::cache::CacheArgs;
 use super::export::Format;
 use super::pack::PackArgs;
 use super::saved_build::BuildArgs;
+use super::test::{CaptureArgs, TestArgs};
 use super::why::WhyArgs;
 use crate::campaign::engine::pod::Errand;
 use crate::campaign::options::{WorldOptions, positive};
@@ -40,6 +41,8 @@ pub(super) enum Command {
     Init(InitArgs),
     /// Run workloads many times, each time with a new seed
     Run(Box<CampaignOptions>),
+    /// Run a test command many times, so that its rare failures reproduce
+    Test(Box<TestArgs>),
     /// Merge the shards of a campaign into one report
     Merge(MergeOptions),
     /// Repeat a run from its folder, its plan, or a workload and a seed
@@ -82,6 +85,9 @@ pub(super) enum Command {
     /// Run a shard of a campaign in a pod of Kubernetes
     #[command(hide = true)]
     Pod(PodArgs),
+    /// Record how a build tool starts a test program
+    #[command(hide = true)]
+    Capture(CaptureArgs),
     /// Run a node for Maelstrom, and carry its messages
     #[command(hide = true)]
     Maelstrom {
@@ -154,6 +160,9 @@ pub(super) struct ReplayArgs {
     /// Use the project's present images and files instead of the saved ones, to test a fix
     #[arg(long)]
     pub(super) rebuild: bool,
+    /// Set a variable for test commands, such as one that turns on their debug output; can be repeated
+    #[arg(short, long, value_name = "NAME=VALUE", conflicts_with = "until")]
+    pub(super) env: Vec<String>,
     /// At the end, print the events of the first failing run, one column per node
     #[arg(long)]
     pub(super) trace: bool,

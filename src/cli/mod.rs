@@ -25,6 +25,7 @@ mod say;
 mod serve;
 mod shell;
 mod shrink;
+mod test;
 mod why;
 
 pub use exit::ExitCode;
@@ -102,6 +103,8 @@ fn command(command: Command, targets: &Targets) -> Result<ExitCode, Failure> {
     match command {
         Command::Init(args) => init::init(&args, targets),
         Command::Run(args) => run::run(&args, targets),
+        Command::Test(args) => test::test(*args, targets),
+        Command::Capture(args) => test::capture(args),
         Command::Merge(args) => merge::merge(&args),
         Command::Replay(mut args) => {
             let named = args.what.clone();

@@ -23,14 +23,28 @@ use chaos_property::Exactness;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-pub(super) fn replay(args: ReplayArgs, targets: &Targets) -> Result<ExitCode, Failure> {
+pub(super) fn replay(mut args: ReplayArgs, targets: &Targets) -> Result<ExitCode, Failure> {
     restore_environment(&args.what, &args.world);
     if let Some(at) = args.until {
         return ask(&args, at, targets);
     }
     let (mutant, node_args) = (args.mutant.as_deref(), &args.node_args);
-    let mut plan = workloads::plan(&args.what, args.seed, mutant, node_args, targets)?;
+    let mut plan = workloads::plan(
+        &args.what,
+        args.seed,
+        mutant,
+        node_args,
+        (&args.world, &args.out),
+        targets,
+    )?;
     pin(&mut plan, &args)?;
+    // A new directory beside the test would be an input of it.
+    let hidden = plan.target.server.as_ref().and_then(|server| server.test.as_ref()?.hide.first());
+    if let Some(hidden) =
+        hidden.filter(|it| args.out == Path::new("reports") && Path::new(it).is_dir())
+    {
+        args.out = hidden.into();
+    }
     let saved = saved_exact_run(&args).filter(|_| !args.rebuild);
     let mut changes = args.rebuild.then(|| vec!["the images were built again".to_owned()]);
     if let Some(exact) = saved.as_ref().and_then(|saved| saved.execution.exact.as_ref()) {
@@ -38,6 +52,11 @@ pub(super) fn replay(args: ReplayArgs, targets: &Targets) -> Result<ExitCode, Fa
         changes = Some(name_changes(exact, &args, &plan, &world));
         plan = search(plan, exact, &args, &world, targets)?;
     }
+    let variables = set_variables(&mut plan, &args.env)?;
+    let is_only_change = changes.as_ref().is_some_and(Vec::is_empty);
+    changes
+        .iter_mut()
+        .for_each(|changes| changes.extend(variables.iter().map(|it| format!("{it} was set"))));
     // Older runs list only the programs that the tester started.
     let complete = saved.filter(|_| read_environment(&args.what).is_some());
     let trace = args.trace.then(|| Box::new(LogsSink(look(&args.look))) as Box<dyn Sink>);
@@ -56,10 +75,49 @@ pub(super) fn replay(args: ReplayArgs, targets: &Targets) -> Result<ExitCode, Fa
         ..CampaignOptions::default()
     };
     let finished = Campaign::replay(plan, options, changes).run(targets, trace)?;
-    if let Some(saved) = &complete {
+    if let Some(variables) = variables {
+        compare_outcomes(&variables, is_only_change, &finished.end);
+    } else if let Some(saved) = &complete {
         name_new_files(saved, &finished.end);
     }
     Ok(ExitCode::of(&finished))
+}
+
+/// Returns their names, for a sentence.
+fn set_variables(plan: &mut Plan, variables: &[String]) -> Result<Option<String>, Failure> {
+    let mut names = Vec::new();
+    for text in variables {
+        let pair = text.split_once('=').filter(|(name, _)| !name.is_empty());
+        let (name, value) =
+            pair.ok_or_else(|| anyhow!("--env: expected NAME=VALUE, found `{text}`")).usage()?;
+        let template = plan
+            .template
+            .as_mut()
+            .ok_or_else(|| anyhow!("--env: the run has no test commands"))
+            .usage()?;
+        template.env.insert(name.to_owned(), value.to_owned());
+        names.push(format!("`{name}`"));
+    }
+    Ok((!names.is_empty()).then(|| names.join(", ")))
+}
+
+/// Says whether variables changed the outcome of a saved run.
+fn compare_outcomes(variables: &str, is_only_change: bool, end: &CampaignEnd) {
+    let (had_failed, tally) = (end.start.repeats.is_some(), &end.runs.tally);
+    if end.interrupted || tally.invalid + tally.valid == 0 {
+        return;
+    }
+    let retry = "To find a run that fails with it, repeat `chaos test` with this `--env` and `--until-fail`";
+    complain(&match had_failed == (tally.invalid > 0) && end.differs().is_none() {
+        true => format!("{variables} did not change the outcome"),
+        false if !is_only_change => {
+            format!("the outcome changed, by {variables} or by something else")
+        }
+        false if had_failed => {
+            format!("{variables} changed the outcome: debug output changes the timing. {retry}")
+        }
+        false => format!("{variables} changed the outcome"),
+    });
 }
 
 fn pin(plan: &mut Plan, args: &ReplayArgs) -> Result<(), Failure> {
@@ -150,7 +208,14 @@ fn needs<'a>(args: &'a ReplayArgs, plan: &'a Plan) -> WorldNeeds<'a> {
 
 /// Looks at a node at a moment of a saved run.
 fn ask(args: &ReplayArgs, at: Nanos, targets: &Targets) -> Result<ExitCode, Failure> {
-    let mut plan = workloads::plan(&args.what, args.seed, args.mutant.as_deref(), &[], targets)?;
+    let mut plan = workloads::plan(
+        &args.what,
+        args.seed,
+        args.mutant.as_deref(),
+        &[],
+        (&args.world, &args.out),
+        targets,
+    )?;
     let node = args.place.as_deref().map_or(Ok(NodeId(1)), |name| node_named(name, &plan))?;
     if !args.world.exact {
         let what = args.what.display();

@@ -34,8 +34,14 @@ const ATTEMPTS: usize = 10;
 
 pub(super) fn shrink(args: &ShrinkArgs, targets: &Targets) -> Result<ExitCode, Failure> {
     restore_environment(&args.what, &args.world);
-    let mut plan =
-        workloads::plan(&args.what, args.seed, args.mutant.as_deref(), &args.node_args, targets)?;
+    let mut plan = workloads::plan(
+        &args.what,
+        args.seed,
+        args.mutant.as_deref(),
+        &args.node_args,
+        (&args.world, &args.out),
+        targets,
+    )?;
     containers::pin(&mut plan.target, &args.world, &args.out)?;
     let needs = WorldNeeds {
         options: &args.world,

@@ -64,7 +64,14 @@ pub(super) fn why(mut args: WhyArgs, targets: &Targets) -> Result<ExitCode, Fail
     let options = WorldOptions { exact: true, ..WorldOptions::default() };
     origin::enter(&mut args.run, &mut PathBuf::from("."))?;
     restore_environment(&args.run, &options);
-    let mut plan = workloads::plan(&args.run, None, None, &[], targets)?;
+    let mut plan = workloads::plan(
+        &args.run,
+        None,
+        None,
+        &[],
+        (&WorldOptions::default(), &args.run),
+        targets,
+    )?;
     containers::pin(&mut plan.target, &options, Path::new("reports"))?;
     let plan = &plan;
     let (systems, sizes) = (vec![&plan.target], BTreeSet::from([plan.nodes]));

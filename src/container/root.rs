@@ -6,6 +6,7 @@
 use super::manifest::{Mount, Source};
 use super::runtime::Start;
 use super::trees::overlay;
+use crate::antithesis::{IN_CONTAINER, LIBRARY, LIBRARY_PATH};
 use crate::process::Ids;
 use anyhow::{Context, bail};
 use nix::fcntl::{Flock, FlockArg};
@@ -39,6 +40,7 @@ struct Builder<'a> {
     ids: Ids,
     disk: Outside,
     drive: Outside,
+    output: Outside,
     /// In memory, and new at each start.
     state: Outside,
     files: Option<Outside>,
@@ -53,6 +55,7 @@ pub(super) fn enter(start: &Start, state: &Path) -> anyhow::Result<()> {
         ids: Ids::current(),
         disk: Outside::open(&start.disk)?,
         drive: Outside::open(&start.drive)?,
+        output: Outside::open(&start.output)?,
         state: Outside::open(state)?,
         files: start.files.as_deref().map(Outside::open).transpose()?,
     };
@@ -144,6 +147,10 @@ impl Builder<'_> {
         for Mount { source, target, .. } in &container.mounts {
             self.mount(source, Path::new(target)).with_context(|| format!("mount `{target}`"))?;
         }
+        bind(&self.output.join(""), Path::new(IN_CONTAINER)).context("mount the output of SDKs")?;
+        // Without the library an SDK still writes to a file.
+        let library = self.state.join("library");
+        let _ = fs::write(&library, LIBRARY).and_then(|()| bind(&library, Path::new(LIBRARY_PATH)));
         fs::create_dir_all(&container.directory).context("make the working directory")?;
         self.configure_kernel();
         protect("/sys").context("make /sys read-only")?;

@@ -45,6 +45,8 @@ pub struct Start {
     pub files: Option<PathBuf>,
     pub disk: PathBuf,
     pub drive: PathBuf,
+    /// Where [SDKs](crate::antithesis) write.
+    pub output: PathBuf,
     pub may_lose_power: bool,
     pub hostname: String,
     /// The text of `/etc/hosts`.

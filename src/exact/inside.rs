@@ -7,6 +7,7 @@
 use super::hidden::HIDDEN;
 use super::opened::Opened;
 use super::protocol::Order;
+use crate::antithesis::{LIBRARY, LIBRARY_PATH};
 use crate::container::GUEST_FILES;
 use crate::sys::process::set_env;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
@@ -51,6 +52,9 @@ pub(super) fn settle(order: &Order) -> io::Result<Opened> {
     // The old root lies below the new one, until it is gone.
     pivot_root(".", ".")?;
     umount2(".", MntFlags::MNT_DETACH)?;
+    if order.task.target().is_some_and(|it| it.server.is_some() && !it.is_self_contained()) {
+        fs::write(LIBRARY_PATH, LIBRARY)?;
+    }
     chdir(&order.folder)?;
     set_env(order.variables.iter().map(|(name, value)| (&**name, &**value)))?;
     Ok(opened)

@@ -337,7 +337,27 @@ impl Reader {
 
     /// The file at a path, following symbolic links.
     pub(super) fn find(&self, path: &[u8]) -> io::Result<Option<Kind<u64>>> {
-        let found = tree::resolve(0, path, |parent, name| {
+        self.resolve(path)?.map(|at| Ok(self.inode(at)?.0.kind)).transpose()
+    }
+
+    /// The entries of a directory, with the permissions of those that lead to regular files.
+    pub(super) fn list(&self, path: &[u8]) -> io::Result<BTreeMap<String, Option<u32>>> {
+        let mut all = BTreeMap::new();
+        let Some(at) = self.resolve(path)? else { return Ok(all) };
+        for (name, _) in entries(self.inode(at)?.1)? {
+            let inode =
+                self.resolve(&[path, b"/", name].concat())?.map(|at| self.inode(at)).transpose()?;
+            let file = inode.filter(|(inode, _)| matches!(inode.kind, Kind::File { .. }));
+            all.insert(
+                String::from_utf8_lossy(name).into_owned(),
+                file.map(|(it, _)| it.attributes.mode.into()),
+            );
+        }
+        Ok(all)
+    }
+
+    fn resolve(&self, path: &[u8]) -> io::Result<Option<usize>> {
+        tree::resolve(0, path, |parent, name| {
             let entries = entries(self.inode(parent)?.1)?;
             let Some(&(_, at)) = entries.iter().find(|entry| entry.0 == name) else {
                 return Ok(None);
@@ -346,8 +366,7 @@ impl Reader {
                 Kind::Symlink(target) => Step::Follow(target),
                 _ => Step::Enter(at),
             }))
-        })?;
-        found.map(|at| Ok(self.inode(at)?.0.kind)).transpose()
+        })
     }
 
     /// Reads and validates the whole index. Inodes that overlap are refused, so the tree is no larger than the file.

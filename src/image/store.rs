@@ -20,6 +20,7 @@ use crate::exact::kernel;
 use crate::process::Ids;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, BufWriter, Read, Write};
 use std::os::unix::fs::DirBuilderExt;
@@ -139,6 +140,15 @@ impl Store {
         let mut bytes = Vec::new();
         Range { file: &file, start: data, size }.read_to_end(&mut bytes)?;
         Ok(Some(bytes))
+    }
+
+    /// The entries of a directory of a tree, with the permissions of those that lead to regular files. Empty unless it is
+    /// a directory.
+    ///
+    /// # Errors
+    /// If the cache does not have the tree.
+    pub fn list(&self, tree: &Digest, path: &str) -> io::Result<BTreeMap<String, Option<u32>>> {
+        Reader::new(&File::open(self.squashfs(tree)?)?)?.list(path.as_bytes())
     }
 
     /// Stores a small file. One that is there already is not touched.

@@ -361,9 +361,10 @@ impl Arena {
     pub fn spawn_client(&self, command: &NodeCommand) -> io::Result<NodeProcess> {
         let (command, pool) = (command.clone(), self.pool.clone());
         let folder = command.folder.clone().unwrap_or_else(|| self.files().to_owned());
+        let hosts = self.hosts.get().cloned();
         let process = self.pool.launcher.run(move || {
             let home = pool.base.home.clone().map(|home| (&pool.base, home));
-            start(&command, &folder, None, &pool.stderr, home)
+            start(&command, &folder, hosts.as_deref(), &pool.stderr, home)
         })?;
         self.bodies().push(process.body());
         Ok(process)

@@ -11,7 +11,7 @@ use super::namespaces::Netns;
 use super::stat::cpu_of;
 use super::stderr::{StderrThread, Tail, lock, set_nonblocking};
 use super::syncs::{Syncs, intercept};
-use crate::sys::isolate::isolate;
+use crate::sys::isolate::{cover, isolate};
 use crate::sys::process::{control_terminal, die_with_parent, reap};
 use chaos_node::Nanos;
 use nix::sys::signal::{Signal, kill, killpg};
@@ -53,13 +53,24 @@ pub struct NodeCommand {
     pub intercepted: bool,
     /// The file of its standard input.
     pub input: Option<PathBuf>,
+    /// Directories that only it sees in place of others.
+    pub binds: Vec<(PathBuf, PathBuf)>,
 }
 
 impl NodeCommand {
     /// Without arguments and variables.
     pub fn new(program: PathBuf, kind: Kind) -> NodeCommand {
-        let (args, env) = (Vec::new(), Vec::new());
-        NodeCommand { program, args, env, folder: None, kind, intercepted: false, input: None }
+        let (args, env, binds) = (Vec::new(), Vec::new(), Vec::new());
+        NodeCommand {
+            program,
+            args,
+            env,
+            folder: None,
+            kind,
+            intercepted: false,
+            input: None,
+            binds,
+        }
     }
 }
 
@@ -78,6 +89,8 @@ pub enum Kind {
     Container,
     /// It is a client, which reads requests from its standard input.
     Client,
+    /// It is a test command among the clients, isolated like a system.
+    Driver,
     /// It is a user's shell, isolated like a system, on the terminal `/dev/pts/NUMBER`.
     Terminal { number: u32 },
 }
@@ -142,7 +155,7 @@ pub(super) fn start(
     let (stdout, output) = io::pipe()?;
     let (errors, error_output) = match command.kind {
         Kind::Hosted | Kind::Client => io::pipe().map(|(errors, output)| (Some(errors), output))?,
-        Kind::System { .. } | Kind::Container | Kind::Terminal { .. } => {
+        Kind::System { .. } | Kind::Container | Kind::Driver | Kind::Terminal { .. } => {
             (None, output.try_clone()?)
         }
     };
@@ -165,8 +178,13 @@ pub(super) fn start(
     if home.is_none() {
         die_with_parent(&mut builder);
     }
-    if let Kind::System { ordinary_user } = command.kind {
-        isolate(&mut builder, ordinary_user, hosts);
+    match command.kind {
+        Kind::System { ordinary_user } => isolate(&mut builder, ordinary_user, hosts),
+        Kind::Driver => isolate(&mut builder, false, hosts),
+        _ => {}
+    }
+    if !command.binds.is_empty() {
+        cover(&mut builder, &command.binds, folder);
     }
     let syncs = command.intercepted.then(|| intercept(&mut builder)).transpose()?;
     let mut child = builder.spawn()?;
@@ -193,7 +211,7 @@ pub(super) fn start(
             leader,
             stderr,
             home,
-            is_client: command.kind == Kind::Client,
+            is_client: matches!(command.kind, Kind::Client | Kind::Driver),
             is_gone: AtomicBool::new(false),
         }),
         stdin,

@@ -1,7 +1,8 @@
 //! The record of a campaign: what it set out to run, each run, the totals, and the conclusions.
 //!
-//! Each file imports only from those before it: `start`, `run`, `totals`, `end`, `event`.
+//! Each file imports only from those before it: `start`, `cases`, `run`, `totals`, `end`, `event`.
 
+pub mod cases;
 mod end;
 mod event;
 mod run;

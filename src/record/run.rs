@@ -1,6 +1,8 @@
 //! The records of single runs.
 
+use super::cases::AssertionResult;
 use chaos::check::{Costs, Outcome, Property, Status, Verdict, Violation, ViolationKind, foremost};
+use chaos::notes::TestResult;
 use chaos::plan::Size;
 use chaos::shrink::Replays;
 use chaos_node::Nanos;
@@ -35,6 +37,12 @@ pub struct RunRecord {
     /// The marks of the target that its nodes reached.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub reached: BTreeSet<String>,
+    /// The tests that the command of `chaos test` reported, or the commands of a template.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tests: Vec<TestResult>,
+    /// The assertions of SDKs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub assertions: Vec<AssertionResult>,
     /// Messages and latency, if the system under test reports its messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub costs: Option<Costs>,

@@ -71,6 +71,9 @@ pub struct WorkloadStart {
     /// Whether it has no clients, so that no data is checked.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub clientless: bool,
+    /// Whether it is one test command.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub test: bool,
 }
 
 /// A saved failure, which later campaigns run first: a line of `regressions.jsonl`, which is sorted.

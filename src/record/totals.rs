@@ -3,6 +3,7 @@
 //! A campaign may have ten million runs, so the size is bounded. And machines finish runs in any order,
 //! so the result does not depend on it: what is kept is chosen by workload, seed and time alone.
 
+use super::cases::Cases;
 use super::run::{Coverage, FaultCounts, OperationCounts, RunRecord};
 use super::start::CampaignStart;
 use chaos::check::{
@@ -34,6 +35,7 @@ pub struct Runs {
     pub refusals: BTreeMap<String, u64>,
     /// The faults that the world cannot make.
     pub left_out: BTreeSet<String>,
+    pub cases: Cases,
     pub times: Times,
     pub costs: TotalCosts,
     /// Why runs are unknown.
@@ -127,7 +129,9 @@ struct Shared<'a> {
 
 impl Shared<'_> {
     fn get(&self) -> Arc<RunRecord> {
-        self.copy.get_or_init(|| Arc::new(self.run.clone())).clone()
+        // These may be thousands, and reports show only their sums.
+        let copy = || RunRecord { tests: Vec::new(), assertions: Vec::new(), ..self.run.clone() };
+        self.copy.get_or_init(|| Arc::new(copy())).clone()
     }
 }
 
@@ -149,6 +153,7 @@ impl Runs {
         let place = (position, run.seed, self.tally.runs());
         let shared = &Shared { run, copy: Default::default() };
         self.tally.add(run);
+        self.cases.add(&run.tests, &run.assertions);
         self.times.add(run.cluster_time);
         run.costs.iter().for_each(|costs| self.costs.add(costs));
         for (kind, moments) in &run.coverage {

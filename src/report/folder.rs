@@ -21,7 +21,7 @@ use crate::exact::Environment;
 use crate::record::{SavedFailure, ShrunkRun, Status};
 use crate::why::Finding;
 use chaos::check::{Outcome, foremost};
-use chaos::client::{self, Clients};
+use chaos::client::{Clients, by_session};
 use chaos::plan::{PLAN_VERSION, Plan};
 use chaos::story::Run;
 use chaos::world::WorldKind;
@@ -127,7 +127,9 @@ pub fn write(folder: &Path, run: &Run<'_>) -> Result<(), FolderError> {
     let mut written = vec![
         put(folder, "plan.json", |out| json(out, run.plan)),
         put(folder, "verdict.json", |out| json(out, &verdict(run))),
-        put(folder, "history.jsonl", |out| json_lines(out, &by_session(run))),
+        put(folder, "history.jsonl", |out| {
+            json_lines(out, &by_session(run.plan, &execution.history))
+        }),
         put(folder, "faults.jsonl", |out| json_lines(out, &execution.faults)),
         put(folder, "trace.jsonl", |out| json_lines(out, &execution.trace)),
     ];
@@ -218,14 +220,6 @@ fn verdict(run: &Run<'_>) -> VerdictFile {
         clients: Some(Clients::of(run.plan).count()),
         nodes: run.execution.nodes.iter().map(line).collect(),
     }
-}
-
-/// The history with the numbers of sessions instead of clients, as other tools expect it: a process of unknown
-/// outcome does nothing more.
-fn by_session(run: &Run<'_>) -> Vec<Event> {
-    let history = &run.execution.history;
-    let numbers = client::sessions(history, Clients::of(run.plan).count());
-    history.iter().zip(numbers).map(|(event, process)| Event { process, ..event.clone() }).collect()
 }
 
 /// How far the sessions of a client are apart in a saved history. Folders from before that was saved have the numbers

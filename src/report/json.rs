@@ -3,10 +3,12 @@
 //! Its JSON Schema is committed as `docs/report.schema.json`. An incompatible change gets a new version.
 
 use super::words;
+use crate::record::cases::{AssertionTotal, TestTotal};
 use crate::record::{
     CampaignEnd, CampaignEvent, Cluster, MarkCount, Recurrence, Regression, RunRecord, Sink, Tally,
     Tried,
 };
+use chaos::notes::Assertion;
 use chaos::plan::Property;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -79,6 +81,35 @@ struct CampaignReport {
     marks: Vec<MarkReport>,
     /// Known failures of `regressions.jsonl`, which were run first.
     regressions: Vec<RegressionReport>,
+    /// The tests that the command of `chaos test` reported, or the commands of templates.
+    tests: Vec<TestReport>,
+    /// The assertions of Antithesis SDKs.
+    assertions: Vec<AssertionReport>,
+}
+
+/// A test, with its numbers of runs.
+#[derive(Serialize, JsonSchema)]
+struct TestReport {
+    name: String,
+    passed: u64,
+    failed: u64,
+    skipped: u64,
+}
+
+/// An assertion.
+#[derive(Serialize, JsonSchema)]
+struct AssertionReport {
+    message: String,
+    /// `always`, `always-or-unreachable`, `sometimes`, `reachable` or `unreachable`.
+    kind: &'static str,
+    /// `file:line`, or empty.
+    location: String,
+    /// The number of runs in which it was true, or reached as it should be.
+    held: u64,
+    /// The number of runs that violated it.
+    failed: u64,
+    /// Whether it should have held in some run, and neither held nor failed.
+    missed: bool,
 }
 
 /// Runs by result.
@@ -198,6 +229,8 @@ impl CampaignReport {
             warnings: start.warnings.iter().cloned().chain(words::caveats(end)).collect(),
             marks: end.marks().iter().map(mark).collect(),
             regressions: end.recurrences().into_iter().map(regression).collect(),
+            tests: end.runs.cases.tests().into_iter().map(test).collect(),
+            assertions: end.runs.cases.assertions().into_iter().map(assertion).collect(),
         }
     }
 }
@@ -225,6 +258,21 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd) -> FailureReport {
         shrunk: end.shrunk(&violation.kind()).map(|shrunk| shrunk.replay.clone()),
         seeds: cluster.failures.iter().take(MOST).map(seed).collect(),
     }
+}
+
+fn test(test: &TestTotal) -> TestReport {
+    TestReport {
+        name: test.name.clone(),
+        passed: test.passed,
+        failed: test.failed,
+        skipped: test.skipped,
+    }
+}
+
+fn assertion(total: &AssertionTotal) -> AssertionReport {
+    let Assertion { message, kind, location } = total.assertion.clone();
+    let (held, failed, missed) = (total.held, total.failed, total.is_missed());
+    AssertionReport { message, kind: kind.name(), location, held, failed, missed }
 }
 
 fn mark(mark: &MarkCount<'_>) -> MarkReport {

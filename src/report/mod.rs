@@ -5,6 +5,7 @@
 //!   [sinks](crate::record::Sink) of a campaign's events.
 //! * [`html`] makes the pages.
 
+mod cases;
 pub(crate) mod file;
 pub mod folder;
 mod github;

@@ -54,6 +54,7 @@ pub(crate) fn campaign() -> CampaignEnd {
             expect: None,
             faults: ["kill", "links"].map(str::to_owned).into(),
             clientless: false,
+            test: false,
         }],
         runs: Some(8),
         jobs: 4,
@@ -134,6 +135,8 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
         )]
         .into(),
         reached: ["conflict".to_owned()].into(),
+        tests: Vec::new(),
+        assertions: Vec::new(),
         costs: None,
         cluster_time: Nanos::from_millis(4_000 + seed * 10),
         trace_hash: None,

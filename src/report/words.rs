@@ -1,7 +1,7 @@
 //! Phrases about campaigns.
 
 use crate::record::{
-    CampaignEnd, Recurrence, Regression, Replays, RunRecord, ShrunkRun, Tally, Tried,
+    CampaignEnd, Recurrence, Regression, Replays, RunRecord, ShrunkRun, Tally, Tried, listed,
 };
 use chaos::check::{UNNOTICED, UnknownCause};
 use chaos::story::text;
@@ -99,7 +99,28 @@ pub(super) fn caveats(end: &CampaignEnd) -> Vec<String> {
             _ => format!("{}: {UNNOTICED}", text::shortened(&unnoticed.join(", "), 200)),
         });
     }
-    if end.start.workloads.iter().any(|workload| workload.clientless) && end.runs.tally.valid > 0 {
+    let assertions = end.runs.cases.assertions();
+    let missed = assertions
+        .iter()
+        .filter(|it| it.is_missed())
+        .map(|it| format!("\"{}\"", it.assertion.message));
+    let missed: Vec<String> = missed.collect();
+    if !missed.is_empty() {
+        caveats.push(format!(
+            "these assertions never held, so what they describe was not tested: {}",
+            listed(&missed)
+        ));
+    }
+    let unfinished = end.runs.cases.tests().into_iter().filter(|it| it.passed + it.failed == 0);
+    let unfinished: Vec<String> = unfinished.map(|it| format!("`{}`", it.name)).collect();
+    if !unfinished.is_empty() && !end.start.workloads.iter().any(|workload| workload.test) {
+        caveats.push(format!(
+            "these commands finished in no run: {}. Raise `duration`, or inject fewer kills",
+            listed(&unfinished)
+        ));
+    }
+    let is_clientless = end.start.workloads.iter().any(|workload| workload.clientless);
+    if is_clientless && end.runs.tally.valid > 0 && assertions.iter().all(|it| it.held == 0) {
         caveats.push(
             "only crashes and health were checked, and no data. To add clients, run `chaos init`, or see \
              docs/COMPOSE.md"

@@ -16,7 +16,9 @@ mod roles;
 
 pub use roles::addresses_of;
 
+use crate::antithesis;
 use chaos::plan::server::{ClientRules, Mistake, NAME, ServerPlan, User};
+use chaos::plan::template::Templates;
 use chaos_node::behaviour::Api;
 use chaos_node::{
     APIS, ConfigError, KEY_VALUE, KEY_VALUE_AND_WHO, LOG, Nanos, Observation, Options, Profile,
@@ -63,7 +65,11 @@ impl Server {
             _ => *api,
         };
         let client = match &plan.client {
-            ClientRules::None if !plan.has_containers() => Err("it is missing".to_owned()),
+            ClientRules::None
+                if !plan.has_containers() && plan.test.is_none() && plan.templates.is_none() =>
+            {
+                Err("it is missing".to_owned())
+            }
             ClientRules::Maelstrom if plan.has_containers() => {
                 Err("nodes for Maelstrom cannot run in containers".to_owned())
             }
@@ -79,6 +85,8 @@ impl Server {
                 format!("the variable `{name}` is not set: export it before you start chaos");
             return Err(Mistake { key: "env", message });
         }
+        check_tests(plan)
+            .map_err(|message| Mistake { key: "templates", message: message.to_owned() })?;
         check_ports(plan).map_err(|message| Mistake { key: "port", message })?;
         check_containers(plan).map_err(|message| Mistake { key: "image", message })?;
         let ready_of = roles::read(plan).map_err(|message| Mistake { key: "roles", message })?;
@@ -99,17 +107,15 @@ impl Server {
             ClientRules::Maelstrom => maelstrom::launch(run, self.api, at, self.shell("", at)),
             _ => self.shell(run, at),
         };
-        let node = node
+        let mut node = node
             .env("CHAOS_ID", at.node.to_string())
             .env("CHAOS_IP", at.ip().to_string())
             .env("CHAOS_DATA", at.data.to_string_lossy())
             .env("CHAOS_SHARED", at.drive.to_string_lossy());
+        node.env.extend(antithesis::environment(&antithesis::directory(at), "node"));
         let role = self.plan.role_of(at.node);
-        let reads_log = self.ready.is_some()
-            || self.leader.is_some()
-            || role.is_some_and(|it| it.ready.is_some());
-        // Python holds back what it prints into a pipe. The output of a Maelstrom node is its protocol.
-        let node = match reads_log && self.plan.client != ClientRules::Maelstrom {
+        // Python holds back what it prints into a pipe, and a kill would lose it. The output of a Maelstrom node is its protocol.
+        let node = match self.plan.client != ClientRules::Maelstrom {
             true => node.env("PYTHONUNBUFFERED", "1"),
             false => node,
         };
@@ -159,6 +165,24 @@ fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
 
+fn check_tests(plan: &ServerPlan) -> Result<(), &'static str> {
+    let has_nodes = plan.run.is_some() || !plan.roles.is_empty() || plan.has_containers();
+    match &plan.templates {
+        _ if plan.test.is_some()
+            && (has_nodes || !plan.client.is_none() || plan.templates.is_some()) =>
+        {
+            Err("a `test` runs by itself: remove the other keys of the target, except for `env`")
+        }
+        Some(Templates::InImages(_)) if !plan.has_containers() => {
+            Err("the target has no images: name the directory of the `templates`")
+        }
+        Some(Templates::InImages(true) | Templates::Directory(_)) if !plan.client.is_none() => {
+            Err("`templates` and `client` exclude each other: remove one of them")
+        }
+        _ => Ok(()),
+    }
+}
+
 fn check_ports(plan: &ServerPlan) -> Result<(), String> {
     match plan.ports().next() {
         Some(_) if plan.client == ClientRules::Maelstrom => {
@@ -201,6 +225,9 @@ impl System for Server {
             &["linearizable", "election-safety", "one-leader", "no-crash", "recovery"];
         let asks = self.api.checks == KEY_VALUE_AND_WHO.checks;
         match self.tells_terms() {
+            _ if self.plan.test.is_some() => {
+                Profile { checks: &["tests"], model: None, ..*self.api }
+            }
             true if self.plan.client.is_none() => {
                 Profile { checks: &["election-safety", "no-crash"], model: None, ..*self.api }
             }

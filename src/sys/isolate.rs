@@ -18,12 +18,12 @@ use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::stat::Mode;
 use nix::sys::statfs::{TMPFS_MAGIC, statfs};
-use nix::unistd::{getegid, geteuid, write};
+use nix::unistd::{chdir, getegid, geteuid, write};
 use std::ffi::{CStr, CString};
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::CommandExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The user that an ordinary user is, as it sees itself.
@@ -47,6 +47,23 @@ pub fn isolate(command: &mut Command, ordinary_user: bool, hosts: Option<&Path>)
             put(c"/proc/self/gid_map", group_map.as_bytes())?;
         }
         Ok(())
+    };
+    // SAFETY: between fork and exec it only makes system calls, and allocates nothing.
+    unsafe { command.pre_exec(enter) };
+}
+
+/// Mounts directories over others for a command, in a mount namespace of its own. `folder` is its working directory.
+pub fn cover(command: &mut Command, binds: &[(PathBuf, PathBuf)], folder: &Path) {
+    let text = |path: &Path| CString::new(path.as_os_str().as_bytes()).unwrap_or_default();
+    let binds: Vec<_> = binds.iter().map(|(from, to)| (text(from), text(to))).collect();
+    let folder = text(folder);
+    let enter = move || -> io::Result<()> {
+        unshare(CloneFlags::CLONE_NEWNS)?;
+        for (from, to) in &binds {
+            mount(Some(&**from), &**to, None::<&CStr>, MsFlags::MS_BIND, None::<&CStr>)?;
+        }
+        // It may have been covered.
+        Ok(chdir(&*folder)?)
     };
     // SAFETY: between fork and exec it only makes system calls, and allocates nothing.
     unsafe { command.pre_exec(enter) };

@@ -14,6 +14,7 @@ mod cli_support;
 #[path = "../harness/mod.rs"]
 mod harness;
 
+mod antithesis;
 mod campaign;
 mod clusters;
 mod compose;
@@ -25,6 +26,7 @@ mod histories;
 mod http;
 mod images;
 mod init;
+mod invariants;
 mod leaves_nothing;
 mod maelstrom;
 mod manual;
@@ -43,6 +45,7 @@ mod services;
 mod shrink;
 mod skips;
 mod systems;
+mod test_command;
 mod time;
 mod verdicts;
 mod workflows;

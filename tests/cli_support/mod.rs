@@ -34,6 +34,15 @@ impl Home {
         home
     }
 
+    /// A folder with copies of the files of a directory of the repository.
+    pub(crate) fn like(directory: &str) -> Home {
+        let (home, files) = (Home::new(), repository(directory).join("."));
+        // A file that this process has open for writing cannot be executed by another test's child.
+        let copied = Command::new("cp").arg("-r").arg(files).arg(home.path()).status();
+        assert!(copied.expect("cp starts").success());
+        home
+    }
+
     pub(crate) fn path(&self) -> &Path {
         self.0.path()
     }
@@ -54,6 +63,18 @@ impl Home {
     /// Runs the program until it exits.
     pub(crate) fn chaos(&self, args: &[&str]) -> Ended {
         self.command(args).output().expect("the program starts").into()
+    }
+
+    /// Runs the program with a cache of its own. The line is split at spaces, and `rest` is not.
+    pub(crate) fn uncached(&self, line: &str, rest: &[&str]) -> Ended {
+        let kernel =
+            chaos_cli::exact::kernel::find(None).map(|kernel| kernel.path).unwrap_or_default();
+        let mut command = self.command(&line.split(' ').collect::<Vec<_>>());
+        command
+            .args(rest)
+            .env("XDG_CACHE_HOME", self.path().join(".cache"))
+            .env("CHAOS_CACHE_MB", "0");
+        command.env("CHAOS_KERNEL", kernel).output().expect("the program starts").into()
     }
 
     /// Runs the program with a closed pipe as its standard output.
@@ -142,6 +163,11 @@ impl Ended {
     /// What was printed, without line breaks: the terminal wraps sentences.
     pub(crate) fn words(&self) -> String {
         self.out.split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+
+    /// The report of `--format json`.
+    pub(crate) fn json(&self) -> serde_json::Value {
+        serde_json::from_str(&self.out).unwrap_or_else(|error| panic!("{error}: {self}"))
     }
 
     /// The command that repeats the first failure.

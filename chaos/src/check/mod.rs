@@ -4,6 +4,8 @@ mod costs;
 mod kind;
 mod noticed;
 mod posix_only;
+#[allow(clippy::disallowed_methods, reason = "an edge: it runs a program of the user's")]
+pub(crate) mod program;
 
 pub use crate::properties::Property;
 pub use crate::properties::health::{EXITED, HEALTHY, UNHEALTHY};
@@ -13,7 +15,7 @@ pub use kind::{UnknownCause, ViolationKind};
 pub use noticed::{UNNOTICED, noticed};
 
 use crate::plan::{Names, Plan};
-use crate::properties::linearizable;
+use crate::properties::{assertions, invariants, linearizable};
 use chaos_checker::{Budget, Retold};
 use chaos_node::Nanos;
 use chaos_property::{Definition, Execution, Run, Terms, Timeline};
@@ -86,7 +88,8 @@ impl Status {
 }
 
 /// Checks an execution for all properties of its plan, in the plan's order. The budget limits the
-/// search for a linearization; all other checks take linear time.
+/// search for a linearization; all other checks take linear time. `assertions` is left out if no program has any and
+/// the plan checks more.
 ///
 /// An execution with a [trouble](Execution::trouble) is never `Valid`: what it does not refute is
 /// `Unknown` for that reason.
@@ -96,9 +99,12 @@ pub fn check(plan: &Plan, execution: &Execution, budget: &Budget<'_>) -> Vec<Out
     let names = plan.target.names();
     let outcome = |property: &Property| Outcome {
         property: *property,
-        verdict: named(judge(*property, &run), &names),
+        verdict: named(judge(*property, plan, &run), &names),
     };
-    plan.checks.iter().map(outcome).collect()
+    let applies = |property: &&Property| {
+        **property != Property::ASSERTIONS || plan.checks.len() == 1 || assertions::exist(execution)
+    };
+    plan.checks.iter().filter(applies).map(outcome).collect()
 }
 
 fn named(mut verdict: Verdict, names: &Names) -> Verdict {
@@ -132,9 +138,11 @@ pub fn retold(plan: &Plan, execution: &Execution) -> Option<(Vec<u64>, Retold)> 
     linearizable::retold(&terms(plan), execution)
 }
 
-fn judge(property: Property, run: &Run<'_>) -> Verdict {
+fn judge(property: Property, plan: &Plan, run: &Run<'_>) -> Verdict {
     let Definition { timed, check, .. } = property.definition();
-    let verdict = match check(run) {
+    let has_invariants = property == Property::INVARIANTS && !plan.invariants.is_empty();
+    let found = if has_invariants { invariants::check(plan, run) } else { check(run) };
+    let verdict = match found {
         chaos_property::Verdict::Valid => Verdict::Valid,
         chaos_property::Verdict::Unknown(reason) => Verdict::Unknown(reason),
         chaos_property::Verdict::Invalid(evidence) => {

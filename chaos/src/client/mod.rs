@@ -3,14 +3,16 @@
 //! [`Session`] decides which node to ask, when to give up, and what is known of the outcome.
 //! [`Recorder`] records the history. Each world carries the requests and answers itself.
 
+mod gate;
 mod numbers;
 mod session;
 
-pub use numbers::{Clients, Sessions, sessions};
+pub use gate::Gate;
+pub use numbers::{Clients, Sessions, by_session, sessions};
 pub use session::{Attempt, Completion, Session, Todo};
 
 use chaos_checker::{Event, EventType, Nanos as Time, Value};
-use chaos_node::{Nanos, Op};
+use chaos_node::{Nanos, Op, OperationId};
 
 /// The history of a run so far.
 #[derive(Debug, Default)]
@@ -60,6 +62,12 @@ impl Recorder {
         let f = op.f.clone();
         self.events.push(Event { index, time, process, kind, f, key, value, error, node: None });
     }
+}
+
+/// Identifies a request to a server across its retries. An operation may need further requests, with other `step`s. It has
+/// the form of a UUID, which many servers demand.
+pub fn request_id(OperationId { session, sequence }: OperationId, step: u16) -> String {
+    format!("{:08x}-{step:04x}-4000-8{:03x}-{sequence:012x}", session as u32, session >> 32)
 }
 
 /// Converts a node's value to one of the checker, which does not know nodes.

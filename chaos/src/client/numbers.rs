@@ -55,6 +55,7 @@ pub struct Sessions {
     pub nodes: u16,
     clients: Clients,
     pub timeouts: Timeouts,
+    pub retries: u32,
 }
 
 impl Sessions {
@@ -64,6 +65,7 @@ impl Sessions {
             nodes: plan.serving(),
             clients: Clients::of(plan),
             timeouts: plan.timeouts,
+            retries: plan.retries,
         }
     }
 
@@ -75,13 +77,19 @@ impl Sessions {
     /// The first session of a client has the client's number.
     pub fn open(&self, number: u64) -> Session {
         let rng = Rng::stream(self.seed, &format!("client {number}"));
-        Session::new(number, self.nodes, self.timeouts, rng)
+        Session::new(number, self.nodes, self.timeouts, rng).with_retries(self.retries)
     }
 
     /// Replaces a session whose last operation has an unknown outcome.
     pub fn renew(&self, session: &mut Session) {
         *session = self.open(session.id() + self.clients.count());
     }
+}
+
+/// A history with the numbers of sessions instead of clients, as it is saved.
+pub fn by_session(plan: &Plan, history: &[Event]) -> Vec<Event> {
+    let numbers = sessions(history, Clients::of(plan).count());
+    history.iter().zip(numbers).map(|(event, process)| Event { process, ..event.clone() }).collect()
 }
 
 /// The numbers of the sessions in which events of clients happened. `count` is the number of clients.

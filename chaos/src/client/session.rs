@@ -6,7 +6,7 @@
 //!
 //! If a request may have been sent and no answer came, the operation is in *doubt*: it may have
 //! happened, or may still happen. Then no later refusal makes the outcome a definite `fail`; it is
-//! `info`.
+//! `info`. A write to a node that may execute it twice ends there, unless the workload has `retries`.
 
 use crate::plan::{PlannedOperation, Timeouts};
 use chaos_checker::EventType;
@@ -70,13 +70,16 @@ pub enum Remark {
 impl Completion {
     /// The topic of the note about a [`Remark::Retried`].
     pub const RETRY: &str = "retry";
+    const REFUSAL: &str = "refusal";
+    /// The topics of all its notes.
+    pub const TOPICS: [&str; 2] = [Completion::RETRY, Completion::REFUSAL];
 
     /// A line for the log of the node that answered.
     pub fn note(&self, client: u64, op: &Op) -> Option<Observation> {
         let remark = self.remark?;
         let what = format!("{} {} of client {client}", op.f, op.key.plain());
         let (topic, text) = match remark {
-            Remark::Refused => ("refusal", format!("{what}: {}", self.error.as_deref()?)),
+            Remark::Refused => (Completion::REFUSAL, format!("{what}: {}", self.error.as_deref()?)),
             Remark::Retried => {
                 (Completion::RETRY, format!("answered {what}, which was sent more than once"))
             }
@@ -90,6 +93,7 @@ pub struct Session {
     id: u64,
     nodes: u16,
     timeouts: Timeouts,
+    retries: u32,
     rng: Rng,
     sequence: u64,
     /// The node to ask next.
@@ -108,7 +112,18 @@ struct Operation {
     /// An attempt is under way, not a pause.
     asked: bool,
     doubt: bool,
+    /// The last attempt may have been executed.
+    is_unanswered: bool,
+    /// How often it may still be repeated after such an attempt, although it is `once`.
+    retries: u32,
     setback: Setback,
+}
+
+impl Operation {
+    fn unanswered(&mut self, was_sent: bool) {
+        self.doubt |= was_sent;
+        self.is_unanswered |= was_sent;
+    }
 }
 
 /// Why the last attempt failed. It is formatted only if no further attempt succeeds.
@@ -140,7 +155,12 @@ impl Session {
     /// A new session; `id` must be new in its run.
     pub fn new(id: u64, nodes: u16, timeouts: Timeouts, mut rng: Rng) -> Session {
         let node = NodeId(rng.within(1..=u64::from(nodes)) as u16);
-        Session { id, nodes, timeouts, rng, sequence: 0, node, operation: None }
+        Session { id, nodes, timeouts, retries: 0, rng, sequence: 0, node, operation: None }
+    }
+
+    #[must_use]
+    pub fn with_retries(self, retries: u32) -> Session {
+        Session { retries, ..self }
     }
 
     pub fn id(&self) -> u64 {
@@ -178,6 +198,8 @@ impl Session {
             once: planned.once,
             asked: false,
             doubt: false,
+            is_unanswered: false,
+            retries: self.retries,
             setback: Setback::NotAsked,
         });
         self.attempt(now)
@@ -191,7 +213,7 @@ impl Session {
             }
             Reply::Fail(reason) => Todo::Done(self.done(EventType::Info, Value::Nil, Some(reason))),
             Reply::Info(reason) => {
-                self.current().doubt = true;
+                self.current().unanswered(true);
                 self.elsewhere(now, Setback::Said(reason))
             }
             Reply::Redirect(Some(node))
@@ -222,7 +244,7 @@ impl Session {
     }
 
     fn failed(&mut self, now: Nanos, sent: bool, setback: Setback) -> Todo {
-        self.current().doubt |= sent;
+        self.current().unanswered(sent);
         self.elsewhere(now, setback)
     }
 
@@ -232,7 +254,7 @@ impl Session {
         if !operation.asked {
             return self.attempt(now);
         }
-        operation.doubt = true;
+        operation.unanswered(true);
         let setback = Setback::NoAnswer(self.node);
         self.advance();
         self.current().setback = setback;
@@ -250,7 +272,11 @@ impl Session {
     fn attempt(&mut self, now: Nanos) -> Todo {
         let (id, sequence, attempt) = (self.id, self.sequence, self.timeouts.attempt);
         let operation = self.current();
-        if now >= operation.deadline || (operation.once && operation.doubt) {
+        if operation.once && std::mem::take(&mut operation.is_unanswered) {
+            let Some(left) = operation.retries.checked_sub(1) else { return self.give_up() };
+            (operation.retries, operation.deadline) = (left, operation.deadline.max(now + attempt));
+        }
+        if now >= operation.deadline {
             return self.give_up();
         }
         operation.asked = true;
@@ -417,5 +443,22 @@ mod tests {
         let (mut session, _) = session();
         session.answered(MS(1), Reply::Redirect(Some(NodeId(99))));
         assert_eq!(asked(&session.elapsed(MS(50))).0, NodeId(1));
+    }
+
+    #[test]
+    fn a_write_is_repeated_as_often_as_retries_allow_even_after_its_deadline() {
+        let second = Nanos::from_secs(1);
+        let timeouts = Timeouts { attempt: second, operation: second };
+        let mut session = Session::new(7, 1, timeouts, Rng::new(1)).with_retries(2);
+        let op = Op { f: "add".to_owned(), key: Value::Nil, value: Value::Nil };
+        let planned =
+            PlannedOperation { at: Nanos::ZERO, op, first: None, stays: false, once: true };
+        let (mut todo, mut sent) = (session.begin(Nanos::ZERO, &planned), Vec::new());
+        while let Todo::Send { request, until, .. } = todo {
+            sent.push(request.id());
+            todo = session.elapsed(until);
+        }
+        assert_eq!(sent, [sent[0]; 3]);
+        assert!(matches!(todo, Todo::Done(done) if done.kind == EventType::Info));
     }
 }

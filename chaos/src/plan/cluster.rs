@@ -15,6 +15,10 @@ pub struct ClusterSpec {
     pub nodes: u16,
     pub network: LinkParams,
     pub logged_crashes: LoggedCrashes,
+    /// The patterns of the plan's invariants.
+    pub never_logged: Vec<String>,
+    /// Whether the cluster is there for test commands.
+    pub has_template: bool,
     pub sessions: Sessions,
     /// The number of the client that finds out when the cluster serves.
     pub probe: u64,
@@ -34,6 +38,8 @@ impl ClusterSpec {
             nodes: plan.nodes,
             network: plan.network,
             logged_crashes: plan.logged_crashes.clone(),
+            never_logged: plan.invariants.iter().filter_map(|it| it.never_logged.clone()).collect(),
+            has_template: plan.template.is_some(),
             sessions: Sessions::of(plan),
             probe: Clients::of(plan).probe(),
             reads: plan.final_reads.iter().map(|key| plan.read_of(key)).collect(),

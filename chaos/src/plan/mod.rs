@@ -6,11 +6,13 @@
 
 mod boot;
 mod cluster;
+mod invariant;
 mod logged_crashes;
 mod names;
 mod part;
 pub mod script;
 pub mod server;
+pub mod template;
 
 use crate::faults::{Fault, NodeSpec};
 use crate::network::{LinkParams, Ppm};
@@ -19,10 +21,12 @@ use script::{Act, ScriptStep};
 use serde::{Deserialize, Serialize};
 use server::ServerPlan;
 use std::fmt;
+use template::Template;
 
 pub use crate::properties::Property;
 pub use boot::{Boot, Disks};
 pub use cluster::ClusterSpec;
+pub use invariant::Invariant;
 pub use logged_crashes::LoggedCrashes;
 pub use names::Names;
 pub use part::{Ending, OPEN_ENDED, Part, Parts};
@@ -80,7 +84,13 @@ pub struct Plan {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub messages_per_operation: Option<u32>,
     pub timeouts: Timeouts,
+    /// How often a client repeats a write whose outcome is unknown.
+    #[serde(default, skip_serializing_if = "is_unnamed")]
+    pub retries: u32,
     pub clients: Vec<ClientPlan>,
+    /// The test commands that the operations name, instead of a client API.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub template: Option<Template>,
     /// The links between nodes when nothing is wrong.
     pub network: LinkParams,
     /// In order of time.
@@ -115,6 +125,8 @@ pub struct Plan {
     pub checks: Vec<Property>,
     #[serde(default, skip_serializing_if = "LoggedCrashes::is_default")]
     pub logged_crashes: LoggedCrashes,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub invariants: Vec<Invariant>,
 }
 
 fn get() -> String {
@@ -230,12 +242,14 @@ pub enum Moment {
 
 impl Plan {
     /// Sixteen hexadecimal digits that identify the plan: a hash of its JSON. The first rules, the boot and the
-    /// checks of promises have no part in it, because plans did not always name them. Nor have pinned images, because
+    /// checks of promises and assertions have no part in it, because plans did not always name them. Nor have pinned images, because
     /// a saved failure is meant to be tried on later builds.
     pub fn fingerprint(&self) -> String {
         let rules = if self.rules == 1 { 0 } else { self.rules };
         let mut plan = Plan { rules, boot: None, ..self.clone() };
-        plan.checks.retain(|check| !Property::OF_PROMISES.contains(check));
+        plan.checks.retain(|check| {
+            !Property::OF_PROMISES.contains(check) && *check != Property::ASSERTIONS
+        });
         plan.target.server.iter_mut().for_each(|server| server.pinned = None);
         let text = serde_json::to_vec(&plan);
         let text = text.expect("a plan is plain data");
@@ -329,6 +343,11 @@ impl TargetPlan {
     /// Whether it is tested without clients.
     pub fn is_clientless(&self) -> bool {
         self.server.as_ref().is_some_and(|server| server.client.is_none())
+    }
+
+    /// Whether it is one test command, without a cluster.
+    pub fn is_test(&self) -> bool {
+        self.server.as_ref().is_some_and(|server| server.test.is_some())
     }
 
     /// Whether the same programs run its nodes. Settings and mutants do not matter.

@@ -1,5 +1,6 @@
 //! What a workload says about the user's own server.
 
+use super::template::{Templates, TestPlan};
 use crate::faults::upgrade;
 use chaos_node::{Nanos, NodeId, is_transaction};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -16,7 +17,7 @@ use std::iter::repeat_n;
 pub const NAME: &str = "server";
 
 /// The parts of an operation that HTTP rules and headers can name, as in `${key}`.
-pub const PLACEHOLDERS: [&str; 6] = ["key", "value", "from", "to", "amount", "id"];
+pub const PLACEHOLDERS: [&str; 7] = ["key", "value", "from", "to", "amount", "id", "request_id"];
 
 /// What a workload says about the user's server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,6 +72,11 @@ pub struct ServerPlan {
     /// The kinds of nodes, if they differ. The first role has the first nodes, and clients talk to it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub roles: Vec<RolePlan>,
+    /// The one command of a target without a cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub test: Option<TestPlan>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub templates: Option<Templates>,
 }
 
 /// A Compose project.
@@ -143,6 +149,15 @@ impl ServerPlan {
             && (self.compose.is_some() || self.roles.iter().all(is_container))
             && !matches!(self.client, ClientRules::Program(_))
             && self.version.is_none()
+            && self.template_directory().is_none()
+    }
+
+    /// The directory of the host that has its test templates.
+    pub fn template_directory(&self) -> Option<&String> {
+        match &self.templates {
+            Some(Templates::Directory(directory)) => Some(directory),
+            _ => None,
+        }
     }
 
     /// How many nodes clients talk to, from n1 on, if roles decide it.
@@ -208,14 +223,16 @@ impl ServerPlan {
             && (fault != upgrade::KIND.name || self.upgrade_of(node).is_some())
     }
 
-    /// The commands of nodes and clients.
+    /// The commands of nodes, clients and tests, and other texts that name their files.
     pub fn commands(&self) -> impl Iterator<Item = &String> {
         let client = match &self.client {
             ClientRules::Program(command) => Some(command),
             _ => None,
         };
         let roles = self.roles.iter().flat_map(|role| role.upgrade.iter().chain([&role.run]));
-        self.run.iter().chain(&self.upgrade).chain(roles).chain(client)
+        let test = self.test.iter().flat_map(|test| test.variables.values().chain([&test.run]));
+        let tests = test.chain(self.template_directory());
+        self.run.iter().chain(&self.upgrade).chain(roles).chain(client).chain(tests)
     }
 
     /// The variables of the environment that it needs.
@@ -276,7 +293,7 @@ pub struct Mistake {
 /// How clients talk to the user's server.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum ClientRules {
-    /// There are no clients. Only containers can be tested without them.
+    /// There are no clients. Only containers and test commands do without them.
     #[default]
     None,
     /// This command starts a client, which gets requests as lines of JSON.
@@ -372,9 +389,12 @@ pub struct HttpRules {
     /// default, because a node may answer 503 to a write that still happens.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused: Vec<u16>,
+    /// Whether 202 acknowledges a write, as that of a job queue does. By default its outcome is unknown.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub accepted: bool,
     /// Headers of all requests, such as `Authorization: Bearer ${TOKEN}`, where `TOKEN` is a variable of the
     /// environment in which chaos was started. A header with `${value}`, `${from}` or another part of an
-    /// operation is sent only with operations that have it.
+    /// operation is sent only with operations that have it. `${request_id}` is a UUID that all `retries` share.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub headers: BTreeMap<String, String>,
     /// The place of a read's result in an answer of JSON, such as `/value`. By default the whole

@@ -6,6 +6,7 @@
 //! [`chaos_property`] for the contract.
 
 mod agreement;
+pub(crate) mod assertions;
 mod availability;
 mod commit_rule;
 mod connections;
@@ -14,6 +15,7 @@ mod election_safety;
 mod evidence;
 mod fate;
 pub(crate) mod health;
+pub(crate) mod invariants;
 mod last_reads;
 mod leader_append_only;
 mod leader_completeness;
@@ -41,6 +43,7 @@ mod settled;
 mod stability;
 mod state_machine_safety;
 mod termination;
+mod test_commands;
 mod validity;
 
 pub use property::Property;
@@ -80,4 +83,7 @@ const GENERAL: &[&Definition] = &[
     &promises::PROPERTY,
     &log_durability::PROPERTY,
     &health::PROPERTY,
+    &invariants::PROPERTY,
+    &assertions::PROPERTY,
+    &test_commands::PROPERTY,
 ];

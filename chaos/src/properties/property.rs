@@ -37,6 +37,12 @@ impl Property {
     /// Every container is healthy again once faults are over.
     pub const HEALTH: Property = Property(&super::health::PROPERTY);
 
+    /// The invariants of the workload hold.
+    pub const INVARIANTS: Property = Property(&super::invariants::PROPERTY);
+    /// No assertion of an SDK fails.
+    pub const ASSERTIONS: Property = Property(&super::assertions::PROPERTY);
+    /// Every test command passes.
+    pub const TESTS: Property = Property(&super::test_commands::PROPERTY);
     /// Those that take what nodes report for promises. A program of the user's is held to them only on
     /// request, because it may mean less.
     pub const OF_PROMISES: [Property; 2] =

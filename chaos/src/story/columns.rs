@@ -7,6 +7,7 @@
 use super::text::{self, Paint};
 use super::{Operation, Run, words};
 use crate::check::{Fact, Verdict, Violation};
+use crate::notes::Note;
 use crate::plan::Names;
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation, Role};
 use chaos_property::{
@@ -157,6 +158,14 @@ impl Item {
     fn new(time: Nanos, place: Place, topic: &str, tone: Tone, said: &str) -> Item {
         let text = text::shortened(&text::one_line(said), 300).into_owned();
         Item { time, place, topic: text::one_line(topic).into_owned(), tone, text }
+    }
+}
+
+fn note<'a>(topic: &'a str, text: &str, observation: &Observation) -> (&'a str, Tone, String) {
+    match Note::of(observation) {
+        Some(note) if note.is_failure() => (topic, Tone::Bad, note.to_string()),
+        Some(note) => (topic, Tone::Plain, note.to_string()),
+        None => (topic, Tone::Plain, text.to_owned()),
     }
 }
 
@@ -337,7 +346,7 @@ pub fn line(observation: &Observation) -> Line<'_> {
         Observation::Lease(LeaseFact::Mutated { resource, epoch, serial, .. }) => {
             ("apply", Tone::Plain, format!("apply #{serial} to {resource}@{epoch}"))
         }
-        Observation::Note { topic, text } => (topic.as_str(), Tone::Plain, text.clone()),
+        Observation::Note { topic, text } => note(topic, text, observation),
         Observation::Ballot { decree, ballot } => {
             ("ballot", Tone::Doubtful, format!("starts ballot {ballot} for {}", decree.plain()))
         }

@@ -2,6 +2,7 @@
 
 use super::text;
 use crate::check::Status;
+use crate::notes::Note;
 use chaos_node::{Nanos, Observation, Role};
 use chaos_property::{FaultRecord, Traced};
 
@@ -54,7 +55,11 @@ pub fn fault(fault: &FaultRecord) -> String {
 /// A note or a role of a node, as a line of its `notes.log`.
 pub fn note(traced: &Traced) -> Option<String> {
     let (topic, said) = match &traced.observation {
-        Observation::Note { topic, text } => (text::one_line(topic), text::one_line(text)),
+        Observation::Note { topic, text } => {
+            let typed = Note::of(&traced.observation).map(|note| note.to_string());
+            let said = text::one_line(typed.as_ref().unwrap_or(text)).into_owned();
+            (text::one_line(topic), std::borrow::Cow::<str>::Owned(said))
+        }
         Observation::Role { role: now, term } => {
             ("role".into(), format!("{} in term {term}", role(*now)).into())
         }

@@ -92,6 +92,9 @@ pub fn plan() -> Plan {
         boot: None,
         noise: Vec::new(),
         logged_crashes: Default::default(),
+        invariants: Vec::new(),
+        retries: 0,
+        template: None,
         checks: RAFT.iter().filter_map(|name| Property::named(name)).collect(),
     }
 }

@@ -4,6 +4,7 @@ use chaos_node::Nanos;
 
 pub(super) struct Defaults {
     pub(super) nodes: u16,
+    pub(super) clients: u16,
     pub(super) duration: Nanos,
     /// Operations per second.
     pub(super) rate: u64,
@@ -17,6 +18,7 @@ pub(super) struct Defaults {
 impl Defaults {
     pub(super) const USUAL: Defaults = Defaults {
         nodes: 5,
+        clients: 5,
         duration: Nanos::from_millis(2500),
         rate: 150,
         recovery: Nanos::from_secs(3),
@@ -27,10 +29,20 @@ impl Defaults {
     /// Containers have their production settings: they take seconds to start, and to notice a fault.
     pub(super) const CONTAINERS: Defaults = Defaults {
         nodes: 1,
+        clients: 5,
         duration: Nanos::from_secs(8),
         rate: 30,
         recovery: Nanos::from_secs(30),
         pace: 4,
         timeout: Some(Nanos::from_secs(4)),
     };
+
+    /// The run of a test command lasts until the command exits.
+    pub(super) const TEST: Defaults =
+        Defaults { nodes: 1, duration: Nanos::from_millis(100), ..Defaults::USUAL };
+
+    /// Each test command is a process, so there are few.
+    pub(super) fn for_commands(self) -> Defaults {
+        Defaults { clients: 3, rate: 3, ..self }
+    }
 }

@@ -2,7 +2,7 @@
 //!
 //! Each concern draws from a random stream of its own, so that one more fault changes no operation.
 
-use super::{Sampling, Workload, long_fault, script, strikes};
+use super::{Sampling, Workload, commands, long_fault, script, strikes};
 use crate::faults::NodeSpec;
 use crate::plan::{ClientPlan, PLAN_VERSION, Plan, PlannedOperation, Property, RULES};
 use chaos_node::{Nanos, NodeId, Op, Operation, Rng, Value, Values};
@@ -30,7 +30,7 @@ pub fn plan(workload: &Workload, seed: u64) -> Plan {
     let workload = &workload;
     let unmodelled = workload.profile.operations.iter().filter(|operation| !operation.modelled);
     let tour = tour(workload, &mut Rng::stream(seed, "tour"));
-    Plan {
+    let plan = Plan {
         version: PLAN_VERSION,
         rules: RULES,
         workload: workload.name.clone(),
@@ -66,7 +66,11 @@ pub fn plan(workload: &Workload, seed: u64) -> Plan {
         model: workload.model.clone(),
         checks: checks(workload),
         logged_crashes: workload.logged_crashes.clone(),
-    }
+        invariants: workload.invariants.clone(),
+        retries: workload.retries,
+        template: None,
+    };
+    commands::add(plan, workload)
 }
 
 /// The plan that the first releases made of a seed.
@@ -154,8 +158,8 @@ fn clients(workload: &Workload, rng: &mut Rng) -> Vec<ClientPlan> {
         values.include_stale();
     }
     let mut clients = vec![ClientPlan { operations: Vec::new() }; usize::from(workload.clients)];
-    if clients.is_empty() {
-        return clients;
+    if clients.is_empty() || workload.target.is_clientless() {
+        return Vec::new();
     }
     let serving = workload.target.serving(workload.nodes);
     let mut at = Nanos::ZERO;

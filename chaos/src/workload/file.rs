@@ -3,6 +3,7 @@
 //! [`File`] declares the keys. Its documentation is the documentation of the format: `chaos schema`
 //! prints it. [`Loader`] checks the values and puts defaults for missing keys.
 
+use super::checks::{self, known};
 use super::defaults::Defaults;
 use super::possible::known_model;
 use super::script::{self, Steps};
@@ -11,7 +12,7 @@ use super::{Choices, Mix, Sampling, Workload};
 use crate::faults::{self, FaultFile, Source, upgrade};
 use crate::notation::units::{OneOf, Rate, Time};
 use crate::notation::{Diagnostic, Document, LinksFile, Location, Spanned, Tree};
-use crate::plan::{LoggedCrashes, MOST_NODES, NO_MODEL, Property, TargetPlan, Timeouts};
+use crate::plan::{Invariant, LoggedCrashes, MOST_NODES, NO_MODEL, Property, TargetPlan, Timeouts};
 use crate::targets::{OptionValues, Subject, Targets};
 use chaos_node::{Nanos, NodeId, Operation, Profile};
 use schemars::JsonSchema;
@@ -29,7 +30,7 @@ const TIME_TO_AGREE: Nanos = Nanos::from_secs(2);
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "chaos workload")]
-struct File {
+pub(super) struct File {
     /// The name in reports: the file's name by default.
     name: Option<String>,
     /// The purpose of the workload, in one line.
@@ -61,6 +62,10 @@ struct File {
     /// The timeouts of clients. For a server of your own the defaults grow if its first answers are slow.
     #[serde(default)]
     timeouts: TimeoutsFile,
+    /// How often a client repeats a write whose outcome is unknown, with the same `${request_id}`: 0 to 100, 0 by
+    /// default. The history has one operation, so a write that takes effect twice is a violation.
+    #[schemars(with = "Option<u16>")]
+    retries: Option<Spanned<String>>,
     /// The links between nodes when nothing is wrong: fast and without loss by default.
     #[serde(default)]
     network: LinksFile,
@@ -70,7 +75,7 @@ struct File {
     /// A script instead of random faults: what happens step by step, and what must be seen. With a
     /// script there are no other clients unless `clients` is set, and `duration` is a limit: 120s by
     /// default.
-    steps: Option<Spanned<Steps>>,
+    pub(super) steps: Option<Spanned<Steps>>,
     /// Whether each seed draws which of the faults are on, how often and long they strike, and how late
     /// messages get (swarm testing): true by default. It also draws some of the target's settings that
     /// are not in `options`. With false all faults strike as written.
@@ -86,11 +91,11 @@ struct File {
     /// cluster must serve again within `recovery` after each death. So a node that no longer takes
     /// part is found. True by default for targets that promise it (Raft, Multi-Paxos, Paxos, ZAB), and
     /// false for all others and without faults.
-    drill: Option<Spanned<bool>>,
+    pub(super) drill: Option<Spanned<bool>>,
     /// Whether some runs end with a tour instead of the drill: one bare majority after the other must serve
     /// while all other nodes are cut off. So each node in turn must catch up, vote and lead. One run in four
     /// has it, or each if `swarm` is false. False by default.
-    tour: Option<Spanned<bool>>,
+    pub(super) tour: Option<Spanned<bool>>,
     /// How long after the last fault elections may go on, and nodes may differ. The final reads begin
     /// then. 0s by default, and 2s if each node answers with what it has itself, as in `broadcast`.
     settle: Option<Time>,
@@ -103,15 +108,19 @@ struct File {
     /// The sequential specification of the history: the target's own by default.
     model: Option<Spanned<String>>,
     /// The properties to check: the target's own by default.
-    checks: Option<Vec<Property>>,
+    pub(super) checks: Option<Vec<Property>>,
     /// Whether a crash in the log of a node that keeps running violates `no-crash`, such as a panic of one
     /// thread or a sanitizer report: true by default. With false it is only a warning. `{ allow: [REGEX] }`
     /// ignores those whose message or stack trace matches.
     logged_crashes: Option<Spanned<LoggedCrashes>>,
+    /// Rules of your own. With this key, the property `invariants` is checked.
+    #[serde(default)]
+    #[schemars(with = "Vec<Invariant>")]
+    pub(super) invariants: Vec<Spanned<Invariant>>,
     /// The most changes of leader per minute that the property `stability` allows: 60 by default.
     leader_changes: Option<u32>,
     /// The most messages that nodes may send to each other for an operation, on average. With this key, the property `efficiency` is checked.
-    messages_per_operation: Option<u32>,
+    pub(super) messages_per_operation: Option<u32>,
 }
 
 /// The timeouts of clients.
@@ -120,7 +129,7 @@ struct File {
 struct TimeoutsFile {
     /// For one attempt at one node, before the client tries the next node: 300ms by default.
     attempt: Option<Spanned<Time>>,
-    /// For the whole operation, before its outcome counts as unknown: 1s by default.
+    /// For the whole operation, before its outcome counts as unknown: 1s by default, and 11m for a test command.
     operation: Option<Spanned<Time>>,
 }
 
@@ -135,9 +144,7 @@ pub fn load(file: &str, text: &str, targets: &Targets) -> Result<Workload, Diagn
     let mut defaults = Defaults::USUAL;
     if let Some(target) = &mut raw.target {
         TargetReader { document, targets }.read_project(&mut target.value)?;
-        if target.value.has_containers() {
-            defaults = Defaults::CONTAINERS;
-        }
+        defaults = target.value.defaults();
     }
     Loader { document, targets, defaults }.workload(raw)
 }
@@ -156,7 +163,7 @@ struct Loader<'a> {
 impl Loader<'_> {
     fn workload(&self, mut raw: File) -> Result<Workload, Diagnostic> {
         self.check_script(&raw)?;
-        let sizes = self.sizes(raw.nodes.take(), raw.target.as_ref())?;
+        let sizes = self.sizes(raw.nodes.clone(), raw.target.as_ref())?;
         // The smallest cluster limits what is possible.
         let nodes = sizes.iter().copied().min().unwrap_or(1);
         let reader = TargetReader { document: self.document, targets: self.targets };
@@ -170,16 +177,17 @@ impl Loader<'_> {
         let duration = self.duration(raw.duration.take(), scripted)?;
         let calm = self.calm(raw.calm.take(), duration)?;
         let conditions = if raw.checks.is_none() { subject.conditions() } else { &[] };
-        let checks = checks(&raw, &profile, &target);
+        let checks = checks::properties(&raw, &profile, &target);
         let variety = if scripted { Vec::new() } else { variety(&subject, &target) };
         let leaders = subject.system().is_none_or(|system| system.tells_leaders());
         let (document, pace, names) = (self.document, self.defaults.pace, &target.names());
         let mut reader = faults::Reader { document, nodes, names, duration, leaders, pace, place };
-        let faults = if scripted { Vec::new() } else { reader.faults(raw.faults)? };
+        let faults =
+            if scripted || target.is_test() { Vec::new() } else { reader.faults(raw.faults)? };
         self.check_upgrade(&faults, &target, nodes)?;
         let clients = match raw.clients {
-            None if scripted || target.is_clientless() => vec![0],
-            clients => self.bounded(clients, 5, 1..=100, "clients")?,
+            None if scripted && !target.is_clientless() => vec![0],
+            clients => self.bounded(clients, self.defaults.clients, 1..=100, "clients")?,
         };
         let work = if clients == [0] { Nanos::ZERO } else { duration };
         let every = self.every(raw.rate, work, place)?;
@@ -202,6 +210,8 @@ impl Loader<'_> {
             hot_keys: self.hot_keys(raw.hot_keys, &keys)?,
             operations: operations[0].clone(),
             timeouts: self.timeouts(&raw.timeouts)?,
+            retries: self.retries(raw.retries)?,
+            templates: Vec::new(),
             network: raw.network.params(),
             faults,
             script: script::read(self.document, raw.steps, nodes, names, profile.write)?,
@@ -216,8 +226,9 @@ impl Loader<'_> {
             failover: raw.failover.map(|Time(nanos)| nanos),
             leader_changes: raw.leader_changes,
             messages_per_operation: raw.messages_per_operation,
-            logged_crashes: self.logged_crashes(raw.logged_crashes)?,
-            expect: self.expect(raw.expect, &checks)?,
+            logged_crashes: checks::logged_crashes(document, raw.logged_crashes)?,
+            invariants: checks::invariants(document, &raw.invariants)?,
+            expect: checks::expect(document, raw.expect, &checks, &target)?,
             model: self.model(raw.model, &profile)?,
             checks,
             conditions: conditions.iter().map(|(name, option)| (known(name), *option)).collect(),
@@ -241,9 +252,19 @@ impl Loader<'_> {
 
     /// Rejects keys about clients if there are none.
     fn check_clientless(&self, raw: &File, target: &TargetPlan) -> Result<(), Diagnostic> {
+        let of_cluster = [
+            raw.nodes.as_ref().map(|it| it.place),
+            raw.faults.iter().flatten().next().map(|it| it.place),
+            raw.steps.as_ref().map(|it| it.place),
+        ];
+        if let Some(place) = of_cluster.into_iter().flatten().next().filter(|_| target.is_test()) {
+            return Err(self.mistake(place, "a `test` has no cluster: remove this key".to_owned()));
+        }
+        let has_templates = target.server.as_ref().is_some_and(|it| it.templates.is_some());
         let places = [
-            raw.clients.as_ref().map(|it| it.place),
-            raw.rate.as_ref().map(|it| it.place),
+            raw.clients.as_ref().filter(|_| !has_templates).map(|it| it.place),
+            raw.rate.as_ref().filter(|_| !has_templates).map(|it| it.place),
+            raw.retries.as_ref().map(|it| it.place),
             raw.keys.as_ref().map(|it| it.place),
             raw.operations.as_ref().map(|it| it.place),
             raw.model.as_ref().map(|it| it.place),
@@ -255,15 +276,6 @@ impl Loader<'_> {
             return Ok(());
         };
         Err(self.mistake(place, "this key needs clients: add `client` to the target".to_owned()))
-    }
-
-    fn logged_crashes(
-        &self,
-        written: Option<Spanned<LoggedCrashes>>,
-    ) -> Result<LoggedCrashes, Diagnostic> {
-        let Some(Spanned { value, place }) = written else { return Ok(LoggedCrashes::default()) };
-        value.allowed().map_err(|message| self.mistake(place, message))?;
-        Ok(value)
     }
 
     fn check_script(&self, raw: &File) -> Result<(), Diagnostic> {
@@ -321,6 +333,11 @@ impl Loader<'_> {
                 format!("expected 1 to {most} hot keys, because `keys` is {most}, found `{value}`"),
             )),
         }
+    }
+
+    fn retries(&self, written: Option<Spanned<String>>) -> Result<u32, Diagnostic> {
+        let written = written.map(|it| Spanned { value: OneOf(vec![it.value]), place: it.place });
+        Ok(self.bounded(written, 0, 0..=100, "retries")?[0].into())
     }
 
     /// Rejects an upgrade that could never happen.
@@ -503,20 +520,6 @@ impl Loader<'_> {
         }
     }
 
-    fn expect(
-        &self,
-        written: Option<Spanned<Property>>,
-        checks: &[Property],
-    ) -> Result<Option<Property>, Diagnostic> {
-        match written {
-            Some(property) if !checks.contains(&property.value) => {
-                let message = format!("`{}` is not checked: add it to `checks`", property.value);
-                Err(self.mistake(property.place, message))
-            }
-            written => Ok(written.map(|property| property.value)),
-        }
-    }
-
     fn operations(
         &self,
         written: Option<Spanned<OneOf<BTreeMap<String, u32>>>>,
@@ -567,27 +570,6 @@ fn variety(subject: &Subject, target: &TargetPlan) -> OptionValues {
     variety
 }
 
-/// The properties to check: those of the file, or those of the target.
-fn checks(file: &File, profile: &Profile, target: &TargetPlan) -> Vec<Property> {
-    let mut checks = file.checks.clone().unwrap_or_else(|| {
-        let own = profile.checks.iter().map(|name| known(name));
-        let own = own.filter(|it| target.program.is_none() || !Property::OF_PROMISES.contains(it));
-        let promises = target.server.as_ref().is_some_and(|server| !server.promises.is_empty());
-        let own = own.chain(promises.then(|| known("promises")));
-        // A drill leaves nodes dead.
-        let ends_whole = [&file.drill, &file.tour].into_iter().flatten().all(|it| !it.value);
-        let own = own.chain((target.has_containers() && ends_whole).then_some(Property::HEALTH));
-        own.chain(file.steps.is_some().then_some(Property::SCRIPT)).collect()
-    });
-    let efficiency = file.messages_per_operation.map(|_| known("efficiency"));
-    checks.extend(efficiency.filter(|it| !checks.contains(it)));
-    checks
-}
-
-fn known(name: &str) -> Property {
-    Property::named(name).expect("a target names known properties")
-}
-
 fn stem(file: &str) -> String {
     let stem = Path::new(file).file_stem().map(|stem| stem.to_string_lossy().into_owned());
     stem.unwrap_or_else(|| "workload".to_owned())
@@ -604,6 +586,12 @@ mod tests {
         ("nodes: [3, 26]", "expected 1 to 25 nodes, found 26"),
         ("logged_crashes: { allow: ['('] }", "`(` is not a regular expression"),
         ("logged_crashes: { alow: [x] }", "expected true, false, or `allow`"),
+        ("retries: 101", "expected 0 to 100 retries"),
+        ("invariants: [{ name: a }]", "needs either `never_logged` or `check`"),
+        ("invariants: [{ name: a, check: x, never_logged: y }]", "needs either"),
+        ("invariants: [{ name: a, never_logged: 'a|' }]", "matches every line"),
+        ("invariants: [{ name: a, never_logged: '(' }]", "not a regular expression"),
+        ("invariants: [{ name: a, check: x }, { name: a, check: y }]", "two invariants"),
         ("nodes: []", "at least one value"),
         ("clients: [5, x]", "found `x`"),
         ("hot_keys: 4", "expected 1 to 3 hot keys, because `keys` is 3, found `4`"),

@@ -8,6 +8,8 @@
 //! 2. A [`Workload`] is the result. It is valid.
 //! 3. `draw.rs` makes a [`Plan`](crate::plan::Plan) of it and a seed.
 
+mod checks;
+mod commands;
 mod defaults;
 pub mod draw;
 mod file;
@@ -18,11 +20,12 @@ mod strikes;
 mod target;
 
 pub use crate::notation::did_you_mean;
+pub use commands::TemplateFile;
 pub use file::{load, schema};
 
 use crate::faults::Source;
 use crate::network::LinkParams;
-use crate::plan::{LoggedCrashes, Property, TargetPlan, Timeouts};
+use crate::plan::{Invariant, LoggedCrashes, Property, TargetPlan, Timeouts};
 use crate::targets::OptionValues;
 use chaos_node::{Nanos, Operation, Profile};
 use script::Part;
@@ -37,7 +40,7 @@ pub struct Workload {
     pub about: String,
     pub target: TargetPlan,
     pub nodes: u16,
-    /// The number of clients that work at once. May be 0 if there is a script.
+    /// The number of clients that work at once. May be 0 if there is a script. Without a client API they run test commands.
     pub clients: u16,
     /// For how long clients work and faults strike.
     pub duration: Nanos,
@@ -57,6 +60,9 @@ pub struct Workload {
     /// The target's defaults.
     pub profile: Profile,
     pub timeouts: Timeouts,
+    pub retries: u32,
+    /// The commands of its test templates. The caller finds them, because they may be in images.
+    pub templates: Vec<TemplateFile>,
     /// The links between nodes when nothing is wrong.
     pub network: LinkParams,
     /// The faults. Empty if there is a script.
@@ -81,6 +87,7 @@ pub struct Workload {
     pub leader_changes: Option<u32>,
     pub messages_per_operation: Option<u32>,
     pub logged_crashes: LoggedCrashes,
+    pub invariants: Vec<Invariant>,
     /// The known weakness that the workload demonstrates.
     pub expect: Option<Property>,
     /// The name of the sequential specification.

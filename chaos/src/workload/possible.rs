@@ -48,11 +48,35 @@ impl Plan {
         if let Some((name, time)) = times.into_iter().find(|(_, time)| *time > LONGEST) {
             return Err(format!("{name}: expected at most {LONGEST}, found {time}"));
         }
+        for (index, invariant) in self.invariants.iter().enumerate() {
+            let valid = invariant.validate(self.invariants[..index].iter());
+            valid.map_err(|error| format!("invariants[{index}]: {error}"))?;
+        }
+        self.check_template()?;
         self.check_noise()?;
         self.check_clients()?;
         self.check_faults()?;
         self.check_drill()?;
         self.check_script()
+    }
+
+    fn check_template(&self) -> Result<(), String> {
+        let Some(template) = &self.template else { return Ok(()) };
+        for command in &template.commands {
+            let name = &command.name;
+            let exists = command.node.map_or(Ok(()), |node| NodeSpec::Node(node).check(self.nodes));
+            exists.map_err(|error| format!("template: `{name}`: {error}"))?;
+            if command.argv.is_empty() {
+                return Err(format!("template: the `argv` of `{name}` is empty"));
+            }
+        }
+        let mut operations = self.clients.iter().flat_map(|client| &client.operations);
+        match operations.find(|planned| template.named(&planned.op.f).is_none()) {
+            Some(planned) => {
+                Err(format!("clients: the template has no command `{}`", planned.op.f))
+            }
+            None => Ok(()),
+        }
     }
 
     fn check_noise(&self) -> Result<(), String> {

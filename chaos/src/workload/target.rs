@@ -1,10 +1,12 @@
 //! The key `target` of a workload file: a known system with its settings, or a server of the user's own.
 
+use super::defaults::Defaults;
 use super::possible::check_size;
 use crate::notation::units::{OneOf, Time};
 use crate::notation::{Diagnostic, Document, Location, Spanned, did_you_mean};
 use crate::plan::TargetPlan;
 use crate::plan::server::{self, ClientRules, ComposePlan, Mistake, RolePlan, ServerPlan, User};
+use crate::plan::template::{Templates, TestPlan};
 use crate::targets::{OptionValues, Subject, Targets};
 use chaos_node::{ConfigError, KEY_VALUE, Nanos, Options, Value};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -83,6 +85,11 @@ pub(super) struct TargetSettings {
     /// Instead of `run`, if nodes differ, such as app servers and their database. Clients talk to the first
     /// role. The last role starts first.
     roles: Option<Spanned<Vec<RolePlan>>>,
+    /// Instead of `client`: test templates in the convention of Antithesis. Either a directory with them, or whether
+    /// to run those in the images. By default those run if there are any. `clients` (3) and `rate` (3/s) apply to their commands.
+    templates: Option<Spanned<Templates>>,
+    /// Instead of `run` and `client`: one command that must exit with 0.
+    test: Option<Spanned<TestPlan>>,
     /// A bug of the target to switch on. `chaos list` prints all of them.
     mutant: Option<Spanned<String>>,
     /// A program that runs a node instead of chaos itself. Chaos appends the arguments
@@ -95,6 +102,10 @@ pub(super) struct TargetSettings {
 }
 
 impl TargetSettings {
+    fn needs_no_client(&self) -> bool {
+        self.has_containers() || self.test.is_some() || self.templates.is_some()
+    }
+
     fn has_containers(&self) -> bool {
         let mut roles = self.roles.iter().flat_map(|roles| &roles.value);
         self.compose.is_some()
@@ -105,8 +116,14 @@ impl TargetSettings {
 }
 
 impl TargetFile {
-    pub(super) fn has_containers(&self) -> bool {
-        matches!(self, TargetFile::Settings(settings) if settings.has_containers())
+    pub(super) fn defaults(&self) -> Defaults {
+        let TargetFile::Settings(settings) = self else { return Defaults::USUAL };
+        let usual = if settings.has_containers() { Defaults::CONTAINERS } else { Defaults::USUAL };
+        match settings.client {
+            _ if settings.test.is_some() => Defaults::TEST,
+            None if settings.needs_no_client() => usual.for_commands(),
+            _ => usual,
+        }
     }
 
     /// The number of nodes, if roles decide it.
@@ -267,7 +284,7 @@ impl TargetReader<'_> {
         let described = described.map(|key| key.place);
         let described = described.or(raw.client.as_ref().map(|client| client.place));
         let is_own = raw.roles.is_some()
-            || raw.has_containers()
+            || raw.needs_no_client()
             || raw.port.is_some()
             || raw.upgrade.is_some()
             || raw.version.is_some()
@@ -278,7 +295,7 @@ impl TargetReader<'_> {
             let message = "a target has a `name`, or `run` and `client` for a server of your own";
             return Err(self.document.mistake(described, message.to_owned()));
         }
-        if raw.client.is_none() && !raw.has_containers() {
+        if raw.client.is_none() && !raw.needs_no_client() {
             return self.named(raw, place).map(|name| (name, None));
         }
         let start_period = raw.project.as_ref().map_or(Nanos::ZERO, |(_, period)| *period);
@@ -302,6 +319,8 @@ impl TargetReader<'_> {
             env: raw.env.clone(),
             promises: raw.promises.clone(),
             roles: raw.roles.as_ref().map(|roles| roles.value.clone()).unwrap_or_default(),
+            test: raw.test.clone().map(|test| test.value),
+            templates: raw.templates.clone().map(|templates| templates.value),
         };
         let place_of = |key| match key {
             "api" => raw.api.as_ref().map(|api| api.place),
@@ -310,6 +329,7 @@ impl TargetReader<'_> {
             "port" => raw.port.as_ref().map(|port| port.place),
             "roles" => raw.roles.as_ref().map(|roles| roles.place),
             "client" => raw.client.as_ref().map(|client| client.place),
+            "templates" => raw.templates.as_ref().map(|templates| templates.place),
             _ => None,
         };
         match self.targets.server(&described) {

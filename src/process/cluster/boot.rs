@@ -1,5 +1,6 @@
 //! Boots a cluster: starts its nodes, and waits until they serve or says why they do not.
 
+use super::commands;
 use super::disk::Disk;
 use super::health;
 use super::node::{Node, log_end};
@@ -27,10 +28,10 @@ pub(super) fn prepare(
     world: WorldKind,
 ) -> (Cluster, Result<(), String>) {
     let mut site =
-        Site { places: arena.places(&spec.target.options), spec, mounts: Vec::new(), arena };
+        Site { places: arena.places(&spec.target.options), spec, world, mounts: Vec::new(), arena };
     let prepared =
         launcher.prepare(&mut site).map_err(|error| format!("cannot prepare the nodes: {error}"));
-    (Cluster::new(site, launcher, world), prepared)
+    (Cluster::new(site, launcher), prepared)
 }
 
 /// None if the cluster does not serve and that is its own failure. The error says why nothing can be tested.
@@ -49,6 +50,7 @@ pub(super) async fn boot(cluster: &mut Cluster) -> Result<Option<Served>, String
     if cluster.nodes.iter().any(|node| node.service.is_some()) {
         health::boot(cluster).await?;
     }
+    commands::await_setup(cluster).await?;
     probe(cluster, None).await
 }
 

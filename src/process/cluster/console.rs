@@ -218,8 +218,9 @@ fn command(cluster: &Cluster, Question { node, words, .. }: &Question) -> io::Re
     ];
     env.extend(facts.map(|(name, value)| (name.to_owned(), value)));
     let env = env.into_iter().map(|(name, value)| (name.into(), value.into()));
-    if let Some(inside) = inside {
-        return Ok(NodeCommand { env: env.collect(), ..inside });
+    if let Some(mut inside) = inside {
+        inside.env.extend(env);
+        return Ok(inside);
     }
     Ok(NodeCommand {
         args: args.iter().map(OsString::from).collect(),

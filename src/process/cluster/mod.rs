@@ -11,20 +11,25 @@
 //! | `guest` | boots and runs in two steps, for exact runs |
 //! | `console` | a command or a shell in a paused cluster |
 //! | `run`, `boot` | executes the driver's commands; starts nodes and probes them |
-//! | `inject`, `probe`, `health` | executes the orders of faults; waits until the cluster serves, or is healthy |
+//! | `inject`, `probe`, `health`, `commands` | executes the orders of faults; waits until the cluster serves, or is healthy; starts test commands |
 //! | `state`, `transport` | the cluster and its events; the connections of one client |
-//! | `node`, `service`, `clocks`, `timers`, `checkpoints`, `messages`, `disk` | parts of that state |
+//! | `node`, `output`, `log`, `service`, `command`, `assertions`, `clocks`, `timers`, `checkpoints`, `messages`, `disk` | parts of that state |
 
+mod assertions;
 mod boot;
 mod checkpoints;
 mod clocks;
+mod command;
+mod commands;
 mod console;
 mod disk;
 mod guest;
 mod health;
 mod inject;
+mod log;
 mod messages;
 mod node;
+mod output;
 mod probe;
 mod run;
 mod service;

@@ -1,21 +1,18 @@
 //! A node: its processes, its log, and whether it has crashed.
 
 use super::disk::Disk;
+use super::log::Log;
 use super::service::{Exit, Service};
 use crate::process::{NodeProcess, Signalled};
 use chaos::crash_reports::CrashScanner;
-use chaos::plan::LoggedCrashes;
+use chaos::plan::ClusterSpec;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::{Crash, NodeRecord};
 use std::collections::BTreeSet;
+use std::rc::{Rc, Weak};
 
 /// How many bytes of a crashed node's standard error are kept as its last words.
 const LAST_WORDS: usize = 4 << 10;
-
-/// How many bytes of a node's log are kept at least.
-const MOST_LOG: usize = 1 << 20;
-/// What stands in the place of the rest.
-const CUT: &str = "[chaos left out the beginning of this log]\n";
 
 /// What keeps a node from running.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,6 +26,8 @@ pub(super) enum Hold {
 pub(super) struct Node {
     pub(super) id: NodeId,
     pub(super) processes: Vec<NodeProcess>,
+    /// The test commands in its container. Faults hit them too, but their exits are not its own.
+    commands: Vec<Weak<NodeProcess>>,
     /// The process that ended by itself, if one did.
     culprit: Option<usize>,
     /// It runs if there are none.
@@ -45,8 +44,7 @@ pub(super) struct Node {
     pub(super) awaits_disk: bool,
     /// It has exited, and its restart policy starts it again.
     pub(super) awaits_restart: bool,
-    /// The end of its standard error, or of its log.
-    stderr: Vec<u8>,
+    pub(super) output: Log,
     /// Looks for a crash that the node's process survives.
     scanner: CrashScanner,
     cpu: Nanos,
@@ -60,14 +58,11 @@ pub(super) struct Ended {
 }
 
 impl Node {
-    pub(super) fn new(
-        id: NodeId,
-        logged_crashes: &LoggedCrashes,
-        service: Option<Service>,
-    ) -> Node {
+    pub(super) fn new(id: NodeId, spec: &ClusterSpec, service: Option<Service>) -> Node {
         Node {
             id,
             processes: Vec::new(),
+            commands: Vec::new(),
             culprit: None,
             holds: BTreeSet::new(),
             starts: 0,
@@ -79,11 +74,23 @@ impl Node {
             disk: Disk::default(),
             awaits_disk: false,
             awaits_restart: false,
-            stderr: Vec::new(),
-            scanner: CrashScanner::new(logged_crashes),
+            output: Log::new(spec),
+            scanner: CrashScanner::new(&spec.logged_crashes),
             cpu: Nanos::ZERO,
             observed: 0,
         }
+    }
+
+    pub(super) fn adopt(&mut self, command: &Rc<NodeProcess>) {
+        self.commands.retain(|command| command.strong_count() > 0);
+        self.commands.push(Rc::downgrade(command));
+        if self.is_held() {
+            command.pause();
+        }
+    }
+
+    fn commands(&self) -> impl Iterator<Item = Rc<NodeProcess>> {
+        self.commands.iter().filter_map(Weak::upgrade)
     }
 
     /// Stops the node until nothing holds it any more.
@@ -105,7 +112,8 @@ impl Node {
 
     /// The process ids of all its processes.
     pub(super) fn processes(&self) -> Vec<i32> {
-        self.processes.iter().flat_map(NodeProcess::processes).collect()
+        let own = self.processes.iter().flat_map(NodeProcess::processes);
+        own.chain(self.commands().flat_map(|command| command.processes())).collect()
     }
 
     /// The ids of the processes that the tester started, without those that they started.
@@ -114,6 +122,7 @@ impl Node {
     }
 
     fn signal(&self, signal: impl Fn(&NodeProcess) -> Signalled) -> Signalled {
+        self.commands().for_each(|command| _ = signal(&command));
         let dead = self.processes.iter().map(signal).filter(|it| *it == Signalled::Dead).count();
         if dead == 0 && !self.processes.is_empty() { Signalled::Alive } else { Signalled::Dead }
     }
@@ -126,6 +135,7 @@ impl Node {
             return Signalled::Dead;
         }
         // All at once, or one would see the end of another and end by itself.
+        self.commands().for_each(|command| command.strike());
         processes.iter().for_each(NodeProcess::strike);
         let signalled: Vec<Signalled> = processes.iter().map(NodeProcess::kill).collect();
         processes.iter().for_each(|process| self.keep(process, now));
@@ -144,7 +154,7 @@ impl Node {
         let record = NodeRecord {
             starts: self.starts,
             crashed: self.crashed.take().or(self.scanner.take()),
-            stderr: String::from_utf8_lossy(&self.stderr).into_owned(),
+            stderr: self.output.end(usize::MAX),
         };
         Ended { record, cpu: self.cpu }
     }
@@ -161,11 +171,7 @@ impl Node {
             // To panic is a right response to a failed fsync.
             self.scanner.line(now, line, || self.disk.culprit().is_some());
         }
-        self.stderr.extend(bytes);
-        // Not for each line, since it moves the rest.
-        if self.stderr.len() > 2 * MOST_LOG {
-            self.stderr.splice(..self.stderr.len() - MOST_LOG, CUT.bytes());
-        }
+        self.output.add("", bytes, now);
     }
 
     /// Whether all processes of this start run. If one has ended, the others are killed, and so is
@@ -240,8 +246,7 @@ impl Node {
 
     /// The end of its log.
     pub(super) fn last_words(&self) -> String {
-        let start = self.stderr.len().saturating_sub(LAST_WORDS);
-        String::from_utf8_lossy(&self.stderr[start..]).trim().to_owned()
+        self.output.end(LAST_WORDS).trim().to_owned()
     }
 }
 

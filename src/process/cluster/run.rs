@@ -1,6 +1,7 @@
 //! Runs a plan on a booted cluster: passes events to the driver, and executes its commands.
 
 use super::checkpoints::{self, Change, Source};
+use super::commands;
 use super::disk::affects_syncs;
 use super::health;
 use super::inject::{effects, inject};
@@ -9,9 +10,11 @@ use super::state::{Cluster, News, Timer};
 use super::transport::Transport;
 use chaos::client::Attempt;
 use chaos::driver::{Alarm, Booted, Command, Driver, Event};
+use chaos::notes::{Assertion, LOGGED};
+use chaos::plan::template::{CommandKind, Template};
 use chaos::plan::{Plan, PlannedFault, Property};
-use chaos_node::Nanos;
-use chaos_property::{Execution, Phases};
+use chaos_node::{Nanos, Observation, Reply, Value};
+use chaos_property::{Execution, Phases, Traced};
 use std::collections::BTreeMap;
 use std::io;
 use tokio::task::JoinSet;
@@ -20,6 +23,7 @@ struct Run<'a, 'p> {
     cluster: &'a mut Cluster,
     driver: &'a mut Driver<'p>,
     checkpoints: Option<Checkpoints<'a>>,
+    template: Option<&'p Template>,
     /// By the number of the client, unless a task has it.
     transports: BTreeMap<usize, Transport>,
     /// Each returns a client's transport, with the result of an attempt or after the restart of its program.
@@ -48,6 +52,11 @@ pub(super) async fn run<'p>(
             "even without faults, reading all keys takes longer than `recovery` ({recovery}): try `recovery: {enough}s`"
         ));
     }
+    let template = plan.template.as_ref();
+    let has_ending = template.is_some_and(Template::has_ending);
+    let listening =
+        if has_ending && !plan.target.has_containers() { commands::listening(cluster) } else { 0 };
+    commands::run(cluster, plan, CommandKind::First).await?;
     announce(cluster, &plan.faults, 0);
     let transports = connect(cluster, plan, served).await?;
     let launcher = cluster.launcher.clone();
@@ -66,11 +75,20 @@ pub(super) async fn run<'p>(
         }
         None => None,
     };
-    Run { cluster, driver, checkpoints, transports, tasks: JoinSet::new() }.drive().await?;
-    match driver.healed().filter(|_| plan.checks.contains(&Property::HEALTH)) {
-        Some(healed) => health::recover(cluster, healed + plan.settle + plan.recovery).await,
-        None => Ok(()),
+    Run { cluster, driver, checkpoints, template, transports, tasks: JoinSet::new() }
+        .drive()
+        .await?;
+    let Some(healed) = driver.healed() else { return Ok(()) };
+    commands::interrupt(cluster).await?;
+    let deadline = healed + plan.settle + plan.recovery;
+    if has_ending || plan.checks.contains(&Property::HEALTH) {
+        health::recover(cluster, deadline).await?;
     }
+    if listening > 0 {
+        commands::await_listeners(cluster, listening, deadline).await?;
+    }
+    commands::run(cluster, plan, CommandKind::Eventually).await?;
+    commands::run(cluster, plan, CommandKind::Finally).await
 }
 
 /// Prepares links and disks for the faults from the index `new` on.
@@ -189,6 +207,11 @@ impl Run<'_, '_> {
                 News::Slept { client } => {
                     self.pass(Event::Attempt { client, attempt: Attempt::Elapsed })?;
                 }
+                News::Exited { client, code } => {
+                    let killed = || Reply::Info("it was killed".to_owned());
+                    let reply = code.map_or_else(killed, |code| Reply::Ok(Value::Int(code.into())));
+                    self.pass(Event::Attempt { client, attempt: Attempt::Answered(reply) })?;
+                }
                 News::Down { node, crashed } => self.pass(Event::Down { node, crashed })?,
                 News::Observed { index, is_current } => {
                     let (now, traced) = (self.cluster.now(), &self.cluster.trace[index]);
@@ -216,6 +239,17 @@ impl Run<'_, '_> {
             let (at, news) = match command {
                 Command::Wake { at, alarm } => (at, News::Alarm(alarm)),
                 Command::Sleep { client, until } => (until, News::Slept { client }),
+                Command::Send { client, request, .. } if let Some(template) = self.template => {
+                    let command = template.named(&request.op.f);
+                    let command = command
+                        .ok_or_else(|| format!("the template has no command `{}`", request.op.f))?;
+                    if let Err(why) = commands::start(self.cluster, template, command, Some(client))
+                    {
+                        self.driver
+                            .on(now, Event::Attempt { client, attempt: Attempt::Refused(why) });
+                    }
+                    continue;
+                }
                 Command::Send { client, node, request, until } => {
                     let mut transport = self.take_transport(client);
                     self.tasks.spawn_local(async move {
@@ -274,6 +308,13 @@ pub(super) fn finish(mut cluster: Cluster, driver: Option<Driver<'_>>) -> Execut
         cluster.trouble = Some(reason.to_owned());
     }
     let faults = effects(&mut cluster, &planned, driven.faults);
+    for node in &mut cluster.nodes {
+        cluster.trace.extend(node.output.matches.drain(..).map(|(time, text)| {
+            let observation = Observation::Note { topic: LOGGED.to_owned(), text };
+            Traced { time, node: node.id, clock: time, observation }
+        }));
+    }
+    cluster.reached.extend(cluster.assertions.declared.values().map(Assertion::declaration));
     // The observations of different nodes came through different pipes.
     cluster.trace.sort_by_key(|traced| (traced.time, traced.node));
     let execution = Execution {
@@ -289,8 +330,8 @@ pub(super) fn finish(mut cluster: Cluster, driver: Option<Driver<'_>>) -> Execut
         lost: cluster.site.arena.lost(),
         ..driven
     };
-    Execution {
-        trouble: cluster.trouble.or_else(|| cluster.launcher.software().doubt(&execution)),
-        ..execution
-    }
+    let doubt = || {
+        cluster.launcher.software().doubt(&execution).filter(|_| !cluster.site.spec.has_template)
+    };
+    Execution { trouble: cluster.trouble.or_else(doubt), ..execution }
 }

@@ -1,9 +1,12 @@
 //! A cluster: its nodes, and the events that change them.
 
+use super::assertions::Assertions;
 use super::clocks::ClockFaults;
+use super::command::Commands;
 use super::disk;
 use super::messages::MessageLog;
 use super::node::{Ended, Hold, Node};
+use super::output::{BACKLOG, Event, Source, read};
 use super::service::{Exit, Service};
 use super::timers::Timers;
 use crate::host::true_time;
@@ -13,6 +16,7 @@ use crate::process::{NodeProcess, Signalled, Waits};
 use chaos::check::EXITED;
 use chaos::driver::Alarm;
 use chaos::network::{Endpoint, Sent};
+use chaos::notes::{CommandResult, Note};
 use chaos::world::WorldKind;
 use chaos::world::troubles::Harm;
 use chaos_node::{Nanos, NodeId, Observation};
@@ -23,7 +27,6 @@ use std::io;
 use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
-use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::task::JoinSet;
@@ -32,11 +35,6 @@ use tokio::task::JoinSet;
 pub(super) const TICK: Nanos = Nanos::from_millis(50);
 /// How long a slow node runs at a time.
 const SLICE: Nanos = Nanos::from_millis(1);
-/// A longer line is read as several.
-const LONGEST_LINE: usize = 1 << 20;
-/// Bytes of output in an event, and events that may wait. Other clusters get their turn after that.
-const CHUNK: usize = 16 << 10;
-const BACKLOG: usize = 8;
 /// How many bytes of observations a node may print, and all nodes together. They stay in memory until the run is
 /// checked.
 const MOST_OF_NODE: usize = 32 << 20;
@@ -47,6 +45,8 @@ pub(super) struct Cluster {
     pub(super) launcher: Arc<dyn Launcher>,
     pub(super) world: WorldKind,
     pub(super) nodes: Vec<Node>,
+    pub(super) commands: Commands,
+    pub(super) assertions: Assertions,
     pub(super) timers: Timers<Timer>,
     /// What the driver has not heard yet.
     pub(super) news: VecDeque<News>,
@@ -69,12 +69,6 @@ pub(super) struct Cluster {
     events: (Sender<Event>, Receiver<Event>),
     /// Last, so that surroundings outlive the nodes.
     tasks: JoinSet<()>,
-}
-
-/// What the task that reads a node's output reports.
-enum Event {
-    Lines { node: NodeId, start: u32, bytes: Vec<u8> },
-    Closed { node: NodeId, start: u32 },
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -103,6 +97,8 @@ pub(super) enum Timer {
         node: NodeId,
         every: Nanos,
     },
+    /// A test command has closed its output.
+    Commands,
     Driver(News),
 }
 
@@ -112,6 +108,11 @@ pub(super) enum News {
     Alarm(Alarm),
     Slept {
         client: usize,
+    },
+    /// The test command of a client has exited with this code, or was killed.
+    Exited {
+        client: usize,
+        code: Option<i32>,
     },
     /// With its place in the trace.
     Observed {
@@ -126,8 +127,8 @@ pub(super) enum News {
 
 impl Cluster {
     /// No node runs yet.
-    pub(super) fn new(site: Site, launcher: Arc<dyn Launcher>, world: WorldKind) -> Cluster {
-        let now = site.arena.now();
+    pub(super) fn new(site: Site, launcher: Arc<dyn Launcher>) -> Cluster {
+        let (now, world) = (site.arena.now(), site.world);
         let mut timers = Timers::new(now);
         timers.set(now, now + TICK, Timer::Tick);
         // Other software may have many threads.
@@ -137,17 +138,13 @@ impl Cluster {
             nodes: site
                 .spec
                 .node_ids()
-                .map(|id| {
-                    Node::new(
-                        id,
-                        &site.spec.logged_crashes,
-                        launcher.lifecycle(id).map(Service::new),
-                    )
-                })
+                .map(|id| Node::new(id, &site.spec, launcher.lifecycle(id).map(Service::new)))
                 .collect(),
             site: Rc::new(site),
             launcher,
             world,
+            commands: Commands::default(),
+            assertions: Assertions::default(),
             timers,
             news: VecDeque::new(),
             trace: Vec::new(),
@@ -226,7 +223,10 @@ impl Cluster {
                 if processes.any(NodeProcess::is_reaped) || any_has_exited() {
                     self.nodes.iter_mut().for_each(Node::sweep);
                 }
+                self.read_assertions();
+                self.poll_commands();
             }
+            Timer::Commands => self.poll_commands(),
             Timer::Exit { node, start, pause } => return self.check_exit(node, start, pause),
             Timer::Restart { node, start } => match self.node(node) {
                 own if own.starts != start || !own.awaits_restart => {}
@@ -288,6 +288,7 @@ impl Cluster {
 impl Cluster {
     /// Starts what nodes need besides each other, and records the messages that it reports.
     pub(super) fn start_surroundings(&mut self) -> io::Result<()> {
+        self.assertions = Assertions::open(&self.site)?;
         let ((sender, passages), epoch) = (std::sync::mpsc::channel(), self.site.arena.epoch());
         let witness =
             Rc::new(move |passage| _ = sender.send((true_time().saturating_sub(epoch), passage)));
@@ -301,6 +302,8 @@ impl Cluster {
 
     /// Starts a node on the files of its last start. Returns how long the next node of a booting cluster waits.
     pub(super) fn start(&mut self, id: NodeId) -> Result<Nanos, String> {
+        // The new process may truncate the file of the old one.
+        self.read_assertions();
         let site = self.site.clone();
         let node = self.node(id);
         node.starts += 1;
@@ -324,10 +327,8 @@ impl Cluster {
             if let Some(syncs) = process.take_syncs() {
                 self.node(id).disk.serve(syncs).map_err(failed)?;
             }
-            if let Some(output) = process.take_stdout() {
-                let output = pipe::Receiver::from_owned_fd(output).map_err(failed)?;
-                self.tasks.spawn_local(read(output, start, self.events.0.clone()));
-            }
+            self.follow(&mut process, Source::Node { node: id, start: start.number })
+                .map_err(failed)?;
             self.node(id).processes.push(process);
         }
         self.clocks.started(id, || self.nodes[usize::from(id.0) - 1].processes());
@@ -386,7 +387,7 @@ impl Cluster {
     pub(super) fn end_nodes(&mut self) -> Vec<Ended> {
         // A last line may report a crash.
         while let Ok(event) = self.events.1.try_recv() {
-            if matches!(event, Event::Lines { .. }) {
+            if matches!(event, Event::Lines(..)) {
                 self.handle(event).unwrap_or_else(|reason| self.inconclusive(reason));
             }
         }
@@ -395,17 +396,33 @@ impl Cluster {
         // None may see the exit of another and exit by itself, which would look like a crash.
         self.nodes.iter_mut().for_each(Node::sweep);
         self.nodes.iter().for_each(Node::freeze);
+        self.read_assertions();
         self.nodes.iter_mut().map(|node| node.end(now)).collect()
     }
 }
 
 /// The output of nodes.
 impl Cluster {
+    /// Reads the output of a process from now on.
+    pub(super) fn follow(&mut self, process: &mut NodeProcess, source: Source) -> io::Result<()> {
+        if let Some(output) = process.take_stdout() {
+            let output = pipe::Receiver::from_owned_fd(output)?;
+            self.tasks.spawn_local(read(output, source, self.events.0.clone()));
+        }
+        Ok(())
+    }
+
     fn handle(&mut self, event: Event) -> Result<(), String> {
         let (node, start, bytes) = match event {
-            Event::Lines { node, start, bytes } => (node, start, bytes),
-            Event::Closed { node, start } => {
+            Event::Lines(Source::Node { node, start }, bytes) => (node, start, bytes),
+            Event::Closed(Source::Node { node, start }) => {
                 return self.check_exit(node, start, Nanos::from_millis(1));
+            }
+            Event::Lines(Source::Command(id), bytes) => return self.command_printed(id, &bytes),
+            Event::Closed(Source::Command(id)) => {
+                self.commands.running.entry(id).and_modify(|running| running.is_closed = true);
+                self.after(Nanos::from_millis(1), Timer::Commands);
+                return Ok(());
             }
         };
         let (launcher, site) = (self.launcher.clone(), self.site.clone());
@@ -466,29 +483,54 @@ impl Cluster {
     }
 }
 
-/// Sends a node's output in whole lines, and then its end.
-async fn read(
-    mut output: pipe::Receiver,
-    Start { node, number: start, .. }: Start,
-    events: Sender<Event>,
-) {
-    let mut buffer = Vec::new();
-    loop {
-        let known = buffer.len();
-        buffer.reserve(CHUNK);
-        let is_closed =
-            matches!((&mut output).take(CHUNK as u64).read_buf(&mut buffer).await, Ok(0) | Err(_));
-        let whole = match buffer[known..].iter().rposition(|byte| *byte == b'\n') {
-            Some(last) => known + last + 1,
-            None if is_closed || buffer.len() >= LONGEST_LINE => buffer.len(),
-            None => continue,
-        };
-        // It fails only when the cluster is gone, and this task with it.
-        let _ =
-            events.send(Event::Lines { node, start, bytes: buffer.drain(..whole).collect() }).await;
-        if is_closed {
-            let _ = events.send(Event::Closed { node, start }).await;
-            return;
+/// Test commands and assertions.
+impl Cluster {
+    pub(super) fn read_assertions(&mut self) {
+        let mut hits = Vec::new();
+        self.assertions.read(&mut hits).unwrap_or_else(|reason| self.inconclusive(reason));
+        hits.into_iter()
+            .for_each(|(node, hit)| self.note(node, Note::Assertion(hit).observation()));
+    }
+
+    fn command_printed(&mut self, id: u64, bytes: &[u8]) -> Result<(), String> {
+        let now = self.now();
+        let Some(running) = self.commands.running.get_mut(&id) else { return Ok(()) };
+        let (node, prefix, mut results) =
+            (running.command.node.unwrap_or(NodeId(1)), running.prefix(), Vec::new());
+        for line in bytes.split_inclusive(|byte| *byte == b'\n') {
+            self.nodes[usize::from(node.0) - 1].output.add(&prefix, line, now);
+            results.extend(running.printed(line));
+        }
+        for result in results {
+            self.node(node).observed += size_of::<Traced>() + result.name.len();
+            self.note(node, Note::Test(result).observation());
+        }
+        self.within_limits(node)
+    }
+
+    /// Notes the commands that are over.
+    fn poll_commands(&mut self) {
+        let now = self.now();
+        let running = self.commands.running.iter_mut();
+        let over: Vec<_> =
+            running.filter_map(|(id, running)| Some((*id, running.poll(now)?))).collect();
+        for (id, status) in over {
+            let running = self.commands.running.remove(&id).expect("it was just seen");
+            let (node, client) = (running.command.node.unwrap_or(NodeId(1)), running.client);
+            let has_lost_container =
+                running.start.is_some_and(|start| !self.node(node).runs(start));
+            let (end, unfinished) = running.end(status, has_lost_container);
+            self.read_assertions();
+            self.assertions.forget(node, id);
+            let has_finished =
+                matches!(end.result, CommandResult::Passed | CommandResult::Failed(_));
+            let code = status.code().filter(|_| has_finished);
+            self.news.extend(client.map(|client| News::Exited { client, code }));
+            self.commands.has_unfinished |= !has_finished;
+            self.commands.last = Some(end.result.clone());
+            for note in unfinished.into_iter().chain([Note::Command(end)]) {
+                self.note(node, note.observation());
+            }
         }
     }
 }

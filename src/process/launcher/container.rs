@@ -2,6 +2,7 @@
 
 use super::command::Commands;
 use super::contract::{Group, Launcher, Probing, Site, Software, Start, Symptoms};
+use crate::antithesis;
 use crate::container::{
     Condition, Container, Lifecycle, Manifest, Mount, Mounted, Source, Trees, runtime,
 };
@@ -12,7 +13,7 @@ use chaos_node::{Nanos, NodeId};
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::{env, io};
 
 /// `CHAOS_DATA` and `CHAOS_SHARED` of a role with an image.
@@ -188,11 +189,13 @@ impl Launcher for Containers {
         if self.server().compose.is_none() {
             self.add_conventions(site, node, &mut container);
         }
+        container.env.extend(antithesis::environment(Path::new(antithesis::IN_CONTAINER), "node"));
         let start = runtime::Start {
             image: self.trees.directory(&container.tree)?,
             files: self.manifest.files.as_ref().map(|it| self.trees.directory(it)).transpose()?,
             disk: place.data.clone(),
             drive: place.drive.clone(),
+            output: antithesis::directory(place),
             may_lose_power: matches!(self.trees, Trees::Guest),
             hosts: self.hosts(site, node, &container),
             hostname,
@@ -220,6 +223,10 @@ impl Launcher for Containers {
 
     fn exec(&self, site: &Site, node: NodeId, words: &[String]) -> Option<NodeCommand> {
         self.container(node).map(|_| self.command(site, node, words))
+    }
+
+    fn can_exec(&self, site: &Site, node: NodeId) -> bool {
+        state(site, node).join("pid").exists()
     }
 
     fn probing(&self) -> Probing {

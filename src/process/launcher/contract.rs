@@ -5,7 +5,7 @@ use crate::container::{Lifecycle, Manifest, Mounted};
 use crate::process::{Arena, NodeCommand};
 use chaos::network::Sent;
 use chaos::plan::ClusterSpec;
-use chaos::world::Storage;
+use chaos::world::{Storage, WorldKind};
 use chaos_node::behaviour::Probe;
 use chaos_node::{Nanos, NodeId, Observation, Profile};
 use chaos_property::Execution;
@@ -58,9 +58,14 @@ pub trait Launcher: Send + Sync {
         site.place(node).drive.canonicalize().into_iter().collect()
     }
 
-    /// Runs a command inside a node, if that is a container.
+    /// Runs a command inside a node, if that has a file system of its own.
     fn exec(&self, _site: &Site, _node: NodeId, _words: &[String]) -> Option<NodeCommand> {
         None
+    }
+
+    /// Whether a node that runs has got far enough for [`Launcher::exec`].
+    fn can_exec(&self, _site: &Site, _node: NodeId) -> bool {
+        true
     }
 
     /// The processes of a node, and how long the next node of a booting cluster waits.
@@ -164,6 +169,7 @@ pub struct Habits {
 #[derive(Debug)]
 pub struct Site {
     pub spec: ClusterSpec,
+    pub world: WorldKind,
     /// Before the arena, which removes their directories.
     pub mounts: Vec<Mounted>,
     pub arena: Arena,

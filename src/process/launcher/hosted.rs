@@ -59,13 +59,8 @@ impl Launcher for Hosted {
             &config,
         ]);
         let command = NodeCommand {
-            program: self.path.clone(),
             args: args.map(OsString::from).collect(),
-            env: Vec::new(),
-            folder: None,
-            kind: Kind::Hosted,
-            intercepted: false,
-            input: None,
+            ..NodeCommand::new(self.path.clone(), Kind::Hosted)
         };
         Ok((vec![command], Nanos::ZERO))
     }

@@ -6,6 +6,7 @@
 //! | `system` | known software such as etcd |
 //! | `command` | the user's server, as `run` or `roles` describe it |
 //! | `container` | the same with images, or a Compose project |
+//! | `test` | none: the command of `chaos test` runs by itself |
 
 mod command;
 mod container;
@@ -14,13 +15,14 @@ mod hosted;
 mod link;
 mod program;
 mod system;
+mod test;
 
 pub use contract::Launcher;
-pub(super) use contract::{Output, Site, Start, Symptoms};
+pub(super) use contract::{Output, Site, Software, Start, Symptoms};
 pub use hosted::Hosted;
 pub(super) use link::Link;
 
-use super::find_program;
+use super::{Kind, NodeCommand, find_program};
 use chaos::plan::TargetPlan;
 use chaos::targets::Targets;
 use chaos::world::Storage;
@@ -56,6 +58,30 @@ fn system(plan: &TargetPlan, targets: &Targets) -> Option<Arc<dyn System>> {
     targets.of(plan).ok()?.system()
 }
 
+/// A program of the host that tests a cluster. It has the variables of n1, and temporary files that no fault reaches.
+pub(super) fn on_host(
+    software: &dyn Software,
+    site: &Site,
+    words: &[String],
+    kind: Kind,
+) -> NodeCommand {
+    let (place, program) = (&site.places[0], words.first().map_or("", String::as_str));
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let usual = [
+        ("PATH", path),
+        ("HOME", place.drive.clone().into()),
+        ("TMPDIR", place.drive.clone().into()),
+    ];
+    let own =
+        software.environment(place).into_iter().map(|(name, value)| (name.into(), value.into()));
+    NodeCommand {
+        args: words.iter().skip(1).map(Into::into).collect(),
+        env: usual.into_iter().map(|(name, value)| (name.into(), value)).chain(own).collect(),
+        folder: std::env::current_dir().ok(),
+        ..NodeCommand::new(find_program(program).unwrap_or_else(|_| program.into()), kind)
+    }
+}
+
 /// The launcher of a target.
 ///
 /// # Errors
@@ -64,6 +90,9 @@ pub fn launcher(plan: &TargetPlan, targets: &Targets) -> Result<Arc<dyn Launcher
     if let Some(system) = system(plan, targets) {
         let system = system::Installed::find(system).map_err(LaunchError::Missing)?;
         let Some(server) = plan.server.clone() else { return Ok(Arc::new(system)) };
+        if let Some(plan) = server.test {
+            return Ok(Arc::new(test::Test { system, plan }));
+        }
         let commands = command::Commands { system, server };
         if !plan.has_containers() {
             return Ok(Arc::new(commands));

@@ -6,6 +6,7 @@
 //! ← {"id":1,"ok":null}
 //! ```
 
+use crate::antithesis::is_banner;
 use crate::host::AnswerLine;
 use crate::process::{Arena, NodeCommand, NodeProcess};
 use chaos_node::{Reply, Request};
@@ -36,10 +37,16 @@ pub struct ClientProgram {
     /// Since when it owes an answer.
     busy: Option<Instant>,
     has_answered: bool,
+    /// Whether requests are repeated, and so need a `request_id`.
+    has_retries: bool,
 }
 
 impl ClientProgram {
-    pub(super) fn start(arena: &Arena, command: &NodeCommand) -> io::Result<ClientProgram> {
+    pub(super) fn start(
+        arena: &Arena,
+        command: &NodeCommand,
+        has_retries: bool,
+    ) -> io::Result<ClientProgram> {
         let mut process = arena.spawn_client(command)?;
         let missing = || io::Error::other("a pipe is missing");
         let requests = pipe::Sender::from_owned_fd(process.take_stdin().ok_or_else(missing)?)?;
@@ -53,6 +60,7 @@ impl ClientProgram {
             id: 0,
             busy: None,
             has_answered: false,
+            has_retries,
         })
     }
 
@@ -83,7 +91,7 @@ impl ClientProgram {
         self.id += 1;
         self.busy.get_or_insert_with(Instant::now);
         let op = &request.op;
-        let line = json!({
+        let mut line = json!({
             "id": self.id,
             "f": op.f,
             "key": op.key,
@@ -92,6 +100,9 @@ impl ClientProgram {
             "address": to.socket(0).to_string(),
             "addresses": addresses,
         });
+        if self.has_retries {
+            line["request_id"] = chaos::client::request_id(request.id(), 0).into();
+        }
         let operation = format!("{} {}", op.f, op.key);
         let line = format!("{line}\n");
         self.requests.writable().await?;
@@ -105,6 +116,9 @@ impl ClientProgram {
                 return Err(io::Error::other(self.last_words(&operation)));
             }
             let line = std::mem::take(&mut self.line);
+            if is_banner(&line) {
+                continue;
+            }
             let answer: AnswerLine = serde_json::from_slice(&line).map_err(|error| {
                 let text: String =
                     String::from_utf8_lossy(&line).trim().chars().take(200).collect();

@@ -3,6 +3,7 @@
 use super::contract::{Group, Habits, Launcher, Output, Probing, Site, Software, Start, Symptoms};
 use super::link::Link;
 use super::program::ClientProgram;
+use crate::antithesis;
 use crate::process::{Kind, NodeCommand, find_program};
 use chaos::plan::ClusterSpec;
 use chaos::world::Storage;
@@ -18,12 +19,15 @@ use std::io;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A system whose programs are on this machine.
 pub(super) struct Installed {
     system: Arc<dyn System>,
     /// The absolute path of each.
     programs: BTreeMap<String, PathBuf>,
+    /// How many client programs it has started.
+    clients: AtomicU64,
 }
 
 impl Installed {
@@ -45,6 +49,7 @@ impl Installed {
             Ok((name, path))
         };
         Ok(Installed {
+            clients: AtomicU64::new(0),
             programs: system.programs().into_iter().map(find).collect::<Result<_, _>>()?,
             system,
         })
@@ -58,13 +63,10 @@ impl Installed {
         let own = process.env.iter().map(|(name, value)| (name.into(), value.into()));
         let known = self.programs.get(&process.program).cloned();
         NodeCommand {
-            program: known.unwrap_or_else(|| PathBuf::from(&process.program)),
             args: process.args.iter().map(OsString::from).collect(),
             env: usual.chain(own).collect(),
             folder: process.beside_chaos.then(|| std::env::current_dir().unwrap_or_default()),
-            kind,
-            intercepted: false,
-            input: None,
+            ..NodeCommand::new(known.unwrap_or_else(|| PathBuf::from(&process.program)), kind)
         }
     }
 }
@@ -218,10 +220,13 @@ impl Software for Installed {
     fn connect<'a>(&'a self, site: &'a Site, node: NodeId) -> Promise<'a, io::Result<Link>> {
         Box::pin(async move {
             let place = site.place(node);
-            let Some(process) = self.system.client(place) else {
+            let Some(mut process) = self.system.client(place) else {
                 return self.system.connect(place).await.map(Link::System);
             };
-            ClientProgram::start(&site.arena, &self.command(place, &process, Kind::Client))
+            let writer = format!("client-{}", self.clients.fetch_add(1, Ordering::Relaxed));
+            process.env.extend(antithesis::environment(&antithesis::directory(place), &writer));
+            let command = self.command(place, &process, Kind::Client);
+            ClientProgram::start(&site.arena, &command, site.spec.sessions.retries > 0)
                 .map(Link::Program)
         })
     }

@@ -9,7 +9,7 @@ use crate::record::{
 };
 use crate::report::folder::PAGE;
 use crate::report::regressions::REGRESSIONS;
-use crate::report::words;
+use crate::report::{cases, words};
 use chaos::story::text;
 use chaos_node::Nanos;
 use maud::{Markup, PreEscaped, html};
@@ -19,6 +19,8 @@ use std::cmp::Reverse;
 const MOST_KINDS: usize = 100;
 /// Reasons for unknown runs that are shown.
 const MOST_REASONS: usize = 20;
+/// Tests and assertions that are shown.
+const MOST_CASES: usize = 2_000;
 /// Known failures that are shown.
 const MOST_KNOWN: usize = 50;
 /// The result of a workload or a run that violates what it is expected to violate.
@@ -32,6 +34,7 @@ pub fn index_page(end: &CampaignEnd) -> String {
         (header(end, Stage::Ended))
         (violations(end, false))
         (workloads(end))
+        (own_tests(end))
         (regressions(end))
         (unknown(end))
         (violations(end, true))
@@ -444,6 +447,37 @@ fn coverage(sums: &Coverage) -> Markup {
 }
 
 /// The rare paths that nodes took.
+fn own_tests(end: &CampaignEnd) -> Markup {
+    html! {
+        @for table in cases::tables(&end.runs.cases) {
+            section id=(table.title.to_lowercase()) {
+                h2 { (table.title) }
+                div.wide {
+                    table.narrow {
+                        thead {
+                            tr { @for (index, head) in table.heads.iter().enumerate() { th.right[index > 0] scope="col" { (head) } } }
+                        }
+                        tbody {
+                            @for row in table.rows.iter().take(MOST_CASES) {
+                                tr {
+                                    th scope="row" {
+                                        (row.cells[0])
+                                        @if !row.location.is_empty() { " " code { (row.location) } }
+                                        @if row.has_failed { " " span.badge.invalid { "failed" } }
+                                        @if row.is_missed { " " strong.never { "never" } }
+                                    }
+                                    @for cell in &row.cells[1..] { td.right { (cell) } }
+                                }
+                            }
+                        }
+                    }
+                }
+                @if table.rows.len() > MOST_CASES { p { "And " (table.rows.len() - MOST_CASES) " more." } }
+            }
+        }
+    }
+}
+
 fn marks(end: &CampaignEnd) -> Markup {
     let marks = end.marks();
     html! {

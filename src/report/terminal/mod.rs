@@ -4,11 +4,12 @@
 //! Progress goes to the standard error: a bar if that is a terminal, else plain lines. The summary goes to
 //! the standard output.
 
+mod cases;
 mod summary;
 
 use super::words;
 use crate::record::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, Sink, Status, Tally};
-use chaos::plan::Size;
+use chaos::plan::{Property, Size};
 use chaos::story::text;
 use chaos::story::text::Paint;
 use chaos_node::Nanos;
@@ -74,10 +75,10 @@ impl Terminal {
         let faults = start.workloads.iter().flat_map(|workload| &workload.faults);
         let faults: BTreeSet<&str> = faults.map(String::as_str).collect();
         let faults = faults.into_iter().collect::<Vec<_>>().join(", ");
-        self.say(&format!(
-            "faults: {}",
-            if faults.is_empty() { "none".into() } else { text::one_line(&faults) }
-        ))?;
+        if !start.workloads.iter().all(|workload| workload.test) {
+            let faults = if faults.is_empty() { "none".into() } else { text::one_line(&faults) };
+            self.say(&format!("faults: {faults}"))?;
+        }
         for version in &start.versions {
             self.say(&format!("under test: {}", text::one_line(version)))?;
         }
@@ -222,6 +223,9 @@ fn live(parts: &[Part]) -> String {
 /// A finished run in a line.
 fn over(run: &RunRecord, several: bool) -> String {
     let what = match (run.violation(), run.unknown()) {
+        (Some(violation), _) if violation.property == Property::TESTS => {
+            text::one_line(&violation.summary).into_owned()
+        }
         (Some(violation), _) => {
             format!("{} violated: {}", violation.property, text::one_line(&violation.summary))
         }

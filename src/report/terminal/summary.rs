@@ -1,5 +1,6 @@
 //! The summary at the end of a campaign, and the table of its workloads, the worst first.
 
+use super::cases::own_tests;
 use crate::campaign::quoted;
 use crate::record::{
     CampaignEnd, Cluster, Expectation, FaultCounts, Group, NotReproduced, OperationCounts,
@@ -34,6 +35,7 @@ pub(super) fn summary(end: &CampaignEnd, verbose: bool, paint: Paint) -> String 
     if parts.len() > 1 {
         let _ = writeln!(out, "\n{}", table(&parts, usize::MAX, paint).join("\n"));
     }
+    own_tests(&mut out, end, verbose, paint);
     expectations(&mut out, end, paint);
     failures(&mut out, end, paint);
     unknowns(&mut out, end, paint);
@@ -43,7 +45,9 @@ pub(super) fn summary(end: &CampaignEnd, verbose: bool, paint: Paint) -> String 
     let _ = writeln!(out);
     never_reached(&mut out, end);
     refusals(&mut out, end, verbose);
-    refused(&mut out, &tally.operations, paint);
+    if !end.start.workloads.iter().all(|workload| workload.test) {
+        refused(&mut out, &tally.operations, paint);
+    }
     for caveat in words::caveats(end) {
         for line in text::wrapped(&text::one_line(&caveat), WIDTH) {
             let _ = writeln!(out, "{}", paint.doubtful(&line));
@@ -139,7 +143,8 @@ fn logged_errors(out: &mut String, end: &CampaignEnd, paint: Paint) {
         }
     }
     let operations = end.runs.tally.operations;
-    if operations.ok == 0 && operations != OperationCounts::default() {
+    let is_test = end.start.workloads.iter().all(|workload| workload.test);
+    if operations.ok == 0 && operations != OperationCounts::default() && !is_test {
         let _ = writeln!(out, "\n{}", paint.doubtful("no operation succeeded: nothing was tested"));
     }
 }
@@ -295,6 +300,7 @@ fn as_expected<'a>((workload, found): &(&'a WorkloadStart, Expectation)) -> Opti
 fn failure(cluster: &Cluster<'_>, end: &CampaignEnd, expected: bool, paint: Paint) -> String {
     let mut out = String::new();
     let (run, violation) = cluster.example();
+    let is_test = end.start.workloads.iter().any(|own| own.test && own.name == run.workload);
     if !expected {
         let example = match end.start.workloads.len() {
             0 | 1 => String::new(),
@@ -302,7 +308,8 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd, expected: bool, paint: Pain
         };
         let (name, all) = (format!("✗ {}", violation.property), end.runs.tally.runs());
         let all = words::count(all, "run");
-        let _ = writeln!(out, "\n{}   {} of {all}{example}", paint.bad(&name), cluster.runs);
+        let name = if is_test { paint.bad("✗ failed") + " in" } else { paint.bad(&name) + "  " };
+        let _ = writeln!(out, "\n{name} {} of {all}{example}", cluster.runs);
     }
     let mut say = |text: &str| {
         for line in text::wrapped(text, WIDTH - 2) {
@@ -324,7 +331,13 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd, expected: bool, paint: Pain
         Some(ShrunkRun { folder: Some(folder), replay, .. }) => (Some(folder), replay),
         _ => (run.folder.as_ref(), &run.replay),
     };
-    if let Some(folder) = folder {
+    if let Some(folder) = folder.filter(|_| is_test) {
+        let _ = writeln!(
+            out,
+            "    output  {}",
+            shown(&end.start.out.join(folder).join("nodes/n1/stderr.log"))
+        );
+    } else if let Some(folder) = folder {
         let _ = writeln!(out, "    look    chaos open {}", shown(&end.start.out.join(folder)));
     }
     let _ = writeln!(out, "    replay  {}", text::one_line(replay));
@@ -355,13 +368,14 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
     let time = format!("{stopped} {elapsed}");
     let no_faults = end.start.workloads.iter().all(|workload| workload.faults.is_empty());
     let faults = match (faults.effective, no_faults) {
-        (0, true) => "without any fault".to_owned(),
-        (0, false) if *invalid > 0 => "no fault took effect".to_owned(),
+        _ if end.start.workloads.iter().all(|workload| workload.test) => String::new(),
+        (0, true) => ", without any fault".to_owned(),
+        (0, false) if *invalid > 0 => ", no fault took effect".to_owned(),
         (0, false) if faults.attempted == 0 => {
-            "but no fault was injected: that proves little, so do more runs".to_owned()
+            ", but no fault was injected: that proves little, so do more runs".to_owned()
         }
-        (0, false) => "but no fault took effect: that proves little".to_owned(),
-        (faults, _) => format!("{} took effect", words::count(faults, "fault")),
+        (0, false) => ", but no fault took effect: that proves little".to_owned(),
+        (faults, _) => format!(", {} took effect", words::count(faults, "fault")),
     };
     match (runs, *invalid + *unknown) {
         (0, _) => paint.doubtful(&format!("no run has finished, {time}")),
@@ -373,15 +387,15 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
         }
         (_, 0) if end.missed().is_some() => {
             let runs = words::count(runs, "run");
-            paint.doubtful(&format!("{runs}{of} without the saved failure {time}, {faults}"))
+            paint.doubtful(&format!("{runs}{of} without the saved failure {time}{faults}"))
         }
         (_, 0) => {
-            let line = format!("✓ {}{of} valid {time}, {faults}", words::count(runs, "run"));
+            let line = format!("✓ {}{of} valid {time}{faults}", words::count(runs, "run"));
             let proves = (tally.faults.effective > 0 || no_faults) && end.unnoticed().is_empty();
             if proves && !end.interrupted { paint.good(&line) } else { paint.doubtful(&line) }
         }
         _ => format!(
-            "{} valid, {} violated, {} unknown{} {time}, {faults}",
+            "{} valid, {} violated, {} unknown{} {time}{faults}",
             words::grouped(*valid),
             words::grouped(*invalid),
             words::grouped(*unknown),

@@ -6,10 +6,11 @@ use super::request::Template;
 use super::result::{self, returns};
 use super::rules::{CREATE, handles, needs_handle, offers, rule};
 use super::{Learned, headers, lock};
+use chaos::client::request_id;
 use chaos::plan::server::{HttpRules, Rule, ServerPlan};
 use chaos_connection::http::{Answer, Connection, Method};
 use chaos_node::behaviour::{Api, Probe, Returns};
-use chaos_node::{Op, Profile, Reply, Request, Value};
+use chaos_node::{Op, OperationId, Profile, Reply, Request, Value};
 use chaos_system::{Client, Place, Promise, Refused};
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::io;
@@ -55,6 +56,7 @@ pub(in crate::server) fn connect<'a>(
             rules: rules.clone(),
             api,
             learned,
+            request: None,
         }) as Box<dyn Client>)
     })
 }
@@ -83,6 +85,8 @@ struct HttpClient {
     rules: HttpRules,
     api: &'static Profile,
     learned: Arc<Mutex<Learned>>,
+    /// The request under way, and the name of its operation.
+    request: Option<(OperationId, String)>,
 }
 
 /// An operation on its way through redirects.
@@ -113,6 +117,7 @@ impl Client for HttpClient {
     fn call<'a>(&'a mut self, request: &'a Request) -> Promise<'a, io::Result<Reply>> {
         Box::pin(async {
             let op = &request.op;
+            self.request = Some((request.id(), op.f.clone()));
             if op.f == "cas"
                 && matches!(&op.value, Value::List(it) if it.first() == Some(&Value::Nil))
             {
@@ -190,16 +195,19 @@ impl HttpClient {
         };
         let sent = Op { key: of_key.map_or_else(|| op.key.clone(), Value::Text), ..op.clone() };
         let id = chosen.clone().unwrap_or_else(|| sent.key.plain());
-        let template = Template::read(rule.request())?;
+        let (own, f) = self.request.as_ref().expect("an operation is under way");
+        // Creating an object and calibrating are requests of their own.
+        let request_id =
+            request_id(*own, if op.f == *f { 0 } else { 1 + u16::from(op.f == CREATE) });
+        let identified = |text: &str| text.replace("${request_id}", &request_id);
+        let own_headers =
+            self.rules.headers.iter().map(|(name, it)| (name.clone(), identified(it))).collect();
+        let text = identified(rule.request());
+        let template = Template::read(&text)?;
         Ok(Exchange {
             op,
             url: Url { target: template.path(&sent, &id), ..self.root.clone() },
-            headers: headers::of(
-                &self.rules.headers,
-                &sent,
-                chosen.as_deref(),
-                template.is_json(op),
-            ),
+            headers: headers::of(&own_headers, &sent, chosen.as_deref(), template.is_json(op)),
             body: template.body(&sent, &id),
             method: template.method,
             names: [sent.key.plain(), id],
@@ -329,7 +337,9 @@ impl HttpClient {
         let reply = match status {
             // 204 is also the usual answer to a write that happened.
             _ if missing.is_some() && (self.reads(op) || !answer.is_success()) => missing,
-            202 => Some(Reply::Info(format!("{node} answered 202: accepted, but not done yet"))),
+            202 if !self.rules.accepted || self.reads(op) => {
+                Some(Reply::Info(format!("{node} answered 202: accepted, but not done yet")))
+            }
             200..=299 => Some(match self.result(op, answer) {
                 Ok(result) => Reply::Ok(result),
                 Err(mistake) => Reply::Info(format!("`{}`: {mistake}: {}", op.f, answer.excerpt())),

@@ -171,6 +171,9 @@ fn carry(
     let mut number = u64::from(std::process::id()) << 32;
     let mut line = Vec::new();
     while read(output, &mut line)? {
+        if crate::antithesis::is_banner(&line) {
+            continue;
+        }
         let message: Message<'_> =
             serde_json::from_slice(&line).map_err(|error| misprint(&line, &error))?;
         let dest = &*message.dest;

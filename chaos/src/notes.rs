@@ -1,0 +1,223 @@
+//! What the user's assertions, tests and test commands reported during a run.
+//!
+//! The public types of an execution cannot get new fields. So these are stored as JSON in the notes of the trace, and
+//! only this module reads and writes that.
+
+use chaos_node::{Nanos, Observation};
+use chaos_property::{Execution, Traced};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// The topic of a log line that matches a `never_logged` pattern.
+pub const LOGGED: &str = "log";
+
+const ASSERTION: &str = "assertion";
+const TEST: &str = "test";
+const COMMAND: &str = "command";
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum Note {
+    Assertion(Hit),
+    Test(TestResult),
+    Command(CommandEnd),
+}
+
+/// An assertion of an Antithesis SDK. Its message identifies it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Assertion {
+    pub message: String,
+    pub kind: AssertionKind,
+    /// `file:line`, or empty.
+    pub location: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum AssertionKind {
+    Always,
+    AlwaysOrUnreachable,
+    Sometimes,
+    Reachable,
+    Unreachable,
+}
+
+/// An assertion was evaluated.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Hit {
+    pub assertion: Assertion,
+    pub holds: bool,
+    /// As JSON, or empty.
+    pub details: String,
+}
+
+/// The result of one test of a test command.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TestResult {
+    pub name: String,
+    pub outcome: TestOutcome,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time: Option<Nanos>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum TestOutcome {
+    Skipped,
+    Passed,
+    Failed,
+}
+
+/// A test command is over.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CommandEnd {
+    pub command: String,
+    /// The client that ran it. None before and after the faults.
+    pub client: Option<u64>,
+    /// Whether it only prepares the run.
+    pub is_setup: bool,
+    pub result: CommandResult,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum CommandResult {
+    Passed,
+    Failed(CommandFailure),
+    /// Chaos killed it or its container.
+    Interrupted,
+    /// It needs all others to have finished, and one was killed.
+    Skipped,
+    /// It tested nothing, for this reason.
+    Inconclusive(String),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CommandFailure {
+    /// What failures are grouped by: a test, a command, or how it exited.
+    pub kind: String,
+    pub summary: String,
+    /// The end of its output.
+    pub output: String,
+}
+
+impl Note {
+    pub fn of(observation: &Observation) -> Option<Note> {
+        let Observation::Note { topic, text } = observation else { return None };
+        match topic.as_str() {
+            ASSERTION => serde_json::from_str(text).map(Note::Assertion).ok(),
+            TEST => serde_json::from_str(text).map(Note::Test).ok(),
+            COMMAND => serde_json::from_str(text).map(Note::Command).ok(),
+            _ => None,
+        }
+    }
+
+    /// In order of time.
+    pub fn all(execution: &Execution) -> impl Iterator<Item = (&Traced, Note)> {
+        execution.trace.iter().filter_map(|traced| Some((traced, Note::of(&traced.observation)?)))
+    }
+
+    pub fn observation(&self) -> Observation {
+        let topic = match self {
+            Note::Assertion(_) => ASSERTION,
+            Note::Test(_) => TEST,
+            Note::Command(_) => COMMAND,
+        };
+        let text = serde_json::to_string(self).expect("a note is plain data");
+        Observation::Note { topic: topic.to_owned(), text }
+    }
+
+    pub fn is_failure(&self) -> bool {
+        match self {
+            Note::Assertion(hit) => hit.is_violation(),
+            Note::Test(test) => test.outcome == TestOutcome::Failed,
+            Note::Command(end) => matches!(end.result, CommandResult::Failed(_)),
+        }
+    }
+}
+
+impl Assertion {
+    /// The entry of [`Execution::reached`] which says that a program has this assertion.
+    pub fn declaration(&self) -> String {
+        serde_json::to_string(self).expect("an assertion is plain data")
+    }
+
+    pub fn declared(execution: &Execution) -> impl Iterator<Item = Assertion> {
+        execution.reached.iter().filter_map(|mark| serde_json::from_str(mark).ok())
+    }
+}
+
+impl AssertionKind {
+    pub fn name(self) -> &'static str {
+        match self {
+            AssertionKind::Always => "always",
+            AssertionKind::AlwaysOrUnreachable => "always-or-unreachable",
+            AssertionKind::Sometimes => "sometimes",
+            AssertionKind::Reachable => "reachable",
+            AssertionKind::Unreachable => "unreachable",
+        }
+    }
+
+    /// Whether it should hold in some run of a campaign.
+    pub fn is_expected(self) -> bool {
+        !matches!(self, AssertionKind::AlwaysOrUnreachable | AssertionKind::Unreachable)
+    }
+}
+
+impl Hit {
+    pub fn is_violation(&self) -> bool {
+        !self.holds && self.assertion.kind != AssertionKind::Sometimes
+    }
+}
+
+impl fmt::Display for Hit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Assertion { message, kind, location } = &self.assertion;
+        let result = match (kind, self.holds) {
+            (AssertionKind::Reachable | AssertionKind::Unreachable, _) => "reached",
+            (_, true) => "true",
+            (_, false) => "false",
+        };
+        write!(f, "{} \"{message}\" was {result}", kind.name())?;
+        if !location.is_empty() {
+            write!(f, " at {location}")?;
+        }
+        if self.details.is_empty() { Ok(()) } else { write!(f, ": {}", self.details) }
+    }
+}
+
+impl fmt::Display for Note {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Note::Assertion(hit) => hit.fmt(f),
+            Note::Test(TestResult { name, outcome, .. }) => match outcome {
+                TestOutcome::Skipped => write!(f, "{name} was skipped"),
+                TestOutcome::Passed => write!(f, "{name} passed"),
+                TestOutcome::Failed => write!(f, "{name} failed"),
+            },
+            Note::Command(CommandEnd { command, result, .. }) => match result {
+                CommandResult::Passed => write!(f, "{command} passed"),
+                CommandResult::Failed(failure) => f.write_str(&failure.summary),
+                CommandResult::Interrupted => write!(f, "{command} was killed"),
+                CommandResult::Skipped => {
+                    write!(f, "{command} was skipped, because a command was killed")
+                }
+                CommandResult::Inconclusive(reason) => f.write_str(reason),
+            },
+        }
+    }
+}
+
+/// A user's name as the [flaw](chaos_property::Evidence::flaw) of a violation.
+pub(crate) fn flaw(name: &str) -> String {
+    name.split_whitespace().collect::<Vec<_>>().join("-").chars().take(200).collect()
+}
+
+#[cfg(test)]
+pub(crate) fn execution(notes: &[Note]) -> Execution {
+    let traced = |(note, second): (&Note, u64)| {
+        let time = Nanos::from_secs(second);
+        Traced { time, node: chaos_node::NodeId(1), clock: time, observation: note.observation() }
+    };
+    Execution { trace: notes.iter().zip(1..).map(traced).collect(), ..Execution::default() }
+}

@@ -1,0 +1,108 @@
+//! The user's test commands: the one of `chaos test`, or those of a test template in the convention of Antithesis.
+//!
+//! Drivers are operations of the plan's clients, named after their files. So they are sampled, recorded and shrunk as other
+//! operations are. The backend runs the first and the last command itself, before and after the faults.
+
+use chaos_node::NodeId;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// A command whose exit code is the verdict. `chaos test` writes such a target.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "Test")]
+pub struct TestPlan {
+    /// The command. A shell runs it in the directory where chaos was started.
+    pub run: String,
+    /// Its environment variables. They are saved with each run, so name secrets in `env` instead.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub variables: BTreeMap<String, String>,
+    /// Directories that it sees as empty, because they change during a campaign: `[reports]` by default.
+    #[serde(default = "reports")]
+    pub hide: Vec<String>,
+}
+
+fn reports() -> Vec<String> {
+    vec!["reports".to_owned()]
+}
+
+/// Where test templates come from.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged, expecting = "expected a directory, true or false")]
+#[schemars(inline)]
+pub enum Templates {
+    InImages(bool),
+    Directory(String),
+}
+
+/// The commands of one run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Template {
+    pub name: String,
+    /// At most one is of the kind `first`, and at most one is `eventually` or `finally`.
+    pub commands: Vec<TestCommand>,
+    /// More variables for all of them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub env: BTreeMap<String, String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TestCommand {
+    pub name: String,
+    pub kind: CommandKind,
+    /// The node in which it runs. Without one it runs beside the clients.
+    pub node: Option<NodeId>,
+    pub argv: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum CommandKind {
+    First,
+    Parallel,
+    Serial,
+    Singleton,
+    Anytime,
+    Eventually,
+    Finally,
+}
+
+impl CommandKind {
+    pub const PREFIXES: [(&str, CommandKind); 7] = [
+        ("first_", CommandKind::First),
+        ("parallel_driver_", CommandKind::Parallel),
+        ("serial_driver_", CommandKind::Serial),
+        ("singleton_driver_", CommandKind::Singleton),
+        ("anytime_", CommandKind::Anytime),
+        ("eventually_", CommandKind::Eventually),
+        ("finally_", CommandKind::Finally),
+    ];
+
+    pub fn of_file(name: &str) -> Option<CommandKind> {
+        let mut prefixes = CommandKind::PREFIXES.into_iter();
+        prefixes.find(|(prefix, _)| name.starts_with(prefix)).map(|(_, kind)| kind)
+    }
+}
+
+impl Template {
+    pub fn named(&self, name: &str) -> Option<&TestCommand> {
+        self.commands.iter().find(|command| command.name == name)
+    }
+
+    pub fn of_kind(&self, kind: CommandKind) -> Option<&TestCommand> {
+        self.commands.iter().find(|command| command.kind == kind)
+    }
+
+    pub fn has_ending(&self) -> bool {
+        self.of_kind(CommandKind::Eventually).or(self.of_kind(CommandKind::Finally)).is_some()
+    }
+
+    /// Whether drivers are killed when the faults end. A singleton is the whole test, so it may finish.
+    pub fn interrupts_drivers(&self) -> bool {
+        self.of_kind(CommandKind::Eventually).is_some()
+            && self.of_kind(CommandKind::Singleton).is_none()
+    }
+}

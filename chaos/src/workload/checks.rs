@@ -1,0 +1,70 @@
+//! The keys of a workload file that say what is checked.
+
+use super::file::File;
+use crate::notation::{Diagnostic, Document, Spanned};
+use crate::plan::{Invariant, LoggedCrashes, Property, TargetPlan};
+use chaos_node::Profile;
+
+/// The properties to check: those of the file, or those of the target.
+pub(super) fn properties(file: &File, profile: &Profile, target: &TargetPlan) -> Vec<Property> {
+    let mut checks = file.checks.clone().unwrap_or_else(|| {
+        let own = profile.checks.iter().map(|name| known(name));
+        let own = own.filter(|it| target.program.is_none() || !Property::OF_PROMISES.contains(it));
+        let promises = target.server.as_ref().is_some_and(|server| !server.promises.is_empty());
+        let own = own.chain(promises.then(|| known("promises")));
+        // A drill leaves nodes dead.
+        let ends_whole = [&file.drill, &file.tour].into_iter().flatten().all(|it| !it.value);
+        let own = own.chain((target.has_containers() && ends_whole).then_some(Property::HEALTH));
+        let own = own.chain(file.steps.is_some().then_some(Property::SCRIPT));
+        own.chain(target.server.is_some().then_some(Property::ASSERTIONS)).collect()
+    });
+    let efficiency = file.messages_per_operation.map(|_| known("efficiency"));
+    let invariants = (!file.invariants.is_empty()).then_some(Property::INVARIANTS);
+    for implied in efficiency.into_iter().chain(invariants) {
+        checks.extend(Some(implied).filter(|it| !checks.contains(it)));
+    }
+    checks
+}
+
+pub(super) fn known(name: &str) -> Property {
+    Property::named(name).expect("a target names known properties")
+}
+
+pub(super) fn invariants(
+    document: Document<'_>,
+    written: &[Spanned<Invariant>],
+) -> Result<Vec<Invariant>, Diagnostic> {
+    let mut all = Vec::new();
+    for Spanned { value, place } in written {
+        value.validate(all.iter()).map_err(|message| document.mistake(*place, message))?;
+        all.push(value.clone());
+    }
+    Ok(all)
+}
+
+pub(super) fn logged_crashes(
+    document: Document<'_>,
+    written: Option<Spanned<LoggedCrashes>>,
+) -> Result<LoggedCrashes, Diagnostic> {
+    let Some(Spanned { value, place }) = written else { return Ok(LoggedCrashes::default()) };
+    value.allowed().map_err(|message| document.mistake(place, message))?;
+    Ok(value)
+}
+
+pub(super) fn expect(
+    document: Document<'_>,
+    written: Option<Spanned<Property>>,
+    checks: &[Property],
+    target: &TargetPlan,
+) -> Result<Option<Property>, Diagnostic> {
+    // Templates are found later.
+    let may_check =
+        |it: &Property| checks.contains(it) || (*it == Property::TESTS && target.is_clientless());
+    match written {
+        Some(property) if !may_check(&property.value) => {
+            let message = format!("`{}` is not checked: add it to `checks`", property.value);
+            Err(document.mistake(property.place, message))
+        }
+        written => Ok(written.map(|property| property.value)),
+    }
+}

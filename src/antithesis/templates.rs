@@ -1,0 +1,160 @@
+//! Finds the commands of test templates, in images or in a directory of the host.
+
+use crate::container::{Container, Manifest, Source};
+use crate::image::Store;
+use chaos::plan::server::ServerPlan;
+use chaos::plan::template::{CommandKind, Templates};
+use chaos::workload::{TemplateFile, Workload};
+use std::collections::BTreeMap;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+/// Each directory in it is a template.
+const IN_IMAGES: &str = "/opt/antithesis/test/v1";
+
+/// The faults of a container that only runs test commands.
+const OF_NETWORK: [&str; 3] = ["partition", "links", "slow-link"];
+
+/// The entries of a directory with their permissions. None for one that is no regular file.
+type Listing = BTreeMap<String, Option<u32>>;
+
+/// Adds the templates to a workload without a client, whose images are pinned. Returns warnings.
+///
+/// # Errors
+/// If it asks for templates and there are none.
+pub fn find(workload: &mut Workload) -> Result<Vec<String>, String> {
+    let Some(server) = workload.target.server.as_mut().filter(|it| it.client.is_none()) else {
+        return Ok(Vec::new());
+    };
+    let mut found = Found::default();
+    let place = match server.templates.clone() {
+        Some(Templates::InImages(false)) => return Ok(Vec::new()),
+        Some(Templates::Directory(directory)) => {
+            found
+                .on_host(Path::new(&directory))
+                .map_err(|error| format!("templates: `{directory}`: {error}"))?;
+            format!("`{directory}`")
+        }
+        Some(Templates::InImages(true)) | None => {
+            found
+                .in_images(server)
+                .map_err(|error| format!("cannot read the test templates: {error}"))?;
+            format!("`{IN_IMAGES}` of any container")
+        }
+    };
+    let all = std::mem::take(&mut found.files);
+    let has_test = |file: &TemplateFile| {
+        all.iter().any(|other| other.template == file.template && other.kind != CommandKind::First)
+    };
+    workload.templates = all.iter().filter(|file| has_test(file)).cloned().collect();
+    if workload.templates.is_empty() && (server.templates.is_some() || !found.warnings.is_empty()) {
+        let prefixes: Vec<&str> =
+            CommandKind::PREFIXES[1..].iter().map(|(prefix, _)| *prefix).collect();
+        let why = found.warnings.first().map(|it| format!("; {it}")).unwrap_or_default();
+        let prefixes = prefixes.join(", ");
+        return Err(format!(
+            "no test command in {place}: expected executables that begin with {prefixes}{why}"
+        ));
+    }
+    Ok(found.warnings)
+}
+
+#[derive(Default)]
+struct Found {
+    files: Vec<TemplateFile>,
+    warnings: Vec<String>,
+}
+
+impl Found {
+    /// The directory has templates, or is one.
+    fn on_host(&mut self, directory: &Path) -> io::Result<()> {
+        let directory = &Path::new(".").join(directory);
+        let listing = list_host(directory)?;
+        for (template, _) in listing.iter().filter(|(name, _)| directory.join(name).is_dir()) {
+            let path = directory.join(template);
+            self.add(template, None, &path, &list_host(&path)?);
+        }
+        self.add("main", None, directory, &listing);
+        Ok(())
+    }
+
+    fn in_images(&mut self, server: &mut ServerPlan) -> io::Result<()> {
+        let Some(pinned) = &server.pinned else { return Ok(()) };
+        let store = Store::open()?;
+        let manifest = Manifest::load(&store, pinned)?;
+        for (role, container) in manifest.containers.iter().filter(|(_, it)| !it.lifecycle.is_job) {
+            let (known, list) = (self.files.len(), |path: &Path| {
+                list_container(&store, &manifest, container, path)
+            });
+            for template in list(Path::new(IN_IMAGES))?.keys() {
+                let path = Path::new(IN_IMAGES).join(template);
+                self.add(template, Some(role), &path, &list(&path)?);
+            }
+            // It is the test's client. To kill it would only lose what it knows.
+            let is_driver = self.files.len() > known && container.lifecycle.ports.is_empty();
+            let has_others = server.roles.len() > 1;
+            for own in
+                server.roles.iter_mut().filter(|it| it.name == *role && is_driver && has_others)
+            {
+                own.faults.get_or_insert_with(|| OF_NETWORK.map(str::to_owned).into());
+            }
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, template: &str, role: Option<&str>, directory: &Path, listing: &Listing) {
+        for (name, mode) in listing {
+            let (Some(kind), Some(mode)) = (CommandKind::of_file(name), mode) else { continue };
+            let path = directory.join(name).to_string_lossy().into_owned();
+            if mode & 0o111 == 0 {
+                self.warnings.push(format!("`{path}` does not run, because it is not executable"));
+                continue;
+            }
+            let (template, name, role) =
+                (template.to_owned(), name.clone(), role.map(str::to_owned));
+            self.files.push(TemplateFile { template, name, kind, role, path });
+        }
+    }
+}
+
+fn list_host(directory: &Path) -> io::Result<Listing> {
+    let entry = |entry: fs::DirEntry| {
+        let file = entry.path().metadata().ok().filter(fs::Metadata::is_file);
+        (entry.file_name().to_string_lossy().into_owned(), file.map(|it| it.permissions().mode()))
+    };
+    Ok(fs::read_dir(directory)?.flatten().map(entry).collect())
+}
+
+/// A directory as a container sees it, with its bind mounts.
+fn list_container(
+    store: &Store,
+    manifest: &Manifest,
+    container: &Container,
+    path: &Path,
+) -> io::Result<Listing> {
+    let binds =
+        container.mounts.iter().filter_map(|mount| match (&mount.source, &manifest.files) {
+            (Source::Files { name, .. }, Some(files)) => {
+                Some((Path::new(&mount.target), files, name))
+            }
+            _ => None,
+        });
+    let (mut tree, mut inside) = (&container.tree, path.to_owned());
+    let mut mounted = Listing::new();
+    for (target, files, name) in binds {
+        if let Ok(rest) = path.strip_prefix(target) {
+            (tree, inside) = (files, PathBuf::from(name).join(rest));
+        } else if let Some(first) = target.strip_prefix(path).ok().and_then(|it| it.iter().next()) {
+            let mode = store
+                .list(files, "/")?
+                .remove(name)
+                .flatten()
+                .filter(|_| target.parent() == Some(path));
+            mounted.insert(first.to_string_lossy().into_owned(), mode);
+        }
+    }
+    let mut listing = store.list(tree, &inside.to_string_lossy())?;
+    listing.append(&mut mounted);
+    Ok(listing)
+}

@@ -1,0 +1,257 @@
+//! Turns a test command into one that compiles nothing.
+//!
+//! `go test` and `cargo test` can start their test programs through a runner. So they run once on the host with `chaos capture`
+//! as that runner, which only records each program with its arguments and directory. The tools interpret their own flags.
+
+use super::cache;
+use crate::campaign::{Blame, Failure, quoted};
+use crate::cli::ExitCode;
+use crate::cli::say::complain;
+use crate::process::find_program;
+use anyhow::{Context, anyhow};
+use chaos_node::Nanos;
+use clap::Args;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::{self, Command, Stdio};
+use std::{env, fs};
+
+/// The variables that Cargo sets for tests. Its others may be secrets.
+const OF_CARGO: [&str; 6] = [
+    "CARGO_MANIFEST_",
+    "CARGO_PKG_",
+    "CARGO_BIN_EXE_",
+    "CARGO_TARGET_TMPDIR",
+    "OUT_DIR",
+    "LD_LIBRARY_PATH",
+];
+/// The longest that a run may take.
+const DAY: Nanos = Nanos::from_secs(24 * 3600);
+/// The flags with which a user selects Cargo's targets.
+const TARGETS: [&str; 7] =
+    ["--lib", "--bin", "--test", "--example", "--bench", "--all-targets", "--doc"];
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct CaptureArgs {
+    /// Keep a copy of the program, because its tool deletes it
+    #[arg(long)]
+    copy: bool,
+    /// The directory for the record
+    records: PathBuf,
+    #[arg(last = true, required = true)]
+    command: Vec<String>,
+}
+
+/// A test program as its tool would start it.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct Captured {
+    directory: String,
+    command: Vec<String>,
+    variables: BTreeMap<String, String>,
+}
+
+/// `chaos capture`
+pub(in crate::cli) fn capture(
+    CaptureArgs { copy, records, mut command }: CaptureArgs,
+) -> Result<ExitCode, Failure> {
+    // These name files that Go deletes.
+    command.retain(|word| {
+        !["-test.coverprofile=", "-test.gocoverdir="].iter().any(|it| word.starts_with(it))
+    });
+    if copy {
+        let name = Path::new(&command[0]).file_name().unwrap_or_default().to_string_lossy();
+        let kept = fs::read(&command[0]).and_then(|bytes| cache::add(&name, &bytes));
+        command[0] = kept
+            .context("cannot copy the test program to the cache")
+            .unavailable()?
+            .display()
+            .to_string();
+    }
+    let variables = env::vars_os()
+        .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+    let variables =
+        variables.filter(|(name, _)| OF_CARGO.iter().any(|it| name.starts_with(it))).collect();
+    let directory = env::current_dir().unavailable()?.display().to_string();
+    let record = serde_json::to_vec(&Captured { directory, command, variables }).unavailable()?;
+    fs::write(records.join(process::id().to_string()), record).unavailable()?;
+    Ok(ExitCode::Valid)
+}
+
+/// What each run executes.
+pub(super) struct Compiled {
+    /// For a shell.
+    pub(super) line: String,
+    /// The time after which Go's programs will have given up by themselves.
+    pub(super) timeout: Option<Nanos>,
+}
+
+pub(super) fn command(words: &[String]) -> Result<Compiled, Failure> {
+    if let Err(error) = find_program(&words[0]) {
+        return match words {
+            [line] if line.contains(char::is_whitespace) => {
+                Ok(Compiled { line: line.clone(), timeout: None })
+            }
+            [first, ..] if first.contains('=') => {
+                Err(anyhow!("`{first}` is no program: set a variable with `--env {first}`")).usage()
+            }
+            _ => Err(error).with_context(|| format!("cannot run `{}`", words[0])).usage(),
+        };
+    }
+    let program = Path::new(&words[0]).file_name().unwrap_or_default().to_string_lossy();
+    let programs = match (&*program, after_subcommand(words)) {
+        ("go", Some(at)) => compiled(words, at, go)?,
+        ("cargo", Some(at)) => compiled(words, at, cargo)?,
+        _ => {
+            let mut command = words.to_vec();
+            // A test program of Go names the tests that pass only on request.
+            if program.ends_with(".test") && !words.iter().any(|word| word.starts_with("-test.v")) {
+                command.insert(1, "-test.v".to_owned());
+            }
+            vec![Captured { directory: ".".to_owned(), command, variables: BTreeMap::new() }]
+        }
+    };
+    let line = match &programs[..] {
+        [only] => only.line(),
+        all => {
+            all.iter().map(|it| format!("({}) || code=$?\n", it.line())).collect::<String>()
+                + "exit ${code:-0}"
+        }
+    };
+    let timeouts = programs
+        .iter()
+        .flat_map(|it| &it.command)
+        .filter_map(|it| it.strip_prefix("-test.timeout="));
+    let timeout = timeouts.map(go_timeout).reduce(|sum, it| sum + it);
+    Ok(Compiled { line, timeout: timeout.map(|it| (it + Nanos::from_secs(60)).min(DAY)) })
+}
+
+/// Where the arguments of the subcommand `test` begin. Go wants `-C DIR` before all of them.
+fn after_subcommand(words: &[String]) -> Option<usize> {
+    let is_value = |at: usize| ["-C", "--config", "--color", "-Z"].contains(&&*words[at - 1]);
+    let at = (1..words.len()).find(|at| !words[*at].starts_with(['+', '-']) && !is_value(*at))?;
+    let directory = words
+        .get(at + 1)
+        .map_or(0, |it| if it == "-C" { 2 } else { usize::from(it.starts_with("-C=")) });
+    ["test", "t"].contains(&&*words[at]).then_some((at + 1 + directory).min(words.len()))
+}
+
+/// `1h30m0s`, where 0 means none.
+fn go_timeout(text: &str) -> Nanos {
+    let text = text.replace("ms", "z");
+    let parts = text
+        .split_inclusive(['h', 'm', 's', 'z'])
+        .map(|part| part.replace('z', "ms").parse::<Nanos>().map(|it| it.min(DAY)));
+    let sum: Nanos = parts.flatten().sum();
+    if sum == Nanos::ZERO { DAY } else { sum }
+}
+
+/// The arguments that make a tool use a runner. It gets chaos, the directory for records, and the user's arguments.
+type Runner = fn(&str, &str, &[String]) -> Result<Vec<String>, Failure>;
+
+#[allow(clippy::unnecessary_wraps, reason = "it is a `Runner`")]
+fn go(chaos: &str, records: &str, _: &[String]) -> Result<Vec<String>, Failure> {
+    let quote =
+        |word: &str| if word.contains('\'') { format!("\"{word}\"") } else { format!("'{word}'") };
+    Ok(vec![
+        "-v".to_owned(),
+        format!("-exec={} capture --copy {} --", quote(chaos), quote(records)),
+    ])
+}
+
+fn cargo(chaos: &str, records: &str, arguments: &[String]) -> Result<Vec<String>, Failure> {
+    let own: Vec<&String> = arguments.iter().take_while(|word| *word != "--").collect();
+    if own.iter().any(|word| *word == "--doc") {
+        return Err(anyhow!("doctests are compiled each time that they run: leave `--doc` out"))
+            .usage();
+    }
+    let host = Command::new("rustc")
+        .args(["--print", "host-tuple"])
+        .output()
+        .context("cannot run `rustc`")
+        .unavailable()?;
+    let host = String::from_utf8_lossy(&host.stdout).trim().to_owned();
+    let host =
+        if host.is_empty() { format!("{}-unknown-linux-gnu", env::consts::ARCH) } else { host };
+    let runner = serde_json::json!([chaos, "capture", records, "--"]);
+    let selects = own.iter().any(|word| TARGETS.iter().any(|flag| word.starts_with(flag)));
+    // The first wins over a runner of the user's, and the second applies to `--target`.
+    let words = [&*host, "'cfg(all())'"]
+        .map(|target| format!("--config=target.{target}.runner={runner}"))
+        .into_iter();
+    Ok(words.chain((!selects).then(|| "--tests".to_owned())).collect())
+}
+
+/// The tool gets its runner before the word at `at`.
+fn compiled(words: &[String], at: usize, runner: Runner) -> Result<Vec<Captured>, Failure> {
+    let (records, chaos) = (tempfile::tempdir().unavailable()?, env::current_exe().unavailable()?);
+    let (tool, arguments) = words.split_at(at);
+    let name = tool.join(" ");
+    complain(&format!("compiling the tests with `{name}`"));
+    let mut command = Command::new(&tool[0]);
+    command.args(&tool[1..]).args(runner(
+        &chaos.to_string_lossy(),
+        &records.path().to_string_lossy(),
+        arguments,
+    )?);
+    let output = command
+        .args(arguments)
+        .stdin(Stdio::null())
+        .stderr(Stdio::inherit())
+        .output()
+        .unavailable()?;
+    if !output.status.success() {
+        let printed = String::from_utf8_lossy(&output.stdout);
+        return Err(anyhow!(
+            "`{name}` could not compile the tests ({})\n{}",
+            output.status,
+            printed.trim_end()
+        ))
+        .usage();
+    }
+    let read = |entry: fs::DirEntry| serde_json::from_slice(&fs::read(entry.path()).ok()?).ok();
+    let mut programs: Vec<Captured> =
+        fs::read_dir(records.path()).unavailable()?.flatten().filter_map(read).collect();
+    programs.sort();
+    if programs.is_empty() { Err(anyhow!("`{name}` found no tests")).usage() } else { Ok(programs) }
+}
+
+impl Captured {
+    fn line(&self) -> String {
+        let variables = self
+            .variables
+            .iter()
+            .map(|(name, value)| quoted(&format!("{name}={value}")).to_string());
+        let env =
+            (!self.variables.is_empty()).then(|| "env".to_owned()).into_iter().chain(variables);
+        let words: Vec<String> =
+            env.chain(self.command.iter().map(|word| quoted(word).to_string())).collect();
+        format!("cd {} || exit 127; exec {}", quoted(&self.directory), words.join(" "))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{DAY, Nanos, after_subcommand, go_timeout};
+
+    #[test]
+    fn the_subcommand_is_found_among_flags() {
+        let at =
+            |line: &str| after_subcommand(&line.split(' ').map(str::to_owned).collect::<Vec<_>>());
+        let lines = [
+            "go test -run X",
+            "go test -C d .",
+            "cargo +beta --locked t",
+            "go -C test vet",
+            "cargo run test",
+        ];
+        assert_eq!(lines.map(at), [Some(2), Some(4), Some(4), None, None]);
+    }
+
+    #[test]
+    fn timeouts_of_go_are_read() {
+        let expected =
+            [Nanos::from_secs(5400), Nanos::from_millis(1500), Nanos::from_millis(20), DAY];
+        assert_eq!(["1h30m0s", "1.5s", "20ms", "0s"].map(go_timeout), expected);
+    }
+}

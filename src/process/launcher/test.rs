@@ -1,0 +1,66 @@
+//! The command of `chaos test`. Its one node runs nothing else, and gives it a network of its own.
+
+use super::contract::{Group, Launcher, Site, Software, Start, Symptoms};
+use super::system::Installed;
+use crate::container::Mounted;
+use crate::process::{Kind, NodeCommand};
+use chaos::plan::ClusterSpec;
+use chaos::plan::template::TestPlan;
+use chaos_node::{Nanos, NodeId};
+use std::path::PathBuf;
+use std::{env, fs, io};
+
+pub(super) struct Test {
+    pub(super) system: Installed,
+    pub(super) plan: TestPlan,
+}
+
+/// A directory beside that of the node.
+fn beside(site: &Site, name: &str) -> PathBuf {
+    site.places[0].data.with_extension(name)
+}
+
+impl Launcher for Test {
+    fn software(&self) -> &dyn Software {
+        &self.system
+    }
+
+    fn prepare(&self, site: &mut Site) -> io::Result<()> {
+        // A guest has a copy-on-write view of all files. If the host refuses this one, the command still runs.
+        if !site.world.is_deterministic() {
+            let view = Mounted::overlay(&env::current_dir()?, beside(site, "view"));
+            site.mounts.extend(view.ok());
+        }
+        fs::create_dir(beside(site, "empty"))
+    }
+
+    fn groups(&self, _: &ClusterSpec) -> Vec<Group> {
+        Vec::new()
+    }
+
+    fn exec(&self, site: &Site, _: NodeId, words: &[String]) -> Option<NodeCommand> {
+        let mut command =
+            super::on_host(&self.system, site, words, Kind::System { ordinary_user: false });
+        let here = command.folder.clone()?;
+        command
+            .env
+            .extend(self.plan.variables.iter().map(|(name, value)| (name.into(), value.into())));
+        command.binds.extend(site.mounts.first().map(|_| (beside(site, "view"), here.clone())));
+        let hidden = self.plan.hide.iter().filter_map(|path| here.join(path).canonicalize().ok());
+        let hidden = hidden.filter(|path| path.is_dir() && !here.starts_with(path));
+        command.binds.extend(hidden.map(|path| (beside(site, "empty"), path)));
+        Some(command)
+    }
+
+    fn launch(&self, _: &Site, _: Start) -> io::Result<(Vec<NodeCommand>, Nanos)> {
+        Ok((Vec::new(), Nanos::ZERO))
+    }
+
+    fn not_ready(&self, symptoms: &Symptoms<'_>) -> String {
+        self.system.not_ready(symptoms)
+    }
+
+    fn not_serving(&self, why: &str, symptoms: &Symptoms<'_>) -> Option<String> {
+        self.system.not_serving(why, symptoms)
+    }
+}

@@ -1,0 +1,177 @@
+//! The SDKs and the test templates of Antithesis.
+
+use crate::cli_support::images::{BUSYBOX, Layer, Layout, busybox_layer};
+use crate::cli_support::{Ended, Home, program, repository};
+use serde_json::{Value, json};
+use std::fs;
+
+const SETUP: &str =
+    r#"echo '{"antithesis_setup":{"status":"complete"}}' > $ANTITHESIS_OUTPUT_DIR/sdk.jsonl"#;
+
+/// Both programs have an `always` that fails if they get an argument, and a `sometimes` that never holds.
+fn sdk(command: &str, file: &str, missed: &[&str]) {
+    let home = Home::new();
+    for world in ["--real-time", "--keep"] {
+        let passed = home
+            .uncached(&format!("test -n 2 --seed 1 --format json {world} -- {command}"), &[])
+            .code(0);
+        let all = passed.json()["assertions"].as_array().unwrap().clone();
+        let never: Vec<_> =
+            all.iter().filter(|it| it["missed"] == true).map(|it| &it["message"]).collect();
+        assert_eq!(never, missed, "{passed}");
+        assert!(all.iter().any(|it| it["message"] == "in stock" && it["held"] == 2), "{passed}");
+        let failed =
+            home.uncached(&format!("test -n 1 {world} -- {command} oversell"), &[]).code(1);
+        let said = failed.words();
+        assert!(
+            said.contains("always \"in stock\" was false at") && said.contains(file),
+            "{failed}"
+        );
+        assert!(said.contains(r#"{"stock":-1}"#) && said.contains("never held"), "{failed}");
+    }
+    let random = |seed: u64| {
+        let ended = home
+            .uncached(&format!("test -n 1 --keep --format json --seed {seed} -- {command}"), &[]);
+        let log =
+            format!("{}/runs/{seed}/nodes/n1/stderr.log", ended.json()["out"].as_str().unwrap());
+        fs::read_to_string(home.path().join(log)).unwrap()
+    };
+    let first = random(1);
+    assert!(first.starts_with("random ") && first == random(1) && first != random(2), "{first}");
+}
+
+#[test(needs(Namespaces, Kernel))]
+fn the_rust_sdk_reports_its_assertions() {
+    let example = program().with_file_name("examples/sdk_assertions");
+    sdk(example.to_str().unwrap(), "assertions.rs:", &["a discount", "plenty"]);
+}
+
+#[test(needs(Namespaces, Kernel, Program("python3-antithesis")))]
+fn the_python_sdk_reports_its_assertions() {
+    let script = repository("tests/sdk/assertions.py");
+    sdk(&format!("python3-antithesis {}", script.display()), "assertions.py:", &["plenty"]);
+}
+
+/// A server, and a client whose image has these commands.
+fn project(entrypoint: &str, commands: &[(&str, &str)], keys: &str) -> Home {
+    let add = |layer: Layer, (name, script): &(&str, &str)| {
+        layer.executable(
+            &format!("opt/antithesis/test/v1/main/{name}"),
+            format!("#!/bin/sh\n{script}\n"),
+        )
+    };
+    let client = commands
+        .iter()
+        .fold(Layer::new(), add)
+        .executable("start", format!("#!/bin/sh\n{entrypoint}\nsleep 999"));
+    let home = Home::with(&format!("target: {{ compose: compose.yaml{keys}"));
+    Layout::new(&home.path().join("images"))
+        .image(
+            "db",
+            &[busybox_layer()],
+            &json!({ "Cmd": ["httpd", "-f", "-h", "/etc"], "ExposedPorts": { "80/tcp": {} } }),
+        )
+        .image("client", &[busybox_layer(), client], &json!({ "Cmd": ["/start"], "User": "app" }));
+    home.write("compose.yaml", "services: { db: { image: db }, client: { image: client } }");
+    home
+}
+
+fn run(home: &Home, flags: &str) -> Ended {
+    home.uncached(&format!("run w.yaml --images images --seed 1 {flags}"), &[])
+}
+
+#[test(needs(Kernel, Program(BUSYBOX)))]
+fn each_kind_of_command_runs_when_it_should() {
+    let commands = [
+        ("first_setup", "[ -e /tmp/up ] && wget -qO- http://db/passwd && mkdir /tmp/running"),
+        (
+            "parallel_driver_a",
+            "touch /tmp/running/$$ && sleep 0.4 && [ ! -e /tmp/alone ] && rm /tmp/running/$$",
+        ),
+        (
+            "serial_driver_b",
+            "mkdir /tmp/alone && sleep 0.2 && [ -z \"$(ls /tmp/running)\" ] && rmdir /tmp/alone",
+        ),
+        ("anytime_c", "[ -d /tmp/running ] && [ -f /usr/lib/libvoidstar.so ]"),
+        ("finally_d", "wget -qO- http://db/passwd && rmdir /tmp/running && echo all is well"),
+        ("helper_e", "false"),
+    ];
+    let keys = ", templates: true }\nduration: 4s\nrate: 12/s\nswarm: false\nfaults: [kill: { every: 1s }]";
+    let home = project(&format!("sleep 8; touch /tmp/up; {SETUP}"), &commands, keys);
+    let ended = run(&home, "--exact --keep").code(0);
+    assert!(!ended.out.contains("only crashes and health"), "{ended}");
+    let folder = home.campaign("reports").join("runs/1");
+    let events = home.chaos(&["logs", folder.to_str().unwrap(), "--width", "200"]).code(0);
+    for (name, _) in commands {
+        assert_eq!(
+            events.out.contains(&format!("{name} passed")),
+            name != "helper_e",
+            "{name}: {events}"
+        );
+    }
+    assert!(events.out.contains("kill") && !events.out.contains("was killed"), "{events}");
+}
+
+#[test(needs(Kernel, Program(BUSYBOX)))]
+fn shrinking_keeps_only_the_commands_that_a_failure_needs() {
+    let commands = [
+        ("parallel_driver_write", "touch /tmp/written"),
+        ("parallel_driver_other", "true"),
+        ("parallel_driver_read", "[ ! -e /tmp/written ] || { echo it is there; exit 4; }"),
+    ];
+    let home = project(
+        SETUP,
+        &commands,
+        ", templates: true }\nduration: 2s\nrate: 15/s\nfaults: []\nchecks: [tests]",
+    );
+    let ended = run(&home, "--exact --no-shrink").code(1);
+    assert!(
+        ended.out.contains("parallel_driver_read failed (exit status: 4): it is there"),
+        "{ended}"
+    );
+    let folder = home.campaign("reports").join("runs/1");
+    home.uncached("shrink --until-readable --time 10m --out small", &[folder.to_str().unwrap()])
+        .code(1);
+    let plan: Value =
+        serde_json::from_slice(&fs::read(home.campaign("small").join("plan.json")).unwrap())
+            .unwrap();
+    let clients = plan["clients"].as_array().unwrap();
+    assert!(
+        clients.iter().map(|it| it["operations"].as_array().unwrap().len()).sum::<usize>() <= 10,
+        "{plan}"
+    );
+}
+
+#[test(needs(Kernel, Program(BUSYBOX)))]
+fn eventually_kills_the_drivers_and_nothing_runs_before_the_setup() {
+    let commands =
+        [("parallel_driver_loop", "sleep 9999"), ("eventually_check", "! pgrep -f 'sleep 9999'")];
+    run(&project(SETUP, &commands, " }\nduration: 1s\nfaults: []"), "--exact").code(0);
+    let silent = run(&project("true", &commands, ", patience: 10s }"), "--exact").code(2);
+    assert!(silent.words().contains("no node sent `setup_complete` within 10s"), "{silent}");
+}
+
+#[test(needs(Namespaces, Program(BUSYBOX)))]
+fn a_local_directory_has_commands_and_a_node_has_assertions() {
+    let target = "run: sh node.sh, templates: checks, patience: 60s";
+    let home =
+        Home::with(&format!("target: {{ {target} }}\nnodes: 1\nfaults: []\nduration: 100ms"));
+    let empty = home.uncached("run w.yaml", &[]).code(64);
+    assert!(empty.err.contains("templates: `checks`"), "{empty}");
+    home.write("driver", "#!/bin/sh\nbusybox wget -qO- http://n1:$CHAOS_PORT/w.yaml\n");
+    let installed = std::process::Command::new("install")
+        .args(["-D", "driver", "checks/singleton_driver_get"])
+        .current_dir(home.path())
+        .status();
+    assert!(installed.unwrap().success());
+    let serve = "exec busybox httpd -f -p $CHAOS_PORT";
+    home.write("node.sh", serve);
+    home.uncached("run w.yaml", &[]).code(0);
+    let assert = json!({ "message": "<b>", "assert_type": "reachability", "hit": true, "must_hit": false, "condition": false });
+    let record = json!({ "antithesis_assert": assert });
+    home.write("node.sh", &format!("echo '{record}' >> $ANTITHESIS_SDK_LOCAL_OUTPUT\n{serve}"));
+    let failed = home.uncached("run w.yaml --no-shrink --out o", &[]).code(1);
+    assert!(failed.out.contains("unreachable \"<b>\" was reached"), "{failed}");
+    let report = fs::read_to_string(home.campaign("o").join("index.html")).unwrap();
+    assert!(report.contains("unreachable: &lt;b&gt;"), "{report}");
+}

@@ -1,0 +1,89 @@
+//! `chaos test`.
+
+use crate::cli_support::{Ended, Home, names};
+use std::fs;
+
+/// The test about the order of a map fails in half of the runs. One of its failures is replayed ten times.
+fn reproduces(example: &str, command: &[&str], name: &str) {
+    let home = Home::like(example);
+    let ended = home.uncached("test --seed 1 -n 24 --format json --", command).code(1);
+    let report = ended.json();
+    let test = report["tests"].as_array().unwrap().iter().find(|it| it["name"] == name);
+    assert!(test.is_some_and(|it| it["passed"] != 0 && it["failed"] != 0), "{ended}");
+    let failure = &report["failures"][0];
+    assert_eq!(failure["kind"], format!("tests: {name}"), "{ended}");
+    let run =
+        home.path().join(report["out"].as_str().unwrap()).join(failure["folder"].as_str().unwrap());
+    let again = home.uncached("replay -n 10", &[run.to_str().unwrap()]).code(1);
+    assert!(again.out.contains("✗ failed in 10 of 10 runs"), "{again}");
+}
+
+#[test(needs(Kernel, Program("go")))]
+fn a_flaky_go_test_reproduces() {
+    reproduces("examples/flaky/go", &["go", "test", "-run", "MapOrder"], "TestMapOrder");
+}
+
+#[test(needs(Kernel, Program("cargo")))]
+fn a_flaky_rust_test_reproduces() {
+    reproduces(
+        "examples/flaky/rust",
+        &["cargo", "test", "--target-dir=target", "map_order"],
+        "map_order",
+    );
+}
+
+#[test(needs(Kernel, PythonModule("pytest")))]
+fn pytest_names_its_tests_and_does_not_see_the_reports() {
+    let home = Home::new();
+    home.write("test_a.py", "import os\ndef test_good(): assert not os.listdir('reports')\ndef test_bad(): assert 1 == 2\n");
+    let ended = home.uncached("test -n 1 -- /usr/bin/python3 -m pytest", &[]).code(1);
+    let table = "test failed runs test_a.py::test_bad 1 1 test_a.py::test_good 0 1";
+    assert!(
+        ended.words().contains(table) && ended.out.contains("test_bad failed: assert 1 == 2"),
+        "{ended}"
+    );
+    assert_eq!(names(home.path()), [".cache", "reports", "test_a.py"]);
+}
+
+fn shell(home: &Home, flags: &str, script: &str) -> Ended {
+    home.uncached(&format!("test -n 2 --seed 1 {flags} --"), &[script])
+}
+
+#[test(needs(Kernel))]
+fn a_timeout_fails_and_a_run_without_tests_is_unknown() {
+    let home = Home::new();
+    let hung = shell(&home, "--timeout 90s", "echo '=== RUN   TestHang'; sleep 100").code(1);
+    assert!(hung.out.contains("TestHang did not finish within 90s"), "{hung}");
+    let idle = shell(&home, "-j 1", "echo 'testing: warning: no tests to run'").code(2);
+    assert!(idle.out.contains("the command ran no test"), "{idle}");
+    let missing = shell(&home, "-j 1", "true; no-such-program").code(2);
+    assert!(missing.words().contains("no-such-program: not found"), "{missing}");
+    let refused = home.uncached("test -- no-such-program x", &[]).code(64);
+    assert!(refused.err.contains("cannot run `no-such-program`"), "{refused}");
+}
+
+#[test(needs(Kernel))]
+fn a_replay_says_whether_a_variable_changed_the_outcome() {
+    let home = Home::new();
+    let failed =
+        shell(&home, "--env A=1", r#"echo "debug: $A $DEBUG"; [ "$DEBUG" = slow ]"#).code(1);
+    let replay = failed.replay().strip_prefix("chaos ").unwrap();
+    let same = home.uncached(replay, &["--env", "DEBUG=on", "--out", "same"]).code(1);
+    assert!(same.err.contains("`DEBUG` did not change the outcome"), "{same}");
+    let run = home.campaign("same").join("runs");
+    let log = fs::read_to_string(run.join(&names(&run)[0]).join("nodes/n1/stderr.log"));
+    assert_eq!(log.unwrap(), "debug: 1 on\n");
+    let other = home.uncached(replay, &["--env", "DEBUG=slow"]).code(3);
+    assert!(other.err.contains("`DEBUG` changed the outcome"), "{other}");
+}
+
+#[test(needs(Namespaces, Mounts))]
+fn real_time_warns_and_leaves_the_directory_alone() {
+    let home = Home::new();
+    let ended =
+        shell(&home, "--real-time --junit reports/j.xml", "[ ! -e made ] && touch made").code(0);
+    assert!(ended.err.contains("failures will not reproduce"), "{ended}");
+    assert!(ended.last_line().starts_with("✓ 2 runs valid"), "{ended}");
+    assert_eq!(names(home.path()), [".cache", "reports"]);
+    assert!(home.path().join("reports/j.xml").exists());
+}
