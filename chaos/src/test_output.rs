@@ -96,7 +96,7 @@ impl TestScanner {
         match line {
             // A test passes although none of its subtests was selected.
             "testing: warning: no tests to run" => {
-                (self.is_idle, self.has_run) = (true, self.had_run)
+                (self.is_idle, self.has_run) = (true, self.had_run);
             }
             "PASS" | "FAIL" => self.had_run = self.has_run,
             _ => {}

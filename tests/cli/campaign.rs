@@ -174,8 +174,8 @@ fn long_output_of_nodes_is_truncated() {
     let home = Home::new();
     let noise = "/dev/zero | tr '\\0'";
     let words = format!(
-        "head -c 20000000 {noise} 'e' >&2; head -c 20000000 {noise} 'o'; \
-         head -c 1000000 {noise} '\\n'; exec '{}' \"$@\"",
+        "head -c 3000000 {noise} 'e' >&2; head -c 3000000 {noise} 'o'; \
+         head -c 100000 {noise} '\\n'; exec '{}' \"$@\"",
         program().display()
     );
     script(&home, "node", &words);

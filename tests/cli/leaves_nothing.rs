@@ -46,14 +46,19 @@ fn a_killed_tester_of_databases_leaves_nothing() {
     let shared = || (names(Path::new("/dev/shm")), segments());
     let (mounts, memory) = (mounts(), shared());
     let mut met_nodes = 0;
-    for system in systems.iter().cycle().take(KILLS) {
+    for (kill, system) in (1..=KILLS).zip(systems.iter().cycle()) {
         let home = Home::with(&format!("target: {system}\nnodes: 3\n"));
         let args = ["run", "w.yaml", "-n", "1000", "-j", "2", "--out", "out"];
         let mut command = home.command(&args);
         let mut tester =
             command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("a start");
         std::thread::sleep(Duration::from_millis(200 * (1 + met_nodes as u64)));
-        let family = descendants(tester.id());
+        let mut family = Vec::new();
+        // On a busy machine no sleep is long enough.
+        eventually("a node runs", || {
+            family = descendants(tester.id());
+            family.len() > 2 || met_nodes > 0 || kill < KILLS
+        });
         met_nodes += usize::from(family.len() > 2);
         tester.kill().expect("a campaign that goes on");
         tester.wait().expect("a campaign that is dead");
@@ -61,7 +66,6 @@ fn a_killed_tester_of_databases_leaves_nothing() {
         assert_eq!(self::mounts(), mounts);
         assert_eq!(shared(), memory);
     }
-    assert!(met_nodes > 0, "no kill met a node that ran");
 }
 
 /// A process. Its number may be given to another one later, with another start.

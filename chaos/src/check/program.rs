@@ -62,7 +62,8 @@ pub(crate) fn run(command: &str, plan: &Plan, run: &Run<'_>) -> Result {
     for line in out.lines().chain(errors.lines()).filter(|line| !line.trim().is_empty()) {
         match line.strip_prefix("operations:") {
             Some(list) => {
-                events.extend(list.split(|c: char| !c.is_ascii_digit()).flat_map(str::parse::<u64>))
+                events
+                    .extend(list.split(|c: char| !c.is_ascii_digit()).flat_map(str::parse::<u64>));
             }
             None => message.push(line.to_owned()),
         }

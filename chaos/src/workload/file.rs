@@ -182,19 +182,15 @@ impl Loader<'_> {
         let leaders = subject.system().is_none_or(|system| system.tells_leaders());
         let (document, pace, names) = (self.document, self.defaults.pace, &target.names());
         let mut reader = faults::Reader { document, nodes, names, duration, leaders, pace, place };
-        let faults =
-            if scripted || target.is_test() { Vec::new() } else { reader.faults(raw.faults)? };
+        let is_calm = scripted || target.is_test();
+        let faults = if is_calm { Vec::new() } else { reader.faults(raw.faults)? };
         self.check_upgrade(&faults, &target, nodes)?;
-        let clients = match raw.clients {
-            None if scripted && !target.is_clientless() => vec![0],
-            clients => self.bounded(clients, self.defaults.clients, 1..=100, "clients")?,
-        };
+        let clients = self.clients(raw.clients, scripted && !target.is_clientless())?;
         let work = if clients == [0] { Nanos::ZERO } else { duration };
         let every = self.every(raw.rate, work, place)?;
         let keys = self.keys(raw.keys, &target)?;
         let operations = self.operations(raw.operations, &profile, &subject)?;
         let read = self.read(raw.read, &profile)?;
-        let settle = if read.own_state { TIME_TO_AGREE } else { Nanos::ZERO };
         let recovery = raw.recovery.map_or(self.defaults.recovery, |Time(nanos)| nanos);
         Ok(Workload {
             name: raw.name.unwrap_or_else(|| stem(self.document.name)),
@@ -222,7 +218,7 @@ impl Loader<'_> {
             calm,
             read,
             recovery,
-            settle: raw.settle.map_or(settle, |Time(nanos)| nanos),
+            settle: raw.settle.map_or(default_settle(read), |Time(nanos)| nanos),
             failover: raw.failover.map(|Time(nanos)| nanos),
             leader_changes: raw.leader_changes,
             messages_per_operation: raw.messages_per_operation,
@@ -333,6 +329,15 @@ impl Loader<'_> {
                 format!("expected 1 to {most} hot keys, because `keys` is {most}, found `{value}`"),
             )),
         }
+    }
+
+    /// A script needs none.
+    fn clients(
+        &self,
+        written: Option<Spanned<OneOf<String>>>,
+        scripted: bool,
+    ) -> Result<Vec<u16>, Diagnostic> {
+        self.bounded(written, if scripted { 0 } else { self.defaults.clients }, 1..=100, "clients")
     }
 
     fn retries(&self, written: Option<Spanned<String>>) -> Result<u32, Diagnostic> {
@@ -568,6 +573,10 @@ fn variety(subject: &Subject, target: &TargetPlan) -> OptionValues {
     let mut variety = if target.program.is_none() { subject.variety() } else { Vec::new() };
     variety.retain(|(key, _)| !target.options.0.contains_key(key));
     variety
+}
+
+fn default_settle(read: &Operation) -> Nanos {
+    if read.own_state { TIME_TO_AGREE } else { Nanos::ZERO }
 }
 
 fn stem(file: &str) -> String {
