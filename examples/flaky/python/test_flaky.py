@@ -30,7 +30,7 @@ def test_timeout():
     for _ in range(10):
         time.sleep(0.01)
         os.listdir()
-    assert time.monotonic() - began < 0.11
+    assert time.monotonic() - began < 0.102
 
 
 def test_map_order():

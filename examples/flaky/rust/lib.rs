@@ -34,7 +34,7 @@ fn timeout() {
         thread::sleep(Duration::from_millis(10));
         fs::read_dir(".").unwrap().for_each(drop);
     }
-    assert!(began.elapsed() < Duration::from_millis(110), "it took {:?}", began.elapsed());
+    assert!(began.elapsed() < Duration::from_millis(102), "it took {:?}", began.elapsed());
 }
 
 /// The order of a `HashMap` depends on a random seed.
