@@ -128,6 +128,9 @@ impl BullyNode {
         } else {
             self.saved.epoch = epoch;
             self.saved.promised = Some(from);
+            if self.settings.has(Mutant::PromiseSentBeforeSync) {
+                ctx.send(from, &Message::Promise { epoch, table: self.saved.table.clone() });
+            }
             if !self.settings.has(Mutant::PromiseNotSynced) {
                 self.save(ctx);
             }
@@ -220,8 +223,13 @@ impl BullyNode {
             return;
         }
         let version = table.version;
-        self.keep(ctx, from, epoch, table);
-        ctx.send(from, &Message::Kept { epoch, version });
+        if self.settings.has(Mutant::KeptBeforeSync) {
+            ctx.send(from, &Message::Kept { epoch, version });
+            self.keep(ctx, from, epoch, table);
+        } else {
+            self.keep(ctx, from, epoch, table);
+            ctx.send(from, &Message::Kept { epoch, version });
+        }
         self.heard = ctx.now();
         let quiet = matches!(self.role, Role::Follower) && self.leader.is_some();
         self.follow(ctx, Some(from));

@@ -11,4 +11,8 @@ chaos_node::mutants! {
         "variant quorum: a node counts promises for its earlier claims"
     PromiseNotSynced "bully-promise-not-synced"
         "variant quorum: a promise is given before it is durable"
+    PromiseSentBeforeSync "bully-promise-sent-before-sync"
+        "variant quorum: a promise is sent just before the fsync that makes it durable"
+    KeptBeforeSync "bully-kept-before-sync"
+        "variant quorum: a table is confirmed just before the fsync that makes it durable"
 }

@@ -45,4 +45,8 @@ chaos_node::mutants! {
         "the answers to clients are missing from a checkpoint"
     CheckpointNotAtomic "checkpoint-not-atomic"
         "the operation log is cut before the new checkpoint is in place"
+    RaisedNotSaved "raised-not-saved"
+        "a chunkserver stores a new version only with the next mutation"
+    OrderedBeforeSync "ordered-before-sync"
+        "a secondary confirms a mutation just before the fsync that makes it durable"
 }

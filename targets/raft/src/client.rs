@@ -9,9 +9,9 @@ use crate::leader::Leadership;
 use crate::mark::Mark;
 use crate::membership::RECONFIGURE;
 use crate::mutant::Mutant;
-use crate::node::{RaftNode, Role, Waiter};
-use crate::types::{Bytes, Entry, Position};
-use chaos_node::{Context, NodeId, Reply, Request, Ticket, Value, encode};
+use crate::node::{ELECTION, RaftNode, Role, Waiter};
+use crate::types::{Bytes, Entry, Index, Position};
+use chaos_node::{Context, NodeId, Op, Reply, Request, Ticket, Value, encode};
 use chaos_replicated::Function;
 
 const COMMAND_BYTES: usize = 1 << 20;
@@ -53,6 +53,12 @@ impl RaftNode {
             ctx.reached(Mark::RetryAnswered);
             return ctx.reply(ticket, reply);
         }
+        if self.has(Mutant::CasCheckedEarly) && self.is_failing_cas(request) {
+            return ctx.reply(ticket, Reply::Fail("the comparison failed".to_owned()));
+        }
+        if self.has(Mutant::AppendPostponesQuorumCheck) {
+            ctx.arm(ELECTION, self.settings.election_timeout);
+        }
         let command = encode(request);
         if command.len() > COMMAND_BYTES {
             let text = format!("a command of {} bytes is too large", command.len());
@@ -64,6 +70,13 @@ impl RaftNode {
             return ctx.reply(ticket, Reply::Ok(Value::Nil));
         }
         self.waiters.insert(index, Waiter { term, ticket });
+    }
+
+    /// Whether it is a cas that does not match the applied state. Only for mutants.
+    pub(crate) fn is_failing_cas(&self, request: &Request) -> bool {
+        let Op { f, key, value } = &request.op;
+        let differs = |from: &Value| *from != self.machine.get(key);
+        f == "cas" && matches!(value, Value::List(pair) if pair.first().is_some_and(differs))
     }
 
     fn read(&mut self, ctx: &mut Context<'_>, ticket: Ticket, key: Value) {
@@ -91,7 +104,9 @@ impl RaftNode {
 
     /// Whether an entry of this term is committed. Then the node knows all earlier commits.
     pub(crate) fn has_committed_in_term(&self) -> bool {
+        let is_compacted = self.commit > Index::ZERO && self.commit == self.log.anchor().at.index;
         self.log.term(self.commit) == Some(self.term())
+            || is_compacted && self.has(Mutant::CompactedTermIsOwn)
     }
 
     /// Answers the reads that a majority has confirmed.

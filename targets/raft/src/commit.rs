@@ -30,7 +30,11 @@ impl RaftNode {
 
     fn apply(&mut self, ctx: &mut Context<'_>, index: Index) {
         let entry = self.log.entry(index).expect("entries are in the log until they are applied");
-        let reply = execute(&mut self.machine, entry, self.settings.has(Mutant::NoDedupe));
+        let skips = self.has(Mutant::FollowerSkipsFailedCas)
+            && !self.waiters.contains_key(&index)
+            && decode(&entry.command.0).is_ok_and(|request| self.is_failing_cas(&request));
+        let again = self.has(Mutant::NoDedupe);
+        let reply = if skips { None } else { execute(&mut self.machine, entry, again) };
         let Anchor { at, digest } = self.log.anchor_at(index).expect("it is in the log");
         ctx.observe(Observation::Applied { index: index.0, term: at.term.0, digest });
         self.answer_waiter(ctx, at, reply);
@@ -54,7 +58,9 @@ impl RaftNode {
         }
         self.sync(ctx);
         let last = self.log.anchor_at(self.commit).expect("the last applied entry is in the log");
-        let quorum = self.log.quorum_at(self.commit).clone();
+        let latest = self.has(Mutant::SnapshotHasLatestMembers);
+        let quorum =
+            if latest { self.log.quorum() } else { self.log.quorum_at(self.commit) }.clone();
         self.snapshot = Snapshot { last, quorum, image: Bytes(image.into()) };
         self.trim_log(ctx);
     }

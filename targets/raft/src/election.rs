@@ -121,7 +121,9 @@ impl RaftNode {
 
     fn become_leader(&mut self, ctx: &mut Context<'_>) {
         let last = self.log.last_index();
-        self.role = Role::Leader(Leadership::new(self.id, self.quorum(), last));
+        let lags = self.has(Mutant::NewLeaderOldPeers);
+        let members = if lags { self.log.quorum_at(self.commit) } else { self.quorum() };
+        self.role = Role::Leader(Leadership::new(self.id, members, last));
         self.report_role(chaos_node::Role::Leader);
         self.sync(ctx);
         ctx.arm(ELECTION, self.settings.election_timeout);
@@ -156,6 +158,11 @@ impl RaftNode {
         last: Position,
     ) {
         self.maybe_reset_timer(ctx);
+        if self.has(Mutant::PreVoteCountsAsReply)
+            && let Some(peer) = self.leading().and_then(|(leadership, ..)| leadership.peer(from))
+        {
+            peer.active = true;
+        }
         let denies = match self.role {
             _ if self.has(Mutant::PreVoteDespiteLeader) => false,
             Role::Leader(_) if self.has(Mutant::LeaderGrantsPreVote) => false,

@@ -102,7 +102,11 @@ impl RaftNode {
             }
             let last = self.log.last().at;
             ctx.note("conflict", format!("drop the entries from {first} to {last}"));
+            let members = self.log.quorum().clone();
             self.log.truncate(first);
+            if self.has(Mutant::TruncateKeepsMembers) {
+                self.log.replace_quorum(members);
+            }
             self.storage.observe_after_sync(Observation::Truncated { from: first.0 });
         }
         self.storage.append(ctx, first, &entries);

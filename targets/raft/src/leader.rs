@@ -162,7 +162,10 @@ impl Leadership {
 
     /// Whether a majority has replied since the last call (CheckQuorum, thesis §6.2).
     pub(crate) fn check_quorum(&mut self, quorum: &Quorum, settings: &Settings) -> bool {
-        let active = self.peers.iter().filter(|peer| peer.active).map(|peer| peer.id);
+        let excused =
+            |peer: &Peer| peer.awaits_snapshot() && settings.has(Mutant::SnapshotCountsAsReply);
+        let active =
+            self.peers.iter().filter(|peer| peer.active || excused(peer)).map(|peer| peer.id);
         let own = if settings.has(Mutant::QuorumCountsSelfTwice) { 2 } else { 1 };
         let heard = quorum.reached(&active.chain(std::iter::repeat_n(self.id, own)));
         for peer in &mut self.peers {

@@ -34,6 +34,11 @@ impl Log {
         self.quorum_at(Index(u64::MAX))
     }
 
+    /// Only for mutants.
+    pub(crate) fn replace_quorum(&mut self, quorum: Quorum) {
+        self.quorums.last_mut().expect("a log always has members").1 = quorum;
+    }
+
     /// The entry that [`Log::quorum`] is from, or the anchor.
     pub(crate) fn quorum_since(&self) -> Index {
         self.quorums.last().map_or(Index::ZERO, |(since, _)| *since)

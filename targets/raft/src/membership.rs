@@ -38,7 +38,9 @@ impl RaftNode {
             let text = "expected a list of nodes of this cluster".to_owned();
             return ctx.reply(ticket, Reply::Fail(text));
         };
-        let ready = self.log.quorum().settled().is_some() && self.may_change();
+        let lingers =
+            self.has(Mutant::ChangePendingTooLong) && self.log.quorum_since() == self.commit;
+        let ready = self.log.quorum().settled().is_some() && self.may_change() && !lingers;
         let (since, goal) = (ctx.now(), self.log.last_index());
         let Role::Leader(leadership) = &mut self.role else { return };
         if !ready || leadership.change.is_some() {

@@ -142,7 +142,14 @@ impl RaftNode {
 
     /// Sends a message after syncing all writes that it depends on.
     pub(crate) fn sync_and_send(&mut self, ctx: &mut Context<'_>, to: NodeId, body: Body<'_>) {
-        self.sync(ctx);
+        let is_hasty = match body {
+            Body::VoteReply { .. } => self.has(Mutant::VoteSentBeforeSync),
+            Body::AppendReply { .. } => self.has(Mutant::AckSentBeforeSync),
+            _ => false,
+        };
+        if !is_hasty {
+            self.sync(ctx);
+        }
         ctx.send(to, &Message { term: self.term(), body });
     }
 

@@ -79,6 +79,10 @@ impl Peer {
         self.sent.is_some_and(|at| now.saturating_sub(at) < span)
     }
 
+    pub(crate) fn awaits_snapshot(&self) -> bool {
+        matches!(self.flow, Flow::Snapshot { .. })
+    }
+
     /// Sends missing entries, or a snapshot, as far as flow control allows.
     pub(crate) fn replicate(&mut self, ctx: &mut Context<'_>, view: View<'_>, round: Round) {
         let mut whole = view.settings.has(Mutant::SendWholeLog);
@@ -100,6 +104,10 @@ impl Peer {
                 Flow::Probe { waiting } => *waiting = true,
                 Flow::Replicate { inflight } => {
                     inflight.push_back(last);
+                    if view.settings.has(Mutant::FullWindowCountsAsMatched) && inflight.len() == 16
+                    {
+                        self.matched = self.matched.max(inflight.pop_front().unwrap_or_default());
+                    }
                     self.next = last.next();
                 }
                 Flow::Snapshot { .. } => unreachable!("no entries are sent during a snapshot"),
@@ -129,6 +137,10 @@ impl Peer {
     }
 
     fn append(&mut self, ctx: &mut Context<'_>, view: View<'_>, round: Round, entries: &[Entry]) {
+        let is_gone = |heard| ctx.now().saturating_sub(heard) > view.settings.election_timeout * 20;
+        if view.settings.has(Mutant::SilentPeerDropped) && self.heard.is_some_and(is_gone) {
+            return;
+        }
         self.sent = Some(ctx.now());
         let (prev, entries) = (self.prev(view.log), Cow::Borrowed(entries));
         let body = Body::Append { prev, entries, commit: view.commit, round };
@@ -146,7 +158,7 @@ impl Peer {
 
     fn install(&mut self, ctx: &mut Context<'_>, view: View<'_>, round: Round) {
         let skipped = view.settings.has(Mutant::NoInstallSnapshot);
-        if skipped || matches!(self.flow, Flow::Snapshot { .. }) {
+        if skipped || self.awaits_snapshot() {
             return;
         }
         let last = view.snapshot.last;

@@ -35,11 +35,21 @@ pub(crate) struct Restored {
 ///
 /// The cluster began with the members `first`.
 pub(crate) fn restore(ctx: &mut Context<'_>, settings: &Settings, first: &Quorum) -> Restored {
-    let snapshot = read_snapshot(ctx.disk()).unwrap_or_else(|| Snapshot::none(first.clone()));
+    let mut snapshot = read_snapshot(ctx.disk()).unwrap_or_else(|| Snapshot::none(first.clone()));
+    if settings.has(Mutant::SnapshotLacksMembers) {
+        snapshot.quorum = first.clone();
+    }
     let votes = read(ctx.disk(), VOTE);
-    let saved = votes.records().last().unwrap_or_default();
+    let saved: Ballot = votes.records().last().unwrap_or_default();
     let file = read(ctx.disk(), LOG);
-    let log = reconcile(&snapshot, found_log(file.records()), settings);
+    let (start, mut entries) = found_log(file.records());
+    if settings.has(Mutant::RestoreSkipsLast) {
+        entries.pop();
+    }
+    if let Some(last) = entries.last_mut().filter(|_| settings.has(Mutant::RestoreWrongTerm)) {
+        last.term = last.term.max(saved.term);
+    }
+    let log = reconcile(&snapshot, (start, entries), settings);
     let ballot = at_least(saved, log.last().at);
     if ballot != saved {
         ctx.reached(Mark::TermFromLog);

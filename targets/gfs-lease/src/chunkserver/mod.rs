@@ -187,7 +187,9 @@ impl Chunkserver {
             self.give_back(out, chunk);
             let Some(kept) = self.chunks.get_mut(&chunk) else { return };
             kept.replica.raise(to);
-            kept.replica.save(out.ctx, chunk);
+            if !self.settings.has(Mutant::RaisedNotSaved) {
+                kept.replica.save(out.ctx, chunk);
+            }
             *kept = Kept::new(kept.replica.clone(), now);
             out.ctx
                 .observe(Observation::Lease(LeaseFact::Fenced { resource: chunk.0, epoch: to.0 }));

@@ -59,6 +59,10 @@ impl Chunkserver {
     }
 
     fn obey(&mut self, out: &mut Out<'_, '_>, from: NodeId, order: &Order) {
+        let has_data = matches!(&order.change, Change::Data(job) if self.pushed.contains_key(job));
+        if self.settings.has(Mutant::OrderedBeforeSync) && has_data {
+            self.agree(out, from, order);
+        }
         let applied = self.apply(out, order);
         let Order { chunk, version, serial, .. } = *order;
         out.send(from, Message::Ordered { chunk, version, serial, applied });
