@@ -19,4 +19,4 @@ faults:
 
 settle: 2s      # how soon after the last fault elections must be over
 recovery: 1s
-checks: [linearizable, election-safety, one-leader, agreement, validity, termination, no-crash, recovery]
+checks: [linearizable, election-safety, one-leader, agreement, validity, termination, no-crash, recovery, promises]

@@ -21,3 +21,4 @@ faults:
   - links: { delay: 5ms, jitter: 30ms, loss: 2%, duplicate: 5%, reorder: 5%, hold: 60ms, every: 1s, lasts: 600ms }
 
 recovery: 3s
+checks: [linearizable, lease-exclusive, lease-fencing, mutation-order, record-append, snapshot, no-crash, recovery, promises]

@@ -27,3 +27,34 @@ faults:
 
 tour: true          # at the end of some runs, each node in turn must catch up, vote and lead
 recovery: 3s        # how soon after the last fault the cluster must serve again
+
+refusals:           # any other reason is a violation
+  the last change of members has not ended: busy
+  the leader has committed no entry yet: transient
+  the new nodes did not get the log in time: transient
+
+variants:           # each seed samples one; its keys replace those above
+  - weight: 4
+  # Clients change the members.
+  - weight: 2
+    options: { members: [3, 4], snapshot_every: [5, 20, 200] }
+    operations: [{ get: 40, put: 25, cas: 20, reconfigure: 15 }, { get: 65, put: 15, reconfigure: 20 }]
+    faults:
+      - kill: { every: 900ms, lasts: 300ms }
+      - kill: { victims: [one, leader], when: { event: members }, every: 500ms, lasts: 100ms }
+      - pause: { victims: [one, leader], every: 900ms, lasts: 300ms }
+      - partition: { every: 900ms, lasts: 600ms }
+      - partition: { shapes: [leader, one], when: { event: members }, every: 400ms, lasts: 400ms }
+      - links: { delay: 10ms, jitter: 20ms, loss: 10%, every: 900ms, lasts: 400ms }
+    skip_checks: [availability, leadership]   # they count all five nodes, but only members elect a leader
+  # Partitions outlast the second that `leadership` and `availability` allow for a failover.
+  - options: { pre_vote: true, check_quorum: true }
+    rate: 60/s
+    duration: 5s
+    timeouts: { attempt: 150ms, operation: 500ms }
+    faults: [partition: { every: 2s, lasts: 2s }]
+  # Fast clients that retry early.
+  - rate: 600/s
+    clients: [12, 30]
+    duration: 1500ms
+    timeouts: { attempt: 150ms, operation: 600ms }

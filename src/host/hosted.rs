@@ -6,7 +6,7 @@ use super::output::{Observed, Output};
 use super::{HostConfig, HostError, PANICKED, machine_time, true_time};
 use chaos::clock::Clock;
 use chaos::network::Sent;
-use chaos_node::{Action, Context, Nanos, Node, NodeId, Rng, Timer};
+use chaos_node::{Action, Context, Implications, Nanos, Node, NodeId, Rng, Target, Timer};
 use nix::sys::prctl;
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
@@ -15,9 +15,9 @@ use std::io::{self, Write};
 use std::panic;
 
 /// A node and its machine.
-pub(super) struct Hosted {
+pub(super) struct Hosted<'a> {
     node: Box<dyn Node>,
-    machine: Machine,
+    machine: Machine<'a>,
     /// The actions of a step; empty between steps.
     actions: Vec<Action>,
     /// The events of a turn; empty between turns.
@@ -25,7 +25,9 @@ pub(super) struct Hosted {
 }
 
 /// Everything that a node acts on.
-struct Machine {
+struct Machine<'a> {
+    target: &'a dyn Target,
+    implications: Implications,
     id: NodeId,
     nodes: Vec<NodeId>,
     clock: Clock,
@@ -51,12 +53,18 @@ pub(super) enum Turn {
     Unread,
 }
 
-impl Hosted {
+impl<'a> Hosted<'a> {
     /// Takes over the process, the ports and the disk. The node's clock starts here.
-    pub(super) fn open(node: Box<dyn Node>, config: HostConfig) -> Result<Hosted, HostError> {
+    pub(super) fn open(
+        target: &'a dyn Target,
+        config: HostConfig,
+    ) -> Result<Hosted<'a>, HostError> {
+        let node = target.node(&config.node)?;
         let clock = Clock::new(machine_time(), config.clock_ppm);
         let id = config.node.id;
         let machine = Machine {
+            target,
+            implications: Implications::default(),
             id,
             clock,
             rng: Rng::stream(config.seed, &format!("node {id}")),
@@ -141,7 +149,7 @@ impl Hosted {
     }
 }
 
-impl Machine {
+impl Machine<'_> {
     /// Carries out the actions of one step.
     ///
     /// Output waits for the end of the turn, unless a sync follows it in the same step: then it is
@@ -160,6 +168,13 @@ impl Machine {
                     if let Some((sent, _)) = &mut self.sent {
                         sent.count(&message);
                     }
+                    self.implications.of(self.target, (self.id, to), &message, |observation| {
+                        self.output.observe(&Observed {
+                            time: true_time(),
+                            clock: now,
+                            observation,
+                        });
+                    });
                     self.net.send(to, &message);
                 }
                 Action::Reply { ticket, reply } => self.net.reply(ticket, reply),

@@ -62,8 +62,7 @@ use std::time::Duration;
 /// If the node cannot be started or the machine fails: see [`HostError::exit_code`].
 pub fn run(target: &dyn Target, config: HostConfig) -> Result<(), HostError> {
     config.check()?;
-    let node = target.node(&config.node)?;
-    let mut hosted = Hosted::open(node, config)?;
+    let mut hosted = Hosted::open(target, config)?;
     hosted.start()?;
     loop {
         match hosted.turn()? {

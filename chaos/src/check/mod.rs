@@ -15,7 +15,7 @@ pub use kind::{UnknownCause, ViolationKind};
 pub use noticed::{UNNOTICED, noticed};
 
 use crate::plan::{Names, Plan};
-use crate::properties::{assertions, invariants, linearizable};
+use crate::properties::{assertions, invariants, linearizable, refusals};
 use chaos_checker::{Budget, Retold};
 use chaos_node::Nanos;
 use chaos_property::{Definition, Execution, Run, Terms, Timeline};
@@ -140,8 +140,13 @@ pub fn retold(plan: &Plan, execution: &Execution) -> Option<(Vec<u64>, Retold)> 
 
 fn judge(property: Property, plan: &Plan, run: &Run<'_>) -> Verdict {
     let Definition { timed, check, .. } = property.definition();
-    let has_invariants = property == Property::INVARIANTS && !plan.invariants.is_empty();
-    let found = if has_invariants { invariants::check(plan, run) } else { check(run) };
+    let found = if property == Property::INVARIANTS && !plan.invariants.is_empty() {
+        invariants::check(plan, run)
+    } else if property == Property::REFUSALS && !plan.refusals.is_empty() {
+        refusals::check(&plan.refusals, run)
+    } else {
+        check(run)
+    };
     let verdict = match found {
         chaos_property::Verdict::Valid => Verdict::Valid,
         chaos_property::Verdict::Unknown(reason) => Verdict::Unknown(reason),

@@ -74,6 +74,15 @@ impl Completion {
     /// The topics of all its notes.
     pub const TOPICS: [&str; 2] = [Completion::RETRY, Completion::REFUSAL];
 
+    const TRIED_ONCE: &str = "tried once";
+    const TIMED_OUT: &str = "timed out";
+
+    /// Whether the error in a history is the client's own, and not the reason that a node gave.
+    pub(crate) fn has_given_up(error: &str) -> bool {
+        let own = [Completion::TRIED_ONCE, Completion::TIMED_OUT];
+        error.split_once(": ").is_some_and(|(start, _)| own.contains(&start))
+    }
+
     /// A line for the log of the node that answered.
     pub fn note(&self, client: u64, op: &Op) -> Option<Observation> {
         let remark = self.remark?;
@@ -314,7 +323,7 @@ impl Session {
     fn give_up(&mut self) -> Todo {
         let operation = self.current();
         let kind = if operation.doubt { EventType::Info } else { EventType::Fail };
-        let why = if operation.once { "tried once" } else { "timed out" };
+        let why = if operation.once { Completion::TRIED_ONCE } else { Completion::TIMED_OUT };
         let setback = operation.setback.to_string();
         let done = self.done(kind, Value::Nil, Some(format!("{why}: {setback}")));
         Todo::Done(Completion { setback: Some(setback), ..done })

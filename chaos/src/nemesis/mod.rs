@@ -150,7 +150,7 @@ impl Nemesis {
     /// A node has reported an event. Schedules the faults that wait for it, each after its reflex.
     /// Returns whether [`Nemesis::next`] may have changed.
     pub fn saw(&mut self, node: NodeId, observation: &Observation, now: Nanos) -> bool {
-        if (self.waiting.is_empty() && self.events.is_none()) || observation.promise().is_some() {
+        if (self.waiting.is_empty() && self.events.is_none()) || observation.is_passive() {
             return false;
         }
         let event = observation.event();

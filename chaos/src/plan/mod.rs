@@ -10,6 +10,7 @@ mod invariant;
 mod logged_crashes;
 mod names;
 mod part;
+pub(crate) mod refusals;
 pub mod script;
 pub mod server;
 pub mod template;
@@ -30,6 +31,7 @@ pub use invariant::Invariant;
 pub use logged_crashes::LoggedCrashes;
 pub use names::Names;
 pub use part::{Ending, OPEN_ENDED, Part, Parts};
+pub use refusals::{Claim, Refusals};
 
 /// The version of the plan's format.
 pub const PLAN_VERSION: u32 = 1;
@@ -127,6 +129,8 @@ pub struct Plan {
     pub logged_crashes: LoggedCrashes,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub invariants: Vec<Invariant>,
+    #[serde(default, skip_serializing_if = "Refusals::is_empty")]
+    pub refusals: Refusals,
 }
 
 fn get() -> String {
@@ -242,13 +246,14 @@ pub enum Moment {
 
 impl Plan {
     /// Sixteen hexadecimal digits that identify the plan: a hash of its JSON. The first rules, the boot and the
-    /// checks of promises and assertions have no part in it, because plans did not always name them. Nor have pinned images, because
+    /// checks of promises, refusals and assertions have no part in it, because plans did not always name them. Nor have pinned images, because
     /// a saved failure is meant to be tried on later builds.
     pub fn fingerprint(&self) -> String {
         let rules = if self.rules == 1 { 0 } else { self.rules };
-        let mut plan = Plan { rules, boot: None, ..self.clone() };
+        let mut plan = Plan { rules, boot: None, refusals: Refusals::default(), ..self.clone() };
         plan.checks.retain(|check| {
-            !Property::OF_PROMISES.contains(check) && *check != Property::ASSERTIONS
+            !Property::OF_PROMISES.contains(check)
+                && ![Property::ASSERTIONS, Property::REFUSALS].contains(check)
         });
         plan.target.server.iter_mut().for_each(|server| server.pinned = None);
         let text = serde_json::to_vec(&plan);

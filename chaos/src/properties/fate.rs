@@ -39,8 +39,9 @@ struct Holder {
 /// How a node lost an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Loss {
-    /// It was not on the disk.
-    Restart,
+    /// The node restarted without it, perhaps with another entry in its place. The trace does not show whether
+    /// the entry was never fsynced, or was read wrong.
+    Restart { instead: Option<Entry> },
     /// The node deleted or replaced it, in this term.
     Deletion { term: u64 },
     /// Another node's snapshot replaced the log.
@@ -59,7 +60,7 @@ impl Fates {
             fates.nodes.entry(traced.node).or_default().follow(traced, entry);
         }
         for holder in fates.nodes.values_mut() {
-            holder.reported();
+            holder.reported(entry);
         }
         fates
     }
@@ -100,7 +101,10 @@ impl Fates {
     fn fact(&self, loss: Loss) -> String {
         let index = self.entry.index;
         match loss {
-            Loss::Restart => format!("restarted without entry {index}: it was not on the disk"),
+            Loss::Restart { instead: None } => format!("restarted without entry {index}"),
+            Loss::Restart { instead: Some(other) } => {
+                format!("restarted with {other} in its place")
+            }
             Loss::Deletion { term } => match self.leaders.get(&term) {
                 Some(leader) => format!("deleted entry {index} in term {term}, led by {leader}"),
                 None => format!("deleted entry {index} in term {term}"),
@@ -122,6 +126,9 @@ impl Fates {
 
 impl Holder {
     fn follow(&mut self, traced: &Traced, entry: Entry) {
+        if traced.observation.is_bookkeeping() {
+            return;
+        }
         if matches!(traced.observation, Observation::Note { .. }) && self.has() {
             self.vote = noted(traced, "vote").or(self.vote.take());
             return self.disk.extend(noted(traced, "disk"));
@@ -144,7 +151,7 @@ impl Holder {
                 (self.got, self.lost) = (Some(traced.time), None);
             }
         } else if !reloads {
-            self.reported();
+            self.reported(entry);
             if self.has() {
                 self.lost = Some((traced.time, self.loss(&traced.observation)));
             }
@@ -156,11 +163,11 @@ impl Holder {
     }
 
     /// The node has reported its whole log after a restart, without the entry.
-    fn reported(&mut self) {
+    fn reported(&mut self, entry: Entry) {
         if let Some(time) = self.restarted.take()
             && self.got.is_some()
         {
-            self.lost.get_or_insert((time, Loss::Restart));
+            self.lost.get_or_insert((time, Loss::Restart { instead: self.log.get(entry.index) }));
         }
     }
 
@@ -176,9 +183,12 @@ impl Loss {
     /// What the node had done.
     fn told(self, entry: &str) -> String {
         match self {
-            Loss::Restart => format!("lost {entry} in a restart"),
+            Loss::Restart { instead: None } => format!("lost {entry} in a restart"),
+            Loss::Restart { instead: Some(other) } => {
+                format!("restarted with an entry of term {} in place of {entry}", other.term)
+            }
             Loss::Deletion { .. } => format!("deleted {entry}"),
-            Loss::Snapshot { .. } => format!("replaced {entry} by an older snapshot"),
+            Loss::Snapshot { .. } => format!("replaced {entry} by a snapshot"),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The user's own rules. They are part of the plan, which no other property needs.
+//! The user's own rules. They are part of the plan.
 
 use crate::check::program;
 use crate::client::Completion;
@@ -48,6 +48,7 @@ fn logged(name: &str, pattern: &str, plan: &Plan, run: &Run<'_>) -> Verdict {
         topic == LOGGED || (plan.target.server.is_none() && !Completion::TOPICS.contains(&topic))
     };
     let found = run.execution.trace.iter().find_map(|traced| match &traced.observation {
+        observation if observation.is_bookkeeping() => None,
         Observation::Note { topic, text } if is_log(topic) && pattern.is_match(text) => {
             Some((traced, text))
         }

@@ -213,7 +213,7 @@ mod tests {
             trace.restored(2).appends(2, &[1, 1]);
         });
         assert_eq!(why, ": n2 had lost it in a restart");
-        let lost = "n2 restarted without entry 3: it was not on the disk".to_owned();
+        let lost = "n2 restarted without entry 3".to_owned();
         assert!(facts.contains(&lost), "{facts:?}");
     }
 

@@ -23,7 +23,11 @@ pub(super) static PROPERTY: Definition = Definition {
 };
 
 fn check(run: &Run<'_>) -> Verdict {
-    let events = &as_reads(&run.execution.history, run.terms.model);
+    check_events(run, &as_reads(&run.execution.history, run.terms.model))
+}
+
+/// Checks these events in place of the run's history.
+pub(super) fn check_events(run: &Run<'_>, events: &[Event]) -> Verdict {
     match decide(&run.terms, events, run.budget) {
         Ok(Checked::Valid(valid)) if valid.operations == 0 => {
             Verdict::Unknown("no client operation returned anything to check".to_owned())

@@ -43,7 +43,7 @@ fn check(run: &Run<'_>) -> Verdict {
             && !log.has(entry)
             && !was_wiped(run.execution, got, traced)
         {
-            return lost(run, entry, got, traced);
+            return lost(run, (entry, got), (log.get(entry.index), traced));
         }
     }
     match latest.is_empty() {
@@ -52,13 +52,21 @@ fn check(run: &Run<'_>) -> Verdict {
     }
 }
 
-fn lost(run: &Run<'_>, entry: Entry, got: &Traced, without: &Traced) -> Verdict {
-    let (flaw, how) = match without.observation {
-        Observation::Role { .. } => ("lost-in-restart", "started without it"),
-        Observation::Installed { .. } => {
-            ("replaced-by-snapshot", "replaced it by an older snapshot")
+/// Each note comes with the entry that the node then had at that index.
+fn lost(
+    run: &Run<'_>,
+    (entry, got): (Entry, &Traced),
+    (instead, without): (Option<Entry>, &Traced),
+) -> Verdict {
+    let (flaw, how) = match (&without.observation, instead) {
+        (Observation::Role { .. }, None) => ("lost-in-restart", "started without it".to_owned()),
+        (Observation::Role { .. }, Some(other)) => {
+            ("lost-in-restart", format!("started with {other} in its place"))
         }
-        _ => ("deleted", "deleted it"),
+        (Observation::Installed { index, .. }, _) => {
+            ("replaced-by-snapshot", format!("replaced it by a snapshot up to entry {index}"))
+        }
+        _ => ("deleted", "deleted it".to_owned()),
     };
     let summary = format!(
         "{} had entry {} of term {} at {}, but {how} at {}, in the same term",
@@ -69,7 +77,7 @@ fn lost(run: &Run<'_>, entry: Entry, got: &Traced, without: &Traced) -> Verdict 
         At(without.time)
     );
     let mut facts = restarts(run, got, without);
-    facts.extend([got.fact(format!("has {entry} in its log")), without.fact(how.to_owned())]);
+    facts.extend([got.fact(format!("has {entry} in its log")), without.fact(how)]);
     Verdict::refuted(flaw, summary, facts)
 }
 
@@ -93,5 +101,7 @@ mod tests {
         assert_eq!(flaw(|it| it.restored_at(1, &[1]).follows(1, 1)), "lost-in-restart");
         assert_eq!(flaw(|it| it.truncates(1, 2)), "deleted");
         assert_eq!(flaw(|it| it.installs(1, &[1])), "replaced-by-snapshot");
+        let changed = invalid(after_two_entries(|it| it.restored_at(1, &[1, 2]).follows(1, 1)));
+        assert!(changed.summary.contains("started with entry 2 of term 2"), "{}", changed.summary);
     }
 }

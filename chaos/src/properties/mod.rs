@@ -34,7 +34,7 @@ mod promises;
 mod property;
 mod queue;
 mod recovery;
-mod refusals;
+pub(crate) mod refusals;
 mod same_answer;
 pub(crate) mod same_set;
 mod same_sum;
@@ -86,4 +86,5 @@ const GENERAL: &[&Definition] = &[
     &invariants::PROPERTY,
     &assertions::PROPERTY,
     &test_commands::PROPERTY,
+    &refusals::PROPERTY,
 ];

@@ -39,6 +39,8 @@ impl Property {
 
     /// The invariants of the workload hold.
     pub const INVARIANTS: Property = Property(&super::invariants::PROPERTY);
+    /// Each refusal has a reason that the workload lists, and that holds.
+    pub const REFUSALS: Property = Property(&super::refusals::PROPERTY);
     /// No assertion of an SDK fails.
     pub const ASSERTIONS: Property = Property(&super::assertions::PROPERTY);
     /// Every test command passes.

@@ -5,18 +5,20 @@
 //! The digest of an applied entry stands for all entries applied before it. A snapshot counts as
 //! applied up to its last entry. A restarted node counts as another server, because it must reach
 //! the same state again.
+//!
+//! Equal entries must also give equal states. So what nodes report as [`Derived`] is compared by index.
 
 use super::evidence::{Entry, Said};
 use super::fate::Fates;
-use chaos_node::Observation;
-use chaos_property::{Definition, Traced, Verdict};
+use chaos_node::{Derived, Observation};
+use chaos_property::{Definition, Fact, Traced, Verdict};
 use rustc_hash::FxHashMap;
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "state-machine-safety",
-    about: "no two nodes apply different entries at an index",
+    about: "no two nodes apply different entries at an index, or derive different states",
     demands: "No two nodes may apply different entries at the same index: their states would \
-        differ for ever.",
+        differ for ever. Nodes that report their state at an index must report the same.",
     source: "Raft §5.4.3",
     timed: false,
     check: |run| check(&run.execution.trace, run.execution.nodes.len()),
@@ -35,9 +37,53 @@ fn check(trace: &[Traced], nodes: usize) -> Verdict {
         }
     }
     match applies {
-        true => Verdict::Valid,
+        true => compare_states(trace),
         false => Verdict::Unknown("no node reported an applied entry".to_owned()),
     }
+}
+
+fn compare_states(trace: &[Traced]) -> Verdict {
+    let mut seen: FxHashMap<(&str, u64), Said<&str>> = FxHashMap::default();
+    for traced in trace {
+        let Observation::Note { topic, text } = &traced.observation else { continue };
+        if topic != Derived::TOPIC {
+            continue;
+        }
+        let Some(Derived { name, index, value, .. }) = Derived::parse(text) else {
+            let expected = "expected a state such as `members at 12 = n1 n2`";
+            return Verdict::Unknown(format!("{expected}, found `{text}`"));
+        };
+        let second = Said::by(traced, value);
+        let first = *seen.entry((name, index)).or_insert(second);
+        if first.what != value {
+            let later = if first.node == second.node { "later " } else { "" };
+            let summary = format!(
+                "with the same log up to index {index}, `{name}` was `{}` on {} and {later}`{value}` on {}",
+                first.what, first.node, second.node
+            );
+            let fact =
+                |it: Said<&str>| it.fact(format!("`{name}` at index {index} is {}", it.what));
+            let facts =
+                [first, second].into_iter().flat_map(|it| [origin(trace, it), Some(fact(it))]);
+            return Verdict::refuted("different-states", summary, facts.flatten().collect());
+        }
+    }
+    Verdict::Valid
+}
+
+/// The snapshot from which the node had built that state, if it was one.
+fn origin(trace: &[Traced], said: Said<&str>) -> Option<Fact> {
+    let own = trace.iter().filter(|traced| traced.node == said.node && traced.time <= said.time);
+    own.rev().find_map(|traced| match traced.observation {
+        Observation::Restored { index: 0, .. } => Some(None),
+        Observation::Restored { index, .. } => {
+            Some(Some(traced.fact(format!("restarted from its snapshot up to entry {index}"))))
+        }
+        Observation::Installed { index, .. } => {
+            Some(Some(traced.fact(format!("installed a snapshot up to entry {index}"))))
+        }
+        _ => None,
+    })?
 }
 
 /// The last entry that the node's state includes after this observation.
@@ -83,6 +129,7 @@ fn early(said: &Said<Entry>, trace: &[Traced], nodes: usize) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use crate::testing::{Trace, invalid, is_unknown, is_valid};
+    use chaos_node::Observation;
     use chaos_property::{Traced, Verdict};
 
     fn check(trace: &[Traced]) -> Verdict {
@@ -140,6 +187,25 @@ mod tests {
         let mut trace = Trace::new();
         trace.applies(1, &[1, 1]).installs(2, &[1, 2]);
         invalid(check(trace.done()));
+    }
+
+    #[test]
+    fn the_same_entries_must_give_the_same_state() {
+        let judged = |second: &str| {
+            let note =
+                |text: &str| Observation::Note { topic: "derived".into(), text: text.into() };
+            let mut trace = Trace::new();
+            trace.applies(1, &[1]).reports(1, note("members at 1 = n1"));
+            check(trace.installs(2, &[1]).reports(2, note(second)).done())
+        };
+        for same in ["members at 1 = n1", "members at 2 = n2", "state at 1 = n2"] {
+            is_valid(&judged(same));
+        }
+        let violation = invalid(judged("members at 1 = n2"));
+        let wanted = "with the same log up to index 1, `members` was `n1` on n1 and `n2` on n2";
+        assert_eq!(violation.summary, wanted);
+        assert!(violation.facts.iter().any(|fact| fact.text.starts_with("installed a snapshot")));
+        is_unknown(&judged("members"), "expected a state");
     }
 
     #[test]

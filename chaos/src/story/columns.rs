@@ -177,7 +177,8 @@ fn items(run: &Run<'_>) -> Vec<Item> {
     execution.faults.iter().for_each(|each| fault(each, &mut items));
     clients(run, &mut items);
     messages(execution, &mut items);
-    items.extend(execution.trace.iter().map(|traced| {
+    let shown = execution.trace.iter().filter(|traced| !traced.observation.is_bookkeeping());
+    items.extend(shown.map(|traced| {
         let Line { topic, text, tone } = line(&traced.observation);
         let text = match &traced.observation {
             Observation::Note { .. } => format!("{topic}: {text}"),

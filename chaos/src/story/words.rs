@@ -55,6 +55,7 @@ pub fn fault(fault: &FaultRecord) -> String {
 /// A note or a role of a node, as a line of its `notes.log`.
 pub fn note(traced: &Traced) -> Option<String> {
     let (topic, said) = match &traced.observation {
+        observation if observation.is_bookkeeping() => return None,
         Observation::Note { topic, text } => {
             let typed = Note::of(&traced.observation).map(|note| note.to_string());
             let said = text::one_line(typed.as_ref().unwrap_or(text)).into_owned();

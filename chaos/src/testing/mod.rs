@@ -92,6 +92,7 @@ pub fn plan() -> Plan {
         boot: None,
         noise: Vec::new(),
         logged_crashes: Default::default(),
+        refusals: crate::plan::Refusals::default(),
         invariants: Vec::new(),
         retries: 0,
         template: None,

@@ -2,7 +2,7 @@
 
 use super::file::File;
 use crate::notation::{Diagnostic, Document, Spanned};
-use crate::plan::{Invariant, LoggedCrashes, Property, TargetPlan};
+use crate::plan::{Invariant, LoggedCrashes, Property, Refusals, TargetPlan};
 use chaos_node::Profile;
 
 /// The properties to check: those of the file, or those of the target.
@@ -20,7 +20,9 @@ pub(super) fn properties(file: &File, profile: &Profile, target: &TargetPlan) ->
     });
     let efficiency = file.messages_per_operation.map(|_| known("efficiency"));
     let invariants = (!file.invariants.is_empty()).then_some(Property::INVARIANTS);
-    for implied in efficiency.into_iter().chain(invariants) {
+    let refusals =
+        file.refusals.as_ref().filter(|it| !it.value.is_empty()).map(|_| Property::REFUSALS);
+    for implied in efficiency.into_iter().chain(invariants).chain(refusals) {
         checks.extend(Some(implied).filter(|it| !checks.contains(it)));
     }
     checks
@@ -40,6 +42,16 @@ pub(super) fn invariants(
         all.push(value.clone());
     }
     Ok(all)
+}
+
+pub(super) fn refusals(
+    document: Document<'_>,
+    written: Option<Spanned<Refusals>>,
+    model: &str,
+) -> Result<Refusals, Diagnostic> {
+    let Some(Spanned { value, place }) = written else { return Ok(Refusals::default()) };
+    value.patterns(model).map_err(|message| document.mistake(place, message))?;
+    Ok(value)
 }
 
 pub(super) fn logged_crashes(

@@ -2,10 +2,11 @@
 //!
 //! Each concern draws from a random stream of its own, so that one more fault changes no operation.
 
-use super::{Sampling, Workload, commands, long_fault, script, strikes};
+use super::{Sampling, Workload, commands, long_fault, script, strikes, variants};
 use crate::faults::NodeSpec;
 use crate::plan::{ClientPlan, PLAN_VERSION, Plan, PlannedOperation, Property, RULES};
-use chaos_node::{Nanos, NodeId, Op, Operation, Rng, Value, Values};
+use chaos_node::{Nanos, NodeId, Op, Rng, Value, Values};
+use std::sync::Arc;
 
 /// How often a client first asks a random node instead of the one that answered last, in millionths.
 /// It must sometimes return to nodes that clients left because they did not answer.
@@ -67,6 +68,7 @@ pub fn plan(workload: &Workload, seed: u64) -> Plan {
         checks: checks(workload),
         logged_crashes: workload.logged_crashes.clone(),
         invariants: workload.invariants.clone(),
+        refusals: workload.refusals.clone(),
         retries: workload.retries,
         template: None,
     };
@@ -80,7 +82,11 @@ pub fn first_plan(workload: &Workload, seed: u64) -> Plan {
 
 /// The plan of a seed that was saved with this fingerprint. None if the workload has changed.
 pub fn saved_plan(workload: &Workload, seed: u64, fingerprint: &str) -> Option<Plan> {
-    let mut plans = [plan, first_plan].into_iter().map(|sample| sample(workload, seed));
+    // A seed keeps its plan if variants are added to the workload.
+    let plain = Workload { variants: Arc::default(), ..workload.clone() };
+    let mut plans = [workload, &plain]
+        .into_iter()
+        .flat_map(|it| [plan, first_plan].map(|sample| sample(it, seed)));
     plans.find(|plan| plan.fingerprint() == fingerprint)
 }
 
@@ -102,7 +108,7 @@ fn choose(workload: &Workload, seed: u64) -> Workload {
         }
     }
     let rng = &mut Rng::stream(seed, "configuration");
-    let mut chosen = workload.clone();
+    let mut chosen = variants::sample(workload, &mut Rng::stream(seed, "variant"));
     let choices = std::mem::take(&mut chosen.choices);
     pick(&choices.nodes, &mut chosen.nodes, rng);
     pick(&choices.clients, &mut chosen.clients, rng);
@@ -184,8 +190,8 @@ fn clients(workload: &Workload, rng: &mut Rng) -> Vec<ClientPlan> {
     clients
 }
 
-/// Draws an operation, with a probability in proportion to its weight.
-fn weighted(mix: &[(&'static Operation, u32)], rng: &mut Rng) -> &'static Operation {
+/// Draws an item, with a probability in proportion to its weight.
+pub(super) fn weighted<'a, T>(mix: &[(&'a T, u32)], rng: &mut Rng) -> &'a T {
     let total: u64 = mix.iter().map(|(_, weight)| u64::from(*weight)).sum();
     let mut left = rng.below(total);
     for (operation, weight) in mix {

@@ -8,17 +8,21 @@ use super::defaults::Defaults;
 use super::possible::known_model;
 use super::script::{self, Steps};
 use super::target::{TargetFile, TargetReader};
+use super::variants::VariantFile;
 use super::{Choices, Mix, Sampling, Workload};
 use crate::faults::{self, DefaultFaults, FaultFile, Source, upgrade};
 use crate::notation::units::{OneOf, Rate, Time};
 use crate::notation::{Diagnostic, Document, LinksFile, Location, Spanned, Tree};
-use crate::plan::{Invariant, LoggedCrashes, MOST_NODES, NO_MODEL, Property, TargetPlan, Timeouts};
+use crate::plan::{
+    Invariant, LoggedCrashes, MOST_NODES, NO_MODEL, Property, Refusals, TargetPlan, Timeouts,
+};
 use crate::targets::{OptionValues, Subject, Targets};
 use chaos_node::{Nanos, NodeId, Operation, Profile};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 
 /// The most operations that clients may start in a run.
 pub(super) const MOST_OPERATIONS: u64 = 1_000_000;
@@ -37,18 +41,18 @@ pub(super) struct File {
     about: Option<String>,
     /// The system under test.
     #[schemars(with = "TargetFile")]
-    target: Option<Spanned<TargetFile>>,
+    pub(super) target: Option<Spanned<TargetFile>>,
     /// The number of nodes: 1 to 25, 5 by default, and 1 for an `image`. Here and below, each seed draws one value of a list.
     #[schemars(with = "Option<OneOf<u16>>")]
     nodes: Option<Spanned<OneOf<String>>>,
     /// The number of clients that work at once: 1 to 100, 5 by default.
     #[schemars(with = "Option<OneOf<u16>>")]
-    clients: Option<Spanned<OneOf<String>>>,
+    pub(super) clients: Option<Spanned<OneOf<String>>>,
     /// For how long clients work and faults are injected: by default 2500ms (8s with containers), plus the time of a long fault.
-    duration: Option<Spanned<Time>>,
+    pub(super) duration: Option<Spanned<Time>>,
     /// The rate at which all clients together start operations: 150/s by default, and 30/s with containers.
     #[schemars(with = "Option<OneOf<Rate>>")]
-    rate: Option<Spanned<OneOf<String>>>,
+    pub(super) rate: Option<Spanned<OneOf<String>>>,
     /// The number of keys that clients share: 1 to 10000, 3 by default.
     #[schemars(with = "Option<OneOf<u16>>")]
     keys: Option<Spanned<OneOf<String>>>,
@@ -58,10 +62,10 @@ pub(super) struct File {
     hot_keys: Option<Spanned<String>>,
     /// The operations with their weights: an operation of weight 20 is chosen twice as often as one of
     /// weight 10. The target's own by default.
-    operations: Option<Spanned<OneOf<BTreeMap<String, u32>>>>,
+    pub(super) operations: Option<Spanned<OneOf<BTreeMap<String, u32>>>>,
     /// The timeouts of clients. For a server of your own the defaults grow if its first answers are slow.
     #[serde(default)]
-    timeouts: TimeoutsFile,
+    pub(super) timeouts: TimeoutsFile,
     /// How often a client repeats a write whose outcome is unknown, with the same `${request_id}`: 0 to 100, 0 by
     /// default. The history has one operation, so a write that takes effect twice is a violation.
     #[schemars(with = "Option<u16>")]
@@ -71,7 +75,7 @@ pub(super) struct File {
     network: LinksFile,
     /// The faults to inject, again and again. Attention: without this key `kill`, `pause`, `links`
     /// and `partition` are injected, or more: see `default_faults`. `faults: []` turns all faults off.
-    faults: Option<Vec<Spanned<FaultFile>>>,
+    pub(super) faults: Option<Vec<Spanned<FaultFile>>>,
     /// The faults of a workload without `faults`: `basic` by default, and `extended` with containers.
     default_faults: Option<DefaultFaults>,
     /// A script instead of random faults: what happens step by step, and what must be seen. With a
@@ -119,6 +123,14 @@ pub(super) struct File {
     #[serde(default)]
     #[schemars(with = "Vec<Invariant>")]
     pub(super) invariants: Vec<Spanned<Invariant>>,
+    /// All reasons for which nodes may refuse an operation: regular expressions, each with what such a reason
+    /// claims. With this key, the property `refusals` is checked.
+    #[schemars(with = "Option<Refusals>")]
+    pub(super) refusals: Option<Spanned<Refusals>>,
+    /// Settings that belong together. Each seed samples one variant, whose keys replace those of the workload.
+    /// `{}` is the workload as it is.
+    #[serde(default)]
+    variants: Vec<VariantFile>,
     /// The most changes of leader per minute that the property `stability` allows: 60 by default.
     leader_changes: Option<u32>,
     /// The most messages that nodes may send to each other for an operation, on average. With this key, the property `efficiency` is checked.
@@ -128,7 +140,7 @@ pub(super) struct File {
 /// The timeouts of clients.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct TimeoutsFile {
+pub(super) struct TimeoutsFile {
     /// For one attempt at one node, before the client tries the next node: 300ms by default.
     attempt: Option<Spanned<Time>>,
     /// For the whole operation, before its outcome counts as unknown: 1s by default, and 11m for a test command.
@@ -141,14 +153,21 @@ struct TimeoutsFile {
 /// The first mistake, with its place.
 pub fn load(file: &str, text: &str, targets: &Targets) -> Result<Workload, Diagnostic> {
     let document = Document { name: file, text };
-    let raw = Tree::parse(text).and_then(|tree| tree.read());
-    let mut raw: File = raw.map_err(|misfit| document.misfit(misfit))?;
-    let mut defaults = Defaults::USUAL;
-    if let Some(target) = &mut raw.target {
-        TargetReader { document, targets }.read_project(&mut target.value)?;
-        defaults = target.value.defaults();
-    }
-    Loader { document, targets, defaults }.workload(raw)
+    let tree = Tree::parse(text).map_err(|misfit| document.misfit(misfit))?;
+    let read = || tree.read::<File>().map_err(|misfit| document.misfit(misfit));
+    let load = |mut raw: File| {
+        let mut defaults = Defaults::USUAL;
+        if let Some(target) = &mut raw.target {
+            TargetReader { document, targets }.read_project(&mut target.value)?;
+            defaults = target.value.defaults();
+        }
+        Loader { document, targets, defaults }.workload(raw)
+    };
+    let mut raw = read()?;
+    let variants = std::mem::take(&mut raw.variants);
+    let workload = load(raw)?;
+    let variants = variants.into_iter().map(|variant| variant.load(document, read()?, load));
+    Ok(Workload { variants: variants.collect::<Result<_, _>>()?, ..workload })
 }
 
 /// The JSON Schema of workload files, as text.
@@ -194,6 +213,7 @@ impl Loader<'_> {
         let operations = self.operations(raw.operations, &profile, &subject)?;
         let read = self.read(raw.read, &profile)?;
         let recovery = raw.recovery.map_or(self.defaults.recovery, |Time(nanos)| nanos);
+        let model = self.model(raw.model, &profile)?;
         Ok(Workload {
             name: raw.name.unwrap_or_else(|| stem(self.document.name)),
             about: raw.about.unwrap_or_default(),
@@ -227,7 +247,9 @@ impl Loader<'_> {
             logged_crashes: checks::logged_crashes(document, raw.logged_crashes)?,
             invariants: checks::invariants(document, &raw.invariants)?,
             expect: checks::expect(document, raw.expect, &checks, &target)?,
-            model: self.model(raw.model, &profile)?,
+            refusals: checks::refusals(document, raw.refusals, &model)?,
+            variants: Arc::default(),
+            model,
             checks,
             conditions: conditions.iter().map(|(name, option)| (known(name), *option)).collect(),
             variety: if scripted { Vec::new() } else { variety(&subject, &target) },
@@ -603,6 +625,13 @@ mod tests {
         ("invariants: [{ name: a, never_logged: 'a|' }]", "matches every line"),
         ("invariants: [{ name: a, never_logged: '(' }]", "not a regular expression"),
         ("invariants: [{ name: a, check: x }, { name: a, check: y }]", "two invariants"),
+        ("refusals: { '(': busy }", "not a regular expression"),
+        ("refusals: { x: gone }", "expected one of: transient, absent"),
+        ("model: none\nrefusals: { x: absent }", "`absent` needs the model"),
+        ("variants: [{ weight: 0 }]", "above 0"),
+        ("variants: [{ nodes: 3 }]", "unknown key `nodes`"),
+        ("variants: [{ options: { member: 3 } }]", "`member`"),
+        ("variants: [{}, { clients: 0 }]", "expected 1 to 100 clients"),
         ("nodes: []", "at least one value"),
         ("clients: [5, x]", "found `x`"),
         ("hot_keys: 4", "expected 1 to 3 hot keys, because `keys` is 3, found `4`"),

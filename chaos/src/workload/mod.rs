@@ -18,19 +18,22 @@ mod possible;
 mod script;
 mod strikes;
 mod target;
+mod variants;
 
 pub use crate::notation::did_you_mean;
 pub use commands::TemplateFile;
 pub use file::{load, schema};
+pub use variants::Variant;
 
 use crate::faults::Source;
 use crate::network::LinkParams;
-use crate::plan::{Invariant, LoggedCrashes, Property, TargetPlan, Timeouts};
+use crate::plan::{Invariant, LoggedCrashes, Property, Refusals, TargetPlan, Timeouts};
 use crate::targets::OptionValues;
 use chaos_node::{Nanos, Operation, Profile};
 use script::Part;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// A valid workload.
 #[derive(Clone, Debug)]
@@ -88,6 +91,7 @@ pub struct Workload {
     pub messages_per_operation: Option<u32>,
     pub logged_crashes: LoggedCrashes,
     pub invariants: Vec<Invariant>,
+    pub refusals: Refusals,
     /// The known weakness that the workload demonstrates.
     pub expect: Option<Property>,
     /// The name of the sequential specification.
@@ -99,6 +103,8 @@ pub struct Workload {
     /// The target's settings that are not in the file, with values that seeds draw instead of the
     /// defaults.
     pub variety: OptionValues,
+    /// Each seed samples one of them. Empty if the file has none.
+    pub variants: Arc<[Variant]>,
 }
 
 /// The rules by which a seed becomes a schedule of faults. Campaigns and `regressions.jsonl` store seeds, so the
@@ -149,14 +155,20 @@ impl Workload {
     /// The names of the faults that may strike, for the start of a campaign.
     pub fn fault_names(&self) -> BTreeSet<String> {
         match self.script.is_empty() {
-            true => self.faults.iter().map(|source| source.kind.to_owned()).collect(),
+            true => self.sources().map(|source| source.kind.to_owned()).collect(),
             false => BTreeSet::from(["those in `steps`".to_owned()]),
         }
     }
 
     /// Whether unmodified programs get some of its faults only in exact runs, and it is about those.
     pub fn needs_exact(&self) -> bool {
-        self.faults.iter().any(|source| source.draw.needs_exact)
+        self.sources().any(|source| source.draw.needs_exact)
+    }
+
+    /// The faults of all its runs.
+    fn sources(&self) -> impl Iterator<Item = &Source> {
+        let own = self.faults.iter().filter(|_| self.variants.is_empty());
+        own.chain(self.variants.iter().flat_map(Variant::faults))
     }
 
     /// All numbers of nodes that its runs may have.

@@ -43,6 +43,7 @@ impl Plan {
         target.check(&self.target, self.nodes).map_err(|error| error.to_string())?;
         known_model(&self.model)?;
         self.logged_crashes.allowed().map_err(|error| format!("logged_crashes: {error}"))?;
+        self.refusals.patterns(&self.model).map_err(|error| format!("refusals: {error}"))?;
         let times =
             [("duration", self.duration), ("recovery", self.recovery), ("settle", self.settle)];
         if let Some((name, time)) = times.into_iter().find(|(_, time)| *time > LONGEST) {

@@ -116,6 +116,25 @@ impl TargetSettings {
 }
 
 impl TargetFile {
+    /// Adds or replaces options. `place` is that of the target.
+    pub(super) fn add_options(
+        &mut self,
+        options: BTreeMap<String, Spanned<Value>>,
+        place: Location,
+    ) {
+        match self {
+            TargetFile::Settings(settings) => settings.options.extend(options),
+            TargetFile::Name(name) => {
+                let name = Some(Spanned { value: std::mem::take(name), place });
+                *self = TargetFile::Settings(Box::new(TargetSettings {
+                    name,
+                    options,
+                    ..TargetSettings::default()
+                }));
+            }
+        }
+    }
+
     pub(super) fn defaults(&self) -> Defaults {
         let TargetFile::Settings(settings) = self else { return Defaults::USUAL };
         let usual = if settings.has_containers() { Defaults::CONTAINERS } else { Defaults::USUAL };

@@ -1,8 +1,8 @@
 //! The context of a call to a node.
 
 use crate::{
-    Action, Disk, Mark, Message, Nanos, NodeId, Observation, Reply, Rng, Ticket, Timer, encode,
-    observation::Role,
+    Action, Derived, Disk, Mark, Message, Nanos, NodeId, Observation, Reply, Rng, Stance, Ticket,
+    Timer, encode, observation::Role,
 };
 use serde::Serialize;
 
@@ -135,6 +135,25 @@ impl<'a> Context<'a> {
     /// Reports a promise. Do it after the sync that makes it durable, and again at each start.
     pub fn promise(&mut self, promise: crate::Promise<'_>) {
         self.observe(promise.into());
+    }
+
+    /// Reports at a start how much the node still knows of what its messages [imply](crate::Target::implies).
+    /// That is no new promise, so the number may fall later.
+    pub fn recall(&mut self, promise: crate::Promise<'_>) {
+        self.observe(Stance::Recalled.note(promise.to_string()));
+    }
+
+    /// Frees the node from its promises whose names start with `prefix`, such as those about a replica that it
+    /// replaces. Call it before the write that breaks them.
+    pub fn release(&mut self, prefix: String) {
+        self.observe(Stance::Released.note(prefix));
+    }
+
+    /// Reports a part of the node's state, or a digest of it, as of the applied entry at `index`.
+    /// `state-machine-safety` compares it with other reports for that index. So report at indexes that all nodes
+    /// pass, at each snapshot, and after restoring or installing one.
+    pub fn derived(&mut self, name: &str, index: u64, value: impl std::fmt::Display) {
+        self.observe(Derived::note(name, index, value));
     }
 
     /// Adds a line to the node's log.

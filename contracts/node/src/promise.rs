@@ -3,7 +3,7 @@
 //! A node reports a promise when it gives it, and reports what it still knows when it starts. So a promise
 //! that is lost shows in the run that loses it, not only in the rare run where that does harm.
 
-use crate::Observation;
+use crate::{Derived, Observation};
 use std::fmt;
 
 /// A promise about something that has a name. As text it is `term >= 3` or `vote in term 3 = n2`.
@@ -57,9 +57,44 @@ impl fmt::Display for Promise<'_> {
     }
 }
 
+/// How a note relates to a promise.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Stance {
+    /// The node reported it. It must fit earlier promises, and binds the node.
+    Given,
+    /// A message of the node implies it. It binds the node, but a late reply may repeat a lower number.
+    Implied,
+    /// The node still knows this much. It must fit earlier promises, and does not bind the node.
+    Recalled,
+    /// The protocol frees the node from the promises whose names start with the text.
+    Released,
+}
+
+impl Stance {
+    const ALL: [Stance; 4] = [Stance::Given, Stance::Implied, Stance::Recalled, Stance::Released];
+
+    /// The topic of its notes.
+    #[must_use]
+    pub const fn topic(self) -> &'static str {
+        match self {
+            Stance::Given => Promise::TOPIC,
+            Stance::Implied => "implied",
+            Stance::Recalled => "recalled",
+            Stance::Released => "promise-released",
+        }
+    }
+
+    /// The note with this text.
+    #[must_use]
+    pub fn note(self, text: String) -> Observation {
+        Observation::Note { topic: self.topic().to_owned(), text }
+    }
+}
+
 impl From<Promise<'_>> for Observation {
     fn from(promise: Promise<'_>) -> Observation {
-        Observation::Note { topic: Promise::TOPIC.to_owned(), text: promise.to_string() }
+        Stance::Given.note(promise.to_string())
     }
 }
 
@@ -71,6 +106,26 @@ impl Observation {
             Observation::Note { topic, text } if topic == Promise::TOPIC => Some(text),
             _ => None,
         }
+    }
+
+    /// Its stance and its text, if it is about a promise.
+    #[must_use]
+    pub fn stance(&self) -> Option<(Stance, &str)> {
+        let Observation::Note { topic, text } = self else { return None };
+        Stance::ALL.into_iter().find(|stance| stance.topic() == topic).map(|it| (it, &**text))
+    }
+
+    /// Whether only checks read it. It triggers no fault, so a run is the same with and without it.
+    #[must_use]
+    pub fn is_passive(&self) -> bool {
+        matches!(self, Observation::Note { topic, .. } if topic == Derived::TOPIC)
+            || self.stance().is_some()
+    }
+
+    /// Whether it is passive, and too frequent for a node's log.
+    #[must_use]
+    pub fn is_bookkeeping(&self) -> bool {
+        self.is_passive() && self.promise().is_none()
     }
 }
 

@@ -1,6 +1,6 @@
 //! The interface of a system under test.
 
-use crate::{KEY_VALUE, Mark, Nanos, Node, NodeId, OperationId, Profile, Value};
+use crate::{KEY_VALUE, Mark, Nanos, Node, NodeId, OperationId, Profile, Promise, Value};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -77,6 +77,18 @@ pub trait Target: Sync {
     fn carries(&self, message: &[u8]) -> Vec<OperationId> {
         let _ = message;
         Vec::new()
+    }
+
+    /// Passes what the sender promises with a message to `promise`, such as its vote or the entries that it
+    /// acknowledges. The property `promises` compares that with what the node
+    /// [recalls](crate::Context::recall) after a restart. So it finds a reply that was sent before its fsync.
+    fn implies(
+        &self,
+        link: (NodeId, NodeId),
+        message: &[u8],
+        promise: &mut dyn FnMut(Promise<'_>),
+    ) {
+        let _ = (link, message, promise);
     }
 }
 

@@ -313,7 +313,7 @@ impl Cluster {
                 self.host(id).timers.remove(&timer);
                 return None;
             }
-            Action::Observe(observation) if observation.promise().is_some() => return None,
+            Action::Observe(observation) if observation.is_passive() => return None,
             Action::Observe(Observation::Note { topic, text }) => {
                 return Some(format!("({topic}: {text})"));
             }

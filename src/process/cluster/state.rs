@@ -560,7 +560,7 @@ impl Cluster {
             Output::Ready => node.ready |= node.starts == start,
             // It would stand behind the newer promises of the next start.
             Output::Observed(observation, _)
-                if observation.promise().is_some() && node.starts != start => {}
+                if observation.is_passive() && node.starts != start => {}
             Output::Observed(observation, times) => {
                 // A line may be read after its node was killed. It counts for the checks, but not for the faults.
                 let is_current = node.is_at(start);

@@ -28,10 +28,13 @@ mod mark;
 mod message;
 mod mutant;
 mod node;
+mod promises;
 mod settings;
 mod table;
 
-use chaos_node::{ConfigError, FENCED_LOCK, Node, NodeConfig, Operation, Profile, Target};
+use chaos_node::{
+    ConfigError, FENCED_LOCK, Node, NodeConfig, NodeId, Operation, Profile, Promise, Target,
+};
 use mark::Mark;
 use mutant::Mutant;
 use settings::Settings;
@@ -87,6 +90,17 @@ impl Target for Bully {
 
     fn describe(&self, message: &[u8]) -> Option<String> {
         message::Message::parse(message).map(|message| message.to_string())
+    }
+
+    fn implies(
+        &self,
+        link: (NodeId, NodeId),
+        message: &[u8],
+        promise: &mut dyn FnMut(Promise<'_>),
+    ) {
+        if let Some(message) = message::Message::parse(message) {
+            promises::implied(link, &message, promise);
+        }
     }
 }
 

@@ -132,6 +132,10 @@ impl Node for BullyNode {
             // A node that has lost its promise could promise the same epoch to another node.
             self.saved = decode(&bytes).expect("the file `state` is damaged");
         }
+        // The other variants promise nothing: an epoch may have two leaders.
+        if self.settings.has_quorum() {
+            crate::promises::recall(ctx, &self.saved);
+        }
         self.report(ctx);
         self.stand(ctx);
         self.report(ctx);

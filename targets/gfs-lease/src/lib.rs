@@ -29,12 +29,13 @@ mod master;
 mod message;
 mod mutant;
 mod node;
+mod promises;
 mod record;
 mod settings;
 
 pub use check::PROPERTIES;
 
-use chaos_node::{ConfigError, Node, NodeConfig, Profile, Target, Value};
+use chaos_node::{ConfigError, Node, NodeConfig, NodeId, Profile, Promise, Target, Value};
 use mark::Mark;
 use mutant::Mutant;
 use settings::Settings;
@@ -85,6 +86,12 @@ impl Target for Gfs {
 
     fn describe(&self, message: &[u8]) -> Option<String> {
         describe(message)
+    }
+
+    fn implies(&self, _: (NodeId, NodeId), message: &[u8], promise: &mut dyn FnMut(Promise<'_>)) {
+        if let Some(message) = message::Message::parse(message) {
+            promises::implied(&message, promise);
+        }
     }
 }
 

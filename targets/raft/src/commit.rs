@@ -4,12 +4,15 @@ use crate::mutant::Mutant;
 use crate::node::RaftNode;
 use crate::storage::Snapshot;
 use crate::types::{Anchor, Bytes, Entry, Index};
-use chaos_node::{Context, Observation, Reply, decode};
+use chaos_node::{Context, Observation, Reply, decode, fnv1a};
 use chaos_replicated::Machine;
 
 /// The largest snapshot, because a snapshot must fit into one message. With a larger state, the log
 /// keeps growing.
 const IMAGE_BYTES: usize = 1 << 26;
+
+/// The number of entries between two reports of the state.
+const REPORT_EVERY: u64 = 32;
 
 impl RaftNode {
     /// Commits and applies the entries up to `to`.
@@ -37,7 +40,16 @@ impl RaftNode {
         let reply = if skips { None } else { execute(&mut self.machine, entry, again) };
         let Anchor { at, digest } = self.log.anchor_at(index).expect("it is in the log");
         ctx.observe(Observation::Applied { index: index.0, term: at.term.0, digest });
+        if index.0.is_multiple_of(REPORT_EVERY) {
+            self.report_state(ctx, index, &self.machine.image());
+        }
         self.answer_waiter(ctx, at, reply);
+    }
+
+    /// Reports what the node has derived from its log up to `index`. `image` is that of its state machine.
+    pub(crate) fn report_state(&self, ctx: &mut Context<'_>, index: Index, image: &[u8]) {
+        ctx.derived("state", index.0, format_args!("#{:016x}", fnv1a(image)));
+        ctx.derived("members", index.0, self.log.quorum_at(index));
     }
 
     fn snapshot_if_due(&mut self, ctx: &mut Context<'_>) {
@@ -45,11 +57,11 @@ impl RaftNode {
             return;
         }
         self.snapshot_due = Index(self.commit.0 + self.settings.snapshot_every);
-        let image = if self.has(Mutant::DedupeNotInSnapshot) {
-            self.machine.image_without_sessions()
-        } else {
-            self.machine.image()
-        };
+        let mut image = self.machine.image();
+        self.report_state(ctx, self.commit, &image);
+        if self.has(Mutant::DedupeNotInSnapshot) {
+            image = self.machine.image_without_sessions();
+        }
         if image.len() > IMAGE_BYTES {
             return ctx.note(
                 "snapshot",

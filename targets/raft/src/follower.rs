@@ -169,5 +169,6 @@ impl RaftNode {
         self.snapshot_due = Index(at.index.0 + self.settings.snapshot_every);
         ctx.note("snapshot", format!("install the snapshot up to {at}"));
         ctx.observe(Observation::Installed { index: at.index.0, term: at.term.0, digest });
+        self.report_state(ctx, at.index, &self.machine.image());
     }
 }

@@ -38,6 +38,7 @@ mod message;
 mod mutant;
 mod node;
 mod peer;
+mod promises;
 mod quorum;
 mod replication;
 mod restore;
@@ -47,7 +48,8 @@ mod types;
 mod votes;
 
 use chaos_node::{
-    ConfigError, KEY_VALUE, Node, NodeConfig, Operation, OperationId, Profile, Target, Value,
+    ConfigError, KEY_VALUE, Node, NodeConfig, NodeId, Operation, OperationId, Profile, Promise,
+    Target, Value,
 };
 use mark::Mark;
 use mutant::Mutant;
@@ -129,6 +131,15 @@ impl Target for Raft {
 
     fn carries(&self, message: &[u8]) -> Vec<OperationId> {
         message::Message::parse(message).map_or(Vec::new(), |message| message.requests())
+    }
+
+    fn implies(
+        &self,
+        (_, to): (NodeId, NodeId),
+        message: &[u8],
+        promise: &mut dyn FnMut(Promise<'_>),
+    ) {
+        promises::implied(to, message, promise);
     }
 }
 

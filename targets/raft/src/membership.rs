@@ -41,6 +41,10 @@ impl RaftNode {
         let lingers =
             self.has(Mutant::ChangePendingTooLong) && self.log.quorum_since() == self.commit;
         let ready = self.log.quorum().settled().is_some() && self.may_change() && !lingers;
+        if !ready && !self.has_committed_in_term() {
+            return ctx
+                .reply(ticket, Reply::Fail("the leader has committed no entry yet".to_owned()));
+        }
         let (since, goal) = (ctx.now(), self.log.last_index());
         let Role::Leader(leadership) = &mut self.role else { return };
         if !ready || leadership.change.is_some() {

@@ -104,6 +104,13 @@ impl Message<'_> {
         if message.is_possible() { Ok(message) } else { Err("impossible message".to_owned()) }
     }
 
+    /// Decodes a `VoteReply` or an `AppendReply`, without the cost of decoding other messages.
+    pub(crate) fn parse_reply(bytes: &[u8]) -> Option<Message<'static>> {
+        // The term is a varint, and the number of the body's variant follows it.
+        let variant = bytes.iter().skip_while(|byte| **byte >= 0x80).nth(1);
+        matches!(variant, Some(3 | 6)).then(|| decode(bytes).ok())?
+    }
+
     /// The client requests in the message's entries.
     pub(crate) fn requests(&self) -> Vec<OperationId> {
         let Body::Append { entries, .. } = &self.body else { return Vec::new() };

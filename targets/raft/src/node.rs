@@ -10,6 +10,7 @@ use crate::mark::Mark;
 use crate::message::{Body, Message};
 use crate::mutant::Mutant;
 use crate::peer::View;
+use crate::promises::{log_in, vote_in};
 use crate::quorum::Quorum;
 use crate::restore::{Restored, restore};
 use crate::settings::Settings;
@@ -123,7 +124,7 @@ impl RaftNode {
             let Ballot { term, vote } = self.ballot;
             let vote = vote.map(|node| node.to_string());
             ctx.promise(Promise::AtLeast("term", term.0));
-            ctx.promise(Promise::Always(&format!("vote in term {term}"), vote.as_deref()));
+            ctx.promise(Promise::Always(&vote_in(term), vote.as_deref()));
         }
     }
 
@@ -231,6 +232,8 @@ impl Node for RaftNode {
         }
         self.reported = (chaos_node::Role::Follower, self.term());
         ctx.observe_role(chaos_node::Role::Follower, self.term().0);
+        self.report_state(ctx, self.commit, &self.machine.image());
+        ctx.recall(Promise::AtLeast(&log_in(self.term()), self.log.last_index().0));
         self.wait_for_leader(ctx);
         self.finish(ctx);
     }

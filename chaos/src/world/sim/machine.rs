@@ -6,8 +6,8 @@ use crate::clock::Clock;
 use crate::faults::disk::DiskTrouble;
 use crate::world::troubles::Troubles;
 use chaos_node::{
-    Action, ConfigError, Context, Nanos, Node, NodeConfig, NodeId, Request, Rng, Target, Ticket,
-    TimedRng, Timer,
+    Action, ConfigError, Context, Implications, Nanos, Node, NodeConfig, NodeId, Request, Rng,
+    Target, Ticket, TimedRng, Timer,
 };
 use chaos_property::{Crash, NodeRecord};
 use std::cell::{Cell, RefCell};
@@ -76,6 +76,7 @@ pub(super) struct Machine {
     pub(super) crashed: Option<Crash>,
     /// The marks that it reached.
     pub(super) reached: BTreeSet<&'static str>,
+    pub(super) implications: Implications,
 }
 
 /// The step during which a node dies.
@@ -96,7 +97,7 @@ impl Doom {
         match self {
             Doom::Next | Doom::ReplacesFile { among: 0 } => {
                 // A node that reports promises dies at the same places as one that does not.
-                let counts = |at: &usize| !matches!(actions.get(*at), Some(Action::Observe(it)) if it.promise().is_some());
+                let counts = |at: &usize| !matches!(actions.get(*at), Some(Action::Observe(it)) if it.is_passive());
                 let mut places = (0..=actions.len()).filter(counts);
                 places.nth(fate.below(places.clone().count() as u64) as usize)
             }
@@ -156,6 +157,7 @@ impl Machine {
             doom: None,
             crashed: None,
             reached: BTreeSet::new(),
+            implications: Implications::default(),
         }
     }
 
@@ -180,6 +182,7 @@ impl Machine {
     /// Creates the node. The caller starts it. Fails if the target refuses its configuration.
     pub(super) fn boot(&mut self, target: &dyn Target) -> Result<(), ConfigError> {
         self.starts += 1;
+        self.implications = Implications::default();
         (self.down, self.refused) = (false, false);
         self.node = Some(target.node(&self.config)?);
         Ok(())

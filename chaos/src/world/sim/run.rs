@@ -259,11 +259,23 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn observe(&mut self, node: NodeId, observation: Observation) {
-        self.drive(driver::Event::Observed { node, observation: &observation, is_current: true });
-        if observation.promise().is_none() {
+        if !observation.is_passive() {
+            self.drive(driver::Event::Observed {
+                node,
+                observation: &observation,
+                is_current: true,
+            });
             (self.now, node, std::mem::discriminant(&observation)).hash(&mut self.hash);
         }
         self.note(node, observation);
+    }
+
+    fn note_implications(&mut self, node: NodeId, to: NodeId, message: &[u8]) {
+        let Machine { implications, clock, .. } = &mut self.machines[usize::from(node.0) - 1];
+        let time = self.now;
+        implications.of(self.target, (node, to), message, |observation| {
+            self.trace.push(Traced { time, node, clock: clock.at(time), observation });
+        });
     }
 
     /// Adds to the trace what has no part in the course of the run.
@@ -358,7 +370,10 @@ impl Run<'_> {
 
     fn carry_out(&mut self, node: NodeId, action: Action) {
         match action {
-            Action::Send { to, message } => self.send(node, to, message),
+            Action::Send { to, message } => {
+                self.note_implications(node, to, &message);
+                self.send(node, to, message);
+            }
             Action::Arm { timer, after } => {
                 let now = self.now;
                 let (at, event) = self.machine(node).arm(now, timer, after);

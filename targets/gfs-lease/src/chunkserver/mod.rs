@@ -8,6 +8,7 @@ use crate::mark::Mark;
 use crate::message::{Chunk, Grant, Job, Message, Order, Report, Serial, Stamp, Version};
 use crate::mutant::Mutant;
 use crate::node::{MASTER, Out};
+use crate::promises;
 use crate::record::crc32;
 use crate::settings::Settings;
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation};
@@ -59,6 +60,9 @@ impl Chunkserver {
 
     pub(crate) fn start(&mut self, out: &mut Out<'_, '_>) {
         self.unread = self.load(out, Replica::stored(out.ctx));
+        for (chunk, Kept { replica, .. }) in &self.chunks {
+            promises::recall(out.ctx, *chunk, replica.version, replica.serial);
+        }
         self.beat(out);
     }
 
@@ -172,6 +176,7 @@ impl Chunkserver {
                 kept.replica.unverified().to_vec()
             }
         };
+        promises::release(out.ctx, chunk);
         let replica = Replica::new(Version(0), bytes, self.settings.block_size);
         self.chunks.insert(chunk, Kept::new(replica, out.now()));
     }
@@ -289,6 +294,7 @@ impl Chunkserver {
         self.give_back(out, chunk);
         out.ctx.reached(Mark::ReplicaCopied);
         out.ctx.note("clone", format!("{chunk}@{version}, #{:08x}", crc32(&bytes)));
+        promises::release(out.ctx, chunk);
         let replica = Replica::new(version, bytes, self.settings.block_size);
         replica.save(out.ctx, chunk);
         self.chunks.insert(chunk, Kept::new(replica, out.now()));

@@ -1,0 +1,141 @@
+//! The key `variants`: settings that only make sense together, such as fast clients with short timeouts.
+//!
+//! A variant is loaded as a workload of its own, so that it gets the same checks and messages.
+
+use super::Workload;
+use super::draw::weighted;
+use super::file::{File, TimeoutsFile};
+use crate::faults::{FaultFile, Source};
+use crate::notation::units::{OneOf, Rate, Time};
+use crate::notation::{Diagnostic, Document, Spanned};
+use crate::plan::Property;
+use chaos_node::{Rng, Value};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use std::collections::BTreeMap;
+
+/// Settings that replace those of the workload in some of its runs.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "Variant")]
+pub(super) struct VariantFile {
+    /// A variant of weight 2 is sampled twice as often as one of weight 1, which is the default.
+    #[schemars(with = "Option<u16>")]
+    weight: Option<Spanned<u16>>,
+    /// Options of the target, in addition to those of the workload.
+    #[serde(default)]
+    #[schemars(with = "BTreeMap<String, serde_json::Value>")]
+    options: BTreeMap<String, Spanned<Value>>,
+    /// Replaces the workload's `clients`.
+    #[schemars(with = "Option<OneOf<u16>>")]
+    clients: Option<Spanned<OneOf<String>>>,
+    /// Replaces the workload's `rate`.
+    #[schemars(with = "Option<OneOf<Rate>>")]
+    rate: Option<Spanned<OneOf<String>>>,
+    /// Replaces the workload's `duration`.
+    duration: Option<Spanned<Time>>,
+    /// Replaces the workload's `operations`.
+    operations: Option<Spanned<OneOf<BTreeMap<String, u32>>>>,
+    /// Replaces the workload's `timeouts`.
+    timeouts: Option<TimeoutsFile>,
+    /// Replaces the workload's `faults`.
+    faults: Option<Vec<Spanned<FaultFile>>>,
+    /// Properties that do not apply to this variant.
+    #[serde(default)]
+    skip_checks: Vec<Property>,
+}
+
+/// One of the `variants` of a workload.
+#[derive(Clone, Debug)]
+pub struct Variant {
+    weight: u32,
+    skip_checks: Vec<Property>,
+    workload: Workload,
+}
+
+impl Variant {
+    pub(super) fn faults(&self) -> &[Source] {
+        &self.workload.faults
+    }
+}
+
+impl VariantFile {
+    /// Replaces the keys of `file`, and passes it to `load`.
+    pub(super) fn load(
+        self,
+        document: Document<'_>,
+        mut file: File,
+        load: impl FnOnce(File) -> Result<Workload, Diagnostic>,
+    ) -> Result<Variant, Diagnostic> {
+        if let Some(weight) = self.weight.as_ref().filter(|weight| weight.value == 0) {
+            let message = "expected a `weight` above 0: remove the variant instead".to_owned();
+            return Err(document.mistake(weight.place, message));
+        }
+        if let Some(target) = file.target.as_mut().filter(|_| !self.options.is_empty()) {
+            target.value.add_options(self.options, target.place);
+        }
+        file.clients = self.clients.or(file.clients);
+        file.rate = self.rate.or(file.rate);
+        file.duration = self.duration.or(file.duration);
+        file.operations = self.operations.or(file.operations);
+        file.timeouts = self.timeouts.unwrap_or(file.timeouts);
+        file.faults = self.faults.or(file.faults);
+        let workload = load(file)?;
+        let weight = self.weight.map_or(1, |weight| weight.value.into());
+        Ok(Variant { weight, skip_checks: self.skip_checks, workload })
+    }
+}
+
+/// The workload with the settings of one of its variants. The rest stays, because callers change it after loading.
+pub(super) fn sample(workload: &Workload, rng: &mut Rng) -> Workload {
+    let mut sampled = workload.clone();
+    let variants: Vec<_> = workload.variants.iter().map(|it| (it, it.weight)).collect();
+    if variants.is_empty() {
+        return sampled;
+    }
+    let Variant { skip_checks, workload: own, .. } = weighted(&variants, rng);
+    sampled.checks.retain(|check| !skip_checks.contains(check));
+    sampled.target.options.clone_from(&own.target.options);
+    Workload {
+        choices: own.choices.clone(),
+        variety: own.variety.clone(),
+        duration: own.duration,
+        has_default_duration: own.has_default_duration,
+        timeouts: own.timeouts,
+        faults: own.faults.clone(),
+        ..sampled
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::plan::Plan;
+    use crate::targets::Targets;
+    use crate::workload::{draw, load};
+    use chaos_node::{Nanos, Value};
+
+    const BASE: &str = "target: raft\nfaults: [kill: {}]\n";
+    const VARIANTS: &str = "variants:
+  - weight: 3
+  - { options: { members: 3 }, duration: 1s, faults: [pause: {}], skip_checks: [availability] }";
+
+    #[test]
+    fn a_seed_gets_all_settings_of_one_variant() {
+        let plain = load("w.yaml", BASE, &Targets::own()).unwrap();
+        let varied = load("w.yaml", &format!("{BASE}{VARIANTS}"), &Targets::own()).unwrap();
+        assert!(varied.fault_names().iter().eq(["kill", "pause"]));
+        let plans = (0..200).map(|seed| draw::plan(&varied, seed));
+        let changed: Vec<Plan> = plans.filter(|it| *it != draw::plan(&plain, it.seed)).collect();
+        assert!((30..=70).contains(&changed.len()), "{}", changed.len());
+        for plan in changed {
+            assert_eq!(
+                (plan.duration, &plan.target.options.0["members"]),
+                (Nanos::from_secs(1), &Value::Int(3))
+            );
+            assert!(plan.faults.iter().all(|planned| planned.fault.kind() == "pause"));
+            assert!(plan.checks.iter().all(|check| check.name() != "availability"));
+            let saved = draw::plan(&plain, plan.seed);
+            assert_eq!(draw::saved_plan(&varied, plan.seed, &saved.fingerprint()), Some(saved));
+        }
+    }
+}
