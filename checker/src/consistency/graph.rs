@@ -1,9 +1,12 @@
 //! A graph of accesses, with an edge from each to those that must come after it. A cycle is a
 //! violation.
 
-use std::collections::VecDeque;
+use petgraph::Direction::Incoming;
+use petgraph::algo::{astar, toposort};
+use petgraph::graph::{DiGraph, NodeIndex};
+use rustc_hash::FxHashSet;
 
-use super::reads_from::{Id, ReadsFrom, Source};
+use super::reads_from::{ReadsFrom, Source};
 use super::{Anomaly, Finding, Link, Relation};
 use crate::history::By;
 
@@ -12,19 +15,21 @@ use crate::history::By;
 pub(super) enum Why {
     Session,
     ReadBy,
-    HiddenFrom(Id),
+    /// The number of the read, in 32 bits to keep edges small.
+    HiddenFrom(u32),
     Overwritten,
 }
 
 #[derive(Debug)]
-pub(super) struct Graph {
-    successors: Vec<Vec<(u32, Why)>>,
-    pub(super) edges: usize,
-}
+pub(super) struct Graph(DiGraph<(), Why>);
 
 impl Graph {
     pub(super) fn new(nodes: usize) -> Graph {
-        Graph { successors: vec![Vec::new(); nodes], edges: 0 }
+        let mut graph = DiGraph::with_capacity(nodes, nodes);
+        for _ in 0..nodes {
+            graph.add_node(());
+        }
+        Graph(graph)
     }
 
     /// The order of each session, and an edge from each write to its reads.
@@ -44,69 +49,37 @@ impl Graph {
     }
 
     pub(super) fn add(&mut self, from: usize, to: usize, why: Why) {
-        self.successors[from].push((to as u32, why));
-        self.edges += 1;
+        self.0.add_edge(NodeIndex::new(from), NodeIndex::new(to), why);
     }
 
-    pub(super) fn successors(&self, node: usize) -> &[(u32, Why)] {
-        &self.successors[node]
+    pub(super) fn edges(&self) -> usize {
+        self.0.edge_count()
+    }
+
+    pub(super) fn successors(&self, node: usize) -> impl Iterator<Item = usize> {
+        self.0.neighbors(NodeIndex::new(node)).map(NodeIndex::index)
     }
 
     /// A topological order of the nodes, or a cycle as the error.
     pub(super) fn order(&self) -> Result<Vec<usize>, Vec<(usize, Why)>> {
-        let mut predecessors = vec![0u32; self.successors.len()];
-        self.successors.iter().flatten().for_each(|(to, _)| predecessors[*to as usize] += 1);
-        let mut order: Vec<usize> =
-            (0..predecessors.len()).filter(|node| predecessors[*node] == 0).collect();
-        let mut next = 0;
-        while let Some(node) = order.get(next).copied() {
-            next += 1;
-            for (to, _) in &self.successors[node] {
-                predecessors[*to as usize] -= 1;
-                if predecessors[*to as usize] == 0 {
-                    order.push(*to as usize);
-                }
-            }
+        match toposort(&self.0, None) {
+            Ok(order) => Ok(order.into_iter().map(NodeIndex::index).collect()),
+            Err(cycle) => Err(self.cycle(cycle.node_id())),
         }
-        if order.len() == predecessors.len() { Ok(order) } else { Err(self.cycle(&predecessors)) }
     }
 
-    /// A short cycle among the nodes that still have predecessors.
-    fn cycle(&self, predecessors: &[u32]) -> Vec<(usize, Why)> {
-        let mut back = vec![usize::MAX; predecessors.len()];
-        for node in (0..predecessors.len()).filter(|node| predecessors[*node] > 0) {
-            self.successors[node].iter().for_each(|(to, _)| back[*to as usize] = node);
-        }
-        let mut start = predecessors.iter().position(|count| *count > 0).unwrap_or(0);
-        // After this many steps back, the node is on a cycle.
-        for _ in 0..predecessors.len() {
-            start = back[start];
-        }
-        self.path(start, start)
-    }
-
-    /// The shortest path of at least one edge: each node, and why it precedes the next.
-    fn path(&self, from: usize, to: usize) -> Vec<(usize, Why)> {
-        let mut came: Vec<Option<(usize, Why)>> = vec![None; self.successors.len()];
-        let mut open = VecDeque::from([from]);
-        while let Some(node) = open.pop_front().filter(|_| came[to].is_none()) {
-            for (next, why) in &self.successors[node] {
-                if came[*next as usize].is_none() {
-                    came[*next as usize] = Some((node, *why));
-                    open.push_back(*next as usize);
-                }
-            }
-        }
-        let (mut path, mut at) = (Vec::new(), to);
-        while let Some(link @ (node, _)) = came[at] {
-            path.push(link);
-            at = node;
-            if node == from {
-                break;
-            }
-        }
-        path.reverse();
-        path
+    /// The shortest cycle through a node, from its first node on: each node, and why it precedes the next.
+    fn cycle(&self, start: NodeIndex) -> Vec<(usize, Why)> {
+        let last: FxHashSet<NodeIndex> = self.0.neighbors_directed(start, Incoming).collect();
+        let found = astar(&self.0, start, |node| last.contains(&node), |_| 1, |_| 0);
+        let (_, mut nodes) = found.unwrap_or_default();
+        let first = (0..nodes.len()).min_by_key(|at| nodes[*at]);
+        nodes.rotate_left(first.unwrap_or(0));
+        // Of parallel edges the oldest, which is the least indirect.
+        let link = |(from, to): (&NodeIndex, &NodeIndex)| {
+            Some((from.index(), *self.0.edges_connecting(*from, *to).last()?.weight()))
+        };
+        nodes.iter().zip(nodes.iter().cycle().skip(1)).filter_map(link).collect()
     }
 }
 
@@ -116,11 +89,11 @@ pub(super) fn violation(reads_from: &ReadsFrom<'_>, cycle: &[(usize, Why)]) -> F
     let relation = |why: Why| match why {
         Why::Session => Relation::Session,
         Why::ReadBy => Relation::ReadBy,
-        Why::HiddenFrom(read) => Relation::HiddenFrom(Box::new(operation(read).clone())),
+        Why::HiddenFrom(read) => Relation::HiddenFrom(Box::new(operation(read as usize).clone())),
         Why::Overwritten => Relation::Overwritten,
     };
     let suspect = cycle.iter().find_map(|(node, why)| match why {
-        Why::HiddenFrom(read) => Some(*read),
+        Why::HiddenFrom(read) => Some(*read as usize),
         Why::Overwritten => Some(*node),
         Why::Session | Why::ReadBy => None,
     });

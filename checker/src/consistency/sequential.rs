@@ -32,7 +32,7 @@ pub(super) fn check(reads_from: &ReadsFrom<'_>, budget: &Budget<'_>) -> Finding 
         if (budget.expired)() {
             return Finding::Unknown(Undecided::Time);
         }
-        if graph.edges > budget.bytes / 32 {
+        if graph.edges() > budget.bytes / 32 {
             return Finding::Unknown(Undecided::Space);
         }
         let order = match graph.order() {
@@ -40,14 +40,14 @@ pub(super) fn check(reads_from: &ReadsFrom<'_>, budget: &Budget<'_>) -> Finding 
             Err(cycle) => return violation(reads_from, &cycle),
         };
         let past = Past::of(reads_from, &graph, &order);
-        let edges = graph.edges;
+        let edges = graph.edges();
         for id in 0..reads_from.accesses.len() {
             if id.is_multiple_of(CLOCK_INTERVAL) && (budget.expired)() {
                 return Finding::Unknown(Undecided::Time);
             }
             by_key.infer(reads_from, &past, id, &mut graph);
         }
-        if graph.edges == edges {
+        if graph.edges() == edges {
             return match reads_from.failed_comparison() {
                 Some(comparison) => not_a_register(comparison),
                 None => search(reads_from, &past, budget),
@@ -68,8 +68,7 @@ impl Past {
         let mut past = Past { sequences, counts: vec![0; sequences * reads_from.accesses.len()] };
         for id in order.iter().copied() {
             let access = &reads_from.accesses[id];
-            for (next, _) in graph.successors(id) {
-                let next = *next as usize;
+            for next in graph.successors(id) {
                 for sequence in 0..sequences {
                     let count = past.counts[id * sequences + sequence];
                     let known = &mut past.counts[next * sequences + sequence];
@@ -151,7 +150,7 @@ impl ByKey {
                 && write != source
                 && !past.precedes(reads_from, write, source)
             {
-                graph.add(write, source, Why::HiddenFrom(id));
+                graph.add(write, source, Why::HiddenFrom(id as u32));
             }
             if access.writes {
                 let readers = self.readers[write].iter().copied();

@@ -35,7 +35,7 @@ pub(super) fn check(
         if (budget.expired)() {
             return Finding::Unknown(Undecided::Time);
         }
-        if views.graph.edges > budget.bytes / 16 {
+        if views.graph.edges() > budget.bytes / 16 {
             return Finding::Unknown(Undecided::Space);
         }
         if let Some(violation) = views.order_writes(writes) {
@@ -112,7 +112,7 @@ impl<'r, 'a> Views<'r, 'a> {
                 let write = writes[hidden.trailing_zeros() as usize];
                 hidden &= hidden - 1;
                 match root {
-                    Some(root) => self.graph.add(write, root, Why::HiddenFrom(id)),
+                    Some(root) => self.graph.add(write, root, Why::HiddenFrom(id as u32)),
                     None => return Some(missed_write(self.reads_from, write, id)),
                 }
             }

@@ -2,10 +2,15 @@
 //!
 //! Where each of many transactions came before each of many others, a *junction* stands between them:
 //! a vertex that is no transaction. So the graph grows linearly with the history.
+//!
+//! A [`Rule`] says which cycles are forbidden. They are the cycles of a [`Subgraph`], which has only the edges
+//! that the rule allows.
 
-use std::collections::VecDeque;
+use std::cell::OnceCell;
 
-use rustc_hash::FxHashMap;
+use petgraph::algo::{astar, kosaraju_scc, toposort};
+use petgraph::graph::{DiGraph, EdgeReference, NodeIndex};
+use petgraph::visit::{Dfs, EdgeFiltered, EdgeRef, Walker};
 
 use super::anomaly::Relation;
 use super::log::NONE;
@@ -22,42 +27,57 @@ pub(super) const INFERRED: Kinds = 1 << 6;
 /// Leaves a junction. It continues the edge that led there.
 const ONWARD: Kinds = 1 << 5;
 
-/// An edge, and the written value that proves it.
+/// The kind of an edge, and the written value that proves it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Edge {
-    pub(super) to: u32,
-    pub(super) version: u32,
-    pub(super) kind: Kinds,
+struct Label {
+    kind: Kinds,
+    version: u32,
 }
 
-impl Edge {
+impl Label {
     /// Whether it has one of these kinds, or leaves a junction.
-    pub(super) fn follows(&self, kinds: Kinds) -> bool {
+    fn follows(self, kinds: Kinds) -> bool {
         self.kind & (kinds | ONWARD) != 0
     }
 }
 
+type Labelled = DiGraph<(), Label>;
+
+/// A graph that lists the edges of each vertex in the given order. `DiGraph` lists the newest first.
+fn labelled(vertices: usize, edges: &[(u32, u32, Label)]) -> Labelled {
+    let mut graph = DiGraph::with_capacity(vertices, edges.len());
+    for _ in 0..vertices {
+        graph.add_node(());
+    }
+    for (from, to, label) in edges.iter().rev() {
+        graph.add_edge((*from).into(), (*to).into(), *label);
+    }
+    graph
+}
+
 /// Collects edges.
 pub(super) struct Edges {
-    transactions: u32,
     vertices: u32,
-    edges: Vec<(u32, Edge)>,
+    edges: Vec<(u32, u32, Label)>,
 }
 
 impl Edges {
     pub(super) fn new(transactions: usize) -> Edges {
-        let transactions = transactions as u32;
-        Edges { transactions, vertices: transactions, edges: Vec::new() }
+        Edges { vertices: transactions as u32, edges: Vec::new() }
     }
 
     pub(super) fn link(&mut self, from: u32, to: u32, kind: Kinds, version: u32) {
         if from != to {
-            self.edges.push((from, Edge { to, version, kind }));
+            self.edges.push((from, to, Label { kind, version }));
         }
     }
 
     pub(super) fn len(&self) -> usize {
         self.edges.len()
+    }
+
+    pub(super) fn vertices(&self) -> usize {
+        self.vertices as usize
     }
 
     /// Forgets all edges but the first ones.
@@ -67,7 +87,7 @@ impl Edges {
 
     /// Keeps the edges of these kinds, and those that leave junctions.
     pub(super) fn retain(&mut self, kinds: Kinds) {
-        self.edges.retain(|(_, edge)| edge.follows(kinds));
+        self.edges.retain(|(_, _, label)| label.follows(kinds));
     }
 
     pub(super) fn junction(&mut self) -> u32 {
@@ -80,17 +100,7 @@ impl Edges {
     }
 
     pub(super) fn graph(&self) -> Graph {
-        let mut first = vec![0_u32; self.vertices as usize + 1];
-        self.edges.iter().for_each(|(from, _)| first[*from as usize + 1] += 1);
-        (1..first.len()).for_each(|at| first[at] += first[at - 1]);
-        let mut next = first.clone();
-        let mut edges = vec![Edge { to: 0, version: NONE, kind: 0 }; self.edges.len()];
-        for (from, edge) in &self.edges {
-            let place = &mut next[*from as usize];
-            edges[*place as usize] = *edge;
-            *place += 1;
-        }
-        Graph { transactions: self.transactions, first, edges }
+        Graph { edges: labelled(self.vertices as usize, &self.edges), cyclic: OnceCell::new() }
     }
 }
 
@@ -125,223 +135,179 @@ impl Link {
 }
 
 pub(super) struct Graph {
-    transactions: u32,
-    /// The first edge of each vertex, and the end of the last one.
-    first: Vec<u32>,
-    edges: Vec<Edge>,
+    edges: Labelled,
+    /// The part that has all cycles. Mostly it is small, so that each rule takes little time.
+    cyclic: OnceCell<Part>,
 }
 
-/// The number of the knot of each vertex; 0 if it is on no cycle. With [`Rule::apart`] each vertex counts
-/// twice: reached by a missed write or not.
-pub(super) struct Knots(Vec<u32>);
-
-impl Knots {
-    pub(super) fn is_empty(&self) -> bool {
-        self.0.iter().all(|knot| *knot == 0)
-    }
+/// Some vertices of a graph, in ascending order, and edges between their positions in this list.
+struct Part {
+    vertices: Vec<u32>,
+    edges: Vec<(u32, u32, Label)>,
 }
-
-/// The search for a short cycle ends after so many edges.
-const PATIENCE: usize = 4_000_000;
 
 impl Graph {
     pub(super) fn len(&self) -> usize {
-        self.first.len() - 1
+        self.edges.node_count()
     }
 
-    pub(super) fn edges(&self, vertex: u32) -> &[Edge] {
-        let (start, end) = (self.first[vertex as usize], self.first[vertex as usize + 1]);
-        &self.edges[start as usize..end as usize]
+    /// Where the edges of these kinds lead from a vertex.
+    pub(super) fn successors(&self, vertex: u32, kinds: Kinds) -> impl Iterator<Item = u32> {
+        let edges = self.edges.edges(vertex.into());
+        edges.filter(move |edge| edge.weight().follows(kinds)).map(|edge| number(edge.target()))
     }
 
-    /// The places that an edge leads to, from a place. A place is a vertex, or with [`Rule::apart`] a vertex
-    /// and whether a missed write led there.
-    fn follow(rule: Rule, place: u32, edge: &Edge) -> Option<u32> {
-        if !edge.follows(rule.kinds) {
-            return None;
+    /// For each vertex, the number of edges of these kinds that lead to it.
+    pub(super) fn in_degrees(&self, kinds: Kinds) -> Vec<u32> {
+        let mut degrees = vec![0; self.len()];
+        for edge in self.edges.raw_edges() {
+            degrees[edge.target().index()] += u32::from(edge.weight.follows(kinds));
         }
-        if !rule.apart {
-            return Some(edge.to);
+        degrees
+    }
+
+    /// The edges that a rule allows.
+    pub(super) fn under(&self, rule: Rule) -> Subgraph {
+        self.part(|_| true, |_, _| true).under(rule)
+    }
+
+    pub(super) fn has_cycle(&self, rule: Rule) -> bool {
+        let cyclic = self.cyclic();
+        !cyclic.edges.is_empty() && toposort(&cyclic.under(rule).edges, None).is_err()
+    }
+
+    /// A short cycle that begins with an edge of this kind, if there is one.
+    pub(super) fn cycle(&self, rule: Rule, first: Kinds) -> Option<Vec<Link>> {
+        self.cyclic().under(rule).cycle(first)
+    }
+
+    fn cyclic(&self) -> &Part {
+        self.cyclic.get_or_init(|| {
+            let scc = sccs(&self.edges);
+            self.part(|vertex| scc[vertex] != NONE, |from, to| scc[from] == scc[to])
+        })
+    }
+
+    fn part(&self, keeps: impl Fn(usize) -> bool, links: impl Fn(usize, usize) -> bool) -> Part {
+        let vertices = (0..self.len() as u32).filter(|vertex| keeps(*vertex as usize));
+        let vertices: Vec<u32> = vertices.collect();
+        if vertices.is_empty() {
+            return Part { vertices, edges: Vec::new() };
         }
-        let missed = match edge.kind {
-            ONWARD => place & 1,
-            RW if place & 1 == 1 => return None,
-            RW => 1,
-            _ => 0,
-        };
-        Some(edge.to << 1 | missed)
+        let mut position = vec![NONE; self.len()];
+        (0..).zip(&vertices).for_each(|(at, vertex)| position[*vertex as usize] = at);
+        let edges = self.edges.raw_edges().iter().rev().filter_map(|edge| {
+            let (from, to) = (edge.source().index(), edge.target().index());
+            (keeps(from) && links(from, to)).then(|| (position[from], position[to], edge.weight))
+        });
+        Part { edges: edges.collect(), vertices }
     }
+}
 
-    fn vertex(rule: Rule, place: u32) -> u32 {
-        if rule.apart { place >> 1 } else { place }
-    }
-
-    /// The knots (strongly connected components) of the edges that the rule allows, found by Tarjan's
-    /// algorithm without recursion.
-    pub(super) fn knots(&self, rule: Rule) -> Knots {
-        const UNSEEN: u32 = 0;
-        const DONE: u32 = u32::MAX;
-        let places = self.len() << u32::from(rule.apart);
-        // The number of each place in order of discovery, lowered to that of the earliest in its knot.
-        let mut low = vec![UNSEEN; places];
-        let mut knots = vec![0; places];
-        let (mut discovered, mut knot) = (0, 0);
-        let mut stack: Vec<u32> = Vec::new();
-        // A place, its number, and the next edge to follow.
-        let mut calls: Vec<(u32, u32, u32)> = Vec::new();
-        for root in 0..places as u32 {
-            if low[root as usize] != UNSEEN {
+impl Part {
+    fn under(&self, rule: Rule) -> Subgraph {
+        let mut edges = Vec::new();
+        for (from, to, label) in self.edges.iter().copied() {
+            if !label.follows(rule.kinds) {
                 continue;
             }
-            calls.push((root, 0, 0));
-            while let Some((place, number, next)) = calls.last_mut() {
-                let (place, at) = (*place, *place as usize);
-                if *next == 0 && *number == 0 {
-                    discovered += 1;
-                    (*number, low[at]) = (discovered, discovered);
-                    stack.push(place);
-                }
-                let edges = self.edges(Graph::vertex(rule, place));
-                let mut child = None;
-                while child.is_none() && (*next as usize) < edges.len() {
-                    let to = Graph::follow(rule, place, &edges[*next as usize]);
-                    *next += 1;
-                    match to {
-                        Some(to) if low[to as usize] == UNSEEN => child = Some(to),
-                        Some(to) if low[to as usize] != DONE => {
-                            low[at] = low[at].min(low[to as usize]);
-                        }
-                        _ => {}
-                    }
-                }
-                if let Some(child) = child {
-                    calls.push((child, 0, 0));
-                    continue;
-                }
-                let number = *number;
-                calls.pop();
-                if let Some((parent, ..)) = calls.last() {
-                    low[*parent as usize] = low[*parent as usize].min(low[at]);
-                }
-                if low[at] == number {
-                    let start = stack.iter().rposition(|one| *one == place).unwrap_or(0);
-                    knot += u32::from(stack.len() - start > 1);
-                    let alone = stack.len() - start == 1;
-                    for member in stack.drain(start..) {
-                        low[member as usize] = DONE;
-                        knots[member as usize] = if alone { 0 } else { knot };
-                    }
-                }
+            let (plain, missed) = (2 * from, 2 * from + 1);
+            match label.kind {
+                _ if !rule.apart => edges.push((from, to, label)),
+                ONWARD => edges.extend([(plain, 2 * to, label), (missed, 2 * to + 1, label)]),
+                RW => edges.push((plain, 2 * to + 1, label)),
+                _ => edges.extend([(plain, 2 * to, label), (missed, 2 * to, label)]),
             }
         }
-        Knots(knots)
+        let copies = 1 + usize::from(rule.apart);
+        let edges = labelled(copies * self.vertices.len(), &edges);
+        Subgraph { edges, vertices: self.vertices.clone(), copies }
+    }
+}
+
+/// The edges that a rule allows. With [`Rule::apart`] each vertex has two nodes: a missed write leads to the second,
+/// and none leaves it.
+pub(super) struct Subgraph {
+    edges: Labelled,
+    vertices: Vec<u32>,
+    /// The number of nodes for each vertex.
+    copies: usize,
+}
+
+/// The search for a shorter cycle ends after so many edges.
+const EFFORT: usize = 4_000_000;
+
+impl Subgraph {
+    fn vertex(&self, node: NodeIndex) -> u32 {
+        self.vertices[node.index() / self.copies]
     }
 
-    /// Which vertices are reached from a transaction by the edges that the rule allows.
-    pub(super) fn behind(&self, rule: Rule, from: u32) -> Vec<bool> {
-        let mut seen = vec![false; self.len() << u32::from(rule.apart)];
-        let mut behind = vec![false; self.len()];
-        let mut stack = vec![if rule.apart { from << 1 } else { from }];
-        while let Some(place) = stack.pop() {
-            for edge in self.edges(Graph::vertex(rule, place)) {
-                let Some(to) = Graph::follow(rule, place, edge) else { continue };
-                if !std::mem::replace(&mut seen[to as usize], true) {
-                    behind[edge.to as usize] = true;
-                    stack.push(to);
-                }
-            }
+    /// Which vertices are reached from a transaction, including itself. The subgraph must have all vertices.
+    pub(super) fn behind(&self, from: u32) -> Vec<bool> {
+        let mut behind = vec![false; self.vertices.len()];
+        for node in
+            Dfs::new(&self.edges, NodeIndex::new(from as usize * self.copies)).iter(&self.edges)
+        {
+            behind[self.vertex(node) as usize] = true;
         }
         behind
     }
 
-    /// A short cycle within the knots that begins with an edge of this kind, if there is one.
-    pub(super) fn cycle(&self, rule: Rule, knots: &Knots, first: Kinds) -> Option<Vec<Link>> {
-        let (mut best, mut patience) = (None::<Vec<Link>>, PATIENCE);
-        for start in 0..knots.0.len() as u32 {
-            if knots.0[start as usize] == 0 {
-                continue;
+    fn cycle(&self, first: Kinds) -> Option<Vec<Link>> {
+        if !self.edges.edge_weights().any(|label| label.kind & first != 0) {
+            return None;
+        }
+        let scc = sccs(&self.edges);
+        let is_inside = |edge: EdgeReference<'_, Label>| {
+            scc[edge.source().index()] == scc[edge.target().index()]
+        };
+        let inside = EdgeFiltered::from_fn(&self.edges, is_inside);
+        let nodes = self.edges.node_indices().filter(|node| scc[node.index()] != NONE);
+        let edges = nodes.flat_map(|node| self.edges.edges(node));
+        let (mut best, mut effort) = (None::<Vec<Link>>, 0);
+        for edge in edges.filter(|edge| edge.weight().kind & first != 0 && is_inside(*edge)) {
+            let length = |edge: EdgeReference<'_, Label>| {
+                effort += 1;
+                u32::from(edge.weight().kind != ONWARD)
+            };
+            let (_, back) = astar(&inside, edge.target(), |at| at == edge.source(), length, |_| 0)?;
+            let found = self.links(edge, &back);
+            if best.as_ref().is_none_or(|best| found.len() < best.len()) {
+                best = Some(found);
             }
-            for edge in self.edges(Graph::vertex(rule, start)) {
-                if edge.kind & first == 0 {
-                    continue;
-                }
-                let Some(next) = Graph::follow(rule, start, edge) else { continue };
-                if knots.0[next as usize] != knots.0[start as usize] {
-                    continue;
-                }
-                let found = self.way_back(rule, knots, start, (next, *edge), &mut patience);
-                if found
-                    .as_ref()
-                    .is_some_and(|found| best.as_ref().is_none_or(|best| found.len() < best.len()))
-                {
-                    best = found;
-                }
-                if best.as_ref().is_some_and(|best| best.len() == 2 || patience == 0) {
-                    return best;
-                }
+            if effort >= EFFORT || best.as_ref().is_some_and(|best| best.len() == 2) {
+                break;
             }
         }
         best
     }
 
-    /// The shortest cycle that begins with this edge. Edges that leave a junction have no length.
-    fn way_back(
-        &self,
-        rule: Rule,
-        knots: &Knots,
-        start: u32,
-        (next, edge): (u32, Edge),
-        patience: &mut usize,
-    ) -> Option<Vec<Link>> {
-        let mut came: FxHashMap<u32, (u32, Edge)> = FxHashMap::default();
-        came.insert(next, (start, edge));
-        let mut queue = VecDeque::from([(next, NONE, edge)]);
-        while let Some((place, from, edge)) = queue.pop_front() {
-            // A place may be queued again by a shorter way before its turn.
-            if from != NONE {
-                if came.contains_key(&place) {
-                    continue;
-                }
-                came.insert(place, (from, edge));
-            }
-            if place == start {
-                return Some(self.links(rule, start, &came));
-            }
-            for edge in self.edges(Graph::vertex(rule, place)) {
-                *patience = patience.saturating_sub(1);
-                let Some(to) = Graph::follow(rule, place, edge) else { continue };
-                if knots.0[to as usize] != knots.0[start as usize] || came.contains_key(&to) {
-                    continue;
-                }
-                match edge.kind {
-                    ONWARD => queue.push_front((to, place, *edge)),
-                    _ => queue.push_back((to, place, *edge)),
-                }
+    /// An edge and the path back to its source, as links from one transaction to the next.
+    fn links(&self, first: EdgeReference<'_, Label>, back: &[NodeIndex]) -> Vec<Link> {
+        let between = |pair: &[NodeIndex]| self.edges.edges_connecting(pair[0], pair[1]).next();
+        let mut links: Vec<Link> = Vec::new();
+        for edge in [first].into_iter().chain(back.windows(2).filter_map(between)) {
+            let (Label { kind, version }, to) = (*edge.weight(), self.vertex(edge.target()));
+            match links.last_mut() {
+                // The last edge out of a junction names the transaction and the value.
+                Some(link) if kind == ONWARD => (link.to, link.version) = (to, version),
+                _ => links.push(Link { from: self.vertex(edge.source()), to, kind, version }),
             }
         }
-        None
-    }
-
-    /// The edges from `start` to itself, each from one transaction to the next.
-    fn links(&self, rule: Rule, start: u32, came: &FxHashMap<u32, (u32, Edge)>) -> Vec<Link> {
-        let (mut links, mut place) = (Vec::new(), start);
-        let mut onward: Option<Edge> = None;
-        loop {
-            let (from, edge) = came[&place];
-            // The last edge out of a junction names the transaction and the value.
-            let last = onward.unwrap_or(edge);
-            onward = (edge.kind == ONWARD).then_some(last);
-            if onward.is_none() {
-                let (from, kind) = (Graph::vertex(rule, from), edge.kind);
-                links.push(Link { from, to: last.to, kind, version: last.version });
-            }
-            place = from;
-            if place == start {
-                break;
-            }
-        }
-        links.reverse();
-        debug_assert!(links.iter().all(|link| link.from < self.transactions));
         links
     }
+}
+
+/// The number of the strongly connected component of each node; [`NONE`] if it is on no cycle.
+fn sccs(graph: &Labelled) -> Vec<u32> {
+    let mut numbers = vec![NONE; graph.node_count()];
+    // `tarjan_scc` recurses, and paths are as long as the history.
+    for (number, scc) in (0..).zip(kosaraju_scc(graph)).filter(|(_, scc)| scc.len() > 1) {
+        scc.iter().for_each(|node| numbers[node.index()] = number);
+    }
+    numbers
+}
+
+fn number(node: NodeIndex) -> u32 {
+    node.index() as u32
 }

@@ -27,10 +27,10 @@ pub(super) fn infer(
     let mut missed = FxHashSet::default();
     let writer = |version: u32| log.version(version).writer;
     for _ in 0..ROUNDS {
-        let (graph, known) = (edges.graph(), edges.len());
-        if graph.len() > LONGEST {
+        if edges.vertices() > LONGEST {
             return;
         }
+        let (graph, known) = (edges.graph(), edges.len());
         // A cycle proves all that is needed.
         let Some(turn) = turns(log, &graph, kinds) else { return };
         let mut reach = Reach::new(&graph, kinds, &turn);
@@ -99,14 +99,14 @@ pub(super) fn stale(log: &Log<'_>, reads: &Reads, orders: &Orders) -> Vec<(u32, 
 /// Two transactions that write the same key do not overlap under snapshot isolation. So if one of them missed a
 /// write of the other, or of a transaction that the other one depends on, it came first.
 pub(super) fn conflicts(log: &Log<'_>, orders: &Orders, edges: &mut Edges) {
-    let (graph, rule) = (edges.graph(), Rule { kinds: WW | WR | RW, apart: true });
-    if graph.len() > LONGEST {
+    if edges.vertices() > LONGEST {
         return;
     }
+    let graph = edges.graph().under(Rule { kinds: WW | WR | RW, apart: true });
     let writer = |version: u32| log.version(version).writer;
     for writes in (0..log.keys.len() as u32).map(|key| orders.unsorted(key)) {
         for one in writes.iter().filter(|_| writes.len() > 1).map(|version| writer(*version)) {
-            let behind = graph.behind(rule, one);
+            let behind = graph.behind(one);
             for version in writes.iter().filter(|version| behind[writer(**version) as usize]) {
                 edges.link(one, writer(*version), WW | INFERRED, *version);
             }
@@ -127,9 +127,7 @@ impl Reach {
         let mut last_first: Vec<u32> = (0..graph.len() as u32).collect();
         last_first.sort_by_key(|vertex| std::cmp::Reverse(turn[*vertex as usize]));
         for vertex in last_first {
-            for edge in graph.edges(vertex).iter().filter(|edge| edge.follows(kinds)) {
-                reach.add(vertex, edge.to);
-            }
+            graph.successors(vertex, kinds).for_each(|next| reach.add(vertex, next));
         }
         reach
     }

@@ -187,7 +187,7 @@ impl Check<'_> {
         }
         let mut edges = self.edges();
         let graph = edges.graph();
-        if !registers && graph.knots(Rule { kinds: ITEMS | TIME, apart: false }).is_empty() {
+        if !registers && !graph.has_cycle(Rule { kinds: ITEMS | TIME, apart: false }) {
             return anomalies.weakest().map_or(Some(Level::StrictSerializable), Level::weaker);
         }
         self.cycles(graph, &mut edges, anomalies);
@@ -250,7 +250,7 @@ impl Check<'_> {
             // An inferred edge may close a cycle without an edge that is new here.
             let first = if registers && level >= Level::SnapshotIsolation { kinds } else { new };
             let rule = Rule { kinds, apart };
-            if let Some(cycle) = graph.cycle(rule, &graph.knots(rule), first) {
+            if let Some(cycle) = graph.cycle(rule, first) {
                 anomalies.add(self.anomaly(&cycle, level));
             }
         }
@@ -306,7 +306,7 @@ impl Check<'_> {
         let Some(orders) = self.orders.guessed(self.log, &known.graph()) else { return false };
         let mut edges = Edges::new(self.log.transactions.len());
         orders.dependencies(self.log, self.reads, &mut edges);
-        edges.graph().knots(Rule { kinds: ITEMS, apart: true }).is_empty()
+        !edges.graph().has_cycle(Rule { kinds: ITEMS, apart: true })
     }
 
     fn serial(&self, strict: bool) -> Serial {

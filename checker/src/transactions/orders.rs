@@ -249,25 +249,21 @@ pub(super) fn order_in_time(log: &Log<'_>, committed: &[bool], edges: &mut Edges
 /// Sorts the vertices topologically by the edges of these kinds, and returns the place of each vertex.
 /// Otherwise transactions are in the order of their returns.
 pub(super) fn turns(log: &Log<'_>, graph: &Graph, kinds: Kinds) -> Option<Vec<u32>> {
-    let mut waits_for = vec![0_u32; graph.len()];
-    let vertices = 0..graph.len() as u32;
-    for edge in vertices.clone().flat_map(|vertex| graph.edges(vertex)) {
-        waits_for[edge.to as usize] += u32::from(edge.follows(kinds));
-    }
+    let mut waits_for = graph.in_degrees(kinds);
     let ready = |vertex: u32| match log.history.operations().get(vertex as usize) {
         Some(one) => Reverse((one.complete_index.unwrap_or(u64::MAX), vertex)),
         None => Reverse((0, vertex)),
     };
-    let free = vertices.filter(|vertex| waits_for[*vertex as usize] == 0);
+    let free = (0..graph.len() as u32).filter(|vertex| waits_for[*vertex as usize] == 0);
     let mut heap: BinaryHeap<_> = free.map(ready).collect();
     let (mut turn, mut next) = (vec![NONE; graph.len()], 0);
     while let Some(Reverse((_, vertex))) = heap.pop() {
         turn[vertex as usize] = next;
         next += 1;
-        for edge in graph.edges(vertex).iter().filter(|edge| edge.follows(kinds)) {
-            waits_for[edge.to as usize] -= 1;
-            if waits_for[edge.to as usize] == 0 {
-                heap.push(ready(edge.to));
+        for to in graph.successors(vertex, kinds) {
+            waits_for[to as usize] -= 1;
+            if waits_for[to as usize] == 0 {
+                heap.push(ready(to));
             }
         }
     }

@@ -29,10 +29,10 @@ pub(super) fn solve(
     kinds: Kinds,
     budget: &Budget<'_>,
 ) -> Serial {
-    let graph = edges.graph();
-    if graph.len() > LARGEST {
+    if edges.vertices() > LARGEST {
         return Serial::Unknown;
     }
+    let graph = edges.graph();
     // The caller finds and tells the cycle.
     let Some(turn) = turns(log, &graph, kinds) else { return Serial::Impossible(0) };
     let mut readers = vec![vec![]; log.versions.len()];
@@ -174,12 +174,7 @@ impl Solver<'_> {
     /// Places the transactions one after the other, each as soon as all before it are placed and it fits.
     fn place(&self) -> Placed {
         let (graph, count) = (self.edges.graph(), self.log.transactions.len());
-        let mut waits_for = vec![0_u32; graph.len()];
-        let follows =
-            |vertex: u32| graph.edges(vertex).iter().filter(|edge| edge.follows(self.kinds));
-        for edge in (0..graph.len() as u32).flat_map(follows) {
-            waits_for[edge.to as usize] += 1;
-        }
+        let mut waits_for = graph.in_degrees(self.kinds);
         let returned = |vertex: u32| match self.log.history.operations().get(vertex as usize) {
             Some(one) => (one.complete_index.unwrap_or(u64::MAX), vertex),
             None => (0, vertex),
@@ -202,10 +197,10 @@ impl Solver<'_> {
             if !is_junction(next.1) {
                 registers.place(next.1);
             }
-            for edge in follows(next.1) {
-                waits_for[edge.to as usize] -= 1;
-                if waits_for[edge.to as usize] == 0 {
-                    ready.insert(returned(edge.to));
+            for to in graph.successors(next.1, self.kinds) {
+                waits_for[to as usize] -= 1;
+                if waits_for[to as usize] == 0 {
+                    ready.insert(returned(to));
                 }
             }
         }

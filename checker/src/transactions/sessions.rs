@@ -113,7 +113,7 @@ impl Check<'_> {
     fn in_sessions(&self) -> Kept {
         let rule = Rule { kinds: ITEMS | SESSION, apart: false };
         let mut edges = self.edges();
-        if let Some(anomaly) = self.knot(&edges.graph(), rule) {
+        if let Some(anomaly) = self.cycle(&edges.graph(), rule) {
             return Kept::No(anomaly);
         }
         if self.log.workload == Workload::ListAppend {
@@ -126,7 +126,7 @@ impl Check<'_> {
             Serial::Impossible(stuck) => {
                 infer(log, reads, orders, rule.kinds, &mut edges);
                 let unexplained = || Box::new(self.no_order(stuck, Form::Session));
-                Kept::No(self.knot(&edges.graph(), rule).unwrap_or_else(unexplained))
+                Kept::No(self.cycle(&edges.graph(), rule).unwrap_or_else(unexplained))
             }
         }
     }
@@ -138,7 +138,7 @@ impl Check<'_> {
         edges.retain(WW | WR | SESSION);
         let (graph, rule) = (edges.graph(), Rule { kinds: WR | SESSION, apart: false });
         let Some(turn) = turns(self.log, &graph, rule.kinds) else {
-            return self.knot(&graph, rule).map_or(Kept::Unknown, Kept::No);
+            return self.cycle(&graph, rule).map_or(Kept::Unknown, Kept::No);
         };
         let reach = Reach::new(&graph, rule.kinds, &turn);
         let writer = |version: u32| self.log.version(version).writer;
@@ -154,12 +154,12 @@ impl Check<'_> {
             }
         }
         let rule = Rule { kinds: ITEMS | SESSION, apart: false };
-        self.knot(&edges.graph(), rule).map_or(Kept::Yes, Kept::No)
+        self.cycle(&edges.graph(), rule).map_or(Kept::Yes, Kept::No)
     }
 
     /// An anomaly that shows a cycle, if there is one.
-    fn knot(&self, graph: &Graph, rule: Rule) -> Option<Box<Anomaly>> {
-        let cycle = graph.cycle(rule, &graph.knots(rule), rule.kinds)?;
+    fn cycle(&self, graph: &Graph, rule: Rule) -> Option<Box<Anomaly>> {
+        let cycle = graph.cycle(rule, rule.kinds)?;
         Some(Box::new(self.anomaly(&cycle, Level::StrictSerializable)))
     }
 }
