@@ -5,23 +5,27 @@
 //! measure               # CPU time and memory
 //! measure queue 100000  # only names with `queue`, up to this size
 //! measure limits        # hard histories with small budgets
+//! measure files FILE…   # recorded histories
 //! ```
 //!
 //! Memory is the peak of the process, which includes the history and what the allocator keeps.
 #![allow(clippy::disallowed_methods, reason = "reads clocks and files")]
 
-use std::fs;
+use std::error::Error;
+use std::fs::{self, File};
+use std::io::BufReader;
 use std::time::{Duration, Instant};
 
-use chaos_checker::{Budget, Event, History, HistoryBuilder, Kind, Verdict};
+use chaos_checker::transactions::{Workload, check_transactions};
+use chaos_checker::{Budget, Event, History, HistoryBuilder, Kind, Verdict, read};
 
 #[path = "../tests/common/mod.rs"]
 mod common;
 
 use common::hard;
 use common::simulated::{
-    Load, cas_register, history, log, make_stale, priority_queue, queue, record_unique_register,
-    stack, swap_results,
+    Load, cas_register, changing_set, history, log, make_stale, priority_queue, queue,
+    record_unique_cas, record_unique_register, stack, swap_results,
 };
 
 type Simulate = fn(u64, &Load, u64) -> Vec<Event>;
@@ -32,16 +36,17 @@ const COLLECTIONS: [(&str, Kind, Simulate); 3] = [
     ("priority queue", Kind::PriorityQueue, priority_queue),
 ];
 
-fn main() -> Result<(), Box<dyn std::error::Error>> {
+fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     match arguments[..] {
         ["limits"] => limits(""),
         ["limits", filter] => limits(filter),
+        ["files", ref paths @ ..] => files(paths)?,
         [] => speed("", 1_000_000),
         [filter] => speed(filter, 1_000_000),
         [filter, largest] => speed(filter, largest.parse()?),
-        _ => return Err("usage: measure [FILTER [SIZE]] | limits [FILTER]".into()),
+        _ => return Err("usage: measure [FILTER [SIZE]] | limits [FILTER] | files FILE…".into()),
     }
     Ok(())
 }
@@ -74,6 +79,43 @@ fn speed(filter: &str, largest: u64) {
         let name = format!("cas5 c50 {operations}");
         simulated(filter, &name, Kind::CasRegister, || history(cas_register(7, &load, 5)));
     }
+    sets(filter, largest);
+}
+
+/// A set with additions, removals and reads of all elements.
+fn sets(filter: &str, largest: u64) {
+    for operations in [5_000, 50_000, 500_000].into_iter().filter(|n| *n <= largest) {
+        for (elements, unknown) in [(30, 1), (30, 5), (200, 1)] {
+            let load = Load { operations, clients: 10, keys: 1, unknown };
+            let name = format!("set of {elements} c10 {operations} unknown {unknown}%");
+            simulated(filter, &name, Kind::Set, || history(changing_set(7, &load, elements)));
+        }
+    }
+}
+
+/// Prints the CPU time of reading and of checking each file, and the sums.
+fn files(paths: &[&str]) -> Result<(), Box<dyn Error>> {
+    let (mut reading, mut checking) = (0.0, 0.0);
+    for path in paths {
+        let load = || Ok::<_, Box<dyn Error>>(read(BufReader::new(File::open(path)?))?);
+        reading += measure(&format!("read {path}"), || load().map_or("error", |_| "").into());
+        let (format, history) = load()?;
+        if let Some(workload) = Workload::detect(&history) {
+            checking += measure(&format!("check {path}"), || isolation(workload, &history));
+        } else if !history.is_empty() {
+            let kind = Kind::detect(format, &history).ok_or("no model fits")?;
+            checking += measure(&format!("check {path}"), || summary(kind, &history));
+        }
+    }
+    println!("in all: {reading:.1} µs to read, {checking:.1} µs to check");
+    Ok(())
+}
+
+fn isolation(workload: Workload, history: &History) -> String {
+    match check_transactions(history, workload, &Budget::default()) {
+        Ok(found) => format!("{:?}", found.holds),
+        Err(error) => error.to_string(),
+    }
 }
 
 /// A correct history of a collection, and one with two results swapped near the end.
@@ -96,12 +138,27 @@ fn unique(filter: &str, operations: u64, unknown: u64) {
     simulated(filter, &name, Kind::Register, || unique_register(&load, |_| {}));
     let stale = make_stale(operations);
     simulated(filter, &format!("{name} stale"), Kind::Register, || unique_register(&load, stale));
+    let name = format!("unique cas c10 {operations} unknown {unknown}%");
+    simulated(filter, &name, Kind::Register, || unique_cas(&load, |_| {}));
+    let stale = make_stale(operations);
+    simulated(filter, &format!("{name} stale"), Kind::Register, || unique_cas(&load, stale));
+}
+
+fn unique_register(load: &Load, change: impl FnMut(&mut Event)) -> History {
+    streamed(|sink| record_unique_register(7, load, sink), change)
+}
+
+fn unique_cas(load: &Load, change: impl FnMut(&mut Event)) -> History {
+    streamed(|sink| record_unique_cas(7, load, sink), change)
 }
 
 /// Builds the history without holding its events, so that they do not count for the peak.
-fn unique_register(load: &Load, mut change: impl FnMut(&mut Event)) -> History {
+fn streamed(
+    record: impl FnOnce(&mut dyn FnMut(Event)),
+    mut change: impl FnMut(&mut Event),
+) -> History {
     let mut builder = HistoryBuilder::default();
-    record_unique_register(7, load, |mut event| {
+    record(&mut |mut event| {
         change(&mut event);
         builder.push(event.index + 1, event).expect("a well-formed history");
     });
@@ -128,9 +185,7 @@ fn on_two_threads(filter: &str, name: &str, kind: Kind, history: impl FnOnce() -
 }
 
 fn summary(kind: Kind, history: &History) -> String {
-    let start = cpu();
-    let budget = Budget { expired: &|| cpu() - start > 20_000_000_000, ..Budget::default() };
-    match kind.check(history, &budget) {
+    match kind.check(history, &Budget::within(Duration::from_secs(600))) {
         Ok(Verdict::Valid(_)) => "valid".to_owned(),
         Ok(Verdict::Invalid(violation)) => violation.sentence.clone(),
         Ok(Verdict::Unknown(unknown)) => format!("UNKNOWN: {unknown}"),
@@ -139,17 +194,19 @@ fn summary(kind: Kind, history: &History) -> String {
 }
 
 /// Repeats short work, because the kernel updates the CPU time only every few milliseconds.
-fn measure(name: &str, work: impl Fn() -> String) {
+/// Returns the microseconds of one repetition.
+fn measure(name: &str, work: impl Fn() -> String) -> f64 {
     reset_peak();
-    let (began, start) = (Instant::now(), cpu());
+    let start = cpu();
     let mut result = work();
     let mut times = 1;
-    while began.elapsed() < Duration::from_millis(200) {
+    while start > 0 && cpu() - start < 100_000_000 {
         result = work();
         times += 1;
     }
     let micros = (cpu() - start) as f64 / 1000.0 / f64::from(times);
     println!("{name:<52} {micros:>9.1} µs {:>7} MB {result}", peak() / 1024);
+    micros
 }
 
 /// Checks hard histories with small limits on time and memory, and prints what they used.

@@ -38,6 +38,10 @@
 //! The same history always gives the same result, byte for byte, on any number of threads
 //! ([`Budget::threads`]).
 
+// The tests share the brute-force oracle with the integration tests.
+#[cfg(test)]
+extern crate self as chaos_checker;
+
 pub mod consistency;
 pub mod history;
 pub mod linearizable;

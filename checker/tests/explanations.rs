@@ -2,7 +2,9 @@
 
 use chaos_checker::{Budget, Event, EventType, History, Kind, Nanos, Value, Verdict, Violation};
 
-use crate::common::simulated::{Load, growing_set, history, log};
+use crate::common::cases;
+use crate::common::random::Rng;
+use crate::common::simulated::{Load, cas_register, growing_set, history, log};
 
 /// An operation: its name, its argument, and its result if known.
 type Done<'a> = (&'a str, Value, Option<Value>);
@@ -197,6 +199,28 @@ fn an_offset_beyond_all_earlier_appends_is_a_violation() {
     events[early].value = std::mem::replace(&mut events[late].value, value);
     let violation = violation_in(Kind::Log, events);
     assert!(violation.counterexample.len() <= 100, "{violation}");
+}
+
+/// Objects are searched only up to the earliest violation so far, which must not change the result.
+#[test]
+fn the_violation_of_several_objects_is_the_earliest_of_each_alone() {
+    let mut several = 0;
+    for seed in 0..cases(200) {
+        let load = Load { operations: 120, clients: 6, keys: 4, unknown: 5 };
+        let (mut events, mut rng) = (cas_register(seed, &load, 4), Rng(seed));
+        let reads = events.iter_mut().filter(|it| it.f == "read" && it.kind == EventType::Ok);
+        reads.filter(|_| rng.chance(20)).for_each(|read| read.value = Value::Int(0));
+        let (model, history) = (chaos_checker::rules::Register::default(), history(events));
+        let parts = chaos_checker::partitions(&model, &history).expect("in the model");
+        let alone: Vec<_> = parts.into_iter().map(|part| part.check(&Budget::default())).collect();
+        several += u64::from(alone.iter().filter(|verdict| verdict.is_invalid()).count() > 1);
+        let expected = alone.into_iter().reduce(Verdict::and);
+        for threads in [1, 3] {
+            let found = Kind::Register.check(&history, &Budget { threads, ..Budget::default() });
+            assert_eq!(found.ok(), expected, "seed {seed}");
+        }
+    }
+    assert!(several > cases(50), "{several}");
 }
 
 /// Twelve events that clients of etcd saw. The returned value was possible, but not at that moment.

@@ -7,7 +7,8 @@ use chaos_checker::{Budget, Event, EventType, Kind, Value, Verdict};
 
 use crate::common::cases;
 use crate::common::simulated::{
-    self, Load, cas_register, changing_set, growing_set, growing_text, history, swap_results,
+    self, Load, cas_register, changing_set, growing_set, growing_text, history, make_stale,
+    record_unique_cas, swap_results,
 };
 
 /// Recorded by a correct system; see `testdata/raft-kv/README.md`.
@@ -119,6 +120,38 @@ fn decides_a_cas_register_of_fifty_values() {
         let load = Load { operations: 10_000, clients: 10, keys: 1, unknown };
         let verdict = check(Kind::CasRegister, cas_register(seed, &load, 50));
         assert!(verdict.is_valid(), "{unknown} % unknown, seed {seed}: {verdict}");
+    }
+}
+
+/// A budget of one configuration allows no search.
+#[test]
+fn decides_a_cas_register_of_unique_values_without_a_search() {
+    for (unknown, seed) in each([1, 5, 20], cases(2)) {
+        let load = Load { operations: 20_000, clients: 10, keys: 1, unknown };
+        let mut events = Vec::new();
+        record_unique_cas(seed, &load, |event| events.push(event));
+        let budget = Budget { configurations: 1, ..Budget::default() };
+        let verdict =
+            Kind::Register.check(&history(events.clone()), &budget).expect("in the model");
+        assert!(verdict.is_valid(), "{unknown} % unknown, seed {seed}: {verdict}");
+        let right = events.clone();
+        events.iter_mut().for_each(make_stale(load.operations));
+        let stale = events.iter().zip(&right).position(|(one, other)| one.value != other.value);
+        let Verdict::Invalid(violation) = check(Kind::Register, events) else { panic!("{seed}") };
+        assert_eq!(violation.operation.complete_index, stale.map(|at| at as u64), "{violation}");
+        assert!(violation.counterexample.len() <= 4, "{violation}");
+    }
+}
+
+/// A search of all sets that the elements can form would need far more memory.
+#[test]
+fn decides_a_long_history_of_a_set_in_little_memory() {
+    for (elements, seed) in each([3, 30, 300], cases(1)) {
+        let load = Load { operations: 10_000, clients: 10, keys: 1, unknown: 1 };
+        let budget = Budget { bytes: 1 << 20, ..Budget::default() };
+        let history = history(changing_set(seed, &load, elements));
+        let verdict = Kind::Set.check(&history, &budget).expect("in the model");
+        assert!(verdict.is_valid(), "{elements} elements, seed {seed}: {verdict}");
     }
 }
 

@@ -181,31 +181,26 @@ impl<R: BufRead> Forms<R> {
     }
 
     fn atom(&mut self) -> Result<Form, HistoryError> {
-        let token = self.token()?;
+        let mut token = self.token()?;
+        if token.starts_with(':') {
+            token.remove(0);
+            return Ok(Form::Keyword(token));
+        }
         Ok(match token.as_str() {
             "" => return Err(self.expected("a value", "an unexpected character")),
             "nil" | "null" => Form::Nil,
             "true" => Form::Bool(true),
             "false" => Form::Bool(false),
-            _ => match token.strip_prefix(':') {
-                Some(name) => Form::Keyword(name.to_owned()),
-                None => match token.trim_end_matches('N').parse() {
-                    Ok(number) => Form::Int(number),
-                    Err(_) => Form::Other(token),
-                },
+            _ => match token.trim_end_matches('N').parse() {
+                Ok(number) => Form::Int(number),
+                Err(_) => Form::Other(token),
             },
         })
     }
 
     fn token(&mut self) -> Result<String, HistoryError> {
-        let mut token = Vec::new();
-        while let Some(byte) = self.peek()?.filter(|byte| !self.ends_token(*byte)) {
-            if self.length > MAX_LENGTH {
-                return Err(self.fail(Malformed::TooLong(MAX_LENGTH)));
-            }
-            token.push(byte);
-            self.bump();
-        }
+        let (mut token, json) = (Vec::new(), self.json);
+        self.take_until(&mut token, |byte| ends_token(byte, json))?;
         String::from_utf8(token).map_err(|_| self.fail(Malformed::NotUtf8))
     }
 
@@ -213,6 +208,7 @@ impl<R: BufRead> Forms<R> {
         self.bump();
         let mut text = Vec::new();
         loop {
+            self.take_until(&mut text, |byte| matches!(byte, b'"' | b'\\' | b'\n'))?;
             let byte = self.take("the file ends within quotes")?;
             match byte {
                 b'"' => return String::from_utf8(text).map_err(|_| self.fail(Malformed::NotUtf8)),
@@ -299,10 +295,31 @@ impl<R: BufRead> Forms<R> {
         Ok(())
     }
 
-    fn ends_token(&self, byte: u8) -> bool {
-        byte.is_ascii_whitespace()
-            || matches!(byte, b',' | b'[' | b']' | b'(' | b')' | b'{' | b'}' | b'"' | b';')
-            || self.json && byte == b':'
+    /// Moves bytes to `taken`, up to one that `ends` them or to the end of the file. A newline must end them.
+    fn take_until(
+        &mut self,
+        taken: &mut Vec<u8>,
+        ends: impl Fn(u8) -> bool,
+    ) -> Result<(), HistoryError> {
+        if std::mem::take(&mut self.hash) {
+            taken.push(b'#');
+        }
+        loop {
+            let line = self.line;
+            let bytes =
+                self.source.fill_buf().map_err(|source| HistoryError::Io { line, source })?;
+            let end = bytes.iter().position(|byte| ends(*byte));
+            let count = end.unwrap_or(bytes.len());
+            self.length += count;
+            if count > 0 && self.length > MAX_LENGTH {
+                return Err(self.fail(Malformed::TooLong(MAX_LENGTH)));
+            }
+            taken.extend_from_slice(&bytes[..count]);
+            self.source.consume(count);
+            if end.is_some() || count == 0 {
+                return Ok(());
+            }
+        }
     }
 
     fn peek(&mut self) -> Result<Option<u8>, HistoryError> {
@@ -341,6 +358,12 @@ impl<R: BufRead> Forms<R> {
     fn fail(&self, reason: Malformed) -> HistoryError {
         HistoryError::Malformed { line: self.line, reason }
     }
+}
+
+fn ends_token(byte: u8, json: bool) -> bool {
+    byte.is_ascii_whitespace()
+        || matches!(byte, b',' | b'[' | b']' | b'(' | b')' | b'{' | b'}' | b'"' | b';')
+        || json && byte == b':'
 }
 
 impl Form {

@@ -5,11 +5,11 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 use super::search::limits::{Limits, Stop};
-use super::search::partition::{Partition, split_until, spread};
+use super::search::partition::{Partition, split_until};
 use super::search::passes::{Death, End, MOST_SLOTS};
 use super::search::space::Space;
 use super::story::explain::explain;
-use super::{Reason, Unknown, Valid, Verdict};
+use super::{Reason, Unknown, Valid, Verdict, schedule};
 use crate::history::History;
 use crate::rules::{NotInModel, Rules};
 
@@ -92,7 +92,7 @@ fn judge(space: &Space<'_>, history: &History, budget: &Budget<'_>) -> Result<Ve
     };
     let shares = budget.threads.min(parts.len()).max(1);
     let share = Budget { bytes: budget.bytes / shares, ..*budget };
-    let mut verdicts = spread(shares, parts, |part| part.check(&share));
+    let mut verdicts = schedule::verdicts(shares, parts, &share);
     if shares > 1 && verdicts.iter().any(is_short) {
         // If time is up here, the first verdicts stay.
         let parts = split_until(budget.expired, space, history)?.unwrap_or_default();
@@ -111,15 +111,29 @@ impl Partition<'_> {
     /// Decides whether this object's operations are linearizable.
     #[must_use]
     pub fn check(mut self, budget: &Budget<'_>) -> Verdict {
+        let end = self.try_search(budget);
+        self.verdict(end, budget)
+    }
+
+    /// Searches the object; the error says why that was not tried.
+    pub(super) fn try_search(&mut self, budget: &Budget<'_>) -> Result<End, Reason> {
         if (budget.expired)() {
-            return self.unknown(Reason::Time);
+            return Err(Reason::Time);
         }
         let pending = self.case.concurrency();
         if pending > MOST_SLOTS {
-            return self.unknown(Reason::Concurrency { pending, limit: MOST_SLOTS });
+            return Err(Reason::Concurrency { pending, limit: MOST_SLOTS });
         }
-        let (limits, operations) = (Limits::of(budget), self.len());
-        match self.search(limits) {
+        Ok(self.search(Limits::of(budget)))
+    }
+
+    pub(super) fn verdict(&mut self, end: Result<End, Reason>, budget: &Budget<'_>) -> Verdict {
+        let (limits, operations) = (Limits::of(budget), self.operations);
+        let end = match end {
+            Ok(end) => end,
+            Err(reason) => return self.unknown(reason),
+        };
+        match end {
             End::Alive => Verdict::Valid(Valid { partitions: 1, operations }),
             End::Dead(death) => self.invalid(&death, limits),
             End::Gave(Stop::Expired) => self.unknown(Reason::Time),

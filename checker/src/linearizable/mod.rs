@@ -9,11 +9,13 @@
 //! a return demands it. If no configuration survives a return, there is no linearization.
 //!
 //! To follow a check, read in this order:
-//! 1. `check` splits a history into independent objects (`search::partition`), checks each, and combines
-//!    the verdicts.
+//! 1. `check` splits a history into independent objects (`search::partition`), checks each in the order of
+//!    `schedule`, and combines the verdicts.
 //! 2. `shortcuts` decides each object, with a faster algorithm if there is one:
+//!    * `zones`: registers to which each value is written once, in `O(n log n)`;
 //!    * `collection`: queues, stacks and priority queues of distinct elements, in `O(n log n)`;
 //!    * `growth`: sets and logs that only grow, in `O(n log n)`;
+//!    * `snapshots`: other sets, with each element on its own between two reads;
 //!    * `element`: a set may be wrong because of one element alone;
 //!    * `resolve`: appends to text, rewritten as writes and swaps.
 //! 3. Otherwise `search` does, in `passes`. `space` gives numbers to the states and actions of a model, and
@@ -30,6 +32,7 @@ mod duplicates;
 mod kind;
 mod online;
 mod remark;
+mod schedule;
 mod search;
 mod shortcuts;
 mod story;

@@ -1,6 +1,7 @@
 //! Linearizable histories, large or small, as a test of a correct system would record them. Each
 //! operation takes effect on a simulated object at some point between its call and its return.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use chaos_checker::{Event, EventType, History, Nanos, Value};
@@ -116,6 +117,36 @@ pub fn record_unique_register(seed: u64, load: &Load, sink: impl FnMut(Event)) {
         },
         on_register,
         sink,
+    );
+}
+
+/// A register with `cas` to which each value is written once. A `cas` mostly expects the value at its call, and
+/// fails if it finds another.
+pub fn record_unique_cas(seed: u64, load: &Load, mut sink: impl FnMut(Event)) {
+    let (mut next, current) = (0, RefCell::new(Value::Nil));
+    record(
+        &mut Rng(seed),
+        load,
+        vec![Value::Nil],
+        |rng| {
+            next += 1;
+            let recent = Value::Int(next - 1 - rng.below(10) as i64);
+            let from = if rng.chance(80) { current.borrow().clone() } else { recent };
+            match rng.below(10) {
+                0..4 => ("read", Value::Nil),
+                4..7 => ("write", Value::Int(next)),
+                _ => ("cas", Value::list([from, Value::Int(next)])),
+            }
+        },
+        |state, call| {
+            let result = on_register(state, call);
+            current.replace(state.clone());
+            result
+        },
+        |event| match event.value {
+            Value::Bool(false) => sink(Event { kind: EventType::Fail, ..event }),
+            _ => sink(event),
+        },
     );
 }
 

@@ -11,7 +11,7 @@ use super::pool::Pool;
 use super::space::{Code, StateId};
 use crate::history::Moment;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Case {
     pub(crate) initial: StateId,
     pub(crate) steps: Vec<Step>,

@@ -18,6 +18,8 @@ pub struct Partition<'a> {
     pub(crate) key: Option<Value>,
     pub(crate) space: Space<'a>,
     pub(crate) case: Case,
+    /// How many steps the case had before any were left out.
+    pub(crate) operations: usize,
     pub(crate) others: Others,
     pub(crate) history: &'a History,
     /// The history with all elements, if some are left out.
@@ -33,7 +35,7 @@ pub(crate) struct Others {
 }
 
 /// An operation of a partition.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Step {
     pub(crate) code: Code,
     /// Its index among the history's operations.
@@ -175,7 +177,33 @@ pub(crate) fn split_until<'a>(
 impl<'a> Partition<'a> {
     fn new(mut space: Space<'a>, history: &'a History, key: Option<Value>, room: usize) -> Self {
         let case = Case::new(space.initial(), room);
-        Partition { key, space, case, others: Others::default(), history, whole: history }
+        Partition {
+            key,
+            space,
+            case,
+            operations: 0,
+            others: Others::default(),
+            history,
+            whole: history,
+        }
+    }
+
+    /// The object up to an event of the history, with states of its own, so that searching it changes nothing here.
+    pub(crate) fn before(&self, event: u64) -> Option<Partition<'a>> {
+        let step = |moment: &Moment| &self.case.steps[moment.operation()];
+        let index = |moment: &Moment| match (moment.is_return(), self.operation(step(moment))) {
+            (true, operation) => operation.complete_index,
+            (false, operation) => Some(operation.invoke_index),
+        };
+        let moments = self.case.moments.iter().take_while(|moment| index(moment) < Some(event));
+        let mut part = Partition::new(self.space.fresh(), self.history, self.key.clone(), ROOM);
+        for moment in moments {
+            match moment.is_return() {
+                true => part.case.close(moment.operation()),
+                false => _ = part.call(step(moment).operation).ok()??,
+            }
+        }
+        Some(part)
     }
 
     /// Adds the call of an operation, given by its index in the history, and returns its step. `None` if it
@@ -183,6 +211,7 @@ impl<'a> Partition<'a> {
     fn call(&mut self, number: u32) -> Result<Option<u32>, NotInModel> {
         let code = self.space.encode(&self.history.operations()[number as usize])?;
         let step = Step { code, operation: number, deadline: NEVER, satisfied: false };
+        self.operations += usize::from(!code.is_idle());
         Ok((!code.is_idle()).then(|| self.case.open(step)))
     }
 }

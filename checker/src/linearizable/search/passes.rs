@@ -31,6 +31,16 @@ pub(crate) struct Death {
     pub(crate) cut: Cut,
     /// The last point with only one configuration, whatever comes later.
     pub(crate) sure: Cut,
+    /// A few operations that contradict each other and end with this return, if they are known.
+    pub(crate) witness: Option<Case>,
+}
+
+impl Death {
+    /// A death of which only the return is known.
+    pub(crate) fn at(moment: usize, case: &Case) -> Death {
+        let start = Cut::start(case.initial);
+        Death { moment, stranded: Vec::new(), cut: start.clone(), sure: start, witness: None }
+    }
 }
 
 /// The most operations that may be open at once.
@@ -125,5 +135,5 @@ fn dead<const W: usize>(walk: &Walk<'_, W>) -> End {
     let mut stranded = walk.search.stranded.clone();
     stranded.sort_unstable();
     stranded.dedup();
-    End::Dead(Box::new(Death { moment: walk.at, stranded, cut, sure }))
+    End::Dead(Box::new(Death { moment: walk.at, stranded, cut, sure, witness: None }))
 }

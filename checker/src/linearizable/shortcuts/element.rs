@@ -25,8 +25,7 @@ use crate::rules::{CellAction, Grown, Membership};
 /// Decides a case if one element is wrong on its own.
 pub(crate) fn refute(space: &Space<'_>, case: &Case, limits: Limits<'_>) -> Option<End> {
     let Wrong { moment, .. } = Account::of(space, case)?.first_wrong(limits)?;
-    let (stranded, start) = (Vec::new(), Cut::start(case.initial));
-    Some(End::Dead(Box::new(Death { moment, stranded, cut: start.clone(), sure: start })))
+    Some(End::Dead(Box::new(Death::at(moment, case))))
 }
 
 /// The element that is wrong on its own, and how many others there are.

@@ -76,7 +76,7 @@ fn death(space: &Space<'_>, case: &Case, limits: Limits<'_>) -> End {
         return End::Gave(Stop::Expired);
     }
     let moment = returns.get(first).or(returns.last()).copied().unwrap_or(0);
-    End::Dead(Box::new(Death { moment, stranded: Vec::new(), cut: start.clone(), sure: start }))
+    End::Dead(Box::new(Death::at(moment, case)))
 }
 
 /// How many operations are read between two looks at the clock.

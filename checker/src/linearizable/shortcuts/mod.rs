@@ -4,6 +4,8 @@ mod collection;
 pub(crate) mod element;
 pub(crate) mod growth;
 mod resolve;
+mod snapshots;
+mod zones;
 
 use super::search::case::{Case, Cut};
 use super::search::limits::{Limits, Stop};
@@ -12,6 +14,7 @@ use super::search::passes::{ALL, Death, End, Pass, TINY, run_passes};
 use super::search::space::{Space, StateId};
 use collection::Short;
 use resolve::resolve;
+use zones::{Ambiguity, Judged};
 
 impl Partition<'_> {
     /// Searches the whole partition, with the fast algorithm for collections if it applies. The
@@ -32,20 +35,24 @@ const FEW: usize = 64;
 
 /// Decides a case. The caller has checked that [`MOST_SLOTS`](super::search::passes::MOST_SLOTS) suffice.
 ///
-/// If all hints are complete, the passes run from cheap to thorough: see [`Pass`]. Otherwise the
-/// model has to be asked about every step, and shortcuts come first:
+/// If all hints are complete, see [`decide_plain`]. Otherwise the model has to be asked about every step,
+/// and shortcuts come first:
 /// 1. [`growth`] decides objects that only grow.
-/// 2. An exact search often needs only a few configurations.
-/// 3. One [`element`] of a set may be wrong on its own.
-/// 4. `resolve` rewrites appends as actions with complete hints.
-/// 5. Otherwise a guess comes first, and then an exact search. The optimistic pass is left out,
+/// 2. [`snapshots`] finds the linearizations of most other sets.
+/// 3. An exact search often needs only a few configurations.
+/// 4. One [`element`] of a set may be wrong on its own. If none is, `snapshots` tries harder.
+/// 5. `resolve` rewrites appends as actions with complete hints.
+/// 6. Otherwise a guess comes first, and then an exact search. The optimistic pass is left out,
 ///    because borrowing without limit could lead to new states without end.
 pub(crate) fn decide(space: &mut Space<'_>, case: &Case, limits: Limits<'_>) -> End {
     if case.is_plain() {
-        return run_passes(space, case, &ALL, limits);
+        return decide_plain(space, case, limits);
     }
     if let Some(end) = growth::judge(space, case, limits) {
         return end;
+    }
+    if snapshots::finds(space, case, snapshots::NARROW, limits) {
+        return End::Alive;
     }
     let few = Limits { configurations: limits.configurations.min(FEW), ..limits };
     match run_passes(space, case, &[Pass::Exact], few) {
@@ -55,9 +62,34 @@ pub(crate) fn decide(space: &mut Space<'_>, case: &Case, limits: Limits<'_>) -> 
     if let Some(end) = element::refute(space, case, limits) {
         return end;
     }
+    if snapshots::finds(space, case, snapshots::WIDE, limits) {
+        return End::Alive;
+    }
     match resolve(space, case, limits) {
         Some(ways) => run_ways(space, case, &ways, limits),
         None => run_opaque(space, case, limits),
+    }
+}
+
+/// From so many operations on, a contradiction is reported without a search.
+const LONG: usize = 1024;
+
+/// Decides a case in which all hints are complete: by [`zones`] if values do not repeat, and otherwise in passes
+/// from cheap to thorough, see [`Pass`].
+///
+/// A short case is searched even if it is known to be dead, because the search finds the possible states and a late
+/// point for the counterexample to begin at.
+fn decide_plain(space: &mut Space<'_>, case: &Case, limits: Limits<'_>) -> End {
+    let is_long = case.steps.len() >= LONG;
+    let ambiguity = if is_long { Ambiguity::Relax } else { Ambiguity::GiveUp };
+    match zones::judge(space, case, ambiguity, limits) {
+        Judged::Alive => End::Alive,
+        Judged::Dead(death) if is_long => End::Dead(death),
+        Judged::Dead(death) => match run_passes(space, case, &ALL, limits) {
+            End::Gave(_) => End::Dead(death),
+            end => end,
+        },
+        Judged::Unclear => run_passes(space, case, &ALL, limits),
     }
 }
 
@@ -87,7 +119,12 @@ pub(crate) fn is_dead(space: &mut Space<'_>, case: &Case, limits: Limits<'_>) ->
 fn run_ways(space: &mut Space<'_>, case: &Case, ways: &[Case], limits: Limits<'_>) -> End {
     let (mut gave, mut latest) = (None, None::<Box<Death>>);
     for way in ways {
-        match run_passes(space, way, &ALL, limits) {
+        // The operations of a resolved case depend on each other, so a few of them are no witness.
+        let end = match zones::judge(space, way, Ambiguity::GiveUp, limits) {
+            Judged::Alive => End::Alive,
+            Judged::Dead(_) | Judged::Unclear => run_passes(space, way, &ALL, limits),
+        };
+        match end {
             End::Alive => return End::Alive,
             gave @ End::Gave(Stop::Expired) => return gave,
             End::Gave(stop) => gave = Some(stop),

@@ -20,7 +20,7 @@ pub(crate) const WIDE: usize = 512;
 pub(crate) struct Blamed {
     pub(crate) part: Case,
     /// The whole that `part` was taken from, starting at a point with only one configuration.
-    /// `None` after an excerpt.
+    /// `None` after an excerpt or a witness.
     pub(crate) whole: Option<Case>,
     /// The index of the return among the moments of the partition.
     pub(crate) last: usize,
@@ -40,6 +40,9 @@ pub(crate) fn blamed_part(
     death: &Death,
     limits: Limits<'_>,
 ) -> Option<Blamed> {
+    if let Some(part) = death.witness.clone() {
+        return Some(Blamed { part, whole: None, last: death.moment });
+    }
     let start = Cut::start(partition.case.initial);
     let last = partition.case.moments.iter().rposition(|moment| moment.is_return())?;
     // Not from `death.cut`: that depends on later operations, so the case may be dead too early. A search that
@@ -115,7 +118,7 @@ fn earliest(
 }
 
 /// The returns at which the contradiction may show, in ascending order.
-fn suspects(case: &Case, death: &Death) -> Vec<usize> {
+pub(crate) fn suspects(case: &Case, death: &Death) -> Vec<usize> {
     const MOST: usize = 4;
     let first_to_need = |state: &StateId| {
         let steps = case.steps.iter();

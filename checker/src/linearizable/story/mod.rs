@@ -1,6 +1,6 @@
 //! Explains why a case has no linearization.
 
-mod blame;
+pub(crate) mod blame;
 mod diagram;
 mod elements;
 pub(crate) mod explain;
