@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// The version of our additions. Increase it when an older kernel would no longer do.
-pub const VERSION: u32 = 6;
+pub const VERSION: u32 = 7;
 
 /// The name of the kernel beside the program.
 const NAME: &str = "chaos-linux";
@@ -31,7 +31,7 @@ pub struct Kernel {
 #[derive(Debug, thiserror::Error)]
 pub enum KernelError {
     /// This is another processor.
-    #[error("exact runs need an x86-64 processor, and this one is {}", env::consts::ARCH)]
+    #[error("exact runs need an x86-64 CPU, and this one is {}", env::consts::ARCH)]
     Processor,
     /// No place has one.
     #[error("exact runs need a Linux kernel of their own: build it with `chaos kernel`")]

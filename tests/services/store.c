@@ -5,6 +5,7 @@
  * Also correct:
  *   dsync      opens its file with O_DSYNC instead of calling fdatasync
  *   journal    appends records, whose tearing it notices, to a new file at each start
+ *   rewrite    with `journal`: writes a record again until its fdatasync succeeds
  *   timer      gets a signal every 10 ms, without SA_RESTART
  *   chatty     keeps a log and a pid file in its working directory
  * Flaws:
@@ -14,7 +15,7 @@
  *   wide       overwrites records of many sectors in place
  *   no-dir     with `journal`: does not fsync the directory
  *   strict     with `journal`: exits if a record is incomplete
-  *   eof        takes a failed read for the end of its file
+ *   eof        takes a failed read for the end of its file
  *   elsewhere   keeps its data in its working directory
  */
 #define _GNU_SOURCE
@@ -71,6 +72,7 @@ static bool is_whole(void)
 
 static void load(int from)
 {
+	bool has_hole = false;
 	ssize_t got;
 
 	/* What a killed process wrote is about to be served. */
@@ -80,6 +82,8 @@ static void load(int from)
 			check(has("journal") && !has("strict"), "torn record");
 			return;
 		}
+		check(!(has("rewrite") && has_hole && record[1]), "hole before a record");
+		has_hole |= !record[1];
 		if (record[1])
 			values[record[0]] = record[1];
 	}
@@ -118,6 +122,10 @@ static void store(long key, long value)
 	check(pwrite(file, record, size, at) == size, "write");
 	if (size == WIDE)
 		usleep(10000);
+	while (has("rewrite") && fdatasync(file)) {
+		usleep(10000);
+		check(pwrite(file, record, size, at) == size, "write");
+	}
 	if (has("range"))
 		check(!sync_file_range(file, at, size, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER), "range");
 	else if (!has("direct") && !has("dsync") && fdatasync(file))

@@ -49,6 +49,13 @@ fn correct_servers_survive_power_cuts_and_broken_disks() {
 }
 
 #[test(needs(Kernel, Program("cc")))]
+fn an_append_that_is_written_again_after_a_failed_fsync_is_durable() {
+    let home = store("journal rewrite", &[BROKEN, "power-cut: { every: 700ms, lasts: 10ms }"]);
+    run(&home, "2").code(0);
+    assert!(has_effect(&home, "failed") && has_effect(&home, "killed; n1: "));
+}
+
+#[test(needs(Kernel, Program("cc")))]
 fn writes_without_a_flush_are_lost() {
     for options in ["direct", "range"] {
         let home = store(options, &[POWER_CUTS]);
