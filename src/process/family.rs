@@ -18,7 +18,7 @@ pub(crate) fn family(pid: i32) -> Vec<i32> {
 }
 
 /// The children of a process.
-pub(super) fn children(pid: i32) -> Vec<i32> {
+pub(crate) fn children(pid: i32) -> Vec<i32> {
     Tree::read().children(pid)
 }
 

@@ -72,7 +72,7 @@ pub use arena::{Arena, ArenaError, Arenas};
 pub use clocks::Clocks;
 pub use doctor::{Finding, container_ids, diagnose};
 pub use enter::{EnterError, Isolation, enter, enter_with_ids};
-pub(crate) use family::family;
+pub(crate) use family::{children, family};
 pub use ids::Ids;
 pub(crate) use ids::with_subordinate_ids;
 pub use load::Load;

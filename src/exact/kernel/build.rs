@@ -2,13 +2,17 @@
 
 use super::hooks::{self, HookError};
 use super::{Kernel, KernelError, VERSION, open, supported};
+use crate::process::children;
 use chaos::shrink::Interrupt;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use std::ffi::OsStr;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::thread::available_parallelism;
+use std::thread::{self, available_parallelism};
+use std::time::Duration;
 
 const HOOKS: &str = include_str!("../../../kernel/hooks.diff");
 const CONFIG: &str = include_str!("../../../kernel/config");
@@ -108,16 +112,16 @@ pub fn build(
     let result = (|| {
         let source = match source {
             Some(source) => source.to_path_buf(),
-            None => download(work.path(), tell)?,
+            None => download(interrupt, work.path(), tell)?,
         };
         tell("unpacking Linux");
         let tree = work.path().join("source");
-        unpack(&source, &tree)?;
+        unpack(interrupt, &source, &tree)?;
         add_files(&tree)?;
         let jobs = available_parallelism().map_or(1, usize::from);
-        tell(&format!("building with {jobs} processors: this takes some minutes"));
-        make(&tree, jobs)?;
-        install(&tree.join("linux"), output)
+        tell(&format!("building with {jobs} CPUs: this takes some minutes"));
+        make(interrupt, &tree, jobs)?;
+        install(interrupt, &tree.join("linux"), output)
     })();
     // A program that Ctrl-C ended has failed, too.
     if interrupt.is_set() { Err(BuildError::Interrupted) } else { result }
@@ -131,20 +135,24 @@ fn check_tools() -> Result<(), BuildError> {
 
 /// Gets the newest `linux-source-…`, and returns its tarball. Debian's unstable suite has newer kernels than
 /// the stable ones, and they are faster here. So it is asked first, at the mirror that the machine already uses.
-fn download(work: &Path, tell: &dyn Fn(&str)) -> Result<PathBuf, BuildError> {
-    let unstable = unstable(work)?;
-    let found = unstable.and_then(|options| Some((newest(&options)?, options)));
-    let own = || newest(&[]).map(|package| (package, Vec::new()));
+fn download(
+    interrupt: &Interrupt,
+    work: &Path,
+    tell: &dyn Fn(&str),
+) -> Result<PathBuf, BuildError> {
+    let unstable = unstable(interrupt, work)?;
+    let found = unstable.and_then(|options| Some((newest(interrupt, &options)?, options)));
+    let own = || newest(interrupt, &[]).map(|package| (package, Vec::new()));
     let (package, options) = found.or_else(own).ok_or(BuildError::NoSource)?;
     tell(&format!("downloading {package}"));
-    run(apt("apt-get", &options).args(["download", &package]).current_dir(work))?;
+    run(interrupt, apt("apt-get", &options).args(["download", &package]).current_dir(work))?;
     let archive = only_file(work, "deb")?;
-    run(Command::new("dpkg").arg("-x").arg(archive).arg(work.join("package")))?;
+    run(interrupt, Command::new("dpkg").arg("-x").arg(archive).arg(work.join("package")))?;
     only_file(&work.join("package/usr/src"), "tar")
 }
 
 /// Options that let apt see Debian's unstable suite, and nothing else. The machine's own lists do not change.
-fn unstable(work: &Path) -> Result<Option<Vec<String>>, BuildError> {
+fn unstable(interrupt: &Interrupt, work: &Path) -> Result<Option<Vec<String>>, BuildError> {
     let Some(mirror) = mirror() else { return Ok(None) };
     let path = |name: &str| work.join("apt").join(name);
     let write = |name: &str, text: String| {
@@ -160,7 +168,7 @@ fn unstable(work: &Path) -> Result<Option<Vec<String>>, BuildError> {
         format!("Dir::State::Lists={}", path("lists").display()),
         format!("Dir::Cache={}", path("cache").display()),
     ];
-    Ok(run(apt("apt-get", &options).arg("update")).ok().map(|_| options))
+    Ok(run(interrupt, apt("apt-get", &options).arg("update")).ok().map(|_| options))
 }
 
 const KEYS: &str = "/usr/share/keyrings/debian-archive-keyring.gpg";
@@ -183,9 +191,9 @@ fn apt(program: &str, options: &[String]) -> Command {
 }
 
 /// The package `linux-source-…` with the highest version.
-fn newest(options: &[String]) -> Option<String> {
+fn newest(interrupt: &Interrupt, options: &[String]) -> Option<String> {
     let search = ["search", "--names-only", "^linux-source-[0-9]"];
-    let found = run(apt("apt-cache", options).args(search)).ok()?;
+    let found = run(interrupt, apt("apt-cache", options).args(search)).ok()?;
     let names = found.lines().filter_map(|line| line.split_whitespace().next());
     names.max_by_key(|name| numbers(name)).map(str::to_owned)
 }
@@ -208,16 +216,16 @@ fn only_file(folder: &Path, kind: &str) -> Result<PathBuf, BuildError> {
 }
 
 /// Unpacks a tarball, or copies a folder, because the user's files must not change.
-fn unpack(source: &Path, tree: &Path) -> Result<(), BuildError> {
+fn unpack(interrupt: &Interrupt, source: &Path, tree: &Path) -> Result<(), BuildError> {
     fs::create_dir(tree).map_err(|error| BuildError::File(tree.to_path_buf(), error))?;
     let mut tar = Command::new("tar");
     tar.args(UNUSED.iter().flat_map(|pattern| ["--exclude", pattern]));
     if source.is_dir() {
         let from = source.join(".");
-        run(Command::new("cp").args(["-r", "--reflink=auto"]).arg(from).arg(tree))?;
-        run(Command::new("make").args(["ARCH=um", "mrproper"]).current_dir(tree))?;
+        run(interrupt, Command::new("cp").args(["-r", "--reflink=auto"]).arg(from).arg(tree))?;
+        run(interrupt, Command::new("make").args(["ARCH=um", "mrproper"]).current_dir(tree))?;
     } else {
-        run(tar.args(["--strip-components=1", "-C"]).arg(tree).arg("-xf").arg(source))?;
+        run(interrupt, tar.args(["--strip-components=1", "-C"]).arg(tree).arg("-xf").arg(source))?;
     }
     match tree.join("arch/um/Kconfig").is_file() {
         true => Ok(()),
@@ -233,7 +241,7 @@ fn add_files(tree: &Path) -> Result<(), BuildError> {
     Ok(hooks::put(HOOKS, tree)?)
 }
 
-fn make(tree: &Path, jobs: usize) -> Result<(), BuildError> {
+fn make(interrupt: &Interrupt, tree: &Path, jobs: usize) -> Result<(), BuildError> {
     let config = tree.join("chaos.config");
     fs::write(&config, CONFIG).map_err(|error| BuildError::File(config.clone(), error))?;
     let make = || {
@@ -245,24 +253,41 @@ fn make(tree: &Path, jobs: usize) -> Result<(), BuildError> {
         make.env("KBUILD_BUILD_HOST", "chaos").env("KCONFIG_ALLCONFIG", &config);
         make
     };
-    run(make().arg("allnoconfig"))?;
-    run(make().arg(format!("-j{jobs}")).arg("linux"))?;
+    run(interrupt, make().arg("allnoconfig"))?;
+    run(interrupt, make().arg(format!("-j{jobs}")).arg("linux"))?;
     Ok(())
 }
 
 /// Puts the kernel at its place at once, so that a reader never sees half of it.
-fn install(built: &Path, output: &Path) -> Result<Kernel, BuildError> {
-    run(Command::new("strip").arg(built))?;
+fn install(interrupt: &Interrupt, built: &Path, output: &Path) -> Result<Kernel, BuildError> {
+    run(interrupt, Command::new("strip").arg(built))?;
     open(built)?;
     fs::rename(built, output).map_err(|error| BuildError::File(output.to_path_buf(), error))?;
     Ok(open(output)?)
 }
 
-/// Runs a program to its end and returns its output.
-fn run(command: &mut Command) -> Result<String, BuildError> {
+/// Runs a program to its end and returns its output. An interrupt kills it with all that it started.
+fn run(interrupt: &Interrupt, command: &mut Command) -> Result<String, BuildError> {
+    if interrupt.is_set() {
+        return Err(BuildError::Interrupted);
+    }
     let name = command.get_program().to_string_lossy().into_owned();
     let failed = |why: String| BuildError::Program(name.clone(), why);
-    let done = command.stdin(Stdio::null()).output().map_err(|error| failed(error.to_string()))?;
+    let spawned =
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
+    let child = spawned.map_err(|error| failed(error.to_string()))?;
+    let pid = child.id() as i32;
+    let done = thread::scope(|scope| {
+        let waiter = scope.spawn(|| child.wait_with_output());
+        while !waiter.is_finished() && !interrupt.is_set() {
+            thread::sleep(Duration::from_millis(20));
+        }
+        if !waiter.is_finished() {
+            kill_tree(pid);
+        }
+        waiter.join().expect("waiting does not panic")
+    });
+    let done = done.map_err(|error| failed(error.to_string()))?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     if done.status.success() {
         Ok(text(&done.stdout))
@@ -271,7 +296,36 @@ fn run(command: &mut Command) -> Result<String, BuildError> {
     }
 }
 
+/// Each process is stopped first, so that it starts no further child.
+fn kill_tree(pid: i32) {
+    let _ = kill(Pid::from_raw(pid), Signal::SIGSTOP);
+    children(pid).into_iter().for_each(kill_tree);
+    let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
+}
+
 fn end_of(text: &str) -> String {
     let lines: Vec<_> = text.lines().collect();
     lines[lines.len().saturating_sub(20)..].join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{BuildError, Command, Duration, Interrupt, run, thread};
+
+    /// The grandchild holds the pipes, so `run` returns only if it is killed too.
+    #[test]
+    fn an_interrupt_kills_a_program_and_starts_no_other() {
+        let (interrupt, folder) = (Interrupt::default(), tempfile::tempdir().unwrap());
+        let mut slow = Command::new("sh");
+        slow.args(["-c", "sleep 9999 & touch started; wait"]).current_dir(&folder);
+        thread::scope(|scope| {
+            let running = scope.spawn(|| run(&interrupt, &mut slow));
+            while !folder.path().join("started").exists() {
+                thread::sleep(Duration::from_millis(5));
+            }
+            interrupt.set();
+            running.join().unwrap().unwrap_err();
+        });
+        assert!(matches!(run(&interrupt, &mut Command::new("true")), Err(BuildError::Interrupted)));
+    }
 }
