@@ -97,6 +97,17 @@ fn a_failed_lookup_crashes_an_application() {
     finds("nameless", "dns: { victims: [n1], kinds: [fail] }", "no-crash", "lookups failed");
 }
 
+#[test(needs(Kernel, Python))]
+fn a_restart_without_names_excuses_an_exit_but_no_fatal_signal() {
+    let faults = "dns: { victims: [n1], kinds: [fail], every: 100ms, lasts: 1h } }, { kill: { victims: [n1], every: 700ms, lasts: 10ms }";
+    let home = application("needy", faults);
+    let ended = run(&home, "--exact");
+    assert!(!ended.out.contains("✗ no-crash"), "{ended}");
+    assert!(saved(&home, "trace.jsonl").contains("exited after a failed lookup"), "{ended}");
+    let ended = run(&application("aborts", faults), "--exact").code(1);
+    assert!(ended.out.contains("✗ no-crash"), "{ended}");
+}
+
 #[test(needs(Namespaces, Python))]
 fn a_lookup_that_hangs_succeeds_after_the_fault() {
     let home =

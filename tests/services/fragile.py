@@ -4,6 +4,8 @@ hasty     the database keeps serving after it has saved its counts on SIGTERM
 deaf      the database ignores SIGTERM
 repeats   the application repeats a request whose connection was reset
 nameless  the application exits if it cannot resolve the database's name
+needy     it resolves that name at its start, and exits if it cannot
+aborts    as `needy`, but with SIGABRT
 """
 
 import http.client
@@ -66,6 +68,11 @@ class Handler(BaseHTTPRequestHandler):
 
 if ROLE == "db":
     signal.signal(signal.SIGTERM, lambda *_: "deaf" in FLAWS or threading.Thread(target=stop).start())
+elif "needy" in FLAWS or "aborts" in FLAWS:
+    try:
+        socket.gethostbyname("db")
+    except socket.gaierror:
+        os.abort() if "aborts" in FLAWS else sys.exit(1)
 server = ThreadingHTTPServer(("", PORT), Handler)
 server.handle_error = lambda *_: None
 print("listening")

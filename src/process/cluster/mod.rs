@@ -12,7 +12,7 @@
 //! | `console` | a command or a shell in a paused cluster |
 //! | `run`, `boot` | executes the driver's commands; starts nodes and probes them |
 //! | `inject`, `probe`, `health`, `commands` | executes the orders of faults; waits until the cluster serves, or is healthy; starts test commands |
-//! | `state`, `transport` | the cluster and its events; the connections of one client |
+//! | `state`, `ongoing`, `transport` | the cluster and its events; those of faults that take time; the connections of one client |
 //! | `node`, `output`, `log`, `service`, `command`, `assertions`, `clocks`, `dns`, `shutdown`, `fault_commands`, `timers`, `checkpoints`, `messages`, `disk` | parts of that state |
 
 mod assertions;
@@ -31,6 +31,7 @@ mod inject;
 mod log;
 mod messages;
 mod node;
+mod ongoing;
 mod output;
 mod probe;
 mod run;

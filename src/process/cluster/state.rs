@@ -5,7 +5,7 @@ use super::clocks::ClockFaults;
 use super::command::Commands;
 use super::disk;
 use super::dns::NameServer;
-use super::fault_commands::{FaultCommand, Outcome};
+use super::fault_commands::FaultCommand;
 use super::messages::MessageLog;
 use super::node::{Ended, Hold, Node};
 use super::output::{BACKLOG, Event, Source, read};
@@ -17,7 +17,6 @@ use crate::process::node::any_has_exited;
 use crate::process::{NodeProcess, Signalled, Waits};
 use chaos::check::EXITED;
 use chaos::driver::Alarm;
-use chaos::faults::command::Stage;
 use chaos::network::{Endpoint, Sent};
 use chaos::notes::{CommandResult, Note};
 
@@ -36,8 +35,6 @@ use tokio::task::JoinSet;
 
 /// How often the tester measures how late it is, and looks for nodes that have exited.
 pub(super) const TICK: Nanos = Nanos::from_millis(50);
-/// How often it serves DNS queries and looks after commands during those faults.
-const POLL: Nanos = Nanos::from_millis(10);
 /// How long a slow node runs at a time.
 const SLICE: Nanos = Nanos::from_millis(1);
 /// How many bytes of observations a node may print, and all nodes together. They stay in memory until the run is
@@ -449,60 +446,6 @@ impl Cluster {
     }
 }
 
-/// Faults that take time.
-impl Cluster {
-    /// Kills a node, or what is left of it. If it was asked to exit, `outcome` says what became of that.
-    pub(super) fn kill_node(&mut self, id: NodeId, outcome: &str) -> Signalled {
-        let (now, node) = (self.now(), self.node(id));
-        let (fault, signalled, crashed) =
-            (node.shutdown.as_ref().map(|it| it.fault), node.kill(now), node.crashed.is_some());
-        self.news.push_back(News::Down { node: id, crashed });
-        if let Some(fault) = fault {
-            self.outcomes.entry(fault).or_default().push(Ok(format!("{id} {outcome}")));
-            self.news.push_back(News::Executed { fault, node: id });
-        }
-        signalled
-    }
-
-    fn serve_lookups(&mut self) {
-        let servers = self.nodes.iter_mut().filter_map(|node| node.name_server.as_mut());
-        servers.for_each(|server| server.serve(&mut self.harm));
-    }
-
-    pub(super) fn poll_faults(&mut self) {
-        self.serve_lookups();
-        for mut command in std::mem::take(&mut self.fault_commands) {
-            let (fault, node) = (command.fault, command.node);
-            let outcome = match command.poll(
-                &self.site,
-                &*self.launcher,
-                &mut self.nodes[usize::from(node.0) - 1],
-            ) {
-                None => {
-                    self.fault_commands.push(command);
-                    continue;
-                }
-                Some(Outcome::Succeeded(Stage::Run)) => {
-                    Some(Ok(format!("it succeeded for {node}")))
-                }
-                Some(Outcome::Succeeded(Stage::Heal)) => None,
-                Some(Outcome::Failed(how)) => Some(Err(format!("for {node} it {how}"))),
-                Some(Outcome::Inconclusive(reason)) => {
-                    self.inconclusive(reason);
-                    None
-                }
-            };
-            self.outcomes.entry(fault).or_default().extend(outcome);
-            self.news.push_back(News::Executed { fault, node });
-        }
-        self.timers.cancel(|timer| matches!(timer, Timer::Poll));
-        let mut servers = self.nodes.iter().filter_map(|node| node.name_server.as_ref());
-        if !self.fault_commands.is_empty() || servers.any(NameServer::is_faulty) {
-            self.after(POLL, Timer::Poll);
-        }
-    }
-}
-
 /// The output of nodes.
 impl Cluster {
     /// Reads the output of a process from now on.
@@ -558,8 +501,8 @@ impl Cluster {
         match output {
             Output::Log => node.log(line, now),
             Output::Ready => node.ready |= node.starts == start,
-            // It would stand behind the newer promises of the next start.
-            Output::Observed(observation, _)
+            // Without a time of its own, it would stand behind the newer promises of the next start.
+            Output::Observed(observation, None)
                 if observation.is_passive() && node.starts != start => {}
             Output::Observed(observation, times) => {
                 // A line may be read after its node was killed. It counts for the checks, but not for the faults.
