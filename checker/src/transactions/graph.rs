@@ -100,7 +100,11 @@ impl Edges {
     }
 
     pub(super) fn graph(&self) -> Graph {
-        Graph { edges: labelled(self.vertices as usize, &self.edges), cyclic: OnceCell::new() }
+        Graph {
+            edges: labelled(self.vertices as usize, &self.edges),
+            cyclic: OnceCell::new(),
+            untimed: OnceCell::new(),
+        }
     }
 }
 
@@ -138,6 +142,8 @@ pub(super) struct Graph {
     edges: Labelled,
     /// The part that has all cycles. Mostly it is small, so that each rule takes little time.
     cyclic: OnceCell<Part>,
+    /// The part that has all cycles without edges of sessions or time. One stale read makes `cyclic` large.
+    untimed: OnceCell<Part>,
 }
 
 /// Some vertices of a graph, in ascending order, and edges between their positions in this list.
@@ -173,12 +179,20 @@ impl Graph {
 
     pub(super) fn has_cycle(&self, rule: Rule) -> bool {
         let cyclic = self.cyclic();
-        !cyclic.edges.is_empty() && toposort(&cyclic.under(rule).edges, None).is_err()
+        match cyclic.edges.iter().all(|(_, _, label)| label.follows(rule.kinds)) && !rule.apart {
+            true => !cyclic.edges.is_empty(),
+            false => !cyclic.edges.is_empty() && toposort(&cyclic.under(rule).edges, None).is_err(),
+        }
     }
 
     /// A short cycle that begins with an edge of this kind, if there is one.
     pub(super) fn cycle(&self, rule: Rule, first: Kinds) -> Option<Vec<Link>> {
-        self.cyclic().under(rule).cycle(first)
+        let part = match rule.kinds & (SESSION | TIME) {
+            0 => self.untimed.get_or_init(|| self.cyclic().on_cycles(!(SESSION | TIME))),
+            _ => self.cyclic(),
+        };
+        let can_begin = part.edges.iter().any(|(_, _, label)| label.kind & first != 0);
+        can_begin.then(|| part.under(rule).cycle(first))?
     }
 
     fn cyclic(&self) -> &Part {
@@ -205,6 +219,17 @@ impl Graph {
 }
 
 impl Part {
+    /// Keeps the edges of these kinds that are on a cycle of such edges.
+    fn on_cycles(&self, kinds: Kinds) -> Part {
+        let mut edges = self.edges.clone();
+        edges.retain(|(_, _, label)| label.follows(kinds));
+        let scc = sccs(&labelled(self.vertices.len(), &edges));
+        edges.retain(|(from, to, _)| {
+            scc[*from as usize] != NONE && scc[*from as usize] == scc[*to as usize]
+        });
+        Part { vertices: self.vertices.clone(), edges }
+    }
+
     fn under(&self, rule: Rule) -> Subgraph {
         let mut edges = Vec::new();
         for (from, to, label) in self.edges.iter().copied() {
@@ -254,9 +279,6 @@ impl Subgraph {
     }
 
     fn cycle(&self, first: Kinds) -> Option<Vec<Link>> {
-        if !self.edges.edge_weights().any(|label| label.kind & first != 0) {
-            return None;
-        }
         let scc = sccs(&self.edges);
         let is_inside = |edge: EdgeReference<'_, Label>| {
             scc[edge.source().index()] == scc[edge.target().index()]

@@ -18,7 +18,7 @@
 //! Other operations can be *relaxed*: one that needs a state with several makers, or anything but a state, needs
 //! nothing. A contradiction among the rest is still one, although there may be an earlier one.
 
-use rustc_hash::FxHashSet;
+use std::collections::BTreeSet;
 
 use crate::linearizable::search::case::Case;
 use crate::linearizable::search::limits::Limits;
@@ -272,8 +272,8 @@ impl Chains<'_> {
     }
 
     /// The steps at these times with their makers, back to a write or to the state `start`.
-    fn with_makers(&self, times: &[Time], start: StateId) -> FxHashSet<usize> {
-        let mut steps = FxHashSet::default();
+    fn with_makers(&self, times: &[Time], start: StateId) -> BTreeSet<usize> {
+        let mut steps = BTreeSet::new();
         for time in times {
             let mut next = self.at(*time);
             while let Some(step) = next.filter(|step| steps.insert(*step)) {
