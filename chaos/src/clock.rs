@@ -26,14 +26,18 @@ impl Clock {
 
     /// Its value at a true time.
     pub fn at(&self, time: Nanos) -> Nanos {
-        let elapsed = u128::from(time.saturating_sub(self.since).0);
-        self.shown + narrow(elapsed * u128::from(self.rate) / MILLION)
+        match (time.saturating_sub(self.since), u128::from(self.rate)) {
+            (elapsed, MILLION) => self.shown + elapsed,
+            (elapsed, rate) => self.shown + narrow(u128::from(elapsed.0) * rate / MILLION),
+        }
     }
 
     /// The first true time at which its value is `own` or more.
     pub fn when(&self, own: Nanos) -> Nanos {
-        let left = u128::from(own.saturating_sub(self.shown).0);
-        self.since + narrow((left * MILLION).div_ceil(u128::from(self.rate)))
+        match (own.saturating_sub(self.shown), u128::from(self.rate)) {
+            (left, MILLION) => self.since + left,
+            (left, rate) => self.since + narrow((u128::from(left.0) * MILLION).div_ceil(rate)),
+        }
     }
 
     /// Changes the rate: the clock runs `ppm` millionths fast (or slow) from now on.

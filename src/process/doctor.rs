@@ -80,7 +80,7 @@ fn files() -> Finding {
 
 fn processors() -> Finding {
     let count = std::thread::available_parallelism().map_or(1, usize::from);
-    good("processors", count.to_string())
+    good("CPUs", count.to_string())
 }
 
 /// Tests are as sound without a bound, but a cluster may need longer to recover after a long cut.

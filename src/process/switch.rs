@@ -30,10 +30,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread::Builder;
+use std::time::Duration;
 
 /// Events of the poll that belong to no cluster.
 const WAKE: u64 = u64::MAX;
 const TIMER: u64 = u64::MAX - 1;
+
+/// With so many clusters, the thread pauses between two turns, and then carries several frames. Otherwise each
+/// frame would preempt its sender, which costs more than carrying it.
+const CROWD: usize = 12;
+const BATCHING: Duration = Duration::from_micros(400);
 
 /// The links of the cluster that uses a slot now, if one does: shared by its arena, which changes
 /// them, and the thread that carries the messages, which obeys them.
@@ -226,14 +232,21 @@ impl Machine {
         let mut events = [EpollEvent::empty(); 64];
         let count = self.epoll.wait(&mut events, EpollTimeout::NONE).unwrap_or(0);
         self.send_due(true_time());
+        let mut is_backlogged = false;
         for event in &events[..count] {
             match event.data() {
                 WAKE if !self.take_ports() => return false,
                 WAKE | TIMER => {}
-                slot => self.carry(slot as u8),
+                slot => {
+                    self.carry(slot as u8);
+                    is_backlogged |= self.batch.frames().count() == BATCH;
+                }
             }
         }
         self.arm();
+        if self.ports.len() >= CROWD && !is_backlogged {
+            std::thread::sleep(BATCHING);
+        }
         true
     }
 

@@ -18,35 +18,50 @@ pub(crate) fn when_exhausted(words: String, code: u8) {
 }
 
 /// Returns the pointer, unless it is null and there are last words. It must not allocate.
+#[inline]
 fn checked(pointer: *mut u8) -> *mut u8 {
-    if pointer.is_null()
-        // Other threads that need memory wait here for the exit.
-        && let Some((words, code)) = &*LAST_WORDS.lock().unwrap_or_else(PoisonError::into_inner)
-    {
-        // SAFETY: the pointer and the length are those of `words`.
-        unsafe { libc::write(libc::STDOUT_FILENO, words.as_ptr().cast(), words.len()) };
-        exit_now(*code);
+    if pointer.is_null() {
+        say_last_words();
     }
     pointer
 }
 
+#[cold]
+fn say_last_words() {
+    // Other threads that need memory wait here for the exit.
+    if let Some((words, code)) = &*LAST_WORDS.lock().unwrap_or_else(PoisonError::into_inner) {
+        // SAFETY: the pointer and the length are those of `words`.
+        unsafe { libc::write(libc::STDOUT_FILENO, words.as_ptr().cast(), words.len()) };
+        exit_now(*code);
+    }
+}
+
 // SAFETY: `MiMalloc` does the work.
 unsafe impl GlobalAlloc for Allocator {
+    #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        // `MiMalloc` always takes the slower path for aligned blocks, but every block is aligned to a word.
+        if layout.align() <= align_of::<usize>() {
+            // SAFETY: any size is allowed, and `MiMalloc` frees and resizes such blocks like its own.
+            return checked(unsafe { libmimalloc_sys::mi_malloc(layout.size()) }.cast());
+        }
         // SAFETY: the caller keeps the contract, which is the same.
         checked(unsafe { MiMalloc.alloc(layout) })
     }
 
+    #[inline]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         // SAFETY: as above.
         checked(unsafe { MiMalloc.alloc_zeroed(layout) })
     }
 
+    #[inline]
     unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, size: usize) -> *mut u8 {
         // SAFETY: as above.
         checked(unsafe { MiMalloc.realloc(pointer, layout, size) })
     }
 
+    #[inline]
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
         // SAFETY: as above.
         unsafe { MiMalloc.dealloc(pointer, layout) }

@@ -159,6 +159,9 @@ impl Nemesis {
         {
             events.push(event.to_owned());
         }
+        if self.waiting.iter().all(|(_, awaited)| awaited != event) {
+            return false;
+        }
         let ready = self.waiting.extract_if(.., |_, awaited| awaited == event);
         let ready: Vec<usize> = ready.map(|(fault, _)| fault).collect();
         for &fault in &ready {

@@ -19,6 +19,7 @@ pub struct Context<'a> {
 
 impl<'a> Context<'a> {
     /// For worlds, which run nodes. `now` is the node's own clock; `actions` receives the actions.
+    #[inline]
     pub fn new(
         id: NodeId,
         nodes: &'a [NodeId],
@@ -78,16 +79,19 @@ impl<'a> Context<'a> {
     }
 
     /// See [`Action::Arm`].
+    #[inline]
     pub fn arm(&mut self, timer: Timer, after: Nanos) {
         self.actions.push(Action::Arm { timer, after });
     }
 
     /// See [`Action::Disarm`].
+    #[inline]
     pub fn disarm(&mut self, timer: Timer) {
         self.actions.push(Action::Disarm(timer));
     }
 
     /// See [`Action::Reply`].
+    #[inline]
     pub fn reply(&mut self, ticket: Ticket, reply: Reply) {
         self.actions.push(Action::Reply { ticket, reply });
     }
@@ -98,6 +102,7 @@ impl<'a> Context<'a> {
     }
 
     /// See [`Action::Append`].
+    #[inline]
     pub fn append(&mut self, file: &str, bytes: Vec<u8>) {
         self.actions.push(Action::Append { file: file.to_owned(), bytes });
     }
@@ -113,11 +118,13 @@ impl<'a> Context<'a> {
     }
 
     /// See [`Action::Sync`].
+    #[inline]
     pub fn sync(&mut self) {
         self.actions.push(Action::Sync);
     }
 
     /// See [`Action::Observe`].
+    #[inline]
     pub fn observe(&mut self, observation: Observation) {
         self.actions.push(Action::Observe(observation));
     }
@@ -168,6 +175,7 @@ impl<'a> Context<'a> {
     }
 
     /// Returns the names of the reached marks to the world.
+    #[inline]
     pub fn marks(self) -> Vec<&'static str> {
         self.reached
     }

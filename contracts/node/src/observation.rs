@@ -161,6 +161,7 @@ impl Observation {
     /// The name of the event, for faults that wait for it: the topic of a note, the role that the node
     /// takes, the kind of a lease's fact, and otherwise the name in JSON.
     #[must_use]
+    #[inline]
     pub fn event(&self) -> &str {
         match self {
             Observation::Role { role: Role::Follower, .. } => "follower",

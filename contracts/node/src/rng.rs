@@ -28,6 +28,7 @@ impl Rng {
     }
 
     /// The next 64 random bits.
+    #[inline]
     pub fn next_u64(&mut self) -> u64 {
         let s = &mut self.state;
         let result = s[0].wrapping_add(s[3]).rotate_left(23).wrapping_add(s[0]);
@@ -45,12 +46,13 @@ impl Rng {
     ///
     /// # Panics
     /// If `bound` is 0.
+    #[inline]
     pub fn below(&mut self, bound: u64) -> u64 {
         assert!(bound > 0, "there is no number below 0");
-        let threshold = bound.wrapping_neg() % bound;
         loop {
             let product = u128::from(self.next_u64()) * u128::from(bound);
-            if product as u64 >= threshold {
+            // The threshold is below `bound`, so the division is rarely needed.
+            if product as u64 >= bound || product as u64 >= bound.wrapping_neg() % bound {
                 return (product >> 64) as u64;
             }
         }
@@ -60,6 +62,7 @@ impl Rng {
     ///
     /// # Panics
     /// If the range is empty.
+    #[inline]
     pub fn within(&mut self, range: RangeInclusive<u64>) -> u64 {
         let (low, high) = (*range.start(), *range.end());
         assert!(low <= high, "there is no number between {low} and {high}");
@@ -73,11 +76,13 @@ impl Rng {
     ///
     /// # Panics
     /// If the range is empty.
+    #[inline]
     pub fn time(&mut self, range: RangeInclusive<Nanos>) -> Nanos {
         Nanos(self.within(range.start().0..=range.end().0))
     }
 
     /// True with this probability, in parts per million.
+    #[inline]
     pub fn chance(&mut self, parts_per_million: u32) -> bool {
         self.below(1_000_000) < u64::from(parts_per_million)
     }
@@ -117,6 +122,7 @@ impl TimedRng {
     }
 
     /// The stream of a moment. It goes on if it was used before at the same moment.
+    #[inline]
     pub fn at(&mut self, now: Nanos) -> &mut Rng {
         if now != self.at {
             self.at = now;
@@ -126,6 +132,7 @@ impl TimedRng {
     }
 }
 
+#[inline]
 fn split_mix(state: &mut u64) -> u64 {
     *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let mut z = *state;

@@ -60,6 +60,8 @@ impl Launcher for Hosted {
         ]);
         let command = NodeCommand {
             args: args.map(OsString::from).collect(),
+            // Otherwise each start zeroes huge pages, of which a node uses a few percent.
+            env: vec![("MIMALLOC_ALLOW_THP".into(), "0".into())],
             ..NodeCommand::new(self.path.clone(), Kind::Hosted)
         };
         Ok((vec![command], Nanos::ZERO))
@@ -86,7 +88,7 @@ impl Software for Hosted {
             forks: false,
             boot_timeout: BOOT_TIMEOUT,
             // They mostly wait.
-            clusters_per_cpu: 12,
+            clusters_per_cpu: 20,
         }
     }
 
