@@ -215,9 +215,10 @@ impl Runs {
         };
         // A saved seed does not say which release sampled its faults.
         let plans = |seed: &u64| {
-            let mut plans =
-                vec![draw::plan(&self.workload, *seed), draw::first_plan(&self.workload, *seed)];
-            plans.dedup();
+            let mut plans: Vec<Plan> = Vec::new();
+            for plan in draw::possible_plans(&self.workload, *seed) {
+                plans.extend((!plans.contains(&plan)).then_some(plan));
+            }
             plans
         };
         let saved: Vec<Plan> = saved.iter().flat_map(plans).collect();

@@ -179,6 +179,7 @@ impl Machine<'_> {
                 }
                 Action::Reply { ticket, reply } => self.net.reply(ticket, reply),
                 Action::Observe(observation) => {
+                    self.implications.saw(&observation);
                     let (time, clock) = (true_time(), self.clock.at(machine_time()));
                     self.output.observe(&Observed { time, clock, observation });
                 }

@@ -66,6 +66,27 @@ fn bugs_are_found_before_they_do_harm() {
     }
 }
 
+/// Only the variants and checks of the main workloads find these, or say what happened.
+#[test]
+fn subtle_bugs_are_found_at_their_seeds() {
+    for (workload, mutant, seed, said) in [
+        ("raft-kv", "new-leader-old-peers", "83", "✗ recovery"),
+        ("raft-kv", "snapshot-lacks-members", "6", "`members` was"),
+        ("raft-kv", "follower-skips-failed-cas", "2", "`state` was"),
+        ("raft-kv", "cas-checked-early", "2", "which `refusals` does not list"),
+        ("raft-kv", "change-pending-too-long", "1", "no other `reconfigure` was in progress"),
+        ("raft-kv", "append-postpones-quorum-check", "116", "still led at"),
+        ("raft-kv", "vote-sent-before-sync", "52", "sent a message that promises"),
+        ("bully", "bully-kept-before-sync", "18", "`table of epoch"),
+        ("gfs-lease", "ordered-before-sync", "38", "mutations in version"),
+    ] {
+        let args = ["run", workload, "--sim", "--seed", seed, "--no-shrink"];
+        Home::new().chaos(&args).code(0);
+        let ended = Home::new().chaos(&[&args[..], &["--mutant", mutant]].concat()).code(1);
+        assert!(ended.words().contains(said), "{mutant}: {ended}");
+    }
+}
+
 #[test]
 fn the_tour_finds_a_node_that_cannot_lead() {
     let workload = "target: { name: raft, options: { snapshot_every: 5 } }\nduration: 1s\nswarm: false\n\
@@ -92,7 +113,9 @@ fn refusals_are_counted_and_wiped_nodes_lose_their_data() {
 
 #[test]
 fn a_leader_may_stay_while_late_answers_arrive() {
-    Home::new().chaos(&["run", "raft-kv", "--sim", "--seed", "105699"]).code(0);
+    let main = std::fs::read_to_string(repository("workloads/raft-kv.yaml")).unwrap();
+    let (plain, _) = main.split_once("\nvariants:").unwrap();
+    Home::with(plain).chaos(&["run", "w.yaml", "--sim", "--seed", "105699"]).code(0);
 }
 
 #[test]

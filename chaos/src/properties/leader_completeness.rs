@@ -222,7 +222,7 @@ mod tests {
         let (why, facts) = explained(|trace| {
             trace.installs(2, &[1, 1]);
         });
-        assert_eq!(why, ": n2 had replaced it by an older snapshot");
+        assert_eq!(why, ": n2 had replaced it by a snapshot");
         let lost = "n2 installed a snapshot up to entry 2, which replaced entry 3".to_owned();
         assert!(facts.contains(&lost), "{facts:?}");
     }

@@ -180,7 +180,7 @@ mod tests {
     }
 
     fn cas(from: i64) -> (&'static str, Value) {
-        ("cas", Value::List(vec![from.into(), 9.into()]))
+        ("cas", Value::List(vec![from.into(), 9.into()].into()))
     }
 
     #[test]

@@ -193,7 +193,7 @@ mod tests {
     fn the_same_entries_must_give_the_same_state() {
         let judged = |second: &str| {
             let note =
-                |text: &str| Observation::Note { topic: "derived".into(), text: text.into() };
+                |text: &str| Observation::Note { topic: "derived-state".into(), text: text.into() };
             let mut trace = Trace::new();
             trace.applies(1, &[1]).reports(1, note("members at 1 = n1"));
             check(trace.installs(2, &[1]).reports(2, note(second)).done())
@@ -205,7 +205,10 @@ mod tests {
         let wanted = "with the same log up to index 1, `members` was `n1` on n1 and `n2` on n2";
         assert_eq!(violation.summary, wanted);
         assert!(violation.facts.iter().any(|fact| fact.text.starts_with("installed a snapshot")));
-        is_unknown(&judged("members"), "expected a state");
+        is_unknown(
+            &judged("members"),
+            "expected a state such as `members at 12 = n1 n2`, found `members`",
+        );
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use super::file::File;
 use crate::notation::{Diagnostic, Document, Spanned};
 use crate::plan::{Invariant, LoggedCrashes, Property, Refusals, TargetPlan};
+use crate::targets::Subject;
 use chaos_node::Profile;
 
 /// The properties to check: those of the file, or those of the target.
@@ -28,7 +29,13 @@ pub(super) fn properties(file: &File, profile: &Profile, target: &TargetPlan) ->
     checks
 }
 
-pub(super) fn known(name: &str) -> Property {
+/// The properties that a run leaves out if an option is off. Those that the file names stay.
+pub(super) fn conditions(file: &File, subject: &Subject) -> Vec<(Property, &'static str)> {
+    let conditions = if file.checks.is_none() { subject.conditions() } else { &[] };
+    conditions.iter().map(|(name, option)| (known(name), *option)).collect()
+}
+
+fn known(name: &str) -> Property {
     Property::named(name).expect("a target names known properties")
 }
 

@@ -82,12 +82,14 @@ pub fn first_plan(workload: &Workload, seed: u64) -> Plan {
 
 /// The plan of a seed that was saved with this fingerprint. None if the workload has changed.
 pub fn saved_plan(workload: &Workload, seed: u64, fingerprint: &str) -> Option<Plan> {
-    // A seed keeps its plan if variants are added to the workload.
+    possible_plans(workload, seed).find(|plan| plan.fingerprint() == fingerprint)
+}
+
+/// The plans that a saved seed may have had: by the rules of each release, and before variants were added.
+pub(crate) fn possible_plans(workload: &Workload, seed: u64) -> impl Iterator<Item = Plan> {
     let plain = Workload { variants: Arc::default(), ..workload.clone() };
-    let mut plans = [workload, &plain]
-        .into_iter()
-        .flat_map(|it| [plan, first_plan].map(|sample| sample(it, seed)));
-    plans.find(|plan| plan.fingerprint() == fingerprint)
+    let both = [workload.clone(), plain].into_iter();
+    both.flat_map(move |workload| [plan, first_plan].map(|sample| sample(&workload, seed)))
 }
 
 /// The checks without those that need an option of the target that is off.

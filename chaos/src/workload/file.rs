@@ -3,7 +3,7 @@
 //! [`File`] declares the keys. Its documentation is the documentation of the format: `chaos schema`
 //! prints it. [`Loader`] checks the values and puts defaults for missing keys.
 
-use super::checks::{self, known};
+use super::checks;
 use super::defaults::Defaults;
 use super::possible::known_model;
 use super::script::{self, Steps};
@@ -190,30 +190,28 @@ impl Loader<'_> {
         let reader = TargetReader { document: self.document, targets: self.targets };
         let (target, subject, options) = reader.target(raw.target.take(), &sizes)?;
         self.check_clientless(&raw, &target)?;
-        let mut profile = subject.profile();
-        profile.write = profile.write.filter(|write| subject.can(write));
+        let profile = profile(&subject);
         let scripted = raw.steps.is_some();
         let place = raw.duration.as_ref().map_or(Location::UNKNOWN, |time| time.place);
         let has_default_duration = raw.duration.is_none();
         let duration = self.duration(raw.duration.take(), scripted)?;
         let calm = self.calm(raw.calm.take(), duration)?;
-        let conditions = if raw.checks.is_none() { subject.conditions() } else { &[] };
+        let conditions = checks::conditions(&raw, &subject);
         let checks = checks::properties(&raw, &profile, &target);
         let leaders = subject.system().is_none_or(|system| system.tells_leaders());
         let (document, pace, names) = (self.document, self.defaults.pace, &target.names());
         let mut reader = faults::Reader { document, nodes, names, duration, leaders, pace, place };
-        let usual = raw.default_faults.unwrap_or(self.defaults.faults);
-        let none = (scripted || target.is_test()).then(Vec::new);
-        let faults = reader.faults(none.or(raw.faults), usual)?;
+        let written = (scripted || target.is_test()).then(Vec::new).or(raw.faults);
+        let faults = reader.faults(written, raw.default_faults.unwrap_or(self.defaults.faults))?;
         self.check_upgrade(&faults, &target, nodes)?;
         let clients = self.clients(raw.clients, scripted && !target.is_clientless())?;
-        let work = if clients == [0] { Nanos::ZERO } else { duration };
-        let every = self.every(raw.rate, work, place)?;
+        let every = self.every(raw.rate, duration * u64::from(clients != [0]), place)?;
         let keys = self.keys(raw.keys, &target)?;
         let operations = self.operations(raw.operations, &profile, &subject)?;
         let read = self.read(raw.read, &profile)?;
         let recovery = raw.recovery.map_or(self.defaults.recovery, |Time(nanos)| nanos);
         let model = self.model(raw.model, &profile)?;
+        let tour = self.ending("tour", raw.tour, scripted, target.serving(nodes), read)?;
         Ok(Workload {
             name: raw.name.unwrap_or_else(|| stem(self.document.name)),
             about: raw.about.unwrap_or_default(),
@@ -235,8 +233,7 @@ impl Loader<'_> {
             script: script::read(self.document, raw.steps, nodes, names, profile.write)?,
             swarm: raw.swarm.unwrap_or(true),
             drill: self.ending("drill", raw.drill, scripted, nodes, read)?,
-            tour: self.ending("tour", raw.tour, scripted, target.serving(nodes), read)?
-                == Some(true),
+            tour: tour == Some(true),
             calm,
             read,
             recovery,
@@ -251,7 +248,7 @@ impl Loader<'_> {
             variants: Arc::default(),
             model,
             checks,
-            conditions: conditions.iter().map(|(name, option)| (known(name), *option)).collect(),
+            conditions,
             variety: if scripted { Vec::new() } else { variety(&subject, &target) },
             profile,
             target,
@@ -589,6 +586,12 @@ impl Loader<'_> {
         }
         Ok(mix)
     }
+}
+
+/// The subject's profile, without a write that its client cannot do.
+fn profile(subject: &Subject) -> Profile {
+    let profile = subject.profile();
+    Profile { write: profile.write.filter(|write| subject.can(write)), ..profile }
 }
 
 /// The options that seeds sample because the workload does not set them.

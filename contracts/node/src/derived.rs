@@ -17,7 +17,7 @@ pub struct Derived<'a> {
 
 impl<'a> Derived<'a> {
     /// The topic of the notes that carry it.
-    pub const TOPIC: &'static str = "derived";
+    pub const TOPIC: &'static str = "derived-state";
 
     /// Reads its text.
     #[must_use]

@@ -12,6 +12,13 @@ pub struct Implications {
 }
 
 impl Implications {
+    /// Forgets the promises that an observation of the node releases.
+    pub fn saw(&mut self, observation: &Observation) {
+        if let Some((Stance::Released, prefix)) = observation.stance() {
+            self.highest.retain(|name, _| !name.starts_with(prefix));
+        }
+    }
+
     /// Passes what is new in a message to `report`.
     pub fn of(
         &mut self,

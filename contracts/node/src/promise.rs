@@ -79,8 +79,8 @@ impl Stance {
     pub const fn topic(self) -> &'static str {
         match self {
             Stance::Given => Promise::TOPIC,
-            Stance::Implied => "implied",
-            Stance::Recalled => "recalled",
+            Stance::Implied => "promise-implied",
+            Stance::Recalled => "promise-recalled",
             Stance::Released => "promise-released",
         }
     }
@@ -110,6 +110,7 @@ impl Observation {
 
     /// Its stance and its text, if it is about a promise.
     #[must_use]
+    #[inline]
     pub fn stance(&self) -> Option<(Stance, &str)> {
         let Observation::Note { topic, text } = self else { return None };
         Stance::ALL.into_iter().find(|stance| stance.topic() == topic).map(|it| (it, &**text))
@@ -117,6 +118,7 @@ impl Observation {
 
     /// Whether only checks read it. It triggers no fault, so a run is the same with and without it.
     #[must_use]
+    #[inline]
     pub fn is_passive(&self) -> bool {
         matches!(self, Observation::Note { topic, .. } if topic == Derived::TOPIC)
             || self.stance().is_some()
@@ -124,6 +126,7 @@ impl Observation {
 
     /// Whether it is passive, and too frequent for a node's log.
     #[must_use]
+    #[inline]
     pub fn is_bookkeeping(&self) -> bool {
         self.is_passive() && self.promise().is_none()
     }

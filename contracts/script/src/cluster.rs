@@ -282,6 +282,8 @@ impl Cluster {
         let nodes = &host.config.nodes;
         let mut ctx = Context::new(id, nodes, now, &mut host.rng, &host.disk, &mut actions);
         call(node.as_mut(), &mut ctx);
+        // Scripts count the same actions whether or not a node reports these.
+        actions.retain(|action| !matches!(action, Action::Observe(it) if it.is_bookkeeping()));
         for (done, action) in actions.into_iter().enumerate() {
             if crash_after == Some(done) {
                 self.host(id).crash();

@@ -158,11 +158,6 @@ impl RaftNode {
         last: Position,
     ) {
         self.maybe_reset_timer(ctx);
-        if self.has(Mutant::PreVoteCountsAsReply)
-            && let Some(peer) = self.leading().and_then(|(leadership, ..)| leadership.peer(from))
-        {
-            peer.active = true;
-        }
         let denies = match self.role {
             _ if self.has(Mutant::PreVoteDespiteLeader) => false,
             Role::Leader(_) if self.has(Mutant::LeaderGrantsPreVote) => false,

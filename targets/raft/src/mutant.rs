@@ -129,8 +129,6 @@ chaos_node::mutants! {
         "each client command restarts the leader's CheckQuorum timer"
     SnapshotCountsAsReply "snapshot-counts-as-reply"
         "CheckQuorum counts a follower to which a snapshot is in flight"
-    PreVoteCountsAsReply "pre-vote-counts-as-reply"
-        "CheckQuorum counts a follower that asks for pre-votes"
     SilentPeerDropped "silent-peer-dropped"
         "a leader stops sending to a follower that was silent for twenty election timeouts"
     CompactedTermIsOwn "compacted-term-is-own"

@@ -152,6 +152,9 @@ impl RaftNode {
             self.sync(ctx);
         }
         ctx.send(to, &Message { term: self.term(), body });
+        if is_hasty {
+            self.sync(ctx);
+        }
     }
 
     /// The members that count.

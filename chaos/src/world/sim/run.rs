@@ -267,6 +267,7 @@ impl<'a> Run<'a> {
             });
             (self.now, node, std::mem::discriminant(&observation)).hash(&mut self.hash);
         }
+        self.machine(node).implications.saw(&observation);
         self.note(node, observation);
     }
 
