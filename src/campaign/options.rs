@@ -104,7 +104,7 @@ pub struct CampaignOptions {
     #[serde(default, skip_serializing_if = "EngineOptions::is_local")]
     pub engine: EngineOptions,
     /// The command that starts a node of your server, or more arguments for a target's `program`
-    #[arg(last = true, value_name = "COMMAND")]
+    #[arg(last = true, value_name = "COMMAND", help_heading = "Arguments")]
     #[serde(default)]
     pub node_args: Vec<String>,
 }

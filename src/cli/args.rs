@@ -21,7 +21,7 @@ Exit codes:
     0  all runs are valid
     1  a property was violated
     2  unknown: a check gave up, or a run could not be judged
-    3  replay: the saved failure did not come back
+    3  replay: the saved failure did not reproduce
    64  mistake on the command line, in a workload or in a history
    69  the machine lacks something, or results could not be saved
    70  bug in chaos
@@ -341,7 +341,8 @@ pub(super) struct CheckArgs {
     #[arg(long, value_delimiter = ',', value_name = "FROM=TO")]
     pub(super) rename: Vec<String>,
     /// Consistency levels to check: linearizable, sequential, causal, read-your-writes,
-    /// monotonic-reads, monotonic-writes, writes-follow-reads, or session for the last five
+    /// monotonic-reads, monotonic-writes, writes-follow-reads, or session for the last five. For
+    /// transactions, an isolation level such as serializable, snapshot-isolation or read-committed
     #[arg(long, default_value = "linearizable", value_delimiter = ',', value_name = "LEVELS")]
     pub(super) consistency: Vec<String>,
     /// Time limit; the result is unknown after it

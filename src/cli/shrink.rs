@@ -89,7 +89,7 @@ pub(super) fn shrink(args: &ShrinkArgs, targets: &Targets) -> Result<ExitCode, F
         }
     };
     let often = match found.replays {
-        Some(Replays { failed, of }) => format!(" (it came back in {failed} of {of} replays)"),
+        Some(Replays { failed, of }) => format!(" (it reproduced in {failed} of {of} replays)"),
         None => String::new(),
     };
     say(&format!(
@@ -111,7 +111,7 @@ fn deadline(args: &ShrinkArgs, world: &dyn World) -> Result<Deadline, Failure> {
 fn nothing(args: &ShrinkArgs, world: &dyn World, deadline: &Deadline) -> Result<ExitCode, Failure> {
     if deadline.is_over() {
         let what = args.what.display();
-        say(&format!("{what}: stopped before a violation came back; try a longer --time\n"))?;
+        say(&format!("{what}: stopped before a violation reproduced; try a longer --time\n"))?;
         return Ok(ExitCode::Unknown);
     }
     let logged =

@@ -253,7 +253,7 @@ impl CampaignEnd {
         if tally.status() != Status::Valid || tally.valid == 0 || self.interrupted {
             return None;
         }
-        let folder = saved.folder.display();
+        let folder = shell_escape::unix::escape(saved.folder.to_string_lossy());
         let repeated = self.runs.shown().first().and_then(|run| run.trace_hash);
         let (why, retry) = match (saved.trace_hash, repeated) {
             (Some(before), Some(now)) => (self.sim_cause(saved, before == now), None),

@@ -102,6 +102,16 @@ struct VerdictFile {
     nodes: Vec<NodeLine>,
 }
 
+/// A line of `history.jsonl`.
+#[derive(Serialize)]
+struct HistoryLine<'a> {
+    #[serde(flatten)]
+    event: &'a Event,
+    /// The number in messages and reports. After an unknown outcome a client continues as a new `process`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    client: Option<u64>,
+}
+
 /// The first line of `messages.jsonl`.
 #[derive(Serialize, Deserialize)]
 struct MessagesLine {
@@ -128,7 +138,12 @@ pub fn write(folder: &Path, run: &Run<'_>) -> Result<(), FolderError> {
         put(folder, "plan.json", |out| json(out, run.plan)),
         put(folder, "verdict.json", |out| json(out, &verdict(run))),
         put(folder, "history.jsonl", |out| {
-            json_lines(out, &by_session(run.plan, &execution.history))
+            let sessions = by_session(run.plan, &execution.history);
+            let lines = sessions.iter().zip(&execution.history).map(|(event, own)| HistoryLine {
+                event,
+                client: (own.process != event.process).then_some(own.process),
+            });
+            json_lines(out, &lines.collect::<Vec<_>>())
         }),
         put(folder, "faults.jsonl", |out| json_lines(out, &execution.faults)),
         put(folder, "trace.jsonl", |out| json_lines(out, &execution.trace)),
@@ -150,7 +165,7 @@ pub fn write(folder: &Path, run: &Run<'_>) -> Result<(), FolderError> {
     written.into_iter().collect()
 }
 
-/// Links the page of a run and the page of its smallest case to each other.
+/// Links the page of a run and the page of its smallest case to each other, unless shrinking removed nothing.
 ///
 /// # Errors
 /// If a page cannot be read or written.
@@ -161,6 +176,9 @@ pub fn link_shrunk(folder: &Path, shrunk: &ShrunkRun) -> Result<(), FolderError>
         let written = file::write(&page, |out| out.write_all(linked.as_bytes()));
         written.map_err(refused(&page))
     };
+    if shrunk.unshrunk {
+        return Ok(());
+    }
     link(folder.join(PAGE), &format!("{SHRUNK}/{PAGE}"), &words::shrunk(shrunk))?;
     link(folder.join(SHRUNK).join(PAGE), &format!("../{PAGE}"), "the run before it was shrunk")
 }

@@ -58,33 +58,33 @@ pub(crate) fn shrunk(shrunk: &ShrunkRun) -> String {
         (false, true) => ", in exact runs",
         (false, false) => "",
     };
-    let comes_back = match shrunk.exact {
-        Some(true) => "; it comes back exactly",
+    let reproduces = match shrunk.exact {
+        Some(true) => "; it reproduces deterministically",
         Some(false) => {
             "; a second run differed, so it may not reproduce: its report says where, and RDRAND is one possible cause"
         }
         None => "",
     };
     let case = match shrunk.unshrunk {
-        true => "no smaller case was found in time",
-        false if shrunk.unfinished => "smallest case when the time for shrinking ran out",
-        false => "smallest case",
+        true => "no smaller counterexample was found in time",
+        false if shrunk.unfinished => "smallest counterexample when the time for shrinking ran out",
+        false => "minimal counterexample",
     };
-    let case = format!("{case}: {}{place}{comes_back}", shrunk.size);
+    let case = format!("{case}: {}{place}{reproduces}", shrunk.size);
     match shrunk.replays {
         None => case,
         Some(Replays { of: 0, .. }) if shrunk.is_from_elsewhere() => case,
         Some(Replays { failed, of }) if shrunk.is_from_elsewhere() => {
-            format!("{case}; on real processes it came back in {failed} of {}", replays(of))
+            format!("{case}; on real processes it reproduced in {failed} of {}", replays(of))
         }
         Some(Replays { failed: 0, of: 0 }) => "there was no time to repeat it".to_owned(),
         Some(Replays { failed: 0, of }) => format!(
-            "it did not come back in {}, so it depends on rare timing: exact runs repeat each failure, \
+            "it did not reproduce in {}, so it depends on rare timing: exact runs repeat each failure, \
              see `chaos run --exact`",
             replays(of),
         ),
         Some(Replays { failed, of }) => {
-            format!("{case}; it came back in {failed} of {}", replays(of))
+            format!("{case}; it reproduced in {failed} of {}", replays(of))
         }
     }
 }

@@ -64,7 +64,7 @@ impl Cluster {
         assert_eq!(runs(&home, "far"), runs(&home, "here"));
         // Shrunk once, to the same: the last line is the command that repeats the failure.
         let kind = |ended: &Ended| {
-            let shrunk = ended.out.lines().find(|line| line.contains("smallest case"));
+            let shrunk = ended.out.lines().find(|line| line.contains("minimal counterexample"));
             shrunk.map(str::to_owned)
         };
         assert_eq!(kind(&far), kind(&here));

@@ -43,7 +43,9 @@ fn a_violation_of_a_check_is_shrunk_and_a_broken_check_is_unknown() {
     };
     let shrunk = run("[ $(grep -c put) -lt 1 ] || { echo a put; exit 1; }").code(1);
     assert!(
-        shrunk.words().contains("\"few puts\" does not hold: a put smallest case: 1 operation "),
+        shrunk
+            .words()
+            .contains("\"few puts\" does not hold: a put minimal counterexample: 1 operation "),
         "{shrunk}"
     );
     let broken = run("echo no jq >&2; exit 3").code(2);

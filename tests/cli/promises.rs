@@ -96,7 +96,7 @@ fn a_run_that_cannot_come_back_can_still_be_read() {
     assert!(home.chaos(&["logs", "run"]).code(0).out.contains("leader"));
     home.chaos(&["export", "run", "--as", "jepsen"]).code(0);
     let ended = home.chaos(&["replay", "run"]).code(3);
-    assert!(ended.out.contains("the saved failure did not come back: linearizable\n"), "{ended}");
+    assert!(ended.out.contains("the saved failure did not reproduce: linearizable\n"), "{ended}");
 }
 
 #[test]

@@ -64,8 +64,11 @@ fn failures_on_real_processes_are_replayed_to_shrink_them() {
     let ended = home.chaos(&args).code(1);
     // How far it gets, and how many replays there is time for, depends on the machine.
     let words = ended.words();
-    let (shrunk, replays) = words.split_once(" it came back in ").expect("replays");
-    assert!(shrunk.contains("smallest case: ") && !replays.starts_with("0 of "), "{ended}");
+    let (shrunk, replays) = words.split_once(" it reproduced in ").expect("replays");
+    assert!(
+        shrunk.contains("minimal counterexample: ") && !replays.starts_with("0 of "),
+        "{ended}"
+    );
     // Every seed shows it there.
     assert!(shrunk.contains("in the simulator"), "{ended}");
 }

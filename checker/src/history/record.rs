@@ -126,6 +126,8 @@ impl Record {
                     let fix = format!("choose one, as with {}", flag(&name, "process"));
                     return Err(Malformed::unclear(problem, fix));
                 }
+                // In the histories of chaos, it names the client behind a `process`.
+                (None, None) if name == "client" && record.process.is_some() => {}
                 (None, _) => record.unknown.push(name.into_owned()),
             }
         }

@@ -126,7 +126,7 @@ impl Follower<'_> {
         }
         results.left();
         let folder = quoted(&self.campaign.to_string_lossy());
-        print_error(&format!("the jobs go on; to come back: chaos run --resume {folder}"));
+        print_error(&format!("the jobs go on; to follow them again: chaos run --resume {folder}"));
         Ok(())
     }
 

@@ -79,7 +79,7 @@ pub(super) fn counterexample(
             (Drawing::of(run, &shown, culprit, events, attempts.as_ref()).svg(violation))
             @if let Some(attempts) = &attempts { (attempts.choice(&all, &keys)) }
             @if !violation.story.is_empty() {
-                details open[violation.story.len() <= LONG] {
+                details open[attempts.is_none() && violation.story.len() <= LONG] {
                     summary { "Explanation" }
                     pre.story {
                         @for line in &violation.story {

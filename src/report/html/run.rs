@@ -62,7 +62,7 @@ pub fn run_page(run: &Run<'_>) -> String {
         (timeline(run))
         (operation_table(&operations, &guilty, &window))
         (faults(run))
-        (checks(run.outcomes))
+        (checks(run.outcomes, violation))
         section #nodes {
             h2 { "Nodes" }
             @for (id, record) in (1..).map(NodeId).zip(&run.execution.nodes) {
@@ -389,7 +389,7 @@ fn found(verdict: &Verdict) -> (&'static str, &'static str, &str) {
     }
 }
 
-fn checks(outcomes: &[Outcome]) -> Markup {
+fn checks(outcomes: &[Outcome], headline: Option<&Violation>) -> Markup {
     html! {
         section #checks {
             h2 { "Checks" }
@@ -400,7 +400,11 @@ fn checks(outcomes: &[Outcome]) -> Markup {
                         tr {
                             td { (outcome.property) }
                             td { span class={ "badge " (class) } { (word) } }
-                            td { (text::one_line(why)) }
+                            @if headline.is_some_and(|it| it.property == outcome.property) {
+                                td { a href="#" { "see the top of this report" } }
+                            } @else {
+                                td { (text::one_line(why)) }
+                            }
                         }
                     }
                 }
@@ -453,7 +457,7 @@ fn about_run(run: &Run<'_>) -> Markup {
         ("world", text::one_line(run.world).into_owned()),
         ("chaos", env!("CARGO_PKG_VERSION").to_owned()),
         ("machine", format!("{}, {}", std::env::consts::OS, std::env::consts::ARCH)),
-        ("late without a processor", words::span(run.execution.lag)),
+        ("longest wait for a CPU", words::span(run.execution.lag)),
     ];
     let files =
         ["plan.json", "verdict.json", "history.jsonl", "trace.jsonl", "faults.jsonl", "nodes/"];

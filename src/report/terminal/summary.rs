@@ -186,7 +186,7 @@ fn reproduction(out: &mut String, end: &CampaignEnd, paint: Paint) {
         let _ = writeln!(out, "\n{}", paint.doubtful(&text::one_line(&text)));
     }
     let Some(NotReproduced { kind, why, retry }) = end.missed() else { return };
-    let text = format!("the saved failure did not come back: {kind}");
+    let text = format!("the saved failure did not reproduce: {kind}");
     let _ = writeln!(out, "\n{}", paint.doubtful(&text::one_line(&text)));
     for line in text::wrapped(&text::one_line(&why), WIDTH - 2) {
         let _ = writeln!(out, "  {line}");
@@ -322,7 +322,7 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd, expected: bool, paint: Pain
     say(&text::one_line(summary.unwrap_or(&violation.summary)));
     let case = shrunk.map(words::shrunk);
     case.iter().for_each(|case| say(case));
-    // The smaller case, unless the failure did not come back.
+    // The smaller case, unless the failure did not reproduce.
     let came_back = |shrunk: &&ShrunkRun| {
         shrunk.is_from_elsewhere() || shrunk.replays.is_none_or(|replays| replays.failed > 0)
     };

@@ -4,10 +4,13 @@ const LATENCY = 150;
 const RATE = 70;
 const QUANTILES = [['median', 0.5, []], ['95 %', 0.95, [6, 3]], ['99 %', 0.99, [2, 2]]];
 
+// Quantiles and rates of fewer operations than this only repeat the dots.
+const PER_BIN = 10;
+
 // Bins of a round width, at least some pixels wide, counted when they first become visible.
 const binsOf = (scene) => {
-  const { axis } = scene;
-  const least = (axis.to - axis.from) / axis.plot() * 7;
+  const { axis, rates } = scene;
+  const least = Math.max((axis.to - axis.from) / axis.plot() * 7, axis.end / Math.max(PER_BIN, rates.length) * PER_BIN);
   const width = roundStep(Math.max(1, least));
   if (!scene.bins.has(width)) scene.bins.set(width, new Map());
   const known = scene.bins.get(width);
@@ -18,6 +21,9 @@ const binsOf = (scene) => {
   }
   return { width, bins };
 };
+
+// A bin may begin before the plot, and end after it.
+const edges = (axis, from, to) => [axis.x(Math.max(from, axis.from)), axis.x(Math.min(to, axis.to))];
 
 const countBin = ({ run: { operations: ops }, rates }, from, to) => {
   const last = firstAt(rates, ops.call, to);
@@ -30,7 +36,7 @@ const countBin = ({ run: { operations: ops }, rates }, from, to) => {
   }
   took.sort((a, b) => a - b);
   const quantile = (part) => took[Math.min(took.length - 1, Math.ceil(part * took.length) - 1)];
-  return { counts, quantiles: took.length > 0 ? QUANTILES.map(([, part]) => quantile(part)) : null };
+  return { counts, quantiles: took.length >= PER_BIN / 2 ? QUANTILES.map(([, part]) => quantile(part)) : null };
 };
 
 const filterRates = (scene) => {
@@ -104,7 +110,7 @@ const drawLatency = (g, scene, bins) => {
     for (const { from, to, quantiles } of bins) {
       if (!quantiles) { open = false; continue; }
       const y = latencyY(quantiles[which], scene);
-      const [x1, x2] = [axis.x(from), axis.x(to)];
+      const [x1, x2] = edges(axis, from, to);
       if (open) g.lineTo(x1, y);
       else g.moveTo(x1, y);
       g.lineTo(x2, y);
@@ -121,7 +127,7 @@ const drawRate = (g, scene, { bins, width }) => {
   const most = bins.reduce((most, { counts }) => Math.max(most, counts[0] + counts[1] + counts[2]), 1);
   const [top, high] = [LATENCY + 8, RATE - 10];
   for (const { from, to, counts } of bins) {
-    const [x1, x2] = [axis.x(from), axis.x(to)];
+    const [x1, x2] = edges(axis, from, to);
     let y = top + high;
     counts.forEach((count, outcome) => {
       if (count === 0) return;
@@ -155,9 +161,6 @@ const drawRates = (canvas, scene) => {
   g.restore();
   drawRule(g, axis, c, LATENCY);
   drawRate(g, scene, binned);
-  // Bins reach beyond the plot.
-  g.fillStyle = c.card;
-  g.fillRect(axis.gutter + axis.plot(), 0, 8, height);
   drawAbove(g, run, axis, c, height);
   drawTicks(g, axis, c, height + AXIS_ROW / 2);
 };

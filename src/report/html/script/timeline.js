@@ -41,12 +41,14 @@ const timelineLanes = (run, filter) => {
   });
   const nodes = grouped(spans, run.nodes, (row) => spans.node[row], (row) => spans.kind[row] !== 7);
   const commits = grouped(run.commits, run.nodes, (row) => run.commits.node[row], () => true);
+  const served = grouped(ops, run.nodes, (row) => ops.node[row], (row) => ops.outcome[row] === 0 && filter.op(row));
   nodes.forEach((rows, node) => {
     if (node === 0 ? rows.length === 0 : !filter.node(node)) return;
     const facts = run.facts.map((_, row) => row).filter((row) => run.facts[row].node === node);
     const height = NODE_ROW + (node > 0 && commits[node].length > 0 ? 16 : 0);
     const label = node === 0 ? 'elections' : nodeName(run, node);
-    add({ kind: 'span', label, node, height, rows, facts, commits: commits[node] });
+    const hasRoles = rows.some((row) => spans.kind[row] <= 2);
+    add({ kind: 'span', label, node, height, rows, facts, commits: commits[node], served: hasRoles ? null : served[node] });
   });
   for (const lane of leaseLanes(run, filter)) add(lane);
   return { lanes, height: y };
@@ -334,6 +336,21 @@ const drawCommits = (g, lane, scene) => {
   }
 };
 
+// A node that reports no roles is a line, with a tick for each operation that it acknowledged.
+const drawServed = (g, lane, { axis, c, run: { operations: ops } }) => {
+  const middle = lane.y + NODE_ROW / 2;
+  g.fillStyle = c.follower;
+  g.fillRect(axis.gutter, middle - 1, axis.plot(), 2);
+  g.fillStyle = c.ok;
+  const rows = lane.served;
+  let at = firstAt(rows, ops.call, axis.from);
+  while (at < rows.length && ops.call[rows[at]] <= axis.to) {
+    const x = axis.x(ops.end[rows[at]]);
+    if (x <= axis.gutter + axis.plot()) g.fillRect(x, middle - 5, 1, 10);
+    at = Math.max(at + 1, firstAt(rows, ops.call, ops.call[rows[at]] + stepOf(axis, true)));
+  }
+};
+
 const drawFacts = (g, lane, scene) => {
   const { axis, c, run } = scene;
   for (const row of lane.facts) {
@@ -366,6 +383,7 @@ const drawTimeline = (canvas, scene) => {
       lane.byOutcome.forEach((rows, outcome) => drawBars(g, rows, outcome, lane, scene));
     }
     if (lane.kind === 'span') {
+      if (lane.node > 0 && lane.served) drawServed(g, lane, scene);
       drawSpans(g, lane, scene);
       if (lane.node <= 0) continue;
       drawSides(g, lane, scene);
