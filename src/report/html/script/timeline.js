@@ -337,7 +337,7 @@ const drawCommits = (g, lane, scene) => {
 };
 
 // A node that reports no roles is a line, with a tick for each operation that it acknowledged.
-const drawServed = (g, lane, { axis, c, run: { operations: ops } }) => {
+const drawAcknowledged = (g, lane, { axis, c, run: { operations: ops } }) => {
   const middle = lane.y + NODE_ROW / 2;
   g.fillStyle = c.follower;
   g.fillRect(axis.gutter, middle - 1, axis.plot(), 2);
@@ -383,7 +383,7 @@ const drawTimeline = (canvas, scene) => {
       lane.byOutcome.forEach((rows, outcome) => drawBars(g, rows, outcome, lane, scene));
     }
     if (lane.kind === 'span') {
-      if (lane.node > 0 && lane.served) drawServed(g, lane, scene);
+      if (lane.node > 0 && lane.served) drawAcknowledged(g, lane, scene);
       drawSpans(g, lane, scene);
       if (lane.node <= 0) continue;
       drawSides(g, lane, scene);
