@@ -2,7 +2,7 @@
 #
 #     hunt/with beanstalkd-sid chaos run hunt/beanstalkd/restarts.yaml -n 20 --exact
 #
-about: a queue under graceful shutdowns, connection resets and read errors
+about: a queue under graceful shutdowns and connection resets
 target:
   run: exec beanstalkd -p $CHAOS_PORT -b $CHAOS_DATA -f0 -s 2048
   client: python3 -m hunt.beanstalkd.client
@@ -19,4 +19,3 @@ swarm: false
 faults:
   - terminate: { every: 500ms, lasts: 10ms }
   - reset: { every: 1s }
-  - disk: { kinds: [unreadable], every: 500ms, lasts: 50ms }

@@ -336,11 +336,9 @@ const drawCommits = (g, lane, scene) => {
   }
 };
 
-// A node that reports no roles is a line, with a tick for each operation that it acknowledged.
+// A node that reports no roles has a tick for each operation that it acknowledged.
 const drawAcknowledged = (g, lane, { axis, c, run: { operations: ops } }) => {
   const middle = lane.y + NODE_ROW / 2;
-  g.fillStyle = c.follower;
-  g.fillRect(axis.gutter, middle - 1, axis.plot(), 2);
   g.fillStyle = c.ok;
   const rows = lane.served;
   let at = firstAt(rows, ops.call, axis.from);
@@ -383,9 +381,9 @@ const drawTimeline = (canvas, scene) => {
       lane.byOutcome.forEach((rows, outcome) => drawBars(g, rows, outcome, lane, scene));
     }
     if (lane.kind === 'span') {
-      if (lane.node > 0 && lane.served) drawAcknowledged(g, lane, scene);
       drawSpans(g, lane, scene);
       if (lane.node <= 0) continue;
+      if (lane.served) drawAcknowledged(g, lane, scene);
       drawSides(g, lane, scene);
       drawCommits(g, lane, scene);
       drawFacts(g, lane, scene);
