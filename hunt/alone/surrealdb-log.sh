@@ -1,7 +1,9 @@
+#!/bin/sh
 # Embedded SurrealDB on ext4, whose disk fails writes to new blocks during one commit. Needs root: see thin.sh.
 #
 #     continue    the program goes on after the error
 #     none        nothing fails
+# shellcheck source-path=SCRIPTDIR
 . "$(dirname "$0")/thin.sh"
 cat > store.py << 'END'
 import os, sys, surrealdb

@@ -1,3 +1,4 @@
+#!/bin/sh
 # For scripts in which fsync fails. `live` is ext4 on a sparse file, as with thin provisioning. While a file `filler`
 # takes all room beside it, writes to new blocks fail. Needs root, to mount it.
 [ $$ = 1 ] || exec unshare --mount --pid --fork --kill-child sh "$0" "$@"

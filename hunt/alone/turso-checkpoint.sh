@@ -1,7 +1,9 @@
+#!/bin/sh
 # A database in WAL mode on ext4, whose disk fails writes to new blocks during one checkpoint. Needs root: see thin.sh.
 #
 #     turso | sqlite3    the module of Python
 #     none               as a second argument: nothing fails
+# shellcheck source-path=SCRIPTDIR
 . "$(dirname "$0")/thin.sh"
 python3 -u - "$1" "$2" << 'END'
 import importlib, os, sys

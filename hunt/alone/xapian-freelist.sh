@@ -1,3 +1,4 @@
+#!/bin/sh
 # Xapian with default settings. One read fails with EIO, by a preloaded library. Needs a C compiler.
 #
 #     continue    the program goes on with the same WritableDatabase

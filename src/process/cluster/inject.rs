@@ -131,6 +131,8 @@ fn cut_power(
     node.freeze();
     site.arena.with_links(|links, _| links.power_off(Endpoint::of(id)));
     node.processes().into_iter().try_for_each(abort_on_exit)?;
+    // SIGSTOP reaches the other threads of a process late. One may still see its fsync fail, and exit.
+    node.has_lost_power = node.runs(node.starts);
     let spared = if let Fault::PowerCut(cut) = &planned.fault { cut.spared } else { Files::NONE };
     // The fault's own seed stays when other faults are shrunk away.
     node.disk.cut_power(id, fault, planned.draw, spared)

@@ -48,6 +48,8 @@ pub(super) struct Node {
     pub(super) is_killed: bool,
     /// The time of its last start.
     pub(super) started: Nanos,
+    /// It ran when its power was cut, and is about to be killed.
+    pub(super) has_lost_power: bool,
     /// Whether it had a name server of its own when the faults began.
     pub(super) serves_dns: bool,
     /// It has exited, and its restart policy starts it again.
@@ -87,6 +89,7 @@ impl Node {
             awaits_repair: false,
             is_killed: false,
             started: Nanos::ZERO,
+            has_lost_power: false,
             serves_dns: false,
             awaits_restart: false,
             shutdown: None,
@@ -147,6 +150,7 @@ impl Node {
     pub(super) fn kill(&mut self, now: Nanos) -> Signalled {
         self.holds.clear();
         let was_asked = self.shutdown.take().is_some();
+        let has_lost_power = std::mem::take(&mut self.has_lost_power);
         (self.awaits_repair, self.awaits_restart, self.is_killed) = (false, false, true);
         let processes = std::mem::take(&mut self.processes);
         if processes.is_empty() {
@@ -159,6 +163,7 @@ impl Node {
         processes.iter().for_each(|process| self.keep(process, now));
         self.ready = false;
         let dead = signalled.iter().position(|signalled| *signalled == Signalled::Dead);
+        let dead = dead.filter(|_| !has_lost_power);
         let Some(dead) = self.culprit.take().or(dead) else { return Signalled::Alive };
         // It ended by itself a moment before.
         let has_crashed = match was_asked {
