@@ -13,7 +13,7 @@ target:
   patience: 60s
 nodes: 1
 clients: 2
-keys: 10
+keys: 60    # any later access to a page writes it again, which repairs it
 operations: { get: 70, put: 30 }
 rate: 20/s
 duration: 4s
