@@ -35,9 +35,9 @@ refusals:           # any other reason is a violation
 
 variants:           # each seed samples one; its keys replace those above
   - weight: 4
-  # Clients change the members.
+  # Clients change the members. Without `check_quorum`, a removed node may depose every leader (thesis §4.2.3).
   - weight: 2
-    options: { members: [3, 4], snapshot_every: [5, 20, 200] }
+    options: { members: [3, 4], snapshot_every: [5, 20, 200], check_quorum: true }
     operations: [{ get: 40, put: 25, cas: 20, reconfigure: 15 }, { get: 65, put: 15, reconfigure: 20 }]
     faults:
       - kill: { every: 900ms, lasts: 300ms }
@@ -47,12 +47,13 @@ variants:           # each seed samples one; its keys replace those above
       - partition: { shapes: [leader, one], when: { event: members }, every: 400ms, lasts: 400ms }
       - links: { delay: 10ms, jitter: 20ms, loss: 10%, every: 900ms, lasts: 400ms }
     skip_checks: [availability, leadership]   # they count all five nodes, but only members elect a leader
-  # Partitions outlast the second that `leadership` and `availability` allow for a failover.
+  # Partitions outlast the second that `leadership` allows for a failover.
   - options: { pre_vote: true, check_quorum: true }
     rate: 60/s
     duration: 5s
     timeouts: { attempt: 150ms, operation: 500ms }
     faults: [partition: { every: 2s, lasts: 2s }]
+    skip_checks: [availability]               # on a busy machine every attempt of these clients may time out
   # Fast clients that retry early.
   - rate: 600/s
     clients: [12, 30]

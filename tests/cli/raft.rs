@@ -70,7 +70,7 @@ fn bugs_are_found_before_they_do_harm() {
 #[test]
 fn subtle_bugs_are_found_at_their_seeds() {
     for (workload, mutant, seed, said) in [
-        ("raft-kv", "new-leader-old-peers", "83", "✗ recovery"),
+        ("raft-kv", "new-leader-old-peers", "6", "✗ recovery"),
         ("raft-kv", "snapshot-lacks-members", "6", "`members` was"),
         ("raft-kv", "follower-skips-failed-cas", "2", "`state` was"),
         ("raft-kv", "cas-checked-early", "2", "which `refusals` does not list"),
