@@ -12,7 +12,7 @@ use crate::faults::{Limits, Order, View};
 use crate::nemesis::{Nemesis, Script, Wish};
 use crate::network::Sent;
 use crate::plan::template::TestCommand;
-use crate::plan::{OPEN_ENDED, Part, Plan, PlannedFault, PlannedOperation};
+use crate::plan::{OPEN_ENDED, Part, Plan, PlannedFault, PlannedOperation, Timeouts};
 use chaos_checker::EventType;
 use chaos_node::behaviour::{Api, Outcome, Route, Step, Turn, Workflow, is_idempotent};
 use chaos_node::{Nanos, NodeId, Observation, Profile, Reply, Request, Role, Value};
@@ -92,6 +92,8 @@ pub struct Booted<'a> {
     /// Whether nodes recognize a request that is sent again. Otherwise a write is not retried once it may have
     /// happened.
     pub deduplicates: bool,
+    /// Whether a read may take longer as the data grows. Then the reader's timeouts grow, too.
+    pub has_slow_reads: bool,
 }
 
 /// What a run still does of the part of its plan that has not begun. Scripts and the final reads always stay.
@@ -121,6 +123,7 @@ pub struct Driver<'a> {
     sessions: Sessions,
     profile: Profile,
     deduplicates: bool,
+    has_slow_reads: bool,
     workflow: Option<Box<dyn Workflow>>,
     /// By [number](crate::client::Clients).
     clients: Vec<Client<'a>>,
@@ -213,6 +216,7 @@ impl<'a> Driver<'a> {
             sessions: cluster.sessions,
             profile: cluster.profile,
             deduplicates: cluster.deduplicates,
+            has_slow_reads: cluster.has_slow_reads,
             workflow: Api::of(&cluster.profile).workflow(cluster.can),
             clients: all.zip(0..).map(client).collect(),
             gate: Gate::default(),
@@ -548,7 +552,23 @@ impl<'a> Driver<'a> {
         }
     }
 
+    /// A slow read of much data must not look like an outage. So after a third of its time the reader waits for a third
+    /// of the rest, which leaves time to ask other nodes.
+    fn reader_timeouts(&self) -> Timeouts {
+        let usual = self.sessions.timeouts;
+        let Phase::Recovery { deadline, .. } = self.phase else { return usual };
+        let left = deadline.saturating_sub(self.now);
+        if left > self.plan.recovery * 2 / 3 {
+            return usual;
+        }
+        Timeouts { attempt: usual.attempt.max(left / 3), operation: usual.operation.max(left / 3) }
+    }
+
     fn send(&mut self, index: usize) {
+        if self.has_slow_reads && index == self.reader() {
+            let timeouts = self.reader_timeouts();
+            self.clients[index].session.set_timeouts(timeouts);
+        }
         let command = self.test_command(index);
         let Client { session, operations, next, follow_up, state, .. } = &mut self.clients[index];
         let mut planned = Cow::Borrowed(follow_up.as_ref().unwrap_or_else(|| &operations[*next]));
@@ -645,9 +665,14 @@ mod tests {
     use crate::testing::plan;
 
     fn started(plan: &Plan, now: Nanos) -> Driver<'_> {
-        let (sessions, profile) = (Sessions::of(plan), chaos_node::KEY_VALUE);
-        let booted =
-            Booted { sessions, limits: no_limits, profile, can: &|_| true, deduplicates: true };
+        let booted = Booted {
+            sessions: Sessions::of(plan),
+            limits: no_limits,
+            profile: chaos_node::KEY_VALUE,
+            can: &|_| true,
+            deduplicates: true,
+            has_slow_reads: true,
+        };
         let mut driver = Driver::new(plan, &booted);
         driver.start(now);
         driver
@@ -678,6 +703,37 @@ mod tests {
         assert!(driver.is_over(at(51)));
         let Phases { ready, recovered, drilled, .. } = driver.finish(at(51)).phases;
         assert_eq!([ready, recovered, drilled], [1, 50, 51].map(|time| Some(at(time))));
+    }
+
+    /// When the reader is done after the faults, if each response takes this long.
+    fn recovery_with_responses_after(delay: Nanos, has_slow_reads: bool) -> Option<Nanos> {
+        let plan = Plan { recovery: Nanos::from_secs(30), clients: Vec::new(), ..plan() };
+        let mut driver = Driver { has_slow_reads, ..started(&plan, Nanos::ZERO) };
+        let mut now = Nanos::ZERO;
+        while !driver.is_over(now) {
+            let event;
+            (now, event) = match driver.command().unwrap() {
+                Command::Wake { at, alarm } => (now.max(at), Event::Alarm(alarm)),
+                Command::Send { client, until, .. } if now + delay <= until => {
+                    let attempt = Attempt::Answered(Reply::Ok(Value::Nil));
+                    (now + delay, Event::Attempt { client, attempt })
+                }
+                Command::Send { client, until, .. } | Command::Sleep { client, until } => {
+                    (until, Event::Attempt { client, attempt: Attempt::Elapsed })
+                }
+                _ => continue,
+            };
+            driver.on(now, event);
+        }
+        Some(driver.finish(now).phases.recovered?.saturating_sub(plan.duration))
+    }
+
+    #[test]
+    fn the_reader_waits_for_reads_that_take_longer_than_the_timeouts() {
+        let at = Nanos::from_secs;
+        assert_eq!(recovery_with_responses_after(at(2), false), None);
+        assert!(recovery_with_responses_after(at(2), true).is_some_and(|took| took < at(20)));
+        assert_eq!(recovery_with_responses_after(at(8), true), None);
     }
 
     #[test]

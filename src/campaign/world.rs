@@ -5,7 +5,7 @@ use super::failure::{Blame, Failure};
 use super::options::WorldOptions;
 use crate::container::Manifest;
 use crate::exact::{Exact, Host, kernel};
-use crate::process::launcher::{LaunchError, launcher, storage, unsimulated};
+use crate::process::launcher::{Habits, LaunchError, launcher, storage, unsimulated};
 use crate::process::{
     Isolation, Launchers, Load, MOST_SLOTS, Processes, Throttle, enter, enter_with_ids,
 };
@@ -131,8 +131,8 @@ impl WorldNeeds<'_> {
     ) -> Result<(Processes, PathBuf), Failure> {
         let launchers = self.launchers(targets)?;
         let software = || launchers.iter().map(|(_, launcher)| launcher.software());
-        let mut throttle =
-            self.throttle(software().map(|it| it.habits().clusters_per_cpu).min())?;
+        let habits: Vec<Habits> = software().map(|it| it.habits()).collect();
+        let mut throttle = self.throttle(&habits)?;
         if self.jobs.is_none()
             && let Some(load) = Load::measure()
         {
@@ -203,7 +203,7 @@ impl WorldNeeds<'_> {
     }
 
     /// Rejects `--jobs` above the number of places for clusters.
-    fn throttle(&self, per_cpu: Option<usize>) -> Result<Throttle, Failure> {
+    fn throttle(&self, habits: &[Habits]) -> Result<Throttle, Failure> {
         // Each size of cluster has places of its own. Shrinking tries smaller clusters.
         let largest = self.sizes.last().copied().unwrap_or(1);
         let sizes: BTreeSet<u16> =
@@ -214,7 +214,12 @@ impl WorldNeeds<'_> {
                 Err(anyhow!("--jobs {jobs}: at most {places} clusters can run at once")).usage()
             }
             Some(jobs) => Ok(Throttle::fixed(jobs)),
-            None => Ok(Throttle::adaptive(processors() * per_cpu.unwrap_or(1), places)),
+            None => {
+                let per_cpu = habits.iter().map(|it| it.clusters_per_cpu).min().unwrap_or(1);
+                let throttle = Throttle::adaptive(processors() * per_cpu, places);
+                let is_light = habits.iter().all(|it| it.storage == Storage::Hosted);
+                Ok(if is_light { throttle.strict(places) } else { throttle })
+            }
         }
     }
 }

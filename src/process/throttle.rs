@@ -6,17 +6,29 @@
 use super::Load;
 use chaos_node::Nanos;
 
-/// A longer delay in a run means that the machine is overloaded.
-const TOO_LATE: Nanos = Nanos::from_millis(400);
-/// With a shorter delay, more runs are allowed.
-const PUNCTUAL: Nanos = Nanos::from_millis(200);
+/// The delays in a run that change the number of runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Thresholds {
+    /// With a shorter delay, more runs are allowed.
+    punctual: Nanos,
+    /// A longer delay means that the machine is overloaded.
+    too_late: Nanos,
+}
+
+/// Servers have timeouts of seconds, and their start alone delays others.
+const LENIENT: Thresholds =
+    Thresholds { punctual: Nanos::from_millis(200), too_late: Nanos::from_millis(400) };
+/// Below the election timeouts of the built-in protocols.
+const STRICT: Thresholds =
+    Thresholds { punctual: Nanos::from_millis(70), too_late: Nanos::from_millis(140) };
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Throttle {
     allowed: usize,
     most: usize,
     least: usize,
-    fixed: bool,
+    /// None if the number is fixed.
+    thresholds: Option<Thresholds>,
     /// So many of the next runs to end started before the last change, and are ignored.
     settling: usize,
     warning: Option<String>,
@@ -26,7 +38,14 @@ impl Throttle {
     /// Always allows this many.
     pub fn fixed(jobs: usize) -> Throttle {
         assert!(jobs > 0, "a campaign needs at least one run at a time");
-        Throttle { allowed: jobs, most: jobs, least: jobs, fixed: true, settling: 0, warning: None }
+        Throttle {
+            allowed: jobs,
+            most: jobs,
+            least: jobs,
+            thresholds: None,
+            settling: 0,
+            warning: None,
+        }
     }
 
     /// Starts with most of what the machine can bear, as the target estimates it.
@@ -37,10 +56,17 @@ impl Throttle {
             allowed: (most * 5).div_ceil(6),
             most,
             least,
-            fixed: false,
+            thresholds: Some(LENIENT),
             settling: 0,
             warning: None,
         }
+    }
+
+    /// For light nodes with short timeouts: tolerates little delay, but exceeds the estimate while there is none.
+    #[must_use]
+    pub fn strict(self, places: usize) -> Throttle {
+        let most = (self.most * 5 / 3).min(places).max(self.most);
+        Throttle { allowed: self.most, most, thresholds: Some(STRICT), ..self }
     }
 
     /// Starts with the part that the other programs of a busy machine leave.
@@ -66,14 +92,12 @@ impl Throttle {
 
     /// Learns from the largest delay in a run.
     pub fn ended(&mut self, lag: Nanos) {
-        if self.fixed {
-            return;
-        }
+        let Some(Thresholds { punctual, too_late }) = self.thresholds else { return };
         self.settling = self.settling.saturating_sub(1);
-        if lag > TOO_LATE && self.settling == 0 {
+        if lag > too_late && self.settling == 0 {
             self.allowed = (self.allowed * 3 / 4).max(self.least);
             self.settling = self.allowed;
-        } else if lag < PUNCTUAL && self.settling == 0 && self.allowed < self.most {
+        } else if lag < punctual && self.settling == 0 && self.allowed < self.most {
             self.allowed += 1;
             self.settling = self.allowed / 4;
         }
@@ -113,8 +137,19 @@ mod tests {
     }
 
     #[test]
+    fn a_strict_throttle_exceeds_the_estimate_only_without_delays() {
+        let mut throttle = Throttle::adaptive(24, 256).strict(256);
+        let mut after = |lag| {
+            (0..500).for_each(|_| throttle.ended(Nanos::from_millis(lag)));
+            throttle.allowed()
+        };
+        assert_eq!([after(100), after(10), after(190)], [24, 40, 8]);
+    }
+
+    #[test]
     fn the_number_of_places_is_the_limit() {
         assert_eq!(Throttle::adaptive(6144, 256).most(), 256);
+        assert_eq!(Throttle::adaptive(200, 256).strict(256).most(), 256);
     }
 
     #[test]

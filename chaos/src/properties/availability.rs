@@ -9,7 +9,7 @@
 use super::connections::{Connections, Span};
 use super::evidence::{At, last_roles, named, role};
 use chaos_node::Nanos;
-use chaos_property::{Definition, Fact, OVERLOADED, Operation, Run, Verdict, is_late};
+use chaos_property::{Definition, Fact, OVERLOADED, Operation, Run, Verdict};
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "availability",
@@ -39,7 +39,7 @@ fn check(run: &Run<'_>) -> Verdict {
                 continue;
             }
             let Some(nodes) = connections.majority(None, (from, to)) else { continue };
-            return match is_late(run.execution, failover) {
+            return match run.were_clients_late(failover) {
                 true => Verdict::Unknown(OVERLOADED.to_owned()),
                 false => refuted(run, silence, (from, to), &named(&nodes)),
             };

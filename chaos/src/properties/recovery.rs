@@ -5,7 +5,7 @@
 use super::evidence::{At, last_roles, named, role};
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{
-    Definition, Evidence, Fact, FaultRecord, OVERLOADED, RoleSpan, Run, Timeline, Verdict, is_late,
+    Definition, Evidence, Fact, FaultRecord, OVERLOADED, RoleSpan, Run, Timeline, Verdict,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,7 @@ pub(super) static PROPERTY: Definition = Definition {
 fn check(run: &Run<'_>) -> Verdict {
     let allowed = run.terms.settle + run.terms.recovery;
     match judge(run, allowed) {
-        Verdict::Invalid(_) if is_late(run.execution, allowed) => {
+        Verdict::Invalid(_) if run.were_clients_late(allowed) => {
             Verdict::Unknown(format!("the cluster did not serve in time, but {OVERLOADED}"))
         }
         verdict => verdict,
@@ -306,6 +306,16 @@ mod tests {
         let reason = "the cluster did not serve in time, but the machine was overloaded";
         is_unknown(&check(&busy), reason);
         is_valid(&check(&Execution { lag: busy.lag, ..run(Some(1500), 3000) }));
+    }
+
+    #[test]
+    fn a_lag_that_uses_up_the_timeout_of_clients_decides_nothing() {
+        let lagging = |lag| check(&Execution { lag: Nanos::from_millis(lag), ..run(None, 3000) });
+        assert_eq!(invalid(lagging(160)).flaw, "did-not-serve");
+        is_unknown(
+            &lagging(170),
+            "the cluster did not serve in time, but the machine was overloaded",
+        );
     }
 
     #[test]

@@ -73,6 +73,7 @@ pub(super) async fn run<'p>(
         profile: habits.profile,
         can: &|f| launcher.software().can(f),
         deduplicates: habits.deduplicates,
+        has_slow_reads: habits.storage != chaos::world::Storage::Hosted,
     };
     let driver = driver.insert(Driver::new(plan, &booted));
     let checkpoints = match source {

@@ -88,7 +88,7 @@ impl Software for Hosted {
             forks: false,
             boot_timeout: BOOT_TIMEOUT,
             // They mostly wait.
-            clusters_per_cpu: 20,
+            clusters_per_cpu: 12,
         }
     }
 

@@ -17,7 +17,7 @@ mod program;
 mod system;
 mod test;
 
-pub use contract::Launcher;
+pub use contract::{Habits, Launcher};
 pub(super) use contract::{Output, Site, Software, Start, Symptoms};
 pub use hosted::Hosted;
 pub(super) use link::Link;

@@ -113,6 +113,7 @@ impl<'a> Run<'a> {
                 profile,
                 can: &|_| true,
                 deduplicates: true,
+                has_slow_reads: false,
             };
             let mut driver = Driver::new(plan, &booted);
             for Traced { time, node, observation, .. } in &self.trace {
