@@ -7,7 +7,7 @@ permissions:
 jobs:
   all:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 90
     # Debian 12 has the databases that the tests need. They run as root, create namespaces and mount.
     container:
       image: rust:1.95-bookworm

@@ -159,7 +159,11 @@ impl<'a> Report<'a> {
             if form.message == Message::SecondLine && without_colours(first).ends_with(':') {
                 lines.extend(log.next_if(|line| !is_crash(line)));
             }
-            let is_stack = |line: &&str| line.starts_with([' ', '\t']) || is_go_stack(line);
+            // Threads of Python's `socketserver` print rules between the lines of each other's tracebacks.
+            let is_rule =
+                |line: &str| form.message == Message::AfterStack && line.starts_with("-----");
+            let is_stack =
+                |line: &&str| line.starts_with([' ', '\t']) || is_go_stack(line) || is_rule(line);
             lines.extend(std::iter::from_fn(|| {
                 log.next_if(|line| is_stack(line) && !is_crash(line))
             }));
@@ -310,6 +314,10 @@ mod tests {
         let python = "Exception in thread Thread-1:\nTraceback (most recent call last):\n  File \"a.py\"\nKeyError: 'x'";
         let cases = [
             (python, "KeyError: 'x'"),
+            (
+                "Traceback (most recent call last):\n  File \"a.py\"\n----------\nOSError: 5",
+                "OSError: 5",
+            ),
             ("Exception in thread \"io\" java.lang.Error\n\tat A.b(A.java:1)", "java.lang.Error"),
             ("2026/01/01 http: panic serving 10.0.0.254:1: runtime error: nil map", "nil map"),
             ("Assertion failed: stock is negative", "negative"),

@@ -133,7 +133,7 @@ pub struct WorldOptions {
     /// Run in the deterministic simulator instead of on real processes
     #[arg(long)]
     pub sim: bool,
-    /// Run real processes in virtual time, so that each run comes back exactly
+    /// Run real processes in virtual time, so that each run is deterministic
     #[arg(long, conflicts_with_all = ["sim", "isolation", "data_dir"])]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub exact: bool,

@@ -28,7 +28,7 @@ pub(super) fn left_out(faults: &[FaultRecord]) -> BTreeSet<String> {
 /// The reason without the names and numbers that differ each time.
 fn general(reason: &str) -> String {
     let plain = |word| match str::trim_end_matches(word, |c: char| c.is_ascii_digit() || c == ':') {
-        "n" if word.ends_with(':') => "a node:",
+        "n" if word.ends_with(':') => "on a node,",
         "n" => "a node",
         _ if word.len() > 40 || word.contains(|c: char| c.is_ascii_digit()) => "…",
         _ => word,

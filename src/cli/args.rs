@@ -22,7 +22,7 @@ Exit codes:
     1  a property was violated
     2  unknown: a check gave up, or a run could not be judged
     3  replay: the saved failure did not reproduce
-   64  mistake on the command line, in a workload or in a history
+   64  error on the command line, in a workload or in a history
    69  the machine lacks something, or results could not be saved
    70  bug in chaos
   130  interrupted; the results so far are reported";
@@ -124,8 +124,8 @@ pub(super) struct InitArgs {
 pub(super) struct ReplayArgs {
     /// A run's folder, its plan.json, a pack, or a workload file
     ///
-    /// A saved run is repeated where it ran before: in the simulator or on real processes. A plan or
-    /// workload runs on real processes unless --sim is given.
+    /// A saved run is repeated where it ran before: in the simulator, in real time or as an exact run. A plan or
+    /// workload runs in real time unless --sim or --exact is given.
     pub(super) what: PathBuf,
     /// Seed, for a workload file
     #[arg(long)]
@@ -258,8 +258,8 @@ pub(super) enum ColourArg {
 pub(super) struct ShrinkArgs {
     /// A run's folder, its plan.json, or a workload file
     ///
-    /// A saved run is repeated where it ran before: in the simulator or on real processes. A plan or
-    /// workload runs on real processes unless --sim is given.
+    /// A saved run is repeated where it ran before: in the simulator, in real time or as an exact run. A plan or
+    /// workload runs in real time unless --sim or --exact is given.
     pub(super) what: PathBuf,
     /// Seed, for a workload file
     #[arg(long)]

@@ -397,8 +397,8 @@ pub struct HttpRules {
     /// operation is sent only with operations that have it. `${request_id}` is a UUID that all `retries` share.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub headers: BTreeMap<String, String>,
-    /// The place of a read's result in an answer of JSON, such as `/value`. By default the whole
-    /// answer is the result.
+    /// JSON Pointer to a read's result in the response, such as `/value`. By default the whole
+    /// response is the result.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
 }
@@ -420,13 +420,13 @@ pub enum Rule {
 pub struct DetailedRule {
     /// The method, the path, and perhaps a body.
     pub request: String,
-    /// The place of the result in the answer, such as `/items`.
+    /// JSON Pointer to the result in the response, such as `/items`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
-    /// For a list of objects, the place of the element in each, such as `/sku`.
+    /// For a list of objects, JSON Pointer to the element in each, such as `/sku`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub each: Option<String>,
-    /// The place of the id that the server chose: `/id` by default.
+    /// JSON Pointer to the id that the server chose: `/id` by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
 }

@@ -17,8 +17,8 @@ use chaos_property::{Definition, Fact, OVERLOADED, RoleSpan, Run, Verdict, is_la
 pub(super) static PROPERTY: Definition = Definition {
     name: "leadership",
     about: "a leader stays while it reaches a majority, and steps down if it does not",
-    demands: "A leader that a majority hears must not lose its office because another node returns, and \
-        a leader that no majority can answer must step down: clients wait in vain in both cases.",
+    demands: "A rejoining node must not depose a leader that reaches a majority, and \
+        a leader that reaches no majority must step down.",
     source: "thesis §6.2, §9.6",
     timed: true,
     check,

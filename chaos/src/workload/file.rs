@@ -42,7 +42,7 @@ pub(super) struct File {
     /// The system under test.
     #[schemars(with = "TargetFile")]
     pub(super) target: Option<Spanned<TargetFile>>,
-    /// The number of nodes: 1 to 25, 5 by default, and 1 for an `image`. Here and below, each seed draws one value of a list.
+    /// The number of nodes: 1 to 25, 5 by default, and 1 for an `image`. Wherever a list can replace a number, each seed samples one value.
     #[schemars(with = "Option<OneOf<u16>>")]
     nodes: Option<Spanned<OneOf<String>>>,
     /// The number of clients that work at once: 1 to 100, 5 by default.

@@ -40,7 +40,7 @@ levels! {
         "Each transaction must see all of an earlier one or nothing, and must not lose its updates."
     COMMITTED ReadCommitted "read-committed"
         "no transaction reads what was not committed"
-        "No transaction may see the writes of one that was aborted, or only a part of them in its order."
+        "No transaction may read an aborted or intermediate write (G1a, G1b), and information must not flow in a cycle (G1c)."
     UNCOMMITTED ReadUncommitted "read-uncommitted"
         "the writes of transactions are not interleaved"
         "Where two transactions write the same keys, one of them must come first everywhere."

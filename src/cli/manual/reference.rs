@@ -93,10 +93,19 @@ impl Schema {
         name.and_then(|name| self.definitions.get(name)).unwrap_or(value).clone()
     }
 
+    /// The values of a definition that allows only a few words.
+    fn words(&self, name: &str) -> Option<Vec<String>> {
+        const MOST: usize = 5;
+        let forms =
+            self.definitions.get(name)?["oneOf"].as_array().filter(|it| it.len() <= MOST)?;
+        forms.iter().map(|form| Some(format!("`{}`", form["const"].as_str()?))).collect()
+    }
+
     /// The kind of a value in a few words.
     fn kind(&self, value: &Value) -> String {
         if let Some(name) = value["$ref"].as_str().and_then(|path| path.rsplit('/').next()) {
-            return spoken(name);
+            let words = self.words(name).filter(|_| !VALUES.contains(&name) && name != "When");
+            return words.map_or_else(|| spoken(name), |words| words.join(" or "));
         }
         let forms = value["anyOf"].as_array().or_else(|| value["oneOf"].as_array());
         if let Some(forms) = forms {
