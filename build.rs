@@ -9,6 +9,11 @@ use std::{env, fs, io};
 
 fn main() -> io::Result<()> {
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or(io::ErrorKind::NotFound)?);
+    // Each node of a Rust protocol starts the program again, and relocating it would take a third of that start.
+    let has = |name: &str, word: &str| env::var(name).is_ok_and(|it| it.contains(word));
+    if has("CARGO_CFG_TARGET_ENV", "gnu") && !has("CARGO_CFG_TARGET_FEATURE", "crt-static") {
+        println!("cargo::rustc-link-arg-bins=-no-pie");
+    }
     workloads(&out)?;
     library(&out)
 }

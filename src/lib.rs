@@ -29,9 +29,6 @@ mod environment;
 #[allow(clippy::disallowed_methods, reason = "an edge: it runs clusters in a Linux of their own")]
 pub mod exact;
 #[doc(hidden)]
-#[allow(clippy::disallowed_methods, reason = "an edge: it runs nodes on sockets, clocks and files")]
-pub mod host;
-#[doc(hidden)]
 #[allow(clippy::disallowed_methods, reason = "an edge: it stores files and runs container engines")]
 pub mod image;
 #[allow(clippy::disallowed_methods, reason = "an edge: it reads limits of the system")]
@@ -53,5 +50,7 @@ pub mod targets;
 #[allow(clippy::disallowed_methods, reason = "an edge: it runs futures on threads")]
 mod why;
 
+#[doc(hidden)]
+pub use chaos_host as host;
 pub use cli::{ExitCode, main};
 pub use sys::allocator::Allocator;

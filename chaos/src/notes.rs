@@ -102,6 +102,7 @@ pub struct CommandFailure {
 }
 
 impl Note {
+    #[inline]
     pub fn of(observation: &Observation) -> Option<Note> {
         let Observation::Note { topic, text } = observation else { return None };
         match topic.as_str() {

@@ -265,6 +265,12 @@ impl Links {
 
 /// Applies the rules in order. The error is the origin of the rule that drops the message.
 fn pass(rules: &mut [Rule], moment: Nanos, effects: &mut [Effect]) -> Result<Passage, Cause> {
+    // The usual case: no fault is active on the link.
+    if let [rule @ Rule { cause: Cause::Base, .. }] = rules
+        && !rule.is_ordered()
+    {
+        return rule.draw(moment).ok_or(Cause::Base);
+    }
     let mut whole = Passage::default();
     let ordered = rules.iter().any(Rule::is_ordered);
     for rule in rules {

@@ -1,7 +1,7 @@
 //! What a node computed from its log. Nodes that applied the same entries must agree on it.
 
 use crate::Observation;
-use std::fmt;
+use std::fmt::{self, Write};
 
 /// A part of a node's state after it applied the entry at `index`. As text it is `members at 12 = n1 n2`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +28,9 @@ impl<'a> Derived<'a> {
     }
 
     pub(crate) fn note(name: &str, index: u64, value: impl fmt::Display) -> Observation {
-        let text = format!("{name} at {index} = {value}");
+        let mut text = String::with_capacity(64);
+        text.extend([name, " at ", itoa::Buffer::new().format(index), " = "]);
+        write!(text, "{value}").expect("a string takes any text");
         Observation::Note { topic: Derived::TOPIC.to_owned(), text }
     }
 }

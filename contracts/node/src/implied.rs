@@ -1,18 +1,19 @@
 //! The promises that a node's messages imply, whether or not the node reports them.
 
 use crate::{NodeId, Observation, Promise, Stance, Target};
-use std::collections::BTreeMap;
+use rustc_hash::FxHashMap;
 
 /// For worlds: derives the promises of one node from its messages, from its start to its death.
 #[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Implications {
     /// The highest value of each number so far. Most messages only repeat it.
-    highest: BTreeMap<String, u64>,
+    highest: FxHashMap<String, u64>,
 }
 
 impl Implications {
     /// Forgets the promises that an observation of the node releases.
+    #[inline]
     pub fn saw(&mut self, observation: &Observation) {
         if let Some((Stance::Released, prefix)) = observation.stance() {
             self.highest.retain(|name, _| !name.starts_with(prefix));
@@ -35,7 +36,7 @@ impl Implications {
                     None => _ = self.highest.insert(name.to_owned(), number),
                 }
             }
-            report(Stance::Implied.note(promise.to_string()));
+            report(Stance::Implied.note(promise.text()));
         });
     }
 }

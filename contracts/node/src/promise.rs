@@ -48,12 +48,21 @@ impl<'a> Promise<'a> {
     }
 }
 
+impl Promise<'_> {
+    /// Like `to_string`, but without the formatting machinery: nodes make a promise with most replies.
+    pub(crate) fn text(self) -> String {
+        match self {
+            Promise::AtLeast(name, least) => {
+                [name, " >= ", itoa::Buffer::new().format(least)].concat()
+            }
+            Promise::Always(name, value) => [name, " = ", value.unwrap_or("nothing")].concat(),
+        }
+    }
+}
+
 impl fmt::Display for Promise<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Promise::AtLeast(name, least) => write!(f, "{name} >= {least}"),
-            Promise::Always(name, value) => write!(f, "{name} = {}", value.unwrap_or("nothing")),
-        }
+        f.write_str(&self.text())
     }
 }
 
@@ -94,7 +103,7 @@ impl Stance {
 
 impl From<Promise<'_>> for Observation {
     fn from(promise: Promise<'_>) -> Observation {
-        Stance::Given.note(promise.to_string())
+        Stance::Given.note(promise.text())
     }
 }
 

@@ -16,9 +16,11 @@ pub struct Rng {
 
 impl Rng {
     /// The stream of a seed.
+    #[inline]
     pub fn new(seed: u64) -> Rng {
         let mut mixer = seed;
-        Rng { state: [(); 4].map(|()| split_mix(&mut mixer)) }
+        let mut next = || split_mix(&mut mixer);
+        Rng { state: [next(), next(), next(), next()] }
     }
 
     /// An independent stream for one concern (`"schedule"`, `"network"`, …) of a seed. One more draw

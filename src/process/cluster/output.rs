@@ -36,8 +36,11 @@ pub(super) async fn read(mut output: pipe::Receiver, source: Source, events: Sen
             None if is_closed || buffer.len() >= LONGEST_LINE => buffer.len(),
             None => continue,
         };
+        let lines = buffer[..whole].to_vec();
+        buffer.copy_within(whole.., 0);
+        buffer.truncate(buffer.len() - whole);
         // It fails only when the cluster is gone, and this task with it.
-        let _ = events.send(Event::Lines(source, buffer.drain(..whole).collect())).await;
+        let _ = events.send(Event::Lines(source, lines)).await;
         if is_closed {
             let _ = events.send(Event::Closed(source)).await;
             return;

@@ -129,6 +129,7 @@ impl RaftNode {
     }
 
     /// Borrows the leader's state together with the rest that it needs, if this node leads.
+    #[inline]
     pub(crate) fn leading(&mut self) -> Option<(&mut Leadership, View<'_>, &Quorum)> {
         let Role::Leader(leadership) = &mut self.role else { return None };
         let view = View {
@@ -209,9 +210,13 @@ impl RaftNode {
     }
 
     fn finish(&mut self, ctx: &mut Context<'_>) {
-        self.change_members(ctx);
-        self.sync(ctx);
-        self.commit_replicated(ctx);
+        if matches!(self.role, Role::Leader(_)) {
+            self.change_members(ctx);
+            self.sync(ctx);
+            self.commit_replicated(ctx);
+        } else {
+            self.sync(ctx);
+        }
         assert!(self.commit <= self.log.last_index(), "committed entries are in the log");
         assert!(self.log.last().at.term <= self.term(), "no entry has a later term than the node");
     }

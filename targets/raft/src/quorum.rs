@@ -77,11 +77,13 @@ impl Quorum {
 
 impl fmt::Display for Quorum {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let names = |group: &Vec<NodeId>| {
-            group.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
-        };
-        write!(f, "{}", names(&self.members))?;
-        self.next.iter().try_for_each(|next| write!(f, " → {}", names(next)))
+        for (group, arrow) in std::iter::once(&self.members).chain(&self.next).zip(["", " → "]) {
+            for (place, node) in group.iter().enumerate() {
+                f.write_str(if place == 0 { arrow } else { " " })?;
+                node.fmt(f)?;
+            }
+        }
+        Ok(())
     }
 }
 

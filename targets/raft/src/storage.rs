@@ -118,8 +118,8 @@ impl Storage {
             self.votes.durable = self.votes.length;
             self.log.durable = self.log.length;
         }
-        for fact in self.facts.drain(..) {
-            ctx.observe(fact);
+        if !self.facts.is_empty() {
+            self.facts.drain(..).for_each(|fact| ctx.observe(fact));
         }
     }
 

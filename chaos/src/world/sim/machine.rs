@@ -207,7 +207,9 @@ impl Machine {
             Call::Request(ticket, request) => node.request(&mut ctx, ticket, request),
         }));
         STEPPING.set(false);
-        self.reached.extend(ctx.marks());
+        for mark in ctx.marks() {
+            self.reached.insert(mark);
+        }
         if let Err(panic) = outcome {
             actions.clear();
             let last_words = format!("panicked at {}:\n{}", PLACE.take(), words(panic.as_ref()));

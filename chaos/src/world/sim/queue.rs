@@ -29,42 +29,48 @@ pub(super) enum Event {
     Alarm(Alarm),
 }
 
-/// A heap of times, and beside it the events themselves, which need not move when the heap does.
+/// Heaps of times, and beside them the events themselves, which need not move when a heap does.
 #[derive(Default)]
 pub(super) struct Queue {
-    heap: BinaryHeap<Reverse<Entry>>,
+    /// Timeouts are many, and wait long. Other events pass through a small heap of their own.
+    timeouts: BinaryHeap<Reverse<Entry>>,
+    others: BinaryHeap<Reverse<Entry>>,
     events: Vec<Option<Event>>,
     /// Free places in `events`.
     free: Vec<u32>,
-    scheduled: u64,
+    scheduled: u32,
 }
 
-/// The place never decides the order, because no two entries have the same `order`.
+/// From the high bits to the low: the time, the order of scheduling, and the place in `events`. One
+/// number is compared without a branch.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Entry {
-    at: Nanos,
-    order: u64,
-    place: u32,
-}
+struct Entry(u128);
 
 impl Queue {
+    #[inline]
     pub(super) fn push(&mut self, at: Nanos, event: Event) {
-        self.scheduled += 1;
-        let place = self.keep(event);
-        self.heap.push(Reverse(Entry { at, order: self.scheduled, place }));
+        self.scheduled = self.scheduled.checked_add(1).expect("a run ends at fewer events");
+        let is_timeout = matches!(event, Event::Timeout { .. } | Event::Elapsed { .. });
+        let low = u64::from(self.scheduled) << 32 | u64::from(self.keep(event));
+        let heap = if is_timeout { &mut self.timeouts } else { &mut self.others };
+        heap.push(Reverse(Entry(u128::from(at.0) << 64 | u128::from(low))));
     }
 
     pub(super) fn pop(&mut self) -> Option<(Nanos, Event)> {
-        let Reverse(Entry { at, place, .. }) = self.heap.pop()?;
+        let is_timeout = self.timeouts.peek() > self.others.peek();
+        let heap = if is_timeout { &mut self.timeouts } else { &mut self.others };
+        let Reverse(Entry(bits)) = heap.pop()?;
+        let (at, place) = (Nanos((bits >> 64) as u64), bits as u32);
         self.free.push(place);
         let event = self.events[place as usize].take();
         Some((at, event.expect("an entry's event is there until it is taken")))
     }
 
     pub(super) fn len(&self) -> usize {
-        self.heap.len()
+        self.timeouts.len() + self.others.len()
     }
 
+    #[inline]
     fn keep(&mut self, event: Event) -> u32 {
         if let Some(place) = self.free.pop() {
             self.events[place as usize] = Some(event);
@@ -78,17 +84,22 @@ impl Queue {
 #[cfg(test)]
 mod tests {
     use super::{Alarm, Event, Queue};
-    use chaos_node::Nanos;
+    use chaos_node::{Nanos, Ticket};
 
     #[test]
     fn events_come_by_time_and_then_as_they_were_scheduled() {
         let mut queue = Queue::default();
         for round in 0..3 {
             for (client, at) in [5, 3, 5, 4, 3].into_iter().enumerate() {
-                queue.push(Nanos(at), Event::Alarm(Alarm::Client(client)));
+                let event = match client % 2 {
+                    0 => Event::Alarm(Alarm::Client(client)),
+                    _ => Event::Elapsed { ticket: Ticket(client as u64) },
+                };
+                queue.push(Nanos(at), event);
             }
             let came = std::iter::from_fn(|| queue.pop()).map(|(at, event)| match event {
                 Event::Alarm(Alarm::Client(client)) => (at.0, client),
+                Event::Elapsed { ticket } => (at.0, ticket.0 as usize),
                 other => unreachable!("{other:?}"),
             });
             assert_eq!(

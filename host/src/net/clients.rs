@@ -2,9 +2,9 @@
 
 use super::connection::{Connection, Got, Listener};
 use super::{CLIENT_LISTENER, CLIENT_PARITY, Inbound, Tokens};
-use crate::host::frame::KEEP;
-use crate::host::line::{AnswerLine, RequestLine};
-use crate::host::{HostConfig, HostError};
+use crate::frame::KEEP;
+use crate::line::{AnswerLine, RequestLine};
+use crate::{HostConfig, HostError};
 use chaos_node::{Nanos, Reply, Ticket};
 use mio::event::Event;
 use mio::{Registry, Token};

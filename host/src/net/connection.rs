@@ -1,7 +1,7 @@
 //! Sockets that are registered with the poll: listening ones and TCP connections.
 
-use crate::host::HostError;
-use crate::host::frame::KEEP;
+use crate::HostError;
+use crate::frame::KEEP;
 use chaos_node::Nanos;
 use mio::net::{TcpListener, TcpStream};
 use mio::{Interest, Registry, Token};

@@ -8,8 +8,8 @@
 
 use super::connection::{Connection, Got, Listener};
 use super::{Inbound, PEER_LISTENER, PEER_PARITY, Tokens};
-use crate::host::frame::{FrameBuffer, HEADER, Hello, put_frame};
-use crate::host::{HostConfig, HostError};
+use crate::frame::{FrameBuffer, HEADER, Hello, put_frame};
+use crate::{HostConfig, HostError};
 use chaos_node::{Nanos, NodeId, Rng};
 use mio::event::Event;
 use mio::net::TcpStream;

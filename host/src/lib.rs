@@ -32,6 +32,12 @@
 //! | 74 | the disk fails: at once, because it is unknown what is durable |
 //! | 101 | the node panics: at once, and what was not synced is lost |
 
+#![allow(
+    clippy::disallowed_methods,
+    reason = "an edge: it runs nodes on sockets, clocks and files"
+)]
+#![allow(missing_docs, reason = "only `chaos-cli` uses it")]
+
 mod config;
 mod disk;
 pub mod frame;
