@@ -19,6 +19,8 @@ jobs:
       - uses: actions/checkout@v4
       - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/setup kernel
+      # The release includes the source of glibc, and the mirror has only that of the latest version.
+      - run: sudo apt-get update && sudo apt-get install --yes libc6 libc6-dev
       - run: .ci/release
         env:
           RELEASE_TAG: ${{ github.ref_name }}
