@@ -309,6 +309,14 @@ impl<'a> Driver<'a> {
         }
     }
 
+    /// Whether [`Event::Observed`] with this observation can change anything.
+    #[inline]
+    pub(crate) fn follows(&self, observation: &Observation) -> bool {
+        matches!(observation, Observation::Role { .. })
+            || self.script.is_some()
+            || self.nemesis.follows(observation.event())
+    }
+
     /// The oldest command that was not executed yet.
     #[inline]
     pub fn command(&mut self) -> Option<Command> {

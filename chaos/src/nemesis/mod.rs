@@ -38,7 +38,7 @@ pub struct Nemesis {
     /// Future steps, the latest first.
     agenda: Vec<Step>,
     /// Faults that wait for an event, each with the event's name.
-    waiting: BTreeMap<usize, String>,
+    waiting: Vec<(usize, String)>,
     /// The nodes that reported the events for which faults waited.
     reporters: BTreeMap<usize, NodeId>,
     /// The names of all events so far, if a fault may have to pick one.
@@ -88,7 +88,7 @@ impl Nemesis {
             limits,
             faults: plan.faults.clone(),
             agenda,
-            waiting: BTreeMap::new(),
+            waiting: Vec::new(),
             reporters: BTreeMap::new(),
             events: (plan.duration == OPEN_ENDED || plan.faults.iter().any(picks)).then(Vec::new),
             open_ended: BTreeMap::new(),
@@ -147,6 +147,15 @@ impl Nemesis {
         orders
     }
 
+    /// Whether [`Nemesis::saw`] can do anything about this event.
+    #[inline]
+    pub(crate) fn follows(&self, event: &str) -> bool {
+        // Most names differ in their length or their last letter, which is quicker to compare.
+        let is_it = |name: &String| name.bytes().last() == event.bytes().last() && name == event;
+        self.waiting.iter().any(|(_, awaited)| is_it(awaited))
+            || self.events.as_ref().is_some_and(|known| !known.iter().any(is_it))
+    }
+
     /// A node has reported an event. Schedules the faults that wait for it, each after its reflex.
     /// Returns whether [`Nemesis::next`] may have changed.
     pub fn saw(&mut self, node: NodeId, observation: &Observation, now: Nanos) -> bool {
@@ -162,8 +171,9 @@ impl Nemesis {
         if self.waiting.iter().all(|(_, awaited)| awaited != event) {
             return false;
         }
-        let ready = self.waiting.extract_if(.., |_, awaited| awaited == event);
-        let ready: Vec<usize> = ready.map(|(fault, _)| fault).collect();
+        let ready = self.waiting.extract_if(.., |(_, awaited)| awaited == event);
+        let mut ready: Vec<usize> = ready.map(|(fault, _)| fault).collect();
+        ready.sort_unstable();
         for &fault in &ready {
             let reflex = match self.faults[fault].when {
                 Moment::Anytime => Nanos::ZERO,
@@ -230,7 +240,7 @@ impl Nemesis {
     fn wait(&mut self, fault: usize, event: String, now: Nanos) {
         let kind = self.faults[fault].fault.kind();
         let what = format!("{kind}: waited in vain for the event `{event}`");
-        self.waiting.insert(fault, event);
+        self.waiting.push((fault, event));
         self.record(fault, now, Struck { what, ..Struck::default() });
     }
 

@@ -159,6 +159,7 @@ impl Links {
     }
 
     /// Decides about a message of so many bytes that is sent now.
+    #[inline]
     pub fn judge(&mut self, from: Endpoint, to: Endpoint, now: Nanos, bytes: usize) -> Fate {
         self.judge_frame(from, to, now, bytes).0
     }
@@ -205,7 +206,7 @@ impl Links {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn pass(&mut self, from: Endpoint, to: Endpoint, moment: Nanos) -> Result<Passage, Cause> {
         let index = self.index(from, to);
         let passage = pass(&mut self.links[index].rules, moment, &mut self.effects);
@@ -264,13 +265,18 @@ impl Links {
 }
 
 /// Applies the rules in order. The error is the origin of the rule that drops the message.
+#[inline(always)]
 fn pass(rules: &mut [Rule], moment: Nanos, effects: &mut [Effect]) -> Result<Passage, Cause> {
-    // The usual case: no fault is active on the link.
-    if let [rule @ Rule { cause: Cause::Base, .. }] = rules
-        && !rule.is_ordered()
-    {
-        return rule.draw(moment).ok_or(Cause::Base);
+    match rules {
+        // The usual case: no fault is active on the link.
+        [Rule { cause: Cause::Base, action: Action::Shape { params, rng } }] if !params.ordered => {
+            draw(params, rng.at(moment)).ok_or(Cause::Base)
+        }
+        _ => pass_each(rules, moment, effects),
     }
+}
+
+fn pass_each(rules: &mut [Rule], moment: Nanos, effects: &mut [Effect]) -> Result<Passage, Cause> {
     let mut whole = Passage::default();
     let ordered = rules.iter().any(Rule::is_ordered);
     for rule in rules {
@@ -388,6 +394,7 @@ impl Passage {
     }
 }
 
+#[inline(always)]
 fn draw(params: &LinkParams, rng: &mut Rng) -> Option<Passage> {
     if chance(params.loss, rng) {
         return None;

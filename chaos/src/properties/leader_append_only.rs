@@ -22,7 +22,10 @@ pub(super) static PROPERTY: Definition = Definition {
 fn check(trace: &[Traced]) -> Verdict {
     let mut nodes: BTreeMap<NodeId, Node> = BTreeMap::new();
     let mut logs = false;
-    for traced in trace {
+    let is_about_log = |traced: &&Traced| {
+        !matches!(traced.observation, Observation::Committed { .. } | Observation::Applied { .. })
+    };
+    for traced in trace.iter().filter(is_about_log) {
         logs |= matches!(traced.observation, Observation::Appended { .. });
         let node = nodes.entry(traced.node).or_default();
         let wrong = node.wrong(&traced.observation);

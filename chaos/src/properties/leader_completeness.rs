@@ -107,7 +107,15 @@ impl Commits {
     fn up_to(&self, index: u64) -> &[Said<Commit>] {
         let of = |commit: &Said<Commit>| commit.what.entry.index;
         let count = match self.entries.last() {
-            Some(last) if of(last) > index => self.entries.partition_point(|it| of(it) <= index),
+            Some(last) if of(last) > index => {
+                let behind = usize::try_from(of(last) - index).unwrap_or(usize::MAX);
+                // Without gaps, it is so many places from the end.
+                let guess = (self.entries.len() - 1).checked_sub(behind);
+                match guess.filter(|place| of(&self.entries[*place]) == index) {
+                    Some(place) => place + 1,
+                    None => self.entries.partition_point(|it| of(it) <= index),
+                }
+            }
             Some(_) | None => self.entries.len(),
         };
         &self.entries[..count]

@@ -19,6 +19,7 @@ pub(super) struct Log {
 
 impl Log {
     /// Applies one observation of this log's node.
+    #[inline(always)]
     pub(super) fn follow(&mut self, observation: &Observation) {
         match *observation {
             Observation::Appended { index, term, digest } => {
@@ -72,12 +73,14 @@ impl Log {
         behind.take_while(move |entry| entry.index <= to)
     }
 
+    #[cold]
     fn truncate(&mut self, from: u64) {
         self.entries.truncate(self.place(from));
     }
 
     /// Replaces the log by a snapshot up to this entry. Known entries before it stay if they are of
     /// the same history.
+    #[cold]
     fn rebase(&mut self, last: Entry) {
         self.base = last.index;
         self.truncate(last.index.saturating_add(1));
@@ -95,6 +98,7 @@ pub(super) struct Logs(Vec<Log>);
 
 impl Logs {
     /// Applies one observation, and returns the log of its node.
+    #[inline(always)]
     pub(super) fn follow(&mut self, traced: &Traced) -> &Log {
         let place = usize::from(traced.node.0);
         if self.0.len() <= place {

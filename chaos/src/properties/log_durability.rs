@@ -28,9 +28,10 @@ fn check(run: &Run<'_>) -> Verdict {
         let (node, log) = (traced.node, logs.follow(traced));
         match traced.observation {
             Observation::Appended { index, term, digest } => {
-                if latest.get(&node).is_none_or(|(last, _)| (last.term, last.index) < (term, index))
-                {
-                    latest.insert(node, (Entry { index, term, digest }, traced));
+                let new = (Entry { index, term, digest }, traced);
+                let last = latest.entry(node).or_insert(new);
+                if (last.0.term, last.0.index) < (term, index) {
+                    *last = new;
                 }
                 continue;
             }

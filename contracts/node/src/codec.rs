@@ -40,9 +40,10 @@ impl Flavor for Bytes {
 
     #[inline]
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
-        // Most values are small numbers, encoded in one byte.
+        // Most values are small numbers, encoded in one or two bytes.
         match bytes {
             [byte] => self.0.push(*byte),
+            &[low, high] => self.0.extend_from_slice(&[low, high]),
             bytes => self.0.extend_from_slice(bytes),
         }
         Ok(())

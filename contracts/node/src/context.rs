@@ -74,6 +74,7 @@ impl<'a> Context<'a> {
     }
 
     /// Sends a message that is encoded already: see [`Action::Send`].
+    #[inline]
     pub fn send_bytes(&mut self, to: NodeId, message: Message) {
         self.actions.push(Action::Send { to, message });
     }

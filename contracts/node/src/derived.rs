@@ -22,8 +22,11 @@ impl<'a> Derived<'a> {
     /// Reads its text.
     #[must_use]
     pub fn parse(text: &'a str) -> Option<Derived<'a>> {
-        let (subject, value) = text.split_once(" = ")?;
-        let (name, index) = subject.rsplit_once(" at ")?;
+        // A search for a string takes longer to set up than these short texts take to scan.
+        let equals = text.as_bytes().windows(3).position(|it| it == b" = ")?;
+        let (subject, value) = (&text[..equals], &text[equals + 3..]);
+        let (name, index) = subject.rsplit_once(' ')?;
+        let name = name.strip_suffix(" at")?;
         Some(Derived { name, index: index.parse().ok()?, value })
     }
 

@@ -249,14 +249,16 @@ impl RaftNode {
 
     /// Becomes a follower in the current term.
     pub(crate) fn become_follower(&mut self, ctx: &mut Context<'_>, leader: Option<Heard>) {
-        let before = std::mem::replace(&mut self.role, Role::Follower(leader));
-        match before {
-            Role::Follower(_) => return,
+        if let Role::Follower(heard) = &mut self.role {
+            *heard = leader;
+            return;
+        }
+        match std::mem::replace(&mut self.role, Role::Follower(leader)) {
             Role::PreCandidate(_) if leader.is_some() && self.has(Mutant::TimerNotRearmed) => {
                 ctx.disarm(HEARTBEAT);
                 return ctx.disarm(ELECTION);
             }
-            Role::PreCandidate(_) => {}
+            Role::Follower(_) | Role::PreCandidate(_) => {}
             Role::Candidate(_) => self.report_role(chaos_node::Role::Follower),
             Role::Leader(leadership) => {
                 self.report_role(chaos_node::Role::Follower);

@@ -46,6 +46,7 @@ mod settings;
 mod storage;
 mod types;
 mod votes;
+mod wire;
 
 use chaos_node::{
     ConfigError, KEY_VALUE, Node, NodeConfig, NodeId, Operation, OperationId, Profile, Promise,

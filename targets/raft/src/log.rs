@@ -31,7 +31,7 @@ impl Log {
 
     /// The members according to the whole log.
     pub(crate) fn quorum(&self) -> &Quorum {
-        self.quorum_at(Index(u64::MAX))
+        &self.quorums.last().expect("a log always has members").1
     }
 
     /// Only for mutants.

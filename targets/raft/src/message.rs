@@ -10,6 +10,7 @@
 
 use crate::storage::Snapshot;
 use crate::types::{Entry, Index, Position, Term};
+use crate::wire;
 use chaos_node::{OperationId, Request, decode};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -99,16 +100,10 @@ pub(crate) struct Conflict {
 
 impl Message<'_> {
     /// Decodes a message, and rejects messages that no correct node can send.
+    #[inline]
     pub(crate) fn parse(bytes: &[u8]) -> Result<Message<'static>, String> {
-        let message: Message<'static> = decode(bytes).map_err(|error| error.to_string())?;
+        let message: Message<'static> = wire::decode(bytes).map_err(|error| error.to_string())?;
         if message.is_possible() { Ok(message) } else { Err("impossible message".to_owned()) }
-    }
-
-    /// Decodes a `VoteReply` or an `AppendReply`, without the cost of decoding other messages.
-    pub(crate) fn parse_reply(bytes: &[u8]) -> Option<Message<'static>> {
-        // The term is a varint, and the number of the body's variant follows it.
-        let variant = bytes.iter().skip_while(|byte| **byte >= 0x80).nth(1);
-        matches!(variant, Some(3 | 6)).then(|| decode(bytes).ok())?
     }
 
     /// The client requests in the message's entries.

@@ -17,6 +17,7 @@ use crate::settings::Settings;
 use crate::storage::{Ballot, Growing, Snapshot, Storage};
 use crate::types::{Anchor, Index, Term};
 use crate::votes::Votes;
+use crate::wire;
 use chaos_node::{
     Context, Nanos, Node, NodeConfig, NodeId, Observation, Promise, Request, Ticket, Timer,
 };
@@ -118,7 +119,14 @@ impl RaftNode {
     }
 
     /// Syncs all writes, then reports the observations that waited for them.
+    #[inline]
     pub(crate) fn sync(&mut self, ctx: &mut Context<'_>) {
+        if self.promised != Some(self.ballot) || !self.storage.is_synced() {
+            self.sync_now(ctx);
+        }
+    }
+
+    fn sync_now(&mut self, ctx: &mut Context<'_>) {
         self.storage.sync(ctx, self.ballot);
         if self.promised.replace(self.ballot) != Some(self.ballot) {
             let Ballot { term, vote } = self.ballot;
@@ -152,7 +160,7 @@ impl RaftNode {
         if !is_hasty {
             self.sync(ctx);
         }
-        ctx.send(to, &Message { term: self.term(), body });
+        ctx.send_bytes(to, wire::encode(&Message { term: self.term(), body }));
         if is_hasty {
             self.sync(ctx);
         }

@@ -14,6 +14,7 @@ use crate::mutant::Mutant;
 use crate::settings::Settings;
 use crate::storage::Snapshot;
 use crate::types::{Entry, Index, Position, Term};
+use crate::wire;
 use chaos_node::{Context, Nanos, NodeId};
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -144,7 +145,7 @@ impl Peer {
         self.sent = Some(ctx.now());
         let (prev, entries) = (self.prev(view.log), Cow::Borrowed(entries));
         let body = Body::Append { prev, entries, commit: view.commit, round };
-        ctx.send(self.id, &Message { term: view.term, body });
+        ctx.send_bytes(self.id, wire::encode(&Message { term: view.term, body }));
     }
 
     /// The entry before the next one. If it was trimmed, the start of the log, where all logs match.

@@ -2,6 +2,7 @@
 
 use crate::message::{Body, Message, Outcome};
 use crate::types::Term;
+use crate::wire;
 use chaos_node::{NodeId, Promise};
 
 pub(crate) fn vote_in(term: Term) -> String {
@@ -14,7 +15,7 @@ pub(crate) fn log_in(term: Term) -> String {
 }
 
 pub(crate) fn implied(to: NodeId, message: &[u8], promise: &mut dyn FnMut(Promise<'_>)) {
-    let Some(Message { term, body }) = Message::parse_reply(message) else { return };
+    let Some(Message { term, body }) = wire::decode_reply(message) else { return };
     promise(Promise::AtLeast("term", term.0));
     match body {
         Body::VoteReply { granted: true } => {

@@ -60,18 +60,21 @@ impl Quorum {
     /// Whether these nodes are a majority of each group. Counts a node as often as it is there.
     pub(crate) fn reached(&self, nodes: &(impl Iterator<Item = NodeId> + Clone)) -> bool {
         let count = |group: &Vec<NodeId>| nodes.clone().filter(|node| group.contains(node)).count();
-        self.groups().all(|group| count(group) > group.len() / 2)
+        let has_majority = |group: &Vec<NodeId>| count(group) > group.len() / 2;
+        // Most calls have too few nodes, whichever they are.
+        nodes.clone().count() > self.members.len() / 2
+            && has_majority(&self.members)
+            && self.next.as_ref().is_none_or(has_majority)
     }
 
     /// The greatest value that a majority of each group has reached.
     pub(crate) fn reached_by_majority<T: Ord + Copy>(&self, value: impl Fn(NodeId) -> T) -> T {
         let of_group = |group: &Vec<NodeId>| {
-            let values = group.iter().map(|node| value(*node));
-            let reached =
-                |least: &T| values.clone().filter(|v| v >= least).count() > group.len() / 2;
-            values.clone().filter(reached).max()
+            let mut values: Vec<T> = group.iter().map(|node| value(*node)).collect();
+            values.sort_unstable();
+            values[(group.len() - 1) / 2]
         };
-        self.groups().filter_map(of_group).min().expect("a cluster has at least one node")
+        self.groups().map(of_group).min().expect("a cluster has at least one node")
     }
 }
 

@@ -123,6 +123,11 @@ impl Storage {
         }
     }
 
+    /// Whether no write and no observation waits for a sync.
+    pub(crate) fn is_synced(&self) -> bool {
+        self.facts.is_empty() && !self.must_sync()
+    }
+
     fn must_sync(&self) -> bool {
         if self.settings.has(Mutant::AckBeforeSync) {
             return self.votes.is_dirty();

@@ -5,6 +5,7 @@
 //! them, as when a volatile cache is lost.
 
 use chaos_node::{Action, Disk, MemoryDisk, Rng};
+use std::cell::OnceCell;
 
 /// How often a crash keeps some of what was not synced, in millionths.
 const KEEPS_SOME: u32 = 300_000;
@@ -12,8 +13,8 @@ const KEEPS_SOME: u32 = 300_000;
 #[derive(Debug, Default)]
 pub(super) struct SimDisk {
     durable: MemoryDisk,
-    /// What the node reads: all its writes.
-    current: MemoryDisk,
+    /// All writes. It exists only for a node that has read while some were not synced.
+    current: OnceCell<MemoryDisk>,
     unsynced: Vec<Action>,
     /// The file and the bit in it that reads wrong.
     flipped: Option<(String, usize)>,
@@ -22,8 +23,22 @@ pub(super) struct SimDisk {
 impl SimDisk {
     /// Writes, without making it durable.
     pub(super) fn write(&mut self, action: Action) {
-        self.current.apply(&action);
+        if let Some(current) = self.current.get_mut() {
+            current.apply(&action);
+        }
         self.unsynced.push(action);
+    }
+
+    /// What the node reads.
+    fn current(&self) -> &MemoryDisk {
+        if self.unsynced.is_empty() {
+            return &self.durable;
+        }
+        self.current.get_or_init(|| {
+            let mut current = self.durable.clone();
+            self.unsynced.iter().for_each(|action| current.apply(action));
+            current
+        })
     }
 
     /// Makes all that was written durable.
@@ -36,11 +51,11 @@ impl SimDisk {
     /// Makes one bit of one file read wrong from now on. False if there is no bit.
     pub(super) fn flip(&mut self, rng: &mut Rng) -> bool {
         let bits = |file: String| {
-            let bits = self.current.read(&file).map_or(0, |bytes| bytes.len() * 8);
+            let bits = self.current().read(&file).map_or(0, |bytes| bytes.len() * 8);
             (bits > 0).then_some((file, bits))
         };
         let files: Vec<(String, usize)> =
-            self.current.files().into_iter().filter_map(bits).collect();
+            self.current().files().into_iter().filter_map(bits).collect();
         let chosen = rng.pick(&files).cloned();
         self.flipped = chosen.map(|(file, bits)| (file, rng.below(bits as u64) as usize));
         self.flipped.is_some()
@@ -67,7 +82,7 @@ impl SimDisk {
             }
         }
         self.unsynced.clear();
-        self.current = self.durable.clone();
+        self.current.take();
     }
 }
 
@@ -87,7 +102,7 @@ fn tear(action: &Action, rng: &mut Rng) -> Option<Action> {
 
 impl Disk for SimDisk {
     fn read(&self, file: &str) -> Option<Vec<u8>> {
-        let mut bytes = self.current.read(file)?;
+        let mut bytes = self.current().read(file)?;
         if let Some((_, bit)) = self.flipped.as_ref().filter(|(flipped, _)| flipped == file)
             && let Some(byte) = bytes.get_mut(bit / 8)
         {
@@ -97,7 +112,7 @@ impl Disk for SimDisk {
     }
 
     fn files(&self) -> Vec<String> {
-        self.current.files()
+        self.current().files()
     }
 }
 
@@ -125,6 +140,19 @@ mod tests {
             lengths.insert(left.len());
         }
         assert_eq!(lengths, (3..=9).collect());
+    }
+
+    #[test]
+    fn a_read_sees_all_writes() {
+        let (mut disk, mut expected) = (SimDisk::default(), String::new());
+        for (text, syncs) in [("a", true), ("b", false), ("c", false), ("d", true), ("e", false)] {
+            disk.write(append(text));
+            if syncs {
+                disk.sync();
+            }
+            expected += text;
+            assert_eq!(disk.read("log").unwrap(), expected.as_bytes());
+        }
     }
 
     #[test]

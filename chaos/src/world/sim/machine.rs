@@ -1,13 +1,14 @@
 //! A simulated machine: a node, its disk, its clock, its timers and its random stream.
 
 use super::disk::SimDisk;
+use super::implied::Implied;
 use super::queue::Event;
 use crate::clock::Clock;
 use crate::faults::disk::DiskTrouble;
 use crate::world::troubles::Troubles;
 use chaos_node::{
-    Action, ConfigError, Context, Implications, Nanos, Node, NodeConfig, NodeId, Request, Rng,
-    Target, Ticket, TimedRng, Timer,
+    Action, ConfigError, Context, Nanos, Node, NodeConfig, NodeId, Request, Rng, Target, Ticket,
+    TimedRng, Timer,
 };
 use chaos_property::{Crash, NodeRecord};
 use std::cell::{Cell, RefCell};
@@ -76,7 +77,7 @@ pub(super) struct Machine {
     pub(super) crashed: Option<Crash>,
     /// The marks that it reached.
     pub(super) reached: BTreeSet<&'static str>,
-    pub(super) implications: Implications,
+    pub(super) implied: Implied,
 }
 
 /// The step during which a node dies.
@@ -157,7 +158,7 @@ impl Machine {
             doom: None,
             crashed: None,
             reached: BTreeSet::new(),
-            implications: Implications::default(),
+            implied: Implied::default(),
         }
     }
 
@@ -182,7 +183,7 @@ impl Machine {
     /// Creates the node. The caller starts it. Fails if the target refuses its configuration.
     pub(super) fn boot(&mut self, target: &dyn Target) -> Result<(), ConfigError> {
         self.starts += 1;
-        self.implications = Implications::default();
+        self.implied.restart();
         (self.down, self.refused) = (false, false);
         self.node = Some(target.node(&self.config)?);
         Ok(())

@@ -18,6 +18,7 @@
 mod clients;
 mod disk;
 mod faults;
+mod implied;
 mod machine;
 mod messages;
 mod queue;

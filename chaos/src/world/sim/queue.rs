@@ -29,12 +29,16 @@ pub(super) enum Event {
     Alarm(Alarm),
 }
 
-/// Heaps of times, and beside them the events themselves, which need not move when a heap does.
+/// The most entries of [`Queue::soon`].
+const SOON: usize = 48;
+
+/// Ordered times, and beside them the events themselves, which need not move when the times do.
 #[derive(Default)]
 pub(super) struct Queue {
-    /// Timeouts are many, and wait long. Other events pass through a small heap of their own.
-    timeouts: BinaryHeap<Reverse<Entry>>,
-    others: BinaryHeap<Reverse<Entry>>,
+    /// Sorted, the earliest last. Most events are due so soon that they pass only a few others here.
+    soon: Vec<Entry>,
+    /// Timeouts, which are many and wait long, and what does not fit into `soon`.
+    later: BinaryHeap<Reverse<Entry>>,
     events: Vec<Option<Event>>,
     /// Free places in `events`.
     free: Vec<u32>,
@@ -43,7 +47,7 @@ pub(super) struct Queue {
 
 /// From the high bits to the low: the time, the order of scheduling, and the place in `events`. One
 /// number is compared without a branch.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Entry(u128);
 
 impl Queue {
@@ -52,14 +56,24 @@ impl Queue {
         self.scheduled = self.scheduled.checked_add(1).expect("a run ends at fewer events");
         let is_timeout = matches!(event, Event::Timeout { .. } | Event::Elapsed { .. });
         let low = u64::from(self.scheduled) << 32 | u64::from(self.keep(event));
-        let heap = if is_timeout { &mut self.timeouts } else { &mut self.others };
-        heap.push(Reverse(Entry(u128::from(at.0) << 64 | u128::from(low))));
+        let entry = Entry(u128::from(at.0) << 64 | u128::from(low));
+        if is_timeout || self.soon.len() >= SOON {
+            return self.later.push(Reverse(entry));
+        }
+        let mut place = self.soon.len();
+        self.soon.push(entry);
+        while place > 0 && self.soon[place - 1] < entry {
+            self.soon[place] = self.soon[place - 1];
+            place -= 1;
+        }
+        self.soon[place] = entry;
     }
 
+    #[inline]
     pub(super) fn pop(&mut self) -> Option<(Nanos, Event)> {
-        let is_timeout = self.timeouts.peek() > self.others.peek();
-        let heap = if is_timeout { &mut self.timeouts } else { &mut self.others };
-        let Reverse(Entry(bits)) = heap.pop()?;
+        let later = self.later.peek();
+        let soon = self.soon.pop_if(|soon| later.is_none_or(|later| *soon < later.0));
+        let Entry(bits) = soon.or_else(|| Some(self.later.pop()?.0))?;
         let (at, place) = (Nanos((bits >> 64) as u64), bits as u32);
         self.free.push(place);
         let event = self.events[place as usize].take();
@@ -67,7 +81,7 @@ impl Queue {
     }
 
     pub(super) fn len(&self) -> usize {
-        self.timeouts.len() + self.others.len()
+        self.soon.len() + self.later.len()
     }
 
     #[inline]
@@ -85,6 +99,23 @@ impl Queue {
 mod tests {
     use super::{Alarm, Event, Queue};
     use chaos_node::{Nanos, Ticket};
+
+    #[test]
+    fn many_events_stay_in_order() {
+        let (mut queue, mut rng) = (Queue::default(), chaos_node::Rng::new(1));
+        let mut expected: Vec<_> = (0..500).map(|client| (rng.below(50), client)).collect();
+        for &(at, client) in &expected {
+            queue.push(Nanos(at), Event::Alarm(Alarm::Client(client)));
+        }
+        expected.sort_unstable();
+        for (at, client) in expected {
+            let came = queue.pop().unwrap();
+            assert!(
+                matches!(came, (Nanos(t), Event::Alarm(Alarm::Client(c))) if (t, c) == (at, client))
+            );
+        }
+        assert_eq!(queue.len(), 0);
+    }
 
     #[test]
     fn events_come_by_time_and_then_as_they_were_scheduled() {

@@ -6,6 +6,7 @@
 //! Meanwhile the node is busy, and may be killed with the rest undone.
 
 use super::clients::Wire;
+use super::implied::{self, Stamp};
 use super::machine::{Call, Machine, Rest};
 use super::messages::MessageRecorder;
 use super::queue::{CLIENT_WIRE, Event, Queue};
@@ -16,7 +17,7 @@ use crate::network::{Endpoint, Fate, LinkParams, Links, Sent};
 use crate::plan::{ClusterSpec, Plan};
 use crate::world::troubles::{Harm, with_effects};
 use crate::world::{Storage, WorldKind};
-use chaos_node::{Action, Message, Nanos, NodeId, Observation, Target};
+use chaos_node::{Action, Message, Nanos, NodeId, Observation, Promise, Stance, Target};
 use chaos_property::{Execution, Phases, TraceHash, Traced};
 use rustc_hash::FxHasher;
 use std::collections::BTreeMap;
@@ -160,7 +161,9 @@ impl<'a> Run<'a> {
         Some(())
     }
 
-    fn finish(self) -> Execution {
+    fn finish(mut self) -> Execution {
+        let notes = self.machines.iter().flat_map(|it| it.implied.notes(it.config.id));
+        implied::insert(&mut self.trace, notes.collect());
         let unserved = Execution {
             phases: Phases { end: self.now, ..Phases::default() },
             ..Execution::default()
@@ -260,27 +263,35 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn observe(&mut self, node: NodeId, observation: Observation) {
-        if !observation.is_passive() {
-            self.drive(driver::Event::Observed {
-                node,
-                observation: &observation,
-                is_current: true,
-            });
-            (self.now, node, std::mem::discriminant(&observation)).hash(&mut self.hash);
+        if observation.is_passive() {
+            self.machine(node).implied.saw(&observation);
+            return self.note(node, observation);
         }
-        self.machine(node).implications.saw(&observation);
+        if self.driver.as_ref().is_some_and(|driver| driver.follows(&observation)) {
+            let observation = &observation;
+            self.drive(driver::Event::Observed { node, observation, is_current: true });
+        }
+        (self.now, node, std::mem::discriminant(&observation)).hash(&mut self.hash);
         self.note(node, observation);
     }
 
     fn note_implications(&mut self, node: NodeId, to: NodeId, message: &[u8]) {
-        let Machine { implications, clock, .. } = &mut self.machines[usize::from(node.0) - 1];
-        let time = self.now;
-        implications.of(self.target, (node, to), message, |observation| {
-            self.trace.push(Traced { time, node, clock: clock.at(time), observation });
+        let Machine { implied, clock, .. } = &mut self.machines[usize::from(node.0) - 1];
+        let (time, trace) = (self.now, &mut self.trace);
+        self.target.implies((node, to), message, &mut |promise| match promise {
+            Promise::AtLeast(name, number) => {
+                let stamp = || Stamp { place: trace.len(), time, clock: clock.at(time) };
+                implied.at_least(name, number, stamp);
+            }
+            Promise::Always(..) => {
+                let observation = Stance::Implied.note(promise.to_string());
+                trace.push(Traced { time, node, clock: clock.at(time), observation });
+            }
         });
     }
 
     /// Adds to the trace what has no part in the course of the run.
+    #[inline]
     pub(super) fn note(&mut self, node: NodeId, observation: Observation) {
         let time = self.now;
         let clock = self.machine(node).clock.at(time);

@@ -125,5 +125,5 @@ impl Values {
 }
 
 fn key(number: u16) -> Value {
-    Value::Text(format!("k{number}"))
+    Value::Text(["k", itoa::Buffer::new().format(number)].concat())
 }
