@@ -75,6 +75,21 @@ impl Machine {
         self.sessions.get(&session).map(|session| session.reply.clone())
     }
 
+    /// Marks a session as used by the latest command. Only for mutants.
+    pub fn refresh(&mut self, session: u64) {
+        if let Some(session) = self.sessions.get_mut(&session) {
+            session.used = self.done;
+        }
+    }
+
+    /// Forgets the least recently used session if there are more than these. Only for mutants.
+    pub fn keep_sessions(&mut self, most: usize) {
+        if self.sessions.len() > most {
+            let oldest = self.sessions.values().map(|session| session.used).min();
+            self.sessions.retain(|_, session| Some(session.used) != oldest);
+        }
+    }
+
     /// Encodes the state for a snapshot.
     #[must_use]
     pub fn image(&self) -> Vec<u8> {

@@ -51,10 +51,19 @@ impl RaftNode {
             && !self.has(Mutant::NoDedupe)
         {
             ctx.reached(Mark::RetryAnswered);
+            if self.has(Mutant::RetryRefreshesSession) {
+                self.machine.refresh(request.session);
+            }
             return ctx.reply(ticket, reply);
         }
         if self.has(Mutant::CasCheckedEarly) && self.is_failing_cas(request) {
             return ctx.reply(ticket, Reply::Fail("the comparison failed".to_owned()));
+        }
+        if self.has(Mutant::DeleteCheckedEarly)
+            && request.op.f == "delete"
+            && self.machine.get(&request.op.key) == Value::Nil
+        {
+            return ctx.reply(ticket, Reply::Fail("nothing to delete".to_owned()));
         }
         if self.has(Mutant::AppendPostponesQuorumCheck) {
             ctx.arm(ELECTION, self.settings.election_timeout);
@@ -83,7 +92,9 @@ impl RaftNode {
         if self.has(Mutant::NoSuchKeyYet) && !self.has_committed_in_term() {
             return ctx.reply(ticket, Reply::Fail("no such key".to_owned()));
         }
-        if self.has(Mutant::DeposedLeaderRead) || self.has_sloppy_lease(ctx) {
+        let overflows = self.has(Mutant::ReadQueueFailsOpen)
+            && matches!(&self.role, Role::Leader(leadership) if leadership.waiting_reads() >= 16);
+        if overflows || self.has(Mutant::DeposedLeaderRead) || self.has_sloppy_lease(ctx) {
             return ctx.reply(ticket, Reply::Ok(self.machine.get(&key)));
         }
         if let Some((leadership, view, quorum)) = self.leading() {

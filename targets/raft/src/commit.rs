@@ -38,6 +38,9 @@ impl RaftNode {
             && decode(&entry.command.0).is_ok_and(|request| self.is_failing_cas(&request));
         let again = self.has(Mutant::NoDedupe);
         let reply = if skips { None } else { execute(&mut self.machine, entry, again) };
+        if self.has(Mutant::SessionEvicted) {
+            self.machine.keep_sessions(16);
+        }
         let Anchor { at, digest } = self.log.anchor_at(index).expect("it is in the log");
         ctx.observe(Observation::Applied { index: index.0, term: at.term.0, digest });
         if index.0.is_multiple_of(REPORT_EVERY) {

@@ -180,6 +180,10 @@ impl Leadership {
         self.has_majority(quorum, |peer| peer.heard.is_some_and(fresh))
     }
 
+    pub(crate) fn waiting_reads(&self) -> usize {
+        self.reads.len()
+    }
+
     pub(crate) fn into_reads(self) -> impl Iterator<Item = Read> {
         self.reads.into_iter()
     }

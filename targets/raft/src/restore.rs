@@ -46,6 +46,9 @@ pub(crate) fn restore(ctx: &mut Context<'_>, settings: &Settings, first: &Quorum
     if settings.has(Mutant::RestoreSkipsLast) {
         entries.pop();
     }
+    if settings.has(Mutant::RestoreDropsOldTail) {
+        entries.pop_if(|last| last.term < saved.term);
+    }
     if let Some(last) = entries.last_mut().filter(|_| settings.has(Mutant::RestoreWrongTerm)) {
         last.term = last.term.max(saved.term);
     }
