@@ -45,7 +45,8 @@ struct Client {
 
 impl Clients {
     pub(super) fn open(registry: &Registry, config: &HostConfig) -> Result<Clients, HostError> {
-        let listener = Listener::bind(registry, CLIENT_LISTENER, config.client_address)?;
+        let listener =
+            Listener::bind(registry, CLIENT_LISTENER, config.client_address, USER_TIMEOUT)?;
         let tokens = Tokens::new(CLIENT_PARITY);
         Ok(Clients { listener, clients: BTreeMap::new(), dirty: Vec::new(), tokens, held: 0 })
     }
@@ -82,7 +83,7 @@ impl Clients {
             if self.clients.len() >= MAX_CLIENTS {
                 continue;
             }
-            let Ok(connection) = Connection::new(stream, registry, token, USER_TIMEOUT) else {
+            let Ok(connection) = Connection::new(stream, registry, token) else {
                 continue;
             };
             self.clients.insert(token, Client::new(connection));

@@ -21,13 +21,17 @@ pub(super) struct Listener {
 }
 
 impl Listener {
+    /// Its connections break when their bytes stay unacknowledged for longer than `patience`.
     pub(super) fn bind(
         registry: &Registry,
         token: Token,
         address: SocketAddr,
+        patience: Nanos,
     ) -> Result<Listener, HostError> {
         let bind = || -> io::Result<TcpListener> {
             let mut socket = TcpListener::bind(address)?;
+            // Accepted connections inherit them.
+            set_options(&SockRef::from(&socket), patience)?;
             registry.register(&mut socket, token, Interest::READABLE)?;
             Ok(socket)
         };
@@ -40,7 +44,10 @@ impl Listener {
         self.again = None;
         loop {
             match self.socket.accept() {
-                Ok((stream, _)) => return Some(stream),
+                Ok((stream, _)) => {
+                    _ = delay_acks(&stream);
+                    return Some(stream);
+                }
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return None,
                 Err(error) if is_of_one_connection(&error) => {}
                 Err(_) => {
@@ -79,15 +86,12 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// Registers the stream. It breaks when its bytes stay unacknowledged for longer than
-    /// `patience`.
+    /// Registers the stream.
     pub(super) fn new(
         mut stream: TcpStream,
         registry: &Registry,
         token: Token,
-        patience: Nanos,
     ) -> io::Result<Connection> {
-        set_options(&stream, patience.into())?;
         registry.register(&mut stream, token, Interest::READABLE | Interest::WRITABLE)?;
         Ok(Connection { stream, output: Vec::new(), written: 0, writable: false })
     }
@@ -107,16 +111,20 @@ impl Connection {
         self.writable = true;
     }
 
-    /// Whether the connection is established.
+    /// Whether an outgoing connection is established. From then on it breaks when its bytes stay unacknowledged for
+    /// longer than `patience`.
     ///
     /// # Errors
     /// If it was refused.
-    pub(super) fn established(&self) -> io::Result<bool> {
+    pub(super) fn establish(&self, patience: Nanos) -> io::Result<bool> {
         if let Some(error) = self.stream.take_error()? {
             return Err(error);
         }
         match self.stream.peer_addr() {
-            Ok(_) => Ok(true),
+            Ok(_) => {
+                set_options(&SockRef::from(&self.stream), patience)?;
+                delay_acks(&self.stream).map(|()| true)
+            }
             Err(error) if error.kind() == ErrorKind::NotConnected => Ok(false),
             Err(error) => Err(error),
         }
@@ -168,10 +176,14 @@ impl Connection {
     }
 }
 
-fn set_options(stream: &TcpStream, patience: Duration) -> io::Result<()> {
-    let socket = SockRef::from(stream);
+/// Nearly every message gets a response, which can carry its ACK. Linux would send the first 16 ACKs on their own.
+fn delay_acks(stream: &TcpStream) -> io::Result<()> {
+    SockRef::from(stream).set_tcp_quickack(false)
+}
+
+fn set_options(socket: &SockRef<'_>, patience: Nanos) -> io::Result<()> {
     socket.set_tcp_nodelay(true)?;
-    socket.set_tcp_user_timeout(Some(patience))?;
+    socket.set_tcp_user_timeout(Some(patience.into()))?;
     let second = Duration::from_secs(1);
     socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(second).with_interval(second))
 }

@@ -68,7 +68,7 @@ impl Peers {
     /// Listens for peers with smaller ids. The first [`Peers::tick`] connects to the others.
     pub(super) fn open(registry: &Registry, config: &HostConfig) -> Result<Peers, HostError> {
         let own = config.node.id;
-        let listener = Listener::bind(registry, PEER_LISTENER, config.peer_address)?;
+        let listener = Listener::bind(registry, PEER_LISTENER, config.peer_address, USER_TIMEOUT)?;
         let peer = |(id, address): (&NodeId, &SocketAddr)| {
             let pausing = State::Pausing { until: Nanos::ZERO };
             let state = if own < *id { pausing } else { State::Awaited };
@@ -187,7 +187,7 @@ impl Peers {
         if let End::Peer(id) = link.end
             && self.peers.get(&id).is_some_and(|peer| peer.is_connecting(token))
         {
-            match link.connection.established() {
+            match link.connection.establish(USER_TIMEOUT) {
                 Ok(true) => self.greet(token, id),
                 Ok(false) => return,
                 Err(_) => return self.lose(token, now),
@@ -248,7 +248,7 @@ impl Peers {
 
     fn add(&mut self, registry: &Registry, stream: TcpStream, end: End) -> Option<Token> {
         let token = self.tokens.next();
-        let connection = Connection::new(stream, registry, token, USER_TIMEOUT).ok()?;
+        let connection = Connection::new(stream, registry, token).ok()?;
         self.links.insert(token, Link::new(connection, end));
         Some(token)
     }
