@@ -1,10 +1,8 @@
-//! Puts the files of `workloads` into the program (`src/campaign/shipped.rs`), and the library that the SDKs of
-//! Antithesis load (`src/antithesis/mod.rs`).
+//! Puts the files of `workloads` into the program (`src/campaign/shipped.rs`).
 
 #![allow(clippy::disallowed_methods, reason = "it reads the package's own files")]
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::{env, fs, io};
 
 fn main() -> io::Result<()> {
@@ -14,19 +12,7 @@ fn main() -> io::Result<()> {
     if has("CARGO_CFG_TARGET_ENV", "gnu") && !has("CARGO_CFG_TARGET_FEATURE", "crt-static") {
         println!("cargo::rustc-link-arg-bins=-no-pie");
     }
-    workloads(&out)?;
-    library(&out)
-}
-
-fn library(out: &Path) -> io::Result<()> {
-    const SOURCE: &str = "src/antithesis/voidstar.c";
-    println!("cargo::rerun-if-changed={SOURCE}");
-    // The flags of the profile do not apply: it is loaded into other people's programs.
-    let mut compiler = Command::new(cc::Build::new().get_compiler().path());
-    compiler.args(["-O2", "-s", "-shared", "-fPIC", "-nostdlib", "-fno-stack-protector", SOURCE]);
-    compiler.args(["-Wl,-soname,libvoidstar.so", "-o"]).arg(out.join("libvoidstar.so"));
-    let status = compiler.status()?;
-    status.success().then_some(()).ok_or(io::Error::other(format!("{compiler:?}: {status}")))
+    workloads(&out)
 }
 
 fn workloads(out: &Path) -> io::Result<()> {

@@ -1,7 +1,6 @@
 //! The `chaos` program.
 
-#[global_allocator]
-static ALLOCATOR: chaos_cli::Allocator = chaos_cli::Allocator;
+use chaos_allocator as _;
 
 fn main() -> std::process::ExitCode {
     chaos_cli::main(&[])

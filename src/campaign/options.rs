@@ -7,6 +7,7 @@ use super::replay_command::quoted;
 use crate::process::Isolation;
 use chaos::world::WorldKind;
 use chaos_node::Nanos;
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -138,7 +139,7 @@ pub struct WorldOptions {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub exact: bool,
     /// How nodes are isolated from each other
-    #[arg(long, value_enum, default_value = "auto", conflicts_with = "sim")]
+    #[arg(long, value_parser = isolations(), default_value = "auto", conflicts_with = "sim")]
     pub isolation: Isolation,
     /// Keep the nodes' files on this disk during a run, instead of in memory
     #[arg(long, value_name = "DIR", conflicts_with = "sim")]
@@ -158,6 +159,20 @@ impl WorldOptions {
             _ => WorldKind::Processes,
         }
     }
+}
+
+fn isolations() -> impl TypedValueParser<Value = Isolation> {
+    let values = [
+        ("auto", "Network namespaces if they are allowed, otherwise loopback"),
+        ("namespaces", "Network namespaces; fail if they are not allowed"),
+        ("loopback", "Loopback addresses, with relays between the nodes"),
+    ];
+    let values = values.map(|(name, help)| PossibleValue::new(name).help(help));
+    PossibleValuesParser::new(values).map(|name| match name.as_str() {
+        "namespaces" => Isolation::Namespaces,
+        "loopback" => Isolation::Loopback,
+        _ => Isolation::Auto,
+    })
 }
 
 /// The options as words of a command line, each after a space.

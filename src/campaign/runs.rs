@@ -103,8 +103,10 @@ impl Batch for Runs<'_> {
             if saves { self.world.record_unless(&plan, execution, &stop) } else { execution };
         let world = &self.campaign.options.world;
         let (run, unsaved) = self.campaign.save(&plan, &execution, outcomes, folder, world);
+        let node_cpu = execution.node_cpu;
+        chaos::world::discard(plan, execution);
         let mut results = self.results();
-        results.ended(RunRecord { logged_error, ..run }, execution.node_cpu, unsaved);
+        results.ended(RunRecord { logged_error, ..run }, node_cpu, unsaved);
         let stops = useless
             || results.is_full()
             || (status == Status::Invalid && self.campaign.stops_at_violation());

@@ -217,8 +217,8 @@ impl WorldNeeds<'_> {
             None => {
                 let per_cpu = habits.iter().map(|it| it.clusters_per_cpu).min().unwrap_or(1);
                 let throttle = Throttle::adaptive(processors() * per_cpu, places);
-                let is_light = habits.iter().all(|it| it.storage == Storage::Hosted);
-                Ok(if is_light { throttle.strict(places) } else { throttle })
+                let is_light = habits.iter().all(|it| it.is_light);
+                Ok(if is_light { throttle.light(places) } else { throttle })
             }
         }
     }

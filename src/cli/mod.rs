@@ -50,6 +50,9 @@ use std::process;
 /// ```
 pub fn main(more: &[&'static dyn chaos_node::Target]) -> process::ExitCode {
     let targets = builtin().with(more);
+    if let Some(args) = node::usual_args() {
+        return node::node(&args, &targets);
+    }
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
         Err(error) => return usage(&error),

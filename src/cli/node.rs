@@ -7,6 +7,14 @@ use crate::server::maelstrom::bridge;
 use chaos::targets::Targets;
 use std::process;
 
+/// The command line with which the tester starts nodes. Building the parser for all others would take a third of a start.
+pub(super) fn usual_args() -> Option<NodeArgs> {
+    let words = std::env::args_os().skip(1).map(|word| word.into_string().ok());
+    let [command, target, flag, config] = words.collect::<Option<Vec<_>>>()?.try_into().ok()?;
+    let is_usual = command == "node" && flag == "--config" && !target.starts_with('-');
+    (is_usual && config.starts_with('{')).then_some(NodeArgs { target, config })
+}
+
 pub(super) fn node(args: &NodeArgs, targets: &Targets) -> process::ExitCode {
     let Some(target) = targets.find(&args.target).and_then(|target| target.hosted()) else {
         let hosted = targets.iter().filter_map(|target| target.hosted());

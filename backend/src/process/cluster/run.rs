@@ -1,0 +1,345 @@
+//! Runs a plan on a booted cluster: passes events to the driver, and executes its commands.
+
+use super::checkpoints::{self, Change, Source};
+use super::commands;
+use super::disk::affects_syncs;
+use super::dns;
+use super::health;
+use super::inject::{effects, inject};
+use super::probe::{Prober, Served};
+use super::state::{Cluster, News, Timer};
+use super::transport::Transport;
+use crate::process::sockets::has_udp_port;
+use chaos::client::Attempt;
+use chaos::driver::{Alarm, Booted, Command, Driver, Event};
+use chaos::notes::{Assertion, LOGGED};
+use chaos::plan::template::{CommandKind, Template};
+use chaos::plan::{Plan, PlannedFault, Property};
+use chaos_node::{Nanos, Observation, Reply, Value};
+use chaos_property::{Execution, Phases, Traced};
+use std::collections::BTreeMap;
+use std::io;
+use tokio::task::JoinSet;
+
+struct Run<'a, 'p> {
+    cluster: &'a mut Cluster,
+    driver: &'a mut Driver<'p>,
+    checkpoints: Option<Checkpoints<'a>>,
+    template: Option<&'p Template>,
+    /// By the number of the client, unless a task has it.
+    transports: BTreeMap<usize, Transport>,
+    /// Each returns a client's transport, with the result of an attempt or after the restart of its program.
+    tasks: JoinSet<(usize, Transport, Option<Attempt>)>,
+}
+
+/// Where the rest of a plan comes from.
+struct Checkpoints<'a> {
+    source: &'a mut Source<'a>,
+    alarm: checkpoints::Alarm,
+}
+
+/// With a source, the plan is only a head. The driver is left in `driver`, so that a run can be [finished](finish)
+/// however it ends.
+pub(super) async fn run<'p>(
+    cluster: &mut Cluster,
+    plan: &'p Plan,
+    served: Served,
+    source: Option<&mut Source<'_>>,
+    driver: &mut Option<Driver<'p>>,
+) -> Result<(), String> {
+    let reads = served.read_time * plan.last_reads().len() as u64;
+    if reads > plan.recovery && plan.checks.iter().any(|check| check.name() == "recovery") {
+        let (recovery, enough) = (plan.recovery, reads.as_millis().div_ceil(1_000) * 2);
+        return Err(format!(
+            "even without faults, reading all keys takes longer than `recovery` ({recovery}): try `recovery: {enough}s`"
+        ));
+    }
+    let template = plan.template.as_ref();
+    let has_ending = template.is_some_and(Template::has_ending);
+    let listening =
+        if has_ending && !plan.target.has_containers() { commands::listening(cluster) } else { 0 };
+    commands::run(cluster, plan, CommandKind::First).await?;
+    for node in cluster.nodes.iter_mut().filter(|_| plan.target.server.is_some()) {
+        node.serves_dns =
+            node.leaders().first().is_some_and(|pid| has_udp_port(*pid, dns::SERVER.port()));
+    }
+    announce(cluster, &plan.faults, 0);
+    let transports = connect(cluster, plan, served).await?;
+    let launcher = cluster.launcher.clone();
+    let habits = launcher.software().habits();
+    let booted = Booted {
+        sessions: served.sessions,
+        limits: cluster.site.world.limits(habits.storage),
+        profile: habits.profile,
+        can: &|f| launcher.software().can(f),
+        deduplicates: habits.deduplicates,
+        has_slow_reads: !habits.is_light,
+    };
+    let driver = driver.insert(Driver::new(plan, &booted));
+    let checkpoints = match source {
+        Some(source) => {
+            Some(Checkpoints { source, alarm: checkpoints::Alarm::new().map_err(no_checkpoint)? })
+        }
+        None => None,
+    };
+    Run { cluster, driver, checkpoints, template, transports, tasks: JoinSet::new() }
+        .drive()
+        .await?;
+    let Some(healed) = driver.healed() else { return Ok(()) };
+    commands::interrupt(cluster).await?;
+    let deadline = healed + plan.settle + plan.recovery;
+    if has_ending || plan.checks.contains(&Property::HEALTH) {
+        health::recover(cluster, deadline).await?;
+    }
+    if listening > 0 {
+        commands::await_listeners(cluster, listening, deadline).await?;
+    }
+    commands::run(cluster, plan, CommandKind::Eventually).await?;
+    commands::run(cluster, plan, CommandKind::Finally).await
+}
+
+/// Prepares links and disks for the faults from the index `new` on.
+fn announce(cluster: &Cluster, faults: &[PlannedFault], new: usize) {
+    let first = faults.iter().position(|it| it.fault.trouble().is_some_and(affects_syncs));
+    if let Some(fault) = first.filter(|first| *first >= new) {
+        cluster.nodes.iter().for_each(|node| node.disk.expect(fault));
+    }
+    cluster.site.arena.with_links(|links, _| links.name_faults(faults.iter().map(|it| it.draw)));
+}
+
+#[allow(clippy::needless_pass_by_value, reason = "for `map_err`")]
+fn no_checkpoint(error: io::Error) -> String {
+    format!("cannot read the next part of the plan: {error}")
+}
+
+/// The transports of the plan's clients and of the reader. A client program may take long to start, so each has
+/// responded once.
+async fn connect(
+    cluster: &mut Cluster,
+    plan: &Plan,
+    served: Served,
+) -> Result<BTreeMap<usize, Transport>, String> {
+    let mut starting = JoinSet::new();
+    for client in (0..plan.clients.len()).chain([plan.clients.len() + 1]) {
+        let mut transport = Transport::new(&cluster.site, &cluster.launcher);
+        starting.spawn_local(async move {
+            let began = transport.site.arena.now();
+            // The history shows what becomes of a client without a response.
+            if transport.program.is_some()
+                && Prober::new(&mut transport, served.sessions, began).read().await.is_ok()
+            {
+                transport.program = Some(transport.site.arena.now().saturating_sub(began));
+            }
+            (client, transport)
+        });
+    }
+    Ok(cluster.until(starting.join_all(), |_| false).await?.into_iter().flatten().collect())
+}
+
+impl Run<'_, '_> {
+    async fn drive(mut self) -> Result<(), String> {
+        self.pass_news()?;
+        self.cluster.forget_lag();
+        let ready = self.cluster.now();
+        self.driver.start(ready);
+        if !self.checkpoint(ready)? {
+            return Ok(());
+        }
+        loop {
+            self.pass_news()?;
+            self.pass(Event::Poll(self.cluster.sent()))?;
+            if self.driver.is_over(self.cluster.now()) {
+                return Ok(());
+            } else if !self.cluster.news.is_empty() {
+                continue;
+            }
+            tokio::select! {
+                biased;
+                Some(rung) = async { Some(self.checkpoints.as_ref()?.alarm.rung().await) } => {
+                    rung.map_err(no_checkpoint)?;
+                    if !self.checkpoint(ready)? {
+                        return Ok(());
+                    }
+                }
+                Some(ended) = self.tasks.join_next() => {
+                    let (client, mut transport, attempt) =
+                        ended.map_err(|error| format!("a client of the tester failed: {error}"))?;
+                    transport.malformed.take().into_iter().for_each(|reason| self.cluster.inconclusive(reason));
+                    self.transports.insert(client, transport);
+                    self.pass(attempt.map_or(Event::Alarm(Alarm::Client(client)), |attempt| Event::Attempt { client, attempt }))?;
+                }
+                stepped = self.cluster.step() => stepped?,
+            }
+        }
+    }
+
+    /// Takes the next input. False if it ends the run.
+    fn checkpoint(&mut self, ready: Nanos) -> Result<bool, String> {
+        let Some(Checkpoints { source, alarm }) = &mut self.checkpoints else { return Ok(true) };
+        let (change, next) = source().map_err(no_checkpoint)?;
+        let arena = &self.cluster.site.arena;
+        match change {
+            Change::Part(part) => {
+                let known = self.driver.faults().len();
+                self.driver.extend(self.cluster.now(), part);
+                if self.driver.faults().len() > known {
+                    announce(self.cluster, self.driver.faults(), known);
+                }
+            }
+            Change::Branch { seed, keep } => {
+                arena.with_links(|links, _| links.reseed(seed));
+                self.driver.keep(keep);
+            }
+            Change::End => return Ok(false),
+        }
+        alarm.set(arena.epoch() + ready + next).map_err(no_checkpoint)?;
+        Ok(true)
+    }
+
+    fn pass_news(&mut self) -> Result<(), String> {
+        while let Some(news) = self.cluster.news.pop_front() {
+            match news {
+                News::Alarm(Alarm::Client(client))
+                    if self.transports.get(&client).is_none_or(Transport::needs_restart) =>
+                {
+                    let mut transport = self.take_transport(client);
+                    self.tasks.spawn_local(async move {
+                        if transport.needs_restart() {
+                            transport.restart().await;
+                        }
+                        (client, transport, None)
+                    });
+                }
+                News::Alarm(alarm) => self.pass(Event::Alarm(alarm))?,
+                News::Slept { client } => {
+                    self.pass(Event::Attempt { client, attempt: Attempt::Elapsed })?;
+                }
+                News::Exited { client, code } => {
+                    let killed = || Reply::Info("it was killed".to_owned());
+                    let reply = code.map_or_else(killed, |code| Reply::Ok(Value::Int(code.into())));
+                    self.pass(Event::Attempt { client, attempt: Attempt::Answered(reply) })?;
+                }
+                News::Down { node, crashed } => self.pass(Event::Down { node, crashed })?,
+                News::Executed { fault, node } => self.pass(Event::Executed { fault, node })?,
+                News::Observed { index, is_current } => {
+                    let (now, traced) = (self.cluster.now(), &self.cluster.trace[index]);
+                    self.driver.on(
+                        now,
+                        Event::Observed {
+                            node: traced.node,
+                            observation: &traced.observation,
+                            is_current,
+                        },
+                    );
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Passes an event to the driver, unless it comes too late, and executes all commands.
+    fn pass(&mut self, event: Event<'_>) -> Result<(), String> {
+        let now = self.cluster.now();
+        if !self.driver.is_over(now) {
+            self.driver.on(now, event);
+        }
+        while let Some(command) = self.driver.command() {
+            let (at, news) = match command {
+                Command::Wake { at, alarm } => (at, News::Alarm(alarm)),
+                Command::Sleep { client, until } => (until, News::Slept { client }),
+                Command::Send { client, request, .. } if let Some(template) = self.template => {
+                    let command = template.named(&request.op.f);
+                    let command = command
+                        .ok_or_else(|| format!("the template has no command `{}`", request.op.f))?;
+                    if let Err(why) = commands::start(self.cluster, template, command, Some(client))
+                    {
+                        self.driver
+                            .on(now, Event::Attempt { client, attempt: Attempt::Refused(why) });
+                    }
+                    continue;
+                }
+                Command::Send { client, node, request, until } => {
+                    let mut transport = self.take_transport(client);
+                    self.tasks.spawn_local(async move {
+                        let attempt = transport.attempt(node, request, until).await;
+                        (client, transport, Some(attempt))
+                    });
+                    continue;
+                }
+                Command::Disconnect { client } => {
+                    self.transports.get_mut(&client).into_iter().for_each(Transport::disconnect);
+                    continue;
+                }
+                Command::Inject(order) => {
+                    inject(self.cluster, self.driver.faults(), order, now)?;
+                    continue;
+                }
+                Command::Completed { note, .. } => {
+                    note.into_iter().for_each(|(node, note)| self.cluster.note(node, note));
+                    continue;
+                }
+            };
+            let now = self.cluster.now();
+            self.cluster.timers.set(now, at, Timer::Driver(news));
+        }
+        Ok(())
+    }
+
+    /// The clients of a script come without one.
+    fn take_transport(&mut self, client: usize) -> Transport {
+        let Cluster { site, launcher, .. } = &self.cluster;
+        self.transports.remove(&client).unwrap_or_else(|| Transport::new(site, launcher))
+    }
+}
+
+/// Whether the kernel has ever killed a process for lack of memory.
+fn was_out_of_memory() -> bool {
+    let counters = std::fs::read_to_string("/proc/vmstat").unwrap_or_default();
+    counters.lines().any(|line| line.starts_with("oom_kill ") && line != "oom_kill 0")
+}
+
+/// Kills the cluster and collects what happened.
+pub(super) fn finish(mut cluster: Cluster, driver: Option<Driver<'_>>) -> Execution {
+    let end = cluster.now();
+    let unserved =
+        Execution { phases: Phases { end, ..Phases::default() }, ..Execution::default() };
+    let planned = driver.as_ref().map_or(Vec::new(), |driver| driver.faults().to_vec());
+    let driven = driver.map_or(unserved, |driver| driver.finish(end));
+    let mut nodes = cluster.end_nodes();
+    if cluster.site.world.is_deterministic()
+        && cluster.site.spec.target.has_containers()
+        && was_out_of_memory()
+    {
+        nodes.iter_mut().for_each(|end| end.record.crashed = None);
+        let reason =
+            "the containers need more than the 2 GiB of an exact run: run them in real time";
+        cluster.trouble = Some(reason.to_owned());
+    }
+    let faults = effects(&mut cluster, &planned, driven.faults);
+    for node in &mut cluster.nodes {
+        cluster.trace.extend(node.output.matches.drain(..).map(|(time, text)| {
+            let observation = Observation::Note { topic: LOGGED.to_owned(), text };
+            Traced { time, node: node.id, clock: time, observation }
+        }));
+    }
+    cluster.reached.extend(cluster.assertions.declared.values().map(Assertion::declaration));
+    // The observations of different nodes came through different pipes.
+    cluster.trace.sort_by_key(|traced| (traced.time, traced.node));
+    let execution = Execution {
+        faults,
+        trace: cluster.trace,
+        reached: cluster.reached,
+        messages: cluster.messages.map(|(log, _)| log.into_messages()),
+        traffic: cluster.site.arena.with_links(|links, _| links.totals().into()),
+        node_cpu: nodes.iter().map(|end| end.cpu).sum(),
+        nodes: nodes.into_iter().map(|end| end.record).collect(),
+        // A timer that is overdue counts as well.
+        lag: cluster.lag.max(end.saturating_sub(cluster.timers.first().unwrap_or(end))),
+        lost: cluster.site.arena.lost(),
+        ..driven
+    };
+    let doubt = || {
+        cluster.launcher.software().doubt(&execution).filter(|_| !cluster.site.spec.has_template)
+    };
+    Execution { trouble: cluster.trouble.or_else(doubt), ..execution }
+}

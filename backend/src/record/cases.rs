@@ -1,0 +1,149 @@
+//! The user's own tests and assertions: their results in a run, and their sums in a campaign.
+
+use chaos::notes::{Assertion, AssertionKind, CommandResult, Note, TestOutcome, TestResult};
+use chaos::plan::Plan;
+use chaos_node::Nanos;
+use chaos_property::Execution;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// Different tests, and different assertions, that a campaign counts.
+const MOST: usize = 100_000;
+
+/// What became of an assertion in a run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AssertionResult {
+    #[serde(flatten)]
+    pub assertion: Assertion,
+    /// Whether it was ever true.
+    pub held: bool,
+    pub failed: bool,
+}
+
+/// The worst result of each test, or of each command of a template. A command that was always killed counts as skipped.
+pub fn tests(plan: &Plan, execution: &Execution) -> Vec<TestResult> {
+    let mut worst: BTreeMap<String, TestResult> = BTreeMap::new();
+    for (_, note) in Note::all(execution) {
+        let test = match note {
+            Note::Test(test) => test,
+            Note::Command(end) if !plan.target.is_test() => {
+                let outcome = match end.result {
+                    CommandResult::Passed => TestOutcome::Passed,
+                    CommandResult::Failed(_) => TestOutcome::Failed,
+                    _ => TestOutcome::Skipped,
+                };
+                TestResult { name: end.command, outcome, time: None }
+            }
+            _ => continue,
+        };
+        if worst.get(&test.name).is_none_or(|known| known.outcome < test.outcome) {
+            worst.insert(test.name.clone(), test);
+        }
+    }
+    worst.into_values().collect()
+}
+
+pub fn assertions(execution: &Execution) -> Vec<AssertionResult> {
+    let unevaluated = |assertion: Assertion| {
+        (
+            (assertion.message.clone(), assertion.kind),
+            AssertionResult { assertion, held: false, failed: false },
+        )
+    };
+    let mut all: BTreeMap<_, _> = Assertion::declared(execution).map(unevaluated).collect();
+    for (_, note) in Note::all(execution) {
+        if let Note::Assertion(hit) = note
+            && let Some(result) = all.get_mut(&(hit.assertion.message.clone(), hit.assertion.kind))
+        {
+            result.held |= hit.holds;
+            result.failed |= hit.is_violation();
+        }
+    }
+    all.into_values().collect()
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Cases {
+    tests: BTreeMap<String, TestTotal>,
+    assertions: BTreeMap<(String, AssertionKind), AssertionTotal>,
+}
+
+/// Numbers of runs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TestTotal {
+    pub name: String,
+    pub passed: u64,
+    pub failed: u64,
+    pub skipped: u64,
+    /// The sum and the number of the times that it reported.
+    time: (Nanos, u64),
+}
+
+/// Numbers of runs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AssertionTotal {
+    pub assertion: Assertion,
+    pub held: u64,
+    pub failed: u64,
+}
+
+impl TestTotal {
+    pub fn mean_time(&self) -> Option<Nanos> {
+        (self.time.1 > 0).then(|| self.time.0 / self.time.1)
+    }
+}
+
+impl AssertionTotal {
+    /// Whether it should have held in some run, and no run says anything about it.
+    pub fn is_missed(&self) -> bool {
+        self.assertion.kind.is_expected() && self.held + self.failed == 0
+    }
+}
+
+impl Cases {
+    pub fn add(&mut self, tests: &[TestResult], assertions: &[AssertionResult]) {
+        for TestResult { name, outcome, time } in tests {
+            if self.tests.len() == MOST && !self.tests.contains_key(name) {
+                continue;
+            }
+            let new = || TestTotal { name: name.clone(), ..TestTotal::default() };
+            let total = self.tests.entry(name.clone()).or_insert_with(new);
+            match outcome {
+                TestOutcome::Passed => total.passed += 1,
+                TestOutcome::Failed => total.failed += 1,
+                TestOutcome::Skipped => total.skipped += 1,
+            }
+            if let Some(time) = time {
+                total.time = (Nanos(total.time.0.0.saturating_add(time.0)), total.time.1 + 1);
+            }
+        }
+        for AssertionResult { assertion, held, failed } in assertions {
+            let key = (assertion.message.clone(), assertion.kind);
+            if self.assertions.len() == MOST && !self.assertions.contains_key(&key) {
+                continue;
+            }
+            let new = || AssertionTotal { assertion: assertion.clone(), held: 0, failed: 0 };
+            let total = self.assertions.entry(key).or_insert_with(new);
+            (total.held, total.failed) =
+                (total.held + u64::from(*held), total.failed + u64::from(*failed));
+            // The same on each machine, in whatever order runs end.
+            if assertion.location > total.assertion.location {
+                total.assertion.location.clone_from(&assertion.location);
+            }
+        }
+    }
+
+    /// Those that failed most often come first.
+    pub fn tests(&self) -> Vec<&TestTotal> {
+        let mut all: Vec<_> = self.tests.values().collect();
+        all.sort_by_key(|test| std::cmp::Reverse(test.failed));
+        all
+    }
+
+    /// Those that failed come first, and then those that were missed.
+    pub fn assertions(&self) -> Vec<&AssertionTotal> {
+        let mut all: Vec<_> = self.assertions.values().collect();
+        all.sort_by_key(|it| std::cmp::Reverse((it.failed, it.is_missed())));
+        all
+    }
+}

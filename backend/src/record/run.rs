@@ -1,0 +1,186 @@
+//! The records of single runs.
+
+use super::cases::AssertionResult;
+use chaos::check::{Costs, Outcome, Property, Status, Verdict, Violation, ViolationKind, foremost};
+use chaos::notes::TestResult;
+use chaos::plan::Size;
+use chaos::shrink::Replays;
+use chaos_node::Nanos;
+use chaos_property::TraceHash;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+/// One run, as a line of `runs.jsonl`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct RunRecord {
+    /// The workload's name.
+    pub workload: String,
+    pub seed: u64,
+    pub status: Status,
+    /// The verdict for each property.
+    pub outcomes: Vec<Outcome>,
+    pub operations: OperationCounts,
+    /// The operations that certainly failed, by their reason.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub refusals: BTreeMap<String, u64>,
+    pub faults: FaultCounts,
+    /// Whether a fault caused a failed request, a retry or a leader change. None if no fault took effect.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub noticed: Option<bool>,
+    /// The faults that its world cannot make, each with the world that can.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub left_out: BTreeSet<String>,
+    /// Which roles the victims of applied faults had.
+    #[serde(default, skip_serializing_if = "Coverage::is_empty")]
+    pub coverage: Coverage,
+    /// The marks of the target that its nodes reached.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub reached: BTreeSet<String>,
+    /// The tests that the command of `chaos test` reported, or the commands of a template.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tests: Vec<TestResult>,
+    /// The assertions of SDKs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub assertions: Vec<AssertionResult>,
+    /// Messages and latency, if the system under test reports its messages.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub costs: Option<Costs>,
+    /// How long the cluster ran, in the time of its world.
+    pub cluster_time: Nanos,
+    /// A hash of all events of a simulated run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trace_hash: Option<TraceHash>,
+    /// An error in the log of a node that went on running.
+    #[serde(default, skip_serializing_if = "Option::is_none", rename = "complaint")]
+    pub logged_error: Option<String>,
+    /// The run's folder, relative to the campaign's, if it was saved.
+    pub folder: Option<PathBuf>,
+    /// The command that repeats the run.
+    pub replay: String,
+    /// The kind of the first violation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kind: Option<ViolationKind>,
+    /// The [fingerprint](chaos::plan::Plan::fingerprint) of a plan that violates something.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan: Option<String>,
+}
+
+impl RunRecord {
+    /// Reads its JSON.
+    #[inline(never)]
+    pub fn from_line(line: &[u8]) -> Option<RunRecord> {
+        serde_json::from_slice(line).ok()
+    }
+
+    /// Appends its JSON, without a line break.
+    #[inline(never)]
+    pub fn write_line(&self, line: &mut Vec<u8>) -> serde_json::Result<()> {
+        serde_json::to_writer(line, self)
+    }
+
+    pub fn verdict(&self, property: Property) -> Option<&Verdict> {
+        let outcome = self.outcomes.iter().find(|outcome| outcome.property == property);
+        outcome.map(|outcome| &outcome.verdict)
+    }
+
+    /// The first violation. Others are often its consequences.
+    pub fn violation(&self) -> Option<&Violation> {
+        foremost(&self.outcomes)
+    }
+
+    /// Why the first undecided property could not be decided.
+    pub fn unknown(&self) -> Option<&str> {
+        self.outcomes.iter().find_map(|outcome| match &outcome.verdict {
+            Verdict::Unknown(reason) => Some(reason.as_str()),
+            Verdict::Valid | Verdict::Invalid(_) => None,
+        })
+    }
+}
+
+/// A failing run that was reduced to what matters.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ShrunkRun {
+    /// The workload's name of the original run.
+    pub workload: String,
+    /// The seed of the original run.
+    pub seed: u64,
+    /// The kind of the violation that both runs show.
+    pub kind: ViolationKind,
+    /// Its own violation: other times and clients than those of the original run.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub summary: String,
+    /// Whether it is as large as the original run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unshrunk: bool,
+    /// Whether the time ran out while it was still too large to read.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unfinished: bool,
+    pub size: Size,
+    /// How often the failure reproduced on real processes. If never, nothing was removed there. None if all
+    /// runs were simulated, where it always does, and if there was no time to measure it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replays: Option<Replays>,
+    /// Whether this case was found in the simulator, while the original run was on real processes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub simulated: bool,
+    /// Whether this case reproduced deterministically, if it was found in an exact run. The original run may have been on
+    /// real processes: then there are `replays`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exact: Option<bool>,
+    /// The run's folder, relative to the campaign's, if it was saved.
+    pub folder: Option<PathBuf>,
+    /// The command that repeats the run.
+    pub replay: String,
+}
+
+impl ShrunkRun {
+    /// Whether the original run was on real processes, and this case was found where it reproduces.
+    pub fn is_from_elsewhere(&self) -> bool {
+        self.simulated || (self.exact.is_some() && self.replays.is_some())
+    }
+}
+
+/// Operations by outcome.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OperationCounts {
+    pub ok: u64,
+    /// Certainly did not happen.
+    pub fail: u64,
+    /// Unknown whether they happened.
+    pub info: u64,
+}
+
+/// How far faults got.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FaultCounts {
+    pub attempted: u64,
+    pub applied: u64,
+    /// Made an observable difference.
+    pub effective: u64,
+}
+
+/// Applied faults by kind.
+pub type Coverage = BTreeMap<String, VictimRoles>;
+
+/// Faults by the roles of the nodes at the time of injection.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VictimRoles {
+    /// A leader was among the victims.
+    pub leader: u64,
+    /// Another node was leader.
+    pub others: u64,
+    /// No node was leader.
+    pub leaderless: u64,
+    /// No node had reported a role yet.
+    pub untold: u64,
+}
+
+impl VictimRoles {
+    pub fn add(&mut self, other: &VictimRoles) {
+        self.leader += other.leader;
+        self.others += other.others;
+        self.leaderless += other.leaderless;
+        self.untold += other.untold;
+    }
+}
