@@ -6,6 +6,7 @@
 //! entries that were not synced.
 
 use super::evidence::Said;
+use super::log::is_progress;
 use chaos_node::{NodeId, Observation, Role};
 use chaos_property::{Definition, Traced, Verdict};
 use std::collections::BTreeMap;
@@ -22,10 +23,7 @@ pub(super) static PROPERTY: Definition = Definition {
 fn check(trace: &[Traced]) -> Verdict {
     let mut nodes: BTreeMap<NodeId, Node> = BTreeMap::new();
     let mut logs = false;
-    let is_about_log = |traced: &&Traced| {
-        !matches!(traced.observation, Observation::Committed { .. } | Observation::Applied { .. })
-    };
-    for traced in trace.iter().filter(is_about_log) {
+    for traced in trace.iter().filter(|it| !is_progress(it)) {
         logs |= matches!(traced.observation, Observation::Appended { .. });
         let node = nodes.entry(traced.node).or_default();
         let wrong = node.wrong(&traced.observation);

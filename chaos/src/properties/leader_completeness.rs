@@ -12,7 +12,7 @@
 
 use super::evidence::{Entry, Said};
 use super::fate::Fates;
-use super::log::{Log, Logs};
+use super::log::{Log, Logs, is_progress};
 use chaos_node::{NodeId, Observation, Role};
 use chaos_property::{Definition, Traced, Verdict};
 use std::collections::BTreeMap;
@@ -33,7 +33,7 @@ fn check(trace: &[Traced], nodes: usize) -> Verdict {
         return Verdict::Unknown("no node reported a committed entry".to_owned());
     }
     let mut logs = Logs::default();
-    for (place, traced) in trace.iter().enumerate() {
+    for (place, traced) in trace.iter().enumerate().filter(|(_, it)| !is_progress(it)) {
         let log = logs.follow(traced);
         let Observation::Role { role: Role::Leader, term } = traced.observation else { continue };
         if let Some(commit) = commits.lacking(log, term) {

@@ -92,6 +92,12 @@ impl Log {
     }
 }
 
+/// Whether it only says that entries were committed or applied. Half of a trace does.
+#[inline]
+pub(super) fn is_progress(traced: &Traced) -> bool {
+    matches!(traced.observation, Observation::Committed { .. } | Observation::Applied { .. })
+}
+
 /// The logs of all nodes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Logs(Vec<Log>);

@@ -5,7 +5,7 @@
 //! the node starts in a later term.
 
 use super::evidence::{At, Entry, restarts, was_wiped};
-use super::log::Logs;
+use super::log::{Logs, is_progress};
 use chaos_node::{NodeId, Observation};
 use chaos_property::{Definition, Run, Traced, Verdict};
 use std::collections::BTreeMap;
@@ -24,7 +24,7 @@ fn check(run: &Run<'_>) -> Verdict {
     let mut logs = Logs::default();
     let mut latest: BTreeMap<NodeId, (Entry, &Traced)> = BTreeMap::new();
     let mut terms = BTreeMap::new();
-    for traced in &run.execution.trace {
+    for traced in run.execution.trace.iter().filter(|it| !is_progress(it)) {
         let (node, log) = (traced.node, logs.follow(traced));
         match traced.observation {
             Observation::Appended { index, term, digest } => {

@@ -2,7 +2,7 @@
 
 use crate::{
     Action, Derived, Disk, Mark, Message, Nanos, NodeId, Observation, Reply, Rng, Stance, Ticket,
-    Timer, encode, observation::Role,
+    TimedRng, Timer, encode, observation::Role,
 };
 use serde::Serialize;
 
@@ -11,10 +11,16 @@ pub struct Context<'a> {
     id: NodeId,
     nodes: &'a [NodeId],
     now: Nanos,
-    rng: &'a mut Rng,
+    random: Random<'a>,
     disk: &'a dyn Disk,
     actions: &'a mut Vec<Action>,
     reached: Vec<&'static str>,
+}
+
+enum Random<'a> {
+    Stream(&'a mut Rng),
+    /// Few calls draw a number, so the stream of this true time is only seeded then.
+    At(&'a mut TimedRng, Nanos),
 }
 
 impl<'a> Context<'a> {
@@ -28,7 +34,29 @@ impl<'a> Context<'a> {
         disk: &'a dyn Disk,
         actions: &'a mut Vec<Action>,
     ) -> Context<'a> {
-        Context { id, nodes, now, rng, disk, actions, reached: Vec::new() }
+        Context { id, nodes, now, random: Random::Stream(rng), disk, actions, reached: Vec::new() }
+    }
+
+    /// Like [`Context::new`], with the random stream of a true time.
+    #[doc(hidden)]
+    #[inline]
+    pub fn timed(
+        id: NodeId,
+        nodes: &'a [NodeId],
+        now: Nanos,
+        (rng, time): (&'a mut TimedRng, Nanos),
+        disk: &'a dyn Disk,
+        actions: &'a mut Vec<Action>,
+    ) -> Context<'a> {
+        Context {
+            id,
+            nodes,
+            now,
+            random: Random::At(rng, time),
+            disk,
+            actions,
+            reached: Vec::new(),
+        }
     }
 
     /// This node.
@@ -55,7 +83,10 @@ impl<'a> Context<'a> {
 
     /// The node's own random number generator.
     pub fn rng(&mut self) -> &mut Rng {
-        self.rng
+        match &mut self.random {
+            Random::Stream(rng) => rng,
+            Random::At(rng, time) => rng.at(*time),
+        }
     }
 
     /// The node's files, without the writes of the current call.

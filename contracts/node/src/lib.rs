@@ -79,7 +79,10 @@ pub struct NodeId(pub u16);
 impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("n")?;
-        self.0.fmt(f)
+        match f.width() {
+            None => f.write_str(itoa::Buffer::new().format(self.0)),
+            Some(_) => self.0.fmt(f),
+        }
     }
 }
 

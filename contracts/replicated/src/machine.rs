@@ -53,8 +53,13 @@ impl Machine {
         let reply = kv::apply(&mut self.data, op);
         self.done += 1;
         let used = self.done;
-        self.sessions.insert(session, Session { sequence, reply: reply.clone(), used });
-        self.forget_the_oldest();
+        let last = Session { sequence, reply: reply.clone(), used };
+        if let Some(known) = self.sessions.get_mut(&session) {
+            *known = last;
+        } else {
+            self.sessions.insert(session, last);
+            self.forget_the_oldest();
+        }
         reply
     }
 

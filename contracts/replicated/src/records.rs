@@ -23,11 +23,23 @@ const HEADER: usize = 16;
 /// # Panics
 /// If the payload has 4 GiB or more.
 pub fn write(out: &mut Vec<u8>, batch: u64, payload: &[u8]) {
-    let length = u32::try_from(payload.len()).expect("a record is smaller than 4 GiB");
-    out.extend_from_slice(&length.to_le_bytes());
-    out.extend_from_slice(&checksum(batch, payload).to_le_bytes());
+    write_with(out, batch, |out| out.extend_from_slice(payload));
+}
+
+/// Like [`write()`], for a payload that `append` adds to `out`.
+///
+/// # Panics
+/// If the payload has 4 GiB or more.
+#[inline]
+pub fn write_with(out: &mut Vec<u8>, batch: u64, append: impl FnOnce(&mut Vec<u8>)) {
+    let start = out.len();
+    out.extend_from_slice(&[0; 8]);
     out.extend_from_slice(&batch.to_le_bytes());
-    out.extend_from_slice(payload);
+    append(out);
+    let (header, covered) = out[start..].split_at_mut(8);
+    let length = u32::try_from(covered.len() - 8).expect("a record is smaller than 4 GiB");
+    header[..4].copy_from_slice(&length.to_le_bytes());
+    header[4..].copy_from_slice(&crc32fast::hash(covered).to_le_bytes());
 }
 
 /// The records of a file.
@@ -70,17 +82,10 @@ fn record(bytes: &[u8], at: usize) -> Option<(Range<usize>, u64)> {
     let [l0, l1, l2, l3, c0, c1, c2, c3, batch @ ..] = *header;
     let length = u32::from_le_bytes([l0, l1, l2, l3]) as usize;
     let start = at + HEADER;
-    let payload = bytes.get(start..start.checked_add(length)?)?;
+    let covered = bytes.get(start - batch.len()..start.checked_add(length)?)?;
     let batch = u64::from_le_bytes(batch);
-    let intact = checksum(batch, payload) == u32::from_le_bytes([c0, c1, c2, c3]);
+    let intact = crc32fast::hash(covered) == u32::from_le_bytes([c0, c1, c2, c3]);
     intact.then_some((start..start + length, batch))
-}
-
-fn checksum(batch: u64, payload: &[u8]) -> u32 {
-    let mut hasher = crc32fast::Hasher::new();
-    hasher.update(&batch.to_le_bytes());
-    hasher.update(payload);
-    hasher.finalize()
 }
 
 #[cfg(test)]

@@ -121,7 +121,14 @@ impl RaftNode {
     }
 
     /// Answers the reads that a majority has confirmed.
+    #[inline]
     pub(crate) fn answer_reads(&mut self, ctx: &mut Context<'_>) {
+        if matches!(&self.role, Role::Leader(leadership) if leadership.waiting_reads() > 0) {
+            self.answer_waiting_reads(ctx);
+        }
+    }
+
+    fn answer_waiting_reads(&mut self, ctx: &mut Context<'_>) {
         if !self.has_committed_in_term() && !self.has(Mutant::NoNoop) {
             return;
         }

@@ -4,6 +4,7 @@ use crate::mutant::Mutant;
 use crate::node::RaftNode;
 use crate::storage::Snapshot;
 use crate::types::{Anchor, Bytes, Entry, Index};
+use crate::wire;
 use chaos_node::{Context, Observation, Reply, decode, fnv1a};
 use chaos_replicated::Machine;
 
@@ -99,7 +100,7 @@ fn execute(machine: &mut Machine, entry: &Entry, again: bool) -> Option<Reply> {
     if entry.is_noop() || entry.is_configuration() {
         return None;
     }
-    match decode(&entry.command.0) {
+    match wire::decode_request(&entry.command.0) {
         Ok(request) if again => Some(machine.apply_again(request)),
         Ok(request) => Some(machine.apply(request)),
         Err(error) => Some(Reply::Fail(error.to_string())),

@@ -64,12 +64,17 @@ impl RaftNode {
     }
 
     /// The leader takes the next step of a change, if it is time.
+    #[inline]
     pub(crate) fn change_members(&mut self, ctx: &mut Context<'_>) {
-        let (since, ready) = (self.log.quorum_since(), self.may_change());
-        let Role::Leader(leadership) = &mut self.role else { return };
-        if !ready || leadership.change.is_none() && leadership.reduced == Some(since) {
-            return;
+        let since = self.log.quorum_since();
+        let Role::Leader(leadership) = &self.role else { return };
+        if (leadership.change.is_some() || leadership.reduced != Some(since)) && self.may_change() {
+            self.continue_change(ctx, since);
         }
+    }
+
+    fn continue_change(&mut self, ctx: &mut Context<'_>, since: Index) {
+        let Role::Leader(leadership) = &mut self.role else { return };
         if let Some(next) = self.log.quorum().next() {
             return self.configure(ctx, &next);
         }

@@ -100,7 +100,7 @@ pub(crate) struct Conflict {
 
 impl Message<'_> {
     /// Decodes a message, and rejects messages that no correct node can send.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn parse(bytes: &[u8]) -> Result<Message<'static>, String> {
         let message: Message<'static> = wire::decode(bytes).map_err(|error| error.to_string())?;
         if message.is_possible() { Ok(message) } else { Err("impossible message".to_owned()) }

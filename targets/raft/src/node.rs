@@ -119,13 +119,14 @@ impl RaftNode {
     }
 
     /// Syncs all writes, then reports the observations that waited for them.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn sync(&mut self, ctx: &mut Context<'_>) {
         if self.promised != Some(self.ballot) || !self.storage.is_synced() {
             self.sync_now(ctx);
         }
     }
 
+    #[inline(never)]
     fn sync_now(&mut self, ctx: &mut Context<'_>) {
         self.storage.sync(ctx, self.ballot);
         if self.promised.replace(self.ballot) != Some(self.ballot) {
@@ -151,6 +152,7 @@ impl RaftNode {
     }
 
     /// Sends a message after syncing all writes that it depends on.
+    #[inline]
     pub(crate) fn sync_and_send(&mut self, ctx: &mut Context<'_>, to: NodeId, body: Body<'_>) {
         let is_hasty = match body {
             Body::VoteReply { .. } => self.has(Mutant::VoteSentBeforeSync),
@@ -217,6 +219,7 @@ impl RaftNode {
         self.has(mutant) || self.has(Mutant::StaleTermReply)
     }
 
+    #[inline(always)]
     fn finish(&mut self, ctx: &mut Context<'_>) {
         if matches!(self.role, Role::Leader(_)) {
             self.change_members(ctx);

@@ -24,6 +24,7 @@ use crate::mutant::Mutant;
 use crate::quorum::Quorum;
 use crate::settings::Settings;
 use crate::types::{Anchor, Bytes, Entry, Index, Term};
+use crate::wire;
 use chaos_node::{Context, NodeId, Observation, encode};
 use chaos_replicated::records;
 use serde::{Deserialize, Serialize};
@@ -124,6 +125,7 @@ impl Storage {
     }
 
     /// Whether no write and no observation waits for a sync.
+    #[inline]
     pub(crate) fn is_synced(&self) -> bool {
         self.facts.is_empty() && !self.must_sync()
     }
@@ -212,8 +214,7 @@ fn log_file(log: &Log) -> Vec<u8> {
 }
 
 fn write_entry(bytes: &mut Vec<u8>, batch: u64, index: Index, entry: &Entry) {
-    let record = (index, entry);
-    records::write(bytes, batch, &encode(&record));
+    records::write_with(bytes, batch, |bytes| wire::put_record(bytes, index, entry));
 }
 
 fn record_size(entry: &Entry) -> usize {

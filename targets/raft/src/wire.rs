@@ -1,16 +1,21 @@
-//! Encodes and decodes messages. Nearly all are AppendEntries and their positive replies, so these two bypass serde.
-//! Their bytes are the same as with [`chaos_node::encode`].
+//! Encodes and decodes messages and commands. The frequent ones bypass serde, with the same bytes as
+//! [`chaos_node::encode`]: AppendEntries, its positive reply, log records, and requests with texts.
 
 use crate::message::{Body, Message, Outcome, Round};
 use crate::types::{Bytes, Entry, Index, Position, Term};
+use chaos_node::{DecodeError, Op, Request, Value};
 
 /// The numbers of variants of [`Body`] and [`Outcome`].
 const VOTE_REPLY: u64 = 3;
 const APPEND: u64 = 4;
 const APPEND_REPLY: u64 = 6;
 const MATCHED: u64 = 0;
+/// Those of [`Value`].
+const NIL: u64 = 0;
+const TEXT: u64 = 3;
+const LIST: u64 = 4;
 
-#[inline]
+#[inline(always)]
 pub(crate) fn encode(message: &Message<'_>) -> Vec<u8> {
     let mut out;
     match &message.body {
@@ -21,10 +26,7 @@ pub(crate) fn encode(message: &Message<'_>) -> Vec<u8> {
                 &mut out,
                 [message.term.0, APPEND, prev.term.0, prev.index.0, entries.len() as u64],
             );
-            for Entry { term, command } in entries.iter() {
-                put(&mut out, [term.0, command.0.len() as u64]);
-                out.extend_from_slice(&command.0);
-            }
+            entries.iter().for_each(|entry| put_entry(&mut out, entry));
             put(&mut out, [commit.0, round.0]);
         }
         Body::AppendReply { round, outcome: Outcome::Matched(index) } => {
@@ -36,16 +38,42 @@ pub(crate) fn encode(message: &Message<'_>) -> Vec<u8> {
     out
 }
 
+/// Appends a [`LogRecord`](crate::storage::LogRecord).
 #[inline]
-pub(crate) fn decode(bytes: &[u8]) -> Result<Message<'static>, chaos_node::DecodeError> {
+pub(crate) fn put_record(out: &mut Vec<u8>, index: Index, entry: &Entry) {
+    put(out, [index.0]);
+    put_entry(out, entry);
+}
+
+#[inline(always)]
+fn put_entry(out: &mut Vec<u8>, Entry { term, command }: &Entry) {
+    put(out, [term.0, command.0.len() as u64]);
+    out.extend_from_slice(&command.0);
+}
+
+#[inline(always)]
+pub(crate) fn decode_request(bytes: &[u8]) -> Result<Request, DecodeError> {
+    Reader(bytes).request().map_or_else(|| chaos_node::decode(bytes), Ok)
+}
+
+#[inline(always)]
+pub(crate) fn decode(bytes: &[u8]) -> Result<Message<'static>, DecodeError> {
     Reader(bytes).frequent().map_or_else(|| chaos_node::decode(bytes), Ok)
 }
 
 /// Decodes a `VoteReply` or an `AppendReply`, without the cost of decoding other messages.
-#[inline]
 pub(crate) fn decode_reply(bytes: &[u8]) -> Option<Message<'static>> {
     let variant = bytes.iter().skip_while(|byte| **byte >= 0x80).nth(1)?;
     matches!(u64::from(*variant), VOTE_REPLY | APPEND_REPLY).then(|| decode(bytes).ok())?
+}
+
+/// The term and the index of a positive `AppendReply`, unless they are large.
+#[inline(always)]
+pub(crate) fn matched(bytes: &[u8]) -> Option<(Term, Index)> {
+    let mut reader = Reader(bytes);
+    let term = Term(reader.number()?);
+    reader.number().filter(|variant| *variant == APPEND_REPLY)?;
+    Some((term, reader.matched()?.1)).filter(|_| reader.0.is_empty())
 }
 
 /// Appends varints.
@@ -81,13 +109,48 @@ impl Reader<'_> {
                 Body::Append { prev, entries: entries.into(), commit, round }
             }
             APPEND_REPLY => {
-                let round = Round(self.number()?);
-                self.number().filter(|outcome| *outcome == MATCHED)?;
-                Body::AppendReply { round, outcome: Outcome::Matched(Index(self.number()?)) }
+                let (round, index) = self.matched()?;
+                Body::AppendReply { round, outcome: Outcome::Matched(index) }
             }
             _ => return None,
         };
         self.0.is_empty().then_some(Message { term, body })
+    }
+
+    #[inline(always)]
+    fn matched(&mut self) -> Option<(Round, Index)> {
+        let round = Round(self.number()?);
+        self.number().filter(|outcome| *outcome == MATCHED)?;
+        Some((round, Index(self.number()?)))
+    }
+
+    #[inline(always)]
+    fn request(mut self) -> Option<Request> {
+        let (session, sequence, f) = (self.number()?, self.number()?, self.text()?);
+        let key = self.scalar()?;
+        let value = match self.0.strip_prefix(&[LIST as u8, 2]) {
+            Some(pair) => {
+                self.0 = pair;
+                Value::List(vec![self.scalar()?, self.scalar()?])
+            }
+            None => self.scalar()?,
+        };
+        self.0.is_empty().then_some(Request { session, sequence, op: Op { f, key, value } })
+    }
+
+    #[inline(always)]
+    fn scalar(&mut self) -> Option<Value> {
+        match self.number()? {
+            NIL => Some(Value::Nil),
+            TEXT => self.text().map(Value::Text),
+            _ => None,
+        }
+    }
+
+    #[inline(always)]
+    fn text(&mut self) -> Option<String> {
+        let length = self.length()?;
+        str::from_utf8(self.0.split_off(..length)?).ok().map(str::to_owned)
     }
 
     #[inline(always)]
@@ -112,9 +175,10 @@ impl Reader<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::{decode, decode_reply, encode};
+    use super::{decode, decode_reply, decode_request, encode, matched, put_record};
     use crate::message::{Body, Message, Outcome, Round};
     use crate::types::{Bytes, Entry, Index, Position, Term};
+    use chaos_node::{Op, Request, Value};
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 
@@ -146,6 +210,24 @@ mod tests {
         )
     }
 
+    fn value() -> impl Strategy<Value = Value> {
+        let scalar = prop_oneof![
+            Just(Value::Nil),
+            ".{0,4}".prop_map(Value::Text),
+            any::<i64>().prop_map(Value::Int)
+        ];
+        scalar.prop_recursive(2, 6, 3, |inner| {
+            prop::collection::vec(inner, 1..4).prop_map(Value::List)
+        })
+    }
+
+    /// The bytes, cut off, changed and extended.
+    fn damaged(bytes: Vec<u8>, at: prop::sample::Index, byte: u8) -> [Vec<u8>; 4] {
+        let (at, mut changed) = (at.index(bytes.len()), bytes.clone());
+        changed[at] = byte;
+        [bytes[..at].to_vec(), changed, [&bytes[..], &[byte]].concat(), bytes]
+    }
+
     proptest! {
         #![proptest_config(ProptestConfig { cases: 2000, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
@@ -154,11 +236,25 @@ mod tests {
             let bytes = encode(&message);
             prop_assert_eq!(&bytes, &chaos_node::encode(&message));
             prop_assert_eq!(decode_reply(&bytes).is_none(), matches!(message.body, Body::Append { .. }));
-            let (at, mut changed) = (at.index(bytes.len()), bytes.clone());
-            changed[at] = byte;
-            for bytes in [&bytes, &bytes[..at], &changed, &[&bytes[..], &[byte]].concat()] {
-                let expected = chaos_node::decode::<Message<'static>>(bytes);
-                prop_assert_eq!(format!("{:?}", decode(bytes)), format!("{expected:?}"));
+            for bytes in damaged(bytes, at, byte) {
+                let expected = chaos_node::decode::<Message<'static>>(&bytes);
+                prop_assert_eq!(format!("{:?}", decode(&bytes)), format!("{expected:?}"));
+                if let Some((term, index)) = matched(&bytes) {
+                    let Message { term: sent, body: Body::AppendReply { outcome, .. } } = expected.unwrap() else { panic!() };
+                    prop_assert_eq!((sent, outcome), (term, Outcome::Matched(index)));
+                }
+            }
+        }
+
+        #[test]
+        fn so_do_requests_and_records(numbers in (number(), number()), f in "[a-z]{0,6}", key in value(), value in value(), at: prop::sample::Index, byte: u8) {
+            let (session, sequence) = numbers;
+            let command = chaos_node::encode(&Request { session, sequence, op: Op { f, key, value } });
+            let (entry, mut record) = (Entry { term: Term(session), command: Bytes(command.clone().into()) }, Vec::new());
+            put_record(&mut record, Index(sequence), &entry);
+            prop_assert_eq!(record, chaos_node::encode(&crate::storage::LogRecord { index: Index(sequence), entry }));
+            for bytes in damaged(command, at, byte) {
+                prop_assert_eq!(decode_request(&bytes), chaos_node::decode(&bytes));
             }
         }
     }

@@ -22,6 +22,8 @@ pub(super) struct Implied {
     numbers: Vec<(String, u64, Stamp)>,
     /// How many of them come before the node's last statement, and must stay.
     fixed: usize,
+    /// How many of them come before its last start or release, and may not bind it.
+    valid: usize,
     /// The latest of each name since the node's start.
     latest: FxHashMap<String, usize>,
 }
@@ -29,9 +31,12 @@ pub(super) struct Implied {
 impl Implied {
     #[inline]
     pub(super) fn at_least(&mut self, name: &str, number: u64, stamp: impl FnOnce() -> Stamp) {
-        match self.latest.get(name) {
-            Some(&at) if self.numbers[at].1 >= number => {}
-            Some(&at) if at >= self.fixed => {
+        let is_it = |at: &usize| self.numbers[*at].0 == name;
+        // Most messages are about the last names, and then no hash is needed.
+        let recent = (self.valid..self.numbers.len()).rev().take(2).find(is_it);
+        match recent.or_else(|| self.latest.get(name).copied()) {
+            Some(at) if self.numbers[at].1 >= number => {}
+            Some(at) if at >= self.fixed => {
                 (self.numbers[at].1, self.numbers[at].2) = (number, stamp());
             }
             _ => {
@@ -45,11 +50,13 @@ impl Implied {
         let Some((stance, prefix)) = observation.stance() else { return };
         self.fixed = self.numbers.len();
         if stance == Stance::Released {
+            self.valid = self.numbers.len();
             self.latest.retain(|name, _| !name.starts_with(prefix));
         }
     }
 
     pub(super) fn restart(&mut self) {
+        self.valid = self.numbers.len();
         self.latest.clear();
     }
 

@@ -198,7 +198,7 @@ impl Machine {
         };
         let NodeConfig { id, nodes, .. } = &self.config;
         let own = self.clock.at(now);
-        let mut ctx = Context::new(*id, nodes, own, self.rng.at(now), &self.disk, actions);
+        let mut ctx = Context::timed(*id, nodes, own, (&mut self.rng, now), &self.disk, actions);
         // A panic is a finding about the node. The run continues without it.
         STEPPING.set(true);
         let outcome = catch_unwind(AssertUnwindSafe(|| match call {

@@ -51,12 +51,15 @@ pub(super) struct Queue {
 struct Entry(u128);
 
 impl Queue {
-    #[inline]
+    #[inline(always)]
     pub(super) fn push(&mut self, at: Nanos, event: Event) {
         self.scheduled = self.scheduled.checked_add(1).expect("a run ends at fewer events");
         let is_timeout = matches!(event, Event::Timeout { .. } | Event::Elapsed { .. });
         let low = u64::from(self.scheduled) << 32 | u64::from(self.keep(event));
-        let entry = Entry(u128::from(at.0) << 64 | u128::from(low));
+        self.order(Entry(u128::from(at.0) << 64 | u128::from(low)), is_timeout);
+    }
+
+    fn order(&mut self, entry: Entry, is_timeout: bool) {
         if is_timeout || self.soon.len() >= SOON {
             return self.later.push(Reverse(entry));
         }
@@ -84,7 +87,7 @@ impl Queue {
         self.soon.len() + self.later.len()
     }
 
-    #[inline]
+    #[inline(always)]
     fn keep(&mut self, event: Event) -> u32 {
         if let Some(place) = self.free.pop() {
             self.events[place as usize] = Some(event);

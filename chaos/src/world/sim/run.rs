@@ -262,6 +262,7 @@ impl<'a> Run<'a> {
         }
     }
 
+    #[inline(always)]
     pub(super) fn observe(&mut self, node: NodeId, observation: Observation) {
         if observation.is_passive() {
             self.machine(node).implied.saw(&observation);
@@ -291,7 +292,7 @@ impl<'a> Run<'a> {
     }
 
     /// Adds to the trace what has no part in the course of the run.
-    #[inline]
+    #[inline(always)]
     pub(super) fn note(&mut self, node: NodeId, observation: Observation) {
         let time = self.now;
         let clock = self.machine(node).clock.at(time);
@@ -360,14 +361,17 @@ impl Run<'_> {
 
     fn carry_out_all(&mut self, node: NodeId, actions: &mut Vec<Action>, dies: bool) {
         let mut rest = actions.drain(..);
+        // Only a script injects a fault during a step.
+        let may_fail = self.is_scripted || self.machine(node).troubles.disk().is_some();
         while let Some(action) = rest.next() {
-            if let Some(fault) = self.machine(node).refuses(&action) {
+            if may_fail && let Some(fault) = self.machine(node).refuses(&action) {
                 self.harm(fault).ended += 1;
                 self.die(node);
                 self.machine(node).refused = true;
                 return;
             }
-            if matches!(action, Action::Sync)
+            if may_fail
+                && matches!(action, Action::Sync)
                 && let Some((fault, time)) = self.machine(node).sync_time()
             {
                 self.harm(fault).syncs += 1;
