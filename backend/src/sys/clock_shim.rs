@@ -146,7 +146,7 @@ pub fn bytes() -> &'static [u8] {
 }
 
 /// The functions of the vDSO that are replaced, each with the place of its replacement in
-/// [`bytes`].
+/// [`bytes()`].
 pub fn functions() -> [(&'static [u8], usize); 3] {
     [
         (b"__vdso_clock_gettime", offset(&raw const chaos_clock_gettime)),
