@@ -145,7 +145,7 @@ impl WorldNeeds<'_> {
         }
         let has_containers = self.systems.iter().any(|plan| plan.has_containers());
         let enter = if has_containers { enter_with_ids } else { enter };
-        let arenas = enter(self.options.isolation, data_dir).unavailable()?;
+        let arenas = enter(self.options.isolation, data_dir).unavailable()?.with_fork_server();
         if let (Some(why), Some(name)) =
             (arenas.loopback(), software().find_map(|it| it.needs_namespaces()))
         {

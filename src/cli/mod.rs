@@ -33,6 +33,7 @@ use exit::Failure;
 use say::complain;
 
 use crate::campaign::origin;
+use crate::process::fork_server;
 use crate::targets::builtin;
 use args::{Cli, Command};
 use chaos::targets::Targets;
@@ -50,7 +51,10 @@ use std::process;
 /// ```
 pub fn main(more: &[&'static dyn chaos_node::Target]) -> process::ExitCode {
     let targets = builtin().with(more);
-    if let Some(args) = node::usual_args() {
+    if std::env::args_os().nth(1).is_some_and(|word| word == fork_server::COMMAND) {
+        return if more.is_empty() { node::serve_forks(&targets) } else { ExitCode::Usage.into() };
+    }
+    if let Some(args) = node::usual_args(std::env::args_os().skip(1)) {
         return node::node(&args, &targets);
     }
     let cli = match Cli::try_parse() {

@@ -7,10 +7,11 @@
 use super::addresses::{
     Addresses, Fixed, MOST_NODES, MOST_SLOTS, Ports, collides, on_loopback, on_wire,
 };
+use super::fork_server::Forking;
 use super::namespaces::{NamespaceThread, Netns};
 use super::node::{Base, Body, NodeCommand, NodeProcess, start};
 use super::relay::{RelayThread, Relays};
-use super::stderr::StderrThread;
+use super::stderr::{StderrThread, lock};
 use super::switch::{Port, SharedLinks, Switch};
 use super::wire;
 use crate::host::true_time;
@@ -66,6 +67,7 @@ pub enum ArenaError {
 #[derive(Debug)]
 struct Pool {
     network: Network,
+    forking: Mutex<Forking>,
     launcher: NamespaceThread,
     stderr: Arc<StderrThread>,
     slots: Mutex<Slots>,
@@ -111,7 +113,16 @@ impl Arenas {
         };
         let (launcher, stderr) = (NamespaceThread::start(pids)?, StderrThread::start()?);
         let (slots, runs, base) = (Mutex::default(), AtomicU32::new(0), Arc::new(base));
-        Ok(Arenas { pool: Arc::new(Pool { network, launcher, stderr, slots, runs, base }) })
+        let forking = Mutex::default();
+        let pool = Pool { network, forking, launcher, stderr, slots, runs, base };
+        Ok(Arenas { pool: Arc::new(pool) })
+    }
+
+    /// Lets a [fork server](super::fork_server) start the nodes that this program hosts.
+    #[must_use]
+    pub fn with_fork_server(self) -> Arenas {
+        *lock(&self.pool.forking) = Forking::Wanted;
+        self
     }
 
     /// Why nodes share the loopback device, if they do.
@@ -351,11 +362,23 @@ impl Arena {
     /// # Errors
     /// If the program cannot be started.
     pub fn spawn(&self, node: NodeId, command: &NodeCommand) -> io::Result<NodeProcess> {
-        let command = command.clone();
         let folder = command.folder.clone().unwrap_or_else(|| self.data_dir(node));
+        let (pool, own) = (&self.pool, self.slot().homes.get(index(node)).cloned());
+        let fork = |own: &Netns| lock(&pool.forking).start(&pool.launcher, (command, &folder), own);
+        let process = match own.as_deref().and_then(fork) {
+            Some(started) => {
+                started.follow(command.kind, &pool.stderr, own.map(|own| (&pool.base, own)))?
+            }
+            None => self.exec(node, command.clone(), folder)?,
+        };
+        self.bodies().push(process.body());
+        Ok(process)
+    }
+
+    fn exec(&self, node: NodeId, command: NodeCommand, folder: PathBuf) -> io::Result<NodeProcess> {
         let (pool, own) = (self.pool.clone(), self.slot().homes.get(index(node)).cloned());
         let hosts = self.hosts(node);
-        let process = self.pool.launcher.run(move || match (&pool.base.home, own) {
+        self.pool.launcher.run(move || match (&pool.base.home, own) {
             (Some(home), Some(own)) => {
                 own.enter()?;
                 let process = start(
@@ -369,9 +392,7 @@ impl Arena {
                 process
             }
             _ => start(&command, &folder, None, &pool.stderr, None),
-        })?;
-        self.bodies().push(process.body());
-        Ok(process)
+        })
     }
 
     /// Starts a client, in the network of all clients.

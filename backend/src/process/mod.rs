@@ -45,6 +45,7 @@ pub mod cluster;
 mod doctor;
 mod enter;
 mod family;
+pub mod fork_server;
 mod ids;
 pub mod launcher;
 mod load;

@@ -19,7 +19,7 @@ use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::Pid;
 use std::ffi::OsString;
 use std::fs::File;
-use std::io;
+use std::io::{self, PipeReader};
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
@@ -120,7 +120,7 @@ pub(super) struct Body {
     home: Option<(Arc<Base>, Arc<Netns>)>,
     /// Clients share their network, so its orphans may belong to others.
     is_client: bool,
-    /// It was killed, and left no process behind.
+    /// It leaves no process behind.
     is_gone: AtomicBool,
 }
 
@@ -128,6 +128,7 @@ pub(super) struct Body {
 #[derive(Debug)]
 struct Leader {
     pid: Pid,
+    may_fork: bool,
     ended: Option<Ended>,
     /// CPU time of its descendants. The kernel does not report it if they are killed with the leader.
     descendants: Nanos,
@@ -196,28 +197,43 @@ pub(super) fn start(
     stdin.as_ref().map_or(Ok(()), set_nonblocking)?;
     // It holds the writing ends of the pipes.
     drop(builder);
-    let leader = Mutex::new(Leader {
-        pid: Pid::from_raw(child.id() as i32),
-        ended: None,
-        descendants: Nanos::ZERO,
-    });
-    let stdout = OwnedFd::from(stdout);
-    set_nonblocking(&stdout)?;
-    let stderr = errors.map(|errors| stderr.follow(errors.into())).transpose()?;
-    let home = home.map(|(base, home)| (base.clone(), home));
-    Ok(NodeProcess {
-        id: child.id(),
-        body: Arc::new(Body {
+    let pid = Pid::from_raw(child.id() as i32);
+    let started = Started { pid, stdout, stderr: errors, may_fork: true };
+    let mut process = started.follow(command.kind, stderr, home)?;
+    (process.stdin, process.syncs) = (stdin, syncs.flatten());
+    Ok(process)
+}
+
+/// A new child of the tester, with the reading ends of its output.
+pub(super) struct Started {
+    pub(super) pid: Pid,
+    pub(super) stdout: PipeReader,
+    pub(super) stderr: Option<PipeReader>,
+    /// Whether it may start other processes, which each signal then has to look for.
+    pub(super) may_fork: bool,
+}
+
+impl Started {
+    pub(super) fn follow(
+        self,
+        kind: Kind,
+        thread: &StderrThread,
+        home: Option<(&Arc<Base>, Arc<Netns>)>,
+    ) -> io::Result<NodeProcess> {
+        let Started { pid, stdout, stderr, may_fork } = self;
+        let leader = Mutex::new(Leader { pid, may_fork, ended: None, descendants: Nanos::ZERO });
+        let stdout = OwnedFd::from(stdout);
+        set_nonblocking(&stdout)?;
+        let body = Body {
             leader,
-            stderr,
-            home,
-            is_client: matches!(command.kind, Kind::Client | Kind::Driver),
-            is_gone: AtomicBool::new(false),
-        }),
-        stdin,
-        stdout: Some(stdout),
-        syncs: syncs.flatten(),
-    })
+            stderr: stderr.map(|errors| thread.follow(errors.into())).transpose()?,
+            home: home.map(|(base, home)| (base.clone(), home)),
+            is_client: matches!(kind, Kind::Client | Kind::Driver),
+            is_gone: AtomicBool::new(!may_fork),
+        };
+        let (id, body) = (pid.as_raw() as u32, Arc::new(body));
+        Ok(NodeProcess { id, body, stdin: None, stdout: Some(stdout), syncs: None })
+    }
 }
 
 impl NodeProcess {
@@ -328,14 +344,13 @@ impl Body {
     }
 
     fn processes(&self) -> Vec<i32> {
-        let leader = Some(self.leader()).filter(|leader| leader.ended.is_none());
+        let leader = self.leader();
+        let own = leader.ended.is_none().then_some(leader.pid.as_raw()).into_iter();
+        if !leader.may_fork {
+            return own.collect();
+        }
         let orphans = self.home.iter().flat_map(|(base, home)| base.watchdog.orphans(home));
-        leader
-            .map(|leader| leader.pid.as_raw())
-            .into_iter()
-            .chain(orphans)
-            .flat_map(family)
-            .collect()
+        own.chain(orphans).flat_map(family).collect()
     }
 
     /// Signals the group, and then the processes that left it.
@@ -390,7 +405,7 @@ impl Leader {
     }
 
     fn count_descendants(&mut self) {
-        if self.ended.is_none() {
+        if self.may_fork && self.ended.is_none() {
             let below = family(self.pid.as_raw()).into_iter().skip(1).map(Pid::from_raw);
             self.descendants = self.descendants.max(below.filter_map(cpu_of).sum());
         }

@@ -6,6 +6,7 @@ pub mod allocator;
 #[cfg(target_arch = "x86_64")]
 pub mod clock_shim;
 pub mod container;
+pub mod descriptors;
 pub mod disk;
 pub mod isolate;
 pub mod packet;

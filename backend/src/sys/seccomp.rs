@@ -1,11 +1,11 @@
 //! Seccomp user notification: chosen system calls of a child wait until this process responds.
 
-use nix::cmsg_space;
+use super::descriptors;
 use nix::errno::Errno;
 use nix::sys::prctl::set_no_new_privs;
-use nix::sys::socket::{ControlMessageOwned, MsgFlags, recvmsg};
-use std::io::{self, IoSliceMut};
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, OwnedFd, RawFd};
+use nix::sys::socket::MsgFlags;
+use std::io;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd, RawFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
@@ -83,20 +83,10 @@ pub struct Listener(OwnedFd);
 impl Listener {
     /// That of a child that has started, and whether it has the optional flags. None if the kernel refused the filter.
     pub fn of_child(socket: &UnixStream) -> io::Result<Option<(Listener, bool)>> {
-        let (mut byte, mut control) = ([0], cmsg_space!(RawFd));
-        let mut parts = [IoSliceMut::new(&mut byte)];
-        let flags = MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_CMSG_CLOEXEC;
-        let first = match recvmsg::<()>(socket.as_raw_fd(), &mut parts, Some(&mut control), flags) {
-            Err(Errno::EAGAIN) => return Ok(None),
-            Ok(message) if message.bytes == 0 => return Ok(None),
-            received => received?.cmsgs()?.next(),
-        };
-        match first {
-            Some(ControlMessageOwned::ScmRights(descriptors)) if descriptors.len() == 1 => {
-                // SAFETY: the kernel has just given us this descriptor.
-                Ok(Some((Listener(unsafe { OwnedFd::from_raw_fd(descriptors[0]) }), byte == [1])))
-            }
-            _ => Err(io::Error::other("the process sent no descriptor")),
+        let mut byte = [0];
+        match descriptors::receive(socket.as_fd(), &mut byte, MsgFlags::MSG_DONTWAIT) {
+            Err(Errno::EAGAIN) => Ok(None),
+            received => Ok(received?.1.pop().map(|file| (Listener(file), byte == [1]))),
         }
     }
 
