@@ -9,7 +9,7 @@
 
 use crate::client::{Attempt, Completion, Gate, Recorder, Session, Sessions, Todo};
 use crate::faults::{Limits, Order, View};
-use crate::nemesis::{Nemesis, Script, Wish};
+use crate::nemesis::{LogStep, Nemesis, Script, Wish};
 use crate::network::Sent;
 use crate::plan::template::TestCommand;
 use crate::plan::{OPEN_ENDED, Part, Plan, PlannedFault, PlannedOperation, Timeouts};
@@ -23,6 +23,8 @@ use std::collections::VecDeque;
 
 /// The most events for which room is reserved at the start.
 const MOST_ROOM: usize = 1 << 16;
+/// The room for the final reads.
+const FINAL_EVENTS: usize = 128;
 
 /// What happened in the backend.
 #[derive(Debug)]
@@ -220,7 +222,7 @@ impl<'a> Driver<'a> {
             workflow: Api::of(&cluster.profile).workflow(cluster.can),
             clients: all.zip(0..).map(client).collect(),
             gate: Gate::default(),
-            recorder: Recorder::with_room((2 * operations).min(MOST_ROOM)),
+            recorder: Recorder::with_room((2 * operations + FINAL_EVENTS).min(MOST_ROOM)),
             commands: VecDeque::new(),
         }
     }
@@ -309,12 +311,11 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// Whether [`Event::Observed`] with this observation can change anything.
+    /// Whether [`Event::Observed`] with this observation is known to change nothing.
     #[inline]
-    pub(crate) fn follows(&self, observation: &Observation) -> bool {
-        matches!(observation, Observation::Role { .. })
-            || self.script.is_some()
-            || self.nemesis.follows(observation.event())
+    pub(crate) fn ignores(&self, observation: &Observation) -> bool {
+        LogStep::of(observation).is_some_and(|step| self.nemesis.ignores(step))
+            && self.script.is_none()
     }
 
     /// The oldest command that was not executed yet.

@@ -27,12 +27,11 @@ pub(super) fn reached(execution: &Execution, known: Option<&Marks>) -> BTreeSet<
 }
 
 /// Counts the faults of a run.
-pub(super) fn coverage(execution: &Execution) -> Coverage {
-    let timeline = Timeline::of(execution);
+pub(super) fn coverage(execution: &Execution, timeline: &Timeline<'_>) -> Coverage {
     let mut coverage = Coverage::new();
     for fault in &execution.faults {
         if let Some(applied) = fault.applied {
-            count(coverage.entry(fault.kind.clone()).or_default(), &timeline, fault, applied);
+            count(coverage.entry(fault.kind.clone()).or_default(), timeline, fault, applied);
         }
     }
     coverage
@@ -54,7 +53,7 @@ mod tests {
     use crate::record::VictimRoles;
     use chaos_node::{Nanos, NodeId};
     use chaos_property::testing::Trace;
-    use chaos_property::{Execution, FaultRecord, Phases};
+    use chaos_property::{Execution, FaultRecord, Phases, Timeline};
 
     fn fault(kind: &str, victim: u16, applied: Option<u64>) -> FaultRecord {
         FaultRecord {
@@ -97,7 +96,7 @@ mod tests {
         ];
         let phases = Phases { end: Nanos::from_millis(10), ..Phases::default() };
         let execution = Execution { faults, phases, ..trace.execution(3) };
-        let coverage = coverage(&execution);
+        let coverage = coverage(&execution, &Timeline::of(&execution));
         let expected = VictimRoles { leader: 1, leaderless: 1, ..VictimRoles::default() };
         assert_eq!(coverage["kill"], expected, "a leader that was killed leads no more");
         let expected =

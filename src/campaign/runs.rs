@@ -7,15 +7,17 @@ use super::order::Turn;
 use super::refusals::{left_out, refusals};
 use super::results::Results;
 use super::{Campaign, ReplayCommand};
-use crate::record::{CampaignEvent, FaultCounts, OperationCounts, RunRecord, Status, cases};
+use crate::record::{
+    CampaignEvent, Coverage, FaultCounts, OperationCounts, RunRecord, Status, cases,
+};
 use crate::report;
-use chaos::check::{Costs, Outcome, Violation, check, foremost, noticed};
+use chaos::check::{Costs, Outcome, Violation, check_timeline, foremost, noticed};
 use chaos::plan::Plan;
 use chaos::shrink::Interrupt;
 use chaos::story::Run;
 use chaos::world::{Batch, World, WorldKind};
 use chaos_checker::{Budget, EventType};
-use chaos_property::{Execution, FaultRecord};
+use chaos_property::{Execution, FaultRecord, Timeline};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -89,7 +91,10 @@ impl Batch for Runs<'_> {
     fn ended(&self, _: usize, plan: Plan, execution: Execution) {
         let began = Instant::now();
         let expired = || began.elapsed() > CHECK_TIMEOUT || self.is_stopped();
-        let outcomes = check(&plan, &execution, &Budget { expired: &expired, ..Budget::default() });
+        let budget = Budget { expired: &expired, ..Budget::default() };
+        let timeline = Timeline::of(&execution);
+        let outcomes = check_timeline(&plan, &execution, &timeline, &budget);
+        let coverage = coverage(&execution, &timeline);
         if self.is_stopped() {
             return;
         }
@@ -106,7 +111,7 @@ impl Batch for Runs<'_> {
         let node_cpu = execution.node_cpu;
         chaos::world::discard(plan, execution);
         let mut results = self.results();
-        results.ended(RunRecord { logged_error, ..run }, node_cpu, unsaved);
+        results.ended(RunRecord { logged_error, coverage, ..run }, node_cpu, unsaved);
         let stops = useless
             || results.is_full()
             || (status == Status::Invalid && self.campaign.stops_at_violation());
@@ -115,8 +120,8 @@ impl Batch for Runs<'_> {
 }
 
 impl Campaign {
-    /// Saves a run if it has a folder, relative to the campaign's. Returns its record, without a logged
-    /// error, and why it could not be saved.
+    /// Saves a run if it has a folder, relative to the campaign's. Returns its record, without coverage
+    /// and a logged error, and why it could not be saved.
     pub(super) fn save(
         &self,
         plan: &Plan,
@@ -140,7 +145,7 @@ impl Campaign {
             faults: faults(&execution.faults),
             noticed: noticed(plan, execution),
             left_out: left_out(&execution.faults),
-            coverage: coverage(execution),
+            coverage: Coverage::new(),
             reached: reached(execution, self.start.marks.get(&plan.target.name)),
             tests: cases::tests(plan, execution),
             assertions: cases::assertions(execution),

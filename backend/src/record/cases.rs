@@ -22,6 +22,9 @@ pub struct AssertionResult {
 
 /// The worst result of each test, or of each command of a template. A command that was always killed counts as skipped.
 pub fn tests(plan: &Plan, execution: &Execution) -> Vec<TestResult> {
+    if plan.target.server.is_none() && plan.template.is_none() {
+        return Vec::new();
+    }
     let mut worst: BTreeMap<String, TestResult> = BTreeMap::new();
     for (_, note) in Note::all(execution) {
         let test = match note {
@@ -51,6 +54,9 @@ pub fn assertions(execution: &Execution) -> Vec<AssertionResult> {
         )
     };
     let mut all: BTreeMap<_, _> = Assertion::declared(execution).map(unevaluated).collect();
+    if all.is_empty() {
+        return Vec::new();
+    }
     for (_, note) in Note::all(execution) {
         if let Note::Assertion(hit) = note
             && let Some(result) = all.get_mut(&(hit.assertion.message.clone(), hit.assertion.kind))

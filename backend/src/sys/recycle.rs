@@ -11,7 +11,7 @@ use std::ptr::null_mut;
 const STEP: usize = 16;
 const CLASSES: usize = 16;
 /// The most blocks that a thread keeps of each size.
-const DEPTH: usize = 128;
+const DEPTH: usize = 2048;
 
 /// A size of small blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,14 +20,20 @@ pub(super) struct Class(usize);
 /// Free blocks. The first word of each points to the next.
 struct Stack {
     top: Cell<*mut u8>,
-    depth: Cell<usize>,
+    /// How many more it takes. None before the thread's [`Owner`] exists, and after it.
+    room: Cell<usize>,
 }
 
-struct Stacks([Stack; CLASSES]);
+/// Frees the blocks when its thread exits. If the stacks did that, each access would have to check that they exist.
+struct Owner;
 
 thread_local! {
-    static STACKS: Stacks = const {
-        Stacks([const { Stack { top: Cell::new(null_mut()), depth: Cell::new(0) } }; CLASSES])
+    static STACKS: [Stack; CLASSES] = const {
+        [const { Stack { top: Cell::new(null_mut()), room: Cell::new(0) } }; CLASSES]
+    };
+    static OWNER: Owner = {
+        STACKS.with(|stacks| stacks.iter().for_each(|stack| stack.room.set(DEPTH)));
+        Owner
     };
 }
 
@@ -42,11 +48,14 @@ impl Class {
     /// A block of this size, or null.
     #[inline(always)]
     pub(super) fn allocate(self) -> *mut u8 {
-        match STACKS.try_with(|stacks| stacks.0[self.0].pop()) {
-            Ok(Some(block)) => block,
-            // SAFETY: any size is allowed.
-            _ => unsafe { libmimalloc_sys::mi_malloc((self.0 + 1) * STEP) }.cast(),
-        }
+        STACKS.with(|stacks| stacks[self.0].pop()).unwrap_or_else(|| self.allocate_new())
+    }
+
+    #[inline(never)]
+    fn allocate_new(self) -> *mut u8 {
+        let _ = OWNER.try_with(|_| ());
+        // SAFETY: any size is allowed.
+        unsafe { libmimalloc_sys::mi_malloc((self.0 + 1) * STEP) }.cast()
     }
 
     /// # Safety
@@ -54,7 +63,7 @@ impl Class {
     #[inline(always)]
     pub(super) unsafe fn free(self, block: *mut u8) {
         // SAFETY: the block is ours, aligned, and larger than a word.
-        if STACKS.try_with(|stacks| unsafe { stacks.0[self.0].push(block) }) != Ok(true) {
+        if !STACKS.with(|stacks| unsafe { stacks[self.0].push(block) }) {
             // SAFETY: mimalloc has allocated it.
             unsafe { libmimalloc_sys::mi_free(block.cast()) }
         }
@@ -66,29 +75,41 @@ impl Stack {
     fn pop(&self) -> Option<*mut u8> {
         let block = Some(self.top.get()).filter(|block| !block.is_null())?;
         // SAFETY: `push` has written this word, and nobody else has the block.
-        self.top.set(unsafe { block.cast::<*mut u8>().read() });
-        self.depth.set(self.depth.get() - 1);
+        let next = unsafe { block.cast::<*mut u8>().read() };
+        #[cfg(target_arch = "x86_64")]
+        // SAFETY: a prefetch accesses no memory, and every such CPU has SSE.
+        unsafe {
+            use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
+            _mm_prefetch::<_MM_HINT_T0>(next.cast());
+        }
+        self.top.set(next);
+        self.room.set(self.room.get() + 1);
         Some(block)
     }
 
     /// Returns whether there was room.
     #[inline(always)]
     unsafe fn push(&self, block: *mut u8) -> bool {
-        let has_room = self.depth.get() < DEPTH;
+        let has_room = self.room.get() > 0;
         if has_room {
             // SAFETY: the caller gives up the block.
             unsafe { block.cast::<*mut u8>().write(self.top.replace(block)) };
-            self.depth.set(self.depth.get() + 1);
+            self.room.set(self.room.get() - 1);
         }
         has_room
     }
 }
 
-impl Drop for Stack {
+impl Drop for Owner {
     fn drop(&mut self) {
-        while let Some(block) = self.pop() {
-            // SAFETY: mimalloc has allocated it, and it was free.
-            unsafe { libmimalloc_sys::mi_free(block.cast()) }
-        }
+        STACKS.with(|stacks| {
+            for stack in stacks {
+                while let Some(block) = stack.pop() {
+                    // SAFETY: mimalloc has allocated it, and it was free.
+                    unsafe { libmimalloc_sys::mi_free(block.cast()) }
+                }
+                stack.room.set(0);
+            }
+        });
     }
 }

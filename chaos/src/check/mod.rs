@@ -94,7 +94,16 @@ impl Status {
 /// An execution with a [trouble](Execution::trouble) is never `Valid`: what it does not refute is
 /// `Unknown` for that reason.
 pub fn check(plan: &Plan, execution: &Execution, budget: &Budget<'_>) -> Vec<Outcome> {
-    let timeline = &Timeline::of(execution);
+    check_timeline(plan, execution, &Timeline::of(execution), budget)
+}
+
+/// Like [`check`], for a caller that needs the execution's timeline too.
+pub fn check_timeline(
+    plan: &Plan,
+    execution: &Execution,
+    timeline: &Timeline<'_>,
+    budget: &Budget<'_>,
+) -> Vec<Outcome> {
     let run = Run { execution, timeline, terms: terms(plan), budget };
     let names = plan.target.names();
     let outcome = |property: &Property| Outcome {

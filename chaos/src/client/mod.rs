@@ -18,11 +18,13 @@ use chaos_node::{Nanos, Op, OperationId};
 #[derive(Debug, Default)]
 pub struct Recorder {
     events: Vec<Event>,
+    /// Recent keys, which events share.
+    keys: [Value; 4],
 }
 
 impl Recorder {
     pub fn with_room(events: usize) -> Recorder {
-        Recorder { events: Vec::with_capacity(events) }
+        Recorder { events: Vec::with_capacity(events), ..Recorder::default() }
     }
 
     pub fn invoked(&mut self, time: Nanos, process: u64, op: &Op) {
@@ -58,9 +60,19 @@ impl Recorder {
         // Two clients may read the clock in one order and record in the other.
         let last = self.events.last().map_or(0, |event| event.time.0);
         let time = Time(time.0.max(last));
-        let key = Some(to_checker(&op.key)).filter(|key| !key.is_nil());
+        let key = Some(self.key(&op.key)).filter(|key| !key.is_nil());
         let f = op.f.clone();
         self.events.push(Event { index, time, process, kind, f, key, value, error, node: None });
+    }
+
+    fn key(&mut self, key: &chaos_node::Value) -> Value {
+        let chaos_node::Value::Text(text) = key else { return to_checker(key) };
+        let slot = usize::from(text.bytes().last().unwrap_or_default()) % self.keys.len();
+        let recent = &mut self.keys[slot];
+        if !matches!(recent, Value::Text(known) if *known == **text) {
+            *recent = to_checker(key);
+        }
+        recent.clone()
     }
 }
 

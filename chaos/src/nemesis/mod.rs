@@ -27,6 +27,28 @@ use chaos_property::FaultRecord;
 use drill::Drill;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// What nodes report for each entry of their logs. That is most of a trace.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum LogStep {
+    Appended,
+    Committed,
+    Applied,
+}
+
+impl LogStep {
+    const EVENTS: [&str; 3] = ["appended", "committed", "applied"];
+
+    #[inline]
+    pub(crate) fn of(observation: &Observation) -> Option<LogStep> {
+        match observation {
+            Observation::Appended { .. } => Some(LogStep::Appended),
+            Observation::Committed { .. } => Some(LogStep::Committed),
+            Observation::Applied { .. } => Some(LogStep::Applied),
+            _ => None,
+        }
+    }
+}
+
 /// The schedule of a plan's faults, and their state.
 #[derive(Debug)]
 pub struct Nemesis {
@@ -43,6 +65,8 @@ pub struct Nemesis {
     reporters: BTreeMap<usize, NodeId>,
     /// The names of all events so far, if a fault may have to pick one.
     events: Option<Vec<String>>,
+    /// By [`LogStep`]. False is always safe.
+    ignored: [bool; 3],
     /// When faults were injected whose lengths a later part brings.
     open_ended: BTreeMap<usize, Nanos>,
     /// Faults whose time is over, and that wait for the world.
@@ -89,6 +113,7 @@ impl Nemesis {
             faults: plan.faults.clone(),
             agenda,
             waiting: Vec::new(),
+            ignored: [false; 3],
             reporters: BTreeMap::new(),
             events: (plan.duration == OPEN_ENDED || plan.faults.iter().any(picks)).then(Vec::new),
             open_ended: BTreeMap::new(),
@@ -147,20 +172,27 @@ impl Nemesis {
         orders
     }
 
-    /// Whether [`Nemesis::saw`] can do anything about this event.
+    /// Whether [`Nemesis::saw`] is known to do nothing about an observation of this step.
     #[inline]
-    pub(crate) fn follows(&self, event: &str) -> bool {
-        // Most names differ in their length or their last letter, which is quicker to compare.
-        let is_it = |name: &String| name.bytes().last() == event.bytes().last() && name == event;
-        self.waiting.iter().any(|(_, awaited)| is_it(awaited))
-            || self.events.as_ref().is_some_and(|known| !known.iter().any(is_it))
+    pub(crate) fn ignores(&self, step: LogStep) -> bool {
+        self.ignored[step as usize]
+    }
+
+    fn update_ignored(&mut self) {
+        self.ignored = LogStep::EVENTS.map(|event| {
+            self.waiting.iter().all(|(_, awaited)| awaited != event)
+                && self.events.as_ref().is_none_or(|known| known.iter().any(|it| it == event))
+        });
     }
 
     /// A node has reported an event. Schedules the faults that wait for it, each after its reflex.
     /// Returns whether [`Nemesis::next`] may have changed.
     pub fn saw(&mut self, node: NodeId, observation: &Observation, now: Nanos) -> bool {
-        if (self.waiting.is_empty() && self.events.is_none()) || observation.is_passive() {
+        if observation.is_passive() {
             return false;
+        }
+        if LogStep::of(observation).is_some() {
+            self.update_ignored();
         }
         let event = observation.event();
         if let Some(events) = &mut self.events
@@ -241,6 +273,7 @@ impl Nemesis {
         let kind = self.faults[fault].fault.kind();
         let what = format!("{kind}: waited in vain for the event `{event}`");
         self.waiting.push((fault, event));
+        self.update_ignored();
         self.record(fault, now, Struck { what, ..Struck::default() });
     }
 

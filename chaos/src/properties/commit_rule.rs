@@ -6,10 +6,9 @@
 //! still overwrite the entry (figure 8): this property finds the mistake before the loss.
 
 use super::evidence::{Entry, Said};
-use super::log::Logs;
-use chaos_node::{NodeId, Observation, Role};
+use super::log::{ByNode, Logs};
+use chaos_node::{Observation, Role};
 use chaos_property::{Definition, Traced, Verdict};
-use std::collections::BTreeMap;
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "commit-rule",
@@ -23,18 +22,18 @@ pub(super) static PROPERTY: Definition = Definition {
 
 fn check(trace: &[Traced]) -> Verdict {
     let mut logs = Logs::default();
-    let mut leaders: BTreeMap<NodeId, u64> = BTreeMap::new();
+    let mut leaders: ByNode<Option<u64>> = ByNode::default();
     let mut seen = false;
     for traced in trace {
         let log = logs.follow(traced);
         match traced.observation {
             Observation::Role { role: Role::Leader, term } => {
-                leaders.insert(traced.node, term);
+                *leaders.of(traced.node) = Some(term);
             }
             Observation::Role { .. } | Observation::Restored { .. } => {
-                leaders.remove(&traced.node);
+                *leaders.of(traced.node) = None;
             }
-            Observation::Committed { index, term } if leaders.get(&traced.node) == Some(&term) => {
+            Observation::Committed { index, term } if *leaders.of(traced.node) == Some(term) => {
                 seen = true;
                 let last = log.get(index).filter(|entry| entry.term != term);
                 if let Some(entry) = last {

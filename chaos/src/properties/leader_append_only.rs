@@ -6,10 +6,9 @@
 //! entries that were not synced.
 
 use super::evidence::Said;
-use super::log::is_progress;
-use chaos_node::{NodeId, Observation, Role};
+use super::log::{ByNode, is_progress};
+use chaos_node::{Observation, Role};
 use chaos_property::{Definition, Traced, Verdict};
-use std::collections::BTreeMap;
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "leader-append-only",
@@ -21,12 +20,12 @@ pub(super) static PROPERTY: Definition = Definition {
 };
 
 fn check(trace: &[Traced]) -> Verdict {
-    let mut nodes: BTreeMap<NodeId, Node> = BTreeMap::new();
+    let mut nodes: ByNode<Node> = ByNode::default();
     let mut logs = false;
     for traced in trace.iter().filter(|it| !is_progress(it)) {
         logs |= matches!(traced.observation, Observation::Appended { .. });
-        let node = nodes.entry(traced.node).or_default();
-        let wrong = node.wrong(&traced.observation);
+        let node = nodes.of(traced.node);
+        let wrong = node.leads.and_then(|_| node.wrong(&traced.observation));
         node.follow(traced);
         if let Some((leads, wrong)) = node.leads.zip(wrong) {
             return overwrote(leads, traced, wrong);

@@ -5,8 +5,11 @@
 //! exact again before the node acts on it.
 
 use super::evidence::Entry;
-use chaos_node::Observation;
+use chaos_node::{NodeId, Observation};
 use chaos_property::Traced;
+
+/// The entries of a usual run.
+const ROOM: usize = 400;
 
 /// The log of one node.
 #[derive(Clone, Debug, Default)]
@@ -82,6 +85,7 @@ impl Log {
     /// the same history.
     #[cold]
     fn rebase(&mut self, last: Entry) {
+        self.entries.reserve(ROOM.saturating_sub(self.entries.len()));
         self.base = last.index;
         self.truncate(last.index.saturating_add(1));
         if last.index == 0 || self.get(last.index) == Some(last) {
@@ -98,19 +102,39 @@ pub(super) fn is_progress(traced: &Traced) -> bool {
     matches!(traced.observation, Observation::Committed { .. } | Observation::Applied { .. })
 }
 
-/// The logs of all nodes.
+/// An estimate for five nodes, each of which reports an entry three times.
+pub(super) fn distinct_entries(trace: &[Traced]) -> usize {
+    trace.len() / 15
+}
+
+/// A value for each node.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Logs(Vec<Log>);
+pub(super) struct ByNode<T>(Vec<T>);
+
+impl<T: Default> ByNode<T> {
+    #[inline(always)]
+    pub(super) fn of(&mut self, node: NodeId) -> &mut T {
+        let place = usize::from(node.0);
+        if self.0.len() <= place {
+            self.grow(place + 1);
+        }
+        &mut self.0[place]
+    }
+
+    #[cold]
+    fn grow(&mut self, nodes: usize) {
+        self.0.resize_with(nodes, T::default);
+    }
+}
+
+/// The logs of all nodes.
+pub(super) type Logs = ByNode<Log>;
 
 impl Logs {
     /// Applies one observation, and returns the log of its node.
     #[inline(always)]
     pub(super) fn follow(&mut self, traced: &Traced) -> &Log {
-        let place = usize::from(traced.node.0);
-        if self.0.len() <= place {
-            self.0.resize_with(place + 1, Log::default);
-        }
-        let log = &mut self.0[place];
+        let log = self.of(traced.node);
         log.follow(&traced.observation);
         log
     }

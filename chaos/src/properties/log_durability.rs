@@ -5,10 +5,9 @@
 //! the node starts in a later term.
 
 use super::evidence::{At, Entry, restarts, was_wiped};
-use super::log::{Logs, is_progress};
-use chaos_node::{NodeId, Observation};
+use super::log::{ByNode, Logs, is_progress};
+use chaos_node::Observation;
 use chaos_property::{Definition, Run, Traced, Verdict};
-use std::collections::BTreeMap;
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "log-durability",
@@ -22,34 +21,35 @@ pub(super) static PROPERTY: Definition = Definition {
 
 fn check(run: &Run<'_>) -> Verdict {
     let mut logs = Logs::default();
-    let mut latest: BTreeMap<NodeId, (Entry, &Traced)> = BTreeMap::new();
-    let mut terms = BTreeMap::new();
+    let mut latest: ByNode<Option<(Entry, &Traced)>> = ByNode::default();
+    let (mut terms, mut has_entries) = (ByNode::default(), false);
     for traced in run.execution.trace.iter().filter(|it| !is_progress(it)) {
         let (node, log) = (traced.node, logs.follow(traced));
         match traced.observation {
             Observation::Appended { index, term, digest } => {
                 let new = (Entry { index, term, digest }, traced);
-                let last = latest.entry(node).or_insert(new);
+                let last = latest.of(node).get_or_insert(new);
+                has_entries = true;
                 if (last.0.term, last.0.index) < (term, index) {
                     *last = new;
                 }
                 continue;
             }
-            Observation::Role { term, .. } => _ = terms.insert(node, term),
+            Observation::Role { term, .. } => *terms.of(node) = Some(term),
             Observation::Truncated { .. } | Observation::Installed { .. } => {}
             _ => continue,
         }
-        if let Some(&(entry, got)) = latest.get(&node)
-            && terms.get(&node) == Some(&entry.term)
+        if let Some((entry, got)) = *latest.of(node)
+            && *terms.of(node) == Some(entry.term)
             && !log.has(entry)
             && !was_wiped(run.execution, got, traced)
         {
             return lost(run, (entry, got), (log.get(entry.index), traced));
         }
     }
-    match latest.is_empty() {
-        true => Verdict::Unknown("no node reported an entry".to_owned()),
-        false => Verdict::Valid,
+    match has_entries {
+        true => Verdict::Valid,
+        false => Verdict::Unknown("no node reported an entry".to_owned()),
     }
 }
 

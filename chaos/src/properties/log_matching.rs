@@ -7,7 +7,7 @@
 //! restarted node reports its log anew, which reveals a log that changed on disk.
 
 use super::evidence::{Entry, Said, Short};
-use super::log::Log;
+use super::log::{Log, distinct_entries};
 use chaos_node::Observation;
 use chaos_property::{Definition, Traced, Verdict};
 use rustc_hash::FxHashMap;
@@ -24,6 +24,7 @@ pub(super) static PROPERTY: Definition = Definition {
 
 fn check(trace: &[Traced]) -> Verdict {
     let mut seen: FxHashMap<(u64, u64), Said<Entry>> = FxHashMap::default();
+    seen.reserve(distinct_entries(trace));
     let mut logs = false;
     for traced in trace {
         logs |= matches!(traced.observation, Observation::Appended { .. });

@@ -10,6 +10,7 @@
 
 use super::evidence::{Entry, Said};
 use super::fate::Fates;
+use super::log::distinct_entries;
 use chaos_node::{Derived, Observation};
 use chaos_property::{Definition, Fact, Traced, Verdict};
 use rustc_hash::FxHashMap;
@@ -26,8 +27,14 @@ pub(super) static PROPERTY: Definition = Definition {
 
 fn check(trace: &[Traced], nodes: usize) -> Verdict {
     let mut seen: FxHashMap<u64, Said<Entry>> = FxHashMap::default();
-    let mut applies = false;
+    seen.reserve(distinct_entries(trace));
+    let (mut applies, mut states) = (false, Vec::new());
     for (place, traced) in trace.iter().enumerate() {
+        if let Observation::Note { topic, text } = &traced.observation
+            && topic == Derived::TOPIC
+        {
+            states.push((traced, text.as_str()));
+        }
         applies |= matches!(traced.observation, Observation::Applied { .. });
         let Some(entry) = applied(&traced.observation) else { continue };
         let said = Said::by(traced, entry);
@@ -37,18 +44,14 @@ fn check(trace: &[Traced], nodes: usize) -> Verdict {
         }
     }
     match applies {
-        true => compare_states(trace),
+        true => compare_states(&states, trace),
         false => Verdict::Unknown("no node reported an applied entry".to_owned()),
     }
 }
 
-fn compare_states(trace: &[Traced]) -> Verdict {
+fn compare_states(states: &[(&Traced, &str)], trace: &[Traced]) -> Verdict {
     let mut seen: FxHashMap<(&str, u64), Said<&str>> = FxHashMap::default();
-    for traced in trace {
-        let Observation::Note { topic, text } = &traced.observation else { continue };
-        if topic != Derived::TOPIC {
-            continue;
-        }
+    for &(traced, text) in states {
         let Some(Derived { name, index, value, .. }) = Derived::parse(text) else {
             let expected = "expected a state such as `members at 12 = n1 n2`";
             return Verdict::Unknown(format!("{expected}, found `{text}`"));

@@ -4,6 +4,9 @@ use rustc_hash::FxHashMap;
 
 use super::{Dishonest, Event, EventType, HistoryError, Nanos, Operation, Outcome, Text};
 
+/// The most events for which room is reserved in advance.
+const MOST_ROOM: usize = 1 << 16;
+
 /// A call or a return of an operation. Packed, because a history has two per operation: the
 /// operation's number in the upper 31 bits, and 1 in the lowest for a return.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,7 +69,10 @@ impl History {
     /// # Errors
     /// [`HistoryError::Dishonest`] if the events contradict each other.
     pub fn from_events(events: impl IntoIterator<Item = Event>) -> Result<History, HistoryError> {
-        let mut builder = HistoryBuilder::default();
+        let (mut builder, events) = (HistoryBuilder::default(), events.into_iter());
+        let room = events.size_hint().1.unwrap_or_default().min(MOST_ROOM);
+        builder.history.operations.reserve(room.div_ceil(2));
+        builder.history.moments.reserve(room);
         for (number, event) in (1..).zip(events) {
             builder.push(number, event)?;
         }

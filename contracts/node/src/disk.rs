@@ -13,6 +13,9 @@ pub trait Disk {
     fn files(&self) -> Vec<String>;
 }
 
+/// The least room of a file that grows, in bytes.
+const BLOCK: usize = 1024;
+
 /// Files in memory, for tests and for the disks of both worlds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemoryDisk {
@@ -47,6 +50,16 @@ impl MemoryDisk {
         }
     }
 
+    /// Like [`MemoryDisk::apply`], without copies.
+    #[inline]
+    pub fn take(&mut self, action: Action) {
+        match action {
+            Action::Write { file, bytes } => _ = self.files.insert(file, bytes),
+            Action::Append { file, bytes } => self.append(&file, &bytes),
+            other => self.apply(&other),
+        }
+    }
+
     /// The file's content, to corrupt it.
     pub fn file_mut(&mut self, file: &str) -> Option<&mut Vec<u8>> {
         self.files.get_mut(file)
@@ -54,7 +67,10 @@ impl MemoryDisk {
 
     fn append(&mut self, file: &str, bytes: &[u8]) {
         match self.files.get_mut(file) {
-            Some(content) => content.extend_from_slice(bytes),
+            Some(content) => {
+                content.reserve(bytes.len().max(BLOCK.saturating_sub(content.len())));
+                content.extend_from_slice(bytes);
+            }
             None => _ = self.files.insert(file.to_owned(), bytes.to_vec()),
         }
     }

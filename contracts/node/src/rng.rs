@@ -19,7 +19,8 @@ impl Rng {
     #[inline]
     pub fn new(seed: u64) -> Rng {
         let mut mixer = seed;
-        let mut next = || split_mix(&mut mixer);
+        // The compiler would use vectors, but SSE2 has no multiplication of this width, and they take twice as long.
+        let mut next = || std::hint::black_box(split_mix(&mut mixer));
         Rng { state: [next(), next(), next(), next()] }
     }
 

@@ -76,13 +76,14 @@ impl<'a> Operation<'a> {
 
 /// Pairs each call with the return of the same process. Returns without a call are left out.
 fn operations(history: &[Event]) -> Vec<Operation<'_>> {
-    let mut open: BTreeMap<u64, usize> = BTreeMap::new();
+    // Entries stay, because a process comes back with its next call.
+    let mut open: BTreeMap<u64, Option<usize>> = BTreeMap::new();
     let mut operations: Vec<Operation<'_>> = Vec::with_capacity(history.len() / 2);
     for event in history {
         if event.kind == EventType::Invoke {
-            open.insert(event.process, operations.len());
+            open.insert(event.process, Some(operations.len()));
             operations.push(Operation { call: event, end: None });
-        } else if let Some(index) = open.remove(&event.process) {
+        } else if let Some(index) = open.get_mut(&event.process).and_then(Option::take) {
             operations[index].end = Some(event);
         }
     }

@@ -55,10 +55,13 @@ pub(crate) fn apply(data: &mut BTreeMap<Value, Value>, op: Op) -> Reply {
 
 /// Setting a key to nil removes it.
 fn set(data: &mut BTreeMap<Value, Value>, key: Value, value: Value) {
-    match value {
-        Value::Nil => data.remove(&key),
-        value => data.insert(key, value),
-    };
+    if value == Value::Nil {
+        data.remove(&key);
+    } else if let Some(old) = data.get_mut(&key) {
+        *old = value;
+    } else {
+        data.insert(key, value);
+    }
 }
 
 fn append(data: &mut BTreeMap<Value, Value>, op: Op) -> Reply {

@@ -32,6 +32,19 @@ struct Session {
     used: u64,
 }
 
+impl Session {
+    /// The response to a command that is not later than its last.
+    #[cold]
+    fn answer(&self, sequence: u64) -> Reply {
+        match sequence == self.sequence {
+            true => self.reply.clone(),
+            false => {
+                Reply::Info(format!("the session has reached command {} already", self.sequence))
+            }
+        }
+    }
+}
+
 impl Machine {
     /// The value of a key, or nil.
     #[must_use]
@@ -41,24 +54,25 @@ impl Machine {
 
     /// Executes a command, or returns the stored result of a retry.
     pub fn apply(&mut self, request: Request) -> Reply {
-        if let Some(reply) = self.answered(&request) {
-            return reply;
-        }
-        self.apply_again(request)
+        self.execute(request, false)
     }
 
     /// Executes a command, even if it is a retry. Elsewhere only for mutants.
     pub fn apply_again(&mut self, request: Request) -> Reply {
-        let Request { session, sequence, op } = request;
+        self.execute(request, true)
+    }
+
+    fn execute(&mut self, Request { session, sequence, op }: Request, again: bool) -> Reply {
+        let known = self.sessions.get_mut(&session);
+        if let Some(known) = known.as_ref().filter(|known| sequence <= known.sequence && !again) {
+            return known.answer(sequence);
+        }
         let reply = kv::apply(&mut self.data, op);
         self.done += 1;
-        let used = self.done;
-        let last = Session { sequence, reply: reply.clone(), used };
-        if let Some(known) = self.sessions.get_mut(&session) {
-            *known = last;
-        } else {
-            self.sessions.insert(session, last);
-            self.forget_the_oldest();
+        let last = Session { sequence, reply: reply.clone(), used: self.done };
+        match known {
+            Some(known) => *known = last,
+            None => self.open(session, last),
         }
         reply
     }
@@ -67,11 +81,7 @@ impl Machine {
     #[must_use]
     pub fn answered(&self, request: &Request) -> Option<Reply> {
         let session = self.sessions.get(&request.session)?;
-        if request.sequence == session.sequence {
-            return Some(session.reply.clone());
-        }
-        let later = || format!("the session has reached command {} already", session.sequence);
-        (request.sequence < session.sequence).then(|| Reply::Info(later()))
+        (request.sequence <= session.sequence).then(|| session.answer(request.sequence))
     }
 
     /// The result of the session's last command, whichever it was. Only for mutants.
@@ -116,7 +126,10 @@ impl Machine {
         decode(bytes)
     }
 
-    fn forget_the_oldest(&mut self) {
+    /// Adds a session, and forgets the oldest if there are too many.
+    #[cold]
+    fn open(&mut self, id: u64, session: Session) {
+        self.sessions.insert(id, session);
         if self.sessions.len() > MAX_SESSIONS {
             let oldest_kept = self.done - MAX_SESSIONS as u64 / 2;
             self.sessions.retain(|_, session| session.used > oldest_kept);

@@ -17,11 +17,15 @@ const REPORT_EVERY: u64 = 32;
 
 impl RaftNode {
     /// Commits and applies the entries up to `to`.
+    #[inline(always)]
     pub(crate) fn advance_commit(&mut self, ctx: &mut Context<'_>, to: Index) {
         assert!(to <= self.log.last_index(), "committed entries are in the log");
-        if to <= self.commit {
-            return;
+        if to > self.commit {
+            self.commit_and_apply(ctx, to);
         }
+    }
+
+    fn commit_and_apply(&mut self, ctx: &mut Context<'_>, to: Index) {
         let first = self.commit.next();
         self.commit = to;
         ctx.observe(Observation::Committed { index: to.0, term: self.term().0 });
@@ -29,7 +33,9 @@ impl RaftNode {
             self.apply(ctx, Index(index));
         }
         self.answer_reads(ctx);
-        self.snapshot_if_due(ctx);
+        if self.commit >= self.snapshot_due {
+            self.take_snapshot(ctx);
+        }
     }
 
     fn apply(&mut self, ctx: &mut Context<'_>, index: Index) {
@@ -56,10 +62,8 @@ impl RaftNode {
         ctx.derived("members", index.0, self.log.quorum_at(index));
     }
 
-    fn snapshot_if_due(&mut self, ctx: &mut Context<'_>) {
-        if self.commit < self.snapshot_due {
-            return;
-        }
+    #[inline(never)]
+    fn take_snapshot(&mut self, ctx: &mut Context<'_>) {
         self.snapshot_due = Index(self.commit.0 + self.settings.snapshot_every);
         let mut image = self.machine.image();
         self.report_state(ctx, self.commit, &image);

@@ -10,7 +10,6 @@
 
 use crate::storage::Snapshot;
 use crate::types::{Entry, Index, Position, Term};
-use crate::wire;
 use chaos_node::{OperationId, Request, decode};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -102,7 +101,7 @@ impl Message<'_> {
     /// Decodes a message, and rejects messages that no correct node can send.
     #[inline(always)]
     pub(crate) fn parse(bytes: &[u8]) -> Result<Message<'static>, String> {
-        let message: Message<'static> = wire::decode(bytes).map_err(|error| error.to_string())?;
+        let message: Message<'static> = decode(bytes).map_err(|error| error.to_string())?;
         if message.is_possible() { Ok(message) } else { Err("impossible message".to_owned()) }
     }
 
@@ -114,24 +113,11 @@ impl Message<'_> {
     }
 
     fn is_possible(&self) -> bool {
-        let reasonable = |position: Position| {
-            position.term <= self.term
-                && position.index.0 < LIMIT
-                && (position.index == Index::ZERO) == (position.term == Term(0))
-        };
+        let reasonable = |position| is_reasonable(position, self.term);
         self.term.0 < LIMIT
             && match &self.body {
                 Body::PreVote { last } | Body::Vote { last } => reasonable(*last),
-                Body::Append { prev, entries, .. } => {
-                    let terms = || entries.iter().map(|entry| entry.term);
-                    let known =
-                        |entry: &Entry| !entry.is_configuration() || entry.quorum().is_some();
-                    reasonable(*prev)
-                        && entries.iter().all(known)
-                        && terms().zip(terms().skip(1)).all(|(one, next)| one <= next)
-                        && terms().next().is_none_or(|first| first >= prev.term && first > Term(0))
-                        && terms().next_back().is_none_or(|last| last <= self.term)
-                }
+                Body::Append { prev, entries, .. } => can_follow(*prev, entries, self.term),
                 Body::Install { snapshot, .. } => {
                     let at = snapshot.last.at;
                     reasonable(at) && at.index > Index::ZERO && snapshot.quorum.is_possible()
@@ -143,6 +129,25 @@ impl Message<'_> {
                 Body::PreVoteReply { .. } | Body::VoteReply { .. } | Body::Outdated => true,
             }
     }
+}
+
+/// Whether a message of this term can name the position.
+#[inline]
+fn is_reasonable(position: Position, term: Term) -> bool {
+    position.term <= term
+        && position.index.0 < LIMIT
+        && (position.index == Index::ZERO) == (position.term == Term(0))
+}
+
+/// Whether the leader of this term can have the entries after `prev`.
+#[inline(always)]
+pub(crate) fn can_follow(prev: Position, entries: &[Entry], term: Term) -> bool {
+    let mut least = prev.term.max(Term(1));
+    is_reasonable(prev, term)
+        && entries.iter().all(|entry| {
+            (std::mem::replace(&mut least, entry.term)..=term).contains(&entry.term)
+                && (!entry.is_configuration() || entry.quorum().is_some())
+        })
 }
 
 impl fmt::Display for Message<'_> {

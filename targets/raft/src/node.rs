@@ -7,7 +7,7 @@
 use crate::leader::Leadership;
 use crate::log::Log;
 use crate::mark::Mark;
-use crate::message::{Body, Message};
+use crate::message::{Body, Message, Outcome, can_follow};
 use crate::mutant::Mutant;
 use crate::peer::View;
 use crate::promises::{log_in, vote_in};
@@ -17,9 +17,9 @@ use crate::settings::Settings;
 use crate::storage::{Ballot, Growing, Snapshot, Storage};
 use crate::types::{Anchor, Index, Term};
 use crate::votes::Votes;
-use crate::wire;
+use crate::wire::{self, Append, Matched};
 use chaos_node::{
-    Context, Nanos, Node, NodeConfig, NodeId, Observation, Promise, Request, Ticket, Timer,
+    Context, Nanos, Node, NodeConfig, NodeId, Observation, Promise, Request, Ticket, Timer, encode,
 };
 use chaos_replicated::Machine;
 use std::collections::BTreeMap;
@@ -152,17 +152,35 @@ impl RaftNode {
     }
 
     /// Sends a message after syncing all writes that it depends on.
-    #[inline]
+    #[inline(never)]
     pub(crate) fn sync_and_send(&mut self, ctx: &mut Context<'_>, to: NodeId, body: Body<'_>) {
         let is_hasty = match body {
             Body::VoteReply { .. } => self.has(Mutant::VoteSentBeforeSync),
             Body::AppendReply { .. } => self.has(Mutant::AckSentBeforeSync),
             _ => false,
         };
+        self.send_durably(ctx, to, encode(&Message { term: self.term(), body }), is_hasty);
+    }
+
+    /// The same for the positive reply to AppendEntries.
+    #[inline(always)]
+    pub(crate) fn acknowledge(&mut self, ctx: &mut Context<'_>, to: NodeId, matched: Matched) {
+        let message = wire::encode_matched(self.term(), matched);
+        self.send_durably(ctx, to, message, self.has(Mutant::AckSentBeforeSync));
+    }
+
+    #[inline(always)]
+    fn send_durably(
+        &mut self,
+        ctx: &mut Context<'_>,
+        to: NodeId,
+        message: Vec<u8>,
+        is_hasty: bool,
+    ) {
         if !is_hasty {
             self.sync(ctx);
         }
-        ctx.send_bytes(to, wire::encode(&Message { term: self.term(), body }));
+        ctx.send_bytes(to, message);
         if is_hasty {
             self.sync(ctx);
         }
@@ -173,8 +191,14 @@ impl RaftNode {
         self.settings.quorum(&self.log, self.commit)
     }
 
-    fn dispatch(&mut self, ctx: &mut Context<'_>, from: NodeId, message: Message<'static>) {
-        let Message { term, body } = message;
+    #[inline(never)]
+    fn dispatch(&mut self, ctx: &mut Context<'_>, from: NodeId, message: &[u8]) {
+        let Message { term, body } = match Message::parse(message) {
+            Ok(message) => message,
+            Err(error) => {
+                return ctx.note("message", format!("drop a message from {from}: {error}"));
+            }
+        };
         match body {
             Body::PreVote { last } => return self.on_pre_vote(ctx, from, term, last),
             Body::PreVoteReply { campaign, granted } if term <= self.term() => {
@@ -199,7 +223,11 @@ impl RaftNode {
                 self.sync_and_send(ctx, from, Body::Outdated);
             }
             Body::Append { prev, entries, commit, round } => {
-                self.on_append(ctx, from, prev, entries.into_owned(), commit, round);
+                self.on_append(
+                    ctx,
+                    from,
+                    Append { prev, entries: entries.into_owned(), commit, round },
+                );
             }
             Body::Install { snapshot, round } => {
                 self.on_install(ctx, from, snapshot.into_owned(), round);
@@ -261,9 +289,18 @@ impl Node for RaftNode {
         if from == self.id || !ctx.nodes().contains(&from) {
             return ctx.note("message", format!("drop a message from {from}: not a peer"));
         }
-        match Message::parse(message) {
-            Ok(message) => self.dispatch(ctx, from, message),
-            Err(error) => ctx.note("message", format!("drop a message from {from}: {error}")),
+        // Nearly all messages replicate the log in the present term.
+        let term = self.term();
+        if let Some((_, Matched { round, index })) =
+            wire::matched(message).filter(|it| it.0 == term)
+        {
+            self.on_append_reply(ctx, from, round, Outcome::Matched(index));
+        } else if let Some(append) = wire::append(term, message)
+            && can_follow(append.prev, &append.entries, term)
+        {
+            self.on_append(ctx, from, append);
+        } else {
+            self.dispatch(ctx, from, message);
         }
         self.finish(ctx);
     }

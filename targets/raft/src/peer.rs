@@ -143,9 +143,9 @@ impl Peer {
             return;
         }
         self.sent = Some(ctx.now());
-        let (prev, entries) = (self.prev(view.log), Cow::Borrowed(entries));
-        let body = Body::Append { prev, entries, commit: view.commit, round };
-        ctx.send_bytes(self.id, wire::encode(&Message { term: view.term, body }));
+        let append =
+            wire::Append { prev: self.prev(view.log), entries, commit: view.commit, round };
+        ctx.send_bytes(self.id, wire::encode_append(view.term, &append));
     }
 
     /// The entry before the next one. If it was trimmed, the start of the log, where all logs match.

@@ -16,7 +16,7 @@ pub(crate) fn log_in(term: Term) -> String {
 }
 
 pub(crate) fn implied(to: NodeId, message: &[u8], promise: &mut dyn FnMut(Promise<'_>)) {
-    if let Some((term, index)) = wire::matched(message) {
+    if let Some((term, wire::Matched { index, .. })) = wire::matched(message) {
         promise(Promise::AtLeast("term", term.0));
         return matched(term, index, promise);
     }

@@ -1,11 +1,11 @@
-//! Encodes and decodes messages and commands. The frequent ones bypass serde, with the same bytes as
-//! [`chaos_node::encode`]: AppendEntries, its positive reply, log records, and requests with texts.
+//! The frequent messages and commands, without serde but with the same bytes as [`chaos_node::encode`]:
+//! AppendEntries, its positive reply, log records, and requests with texts. Readers return `None` for all other bytes.
 
-use crate::message::{Body, Message, Outcome, Round};
+use crate::message::{Message, Round};
 use crate::types::{Bytes, Entry, Index, Position, Term};
 use chaos_node::{DecodeError, Op, Request, Value};
 
-/// The numbers of variants of [`Body`] and [`Outcome`].
+/// The numbers of variants of [`Body`](crate::message::Body) and [`Outcome`](crate::message::Outcome).
 const VOTE_REPLY: u64 = 3;
 const APPEND: u64 = 4;
 const APPEND_REPLY: u64 = 6;
@@ -15,26 +15,39 @@ const NIL: u64 = 0;
 const TEXT: u64 = 3;
 const LIST: u64 = 4;
 
+/// The fields of AppendEntries.
+#[derive(Debug)]
+pub(crate) struct Append<E> {
+    pub(crate) prev: Position,
+    pub(crate) entries: E,
+    pub(crate) commit: Index,
+    pub(crate) round: Round,
+}
+
+/// Those of its positive reply.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Matched {
+    pub(crate) round: Round,
+    pub(crate) index: Index,
+}
+
 #[inline(always)]
-pub(crate) fn encode(message: &Message<'_>) -> Vec<u8> {
-    let mut out;
-    match &message.body {
-        Body::Append { prev, entries, commit, round } => {
-            let size: usize = entries.iter().map(|entry| entry.command.0.len() + 4).sum();
-            out = Vec::with_capacity(size + 16);
-            put(
-                &mut out,
-                [message.term.0, APPEND, prev.term.0, prev.index.0, entries.len() as u64],
-            );
-            entries.iter().for_each(|entry| put_entry(&mut out, entry));
-            put(&mut out, [commit.0, round.0]);
-        }
-        Body::AppendReply { round, outcome: Outcome::Matched(index) } => {
-            out = Vec::with_capacity(16);
-            put(&mut out, [message.term.0, APPEND_REPLY, round.0, MATCHED, index.0]);
-        }
-        _ => return chaos_node::encode(message),
+pub(crate) fn encode_append(term: Term, append: &Append<&[Entry]>) -> Vec<u8> {
+    let Append { prev, entries, commit, round } = *append;
+    let size: usize = entries.iter().map(|entry| entry.command.0.len() + 4).sum();
+    let mut out = Vec::with_capacity(size + 16);
+    put(&mut out, [term.0, APPEND, prev.term.0, prev.index.0, entries.len() as u64]);
+    for entry in entries {
+        put_entry(&mut out, entry);
     }
+    put(&mut out, [commit.0, round.0]);
+    out
+}
+
+#[inline(always)]
+pub(crate) fn encode_matched(term: Term, Matched { round, index }: Matched) -> Vec<u8> {
+    let mut out = Vec::with_capacity(16);
+    put(&mut out, [term.0, APPEND_REPLY, round.0, MATCHED, index.0]);
     out
 }
 
@@ -53,27 +66,46 @@ fn put_entry(out: &mut Vec<u8>, Entry { term, command }: &Entry) {
 
 #[inline(always)]
 pub(crate) fn decode_request(bytes: &[u8]) -> Result<Request, DecodeError> {
-    Reader(bytes).request().map_or_else(|| chaos_node::decode(bytes), Ok)
-}
-
-#[inline(always)]
-pub(crate) fn decode(bytes: &[u8]) -> Result<Message<'static>, DecodeError> {
-    Reader(bytes).frequent().map_or_else(|| chaos_node::decode(bytes), Ok)
+    match Reader(bytes).request() {
+        Some(request) => Ok(request),
+        None => chaos_node::decode(bytes),
+    }
 }
 
 /// Decodes a `VoteReply` or an `AppendReply`, without the cost of decoding other messages.
+#[inline]
 pub(crate) fn decode_reply(bytes: &[u8]) -> Option<Message<'static>> {
     let variant = bytes.iter().skip_while(|byte| **byte >= 0x80).nth(1)?;
-    matches!(u64::from(*variant), VOTE_REPLY | APPEND_REPLY).then(|| decode(bytes).ok())?
+    let is_reply = matches!(u64::from(*variant), VOTE_REPLY | APPEND_REPLY);
+    is_reply.then(|| chaos_node::decode(bytes).ok())?
 }
 
-/// The term and the index of a positive `AppendReply`, unless they are large.
 #[inline(always)]
-pub(crate) fn matched(bytes: &[u8]) -> Option<(Term, Index)> {
+pub(crate) fn matched(bytes: &[u8]) -> Option<(Term, Matched)> {
     let mut reader = Reader(bytes);
     let term = Term(reader.number()?);
-    reader.number().filter(|variant| *variant == APPEND_REPLY)?;
-    Some((term, reader.matched()?.1)).filter(|_| reader.0.is_empty())
+    reader.tag(APPEND_REPLY)?;
+    let round = Round(reader.number()?);
+    reader.tag(MATCHED)?;
+    let index = Index(reader.number()?);
+    reader.0.is_empty().then_some((term, Matched { round, index }))
+}
+
+/// AppendEntries of this term.
+#[inline(always)]
+pub(crate) fn append(term: Term, bytes: &[u8]) -> Option<Append<Vec<Entry>>> {
+    let mut reader = Reader(bytes);
+    reader.number().filter(|sent| *sent == term.0)?;
+    reader.tag(APPEND)?;
+    let prev = Position { term: Term(reader.number()?), index: Index(reader.number()?) };
+    let count = reader.length()?;
+    let mut entries = Vec::with_capacity(count.min(64));
+    for _ in 0..count {
+        let (term, length) = (Term(reader.number()?), reader.length()?);
+        entries.push(Entry { term, command: Bytes(reader.0.split_off(..length)?.into()) });
+    }
+    let (commit, round) = (Index(reader.number()?), Round(reader.number()?));
+    reader.0.is_empty().then_some(Append { prev, entries, commit, round })
 }
 
 /// Appends varints.
@@ -91,37 +123,9 @@ fn put<const N: usize>(out: &mut Vec<u8>, numbers: [u64; N]) {
 struct Reader<'a>(&'a [u8]);
 
 impl Reader<'_> {
-    /// None for all other messages, and for malformed ones.
     #[inline(always)]
-    fn frequent(mut self) -> Option<Message<'static>> {
-        let term = Term(self.number()?);
-        let body = match self.number()? {
-            APPEND => {
-                let prev = Position { term: Term(self.number()?), index: Index(self.number()?) };
-                let count = self.length()?;
-                let mut entries = Vec::with_capacity(count.min(64));
-                for _ in 0..count {
-                    let (term, length) = (Term(self.number()?), self.length()?);
-                    let command = Bytes(self.0.split_off(..length)?.into());
-                    entries.push(Entry { term, command });
-                }
-                let (commit, round) = (Index(self.number()?), Round(self.number()?));
-                Body::Append { prev, entries: entries.into(), commit, round }
-            }
-            APPEND_REPLY => {
-                let (round, index) = self.matched()?;
-                Body::AppendReply { round, outcome: Outcome::Matched(index) }
-            }
-            _ => return None,
-        };
-        self.0.is_empty().then_some(Message { term, body })
-    }
-
-    #[inline(always)]
-    fn matched(&mut self) -> Option<(Round, Index)> {
-        let round = Round(self.number()?);
-        self.number().filter(|outcome| *outcome == MATCHED)?;
-        Some((round, Index(self.number()?)))
+    fn tag(&mut self, variant: u64) -> Option<()> {
+        (u64::from(*self.0.split_off_first()?) == variant).then_some(())
     }
 
     #[inline(always)]
@@ -138,7 +142,6 @@ impl Reader<'_> {
         self.0.is_empty().then_some(Request { session, sequence, op: Op { f, key, value } })
     }
 
-    #[inline(always)]
     fn scalar(&mut self) -> Option<Value> {
         match self.number()? {
             NIL => Some(Value::Nil),
@@ -147,10 +150,16 @@ impl Reader<'_> {
         }
     }
 
+    /// Only ASCII. For so few bytes, one loop is faster than validating and then copying them.
     #[inline(always)]
     fn text(&mut self) -> Option<String> {
         let length = self.length()?;
-        str::from_utf8(self.0.split_off(..length)?).ok().map(str::to_owned)
+        let bytes = self.0.split_off(..length)?;
+        let mut text = String::with_capacity(length);
+        for byte in bytes {
+            text.push(byte.is_ascii().then_some(char::from(*byte))?);
+        }
+        Some(text)
     }
 
     #[inline(always)]
@@ -161,13 +170,18 @@ impl Reader<'_> {
     /// A varint of up to 28 bits. Larger ones are left to serde.
     #[inline(always)]
     fn number(&mut self) -> Option<u64> {
-        let mut number = 0;
-        for shift in [0, 7, 14, 21] {
+        let first = u64::from(*self.0.split_off_first()?);
+        if first < 0x80 {
+            return Some(first);
+        }
+        let mut number = first & 0x7f;
+        for shift in [7, 14, 21] {
             let byte = *self.0.split_off_first()?;
             number |= u64::from(byte & 0x7f) << shift;
             if byte < 0x80 {
                 return Some(number);
             }
+            std::hint::cold_path();
         }
         None
     }
@@ -175,7 +189,10 @@ impl Reader<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::{decode, decode_reply, decode_request, encode, matched, put_record};
+    use super::{
+        Append, Matched, append, decode_reply, decode_request, encode_append, encode_matched,
+        matched, put_record,
+    };
     use crate::message::{Body, Message, Outcome, Round};
     use crate::types::{Bytes, Entry, Index, Position, Term};
     use chaos_node::{Op, Request, Value};
@@ -233,15 +250,31 @@ mod tests {
 
         #[test]
         fn it_agrees_with_serde_also_on_damaged_messages(message in message(), at: prop::sample::Index, byte: u8) {
-            let bytes = encode(&message);
-            prop_assert_eq!(&bytes, &chaos_node::encode(&message));
+            let (bytes, term) = (chaos_node::encode(&message), message.term);
+            match message.body {
+                Body::Append { prev, ref entries, commit, round } => {
+                    prop_assert_eq!(&encode_append(term, &Append { prev, entries, commit, round }), &bytes);
+                    let numbers = [term.0, prev.term.0, prev.index.0, commit.0, round.0];
+                    let is_small = numbers.into_iter().chain(entries.iter().map(|it| it.term.0)).all(|it| it < 1 << 28);
+                    prop_assert_eq!(append(term, &bytes).is_some(), is_small);
+                }
+                Body::AppendReply { round, outcome: Outcome::Matched(index) } => {
+                    prop_assert_eq!(&encode_matched(term, Matched { round, index }), &bytes);
+                    prop_assert_eq!(matched(&bytes).is_some(), term.0.max(round.0).max(index.0) < 1 << 28);
+                }
+                _ => {}
+            }
             prop_assert_eq!(decode_reply(&bytes).is_none(), matches!(message.body, Body::Append { .. }));
             for bytes in damaged(bytes, at, byte) {
-                let expected = chaos_node::decode::<Message<'static>>(&bytes);
-                prop_assert_eq!(format!("{:?}", decode(&bytes)), format!("{expected:?}"));
-                if let Some((term, index)) = matched(&bytes) {
-                    let Message { term: sent, body: Body::AppendReply { outcome, .. } } = expected.unwrap() else { panic!() };
-                    prop_assert_eq!((sent, outcome), (term, Outcome::Matched(index)));
+                let replied = matched(&bytes).map(|(term, Matched { round, index })| {
+                    Message { term, body: Body::AppendReply { round, outcome: Outcome::Matched(index) } }
+                });
+                let appended = append(term, &bytes).map(|Append { prev, entries, commit, round }| {
+                    Message { term, body: Body::Append { prev, entries: entries.into(), commit, round } }
+                });
+                for read in replied.into_iter().chain(appended) {
+                    let expected = chaos_node::decode::<Message<'static>>(&bytes).unwrap();
+                    prop_assert_eq!(format!("{read:?}"), format!("{expected:?}"));
                 }
             }
         }

@@ -44,7 +44,7 @@ impl SimDisk {
     /// Makes all that was written durable.
     pub(super) fn sync(&mut self) {
         for action in self.unsynced.drain(..) {
-            self.durable.apply(&action);
+            self.durable.take(action);
         }
     }
 

@@ -183,7 +183,6 @@ impl Machine {
     /// Creates the node. The caller starts it. Fails if the target refuses its configuration.
     pub(super) fn boot(&mut self, target: &dyn Target) -> Result<(), ConfigError> {
         self.starts += 1;
-        self.implied.restart();
         (self.down, self.refused) = (false, false);
         self.node = Some(target.node(&self.config)?);
         Ok(())
@@ -191,8 +190,8 @@ impl Machine {
 
     /// Lets the node take a step, which fills `actions`. True if the node dies in it; then some of
     /// the actions are missing.
+    #[inline(always)]
     pub(super) fn step(&mut self, now: Nanos, call: Call<'_>, actions: &mut Vec<Action>) -> bool {
-        actions.clear();
         let Some(node) = &mut self.node else {
             return false;
         };
@@ -208,9 +207,22 @@ impl Machine {
             Call::Request(ticket, request) => node.request(&mut ctx, ticket, request),
         }));
         STEPPING.set(false);
-        for mark in ctx.marks() {
-            self.reached.insert(mark);
+        let marks = ctx.marks();
+        if marks.is_empty() && outcome.is_ok() && self.doom.is_none() {
+            return false;
         }
+        self.end_step(now, marks, outcome, actions)
+    }
+
+    #[cold]
+    fn end_step(
+        &mut self,
+        now: Nanos,
+        marks: Vec<&'static str>,
+        outcome: std::thread::Result<()>,
+        actions: &mut Vec<Action>,
+    ) -> bool {
+        self.reached.extend(marks);
         if let Err(panic) = outcome {
             actions.clear();
             let last_words = format!("panicked at {}:\n{}", PLACE.take(), words(panic.as_ref()));

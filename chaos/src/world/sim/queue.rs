@@ -8,7 +8,9 @@ use std::collections::BinaryHeap;
 /// The time from a client to a node, and back.
 pub(super) const CLIENT_WIRE: Nanos = Nanos::from_micros(150);
 
+// With a smaller tag, copies are unaligned, and the CPU cannot forward their stores to the next load.
 #[derive(Debug)]
+#[repr(u64)]
 pub(super) enum Event {
     Boot { node: NodeId },
     Deliver { to: NodeId, from: NodeId, message: Message },

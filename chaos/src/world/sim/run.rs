@@ -6,7 +6,7 @@
 //! Meanwhile the node is busy, and may be killed with the rest undone.
 
 use super::clients::Wire;
-use super::implied::{self, Stamp};
+use super::implied::Stamp;
 use super::machine::{Call, Machine, Rest};
 use super::messages::MessageRecorder;
 use super::queue::{CLIENT_WIRE, Event, Queue};
@@ -17,11 +17,12 @@ use crate::network::{Endpoint, Fate, LinkParams, Links, Sent};
 use crate::plan::{ClusterSpec, Plan};
 use crate::world::troubles::{Harm, with_effects};
 use crate::world::{Storage, WorldKind};
-use chaos_node::{Action, Message, Nanos, NodeId, Observation, Promise, Stance, Target};
+use chaos_node::{Action, Message, Nanos, NodeId, Observation, Promise, Target};
 use chaos_property::{Execution, Phases, TraceHash, Traced};
 use rustc_hash::FxHasher;
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
+use std::hint::cold_path;
 
 /// How long a cluster may take until it first serves.
 const START: Nanos = Nanos::from_secs(10);
@@ -61,7 +62,8 @@ pub(super) struct Run<'a> {
     trace: Vec<Traced>,
     pub(super) hash: FxHasher,
     trouble: Option<String>,
-    actions: Vec<Action>,
+    /// Empty, and absent during a step.
+    actions: Option<Vec<Action>>,
     harm: BTreeMap<usize, Harm>,
 }
 
@@ -90,7 +92,7 @@ impl<'a> Run<'a> {
             trace: Vec::new(),
             hash: FxHasher::default(),
             trouble: None,
-            actions: Vec::new(),
+            actions: None,
             harm: BTreeMap::new(),
             spec,
         };
@@ -162,8 +164,7 @@ impl<'a> Run<'a> {
     }
 
     fn finish(mut self) -> Execution {
-        let notes = self.machines.iter().flat_map(|it| it.implied.notes(it.config.id));
-        implied::insert(&mut self.trace, notes.collect());
+        self.machines.iter_mut().for_each(|machine| machine.implied.end(&mut self.trace));
         let unserved = Execution {
             phases: Phases { end: self.now, ..Phases::default() },
             ..Execution::default()
@@ -220,6 +221,7 @@ impl<'a> Run<'a> {
         }
     }
 
+    #[cold]
     fn start(&mut self, node: NodeId) {
         let (target, now) = (self.target, self.now);
         if let Err(error) = self.machine(node).boot(target) {
@@ -235,26 +237,31 @@ impl<'a> Run<'a> {
 
     fn deliver(&mut self, to: NodeId, from: NodeId, message: Message) {
         if self.machine(to).is_busy() {
+            cold_path();
             self.machine(to).held.push(Event::Deliver { to, from, message });
             return;
         }
         (self.now, to, from, &message).hash(&mut self.hash);
         if let Some(messages) = &mut self.messages {
+            cold_path();
             let heard = self.machines[usize::from(to.0) - 1].is_up();
             messages.arrived(self.now, (from, to), heard);
         }
         self.step(to, Call::Receive(from, &message));
     }
 
-    pub(super) fn send(&mut self, from: NodeId, to: NodeId, message: Message) {
+    #[inline(always)]
+    fn send(&mut self, from: NodeId, to: NodeId, message: Message) {
         let fate = self.links.judge(Endpoint::of(from), Endpoint::of(to), self.now, message.len());
         self.traffic.count(&message);
         if let Some(messages) = &mut self.messages {
+            cold_path();
             messages.sent(self.now, (from, to), &message, fate, self.target);
         }
         if let Fate::Deliver { at, copy } = fate {
             assert!(at >= self.now, "a message arrives after it was sent");
             if let Some(again) = copy {
+                cold_path();
                 let message = message.clone();
                 self.queue.push(again, Event::Deliver { to, from, message });
             }
@@ -263,32 +270,45 @@ impl<'a> Run<'a> {
     }
 
     #[inline(always)]
-    pub(super) fn observe(&mut self, node: NodeId, observation: Observation) {
-        if observation.is_passive() {
-            self.machine(node).implied.saw(&observation);
-            return self.note(node, observation);
+    fn observe(&mut self, node: NodeId, observation: &mut Observation) {
+        if !self.driver.as_ref().is_some_and(|driver| driver.ignores(observation)) {
+            self.heed(node, observation);
+        } else {
+            (self.now, node, std::mem::discriminant(observation)).hash(&mut self.hash);
         }
-        if self.driver.as_ref().is_some_and(|driver| driver.follows(&observation)) {
-            let observation = &observation;
-            self.drive(driver::Event::Observed { node, observation, is_current: true });
-        }
-        (self.now, node, std::mem::discriminant(&observation)).hash(&mut self.hash);
-        self.note(node, observation);
+        self.note(node, std::mem::replace(observation, Observation::Compacted { index: 0 }));
     }
 
+    #[inline(never)]
+    fn heed(&mut self, node: NodeId, observation: &Observation) {
+        if let Some(statement) = observation.stance() {
+            self.machines[usize::from(node.0) - 1].implied.stated(statement, &mut self.trace);
+        } else if !observation.is_passive() {
+            self.drive(driver::Event::Observed { node, observation, is_current: true });
+            (self.now, node, std::mem::discriminant(observation)).hash(&mut self.hash);
+        }
+    }
+
+    #[inline(always)]
     fn note_implications(&mut self, node: NodeId, to: NodeId, message: &[u8]) {
-        let Machine { implied, clock, .. } = &mut self.machines[usize::from(node.0) - 1];
-        let (time, trace) = (self.now, &mut self.trace);
-        self.target.implies((node, to), message, &mut |promise| match promise {
-            Promise::AtLeast(name, number) => {
-                let stamp = || Stamp { place: trace.len(), time, clock: clock.at(time) };
-                implied.at_least(name, number, stamp);
-            }
-            Promise::Always(..) => {
-                let observation = Stance::Implied.note(promise.to_string());
-                trace.push(Traced { time, node, clock: clock.at(time), observation });
+        let time = self.now;
+        self.target.implies((node, to), message, &mut |promise| {
+            let Machine { implied, clock, .. } = &mut self.machines[usize::from(node.0) - 1];
+            let stamp = || Stamp { node, time, clock: clock.at(time) };
+            match promise {
+                Promise::AtLeast(name, value) => {
+                    implied.at_least((name, value), stamp, &mut self.trace)
+                }
+                Promise::Always(..) => {
+                    cold_path();
+                    self.trace.push(stamp().note(promise));
+                }
             }
         });
+    }
+
+    pub(super) fn end_implications(&mut self, node: NodeId) {
+        self.machines[usize::from(node.0) - 1].implied.end(&mut self.trace);
     }
 
     /// Adds to the trace what has no part in the course of the run.
@@ -303,19 +323,20 @@ impl<'a> Run<'a> {
 impl Run<'_> {
     /// Lets a node take a step and carries out its actions.
     pub(super) fn step(&mut self, node: NodeId, call: Call<'_>) {
-        let mut actions = std::mem::take(&mut self.actions);
+        let mut actions = self.actions.take().unwrap_or_default();
         let now = self.now;
         assert!(actions.is_empty(), "all actions of the last step were carried out or put off");
         let dies = self.machine(node).step(now, call, &mut actions);
         match self.machine(node).troubles.step() {
             Some((fault, time)) if !actions.is_empty() => {
+                cold_path();
                 self.harm(fault).steps += 1;
                 let actions = std::mem::take(&mut actions);
                 self.postpone(node, time, Rest { syncs: false, actions, dies });
             }
             _ => self.carry_out_all(node, &mut actions, dies),
         }
-        self.actions = actions;
+        self.actions = Some(actions);
     }
 
     /// Carries out the rest of a step that took its time.
@@ -360,37 +381,66 @@ impl Run<'_> {
     }
 
     fn carry_out_all(&mut self, node: NodeId, actions: &mut Vec<Action>, dies: bool) {
-        let mut rest = actions.drain(..);
         // Only a script injects a fault during a step.
         let may_fail = self.is_scripted || self.machine(node).troubles.disk().is_some();
-        while let Some(action) = rest.next() {
-            if may_fail && let Some(fault) = self.machine(node).refuses(&action) {
-                self.harm(fault).ended += 1;
-                self.die(node);
-                self.machine(node).refused = true;
-                return;
+        for place in 0..actions.len() {
+            if may_fail && self.is_stopped_by_disk(node, actions, place, dies) {
+                return actions.clear();
             }
-            if may_fail
-                && matches!(action, Action::Sync)
-                && let Some((fault, time)) = self.machine(node).sync_time()
-            {
-                self.harm(fault).syncs += 1;
-                let actions = rest.collect();
-                return self.postpone(node, time, Rest { syncs: true, actions, dies });
-            }
-            self.carry_out(node, action);
+            self.carry_out(node, &mut actions[place]);
         }
+        // They own nothing any more, and finding that out for each would take longer than most of them did.
+        actions.drain(..).for_each(std::mem::forget);
         if dies {
             self.die(node);
         }
     }
 
-    fn carry_out(&mut self, node: NodeId, action: Action) {
+    /// Whether the disk refuses the action at this place, or delays it with the rest.
+    #[cold]
+    fn is_stopped_by_disk(
+        &mut self,
+        node: NodeId,
+        actions: &mut Vec<Action>,
+        place: usize,
+        dies: bool,
+    ) -> bool {
+        if let Some(fault) = self.machine(node).refuses(&actions[place]) {
+            self.harm(fault).ended += 1;
+            self.die(node);
+            self.machine(node).refused = true;
+            return true;
+        }
+        let is_sync = matches!(actions[place], Action::Sync);
+        let Some((fault, time)) = self.machine(node).sync_time().filter(|_| is_sync) else {
+            return false;
+        };
+        self.harm(fault).syncs += 1;
+        self.postpone(
+            node,
+            time,
+            Rest { syncs: true, actions: actions.split_off(place + 1), dies },
+        );
+        true
+    }
+
+    /// Takes all that the action owns. Moving the whole of it would copy 64 bytes, several times.
+    #[inline(always)]
+    fn carry_out(&mut self, node: NodeId, action: &mut Action) {
         match action {
             Action::Send { to, message } => {
-                self.note_implications(node, to, &message);
-                self.send(node, to, message);
+                self.note_implications(node, *to, message);
+                self.send(node, *to, std::mem::take(message));
             }
+            Action::Observe(observation) => self.observe(node, observation),
+            Action::Sync => self.machine(node).sync(),
+            _ => self.carry_out_other(node, std::mem::replace(action, Action::Sync)),
+        }
+    }
+
+    #[inline(never)]
+    fn carry_out_other(&mut self, node: NodeId, action: Action) {
+        match action {
             Action::Arm { timer, after } => {
                 let now = self.now;
                 let (at, event) = self.machine(node).arm(now, timer, after);
@@ -404,8 +454,9 @@ impl Run<'_> {
             | Action::Append { .. }
             | Action::Truncate { .. }
             | Action::Rename { .. } => self.machine(node).write(action),
-            Action::Sync => self.machine(node).sync(),
-            Action::Observe(observation) => self.observe(node, observation),
+            Action::Send { .. } | Action::Observe(_) | Action::Sync => {
+                unreachable!("the caller carries out the frequent actions")
+            }
         }
     }
 }
