@@ -28,7 +28,10 @@ impl Clock {
     pub fn at(&self, time: Nanos) -> Nanos {
         match (time.saturating_sub(self.since), u128::from(self.rate)) {
             (elapsed, MILLION) => self.shown + elapsed,
-            (elapsed, rate) => self.shown + narrow(u128::from(elapsed.0) * rate / MILLION),
+            (elapsed, rate) => {
+                std::hint::cold_path();
+                self.shown + narrow(u128::from(elapsed.0) * rate / MILLION)
+            }
         }
     }
 

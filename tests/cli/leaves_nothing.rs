@@ -120,8 +120,8 @@ fn kill_at(moment: Duration, home: &Home, options: &[&str]) -> bool {
     let mounts = mount_namespace(&PathBuf::from(format!("/proc/{}", tester.id())));
     let own = mounts.filter(|own| Some(own) != mount_namespace(Path::new("/proc/self")).as_ref());
     let left = || family(&mark, own.as_deref());
-    // The tester, its watchdog, and then nodes.
-    let had_nodes = left().len() > 2;
+    // The tester, its watchdog, its fork server, and then nodes.
+    let had_nodes = left().len() > 3;
     tester.kill().expect("a campaign that goes on");
     tester.wait().expect("a campaign that is dead");
     eventually("its processes are gone", || left().is_empty());

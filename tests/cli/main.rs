@@ -23,6 +23,7 @@ mod exact_inputs;
 mod exact_kernel;
 mod export;
 mod faults;
+mod fork_server;
 mod histories;
 mod http;
 mod images;

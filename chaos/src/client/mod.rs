@@ -12,7 +12,7 @@ pub use numbers::{Clients, Sessions, by_session, sessions};
 pub use session::{Attempt, Completion, Session, Todo};
 
 use chaos_checker::{Event, EventType, Nanos as Time, Value};
-use chaos_node::{Nanos, Op, OperationId};
+use chaos_node::{Nanos, NodeId, Op, OperationId};
 
 /// The history of a run so far.
 #[derive(Debug, Default)]
@@ -39,7 +39,7 @@ impl Recorder {
         let error = completion.error.clone();
         self.push(time, process, completion.kind, op, value, error);
         if let Some(event) = self.events.last_mut() {
-            event.node = Some(completion.node.to_string());
+            event.node = Some(name(completion.node));
         }
     }
 
@@ -73,6 +73,14 @@ impl Recorder {
             *recent = to_checker(key);
         }
         recent.clone()
+    }
+}
+
+/// Like `to_string`, without the cost of formatting.
+fn name(node: NodeId) -> String {
+    match char::from_digit(node.0.into(), 10) {
+        Some(digit) => String::from_iter(['n', digit]),
+        None => node.to_string(),
     }
 }
 

@@ -295,6 +295,7 @@ impl Link {
     /// `kernel/switch.c` does the same.
     fn deliver(&mut self, mut now: Nanos, bytes: usize, passage: Passage) -> Fate {
         if let Some(bandwidth) = passage.bandwidth {
+            std::hint::cold_path();
             if self.busy > now + LONGEST_QUEUE {
                 let limit = self.rules.iter().find(|rule| rule.bandwidth() == Some(bandwidth));
                 return Fate::Drop(limit.map_or(Cause::Base, |rule| rule.cause));

@@ -159,8 +159,9 @@ pub(super) fn reads(f: &str) -> bool {
 
 /// Whether a built-in model has an operation of this name.
 pub(super) fn is_operation(f: &str) -> bool {
-    const OTHERS: &str = "delete remove drain acquire release lock unlock holder create stat \
-        rename generate propose txn transfer";
+    // Each event of a history asks, so the frequent ones come first.
+    const OTHERS: &str = "txn transfer delete remove drain acquire release lock unlock holder create \
+        stat rename generate propose";
     reads(f) || writes(f) || listed(OTHERS, f)
 }
 

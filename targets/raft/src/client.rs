@@ -139,6 +139,7 @@ impl RaftNode {
     }
 
     /// Answers the client that waits for the entry at this index, after it was applied.
+    #[inline(never)]
     pub(crate) fn answer_waiter(
         &mut self,
         ctx: &mut Context<'_>,

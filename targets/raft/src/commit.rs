@@ -51,9 +51,12 @@ impl RaftNode {
         let Anchor { at, digest } = self.log.anchor_at(index).expect("it is in the log");
         ctx.observe(Observation::Applied { index: index.0, term: at.term.0, digest });
         if index.0.is_multiple_of(REPORT_EVERY) {
+            std::hint::cold_path();
             self.report_state(ctx, index, &self.machine.image());
         }
-        self.answer_waiter(ctx, at, reply);
+        if !self.waiters.is_empty() {
+            self.answer_waiter(ctx, at, reply);
+        }
     }
 
     /// Reports what the node has derived from its log up to `index`. `image` is that of its state machine.

@@ -59,7 +59,11 @@ impl RaftNode {
             );
             return false;
         }
-        self.become_follower(ctx, Some(Heard { leader: from, at: ctx.now() }));
+        let heard = Some(Heard { leader: from, at: ctx.now() });
+        match &mut self.role {
+            Role::Follower(last) => *last = heard,
+            _ => self.become_follower(ctx, heard),
+        }
         self.wait.since = ctx.now();
         true
     }

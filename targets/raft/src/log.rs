@@ -114,7 +114,9 @@ impl Log {
         let last = self.last();
         assert!(entry.term >= last.at.term, "terms do not decrease along a log");
         self.digests.push(last.digest.then(entry.term.0, &entry.command.0));
-        if let Some(quorum) = entry.quorum() {
+        if entry.is_configuration()
+            && let Some(quorum) = entry.quorum()
+        {
             self.quorums.push((last.at.index.next(), quorum));
         }
         self.entries.push(entry);

@@ -64,7 +64,7 @@ impl RaftNode {
     }
 
     /// The leader takes the next step of a change, if it is time.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn change_members(&mut self, ctx: &mut Context<'_>) {
         let since = self.log.quorum_since();
         let Role::Leader(leadership) = &self.role else { return };
@@ -73,6 +73,7 @@ impl RaftNode {
         }
     }
 
+    #[cold]
     fn continue_change(&mut self, ctx: &mut Context<'_>, since: Index) {
         let Role::Leader(leadership) = &mut self.role else { return };
         if let Some(next) = self.log.quorum().next() {
@@ -100,6 +101,7 @@ impl RaftNode {
 
     /// Whether the last configuration is committed, and an entry of the leader's own term, too. Otherwise
     /// a deposed leader may have appended another one (Ongaro's correction of single-server changes).
+    #[inline(never)]
     fn may_change(&self) -> bool {
         let since = self.log.quorum_since();
         if self.has(Mutant::SingleServerChange) {

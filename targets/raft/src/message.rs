@@ -143,11 +143,14 @@ fn is_reasonable(position: Position, term: Term) -> bool {
 #[inline(always)]
 pub(crate) fn can_follow(prev: Position, entries: &[Entry], term: Term) -> bool {
     let mut least = prev.term.max(Term(1));
+    for entry in entries {
+        let is_unknown = entry.is_configuration() && entry.quorum().is_none();
+        if is_unknown || !(least..=term).contains(&entry.term) {
+            return false;
+        }
+        least = entry.term;
+    }
     is_reasonable(prev, term)
-        && entries.iter().all(|entry| {
-            (std::mem::replace(&mut least, entry.term)..=term).contains(&entry.term)
-                && (!entry.is_configuration() || entry.quorum().is_some())
-        })
 }
 
 impl fmt::Display for Message<'_> {

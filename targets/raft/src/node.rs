@@ -130,6 +130,7 @@ impl RaftNode {
     fn sync_now(&mut self, ctx: &mut Context<'_>) {
         self.storage.sync(ctx, self.ballot);
         if self.promised.replace(self.ballot) != Some(self.ballot) {
+            std::hint::cold_path();
             let Ballot { term, vote } = self.ballot;
             let vote = vote.map(|node| node.to_string());
             ctx.promise(Promise::AtLeast("term", term.0));
@@ -287,6 +288,7 @@ impl Node for RaftNode {
 
     fn receive(&mut self, ctx: &mut Context<'_>, from: NodeId, message: &[u8]) {
         if from == self.id || !ctx.nodes().contains(&from) {
+            std::hint::cold_path();
             return ctx.note("message", format!("drop a message from {from}: not a peer"));
         }
         // Nearly all messages replicate the log in the present term.

@@ -85,7 +85,14 @@ impl Peer {
     }
 
     /// Sends missing entries, or a snapshot, as far as flow control allows.
+    #[inline(always)]
     pub(crate) fn replicate(&mut self, ctx: &mut Context<'_>, view: View<'_>, round: Round) {
+        if self.next <= view.log.last_index() {
+            self.send_missing(ctx, view, round);
+        }
+    }
+
+    fn send_missing(&mut self, ctx: &mut Context<'_>, view: View<'_>, round: Round) {
         let mut whole = view.settings.has(Mutant::SendWholeLog);
         loop {
             if self.next <= view.log.anchor().at.index {
@@ -157,6 +164,7 @@ impl Peer {
         }
     }
 
+    #[cold]
     fn install(&mut self, ctx: &mut Context<'_>, view: View<'_>, round: Round) {
         let skipped = view.settings.has(Mutant::NoInstallSnapshot);
         if skipped || self.awaits_snapshot() {

@@ -113,7 +113,9 @@ impl Storage {
 
     /// Syncs all writes, including the term and vote if they changed.
     pub(crate) fn sync(&mut self, ctx: &mut Context<'_>, ballot: Ballot) {
-        self.save_ballot(ctx, ballot);
+        if ballot != self.ballot {
+            self.save_ballot(ctx, ballot);
+        }
         if self.must_sync() {
             ctx.sync();
             self.votes.durable = self.votes.length;
@@ -137,8 +139,9 @@ impl Storage {
         self.log.is_dirty() || self.votes.is_dirty()
     }
 
+    #[cold]
     fn save_ballot(&mut self, ctx: &mut Context<'_>, ballot: Ballot) {
-        if ballot == self.ballot || self.settings.has(Mutant::ForgetVote) {
+        if self.settings.has(Mutant::ForgetVote) {
             return;
         }
         let known_term = ballot.term == self.ballot.term;

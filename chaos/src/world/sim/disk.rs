@@ -24,6 +24,7 @@ impl SimDisk {
     /// Writes, without making it durable.
     pub(super) fn write(&mut self, action: Action) {
         if let Some(current) = self.current.get_mut() {
+            std::hint::cold_path();
             current.apply(&action);
         }
         self.unsynced.push(action);

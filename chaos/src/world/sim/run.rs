@@ -148,12 +148,14 @@ impl<'a> Run<'a> {
             (self.now, self.events) = (at, self.events + 1);
             self.happen(event);
             if self.is_scripted {
+                cold_path();
                 self.drive(driver::Event::Poll(Some(self.traffic)));
             }
             if self.events.is_multiple_of(EVENTS_A_LOOK) && stop() {
                 return None;
             }
             if self.events > MOST_EVENTS || self.queue.len() > MOST_UNDER_WAY {
+                cold_path();
                 let (events, coming, time) = (self.events, self.queue.len(), self.now.as_millis());
                 self.trouble = Some(format!(
                     "a storm: {events} events in {time} ms, and {coming} more on their way"
@@ -392,6 +394,7 @@ impl Run<'_> {
         // They own nothing any more, and finding that out for each would take longer than most of them did.
         actions.drain(..).for_each(std::mem::forget);
         if dies {
+            cold_path();
             self.die(node);
         }
     }

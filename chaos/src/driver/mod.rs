@@ -7,16 +7,19 @@
 //! The driver is pure. A backend passes it [`Event`]s, executes its [`Command`]s in order, and only carries time
 //! and bytes. It may give the driver only the head of a plan, and [the rest](Driver::extend) in time.
 
-use crate::client::{Attempt, Completion, Gate, Recorder, Session, Sessions, Todo};
-use crate::faults::{Limits, Order, View};
-use crate::nemesis::{LogStep, Nemesis, Script, Wish};
+mod clients;
+mod faults;
+
+use crate::client::{Attempt, Gate, Recorder, Sessions};
+use crate::faults::{Limits, Order};
+use crate::nemesis::{LogStep, Nemesis, Script};
 use crate::network::Sent;
-use crate::plan::template::TestCommand;
-use crate::plan::{OPEN_ENDED, Part, Plan, PlannedFault, PlannedOperation, Timeouts};
+use crate::plan::{OPEN_ENDED, Part, Plan, PlannedFault};
 use chaos_checker::EventType;
-use chaos_node::behaviour::{Api, Outcome, Route, Step, Turn, Workflow, is_idempotent};
-use chaos_node::{Nanos, NodeId, Observation, Profile, Reply, Request, Role, Value};
+use chaos_node::behaviour::{Api, Workflow};
+use chaos_node::{Nanos, NodeId, Observation, Profile, Reply, Request};
 use chaos_property::{Execution, Phases};
+use clients::Client;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -152,49 +155,6 @@ enum Phase {
     },
     Drain,
     Over,
-}
-
-struct Client<'a> {
-    session: Session,
-    operations: Cow<'a, [PlannedOperation]>,
-    /// The index of the operation that is under way or comes next.
-    next: usize,
-    state: ClientState,
-    /// The workflow's operation, which is sent instead of the planned one.
-    follow_up: Option<PlannedOperation>,
-    /// Whether the first step for the planned operation succeeded.
-    succeeded: Option<bool>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ClientState {
-    Idle,
-    /// It sends its follow-up operation at the next alarm.
-    Ready,
-    /// Its workflow resumes at the next alarm.
-    Waiting,
-    Sending,
-}
-
-impl<'a> Client<'a> {
-    fn new(session: Session, operations: Cow<'a, [PlannedOperation]>) -> Client<'a> {
-        Client {
-            session,
-            operations,
-            next: 0,
-            state: ClientState::Idle,
-            follow_up: None,
-            succeeded: None,
-        }
-    }
-
-    fn planned(&self) -> Option<&PlannedOperation> {
-        self.operations.get(self.next)
-    }
-
-    fn is_done(&self) -> bool {
-        self.state == ClientState::Idle && self.planned().is_none()
-    }
 }
 
 impl<'a> Driver<'a> {
@@ -373,305 +333,12 @@ impl<'a> Driver<'a> {
     }
 }
 
-/// Faults and phases.
-impl Driver<'_> {
-    fn observed(&mut self, node: NodeId, observation: &Observation, is_current: bool) {
-        if is_current {
-            match *observation {
-                Observation::Role { role: Role::Leader, term } => {
-                    let newer = self.leader.filter(|(newest, _)| *newest > term);
-                    self.leader = newer.or(Some((term, node)));
-                }
-                Observation::Role { .. } => self.depose(node),
-                _ => {}
-            }
-            if self.nemesis.saw(node, observation, self.plan_time()) {
-                self.schedule_nemesis();
-            }
-        }
-        self.script.iter_mut().for_each(|script| script.observed(node, observation));
-    }
-
-    fn depose(&mut self, node: NodeId) {
-        self.leader = self.leader.filter(|(_, leader)| *leader != node);
-    }
-
-    fn view(&self) -> View {
-        View { leader: self.leader.map(|(_, node)| node) }
-    }
-
-    fn inject(&mut self, orders: Vec<Order>) {
-        self.commands.extend(orders.into_iter().map(Command::Inject));
-    }
-
-    fn schedule_nemesis(&mut self) {
-        if let Some(next) = self.nemesis.next().filter(|next| *next < self.duration) {
-            self.wake(self.ready() + next, Alarm::Nemesis);
-        }
-    }
-
-    /// Lets the script continue as far as it can. The faults end with the script.
-    fn play(&mut self, sent: Option<Sent>) {
-        let Some(script) = self.script.as_mut().filter(|_| self.phase == Phase::Faults) else {
-            return;
-        };
-        let before = script.next();
-        let wishes = script.act(self.now, sent);
-        let (next, is_over) = (script.next(), script.end().is_some());
-        for wish in wishes {
-            match wish {
-                Wish::Order(order) => self.commands.push_back(Command::Inject(order)),
-                Wish::Submit { operation, .. } => {
-                    let client = self.clients.len();
-                    self.clients.push(Client::new(
-                        self.sessions.open(client as u64),
-                        vec![operation].into(),
-                    ));
-                    self.wake(self.now, Alarm::Client(client));
-                }
-            }
-        }
-        if is_over {
-            self.heal();
-        } else if next != before {
-            self.wake(next, Alarm::Script);
-        }
-    }
-
-    fn heal(&mut self) {
-        assert_eq!(self.phase, Phase::Faults, "faults end once");
-        let time = self.plan_time();
-        let orders = match &mut self.script {
-            Some(script) => script.heal(self.now),
-            None => self.nemesis.heal(time),
-        };
-        self.inject(orders);
-        self.phase = Phase::Healing;
-        self.end_healing();
-    }
-
-    fn end_healing(&mut self) {
-        if self.phase == Phase::Healing && !self.nemesis.is_waiting() {
-            self.phases.healed = Some(self.now);
-            self.recover(0, self.now + self.plan.settle);
-        }
-    }
-
-    fn recover(&mut self, deaths: usize, reads: Nanos) {
-        self.phase =
-            Phase::Recovery { deadline: self.now + self.plan.settle + self.plan.recovery, deaths };
-        self.wake(reads, Alarm::Client(self.reader()));
-    }
-
-    /// The reader is done, so the cluster serves. The next node of the drill dies.
-    fn recovered(&mut self, deadline: Nanos, deaths: usize) {
-        self.phases.recovered.get_or_insert(self.now);
-        let orders = self.nemesis.drill(self.plan_time(), &self.view());
-        if orders.is_empty() {
-            self.phases.drilled = (deaths > 0).then_some(self.now);
-            let drains = self.workflow.as_ref().is_some_and(|workflow| workflow.drains());
-            let deadline = match &self.plan.template {
-                Some(template) => template.interrupts_drivers().then_some(self.now),
-                None => (!drains).then_some(deadline),
-            };
-            self.phase = Phase::Stragglers { deadline };
-            return;
-        }
-        self.inject(orders);
-        let reader = self.reader();
-        let reader = &mut self.clients[reader];
-        (reader.operations, reader.next) = (self.plan.after_death(deaths + 1).into(), 0);
-        self.recover(deaths + 1, self.now);
-    }
-}
-
-/// Clients.
-impl<'a> Driver<'a> {
-    /// The test command that a client's operation names.
-    fn test_command(&self, index: usize) -> Option<&'a TestCommand> {
-        self.plan.template.as_ref()?.named(&self.clients[index].planned()?.op.f)
-    }
-
-    fn schedule(&mut self, client: usize) {
-        if let Some(planned) = self.clients[client].planned() {
-            self.wake(self.now.max(self.ready() + planned.at), Alarm::Client(client));
-        }
-    }
-
-    fn due(&mut self, index: usize) {
-        if self.test_command(index).is_some_and(|command| !self.gate.enter(index, command.kind)) {
-            return;
-        }
-        let client = &self.clients[index];
-        match (client.state, client.planned()) {
-            (ClientState::Idle, None) => self.finished(index),
-            (ClientState::Idle, _) if self.skips_operations && index < self.plan.clients.len() => {
-                self.finished(index);
-            }
-            (ClientState::Idle, Some(planned)) if self.workflow.is_some() => {
-                let op = planned.op.clone();
-                self.consult(index, |workflow, turn| workflow.begin(turn, &op));
-            }
-            (ClientState::Idle | ClientState::Ready, _) => self.send(index),
-            (ClientState::Waiting, _) => {
-                self.consult(index, |workflow, turn| workflow.resume(turn, Outcome::Waited));
-            }
-            (ClientState::Sending, _) => unreachable!("a client does one operation at a time"),
-        }
-    }
-
-    /// Asks the workflow for a client's next step. Without one the client is done with its operation.
-    fn consult(
-        &mut self,
-        index: usize,
-        ask: impl FnOnce(&mut dyn Workflow, &mut Turn<'_>) -> Step,
-    ) {
-        let Some(workflow) = &mut self.workflow else { return self.finished(index) };
-        let mut turn = Turn {
-            client: index,
-            now: self.now,
-            is_healed: !matches!(self.phase, Phase::Faults | Phase::Healing),
-            keys: &self.plan.final_reads,
-            nodes: self.sessions.nodes,
-            recovery: self.plan.recovery,
-            disconnects: false,
-        };
-        let step = ask(workflow.as_mut(), &mut turn);
-        self.commands.extend(turn.disconnects.then_some(Command::Disconnect { client: index }));
-        let client = &mut self.clients[index];
-        match step {
-            Step::Send(op, route) => {
-                let planned =
-                    client.planned().cloned().unwrap_or_else(|| self.plan.read_of(&Value::Nil));
-                let (first, stays) = match route {
-                    Route::AsPlanned => (planned.first, planned.stays),
-                    Route::Prefer(node) => (Some(node), false),
-                    Route::Only(node) => (Some(node), true),
-                };
-                let once = planned.once || self.profile.operation(&op.f).is_some_and(|it| it.once);
-                client.follow_up = Some(PlannedOperation { op, first, stays, once, ..planned });
-                client.state = ClientState::Ready;
-                self.wake(self.now, Alarm::Client(index));
-            }
-            Step::Wait(time) => {
-                client.state = ClientState::Waiting;
-                self.wake(self.now + time, Alarm::Client(index));
-            }
-            Step::Done => self.finished(index),
-        }
-    }
-
-    /// A slow read of much data must not look like an outage. So after a third of its time the reader waits for a third
-    /// of the rest, which leaves time to ask other nodes.
-    fn reader_timeouts(&self) -> Timeouts {
-        let usual = self.sessions.timeouts;
-        let Phase::Recovery { deadline, .. } = self.phase else { return usual };
-        let left = deadline.saturating_sub(self.now);
-        if left > self.plan.recovery * 2 / 3 {
-            return usual;
-        }
-        Timeouts { attempt: usual.attempt.max(left / 3), operation: usual.operation.max(left / 3) }
-    }
-
-    fn send(&mut self, index: usize) {
-        if self.has_slow_reads && index == self.reader() {
-            let timeouts = self.reader_timeouts();
-            self.clients[index].session.set_timeouts(timeouts);
-        }
-        let command = self.test_command(index);
-        let Client { session, operations, next, follow_up, state, .. } = &mut self.clients[index];
-        let mut planned = Cow::Borrowed(follow_up.as_ref().unwrap_or_else(|| &operations[*next]));
-        if !self.deduplicates && !is_idempotent(&self.profile, &planned.op.f) {
-            planned.to_mut().once = true;
-        }
-        if let Some(command) = command {
-            let planned = planned.to_mut();
-            (planned.first, planned.stays) = (command.node.or(Some(NodeId(1))), true);
-        }
-        *state = ClientState::Sending;
-        self.recorder.invoked(self.now, index as u64, &planned.op);
-        let todo = session.begin(self.now, &planned);
-        self.follow(index, todo, false);
-    }
-
-    fn follow(&mut self, client: usize, todo: Todo, is_response: bool) {
-        self.commands.push_back(match todo {
-            Todo::Send { node, request, until } => Command::Send { client, node, request, until },
-            // A client may learn of a broken connection just after its deadline.
-            Todo::Wait { until } => Command::Sleep { client, until: until.max(self.now) },
-            Todo::Done(done) => return self.completed(client, &done, is_response),
-        });
-    }
-
-    fn completed(&mut self, index: usize, done: &Completion, is_response: bool) {
-        let client = &mut self.clients[index];
-        let follow_up = client.follow_up.take();
-        let op = &follow_up.as_ref().unwrap_or_else(|| &client.operations[client.next]).op;
-        self.recorder.completed(self.now, index as u64, op, done);
-        let note = done.note(index as u64, op).map(|note| (done.node, note));
-        self.commands.push_back(Command::Completed {
-            session: client.session.id(),
-            kind: done.kind,
-            note,
-        });
-        client.succeeded.get_or_insert(done.kind == EventType::Ok);
-        let outcome = match done.kind {
-            EventType::Ok => Outcome::Ok { value: &done.value, node: done.node },
-            EventType::Fail if is_response => Outcome::Failed,
-            EventType::Fail => Outcome::NotExecuted,
-            EventType::Info | EventType::Invoke => {
-                self.sessions.renew(&mut client.session);
-                Outcome::Unknown
-            }
-        };
-        self.consult(index, |workflow, turn| workflow.resume(turn, outcome));
-    }
-
-    /// A client is done with an operation of the plan and all that followed from it.
-    fn finished(&mut self, index: usize) {
-        for admitted in self.gate.leave(index) {
-            self.wake(self.now, Alarm::Client(admitted));
-        }
-        let reader = self.reader();
-        let is_open = self.phase == Phase::Faults && self.plan_time() < self.duration;
-        let client = &mut self.clients[index];
-        let succeeded = client.succeeded.take() == Some(true);
-        client.state = ClientState::Idle;
-        client.next = match index == reader {
-            // The reader repeats an operation until it succeeds.
-            true => client.next + usize::from(succeeded),
-            false if is_open => client.next + 1,
-            false => client.operations.len(),
-        };
-        // A queue keeps a message for its consumer as long as that is connected.
-        if index != reader && client.is_done() && self.duration != OPEN_ENDED {
-            self.commands.push_back(Command::Disconnect { client: index });
-        }
-        if let (Some(script), Some(number)) = (&mut self.script, index.checked_sub(reader + 1)) {
-            script.completed(number, succeeded);
-        }
-        self.schedule(index);
-        match self.phase {
-            Phase::Recovery { deadline, deaths } if self.clients[reader].is_done() => {
-                self.recovered(deadline, deaths);
-            }
-            Phase::Drain => self.phase = Phase::Over,
-            _ => {}
-        }
-        if matches!(self.phase, Phase::Stragglers { .. })
-            && self.clients.iter().all(Client::is_done)
-        {
-            self.phase = Phase::Drain;
-            self.consult(reader, |workflow, turn| workflow.drain(turn));
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::faults::{NodeSpec, no_limits};
     use crate::testing::plan;
+    use chaos_node::{Role, Value};
 
     fn started(plan: &Plan, now: Nanos) -> Driver<'_> {
         let booted = Booted {

@@ -1,0 +1,234 @@
+//! The clients of a run: from a planned operation, through its follow-ups, to the next.
+
+use super::{Alarm, Command, Driver, Phase};
+use crate::client::{Completion, Session, Todo};
+use crate::plan::template::TestCommand;
+use crate::plan::{OPEN_ENDED, PlannedOperation, Timeouts};
+use chaos_checker::EventType;
+use chaos_node::behaviour::{Outcome, Route, Step, Turn, Workflow, is_idempotent};
+use chaos_node::{NodeId, Value};
+use std::borrow::Cow;
+
+pub(super) struct Client<'a> {
+    pub(super) session: Session,
+    pub(super) operations: Cow<'a, [PlannedOperation]>,
+    /// The index of the operation that is under way or comes next.
+    pub(super) next: usize,
+    state: ClientState,
+    /// The workflow's operation, which is sent instead of the planned one.
+    follow_up: Option<PlannedOperation>,
+    /// Whether the first step for the planned operation succeeded.
+    succeeded: Option<bool>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ClientState {
+    Idle,
+    /// It sends its follow-up operation at the next alarm.
+    Ready,
+    /// Its workflow resumes at the next alarm.
+    Waiting,
+    Sending,
+}
+
+impl<'a> Client<'a> {
+    pub(super) fn new(session: Session, operations: Cow<'a, [PlannedOperation]>) -> Client<'a> {
+        Client {
+            session,
+            operations,
+            next: 0,
+            state: ClientState::Idle,
+            follow_up: None,
+            succeeded: None,
+        }
+    }
+
+    fn planned(&self) -> Option<&PlannedOperation> {
+        self.operations.get(self.next)
+    }
+
+    pub(super) fn is_done(&self) -> bool {
+        self.state == ClientState::Idle && self.planned().is_none()
+    }
+}
+
+impl<'a> Driver<'a> {
+    /// The test command that a client's operation names.
+    fn test_command(&self, index: usize) -> Option<&'a TestCommand> {
+        self.plan.template.as_ref()?.named(&self.clients[index].planned()?.op.f)
+    }
+
+    pub(super) fn schedule(&mut self, client: usize) {
+        if let Some(planned) = self.clients[client].planned() {
+            self.wake(self.now.max(self.ready() + planned.at), Alarm::Client(client));
+        }
+    }
+
+    pub(super) fn due(&mut self, index: usize) {
+        if self.test_command(index).is_some_and(|command| !self.gate.enter(index, command.kind)) {
+            return;
+        }
+        let client = &self.clients[index];
+        match (client.state, client.planned()) {
+            (ClientState::Idle, None) => self.finished(index),
+            (ClientState::Idle, _) if self.skips_operations && index < self.plan.clients.len() => {
+                self.finished(index);
+            }
+            (ClientState::Idle, Some(planned)) if self.workflow.is_some() => {
+                let op = planned.op.clone();
+                self.consult(index, |workflow, turn| workflow.begin(turn, &op));
+            }
+            (ClientState::Idle | ClientState::Ready, _) => self.send(index),
+            (ClientState::Waiting, _) => {
+                self.consult(index, |workflow, turn| workflow.resume(turn, Outcome::Waited));
+            }
+            (ClientState::Sending, _) => unreachable!("a client does one operation at a time"),
+        }
+    }
+
+    /// Asks the workflow for a client's next step. Without one the client is done with its operation.
+    fn consult(
+        &mut self,
+        index: usize,
+        ask: impl FnOnce(&mut dyn Workflow, &mut Turn<'_>) -> Step,
+    ) {
+        let Some(workflow) = &mut self.workflow else { return self.finished(index) };
+        let mut turn = Turn {
+            client: index,
+            now: self.now,
+            is_healed: !matches!(self.phase, Phase::Faults | Phase::Healing),
+            keys: &self.plan.final_reads,
+            nodes: self.sessions.nodes,
+            recovery: self.plan.recovery,
+            disconnects: false,
+        };
+        let step = ask(workflow.as_mut(), &mut turn);
+        self.commands.extend(turn.disconnects.then_some(Command::Disconnect { client: index }));
+        let client = &mut self.clients[index];
+        match step {
+            Step::Send(op, route) => {
+                let planned =
+                    client.planned().cloned().unwrap_or_else(|| self.plan.read_of(&Value::Nil));
+                let (first, stays) = match route {
+                    Route::AsPlanned => (planned.first, planned.stays),
+                    Route::Prefer(node) => (Some(node), false),
+                    Route::Only(node) => (Some(node), true),
+                };
+                let once = planned.once || self.profile.operation(&op.f).is_some_and(|it| it.once);
+                client.follow_up = Some(PlannedOperation { op, first, stays, once, ..planned });
+                client.state = ClientState::Ready;
+                self.wake(self.now, Alarm::Client(index));
+            }
+            Step::Wait(time) => {
+                client.state = ClientState::Waiting;
+                self.wake(self.now + time, Alarm::Client(index));
+            }
+            Step::Done => self.finished(index),
+        }
+    }
+
+    /// A slow read of much data must not look like an outage. So after a third of its time the reader waits for a third
+    /// of the rest, which leaves time to ask other nodes.
+    fn reader_timeouts(&self) -> Timeouts {
+        let usual = self.sessions.timeouts;
+        let Phase::Recovery { deadline, .. } = self.phase else { return usual };
+        let left = deadline.saturating_sub(self.now);
+        if left > self.plan.recovery * 2 / 3 {
+            return usual;
+        }
+        Timeouts { attempt: usual.attempt.max(left / 3), operation: usual.operation.max(left / 3) }
+    }
+
+    fn send(&mut self, index: usize) {
+        if self.has_slow_reads && index == self.reader() {
+            let timeouts = self.reader_timeouts();
+            self.clients[index].session.set_timeouts(timeouts);
+        }
+        let command = self.test_command(index);
+        let Client { session, operations, next, follow_up, state, .. } = &mut self.clients[index];
+        let mut planned = Cow::Borrowed(follow_up.as_ref().unwrap_or_else(|| &operations[*next]));
+        if !self.deduplicates && !is_idempotent(&self.profile, &planned.op.f) {
+            planned.to_mut().once = true;
+        }
+        if let Some(command) = command {
+            let planned = planned.to_mut();
+            (planned.first, planned.stays) = (command.node.or(Some(NodeId(1))), true);
+        }
+        *state = ClientState::Sending;
+        self.recorder.invoked(self.now, index as u64, &planned.op);
+        let todo = session.begin(self.now, &planned);
+        self.follow(index, todo, false);
+    }
+
+    pub(super) fn follow(&mut self, client: usize, todo: Todo, is_response: bool) {
+        self.commands.push_back(match todo {
+            Todo::Send { node, request, until } => Command::Send { client, node, request, until },
+            // A client may learn of a broken connection just after its deadline.
+            Todo::Wait { until } => Command::Sleep { client, until: until.max(self.now) },
+            Todo::Done(done) => return self.completed(client, &done, is_response),
+        });
+    }
+
+    fn completed(&mut self, index: usize, done: &Completion, is_response: bool) {
+        let client = &mut self.clients[index];
+        let follow_up = client.follow_up.take();
+        let op = &follow_up.as_ref().unwrap_or_else(|| &client.operations[client.next]).op;
+        self.recorder.completed(self.now, index as u64, op, done);
+        let note = done.note(index as u64, op).map(|note| (done.node, note));
+        self.commands.push_back(Command::Completed {
+            session: client.session.id(),
+            kind: done.kind,
+            note,
+        });
+        client.succeeded.get_or_insert(done.kind == EventType::Ok);
+        let outcome = match done.kind {
+            EventType::Ok => Outcome::Ok { value: &done.value, node: done.node },
+            EventType::Fail if is_response => Outcome::Failed,
+            EventType::Fail => Outcome::NotExecuted,
+            EventType::Info | EventType::Invoke => {
+                self.sessions.renew(&mut client.session);
+                Outcome::Unknown
+            }
+        };
+        self.consult(index, |workflow, turn| workflow.resume(turn, outcome));
+    }
+
+    /// A client is done with an operation of the plan and all that followed from it.
+    fn finished(&mut self, index: usize) {
+        for admitted in self.gate.leave(index) {
+            self.wake(self.now, Alarm::Client(admitted));
+        }
+        let reader = self.reader();
+        let is_open = self.phase == Phase::Faults && self.plan_time() < self.duration;
+        let client = &mut self.clients[index];
+        let succeeded = client.succeeded.take() == Some(true);
+        client.state = ClientState::Idle;
+        client.next = match index == reader {
+            // The reader repeats an operation until it succeeds.
+            true => client.next + usize::from(succeeded),
+            false if is_open => client.next + 1,
+            false => client.operations.len(),
+        };
+        // A queue keeps a message for its consumer as long as that is connected.
+        if index != reader && client.is_done() && self.duration != OPEN_ENDED {
+            self.commands.push_back(Command::Disconnect { client: index });
+        }
+        if let (Some(script), Some(number)) = (&mut self.script, index.checked_sub(reader + 1)) {
+            script.completed(number, succeeded);
+        }
+        self.schedule(index);
+        match self.phase {
+            Phase::Recovery { deadline, deaths } if self.clients[reader].is_done() => {
+                self.recovered(deadline, deaths);
+            }
+            Phase::Drain => self.phase = Phase::Over,
+            _ => {}
+        }
+        if matches!(self.phase, Phase::Stragglers { .. })
+            && self.clients.iter().all(Client::is_done)
+        {
+            self.phase = Phase::Drain;
+            self.consult(reader, |workflow, turn| workflow.drain(turn));
+        }
+    }
+}

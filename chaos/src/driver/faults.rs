@@ -1,0 +1,119 @@
+//! The faults of a run, from the first to the healing, the recovery and the drill.
+
+use super::clients::Client;
+use super::{Alarm, Command, Driver, Phase};
+use crate::faults::{Order, View};
+use crate::nemesis::Wish;
+use crate::network::Sent;
+use chaos_node::{Nanos, NodeId, Observation, Role};
+
+impl Driver<'_> {
+    pub(super) fn observed(&mut self, node: NodeId, observation: &Observation, is_current: bool) {
+        if is_current {
+            match *observation {
+                Observation::Role { role: Role::Leader, term } => {
+                    let newer = self.leader.filter(|(newest, _)| *newest > term);
+                    self.leader = newer.or(Some((term, node)));
+                }
+                Observation::Role { .. } => self.depose(node),
+                _ => {}
+            }
+            if self.nemesis.saw(node, observation, self.plan_time()) {
+                self.schedule_nemesis();
+            }
+        }
+        self.script.iter_mut().for_each(|script| script.observed(node, observation));
+    }
+
+    pub(super) fn depose(&mut self, node: NodeId) {
+        self.leader = self.leader.filter(|(_, leader)| *leader != node);
+    }
+
+    pub(super) fn view(&self) -> View {
+        View { leader: self.leader.map(|(_, node)| node) }
+    }
+
+    pub(super) fn inject(&mut self, orders: Vec<Order>) {
+        self.commands.extend(orders.into_iter().map(Command::Inject));
+    }
+
+    pub(super) fn schedule_nemesis(&mut self) {
+        if let Some(next) = self.nemesis.next().filter(|next| *next < self.duration) {
+            self.wake(self.ready() + next, Alarm::Nemesis);
+        }
+    }
+
+    /// Lets the script continue as far as it can. The faults end with the script.
+    pub(super) fn play(&mut self, sent: Option<Sent>) {
+        let Some(script) = self.script.as_mut().filter(|_| self.phase == Phase::Faults) else {
+            return;
+        };
+        let before = script.next();
+        let wishes = script.act(self.now, sent);
+        let (next, is_over) = (script.next(), script.end().is_some());
+        for wish in wishes {
+            match wish {
+                Wish::Order(order) => self.commands.push_back(Command::Inject(order)),
+                Wish::Submit { operation, .. } => {
+                    let client = self.clients.len();
+                    self.clients.push(Client::new(
+                        self.sessions.open(client as u64),
+                        vec![operation].into(),
+                    ));
+                    self.wake(self.now, Alarm::Client(client));
+                }
+            }
+        }
+        if is_over {
+            self.heal();
+        } else if next != before {
+            self.wake(next, Alarm::Script);
+        }
+    }
+
+    pub(super) fn heal(&mut self) {
+        assert_eq!(self.phase, Phase::Faults, "faults end once");
+        let time = self.plan_time();
+        let orders = match &mut self.script {
+            Some(script) => script.heal(self.now),
+            None => self.nemesis.heal(time),
+        };
+        self.inject(orders);
+        self.phase = Phase::Healing;
+        self.end_healing();
+    }
+
+    pub(super) fn end_healing(&mut self) {
+        if self.phase == Phase::Healing && !self.nemesis.is_waiting() {
+            self.phases.healed = Some(self.now);
+            self.recover(0, self.now + self.plan.settle);
+        }
+    }
+
+    fn recover(&mut self, deaths: usize, reads: Nanos) {
+        self.phase =
+            Phase::Recovery { deadline: self.now + self.plan.settle + self.plan.recovery, deaths };
+        self.wake(reads, Alarm::Client(self.reader()));
+    }
+
+    /// The reader is done, so the cluster serves. The next node of the drill dies.
+    pub(super) fn recovered(&mut self, deadline: Nanos, deaths: usize) {
+        self.phases.recovered.get_or_insert(self.now);
+        let orders = self.nemesis.drill(self.plan_time(), &self.view());
+        if orders.is_empty() {
+            self.phases.drilled = (deaths > 0).then_some(self.now);
+            let drains = self.workflow.as_ref().is_some_and(|workflow| workflow.drains());
+            let deadline = match &self.plan.template {
+                Some(template) => template.interrupts_drivers().then_some(self.now),
+                None => (!drains).then_some(deadline),
+            };
+            self.phase = Phase::Stragglers { deadline };
+            return;
+        }
+        self.inject(orders);
+        let reader = self.reader();
+        let reader = &mut self.clients[reader];
+        (reader.operations, reader.next) = (self.plan.after_death(deaths + 1).into(), 0);
+        self.recover(deaths + 1, self.now);
+    }
+}
