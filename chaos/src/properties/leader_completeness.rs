@@ -28,12 +28,13 @@ pub(super) static PROPERTY: Definition = Definition {
 };
 
 fn check(trace: &[Traced], nodes: usize) -> Verdict {
-    let commits = Commits::collect(trace);
+    let (commits, elections) = Commits::collect(trace);
     if commits.entries.is_empty() {
         return Verdict::Unknown("no node reported a committed entry".to_owned());
     }
     let mut logs = Logs::default();
-    for (place, traced) in trace.iter().enumerate().filter(|(_, it)| !is_progress(it)) {
+    for (place, traced) in trace[..elections].iter().enumerate().filter(|(_, it)| !is_progress(it))
+    {
         let log = logs.follow(traced);
         let Observation::Role { role: Role::Leader, term } = traced.observation else { continue };
         if let Some(commit) = commits.lacking(log, term) {
@@ -64,16 +65,30 @@ struct Commits {
 }
 
 impl Commits {
-    fn collect(trace: &[Traced]) -> Commits {
+    /// Also returns the length of the trace up to its last election.
+    fn collect(trace: &[Traced]) -> (Commits, usize) {
         let mut logs = Logs::default();
-        let mut commits = Commits::default();
-        for traced in trace {
+        let (mut commits, mut elections) = (Commits::default(), 0);
+        for (place, traced) in trace.iter().enumerate() {
             let log = logs.follow(traced);
-            if let Observation::Committed { index, term } = traced.observation {
-                commits.learn(&Said::by(traced, (index, term)), log);
+            match traced.observation {
+                Observation::Committed { index, term } if !commits.knows(index, term, log) => {
+                    commits.learn(&Said::by(traced, (index, term)), log);
+                }
+                Observation::Role { role: Role::Leader, .. } => elections = place + 1,
+                _ => {}
             }
         }
-        commits
+        (commits, elections)
+    }
+
+    /// Whether a commit says nothing new, like those of most followers.
+    #[inline]
+    fn knows(&self, index: u64, term: u64, log: &Log) -> bool {
+        let is_it = |known: &Said<Commit>| {
+            known.what.term <= term && log.get(index) == Some(known.what.entry)
+        };
+        self.entries.last().is_some_and(is_it)
     }
 
     fn learn(&mut self, said: &Said<(u64, u64)>, log: &Log) {

@@ -58,13 +58,20 @@ impl Queue {
         self.scheduled = self.scheduled.checked_add(1).expect("a run ends at fewer events");
         let is_timeout = matches!(event, Event::Timeout { .. } | Event::Elapsed { .. });
         let low = u64::from(self.scheduled) << 32 | u64::from(self.keep(event));
-        self.order(Entry(u128::from(at.0) << 64 | u128::from(low)), is_timeout);
+        let entry = Entry(u128::from(at.0) << 64 | u128::from(low));
+        match is_timeout || self.soon.len() >= SOON {
+            true => self.order_later(entry),
+            false => self.order_soon(entry),
+        }
     }
 
-    fn order(&mut self, entry: Entry, is_timeout: bool) {
-        if is_timeout || self.soon.len() >= SOON {
-            return self.later.push(Reverse(entry));
-        }
+    #[inline(never)]
+    fn order_later(&mut self, entry: Entry) {
+        self.later.push(Reverse(entry));
+    }
+
+    #[inline(never)]
+    fn order_soon(&mut self, entry: Entry) {
         let mut place = self.soon.len();
         self.soon.push(entry);
         while place > 0 && self.soon[place - 1] < entry {

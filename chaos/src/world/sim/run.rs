@@ -278,7 +278,9 @@ impl<'a> Run<'a> {
         } else {
             (self.now, node, std::mem::discriminant(observation)).hash(&mut self.hash);
         }
-        self.note(node, std::mem::replace(observation, Observation::Compacted { index: 0 }));
+        let (time, clock) = (self.now, self.machines[usize::from(node.0) - 1].clock.at(self.now));
+        let empty = Traced { time, node, clock, observation: Observation::Compacted { index: 0 } };
+        std::mem::swap(&mut self.trace.push_mut(empty).observation, observation);
     }
 
     #[inline(never)]
@@ -314,7 +316,6 @@ impl<'a> Run<'a> {
     }
 
     /// Adds to the trace what has no part in the course of the run.
-    #[inline(always)]
     pub(super) fn note(&mut self, node: NodeId, observation: Observation) {
         let time = self.now;
         let clock = self.machine(node).clock.at(time);
@@ -392,7 +393,7 @@ impl Run<'_> {
             self.carry_out(node, &mut actions[place]);
         }
         // They own nothing any more, and finding that out for each would take longer than most of them did.
-        actions.drain(..).for_each(std::mem::forget);
+        std::mem::forget(actions.drain(..));
         if dies {
             cold_path();
             self.die(node);
