@@ -76,7 +76,7 @@ impl<'a> Operation<'a> {
 
 /// Pairs each call with the return of the same process. Returns without a call are left out.
 fn operations(history: &[Event]) -> Vec<Operation<'_>> {
-    // Entries stay, because a process comes back with its next call.
+    // Entries stay for the next call of their process.
     let mut open: BTreeMap<u64, Option<usize>> = BTreeMap::new();
     let mut operations: Vec<Operation<'_>> = Vec::with_capacity(history.len() / 2);
     for event in history {

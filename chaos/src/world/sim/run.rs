@@ -301,7 +301,7 @@ impl<'a> Run<'a> {
             let stamp = || Stamp { node, time, clock: clock.at(time) };
             match promise {
                 Promise::AtLeast(name, value) => {
-                    implied.at_least((name, value), stamp, &mut self.trace)
+                    implied.at_least((name, value), stamp, &mut self.trace);
                 }
                 Promise::Always(..) => {
                     cold_path();
