@@ -121,15 +121,9 @@ impl RaftNode {
     }
 
     /// Answers the reads that a majority has confirmed.
-    #[inline]
     pub(crate) fn answer_reads(&mut self, ctx: &mut Context<'_>) {
-        if matches!(&self.role, Role::Leader(leadership) if leadership.waiting_reads() > 0) {
-            self.answer_waiting_reads(ctx);
-        }
-    }
-
-    fn answer_waiting_reads(&mut self, ctx: &mut Context<'_>) {
-        if !self.has_committed_in_term() && !self.has(Mutant::NoNoop) {
+        let has_reads = matches!(&self.role, Role::Leader(it) if it.waiting_reads() > 0);
+        if !has_reads || !self.has_committed_in_term() && !self.has(Mutant::NoNoop) {
             return;
         }
         let Some((leadership, view, quorum)) = self.leading() else { return };
@@ -139,7 +133,6 @@ impl RaftNode {
     }
 
     /// Answers the client that waits for the entry at this index, after it was applied.
-    #[inline(never)]
     pub(crate) fn answer_waiter(
         &mut self,
         ctx: &mut Context<'_>,

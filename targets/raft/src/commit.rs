@@ -4,7 +4,6 @@ use crate::mutant::Mutant;
 use crate::node::RaftNode;
 use crate::storage::Snapshot;
 use crate::types::{Anchor, Bytes, Entry, Index};
-use crate::wire;
 use chaos_node::{Context, Observation, Reply, decode, fnv1a};
 use chaos_replicated::Machine;
 
@@ -17,15 +16,11 @@ const REPORT_EVERY: u64 = 32;
 
 impl RaftNode {
     /// Commits and applies the entries up to `to`.
-    #[inline(always)]
     pub(crate) fn advance_commit(&mut self, ctx: &mut Context<'_>, to: Index) {
         assert!(to <= self.log.last_index(), "committed entries are in the log");
-        if to > self.commit {
-            self.commit_and_apply(ctx, to);
+        if to <= self.commit {
+            return;
         }
-    }
-
-    fn commit_and_apply(&mut self, ctx: &mut Context<'_>, to: Index) {
         let first = self.commit.next();
         self.commit = to;
         ctx.observe(Observation::Committed { index: to.0, term: self.term().0 });
@@ -33,9 +28,7 @@ impl RaftNode {
             self.apply(ctx, Index(index));
         }
         self.answer_reads(ctx);
-        if self.commit >= self.snapshot_due {
-            self.take_snapshot(ctx);
-        }
+        self.snapshot_if_due(ctx);
     }
 
     fn apply(&mut self, ctx: &mut Context<'_>, index: Index) {
@@ -51,12 +44,9 @@ impl RaftNode {
         let Anchor { at, digest } = self.log.anchor_at(index).expect("it is in the log");
         ctx.observe(Observation::Applied { index: index.0, term: at.term.0, digest });
         if index.0.is_multiple_of(REPORT_EVERY) {
-            std::hint::cold_path();
             self.report_state(ctx, index, &self.machine.image());
         }
-        if !self.waiters.is_empty() {
-            self.answer_waiter(ctx, at, reply);
-        }
+        self.answer_waiter(ctx, at, reply);
     }
 
     /// Reports what the node has derived from its log up to `index`. `image` is that of its state machine.
@@ -65,8 +55,10 @@ impl RaftNode {
         ctx.derived("members", index.0, self.log.quorum_at(index));
     }
 
-    #[inline(never)]
-    fn take_snapshot(&mut self, ctx: &mut Context<'_>) {
+    fn snapshot_if_due(&mut self, ctx: &mut Context<'_>) {
+        if self.commit < self.snapshot_due {
+            return;
+        }
         self.snapshot_due = Index(self.commit.0 + self.settings.snapshot_every);
         let mut image = self.machine.image();
         self.report_state(ctx, self.commit, &image);
@@ -107,7 +99,7 @@ fn execute(machine: &mut Machine, entry: &Entry, again: bool) -> Option<Reply> {
     if entry.is_noop() || entry.is_configuration() {
         return None;
     }
-    match wire::decode_request(&entry.command.0) {
+    match decode(&entry.command.0) {
         Ok(request) if again => Some(machine.apply_again(request)),
         Ok(request) => Some(machine.apply(request)),
         Err(error) => Some(Reply::Fail(error.to_string())),

@@ -11,7 +11,6 @@ use crate::mutant::Mutant;
 use crate::node::{ELECTION, Heard, RaftNode, Role, appended};
 use crate::storage::Snapshot;
 use crate::types::{Anchor, Entry, Index, Position};
-use crate::wire::{Append, Matched};
 use chaos_node::{Context, NodeId, Observation};
 use chaos_replicated::Machine;
 
@@ -20,7 +19,10 @@ impl RaftNode {
         &mut self,
         ctx: &mut Context<'_>,
         from: NodeId,
-        Append { prev, entries, commit, round }: Append<Vec<Entry>>,
+        prev: Position,
+        entries: Vec<Entry>,
+        commit: Index,
+        round: Round,
     ) {
         let since = self.wait.since;
         if !self.follow(ctx, from) {
@@ -39,7 +41,8 @@ impl RaftNode {
         if !self.store(ctx, prev.index, entries) {
             return ctx.note("contradiction", format!("{from} overwrites committed entries"));
         }
-        self.acknowledge(ctx, from, Matched { round, index: verified });
+        let outcome = Outcome::Matched(verified);
+        self.sync_and_send(ctx, from, Body::AppendReply { round, outcome });
         if skips_commit {
             return;
         }
@@ -51,7 +54,6 @@ impl RaftNode {
     /// Accepts the sender as the leader of this term, unless this node leads it.
     fn follow(&mut self, ctx: &mut Context<'_>, from: NodeId) -> bool {
         if matches!(self.role, Role::Leader(_)) {
-            std::hint::cold_path();
             let term = self.term();
             ctx.note(
                 "contradiction",
@@ -59,11 +61,7 @@ impl RaftNode {
             );
             return false;
         }
-        let heard = Some(Heard { leader: from, at: ctx.now() });
-        match &mut self.role {
-            Role::Follower(last) => *last = heard,
-            _ => self.become_follower(ctx, heard),
-        }
+        self.become_follower(ctx, Some(Heard { leader: from, at: ctx.now() }));
         self.wait.since = ctx.now();
         true
     }
@@ -74,7 +72,6 @@ impl RaftNode {
         prev.index < self.log.anchor().at.index || self.log.holds(prev)
     }
 
-    #[cold]
     fn conflict_at(&self, prev: Index) -> Conflict {
         match self.log.term(prev) {
             None => Conflict { prev, term: None, first: self.log.last_index().next() },
@@ -86,9 +83,9 @@ impl RaftNode {
     /// message may lack later entries.
     fn store(&mut self, ctx: &mut Context<'_>, prev: Index, mut entries: Vec<Entry>) -> bool {
         let known = self.known(prev, &entries);
+        entries.drain(..known);
         let first = prev.plus(known).next();
         if known > 0 {
-            entries.drain(..known);
             ctx.reached(Mark::EntriesRepeated);
         }
         if entries.is_empty() {
@@ -99,7 +96,6 @@ impl RaftNode {
             return false;
         }
         if first <= self.log.last_index() {
-            std::hint::cold_path();
             ctx.reached(Mark::EntriesReplaced);
             if first <= self.log.quorum_since() {
                 ctx.reached(Mark::ChangeUndone);
@@ -154,7 +150,8 @@ impl RaftNode {
                 }
             }
         }
-        self.acknowledge(ctx, from, Matched { round, index: last.at.index });
+        let outcome = Outcome::Matched(last.at.index);
+        self.sync_and_send(ctx, from, Body::AppendReply { round, outcome });
         self.advance_commit(ctx, last.at.index);
     }
 

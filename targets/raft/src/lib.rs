@@ -46,7 +46,6 @@ mod settings;
 mod storage;
 mod types;
 mod votes;
-mod wire;
 
 use chaos_node::{
     ConfigError, KEY_VALUE, Node, NodeConfig, NodeId, Operation, OperationId, Profile, Promise,

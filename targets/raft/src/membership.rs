@@ -64,18 +64,12 @@ impl RaftNode {
     }
 
     /// The leader takes the next step of a change, if it is time.
-    #[inline(always)]
     pub(crate) fn change_members(&mut self, ctx: &mut Context<'_>) {
-        let since = self.log.quorum_since();
-        let Role::Leader(leadership) = &self.role else { return };
-        if (leadership.change.is_some() || leadership.reduced != Some(since)) && self.may_change() {
-            self.continue_change(ctx, since);
-        }
-    }
-
-    #[cold]
-    fn continue_change(&mut self, ctx: &mut Context<'_>, since: Index) {
+        let (since, ready) = (self.log.quorum_since(), self.may_change());
         let Role::Leader(leadership) = &mut self.role else { return };
+        if !ready || leadership.change.is_none() && leadership.reduced == Some(since) {
+            return;
+        }
         if let Some(next) = self.log.quorum().next() {
             return self.configure(ctx, &next);
         }
@@ -101,7 +95,6 @@ impl RaftNode {
 
     /// Whether the last configuration is committed, and an entry of the leader's own term, too. Otherwise
     /// a deposed leader may have appended another one (Ongaro's correction of single-server changes).
-    #[inline(never)]
     fn may_change(&self) -> bool {
         let since = self.log.quorum_since();
         if self.has(Mutant::SingleServerChange) {

@@ -99,7 +99,6 @@ pub(crate) struct Conflict {
 
 impl Message<'_> {
     /// Decodes a message, and rejects messages that no correct node can send.
-    #[inline(always)]
     pub(crate) fn parse(bytes: &[u8]) -> Result<Message<'static>, String> {
         let message: Message<'static> = decode(bytes).map_err(|error| error.to_string())?;
         if message.is_possible() { Ok(message) } else { Err("impossible message".to_owned()) }
@@ -132,7 +131,6 @@ impl Message<'_> {
 }
 
 /// Whether a message of this term can name the position.
-#[inline]
 fn is_reasonable(position: Position, term: Term) -> bool {
     position.term <= term
         && position.index.0 < LIMIT
@@ -140,8 +138,7 @@ fn is_reasonable(position: Position, term: Term) -> bool {
 }
 
 /// Whether the leader of this term can have the entries after `prev`.
-#[inline(always)]
-pub(crate) fn can_follow(prev: Position, entries: &[Entry], term: Term) -> bool {
+fn can_follow(prev: Position, entries: &[Entry], term: Term) -> bool {
     let mut least = prev.term.max(Term(1));
     for entry in entries {
         let is_unknown = entry.is_configuration() && entry.quorum().is_none();

@@ -7,7 +7,7 @@
 use crate::leader::Leadership;
 use crate::log::Log;
 use crate::mark::Mark;
-use crate::message::{Body, Message, Outcome, can_follow};
+use crate::message::{Body, Message};
 use crate::mutant::Mutant;
 use crate::peer::View;
 use crate::promises::{log_in, vote_in};
@@ -17,9 +17,8 @@ use crate::settings::Settings;
 use crate::storage::{Ballot, Growing, Snapshot, Storage};
 use crate::types::{Anchor, Index, Term};
 use crate::votes::Votes;
-use crate::wire::{self, Append, Matched};
 use chaos_node::{
-    Context, Nanos, Node, NodeConfig, NodeId, Observation, Promise, Request, Ticket, Timer, encode,
+    Context, Nanos, Node, NodeConfig, NodeId, Observation, Promise, Request, Ticket, Timer,
 };
 use chaos_replicated::Machine;
 use std::collections::BTreeMap;
@@ -119,18 +118,9 @@ impl RaftNode {
     }
 
     /// Syncs all writes, then reports the observations that waited for them.
-    #[inline(always)]
     pub(crate) fn sync(&mut self, ctx: &mut Context<'_>) {
-        if self.promised != Some(self.ballot) || !self.storage.is_synced() {
-            self.sync_now(ctx);
-        }
-    }
-
-    #[inline(never)]
-    fn sync_now(&mut self, ctx: &mut Context<'_>) {
         self.storage.sync(ctx, self.ballot);
         if self.promised.replace(self.ballot) != Some(self.ballot) {
-            std::hint::cold_path();
             let Ballot { term, vote } = self.ballot;
             let vote = vote.map(|node| node.to_string());
             ctx.promise(Promise::AtLeast("term", term.0));
@@ -139,7 +129,6 @@ impl RaftNode {
     }
 
     /// Borrows the leader's state together with the rest that it needs, if this node leads.
-    #[inline]
     pub(crate) fn leading(&mut self) -> Option<(&mut Leadership, View<'_>, &Quorum)> {
         let Role::Leader(leadership) = &mut self.role else { return None };
         let view = View {
@@ -153,35 +142,16 @@ impl RaftNode {
     }
 
     /// Sends a message after syncing all writes that it depends on.
-    #[inline(never)]
     pub(crate) fn sync_and_send(&mut self, ctx: &mut Context<'_>, to: NodeId, body: Body<'_>) {
         let is_hasty = match body {
             Body::VoteReply { .. } => self.has(Mutant::VoteSentBeforeSync),
             Body::AppendReply { .. } => self.has(Mutant::AckSentBeforeSync),
             _ => false,
         };
-        self.send_durably(ctx, to, encode(&Message { term: self.term(), body }), is_hasty);
-    }
-
-    /// The same for the positive reply to AppendEntries.
-    #[inline(always)]
-    pub(crate) fn acknowledge(&mut self, ctx: &mut Context<'_>, to: NodeId, matched: Matched) {
-        let message = wire::encode_matched(self.term(), matched);
-        self.send_durably(ctx, to, message, self.has(Mutant::AckSentBeforeSync));
-    }
-
-    #[inline(always)]
-    fn send_durably(
-        &mut self,
-        ctx: &mut Context<'_>,
-        to: NodeId,
-        message: Vec<u8>,
-        is_hasty: bool,
-    ) {
         if !is_hasty {
             self.sync(ctx);
         }
-        ctx.send_bytes(to, message);
+        ctx.send(to, &Message { term: self.term(), body });
         if is_hasty {
             self.sync(ctx);
         }
@@ -192,14 +162,8 @@ impl RaftNode {
         self.settings.quorum(&self.log, self.commit)
     }
 
-    #[inline(never)]
-    fn dispatch(&mut self, ctx: &mut Context<'_>, from: NodeId, message: &[u8]) {
-        let Message { term, body } = match Message::parse(message) {
-            Ok(message) => message,
-            Err(error) => {
-                return ctx.note("message", format!("drop a message from {from}: {error}"));
-            }
-        };
+    fn dispatch(&mut self, ctx: &mut Context<'_>, from: NodeId, message: Message<'static>) {
+        let Message { term, body } = message;
         match body {
             Body::PreVote { last } => return self.on_pre_vote(ctx, from, term, last),
             Body::PreVoteReply { campaign, granted } if term <= self.term() => {
@@ -224,11 +188,7 @@ impl RaftNode {
                 self.sync_and_send(ctx, from, Body::Outdated);
             }
             Body::Append { prev, entries, commit, round } => {
-                self.on_append(
-                    ctx,
-                    from,
-                    Append { prev, entries: entries.into_owned(), commit, round },
-                );
+                self.on_append(ctx, from, prev, entries.into_owned(), commit, round);
             }
             Body::Install { snapshot, round } => {
                 self.on_install(ctx, from, snapshot.into_owned(), round);
@@ -248,15 +208,10 @@ impl RaftNode {
         self.has(mutant) || self.has(Mutant::StaleTermReply)
     }
 
-    #[inline(always)]
     fn finish(&mut self, ctx: &mut Context<'_>) {
-        if matches!(self.role, Role::Leader(_)) {
-            self.change_members(ctx);
-            self.sync(ctx);
-            self.commit_replicated(ctx);
-        } else {
-            self.sync(ctx);
-        }
+        self.change_members(ctx);
+        self.sync(ctx);
+        self.commit_replicated(ctx);
         assert!(self.commit <= self.log.last_index(), "committed entries are in the log");
         assert!(self.log.last().at.term <= self.term(), "no entry has a later term than the node");
     }
@@ -288,21 +243,11 @@ impl Node for RaftNode {
 
     fn receive(&mut self, ctx: &mut Context<'_>, from: NodeId, message: &[u8]) {
         if from == self.id || !ctx.nodes().contains(&from) {
-            std::hint::cold_path();
             return ctx.note("message", format!("drop a message from {from}: not a peer"));
         }
-        // Nearly all messages replicate the log in the present term.
-        let term = self.term();
-        if let Some((_, Matched { round, index })) =
-            wire::matched(message).filter(|it| it.0 == term)
-        {
-            self.on_append_reply(ctx, from, round, Outcome::Matched(index));
-        } else if let Some(append) = wire::append(term, message)
-            && can_follow(append.prev, &append.entries, term)
-        {
-            self.on_append(ctx, from, append);
-        } else {
-            self.dispatch(ctx, from, message);
+        match Message::parse(message) {
+            Ok(message) => self.dispatch(ctx, from, message),
+            Err(error) => ctx.note("message", format!("drop a message from {from}: {error}")),
         }
         self.finish(ctx);
     }

@@ -14,7 +14,6 @@ use crate::mutant::Mutant;
 use crate::settings::Settings;
 use crate::storage::Snapshot;
 use crate::types::{Entry, Index, Position, Term};
-use crate::wire;
 use chaos_node::{Context, Nanos, NodeId};
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -85,14 +84,7 @@ impl Peer {
     }
 
     /// Sends missing entries, or a snapshot, as far as flow control allows.
-    #[inline(always)]
     pub(crate) fn replicate(&mut self, ctx: &mut Context<'_>, view: View<'_>, round: Round) {
-        if self.next <= view.log.last_index() {
-            self.send_missing(ctx, view, round);
-        }
-    }
-
-    fn send_missing(&mut self, ctx: &mut Context<'_>, view: View<'_>, round: Round) {
         let mut whole = view.settings.has(Mutant::SendWholeLog);
         loop {
             if self.next <= view.log.anchor().at.index {
@@ -150,9 +142,9 @@ impl Peer {
             return;
         }
         self.sent = Some(ctx.now());
-        let append =
-            wire::Append { prev: self.prev(view.log), entries, commit: view.commit, round };
-        ctx.send_bytes(self.id, wire::encode_append(view.term, &append));
+        let (prev, entries) = (self.prev(view.log), Cow::Borrowed(entries));
+        let body = Body::Append { prev, entries, commit: view.commit, round };
+        ctx.send(self.id, &Message { term: view.term, body });
     }
 
     /// The entry before the next one. If it was trimmed, the start of the log, where all logs match.
@@ -164,7 +156,6 @@ impl Peer {
         }
     }
 
-    #[cold]
     fn install(&mut self, ctx: &mut Context<'_>, view: View<'_>, round: Round) {
         let skipped = view.settings.has(Mutant::NoInstallSnapshot);
         if skipped || self.awaits_snapshot() {

@@ -52,14 +52,10 @@ impl RaftNode {
 
     /// Commits the entries that a majority has stored, if the last of them is of the leader's own
     /// term. Counting replicas does not commit entries of older terms (paper §5.4.2, figure 8).
-    #[inline(always)]
     pub(crate) fn commit_replicated(&mut self, ctx: &mut Context<'_>) {
-        if self.commit < self.log.last_index() {
-            self.count_replicas(ctx);
+        if self.commit == self.log.last_index() {
+            return;
         }
-    }
-
-    fn count_replicas(&mut self, ctx: &mut Context<'_>) {
         let Some((leadership, view, quorum)) = self.leading() else { return };
         let end = view.log.last_index();
         let Some(index) = leadership.replicated(quorum, view.commit, end) else { return };

@@ -24,7 +24,6 @@ use crate::mutant::Mutant;
 use crate::quorum::Quorum;
 use crate::settings::Settings;
 use crate::types::{Anchor, Bytes, Entry, Index, Term};
-use crate::wire;
 use chaos_node::{Context, NodeId, Observation, encode};
 use chaos_replicated::records;
 use serde::{Deserialize, Serialize};
@@ -113,23 +112,15 @@ impl Storage {
 
     /// Syncs all writes, including the term and vote if they changed.
     pub(crate) fn sync(&mut self, ctx: &mut Context<'_>, ballot: Ballot) {
-        if ballot != self.ballot {
-            self.save_ballot(ctx, ballot);
-        }
+        self.save_ballot(ctx, ballot);
         if self.must_sync() {
             ctx.sync();
             self.votes.durable = self.votes.length;
             self.log.durable = self.log.length;
         }
-        if !self.facts.is_empty() {
-            self.facts.drain(..).for_each(|fact| ctx.observe(fact));
+        for fact in self.facts.drain(..) {
+            ctx.observe(fact);
         }
-    }
-
-    /// Whether no write and no observation waits for a sync.
-    #[inline]
-    pub(crate) fn is_synced(&self) -> bool {
-        self.facts.is_empty() && !self.must_sync()
     }
 
     fn must_sync(&self) -> bool {
@@ -139,9 +130,8 @@ impl Storage {
         self.log.is_dirty() || self.votes.is_dirty()
     }
 
-    #[cold]
     fn save_ballot(&mut self, ctx: &mut Context<'_>, ballot: Ballot) {
-        if self.settings.has(Mutant::ForgetVote) {
+        if ballot == self.ballot || self.settings.has(Mutant::ForgetVote) {
             return;
         }
         let known_term = ballot.term == self.ballot.term;
@@ -217,7 +207,7 @@ fn log_file(log: &Log) -> Vec<u8> {
 }
 
 fn write_entry(bytes: &mut Vec<u8>, batch: u64, index: Index, entry: &Entry) {
-    records::write_with(bytes, batch, |bytes| wire::put_record(bytes, index, entry));
+    records::write(bytes, batch, &encode(&(index, entry)));
 }
 
 fn record_size(entry: &Entry) -> usize {

@@ -3,6 +3,7 @@
 use crate::quorum::Quorum;
 use chaos_node::{Digest, decode, encode};
 use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
 use std::fmt;
 
 /// A term (paper §5.1).
@@ -79,9 +80,9 @@ pub(crate) struct Anchor {
     pub(crate) digest: Digest,
 }
 
-/// Opaque bytes: an encoded command or state machine.
+/// Opaque bytes: an encoded command or state machine. Most commands are short, and need no allocation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Bytes(pub(crate) Box<[u8]>);
+pub(crate) struct Bytes(pub(crate) SmallVec<[u8; 32]>);
 
 impl Serialize for Bytes {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -106,7 +107,7 @@ impl serde::de::Visitor<'_> for AsOneSlice {
     }
 
     fn visit_bytes<E>(self, bytes: &[u8]) -> Result<Bytes, E> {
-        Ok(Bytes(bytes.into()))
+        Ok(Bytes(SmallVec::from_slice(bytes)))
     }
 }
 

@@ -1,4 +1,4 @@
-//! No message from a peer makes a node panic, and a message that the general parser rejects has no effect.
+//! No message from a peer makes a node panic, and a message that the parser rejects has no effect.
 
 #![no_main]
 
@@ -15,7 +15,7 @@ fuzz_target!(|message: &[u8]| {
     let (mut rng, disk, mut actions) = (Rng::new(1), MemoryDisk::default(), Vec::new());
     let mut ctx = Context::new(id, &nodes, Nanos::ZERO, &mut rng, &disk, &mut actions);
     node.start(&mut ctx);
-    // An empty AppendEntries of term 1. Later ones of that term take the node's own parser.
+    // An empty AppendEntries of term 1.
     node.receive(&mut ctx, peer, &[1, 4, 0, 0, 0, 0, 0]);
     assert!(actions.iter().any(|action| matches!(action, Action::Send { .. })));
     actions.clear();
