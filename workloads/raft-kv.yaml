@@ -53,7 +53,6 @@ variants:           # each seed samples one; its keys replace those above
     duration: 5s
     timeouts: { attempt: 150ms, operation: 500ms }
     faults: [partition: { every: 2s, lasts: 2s }]
-    skip_checks: [availability]               # on a busy machine every attempt of these clients may time out
   # Fast clients that retry early.
   - rate: 600/s
     clients: [12, 30]
