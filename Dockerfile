@@ -10,9 +10,9 @@ FROM rust:1.95 AS build
 WORKDIR /chaos
 COPY . .
 # A static program needs no other file in its image. `--target` keeps the flag from procedural macros.
-RUN RUSTFLAGS="-C target-feature=+crt-static" cargo build --locked --release --bin chaos \
+RUN RUSTFLAGS="-C target-feature=+crt-static" cargo build --locked --profile dist --bin chaos \
         --target "$(rustc -vV | sed -n 's/^host: //p')" \
-    && install -D target/*/release/chaos /image/bin/chaos && install -d /image/campaign -m 1777 /image/tmp
+    && install -D target/*/dist/chaos /image/bin/chaos && install -d /image/campaign -m 1777 /image/tmp
 
 FROM scratch
 COPY --from=build /image /

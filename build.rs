@@ -2,20 +2,11 @@
 
 #![allow(clippy::disallowed_methods, reason = "it reads the package's own files")]
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::{env, fs, io};
 
 fn main() -> io::Result<()> {
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or(io::ErrorKind::NotFound)?);
-    // Each node of a Rust protocol starts the program again, and relocating it would take a third of that start.
-    let has = |name: &str, word: &str| env::var(name).is_ok_and(|it| it.contains(word));
-    if has("CARGO_CFG_TARGET_ENV", "gnu") && !has("CARGO_CFG_TARGET_FEATURE", "crt-static") {
-        println!("cargo::rustc-link-arg-bins=-no-pie");
-    }
-    workloads(&out)
-}
-
-fn workloads(out: &Path) -> io::Result<()> {
     println!("cargo::rerun-if-changed=workloads");
     let (mut folders, mut entries) = (vec![PathBuf::from("workloads")], Vec::new());
     while let Some(folder) = folders.pop() {

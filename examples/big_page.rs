@@ -11,7 +11,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "an edge: it writes a page and runs a browser")]
 
-#[path = "../tests/pages/browser.rs"]
+#[path = "../tests/cli/pages/browser.rs"]
 mod browser;
 
 use browser::Browser;

@@ -6,7 +6,7 @@
 //! YAML ─load→ Workload ─plan(seed)→ Plan ─execute(world)→ Execution ─check→ Verdict ─report→ files
 //! ```
 //!
-//! Real clusters run in `chaos-backend`. This crate has the commands, campaigns and reports, and is not optimized.
+//! Real clusters run in `chaos-backend`. This crate has the commands, campaigns and reports.
 //!
 //! The API is [`main`] alone. The modules are public only for this package's own tests, benches and
 //! examples.

@@ -1,6 +1,7 @@
 //! The `chaos` program.
 
-use chaos_allocator as _;
+#[global_allocator]
+static ALLOCATOR: chaos_cli::Allocator = chaos_cli::Allocator;
 
 fn main() -> std::process::ExitCode {
     chaos_cli::main(&[])

@@ -21,12 +21,13 @@ jobs:
         with:
           path: |
             /usr/local/cargo/registry
+            ~/.cache/chaos-ci
             target
           key: ci-bookworm-${{ hashFiles('Cargo.lock') }}
       - uses: actions/cache@v4
         with:
           path: ~/.cache/chaos
-          key: kernel-bookworm-${{ hashFiles('kernel/*') }}
+          key: kernel-bookworm-${{ hashFiles('backend/kernel/*') }}
       - run: .ci/run
   workflows:
     runs-on: ubuntu-24.04

@@ -44,7 +44,7 @@ jobs:
       - uses: actions/checkout@v4
       - run: cargo run --locked --release -- mutants raft --sim -n 10000 --bases 3 --time 0s
       # Compares the checker with the definition of linearizability on many random histories of each model.
-      - run: CHAOS_TEST_FACTOR=10 cargo test --locked --release -p chaos-checker --test main --test oracle
+      - run: CHAOS_TEST_FACTOR=10 cargo test --locked --release -p chaos-checker --test main
   api:
     runs-on: ubuntu-24.04
     steps:
@@ -82,7 +82,7 @@ jobs:
       - uses: actions/cache@v4
         with:
           path: ~/.cache/chaos
-          key: hunt-${{ matrix.bugs }}-${{ hashFiles('kernel/*', 'hunt/with', 'hunt/*.toml') }}
+          key: hunt-${{ matrix.bugs }}-${{ hashFiles('backend/kernel/*', 'hunt/with', 'hunt/*.toml') }}
       - run: apt-get update && xargs -a hunt/packages apt-get install -y --no-install-recommends
       - run: .ci/run kernel
       - run: cargo build --locked --release

@@ -28,7 +28,7 @@ jobs:
         with:
           name: chaos-${{ matrix.platform }}
           # Both jobs pack the same source, and one of them publishes it.
-          path: ${{ matrix.platform == 'amd64' && 'target/dist/*' || 'target/dist/chaos-linux-*' }}
+          path: ${{ matrix.platform == 'amd64' && 'target/archives/*' || 'target/archives/chaos-linux-*' }}
           if-no-files-found: error
       # The image has the files of the archive, with their licences, and nothing else.
       - name: image
@@ -39,7 +39,7 @@ jobs:
           image=ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}-$PLATFORM
           root=$RUNNER_TEMP/image
           install -d -m 1777 "$root/campaign" "$root/tmp"
-          tar --extract --file "target/dist/chaos-linux-$(uname -m).tar.gz" --directory "$root"
+          tar --extract --file "target/archives/chaos-linux-$(uname -m).tar.gz" --directory "$root"
           tar --create --owner=0 --group=0 --directory "$root" . |
             docker import --change 'ENTRYPOINT ["/bin/chaos"]' - "$image"
           docker run --rm "$image" --version

@@ -21,7 +21,6 @@ pub mod memory;
 pub mod output;
 #[allow(clippy::disallowed_methods, reason = "an edge: it runs clusters of real processes")]
 pub mod process;
-pub mod record;
 #[allow(clippy::disallowed_methods, reason = "an edge: it makes system calls")]
 pub mod sys;
 

@@ -370,8 +370,13 @@ impl Campaign {
                 let workload = &workloads[turn.workload];
                 let mut saved = self.start.regressions.iter().map(|tried| &tried.regression);
                 let saved = saved.find(|it| it.seed == seed && it.workload == workload.name);
-                let saved = saved.and_then(|saved| draw::saved_plan(workload, seed, &saved.plan));
-                saved.unwrap_or_else(|| draw::plan(workload, seed))
+                let plan = saved.and_then(|saved| draw::saved_plan(workload, seed, &saved.plan));
+                let plan = plan.unwrap_or_else(|| draw::plan(workload, seed));
+                let boot = match saved {
+                    Some(saved) => saved.boot,
+                    None => self.options.world.exact.then(|| plan.boot_in_campaign(turn.number)),
+                };
+                boot.into_iter().fold(plan, Plan::with_boot)
             }
             Source::Plan(plan) => Plan::clone(plan),
         }

@@ -12,6 +12,8 @@ pub struct ReplayCommand<'a> {
     /// The mutant, seed and program arguments belong to a workload; a plan contains its own.
     pub mutant: Option<&'a str>,
     pub seed: Option<u64>,
+    /// Only if the run shared the boot of another seed.
+    pub boot: Option<u64>,
     pub node_args: &'a [String],
     pub world: &'a WorldOptions,
 }
@@ -19,7 +21,7 @@ pub struct ReplayCommand<'a> {
 impl<'a> ReplayCommand<'a> {
     /// Repeats the run that is saved in a folder.
     pub fn of_folder(folder: &'a Path, world: &'a WorldOptions) -> ReplayCommand<'a> {
-        ReplayCommand { what: folder, mutant: None, seed: None, node_args: &[], world }
+        ReplayCommand { what: folder, mutant: None, seed: None, boot: None, node_args: &[], world }
     }
 }
 
@@ -32,6 +34,9 @@ impl fmt::Display for ReplayCommand<'_> {
         write!(f, "{}", self.world)?;
         if let Some(seed) = self.seed {
             write!(f, " --seed {seed}")?;
+        }
+        if let Some(boot) = self.boot {
+            write!(f, " --boot {boot}")?;
         }
         if !self.node_args.is_empty() {
             f.write_str(" --")?;
@@ -69,11 +74,12 @@ mod tests {
             what: Path::new("w.yaml"),
             mutant: Some("no-dedupe"),
             seed: Some(7),
+            boot: Some(6),
             node_args: &["--level".to_owned(), "very high".to_owned()],
             world: &world,
         };
         let expected = "chaos replay w.yaml --mutant no-dedupe --isolation loopback \
-                        --data-dir 'my disk' --seed 7 -- --level 'very high'";
+                        --data-dir 'my disk' --seed 7 --boot 6 -- --level 'very high'";
         assert_eq!(command.to_string(), expected);
     }
 }

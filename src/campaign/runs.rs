@@ -108,10 +108,8 @@ impl Batch for Runs<'_> {
             if saves { self.world.record_unless(&plan, execution, &stop) } else { execution };
         let world = &self.campaign.options.world;
         let (run, unsaved) = self.campaign.save(&plan, &execution, outcomes, folder, world);
-        let node_cpu = execution.node_cpu;
-        chaos::world::discard(plan, execution);
         let mut results = self.results();
-        results.ended(RunRecord { logged_error, coverage, ..run }, node_cpu, unsaved);
+        results.ended(RunRecord { logged_error, coverage, ..run }, execution.node_cpu, unsaved);
         let stops = useless
             || results.is_full()
             || (status == Status::Invalid && self.campaign.stops_at_violation());
@@ -139,6 +137,7 @@ impl Campaign {
         let run = RunRecord {
             workload: plan.workload.clone(),
             seed: plan.seed,
+            boot: plan.boot.as_ref().map(|boot| boot.seed),
             status: Status::of(&outcomes),
             operations: operations(execution),
             refusals: refusals(&execution.history),
@@ -194,10 +193,13 @@ impl Campaign {
             return ReplayCommand::of_folder(&self.start.out.join(folder), world).to_string();
         }
         let file = self.files.get(self.start.position(&plan.workload));
+        let seed = self.source.seed_of(plan, &self.options);
+        let boot = seed.and(plan.boot.as_ref()).map(|boot| boot.seed);
         ReplayCommand {
             what: file.map_or(Path::new(""), PathBuf::as_path),
             mutant: self.options.mutant.as_deref(),
-            seed: self.source.seed_of(plan, &self.options),
+            seed,
+            boot: boot.filter(|boot| *boot != plan.boot_in_campaign(0)),
             node_args: &self.options.node_args,
             world,
         }

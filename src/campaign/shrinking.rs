@@ -52,6 +52,8 @@ impl Campaign {
         progress: &mut dyn FnMut(&Plan),
     ) -> (ShrunkRun, Option<io::Error>) {
         let plan = self.plan(self.start.turn(&run.workload, run.seed));
+        // A resumed campaign may have runs of a release that chose other boots.
+        let plan = run.boot.into_iter().fold(Plan { boot: None, ..plan }, Plan::with_boot);
         let kind = run.kind.clone().unwrap_or_default();
         if !world.kind().is_deterministic()
             && let Some(again) = races::again(&plan, &kind, targets, interrupt, progress)
@@ -81,7 +83,7 @@ impl Campaign {
             kind: kind.unwrap_or_default(),
             summary,
             unshrunk,
-            unfinished: !found.minimal && !size.is_readable() && found.execution.is_some(),
+            unfinished: !found.minimal && found.execution.is_some(),
             size,
             replays: found.replays,
             simulated: world.kind() == WorldKind::Sim

@@ -113,7 +113,7 @@ pub(super) fn read(named: &[PathBuf]) -> Result<Vec<WorkloadText>, Failure> {
 /// Reads the plan that the command line names: by a run's folder, a plan, or a workload with a seed.
 pub fn plan(
     what: &Path,
-    seed: Option<u64>,
+    (seed, boot): (Option<u64>, Option<u64>),
     mutant: Option<&str>,
     node_args: &[String],
     (world, out): (&WorldOptions, &Path),
@@ -140,7 +140,9 @@ pub fn plan(
     let seed = seed.ok_or_else(|| anyhow!("{place}: a workload needs its --seed")).usage()?;
     let mut workload = WorkloadText::read(what.to_owned())?.load(mutant, node_args, targets)?;
     complete(&mut workload, world, out)?;
-    Ok(draw::plan(&workload, seed))
+    let plan = draw::plan(&workload, seed);
+    let boot = boot.unwrap_or_else(|| plan.boot_in_campaign(0));
+    Ok(if world.exact { plan.with_boot(boot) } else { plan })
 }
 
 /// Gets the images of a workload, and finds its test templates.

@@ -97,6 +97,9 @@ pub(super) enum Command {
     /// Carry out the order of an exact run, as the first process of its machine
     #[command(hide = true)]
     Inside,
+    /// Fork nodes of the built-in protocols on request
+    #[command(hide = true, name = crate::process::fork_server::COMMAND)]
+    ForkServer,
     /// Start the container of a node, or a command in it
     #[command(hide = true)]
     Container {
@@ -130,6 +133,9 @@ pub(super) struct ReplayArgs {
     /// Seed, for a workload file
     #[arg(long)]
     pub(super) seed: Option<u64>,
+    /// Seed of the cluster's boot, if an exact run shared it with others [default: --seed]
+    #[arg(long, value_name = "SEED", requires_all = ["seed", "exact"])]
+    pub(super) boot: Option<u64>,
     /// Number of runs: on real processes a race may not happen each time
     #[arg(short = 'n', long, default_value = "1", value_name = "N", value_parser = positive::<NonZeroU64>)]
     pub(super) runs: NonZeroU64,
@@ -264,6 +270,9 @@ pub(super) struct ShrinkArgs {
     /// Seed, for a workload file
     #[arg(long)]
     pub(super) seed: Option<u64>,
+    /// Seed of the cluster's boot, if an exact run shared it with others [default: --seed]
+    #[arg(long, value_name = "SEED", requires_all = ["seed", "exact"])]
+    pub(super) boot: Option<u64>,
     /// Time limit [default: 30s; a large exact run gets 110s to 15m, by the cost of a trial]
     #[arg(long, value_name = "TIME")]
     pub(super) time: Option<chaos_node::Nanos>,
@@ -352,8 +361,14 @@ pub(super) struct CheckArgs {
 
 #[derive(Debug, Args)]
 pub(super) struct KernelArgs {
-    /// The source of Linux 6.16 or newer, as a tarball or a folder [default: the newest that apt finds]
+    /// The source of Linux 7.2 or 7.3, as a tarball or a folder [default: download a pinned version from kernel.org]
     pub(super) source: Option<PathBuf>,
+    /// Download from this copy of kernel.org's pub/linux/kernel
+    #[arg(long, value_name = "URL", conflicts_with = "source")]
+    pub(super) mirror: Option<String>,
+    /// Use Debian's package linux-source, from this machine's apt mirror
+    #[arg(long, conflicts_with_all = ["source", "mirror"])]
+    pub(super) debian: bool,
     /// Write the kernel to this file [default: ~/.cache/chaos/linux, where chaos looks for it]
     #[arg(short, long, value_name = "FILE")]
     pub(super) output: Option<PathBuf>,

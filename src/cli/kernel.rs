@@ -4,14 +4,20 @@ use super::args::KernelArgs;
 use super::exit::{Blame, ExitCode, Failure};
 use super::say::{complain, say};
 use crate::campaign::interrupt_on_signals;
-use crate::exact::kernel::{BuildError, build, cached};
+use crate::exact::kernel::{BuildError, LinuxSource, build, cached};
 use anyhow::Context;
 
 pub(super) fn kernel(args: &KernelArgs) -> Result<ExitCode, Failure> {
     let interrupt = interrupt_on_signals().unavailable()?;
     let output = args.output.clone().or_else(cached);
     let output = output.context("no HOME: choose a place with `--output FILE`").usage()?;
-    match build(args.source.as_deref(), &output, &interrupt, &complain) {
+    let source = match (&args.source, &args.mirror) {
+        (Some(path), _) => LinuxSource::Local(path),
+        (None, Some(url)) => LinuxSource::Mirror(url),
+        (None, None) if args.debian => LinuxSource::Debian,
+        (None, None) => LinuxSource::KernelOrg,
+    };
+    match build(source, &output, &interrupt, &complain) {
         Ok(kernel) => {
             say(&format!("built Linux {}: {}\n", kernel.version, kernel.path.display()))?;
             Ok(ExitCode::Valid)

@@ -33,7 +33,6 @@ use exit::Failure;
 use say::complain;
 
 use crate::campaign::origin;
-use crate::process::fork_server;
 use crate::targets::builtin;
 use args::{Cli, Command};
 use chaos::targets::Targets;
@@ -51,12 +50,6 @@ use std::process;
 /// ```
 pub fn main(more: &[&'static dyn chaos_node::Target]) -> process::ExitCode {
     let targets = builtin().with(more);
-    if std::env::args_os().nth(1).is_some_and(|word| word == fork_server::COMMAND) {
-        return if more.is_empty() { node::serve_forks(&targets) } else { ExitCode::Usage.into() };
-    }
-    if let Some(args) = node::usual_args(std::env::args_os().skip(1)) {
-        return node::node(&args, &targets);
-    }
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
         Err(error) => return usage(&error),
@@ -64,6 +57,9 @@ pub fn main(more: &[&'static dyn chaos_node::Target]) -> process::ExitCode {
     // In a node's process, a panic is a bug of the system under test.
     if let Command::Node(args) = cli.command {
         return node::node(&args, &targets);
+    }
+    if matches!(cli.command, Command::ForkServer) {
+        return if more.is_empty() { node::serve_forks(&targets) } else { ExitCode::Usage.into() };
     }
     if let Command::Maelstrom { command } = &cli.command {
         return node::maelstrom(command);
@@ -144,6 +140,7 @@ fn command(command: Command, targets: &Targets) -> Result<ExitCode, Failure> {
         Command::Shard(args) => run::shard(&args, targets),
         Command::Pod(args) => run::pod(&args, targets),
         Command::Node(_)
+        | Command::ForkServer
         | Command::Maelstrom { .. }
         | Command::Container { .. }
         | Command::Inside => {

@@ -6,21 +6,12 @@ use crate::host::{self, HostConfig};
 use crate::process::fork_server;
 use crate::server::maelstrom::bridge;
 use chaos::targets::Targets;
-use std::ffi::OsString;
 use std::process;
-
-/// The command line with which the tester starts nodes. Building the parser for all others would take a third of a start.
-pub(super) fn usual_args(words: impl IntoIterator<Item = OsString>) -> Option<NodeArgs> {
-    let words = words.into_iter().map(|word| word.into_string().ok());
-    let [command, target, flag, config] = words.collect::<Option<Vec<_>>>()?.try_into().ok()?;
-    let is_usual = command == "node" && flag == "--config" && !target.starts_with('-');
-    (is_usual && config.starts_with('{')).then_some(NodeArgs { target, config })
-}
 
 /// Returns only in the nodes that it forks, and when the tester is gone.
 pub(super) fn serve_forks(targets: &Targets) -> process::ExitCode {
-    match fork_server::serve().map(|words| usual_args(words?)) {
-        Ok(Some(args)) => node(&args, targets),
+    match fork_server::serve() {
+        Ok(Some([target, config])) => node(&NodeArgs { target, config }, targets),
         Ok(None) | Err(_) => ExitCode::Usage.into(),
     }
 }

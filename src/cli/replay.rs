@@ -31,7 +31,7 @@ pub(super) fn replay(mut args: ReplayArgs, targets: &Targets) -> Result<ExitCode
     let (mutant, node_args) = (args.mutant.as_deref(), &args.node_args);
     let mut plan = workloads::plan(
         &args.what,
-        args.seed,
+        (args.seed, args.boot),
         mutant,
         node_args,
         (&args.world, &args.out),
@@ -210,7 +210,7 @@ fn needs<'a>(args: &'a ReplayArgs, plan: &'a Plan) -> WorldNeeds<'a> {
 fn ask(args: &ReplayArgs, at: Nanos, targets: &Targets) -> Result<ExitCode, Failure> {
     let mut plan = workloads::plan(
         &args.what,
-        args.seed,
+        (args.seed, args.boot),
         args.mutant.as_deref(),
         &[],
         (&args.world, &args.out),

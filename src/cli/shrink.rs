@@ -36,7 +36,7 @@ pub(super) fn shrink(args: &ShrinkArgs, targets: &Targets) -> Result<ExitCode, F
     restore_environment(&args.what, &args.world);
     let mut plan = workloads::plan(
         &args.what,
-        args.seed,
+        (args.seed, args.boot),
         args.mutant.as_deref(),
         &args.node_args,
         (&args.world, &args.out),

@@ -66,7 +66,7 @@ pub(super) fn why(mut args: WhyArgs, targets: &Targets) -> Result<ExitCode, Fail
     restore_environment(&args.run, &options);
     let mut plan = workloads::plan(
         &args.run,
-        None,
+        (None, None),
         None,
         &[],
         (&WorldOptions::default(), &args.run),

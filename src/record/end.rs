@@ -189,6 +189,7 @@ impl CampaignEnd {
                 world,
                 mutant: mutant.map(str::to_owned),
                 seed: run.seed,
+                boot: run.boot,
                 plan: run.plan.clone()?,
                 commit: commit.map(str::to_owned),
                 kind: run.kind.clone()?,

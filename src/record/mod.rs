@@ -2,16 +2,15 @@
 //!
 //! Each file imports only from those before it: `start`, `cases`, `run`, `totals`, `end`, `event`.
 
+pub mod cases;
 mod end;
 mod event;
+mod run;
 mod start;
 mod totals;
 
-use chaos_backend::record::run;
-
 pub use chaos::check::Status;
 pub use chaos::shrink::Replays;
-pub use chaos_backend::record::cases;
 pub(crate) use end::listed;
 pub use end::{CampaignEnd, Expectation, MarkCount, NotReproduced, Recurrence};
 pub use event::{CampaignEvent, Sink};

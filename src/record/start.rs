@@ -90,6 +90,9 @@ pub struct Regression {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mutant: Option<String>,
     pub seed: u64,
+    /// The seed of an exact run's boot. Older files lack it, and mean [that of the seed](chaos::plan::Boot::of).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub boot: Option<u64>,
     /// The plan's fingerprint.
     pub plan: String,
     /// The commit in which it was found, if it is known.

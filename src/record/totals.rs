@@ -221,7 +221,7 @@ impl Runs {
             cluster.failures.extend(failures.take(room));
         }
         let mut clusters: Vec<_> = by_kind.into_values().collect();
-        clusters.sort_by_key(|cluster| Reverse(cluster.runs));
+        clusters.sort_by_cached_key(|cluster| Reverse(cluster.runs));
         clusters
     }
 
@@ -514,9 +514,10 @@ mod tests {
         let runs = runs(5_000);
         let mut times: Vec<Nanos> = runs.iter().map(|run| run.cluster_time).collect();
         times.sort_unstable();
+        let totals = totals(&runs);
         for percent in [0, 10, 50, 90, 99, 100] {
             let exact = times[4_999 * percent / 100].0;
-            let found = totals(&runs).times.rank(percent as u64).0;
+            let found = totals.times.rank(percent as u64).0;
             assert!(found <= exact && exact - found <= exact / 100, "{percent}: {found} {exact}");
         }
     }

@@ -121,9 +121,13 @@ pub(super) fn json(out: &mut dyn Write, value: &impl Serialize) -> io::Result<()
 }
 
 pub(super) fn json_lines(out: &mut dyn Write, values: &[impl Serialize]) -> io::Result<()> {
+    // serde writes each token by itself, which is slow through a trait object.
+    let mut line = Vec::new();
     for value in values {
-        serde_json::to_writer(&mut *out, value)?;
-        out.write_all(b"\n")?;
+        line.clear();
+        serde_json::to_writer(&mut line, value)?;
+        line.push(b'\n');
+        out.write_all(&line)?;
     }
     Ok(())
 }

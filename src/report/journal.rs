@@ -52,7 +52,7 @@ impl RunsFile {
     fn record(&mut self, record: &RunRecord) -> io::Result<()> {
         let Some(runs) = &mut self.runs else { return Ok(()) };
         let mut line = if self.torn { vec![b'\n'] } else { Vec::new() };
-        record.write_line(&mut line)?;
+        serde_json::to_writer(&mut line, record)?;
         line.push(b'\n');
         self.torn = true;
         runs.write_all(&line)?;
@@ -195,7 +195,7 @@ impl Journal {
             // An error ends the file: what is behind it was not finished.
             let length = (&mut lines).take(MOST_JSON).read_until(b'\n', &mut line);
             length.ok().filter(|length| *length > 0)?;
-            Some(RunRecord::from_line(&line))
+            Some(serde_json::from_slice::<RunRecord>(&line).ok())
         };
         let new = move |run: &RunRecord| known.insert(start.turn(&run.workload, run.seed));
         Ok(iter::from_fn(next).flatten().filter(new))

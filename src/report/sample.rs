@@ -120,6 +120,7 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
     let kind = foremost(&outcomes).map(Violation::kind);
     let fingerprint = kind.as_ref().map(|_| plan().fingerprint());
     RunRecord {
+        boot: None,
         workload: "raft-kv".to_owned(),
         seed,
         status,

@@ -67,7 +67,7 @@ pub(crate) fn shrunk(shrunk: &ShrunkRun) -> String {
     };
     let case = match shrunk.unshrunk {
         true => "no smaller counterexample was found in time",
-        false if shrunk.unfinished => "smallest counterexample when the time for shrinking ran out",
+        false if shrunk.unfinished => "smallest counterexample so far",
         false => "minimal counterexample",
     };
     let case = format!("{case}: {}{place}{reproduces}", shrunk.size);

@@ -4,9 +4,17 @@
 //! [`VERSION`] of our additions, so a kernel that does not fit this program is noticed before a run.
 
 mod build;
+mod command;
+mod debian;
+mod download;
+mod error;
 mod hooks;
+mod tools;
+mod version;
 
-pub use build::{BuildError, build};
+pub use build::{LinuxSource, build};
+pub use download::fetch;
+pub use error::BuildError;
 
 use std::env;
 use std::path::{Path, PathBuf};

@@ -71,7 +71,8 @@ impl Exact {
     ) -> Exact {
         let inventory = Inventory::of(&kernel, programs);
         let jobs = host.processors.len();
-        let free = Mutex::new(host.processors.into_iter().map(Cpu::new).collect());
+        // Runs take the last one, and the host names the likeliest to be idle first.
+        let free = Mutex::new(host.processors.into_iter().rev().map(Cpu::new).collect());
         let mut visible = Visible::default();
         // The kernel shows chaos itself as `/.chaos`.
         let own = env::current_exe().unwrap_or_default();

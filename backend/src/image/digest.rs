@@ -16,6 +16,12 @@ impl Digest {
         Digest::finish(Sha256::new_with_prefix(bytes))
     }
 
+    pub fn of_reader(reader: impl Read) -> io::Result<Digest> {
+        let mut hashing = Hashing::new(reader);
+        io::copy(&mut hashing, &mut io::sink())?;
+        Ok(hashing.digest())
+    }
+
     /// The first 12 digits.
     pub fn short(&self) -> &str {
         &self.0[..12]

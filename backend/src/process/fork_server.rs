@@ -27,9 +27,9 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// The first argument of the server. The second only reserves room for the command line of a node.
+/// The hidden subcommand of the server. Its nodes keep that command line, and have the name `chaos node`.
 pub const COMMAND: &str = "fork-server";
-/// The most bytes of a request: the node's folder and its arguments.
+/// The most bytes of a request: the node's folder, target and configuration.
 const LONGEST: usize = 3000;
 
 /// Whether nodes are forked.
@@ -78,7 +78,7 @@ impl ForkServer {
             socketpair(AddressFamily::Unix, SockType::SeqPacket, None, SockFlag::SOCK_CLOEXEC)?;
         setsockopt(&socket, sockopt::PassCred, &true)?;
         let child = Command::new(&program)
-            .args([COMMAND, &" ".repeat(LONGEST)])
+            .arg(COMMAND)
             .env_clear()
             .envs(env.iter().cloned())
             .stdin(theirs)
@@ -91,13 +91,13 @@ impl ForkServer {
 
     /// The request that has the effect of this command, if there is one.
     fn request(&self, command: &NodeCommand, folder: &Path) -> Option<Vec<u8>> {
+        let [_, target, _, config] = &command.args[..] else { return None };
         let plain = NodeCommand {
-            args: command.args.clone(),
+            args: vec!["node".into(), target.clone(), "--config".into(), config.clone()],
             env: self.env.clone(),
             ..NodeCommand::new(self.program.clone(), Kind::Hosted)
         };
-        let args = command.args.iter().map(|arg| arg.as_bytes());
-        let words: Vec<_> = [folder.as_os_str().as_bytes()].into_iter().chain(args).collect();
+        let words = [folder.as_os_str(), target, config].map(OsStr::as_bytes);
         Some(words.join(&0)).filter(|request| *command == plain && request.len() <= LONGEST)
     }
 
@@ -136,28 +136,30 @@ impl Drop for ForkServer {
     }
 }
 
-/// Serves the requests on standard input. Returns in each new node, with its arguments, and in the server with
-/// `None` when the tester is gone.
+/// Serves the requests on standard input. Returns in each new node, with its target and configuration, and in the
+/// server with `None` when the tester is gone.
 ///
 /// # Errors
 /// If a node cannot be started.
-pub fn serve() -> io::Result<Option<Vec<OsString>>> {
+pub fn serve() -> io::Result<Option<[String; 2]>> {
     let (socket, null, mut buffer) = (io::stdin(), File::open("/dev/null")?, [0; LONGEST]);
     loop {
         let (length, files) = descriptors::receive(socket.as_fd(), &mut buffer, MsgFlags::empty())?;
         let Ok([network, output, errors]) = <[OwnedFd; 3]>::try_from(files) else {
             return Ok(None);
         };
-        let mut parts = buffer[..length].splitn(2, |byte| *byte == 0);
-        let (folder, args) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+        let mut parts = buffer[..length].splitn(3, |byte| *byte == 0);
+        let [folder, target, config] = [(); 3].map(|()| parts.next().unwrap_or_default());
         setns(network, CloneFlags::CLONE_NEWNET)?;
         chdir(folder)?;
-        let Some(node) = fork_sibling(args)? else {
+        let Some(node) = fork_sibling()? else {
             dup2_stdin(null)?;
             dup2_stdout(output)?;
             dup2_stderr(errors)?;
-            let words = args.split(|byte| *byte == 0);
-            return Ok(Some(words.map(|word| OsStr::from_bytes(word).to_owned()).collect()));
+            nix::sys::prctl::set_name(c"chaos node")?;
+            return Ok(Some(
+                [target, config].map(|text| String::from_utf8_lossy(text).into_owned()),
+            ));
         };
         // The kernel translates the id for the tester's PID namespace.
         let own = libc::ucred::from(UnixCredentials::new());

@@ -12,7 +12,6 @@ pub mod isolate;
 pub mod packet;
 pub mod process;
 pub mod random;
-mod recycle;
 pub mod seccomp;
 pub mod switch;
 pub mod user_namespace;

@@ -50,32 +50,17 @@ pub fn fork(new_pid_namespace: bool) -> io::Result<Option<Pid>> {
     Ok((pid != 0).then(|| Pid::from_raw(pid)))
 }
 
-/// Like [`fork`], but the new process is a child of this one's parent, and `ps` shows these arguments for it, as far as
-/// the present ones leave room. Zero bytes separate them.
-pub fn fork_sibling(args: &[u8]) -> io::Result<Option<Pid>> {
-    unsafe extern "C" {
-        static program_invocation_name: *mut u8;
-    }
+/// Like [`fork`], but the new process is a child of this one's parent.
+pub fn fork_sibling() -> io::Result<Option<Pid>> {
     // musl would keep the id of the old thread.
     if !cfg!(target_env = "gnu") {
         return Err(io::ErrorKind::Unsupported.into());
     }
     require_single_thread()?;
-    let mut sizes = std::env::args_os().map(|word| word.len() + 1);
-    let (name, room) = (sizes.next().unwrap_or_default(), sizes.sum::<usize>());
     let flags = (libc::SIGCHLD | libc::CLONE_PARENT) as libc::c_ulong;
     // SAFETY: as in `fork`.
     let pid = Errno::result(unsafe { libc::syscall(libc::SYS_clone, flags, 0, 0, 0, 0) })?;
-    if pid != 0 {
-        return Ok(Some(Pid::from_raw(pid as i32)));
-    }
-    // SAFETY: the kernel puts the arguments one after the other, and no other thread reads them. The last byte stays zero.
-    unsafe {
-        let start = program_invocation_name.add(name);
-        start.write_bytes(0, room);
-        start.copy_from_nonoverlapping(args.as_ptr(), args.len().min(room.saturating_sub(1)));
-    }
-    Ok(None)
+    Ok((pid != 0).then(|| Pid::from_raw(pid as i32)))
 }
 
 /// Exits without running exit handlers or flushing buffers.

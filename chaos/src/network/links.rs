@@ -292,7 +292,7 @@ fn pass_each(rules: &mut [Rule], moment: Nanos, effects: &mut [Effect]) -> Resul
 }
 
 impl Link {
-    /// `kernel/switch.c` does the same.
+    /// `backend/kernel/switch.c` does the same.
     fn deliver(&mut self, mut now: Nanos, bytes: usize, passage: Passage) -> Fate {
         if let Some(bandwidth) = passage.bandwidth {
             std::hint::cold_path();

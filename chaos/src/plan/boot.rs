@@ -9,8 +9,13 @@ use crate::faults::disk::DiskTrouble::{Broken, Slow};
 use chaos_node::Value;
 use serde::{Deserialize, Serialize};
 
-/// So many consecutive seeds share a boot. It divides 1000, like the seeds with which campaigns begin.
+/// So many consecutive seeds share a boot if their plans name none.
 const SEEDS: u64 = 40;
+
+/// A campaign gets so many more boots each time that its number of runs doubles,
+const BOOTS_PER_DOUBLING: u64 = 10;
+/// until so many runs share one.
+const MOST_SHARED: u64 = 32;
 
 /// What decides the boot of a cluster, besides its target, size, network and timeouts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,6 +39,27 @@ impl Boot {
                 Boot { seed: plan.seed - plan.seed % SEEDS, keys, disks }
             }
         }
+    }
+}
+
+impl Plan {
+    /// The same plan on the boot of this seed.
+    #[must_use]
+    pub fn with_boot(self, seed: u64) -> Plan {
+        Plan { boot: Some(Boot { seed, ..Boot::of(&self) }), ..self }
+    }
+
+    /// The seed of its boot, if it is the run with this number of a campaign, counted from 0.
+    ///
+    /// Some bugs need a certain startup, so the first twenty runs have boots of their own. A boot may cost more than a
+    /// run, so later ones share more and more.
+    pub fn boot_in_campaign(&self, number: u64) -> u64 {
+        // A test command starts after the boot, so another boot would test nothing new.
+        if self.target.is_test() {
+            return Boot::of(self).seed;
+        }
+        let shared = 1 << (number / BOOTS_PER_DOUBLING).clamp(1, MOST_SHARED).ilog2();
+        self.seed.wrapping_sub(number % shared)
     }
 }
 
@@ -70,6 +96,7 @@ mod tests {
     use crate::plan::{ClusterSpec, Plan};
     use crate::targets::Targets;
     use crate::workload::{draw, load};
+    use std::collections::BTreeSet;
 
     fn plan(seed: u64) -> Plan {
         let text = "target: { name: raft }\nnodes: 3\nclients: [2, 3, 4]\nkeys: [1, 5]\nswarm: false\n\
@@ -82,7 +109,20 @@ mod tests {
     }
 
     #[test]
-    fn forty_consecutive_seeds_boot_the_same_cluster() {
+    fn early_runs_have_boots_of_their_own_and_later_ones_share() {
+        let any = plan(1);
+        for first in [0, 1, 777, u64::MAX - 5] {
+            let boot = |number| {
+                Plan { seed: first.wrapping_add(number), ..any.clone() }.boot_in_campaign(number)
+            };
+            assert!((0..20).all(|number| boot(number) == first.wrapping_add(number)));
+            let boots = |runs| (0..runs).map(boot).collect::<BTreeSet<_>>().len();
+            assert_eq!([40, 80, 160, 320, 1000].map(boots), [30, 40, 50, 60, 82]);
+        }
+    }
+
+    #[test]
+    fn forty_consecutive_seeds_share_a_boot_unless_their_plans_name_one() {
         assert!((41..80).all(|seed| cluster(&plan(seed)) == cluster(&plan(40))));
         assert_ne!(cluster(&plan(39)), cluster(&plan(40)));
         assert_ne!(cluster(&plan(80)), cluster(&plan(79)));

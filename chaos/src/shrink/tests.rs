@@ -118,11 +118,12 @@ proptest! {
 
     #[test]
     fn any_number_of_threads_finds_the_same_plan(seed in 0_u64..1000) {
+        let whole = plan(seed);
         // Whether a plan fails depends on everything in it, even the seed.
         let fails = |plan: &Plan| {
             let weight = plan.seed + plan.faults.iter().map(|fault| fault.draw % 97).sum::<u64>()
                 + values(plan).len() as u64;
-            plan == &self::plan(seed) || (weight.is_multiple_of(5) && count(plan, "pause") > 0)
+            plan == &whole || (weight.is_multiple_of(5) && count(plan, "pause") > 0)
         };
         let plan = plan(seed);
         let alone = shrunk(&plan, &OneByOne(&fails));

@@ -61,13 +61,6 @@ pub trait World: Sync {
     }
 }
 
-/// Drops a run. Otherwise the code for that would be compiled with its caller, which may not be optimized.
-#[doc(hidden)]
-#[inline(never)]
-pub fn discard(plan: Plan, execution: Execution) {
-    drop((plan, execution));
-}
-
 /// Plans to execute, and what to do with their executions.
 pub trait Batch: Sync {
     /// The next plan, and a number to identify it. After `None` nothing more is started.

@@ -23,7 +23,7 @@ use flate2::write::GzEncoder;
 use rustc_hash::FxHashMap;
 use serde::{Serialize, Serializer};
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
+use std::io::{self, Write};
 use std::ops::Range;
 
 const MOST_MESSAGES: usize = 1_000_000;
@@ -172,7 +172,7 @@ impl Data {
         let nodes = nodes(execution, run.plan.nodes).count() as u16;
         let mut texts = Texts::default();
         let mut sorted: Vec<&Operation> = operations.iter().collect();
-        sorted.sort_by_key(|operation| operation.call);
+        sorted.sort_by_cached_key(|operation| operation.call);
         let guilty = violation.map_or(&[][..], |violation| &violation.events);
         let clients = Clients::of(run.plan).count();
         Data {
@@ -206,7 +206,9 @@ impl Data {
     /// The same run gives the same bytes.
     pub(super) fn encoded(&self) -> String {
         let mut gzip = GzEncoder::new(Vec::new(), Compression::new(5));
-        let written = serde_json::to_writer(&mut gzip, self).map_err(io::Error::from);
+        // The encoder clears its whole output buffer at each write, so it gets one.
+        let json = serde_json::to_vec(self).map_err(io::Error::from);
+        let written = json.and_then(|json| gzip.write_all(&json));
         // Writing into memory does not fail.
         let bytes = written.and_then(|()| gzip.finish()).unwrap_or_default();
         STANDARD.encode(bytes)
@@ -435,7 +437,7 @@ impl Commits {
             _ => None,
         };
         let mut all: Vec<_> = trace.iter().filter_map(committed).collect();
-        all.sort_by_key(|(time, ..)| *time);
+        all.sort_by_cached_key(|(time, ..)| *time);
         let every = all.len() / MOST_COMMITS + 1;
         let mut table = Commits::default();
         for (place, (time, node, index)) in all.into_iter().enumerate() {
@@ -462,7 +464,7 @@ impl Messages {
             [message.from, message.to].iter().all(|node| (1..=nodes).contains(&node.0))
         };
         let mut all: Vec<&MessageRecord> = sent.iter().filter(known).collect();
-        all.sort_by_key(|message| message.time);
+        all.sort_by_cached_key(|message| message.time);
         let nearest = nearest(&all, |message| message.time, focus, MOST_MESSAGES);
         let left_out = left_out + (sent.len() - nearest.len()) as u64;
         let all = &all[nearest];
@@ -524,7 +526,7 @@ impl Logs {
         let near = |lines: &[&Traced], room| nearest(lines, |traced| traced.time, focus, room);
         let mut kept = rare[near(&rare, MOST_LOG_LINES)].to_vec();
         kept.extend(&frequent[near(&frequent, MOST_LOG_LINES - kept.len())]);
-        kept.sort_by_key(|traced| traced.time);
+        kept.sort_by_cached_key(|traced| traced.time);
         let left_out = rare.len() + frequent.len() - kept.len();
         let mut table = Logs { left_out, ..Logs::default() };
         for traced in kept {

@@ -54,7 +54,7 @@ fn shrinking_that_ran_out_of_time_names_the_command_that_continues() {
     let mut end = sample::campaign();
     end.shrunk.iter_mut().for_each(|shrunk| shrunk.unfinished = true);
     let (_, out) = tell(&[CampaignEvent::Ended(Box::new(end))]);
-    assert!(out.contains("when the time for shrinking ran out"), "{out}");
+    assert!(out.contains("smallest counterexample so far") && !out.contains("minimal"), "{out}");
     assert!(out.contains("chaos shrink reports/raft-kv/seed-17/shrunk --time"), "{out}");
 }
 

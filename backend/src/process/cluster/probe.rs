@@ -33,6 +33,8 @@ pub(super) struct Prober<'a> {
     until: Nanos,
     /// How long the last attempt took.
     latency: Nanos,
+    /// The last connection error since a node responded. It says more than a timeout after it.
+    error: Option<String>,
 }
 
 impl<'a> Prober<'a> {
@@ -49,6 +51,7 @@ impl<'a> Prober<'a> {
                 && spec.sessions.timeouts == Timeouts::DEFAULT,
             until: since + launcher.software().habits().boot_timeout,
             latency: Nanos::ZERO,
+            error: None,
             sessions,
             transport,
         }
@@ -139,7 +142,10 @@ impl<'a> Prober<'a> {
                 return Ok(done.value);
             }
             if self.pause().await.is_none() {
-                let why = done.setback.or(done.error).unwrap_or_default();
+                let mut why = done.setback.or(done.error).unwrap_or_default();
+                if let Some(error) = self.error.take().filter(|error| !why.contains(error)) {
+                    why += &format!("; before that: {error}");
+                }
                 return Err(why + &self.transport.last_error().unwrap_or_default());
             }
             if self.adapts_timeouts && done.kind == EventType::Info {
@@ -163,6 +169,11 @@ impl<'a> Prober<'a> {
                     Attempt::Elapsed
                 }
             };
+            match &attempt {
+                Attempt::Broken { why, .. } => self.error.clone_from(why),
+                Attempt::Elapsed => {}
+                _ => self.error = None,
+            }
             self.latency = self.now().saturating_sub(began);
             todo = self.session.attempted(self.now(), attempt);
         }

@@ -17,6 +17,9 @@ pub struct RunRecord {
     /// The workload's name.
     pub workload: String,
     pub seed: u64,
+    /// The seed of an exact run's boot. Older files lack it, and mean [that of the seed](chaos::plan::Boot::of).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub boot: Option<u64>,
     pub status: Status,
     /// The verdict for each property.
     pub outcomes: Vec<Outcome>,
@@ -67,18 +70,6 @@ pub struct RunRecord {
 }
 
 impl RunRecord {
-    /// Reads its JSON.
-    #[inline(never)]
-    pub fn from_line(line: &[u8]) -> Option<RunRecord> {
-        serde_json::from_slice(line).ok()
-    }
-
-    /// Appends its JSON, without a line break.
-    #[inline(never)]
-    pub fn write_line(&self, line: &mut Vec<u8>) -> serde_json::Result<()> {
-        serde_json::to_writer(line, self)
-    }
-
     pub fn verdict(&self, property: Property) -> Option<&Verdict> {
         let outcome = self.outcomes.iter().find(|outcome| outcome.property == property);
         outcome.map(|outcome| &outcome.verdict)
@@ -113,7 +104,7 @@ pub struct ShrunkRun {
     /// Whether it is as large as the original run.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unshrunk: bool,
-    /// Whether the time ran out while it was still too large to read.
+    /// Whether the search stopped before it had tried every removal, so that the case may not be minimal.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unfinished: bool,
     pub size: Size,
