@@ -1,10 +1,10 @@
-//! Measures what hosting a Rust node in a process costs: `cargo bench --bench host`.
+//! Measures what hosting a Rust node in a process costs: `cargo build --release --examples && cargo bench --bench host`.
 
 #![allow(clippy::disallowed_methods, reason = "it measures real processes")]
 #![allow(clippy::unwrap_used, reason = "a measurement that cannot go on fails")]
 
 #[allow(dead_code, reason = "the tests use the rest")]
-#[path = "../tests/host_process/support.rs"]
+#[path = "../tests/cli/host/support.rs"]
 mod support;
 
 use chaos_node::{Reply, Value};

@@ -8,10 +8,11 @@ mod nodes;
 #[path = "../tests/process_world/stage.rs"]
 mod stage;
 
+use chaos::network::{Endpoint, LinkParams};
 use chaos_cli::host::true_time;
 use chaos_cli::process::{Arena, Arenas, Isolation, cpu_time, enter};
 use chaos_node::{Nanos, NodeId};
-use stage::{Ear, beacons, cast, links, percentile};
+use stage::{Ear, beacons, cast, links};
 use std::process::ExitCode;
 use std::thread::sleep;
 use std::time::Duration;
@@ -24,6 +25,8 @@ fn main() -> ExitCode {
     let arenas = enter(Isolation::Namespaces, None).unwrap_or_else(|error| panic!("{error}"));
     setup(&arenas);
     latency(&arenas);
+    delay(&arenas);
+    recovery(&arenas);
     throughput(&arenas);
     many_clusters(&arenas);
     ExitCode::SUCCESS
@@ -55,6 +58,39 @@ fn round_trip(arena: &Arena, node: u16, target: &str) -> u64 {
     let mut ear = Ear::new(ping.take_stdout().expect("its first time"));
     let mut times: Vec<u64> = ear.wait(5_000).iter().filter_map(|line| line.parse().ok()).collect();
     percentile(&mut times, 50)
+}
+
+/// How late delayed frames are, beside the latency of the opposite link, which has no delay.
+fn delay(arenas: &Arenas) {
+    let arena = arenas.acquire(links(2)).expect("an arena");
+    let slow = LinkParams { delay: Nanos::from_millis(20), ..LinkParams::default() };
+    arena.with_links(|links, _| links.degrade(0, Endpoint(0), Endpoint(1), slow));
+    let mut nodes = beacons(&arena, 2, Duration::from_millis(2));
+    let [plain, late] = [(0, Nanos::ZERO), (1, slow.delay)].map(|(node, delay)| {
+        let arrivals = nodes[node].1.receive(500);
+        percentile(&mut arrivals.iter().map(|one| (one.took - delay).0).collect::<Vec<_>>(), 50)
+    });
+    let ratio = late as f64 / plain as f64;
+    println!("delayed frames are {} us late, {ratio:.1} times the latency of others", late / 1_000);
+}
+
+/// TCP backs off during a cut.
+fn recovery(arenas: &Arenas) {
+    const CUT: Duration = Duration::from_secs(5);
+    let arena = arenas.acquire(links(2)).expect("an arena");
+    let far = arena.addresses(NodeId(2)).peer_address.to_string();
+    let _echo = cast(&arena, 2, &["echo", &far]);
+    let mut ping = cast(&arena, 1, &["ping", &far, "1000000000"]);
+    let mut ear = Ear::new(ping.take_stdout().expect("its first time"));
+    ear.wait(100);
+    arena.with_links(|links, _| links.cut(0, Endpoint(0), Endpoint(1)));
+    sleep(CUT);
+    ear.lines();
+    arena.with_links(|links, _| links.lift(0));
+    let healed = true_time();
+    ear.wait(1);
+    let ratio = (true_time() - healed).as_secs_f64() / CUT.as_secs_f64();
+    println!("a connection needs {ratio:.2} times the length of its cut to work again");
 }
 
 fn throughput(arenas: &Arenas) {
@@ -97,4 +133,10 @@ fn many_clusters(arenas: &Arenas) {
 
 fn carried(arenas: &[Arena]) -> u64 {
     arenas.iter().map(|arena| arena.with_links(|links, _| links.totals().delivered)).sum()
+}
+
+/// The value below which so many percent of the values are.
+fn percentile(values: &mut [u64], percent: usize) -> u64 {
+    values.sort_unstable();
+    values[(values.len() - 1) * percent / 100]
 }

@@ -219,3 +219,25 @@ fn names_of_d8fd55d_remain() {
     assert_eq!(chaos_node::Profile::KEY_VALUE.model, Some("kv"));
     assert_eq!(chaos_node::Profile::FENCED_LOCK.read, "holder");
 }
+
+/// Implied promises, derived state and records, as d423be8d offered them.
+#[test]
+fn names_of_d423be8d_remain() {
+    use chaos::node::{Context, Derived, NodeId, Promise, Target};
+    use chaos::replicated::records;
+
+    let _report = |ctx: &mut Context<'_>| {
+        ctx.recall(Promise::AtLeast("term", 1));
+        ctx.release("vote".to_owned());
+        ctx.derived("members", 12, "n1 n2");
+    };
+    assert_eq!(Derived::parse("members at 12 = n1 n2").map(|it| it.index), Some(12));
+    let (matched_9_in_term_2, mut promised) = ([2, 6, 0, 0, 9], Vec::new());
+    chaos_raft::Raft.implies((NodeId(1), NodeId(2)), &matched_9_in_term_2, &mut |promise| {
+        promised.push(promise.to_string());
+    });
+    assert_eq!(promised, ["term >= 2", "log in term 2 >= 9"]);
+    let mut file = Vec::new();
+    records::write_with(&mut file, 0, |out| out.push(7));
+    assert_eq!(records::scan(&file).map(|scan| scan.payloads.len()), Ok(1));
+}

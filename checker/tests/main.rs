@@ -1,5 +1,4 @@
 //! The tests of the checker, in one binary because compiling and linking many takes minutes.
-//! `oracle.rs` is separate because CI runs it in a release build.
 //!
 //! Tests on random histories run few cases by default. `CHAOS_TEST_FACTOR=20` runs 20 times as
 //! many, for example every night.
@@ -15,6 +14,8 @@ mod hints;
 mod laws;
 mod online;
 mod operations;
+mod oracle;
 mod promises;
 mod recorded;
+mod transactions;
 mod unknown_outcomes;

@@ -5,12 +5,10 @@
 //! ten million histories of each kind of queue:
 //!
 //! ```sh
-//! CHAOS_TEST_FACTOR=50 cargo test --release -p chaos-checker --test oracle queue
+//! CHAOS_TEST_FACTOR=50 cargo test --release -p chaos-checker --test main oracle::queue
 //! ```
 
-mod common;
-
-use common::{cases, models};
+use crate::common::{cases, models};
 
 const HISTORIES: u64 = if cfg!(debug_assertions) { 1_500 } else { 200_000 };
 

@@ -44,3 +44,17 @@ fn a_recording_of_threads_is_checked_by_a_kind() {
     });
     assert_linearizable(&Kind::Queue, &log);
 }
+
+/// The example of `Renames` at d423be8d.
+#[test]
+fn a_history_is_read_with_the_users_names() -> Result<(), Box<dyn std::error::Error>> {
+    use chaos_checker::history::{Renames, read_renamed};
+
+    let mut renames = Renames::standard();
+    renames.add("increment=add")?;
+    renames.add("by=value")?;
+    let text = r#"{"op":"increment","by":2,"call":10,"return":20}"#;
+    let (_, history) = read_renamed(text.as_bytes(), &renames)?;
+    assert_eq!(history.operations()[0].to_string(), "add 2");
+    Ok(())
+}

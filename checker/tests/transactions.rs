@@ -3,17 +3,15 @@
 //! `CHAOS_TEST_FACTOR` multiplies their number. This checks a million of each kind:
 //!
 //! ```sh
-//! CHAOS_TEST_FACTOR=10 cargo test --release -p chaos-checker --test transactions
+//! CHAOS_TEST_FACTOR=10 cargo test --release -p chaos-checker --test main transactions::
 //! ```
 
-mod common;
-
+use crate::common::cases;
+use crate::common::transactions::{Writes, events, explained, explained_by_snapshots};
 use chaos_checker::transactions::{
     AnomalyKind, Isolation, Level, Standing, Workload, check_transactions,
 };
 use chaos_checker::{Budget, History, write_jsonl};
-use common::cases;
-use common::transactions::{Writes, events, explained, explained_by_snapshots};
 use std::collections::BTreeMap;
 
 const HISTORIES: u64 = if cfg!(debug_assertions) { 5_000 } else { 100_000 };

@@ -5,7 +5,7 @@
 
 use proc_macro::{TokenStream, TokenTree};
 
-/// Registers a test: `#[test]`, or `#[test(needs(Namespaces, Program("redis-server")))]`.
+/// Registers a test: `#[test]`, `#[test(slow)]`, or `#[test(slow, needs(Namespaces, Program("redis-server")))]`.
 #[proc_macro_attribute]
 pub fn test(arguments: TokenStream, mut function: TokenStream) -> TokenStream {
     let code = registration(arguments, function.clone())
@@ -15,10 +15,13 @@ pub fn test(arguments: TokenStream, mut function: TokenStream) -> TokenStream {
 }
 
 fn registration(arguments: TokenStream, function: TokenStream) -> Result<String, &'static str> {
-    let needs = match &arguments.into_iter().collect::<Vec<_>>()[..] {
+    let mut arguments: Vec<_> = arguments.into_iter().filter(|it| it.to_string() != ",").collect();
+    let is_slow = arguments.extract_if(.., |it| it.to_string() == "slow").count() > 0;
+    let tier = if is_slow { "Slow" } else { "Quick" };
+    let needs = match &arguments[..] {
         [] => TokenStream::new(),
         [word, TokenTree::Group(needs)] if word.to_string() == "needs" => needs.stream(),
-        _ => return Err("expected `#[test]` or `#[test(needs(...))]`"),
+        _ => return Err("expected `slow`, `needs(...)`, or both"),
     };
     let tokens: Vec<String> = function.into_iter().map(|token| token.to_string()).collect();
     if tokens.iter().any(|token| token.starts_with("[ignore") || token.starts_with("[should_panic"))
@@ -31,6 +34,7 @@ fn registration(arguments: TokenStream, function: TokenStream) -> Result<String,
         "::inventory::submit! {{
             crate::harness::Test {{
                 path: concat!(module_path!(), \"::{name}\"),
+                tier: crate::harness::Tier::{tier},
                 needs: {{ use crate::harness::Need::*; &[{needs}] }},
                 run: {name},
             }}

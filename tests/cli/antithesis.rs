@@ -40,13 +40,13 @@ fn sdk(command: &str, file: &str, missed: &[&str]) {
     assert!(first.starts_with("random ") && first == random(1) && first != random(2), "{first}");
 }
 
-#[test(needs(Namespaces, Kernel))]
+#[test(slow, needs(Namespaces, Kernel))]
 fn the_rust_sdk_reports_its_assertions() {
     let example = program().with_file_name("examples/sdk_assertions");
     sdk(example.to_str().unwrap(), "assertions.rs:", &["a discount", "plenty"]);
 }
 
-#[test(needs(Namespaces, Kernel, Program("python3-antithesis")))]
+#[test(slow, needs(Namespaces, Kernel, Program("python3-antithesis")))]
 fn the_python_sdk_reports_its_assertions() {
     let script = repository("tests/sdk/assertions.py");
     sdk(&format!("python3-antithesis {}", script.display()), "assertions.py:", &["plenty"]);
@@ -80,7 +80,7 @@ fn run(home: &Home, flags: &str) -> Ended {
     home.uncached(&format!("run w.yaml --images images --seed 1 {flags}"), &[])
 }
 
-#[test(needs(Kernel, Program(BUSYBOX)))]
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
 fn each_kind_of_command_runs_when_it_should() {
     let commands = [
         ("first_setup", "[ -e /tmp/up ] && wget -qO- http://db/passwd && mkdir /tmp/running"),
@@ -112,7 +112,7 @@ fn each_kind_of_command_runs_when_it_should() {
     assert!(events.out.contains("kill") && !events.out.contains("was killed"), "{events}");
 }
 
-#[test(needs(Kernel, Program(BUSYBOX)))]
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
 fn shrinking_keeps_only_the_commands_that_a_failure_needs() {
     let commands = [
         ("parallel_driver_write", "touch /tmp/written"),
@@ -142,7 +142,7 @@ fn shrinking_keeps_only_the_commands_that_a_failure_needs() {
     );
 }
 
-#[test(needs(Kernel, Program(BUSYBOX)))]
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
 fn eventually_kills_the_drivers_and_nothing_runs_before_the_setup() {
     let commands =
         [("parallel_driver_loop", "sleep 9999"), ("eventually_check", "! pgrep -f 'sleep 9999'")];

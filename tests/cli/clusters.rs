@@ -62,12 +62,10 @@ impl Cluster {
         let here =
             home.chaos(&["run", "w.yaml", "-n", "300", "--sim", "--seed", "1", "--out", "here"]);
         assert_eq!(runs(&home, "far"), runs(&home, "here"));
-        // Shrunk once, to the same: the last line is the command that repeats the failure.
-        let kind = |ended: &Ended| {
-            let shrunk = ended.out.lines().find(|line| line.contains("minimal counterexample"));
-            shrunk.map(str::to_owned)
-        };
-        assert_eq!(kind(&far), kind(&here));
+        // The same run is shrunk. How far depends on the time; `shrinking_is_deterministic` has no such limit.
+        let shrunk = |ended: &Ended| ended.replay().split_once("/runs/").unwrap().1.to_owned();
+        assert!(shrunk(&far).contains("/shrunk "), "{far}");
+        assert_eq!(shrunk(&far), shrunk(&here));
         home.shell(far.replay()).code(1);
     }
 }
@@ -98,17 +96,17 @@ fn kubectl() -> Result<(), String> {
     speaks.then_some(()).ok_or_else(|| "needs `kubectl` 1.31 or later".to_owned())
 }
 
-#[test(needs(Check(slurm)))]
+#[test(slow, needs(Check(slurm)))]
 fn a_campaign_on_slurm_equals_the_one_on_this_machine() {
     SLURM.equals_this_machine();
 }
 
-#[test(needs(Check(kubectl), Python))]
+#[test(slow, needs(Check(kubectl), Python))]
 fn a_campaign_on_kubernetes_equals_the_one_on_this_machine() {
     KUBERNETES.equals_this_machine();
 }
 
-#[test(needs(Check(slurm)))]
+#[test(slow, needs(Check(slurm)))]
 fn a_job_that_slurm_refuses_is_explained() {
     let args = "--sim --on slurm --shards 2 --on-args --partition=none";
     let refused =
@@ -117,7 +115,7 @@ fn a_job_that_slurm_refuses_is_explained() {
     assert!(refused.err.contains("Invalid partition name"), "{refused}");
 }
 
-#[test(needs(Check(kubectl), Python))]
+#[test(slow, needs(Check(kubectl), Python))]
 fn a_pod_that_always_fails_ends_the_campaign_with_its_last_words() {
     let script = "sed -i 's/, pod,/, pods,/' job.yaml
                   $chaos run w.yaml -n 4 --sim --on kubernetes --template job.yaml --shards 2";

@@ -154,7 +154,7 @@ fn behaves_as_in_docker(project: &Project, flags: &str) {
     assert!(!plan.contains("hunter2") && !plan.contains("dotenv"), "{plan}");
 }
 
-#[test(needs(Namespaces, Root, Program(BUSYBOX)))]
+#[test(needs(Namespaces, Program(BUSYBOX)))]
 fn a_project_behaves_as_in_docker() {
     behaves_as_in_docker(&Project::new(WHOLE), "");
 }
@@ -203,7 +203,7 @@ fn second_start(then: &str, keys: &str) -> Project {
     ))
 }
 
-#[test(needs(Kernel, Program(BUSYBOX)))]
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
 fn a_service_that_does_not_recover_is_a_violation() {
     for (then, keys, expected) in [
         ("echo stale lock; exit 3", "", "db stopped by itself (exit status: 3): stale lock"),
@@ -231,7 +231,7 @@ fn a_service_that_does_not_recover_is_a_violation() {
     }
 }
 
-#[test(needs(Kernel, Program(BUSYBOX)))]
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
 fn a_restart_policy_excuses_an_exit() {
     let project = second_start("rm /lock; exit 3", "restart: on-failure");
     let ended = project.run(RESTART, "--exact").code(0);
@@ -240,7 +240,7 @@ fn a_restart_policy_excuses_an_exit() {
     assert!(fs::read_to_string(notes).unwrap().contains("exited and was restarted"));
 }
 
-#[test(needs(Kernel, Program(BUSYBOX)))]
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
 fn an_exit_with_0_is_judged_by_what_the_service_did_before() {
     let beside = |keys: &str| {
         Project::new(&format!(
@@ -253,7 +253,7 @@ fn an_exit_with_0_is_judged_by_what_the_service_did_before() {
     assert!(ended.words().contains("db stopped by itself (exit status: 0)"), "{ended}");
 }
 
-#[test(needs(Kernel, Program(BUSYBOX)))]
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
 fn a_power_cut_reaches_the_writable_layer_and_volumes() {
     let script = "for f in /tmp/f /state/f; do [ -e $$f ] && echo $$f has $$(wc -l < $$f); done; \
                   while echo >> /tmp/f && echo >> /state/f; do usleep 100000; done";
@@ -274,7 +274,7 @@ fn a_power_cut_reaches_the_writable_layer_and_volumes() {
     assert!(cut[0] + 2 < killed[0] && cut[1] + 2 < killed[1], "{cut:?} {killed:?}");
 }
 
-#[test(needs(Kernel, Program(BUSYBOX)))]
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
 fn a_project_that_does_not_start_is_unknown_and_says_why() {
     for (keys, expected) in [
         (
@@ -332,7 +332,7 @@ fn an_error_in_a_compose_file_does_not_show_the_workload_that_stands_for_it() {
     assert_eq!(ended.err, "error: the service `web` has neither `image` nor `build`\n");
 }
 
-#[test(needs(Kernel, Program(BUSYBOX), Program("redis-server")))]
+#[test(slow, needs(Kernel, Program(BUSYBOX), Program("redis-server")))]
 fn a_role_with_an_image_runs_beside_a_command() {
     let project = Project::new("");
     let workload = "target:
@@ -347,7 +347,7 @@ faults: []";
     assert!(project.log(1).contains("port 80\n"), "{}", project.log(1));
 }
 
-#[test(needs(Kernel, Root, Python, Program(BUSYBOX), Program("redis-server")))]
+#[test(slow, needs(Kernel, Root, Python, Program(BUSYBOX), Program("redis-server")))]
 fn the_example_loses_a_write_that_another_user_reproduces_from_a_pack() {
     let project = Project::empty();
     let home = &project.home;
@@ -407,7 +407,7 @@ services:
     stop_grace_period: 200ms
 "#;
 
-#[test(needs(Kernel, Program(BUSYBOX)))]
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
 fn containers_get_their_stop_signal_dns_faults_and_commands() {
     let project = Project::new(STOPS);
     let faults = "swarm: false\nduration: 3s\nfaults:

@@ -28,7 +28,7 @@ fn content(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     files
 }
 
-#[test(needs(Kernel))]
+#[test(slow, needs(Kernel))]
 fn the_same_seed_gives_the_same_bytes_for_real_processes() {
     let home = Home::with(FORGETFUL);
     let run = |out| {
@@ -47,7 +47,7 @@ fn the_same_seed_gives_the_same_bytes_for_real_processes() {
     assert!(first == second, "the files differ");
 }
 
-#[test(needs(Kernel))]
+#[test(slow, needs(Kernel))]
 fn a_failure_comes_back() {
     let home = Home::with(FORGETFUL);
     let args = ["run", "w.yaml", "--exact", "--seed", "1", "--until-fail", "--no-shrink"];
@@ -75,7 +75,7 @@ fn a_node_can_be_asked_at_any_moment() {
     assert!((late - early - 0.5).abs() < 0.02, "{early} and {late}");
 }
 
-#[test(needs(Kernel, Program("redis-server")))]
+#[test(slow, needs(Kernel, Program("redis-server")))]
 fn a_command_in_a_node_has_the_variables_of_its_server() {
     let run = "redis-server --port $CHAOS_PORT --protected-mode no";
     let home =
@@ -85,7 +85,7 @@ fn a_command_in_a_node_has_the_variables_of_its_server() {
     assert_eq!(home.chaos(&[&args[..], &command].concat()).code(0).out, "n2 n2\n");
 }
 
-#[test(needs(Kernel))]
+#[test(slow, needs(Kernel))]
 fn a_campaign_ends_if_its_program_is_deleted() {
     let home = Home::with("target: raft\nnodes: 1\nduration: 100ms\nfaults: []");
     let script = "cp \"$0\" copy; ./copy run w.yaml --exact -n 9999 -j 1 --out out & \
@@ -99,7 +99,7 @@ fn a_campaign_ends_if_its_program_is_deleted() {
     assert_eq!(runs.lines().filter(|run| run.contains("was replaced")).count(), 1);
 }
 
-#[test(needs(Kernel, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn a_program_that_computes_for_ever_makes_the_run_unknown() {
     let home = Home::with("target: { run: python3 count.py, client: redis }");
     home.write("count.py", "n = 0\nwhile True: n += 1\n");
@@ -108,7 +108,7 @@ fn a_program_that_computes_for_ever_makes_the_run_unknown() {
     assert!(ended.words().contains(why), "{ended}");
 }
 
-#[test(needs(Kernel, Program("redis-server")))]
+#[test(slow, needs(Kernel, Program("redis-server")))]
 fn a_power_cut_loses_only_what_was_not_synced() {
     for (sync, code) in [("no", 1), ("always", 0)] {
         let home = Home::with(&redis(sync, "power-cut: { every: 300ms, lasts: 20ms }"));
@@ -116,7 +116,7 @@ fn a_power_cut_loses_only_what_was_not_synced() {
     }
 }
 
-#[test(needs(Kernel, Program("redis-server")))]
+#[test(slow, needs(Kernel, Program("redis-server")))]
 fn a_full_disk_gets_room_again_even_without_power() {
     let faults = "disk: { kinds: [full], every: 200ms, lasts: 100ms }, power-cut: { every: 400ms, lasts: 200ms }";
     let home = Home::with(&redis("always", faults));
@@ -124,14 +124,14 @@ fn a_full_disk_gets_room_again_even_without_power() {
 }
 
 /// If the server lived on, its next start would find the port in use.
-#[test(needs(Kernel, Program("redis-server")))]
+#[test(slow, needs(Kernel, Program("redis-server")))]
 fn a_kill_reaches_a_process_that_left_its_group() {
     let workload = redis("always", "kill: { every: 300ms, lasts: 2ms }");
     let home = Home::with(&workload.replace("exec ", "setsid --fork --wait "));
     home.chaos(&["run", "w.yaml", "--exact", "--seed", "1", "--no-shrink"]).code(0);
 }
 
-#[test(needs(Kernel, Program("redis-server"), Python))]
+#[test(slow, needs(Kernel, Program("redis-server"), Python))]
 fn a_node_sees_its_clock_jump() {
     let watch = "from time import *\nlead = time() - monotonic()\n\
                  while abs(time() - monotonic() - lead) < 0.01: sleep(0.02)\nprint('a jump')";
@@ -142,7 +142,7 @@ fn a_node_sees_its_clock_jump() {
     }
 }
 
-#[test(needs(Kernel, Program("redis-server")))]
+#[test(slow, needs(Kernel, Program("redis-server")))]
 fn a_long_log_says_that_its_beginning_is_left_out() {
     for (lines, start) in [(900, "first"), (3_000, "[chaos left out")] {
         let noise = format!("run: echo first; seq -f %999g {lines}; ");
@@ -165,14 +165,14 @@ fn redis(sync: &str, faults: &str) -> String {
     )
 }
 
-#[test(needs(Kernel))]
+#[test(slow, needs(Kernel))]
 fn too_little_time_to_shrink_is_not_told_as_no_violation() {
     let args = ["shrink", "w.yaml", "--exact", "--seed", "1", "--time", "1ms"];
     let ended = Home::with(FORGETFUL).chaos(&args).code(2);
     assert!(ended.out.contains("try a longer --time"), "{ended}");
 }
 
-#[test(needs(Kernel, Program("redis-server"), Python))]
+#[test(slow, needs(Kernel, Program("redis-server"), Python))]
 fn the_benchmark_tells_a_found_bug_from_a_missed_one() {
     let home = Home::new();
     let bug = |sync: &str| {
@@ -204,7 +204,7 @@ fn the_benchmark_tells_a_found_bug_from_a_missed_one() {
     assert_eq!(known("10m").out, again.out);
 }
 
-#[test(needs(Kernel))]
+#[test(slow, needs(Kernel))]
 fn a_run_without_the_wanted_log_line_is_not_shrunk() {
     let args = ["shrink", "w.yaml", "--exact", "--seed", "1", "--log", "no node says this"];
     let ended = Home::with(FORGETFUL).chaos(&args).code(64);

@@ -51,7 +51,7 @@ fn log(home: &Home) -> String {
     read(home, "out", "nodes/n1/stderr.log")
 }
 
-#[test(needs(Kernel, Program("redis-server")))]
+#[test(slow, needs(Kernel, Program("redis-server")))]
 fn the_first_program_in_path_runs() {
     let home = calm(REDIS, "");
     let other = home.path().join("other");
@@ -61,7 +61,7 @@ fn the_first_program_in_path_runs() {
     assert!(first.words().contains("the other one ran"), "{first}");
 }
 
-#[test(needs(Kernel, Program("redis-server")))]
+#[test(slow, needs(Kernel, Program("redis-server")))]
 fn a_program_in_tmp_runs_with_its_prefix_and_its_version_comes_from_the_guest() {
     let (prefix, links, unrelated) = (in_tmp(), in_tmp(), in_tmp());
     let server = prefix.path().join("usr/bin/my-server");
@@ -77,7 +77,7 @@ fn a_program_in_tmp_runs_with_its_prefix_and_its_version_comes_from_the_guest() 
     assert!(is_listed(&prefix) && !is_listed(&unrelated), "{}", log(&home));
 }
 
-#[test(needs(Kernel, Program("redis-server")))]
+#[test(slow, needs(Kernel, Program("redis-server")))]
 fn a_command_may_name_a_program_in_tmp_and_a_hidden_file_is_explained() {
     let (code, data) = (in_tmp(), in_tmp());
     let (server, config) = (code.path().join("server"), data.path().join("db.conf"));
@@ -88,7 +88,7 @@ fn a_command_may_name_a_program_in_tmp_and_a_hidden_file_is_explained() {
     assert!(ended.words().contains(&format!("exact runs hide `{}`", config.display())), "{ended}");
 }
 
-#[test(needs(Kernel, Program("redis-server")))]
+#[test(slow, needs(Kernel, Program("redis-server")))]
 fn a_replay_uses_the_saved_path_and_secrets_are_saved_by_name() {
     let home = calm(REDIS, "env: [TOKEN]");
     with_path(&home, &own_path(), &RUN).code(0);
@@ -113,7 +113,7 @@ fn a_replay_uses_the_saved_path_and_secrets_are_saved_by_name() {
     with_path(&home, &path, &["replay", &format!("{run}/plan.json"), "--exact"]).code(2);
 }
 
-#[test(needs(Kernel))]
+#[test(slow, needs(Kernel))]
 fn a_replay_from_another_directory_is_the_same() {
     let home = Home::with("target: raft\nnodes: 3\nduration: 200ms\nfaults: []");
     home.chaos(&RUN).code(0);
@@ -123,7 +123,7 @@ fn a_replay_from_another_directory_is_the_same() {
 }
 
 /// Saved regressions are seeds, and depend on this.
-#[test(needs(Kernel, Program("redis-server")))]
+#[test(slow, needs(Kernel, Program("redis-server")))]
 fn an_empty_directory_in_path_does_not_change_a_seed() {
     let (home, empty) = (calm(REDIS, ""), in_tmp());
     home.chaos(&RUN).code(0);
@@ -132,7 +132,7 @@ fn an_empty_directory_in_path_does_not_change_a_seed() {
     assert_eq!(read(&home, "out", "history.jsonl"), read(&home, "again", "history.jsonl"));
 }
 
-#[test(needs(Kernel, Program("redis-server")))]
+#[test(slow, needs(Kernel, Program("redis-server")))]
 fn a_replay_names_the_script_that_changed() {
     let home = Home::with(
         "target: { run: sh start.sh, client: redis }\nnodes: 1\nrate: 50/s\nduration: 1s\n\
@@ -157,7 +157,7 @@ fn a_replay_names_the_script_that_changed() {
     assert!(new.is_some_and(|line| line.contains("/options`")), "{replay}");
 }
 
-#[test(needs(Kernel, Program("redis-server")))]
+#[test(slow, needs(Kernel, Program("redis-server")))]
 fn a_node_has_the_usual_devices() {
     let home = calm("bash start.sh", "");
     let checks = "set -e\ncat <(echo substituted)\necho piped | cat /dev/stdin\n\
@@ -168,7 +168,7 @@ fn a_node_has_the_usual_devices() {
     assert!(log(&home).starts_with("substituted\npiped\nto-stdout\nto-stderr\n"), "{}", log(&home));
 }
 
-#[test(needs(Kernel, Program("redis-server")))]
+#[test(slow, needs(Kernel, Program("redis-server")))]
 fn a_node_cannot_write_to_the_host() {
     let home = calm("sh start.sh", "");
     let own = home.path().join("own");
@@ -192,7 +192,7 @@ fn a_node_cannot_write_to_the_host() {
     }
 }
 
-#[test(needs(Kernel, Mounts))]
+#[test(slow, needs(Kernel, Mounts))]
 fn exact_runs_need_no_room_in_dev_shm() {
     let home = Home::with("target: raft\nnodes: 1\nduration: 100ms\nfaults: []");
     let script = "mount -t tmpfs -o noexec,size=1m none /dev/shm && exec \"$@\"";

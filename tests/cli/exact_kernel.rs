@@ -41,7 +41,7 @@ fn datagrams(count: u64, pause: f64, duration: &str, network: &str) -> (Vec<u64>
     (numbers, delays, verdict["traffic"].clone())
 }
 
-#[test(needs(Kernel, Python, Program("redis-server")))]
+#[test(slow, needs(Kernel, Python, Program("redis-server")))]
 fn frames_are_delayed_and_keep_their_order() {
     let (numbers, delays, traffic) = datagrams(500, 0.001, "3s", "{ delay: 200ms, jitter: 50ms }");
     assert_eq!(numbers, (0..500).collect::<Vec<_>>());
@@ -49,7 +49,7 @@ fn frames_are_delayed_and_keep_their_order() {
     assert_eq!(traffic["delivered"], 500);
 }
 
-#[test(needs(Kernel, Python, Program("redis-server")))]
+#[test(slow, needs(Kernel, Python, Program("redis-server")))]
 fn frames_are_lost_duplicated_and_reordered_as_reported() {
     let (numbers, _, traffic) =
         datagrams(500, 0.001, "3s", "{ loss: 20%, duplicate: 10%, reorder: 10%, hold: 50ms }");
@@ -62,7 +62,7 @@ fn frames_are_lost_duplicated_and_reordered_as_reported() {
 }
 
 /// Most of them wait for a few with a long delay. Linux queues only 1000 frames by default.
-#[test(needs(Kernel, Python, Program("redis-server")))]
+#[test(slow, needs(Kernel, Python, Program("redis-server")))]
 fn thousands_of_frames_may_arrive_at_once() {
     let (numbers, ..) = datagrams(5_000, 0.0, "12s", "{ jitter: 10s }");
     assert_eq!(numbers, (0..5_000).collect::<Vec<_>>());
@@ -83,7 +83,7 @@ check()
 child and os.wait()
 "#;
 
-#[test(needs(Kernel, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn each_thread_and_process_gets_its_own_ids() {
     let home = Home::with("target: raft\nnodes: 1\nduration: 200ms\nfaults: []\n");
     let args = ["replay", "w.yaml", "--exact", "--seed", "1", "--until", "100ms", "--in", "n1"];

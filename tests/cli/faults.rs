@@ -47,12 +47,12 @@ fn finds(flaw: &str, fault: &str, property: &str, effect: &str) {
 
 const RESET: &str = "reset: { victims: [n2], share: 20%, every: 200ms, lasts: 400ms }";
 
-#[test(needs(Kernel, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn writes_during_a_shutdown_are_lost() {
     finds("hasty", "terminate: { victims: [n2] }", "linearizable", "n2 exited after 2");
 }
 
-#[test(needs(Kernel, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn a_wrapper_that_exits_at_once_leaves_the_server_its_grace_period() {
     let home = application("", "terminate: { victims: [n2] }");
     let text = fs::read_to_string(home.path().join("w.yaml")).unwrap();
@@ -67,7 +67,7 @@ fn a_wrapper_that_exits_at_once_leaves_the_server_its_grace_period() {
     assert!(saved(&home, "faults.jsonl").contains("n2 exited after 2"));
 }
 
-#[test(needs(Kernel, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn the_time_to_recover_begins_after_the_grace_period() {
     let home = application("deaf", "terminate: { victims: [n2], grace: 5s }");
     home.write(
@@ -78,7 +78,7 @@ fn the_time_to_recover_begins_after_the_grace_period() {
     assert!(saved(&home, "faults.jsonl").contains("n2 was killed after its grace period of 5s"));
 }
 
-#[test(needs(Kernel, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn a_request_that_is_repeated_after_a_reset_counts_twice() {
     finds("repeats", RESET, "linearizable", "connections: ");
 }
@@ -92,12 +92,12 @@ fn connections_are_reset_in_real_time() {
     assert!(saved(&home, "nodes/n1/stderr.log").contains("reset by the database"), "{ended}");
 }
 
-#[test(needs(Kernel, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn a_failed_lookup_crashes_an_application() {
     finds("nameless", "dns: { victims: [n1], kinds: [fail] }", "no-crash", "lookups failed");
 }
 
-#[test(needs(Kernel, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn a_restart_without_names_excuses_an_exit_but_no_fatal_signal() {
     let faults = "dns: { victims: [n1], kinds: [fail], every: 100ms, lasts: 1h } }, { kill: { victims: [n1], every: 700ms, lasts: 10ms }";
     let home = application("needy", faults);
@@ -117,7 +117,7 @@ fn a_lookup_that_hangs_succeeds_after_the_fault() {
     assert!(saved(&home, "faults.jsonl").contains(" delayed"), "{ended}");
 }
 
-#[test(needs(Kernel, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn a_command_runs_for_its_victim_and_is_healed() {
     let post =
         r#"python3 -c "import urllib.request as r; r.urlopen('http://db:$CHAOS_PORT/k1', b'')""#;
@@ -134,7 +134,7 @@ fn a_command_runs_for_its_victim_and_is_healed() {
     assert!(saved(&home, "nodes/n2/stderr.log").contains("[command] healed n2"));
 }
 
-#[test(needs(Kernel, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn a_fault_that_is_not_healed_leaves_the_run_unknown() {
     let home = application("", "command: { run: 'true', heal: 'echo stuck; false', timeout: 1s }");
     let ended = run(&home, "--exact").code(2);

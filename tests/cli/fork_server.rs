@@ -27,10 +27,12 @@ fn nodes_are_forked_until_the_server_dies_and_executed_after_that() {
     let mut tester = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("a start");
     let (id, pid) = (tester.id(), |pid: u32| Pid::from_raw(pid as i32));
     let runs_a_node = |wanted: bool| {
-        started_as("node", id).iter().any(|(node, is_forked)| {
-            let leads_group = getpgid(Some(pid(node.pid))) == Ok(pid(node.pid));
-            *is_forked == wanted && node.parent == id && leads_group
-        })
+        started_as(if wanted { "fork-server" } else { "node" }, id).iter().any(
+            |(node, is_forked)| {
+                let leads_group = getpgid(Some(pid(node.pid))) == Ok(pid(node.pid));
+                *is_forked == wanted && node.parent == id && leads_group
+            },
+        )
     };
     eventually("a forked node runs", || runs_a_node(true));
     let servers = started_as("fork-server", id);

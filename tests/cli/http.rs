@@ -1,4 +1,6 @@
 //! The HTTP client against servers with common habits: redirects, conflicts, headers and TLS.
+//!
+//! The runs are exact, so that a busy machine changes no verdict.
 
 use crate::cli_support::{Ended, Home, repository};
 use std::fs;
@@ -16,47 +18,40 @@ fn home(habit: &str, client: &str, nodes: u16, patience: &str) -> Home {
     home
 }
 
-/// The first run that satisfies `wanted`, with its history. A busy machine may leave a run inconclusive, or
-/// with too few operations.
-fn first(home: &Home, wanted: impl Fn(&Ended, &str) -> bool) -> Ended {
-    let mut last = String::new();
-    for seed in (1..=10).map(|seed| seed.to_string()) {
-        let ended = home.chaos(&[
-            "run",
-            "w.yaml",
-            "--no-shrink",
-            "--keep",
-            "--seed",
-            &seed,
-            "--out",
-            &seed,
-        ]);
-        let history =
-            fs::read_to_string(home.campaign(&seed).join("runs").join(&seed).join("history.jsonl"));
-        if wanted(&ended, &history.unwrap_or_default()) {
-            return ended;
-        }
-        last = ended.to_string();
-    }
-    panic!("{}\n{last}", fs::read_to_string(home.path().join("w.yaml")).unwrap());
+fn run(home: &Home, more: &[&str]) -> Ended {
+    home.chaos(&[&["run", "w.yaml", "--exact", "--no-shrink", "--seed=1", "-j1"], more].concat())
 }
 
 /// The server is valid in a run in which a `put` was acknowledged and the history has this text.
 fn is_valid(habit: &str, client: &str, nodes: u16, text: &str) {
-    first(&home(habit, client, nodes, "60s"), |ended, history| {
-        assert_ne!(ended.status.code(), Some(1), "{habit}: {ended}");
-        let wrote =
-            history.lines().any(|line| line.contains(r#""ok""#) && line.contains(r#""put""#));
-        ended.status.success() && wrote && history.contains(text)
-    });
+    let home = home(habit, client, nodes, "60s");
+    // A check program gets the history. `--keep` would execute the run twice.
+    let keys =
+        "checks: [linearizable, invariants]\ninvariants: [{ name: copy, check: 'cat >history' }]";
+    edit(&home, "checks: [linearizable]", keys);
+    run(&home, &[]).code(0);
+    let history = fs::read_to_string(home.path().join("history")).unwrap();
+    let wrote = history.lines().any(|line| line.contains(r#""ok""#) && line.contains(r#""put""#));
+    assert!(wrote && history.contains(text), "{habit}: {history}");
+}
+
+fn edit(home: &Home, from: &str, to: &str) {
+    home.write(
+        "w.yaml",
+        &fs::read_to_string(home.path().join("w.yaml")).unwrap().replace(from, to),
+    );
 }
 
 fn is_violated(habit: &str, client: &str) {
-    let ended = first(&home(habit, client, 1, "60s"), |ended, _| ended.status.code() == Some(1));
+    finds_violation(&home(habit, client, 1, "60s"));
+}
+
+fn finds_violation(home: &Home) {
+    let ended = run(home, &["-n", "10", "--fail-fast"]).code(1);
     assert!(ended.out.contains("✗ linearizable"), "{ended}");
 }
 
-#[test(needs(Namespaces, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn redirects_are_followed_on_the_same_node_and_to_another() {
     for habit in ["slash:301", "slash:302", "slash:307", "slash:308"] {
         is_valid(habit, KV, 1, "");
@@ -66,7 +61,7 @@ fn redirects_are_followed_on_the_same_node_and_to_another() {
     }
 }
 
-#[test(needs(Namespaces, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn a_redirect_to_the_result_acknowledges_a_write() {
     for habit in ["see:303:PATH", "see:302:PATH", "see:303:/thanks"] {
         is_valid(habit, KV, 1, "");
@@ -74,14 +69,14 @@ fn a_redirect_to_the_result_acknowledges_a_write() {
     is_violated("see:303:/thanks broken", KV);
 }
 
-#[test(needs(Namespaces, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn a_login_page_is_neither_an_acknowledgement_nor_a_value() {
     for (status, page) in [(303, "/login"), (307, "/login"), (302, "/welcome"), (307, "/welcome")] {
         is_valid(&format!("login:{status}:{page}"), KV, 1, &format!("`Location: {page}`"));
     }
 }
 
-#[test(needs(Namespaces, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn a_redirect_that_is_not_followed_is_shown_with_the_reason() {
     for (status, page, why) in [
         (307, "PATH", "redirect loop"),
@@ -89,17 +84,15 @@ fn a_redirect_that_is_not_followed_is_shown_with_the_reason() {
         (308, "http://n2/kv/k0", "out of the cluster"),
     ] {
         let home = home(&format!("always:{status}:{page}"), KV, 1, "2s");
-        let ended = first(&home, |ended, _| {
-            assert_eq!(ended.status.code(), Some(2), "{ended}");
-            ended.words().contains(why)
-        });
+        let ended = run(&home, &[]).code(2);
+        assert!(ended.words().contains(why), "{ended}");
         let shown =
             format!("{status} to `put \"k0\"` with `Location: {}`", page.replace("PATH", "/kv/k0"));
         assert!(ended.words().contains(&shown), "{ended}");
     }
 }
 
-#[test(needs(Namespaces, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn a_409_counts_as_a_mismatch_only_where_it_is_one() {
     for habit in ["busy-409", "both-409"] {
         is_valid(habit, CAS, 1, "answered 409");
@@ -110,20 +103,14 @@ fn a_409_counts_as_a_mismatch_only_where_it_is_one() {
 }
 
 /// With one client operations succeed in order, so only the plan can make a comparison stale.
-#[test(needs(Namespaces, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn a_cas_that_accepts_a_stale_value_is_found() {
     let home = home("no-compare", CAS, 1, "60s");
-    let workload = home.path().join("w.yaml");
-    fs::write(
-        &workload,
-        fs::read_to_string(&workload).unwrap().replace("clients: 2", "clients: 1"),
-    )
-    .unwrap();
-    let ended = first(&home, |ended, _| ended.status.code() == Some(1));
-    assert!(ended.out.contains("✗ linearizable"), "{ended}");
+    edit(&home, "clients: 2", "clients: 1");
+    finds_violation(&home);
 }
 
-#[test(needs(Namespaces, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn headers_carry_the_arguments_that_an_operation_has() {
     let client = CAS.replace(
         "headers: {",
@@ -132,14 +119,14 @@ fn headers_carry_the_arguments_that_an_operation_has() {
     is_valid("headers", &client, 1, r#""value":true"#);
 }
 
-#[test(needs(Namespaces, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn an_id_in_a_location_is_encoded_once() {
     let client = "http: { create: POST /notes, get: 'GET /notes/${id}', put: 'PUT /notes/${id}' }";
     is_valid("create:201", client, 1, "");
     is_valid("create:303", client, 1, "");
 }
 
-#[test(needs(Namespaces, Python, Program("openssl")))]
+#[test(slow, needs(Kernel, Python, Program("openssl")))]
 fn https_is_spoken_when_the_rules_or_a_redirect_ask_for_it() {
     is_valid(
         "tls sni",
@@ -150,19 +137,17 @@ fn https_is_spoken_when_the_rules_or_a_redirect_ask_for_it() {
     is_valid("secure:301", KV, 1, "");
 }
 
-#[test(needs(Namespaces, Python, Program("openssl")))]
+#[test(slow, needs(Kernel, Python, Program("openssl")))]
 fn the_wrong_protocol_is_named_with_its_fix() {
     for (habit, https, fix) in
         [("tls", false, "add `https: true`"), ("plain", true, "remove `https: true`")]
     {
-        first(&home(habit, &format!("{KV}, https: {https}"), 1, "3s"), |ended, _| {
-            assert_eq!(ended.status.code(), Some(2), "{ended}");
-            ended.words().contains(fix)
-        });
+        let ended = run(&home(habit, &format!("{KV}, https: {https}"), 1, "6s"), &[]).code(2);
+        assert!(ended.words().contains(fix), "{ended}");
     }
 }
 
-#[test(needs(Namespaces, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn a_value_is_read_back_from_the_text_around_it() {
     let client = "http: { get: 'GET /kv/${key}', put: 'PUT /kv/${key} note ${value} of ${key}.' }";
     is_valid("plain", client, 1, "");

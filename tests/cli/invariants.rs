@@ -9,9 +9,10 @@ fn example() -> Home {
     Home::like("examples/invariants")
 }
 
-#[test(needs(Kernel, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn a_check_program_and_a_pattern_each_find_the_overselling() {
-    let (home, line) = (example(), "run stock.yaml --exact --seed 1 -n 10 --fail-fast --no-shrink");
+    let (home, line) =
+        (example(), "run stock.yaml --exact --seed 1 -j 1 -n 10 --fail-fast --no-shrink");
     let checked = home.uncached(line, &[]).code(1);
     assert!(checked.words().contains("\"no overselling\" does not hold: 2"), "{checked}");
     home.uncached("run stock.yaml --exact --seed 1", &FIXED).code(0);
@@ -24,9 +25,9 @@ fn a_check_program_and_a_pattern_each_find_the_overselling() {
     );
 }
 
-#[test(needs(Kernel, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn a_retried_request_keeps_its_id_and_may_take_effect_only_once() {
-    let (home, line) = (example(), "run charge.yaml --exact --seed 1 --no-shrink");
+    let (home, line) = (example(), "run charge.yaml --exact --seed 1 -j 1 --no-shrink");
     let twice = home.uncached(line, &["-n", "10", "--fail-fast"]).code(1);
     assert!(twice.out.contains("✗ linearizable"), "{twice}");
     home.uncached(line, &[&["-n", "2"][..], &FIXED].concat()).code(0);
@@ -34,21 +35,21 @@ fn a_retried_request_keeps_its_id_and_may_take_effect_only_once() {
 
 #[test]
 fn a_violation_of_a_check_is_shrunk_and_a_broken_check_is_unknown() {
-    let run = |check: &str| {
+    let run = |command: &[&str], check: &str| {
         let keys = "target: raft\nnodes: 3\nduration: 300ms\nfaults: []\noperations: { put: 1 }";
         let home =
             Home::with(&format!("{keys}\ninvariants: [{{ name: few puts, check: sh check.sh }}]"));
         home.write("check.sh", check);
-        home.chaos(&["run", "w.yaml", "--sim", "--seed", "1"])
+        home.chaos(&[command, &["w.yaml", "--sim", "--seed", "1"]].concat())
     };
-    let shrunk = run("[ $(grep -c put) -lt 1 ] || { echo a put; exit 1; }").code(1);
+    let shrunk =
+        run(&["shrink", "--time", "30m"], "[ $(grep -c put) -lt 1 ] || { echo a put; exit 1; }")
+            .code(1);
     assert!(
-        shrunk
-            .words()
-            .contains("\"few puts\" does not hold: a put minimal counterexample: 1 operation "),
+        shrunk.words().contains("\"few puts\" does not hold: a put shrunk to 1 operation "),
         "{shrunk}"
     );
-    let broken = run("echo no jq >&2; exit 3").code(2);
+    let broken = run(&["run"], "echo no jq >&2; exit 3").code(2);
     assert!(
         broken.words().contains("the check of `few puts` failed (exit status: 3): no jq"),
         "{broken}"

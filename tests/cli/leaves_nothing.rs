@@ -1,70 +1,68 @@
 //! `kill -9` of a campaign at any moment leaves only its results.
 
-use crate::cli_support::{CALM, Home, POSTGRES, eventually, names};
+use crate::cli_support::{CALM, Home, POSTGRES, eventually, names, program};
 use chaos_node::Rng;
 use std::collections::BTreeSet;
 use std::fs;
+use std::io::Write;
+use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
-use std::time::{Duration, Instant};
+use std::process::{Command, Stdio};
+use std::time::Duration;
 
 const KILLS: u32 = 50;
 
 /// The latest time of a kill. The start takes some ten milliseconds, a run half a second.
 const LATEST: Duration = Duration::from_millis(900);
 
-#[test(needs(Namespaces))]
+#[test(slow, needs(Namespaces))]
 fn a_killed_tester_leaves_no_processes_mounts_or_interfaces() {
     let (mounts, interfaces) = (mounts(), interfaces());
     let mut rng = Rng::new(2);
-    let mut met_nodes = 0;
     for round in 0..KILLS {
         let home = Home::with(CALM);
         // Half of the kills hit the start, where most resources are created.
-        let latest = if rng.chance(500_000) { LATEST } else { LATEST / 15 };
+        let awaits_nodes = rng.chance(500_000);
+        let latest = if awaits_nodes { LATEST } else { LATEST / 15 };
         let micros = rng.below(u64::try_from(latest.as_micros()).expect("less than a second"));
         // Half of the campaigns keep the nodes' files on a disk.
         let disk = home.path().join("disk");
         fs::create_dir(&disk).expect("a folder");
         let options: &[&str] = if round % 2 == 0 { &[] } else { &["--data-dir", "disk"] };
-        met_nodes += u32::from(kill_at(Duration::from_micros(micros), &home, options));
+        kill_at(Duration::from_micros(micros), awaits_nodes, &home, options);
         eventually("its nodes' files are gone", || names(&disk).is_empty());
         assert_eq!(self::mounts(), mounts);
         eventually("its interfaces are gone", || self::interfaces().is_subset(&interfaces));
         assert!(names(home.path()).iter().all(|name| ["w.yaml", "out", "disk"].contains(&&**name)));
         results_alone(&home);
     }
-    assert!(met_nodes > 5, "only {met_nodes} of {KILLS} kills met nodes that ran");
 }
 
 /// The nodes are databases: with processes that fork, shared memory and namespaces of their own.
-#[test(needs(Namespaces, Program("etcd"), Program("redis-server"), Program(POSTGRES)))]
+#[test(
+    slow,
+    needs(Namespaces, Mounts, Program("etcd"), Program("redis-server"), Program(POSTGRES))
+)]
 fn a_killed_tester_of_databases_leaves_nothing() {
-    const KILLS: usize = 9;
-    let systems = ["etcd", "redis", "postgres"];
-    let segments = || fs::read_to_string("/proc/sysvipc/shm").map_or(0, |all| all.lines().count());
-    let shared = || (names(Path::new("/dev/shm")), segments());
-    let (mounts, memory) = (mounts(), shared());
-    let mut met_nodes = 0;
-    for (kill, system) in (1..=KILLS).zip(systems.iter().cycle()) {
+    // The shell has shared memory of its own, which other tests cannot change. It looks again when its input ends.
+    const SCRIPT: &str = r#"
+        mount -t tmpfs tmpfs /dev/shm || exit
+        state() { cat /proc/self/mounts /proc/sysvipc/shm; ls -A /dev/shm; }
+        state >before
+        "$0" run w.yaml -n 1000 -j 2 --out out >/dev/null 2>&1 &
+        read -r _; kill -9 $!; read -r _
+        state | diff before -"#;
+    for (round, system) in (0..9).zip(["etcd", "redis", "postgres"].iter().cycle()) {
         let home = Home::with(&format!("target: {system}\nnodes: 3\n"));
-        let args = ["run", "w.yaml", "-n", "1000", "-j", "2", "--out", "out"];
-        let mut command = home.command(&args);
-        let mut tester =
-            command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("a start");
-        std::thread::sleep(Duration::from_millis(200 * (1 + met_nodes as u64)));
-        let mut family = Vec::new();
-        // On a busy machine no sleep is long enough.
-        eventually("a node runs", || {
-            family = descendants(tester.id());
-            family.len() > 2 || met_nodes > 0 || kill < KILLS
-        });
-        met_nodes += usize::from(family.len() > 2);
-        tester.kill().expect("a campaign that goes on");
-        tester.wait().expect("a campaign that is dead");
+        let mut command = Command::new("unshare");
+        command.args(["--mount", "--ipc", "sh", "-c", SCRIPT]).arg(program());
+        let mut shell = command.current_dir(home.path()).stdin(Stdio::piped()).spawn().unwrap();
+        eventually("a node runs", || descendants(shell.id()).len() > 3);
+        std::thread::sleep(Duration::from_millis(200 * round));
+        let family = descendants(shell.id());
+        writeln!(shell.stdin.as_ref().unwrap()).unwrap();
         eventually("its processes are gone", || family.iter().all(|process| !process.lives()));
-        assert_eq!(self::mounts(), mounts);
-        assert_eq!(shared(), memory);
+        assert!(shell.wait().unwrap().success(), "{system} left a mount or shared memory");
     }
 }
 
@@ -106,26 +104,24 @@ pub(crate) fn descendants(pid: u32) -> Vec<Process> {
     found
 }
 
-/// Kills a campaign this long after its start. Returns whether it had nodes by then.
-fn kill_at(moment: Duration, home: &Home, options: &[&str]) -> bool {
+/// Kills a campaign this long after its start, or after that of its first node.
+fn kill_at(moment: Duration, awaits_nodes: bool, home: &Home, options: &[&str]) {
     let mark = home.path().display().to_string();
     let args = ["run", "w.yaml", "-n", "1000", "-j", "3", "--out", "out"];
     let mut command = home.command(&[&args, options].concat());
     command.env("CHAOS_TEST_MARK", &mark).stdout(Stdio::null()).stderr(Stdio::null());
     let mut tester = command.spawn().expect("the program starts");
-    let began = Instant::now();
-    while began.elapsed() < moment {
-        std::thread::sleep(Duration::from_micros(200));
-    }
-    let mounts = mount_namespace(&PathBuf::from(format!("/proc/{}", tester.id())));
+    // Its first children are the watchdog and the fork server.
+    eventually("a node runs", || !awaits_nodes || descendants(tester.id()).len() > 2);
+    std::thread::sleep(moment);
+    // While the namespace is open, no namespace of another test can get its number.
+    let open = fs::File::open(format!("/proc/{}/ns/mnt", tester.id())).expect("a namespace");
+    let mounts = fs::read_link(format!("/proc/self/fd/{}", open.as_raw_fd())).ok();
     let own = mounts.filter(|own| Some(own) != mount_namespace(Path::new("/proc/self")).as_ref());
     let left = || family(&mark, own.as_deref());
-    // The tester, its watchdog, its fork server, and then nodes.
-    let had_nodes = left().len() > 3;
     tester.kill().expect("a campaign that goes on");
     tester.wait().expect("a campaign that is dead");
     eventually("its processes are gone", || left().is_empty());
-    had_nodes
 }
 
 /// The processes of a campaign: the tester and its helpers have the mark in their environment, and

@@ -26,7 +26,7 @@ fn a_node_in_python_spreads_values() {
     is_clean("broadcast", ["python3", "examples/maelstrom/broadcast.py"]);
 }
 
-#[test(needs(Namespaces, Program("node")))]
+#[test(slow, needs(Namespaces, Program("node")))]
 fn a_node_in_javascript_uses_a_service() {
     is_clean("g-counter", ["node", "examples/maelstrom/counter.js"]);
 }
@@ -70,7 +70,7 @@ fn echo(prepare: &str) -> Ended {
     home.chaos(&args)
 }
 
-#[test(needs(Namespaces, Python))]
+#[test(slow, needs(Namespaces, Python))]
 fn mistakes_of_nodes_are_explained() {
     let mistakes = [
         ("continue", "n1 did not answer `init` within 5s"),

@@ -90,7 +90,7 @@ fn an_incomplete_merge_is_not_valid() {
 }
 
 /// For a longer test: `CHAOS_KILLS=30 cargo test --release --test cli repeated_kills`.
-#[test]
+#[test(slow)]
 fn repeated_kills_neither_lose_nor_repeat_runs() {
     let kills = std::env::var("CHAOS_KILLS").ok().and_then(|kills| kills.parse().ok());
     let kills: u64 = kills.unwrap_or(5);

@@ -10,7 +10,9 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-const VERSIONS: [&str; 2] = ["cf0f6e1", "210cc40"];
+const VERSIONS: [&str; 3] = ["cf0f6e1", "210cc40", "d423be8d"];
+/// Those that saved runs of real processes.
+const LATER_VERSIONS: [&str; 2] = ["210cc40", "d423be8d"];
 
 /// A home with a copy of what a version wrote.
 fn saved(version: &str) -> Home {
@@ -62,31 +64,59 @@ fn saved_failures_come_back() {
 
 #[test]
 fn saved_runs_of_real_processes_can_be_read() {
-    let home = saved("210cc40");
-    for run in ["real-time", "exact"] {
-        assert!(home.chaos(&["logs", run]).code(0).out.contains("leader"), "{run}");
-        let history = home.chaos(&["export", run, "--as", "jepsen"]).code(0);
-        assert!(history.out.contains(":invoke"), "{history}");
-        assert!(home.chaos(&["check", run]).code(1).out.contains("NOT linearizable"), "{run}");
+    for home in LATER_VERSIONS.map(saved) {
+        for run in ["real-time", "exact"] {
+            assert!(home.chaos(&["logs", run]).code(0).out.contains("leader"), "{run}");
+            let history = home.chaos(&["export", run, "--as", "jepsen"]).code(0);
+            assert!(history.out.contains(":invoke"), "{history}");
+            assert!(home.chaos(&["check", run]).code(1).out.contains("NOT linearizable"), "{run}");
+        }
     }
 }
 
 /// In real time the violation may or may not reproduce, but the plan must run.
 #[test]
 fn the_plan_of_a_saved_real_time_run_is_executed() {
-    let home = saved("210cc40");
-    let ended = home.chaos(&["replay", "real-time", "-n", "1", "--out", "out"]);
-    assert!(matches!(ended.status.code(), Some(1..=3)), "{ended}");
-    let run = home.runs("out").remove(0);
-    assert!(run["seed"] == 12 && run["operations"]["ok"].as_u64() > Some(0), "{run}");
+    for home in LATER_VERSIONS.map(saved) {
+        let ended = home.chaos(&["replay", "real-time", "-n", "1", "--out", "out"]);
+        assert!(matches!(ended.status.code(), Some(1..=3)), "{ended}");
+        let run = home.runs("out").remove(0);
+        assert!(run["seed"] == 12 && run["operations"]["ok"].as_u64() > Some(0), "{run}");
+    }
 }
 
 /// The program and the kernel are not those that were recorded, so the schedule may differ. This violation
 /// does not depend on it: all nodes are killed right after a write.
 #[test(needs(Kernel))]
 fn a_saved_exact_run_reproduces() {
-    let ended = saved("210cc40").chaos(&["replay", "exact"]).code(1);
-    assert!(ended.out.contains("✗ log-durability") && ended.out.contains("--exact"), "{ended}");
+    for home in LATER_VERSIONS.map(saved) {
+        let ended = home.chaos(&["replay", "exact", "--build", "current"]).code(1);
+        assert!(ended.out.contains("✗ log-durability") && ended.out.contains("--exact"), "{ended}");
+    }
+}
+
+/// That release stored no boots: forty consecutive seeds shared one.
+#[test(needs(Kernel))]
+fn an_exact_regression_without_a_boot_gets_the_one_that_it_had() {
+    let home = saved("d423be8d");
+    let ended =
+        home.chaos(&["run", "small.yaml", "--exact", "--seed", "12", "--no-shrink"]).code(1);
+    assert!(ended.out.contains("\n1 known failure, 1 still failing\n"), "{ended}");
+    assert_eq!(home.runs("reports")[0]["boot"], 0);
+}
+
+/// To keep the pack small, its chaos and its kernel are scripts.
+#[test]
+fn a_pack_is_handed_to_the_build_in_it() {
+    let home = saved("d423be8d");
+    let mut replay = home.command(&["replay", "bug.chaospack", "--trust"]);
+    let replay = replay.env("XDG_CACHE_HOME", home.path().join("cache")).output();
+    let ended = Ended::from(replay.unwrap()).code(1);
+    assert!(ended.out.starts_with("the packed chaos got: replay "), "{ended}");
+    for file in ["plan.json", "history.jsonl", "trace.jsonl", "faults.jsonl"] {
+        let read = |run: &Path| fs::read_to_string(run.join(file)).unwrap();
+        assert_eq!(read(&home.campaign("reports")), read(&home.path().join("exact")));
+    }
 }
 
 /// Its plan takes another course than in that version.

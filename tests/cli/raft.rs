@@ -1,4 +1,4 @@
-//! Raft and Multi-Paxos in the simulator: correct nodes violate nothing, and bugs are found.
+//! Raft and Multi-Paxos: correct nodes violate nothing, and bugs are found.
 
 use crate::cli_support::{Home, repository};
 
@@ -7,6 +7,28 @@ use crate::cli_support::{Home, repository};
 fn correct_nodes_violate_nothing() {
     let swarm = repository("workloads/raft-kv-swarm.yaml").display().to_string();
     Home::new().chaos(&["run", &swarm, "--sim", "-n", "100", "--seed", "1"]).code(0);
+}
+
+/// The README's main command, with fewer runs. Its time bound is lifted, because a busy machine could miss that.
+#[test]
+fn correct_nodes_are_valid_on_real_processes() {
+    let main = std::fs::read_to_string(repository("workloads/raft-kv.yaml")).unwrap();
+    let home = Home::with(&main.replace("\nrecovery: 3s", "\nrecovery: 5m"));
+    let ended = home.chaos(&["run", "w.yaml", "-n", "2", "--seed", "1", "-j", "2"]).code(0);
+    assert!(ended.last_line().ends_with(" took effect"), "{ended}");
+}
+
+/// With the time bound, a busy machine makes a run unknown, and says so.
+#[test(slow, needs(Namespaces))]
+fn the_main_workload_raises_no_false_alarm_on_real_processes() {
+    let home = Home::new();
+    let ended =
+        home.chaos(&["run", "raft-kv", "-n", "20", "--seed", "1", "-j", "3", "--no-shrink"]);
+    let runs = home.runs("reports");
+    assert_eq!(runs.len(), 20, "{ended}");
+    for run in runs.iter().filter(|run| run["status"] != "valid") {
+        assert!(run["status"] == "unknown" && run.to_string().contains("overloaded"), "{ended}");
+    }
 }
 
 /// All nodes serve together, so only the drill shows that the leader cannot do without one of them.

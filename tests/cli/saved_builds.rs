@@ -83,7 +83,7 @@ fn folder(ended: &Ended) -> String {
     ended.replay().split(' ').nth(2).unwrap().to_owned()
 }
 
-#[test(needs(Kernel))]
+#[test(slow, needs(Kernel))]
 fn a_replay_uses_the_build_that_saved_the_run_until_that_is_pruned() {
     let mut user = User::new(Home::with(FORGETFUL));
     let run = user.fail_before_upgrade();
@@ -107,7 +107,7 @@ fn a_replay_uses_the_build_that_saved_the_run_until_that_is_pruned() {
     }
 }
 
-#[test(needs(Kernel))]
+#[test(slow, needs(Kernel))]
 fn a_pack_reproduces_without_the_build_or_a_kernel_but_only_with_consent() {
     let mut author = User::new(Home::with(FORGETFUL));
     let run = author.fail_before_upgrade();
@@ -132,7 +132,7 @@ fn a_pack_reproduces_without_the_build_or_a_kernel_but_only_with_consent() {
 }
 
 /// The server loses its data in half of its restarts, by the guest's random numbers.
-#[test(needs(Kernel, Program("redis-server")))]
+#[test(slow, needs(Kernel, Program("redis-server")))]
 fn without_its_build_a_failure_is_searched_with_other_seeds() {
     let mut user = User::new(Home::with(
         "target: { run: sh start.sh, client: redis }\nnodes: 1\nrate: 100/s\nduration: 400ms\nswarm: false\n\

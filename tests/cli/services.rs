@@ -1,7 +1,6 @@
 //! Services as people bring them: HTTP for each client API, roles, and the way to the first verdict.
 
 use crate::cli_support::{Ended, Home, repository};
-use serde_json::Value;
 use std::fs;
 
 const ADD: &str = r#"'POST /items/${key} {"sku": "${value}"}'"#;
@@ -29,29 +28,25 @@ fn describe(home: &Home, api: &str, rules: &str, more: &str) {
     );
 }
 
-/// The correct service is valid, and the broken one violates the property. A busy machine may leave a run
-/// undecided, or with too few operations, so runs are repeated until one decides.
+/// The correct service is valid, and the broken one violates the property.
 fn judges(api: &str, rules: &str, property: &str) {
     let home = home();
     describe(&home, api, rules, &format!("recovery: 1s\nchecks: [{property}]\n"));
-    let runs = |command| {
-        let args = ["run", "w.yaml", "--no-shrink", "--", command];
-        let home = &home;
-        (0..20).map(move |_| with_token(home, &args))
+    let run = |runs, command| {
+        let args = ["run", "w.yaml", "--exact", "--no-shrink", "--seed=1", "--fail-fast", "-j1"];
+        with_token(&home, &[&args[..], &["-n", runs, "--", command]].concat())
     };
-    let decided = runs("python3 server.py").find(|ended| ended.status.code() != Some(2));
-    decided.expect("a verdict").code(0);
-    let found = runs("python3 server.py broken").find(|ended| ended.status.code() == Some(1));
-    let found = found.expect("the bug is found");
+    run("1", "python3 server.py").code(0);
+    let found = run("20", "python3 server.py broken").code(1);
     assert!(found.out.contains(&format!("✗ {property}")), "{found}");
 }
 
-#[test(needs(Namespaces, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn notes_with_ids_from_the_server() {
     judges("kv", NOTES, "linearizable");
 }
 
-#[test(needs(Namespaces, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn carts_logs_and_counters() {
     judges("set", &format!("add: {ADD}, remove: {REMOVE}, list: {LIST}"), "linearizable");
     judges("log", &format!("append: {ADD}, read: {LIST}"), "linearizable");
@@ -60,20 +55,20 @@ fn carts_logs_and_counters() {
     judges("counter", one, "linearizable");
 }
 
-#[test(needs(Namespaces, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn queues() {
     let next = "{ request: 'GET /next/${key}', value: /sku, id: /receipt }";
     judges("queue", &format!("enqueue: {ADD}, dequeue: {next}, ack: {REMOVE}"), "queue-delivery");
 }
 
-#[test(needs(Namespaces, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn locks() {
     let rules =
         "acquire: 'PUT /locks/a/${value}', release: 'DELETE /locks/a/${value}', holder: GET /";
     judges("lock", rules, "linearizable");
 }
 
-#[test(needs(Namespaces, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn banks_and_transactions() {
     let transfer = r#"'POST /accounts {"from": "${from}", "to": "${to}", "amount": ${amount}}'"#;
     judges("bank", &format!("transfer: {transfer}, balances: GET /accounts"), "constant-total");
@@ -108,7 +103,7 @@ faults:
   - upgrade: { every: 50ms, lasts: 1ms }
 "#;
 
-#[test(needs(Namespaces, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn roles_start_in_order_and_only_allowed_faults_strike_them() {
     for (more, last) in [
         ("", "new, files: a."),
@@ -116,7 +111,8 @@ fn roles_start_in_order_and_only_allowed_faults_strike_them() {
     ] {
         let home = home();
         home.write("w.yaml", &format!("{ROLES}{more}"));
-        let ended = home.chaos(&["run", "w.yaml", "--seed", "1", "--keep", "--no-shrink"]);
+        let ended =
+            home.chaos(&["run", "w.yaml", "--seed", "1", "--keep", "--no-shrink", "--exact"]);
         assert!(ended.err.contains("under test: shop 1.2"), "{ended}");
         let read = |file| {
             fs::read_to_string(home.campaign("reports").join("runs/1").join(file)).expect(file)
@@ -124,12 +120,7 @@ fn roles_start_in_order_and_only_allowed_faults_strike_them() {
         let (app, db) = (read("nodes/n1/stderr.log"), read("nodes/n2/stderr.log"));
         assert!(app.starts_with("db at 10.") && app.matches(", files: db").count() == 1, "{app}");
         assert!(!read("history.jsonl").contains("n2"), "clients talk to the first role");
-        // A tester that is late strikes with all faults at once.
-        let verdict: Value = serde_json::from_str(&read("verdict.json")).expect("JSON");
-        assert!(
-            db.trim_end().ends_with(last) || verdict["lag"].as_u64() > Some(20_000_000),
-            "{db}"
-        );
+        assert!(db.trim_end().ends_with(last), "{db}");
     }
 }
 
@@ -199,7 +190,7 @@ fn a_line_of_a_log_can_be_a_promise() {
 }
 
 /// Consumers die all the time, and a new one takes longer to start than an operation may take.
-#[test(needs(Namespaces, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn the_start_of_a_client_program_does_not_count() {
     let home = home();
     home.write(
@@ -215,12 +206,7 @@ for request in map(json.loads, sys.stdin):
 "#,
     );
     home.write("w.yaml", "target: { run: sleep 99, client: python3 client.py, api: queue, patience: 60s }\nnodes: 1\nclients: 1\nkeys: 1\nfaults: []\noperations: { enqueue: 1, abandon: 1 }");
-    // A busy machine may delay one start more than another.
-    let mut runs = (0..5).map(|run| {
-        let _ = fs::remove_dir_all(home.path().join("q"));
-        fs::create_dir(home.path().join("q")).expect("room");
-        home.chaos(&["run", "w.yaml", "--seed", "1", "--no-shrink", "--out", &run.to_string()]);
-        home.runs(&run.to_string()).remove(0)
-    });
-    assert!(runs.any(|run| run["status"] == "valid" && run["operations"]["info"] == 0));
+    fs::create_dir(home.path().join("q")).expect("room");
+    home.chaos(&["run", "w.yaml", "--exact", "--seed", "1", "--no-shrink"]).code(0);
+    assert_eq!(home.runs("reports")[0]["operations"]["info"], 0);
 }

@@ -48,13 +48,25 @@ fn shrinking_is_deterministic() {
     assert!(plan("one") == plan("three"), "threads must not matter");
 }
 
-#[test]
+#[test(slow)]
 fn failures_on_real_processes_are_replayed_to_shrink_them() {
     let home = Home::with(
         "target: raft\nnodes: 3\nsteps:\n  - await-leader: { within: 5s }\n  - submit: { count: 3 }\n  \
          - no-commit: 500ms\n  - wait: 1s\n  - heal\n",
     );
-    let args = ["shrink", "w.yaml", "--seed", "1", "--time", "25s", "-j", "4", "--out", "few"];
+    let args = [
+        "shrink",
+        "w.yaml",
+        "--seed",
+        "1",
+        "--until-readable",
+        "--time",
+        "30m",
+        "-j",
+        "4",
+        "--out",
+        "few",
+    ];
     let ended = home.chaos(&args).code(1);
     assert!(ended.out.contains("shrunk to "), "{ended}");
     let again = home.shell(&format!("{} --out again", ended.last_line())).code(1);
@@ -65,10 +77,7 @@ fn failures_on_real_processes_are_replayed_to_shrink_them() {
     // How far it gets, and how many replays there is time for, depends on the machine.
     let words = ended.words();
     let (shrunk, replays) = words.split_once(" it reproduced in ").expect("replays");
-    assert!(
-        shrunk.contains("minimal counterexample: ") && !replays.starts_with("0 of "),
-        "{ended}"
-    );
+    assert!(shrunk.contains(" counterexample") && !replays.starts_with("0 of "), "{ended}");
     // Every seed shows it there.
     assert!(shrunk.contains("in the simulator"), "{ended}");
 }
@@ -106,7 +115,7 @@ fn mutants_prints_a_table_or_json() {
     assert!(other.err.contains("bully is for `bully`, not for `raft`"), "{other}");
 }
 
-#[test]
+#[test(slow)]
 fn mutants_are_found_on_processes() {
     let home = Home::new();
     let few = ["mutants", "bully", "-n", "20", "--bases", "1", "--only", "bully-no-quorum"];

@@ -12,15 +12,15 @@ fn example(home: &Home, workload: &str, more: &[&str]) -> Ended {
     command.current_dir(repository("")).output().expect("the program starts").into()
 }
 
-#[test(needs(Namespaces, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn the_server_of_the_guide_has_a_bug() {
     let home = Home::new();
-    let more = ["--until-fail", "--budget", "3m"];
+    let more = ["--exact", "--seed", "1", "-n", "100", "--fail-fast", "-j", "1"];
     let ended = example(&home, "examples/your-server/http.yaml", &more).code(0);
     assert!(ended.out.contains("✓ linearizable was violated"), "{ended}");
 }
 
-#[test(needs(Namespaces, Python))]
+#[test(slow, needs(Namespaces, Python))]
 fn a_program_can_be_the_client() {
     let home = Home::new();
     example(&home, "examples/your-server/program.yaml", &["-n", "2"]);
@@ -28,7 +28,7 @@ fn a_program_can_be_the_client() {
     assert!(read, "no operation of the client succeeded");
 }
 
-#[test(needs(Namespaces, Python, Program("etcd")))]
+#[test(slow, needs(Namespaces, Python, Program("etcd")))]
 fn several_programs_can_be_a_node() {
     serves("examples/follow-leader/notebook.yaml");
 }
@@ -44,22 +44,19 @@ fn a_server_that_does_not_start_ends_the_campaign_with_its_words() {
     );
 }
 
-/// Asserts that a workload has a valid run in which operations succeed. A busy machine may leave a run
-/// inconclusive, so there are three attempts.
+/// Asserts that a run of a workload is valid, and that operations succeed. Its time bound is lifted, because a busy
+/// machine could miss that.
 fn serves(workload: &str) {
-    // A database needs much of the machine to start.
+    // A database needs much of the machine to start. `.config/nextest.toml` does the same across processes.
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
-    let mut output = String::new();
-    let served = ["1", "2", "3"].into_iter().any(|seed| {
-        let home = Home::new();
-        let ended = example(&home, workload, &["-n", "1", "--seed", seed]);
-        assert!(matches!(ended.status.code(), Some(0 | 2)), "{ended}");
-        output += &ended.to_string();
-        let run = home.runs("out").remove(0);
-        run["status"] == "valid" && run["operations"]["ok"].as_u64() > Some(0)
-    });
-    assert!(served, "{workload} never served:\n{output}");
+    let text = std::fs::read_to_string(repository(workload)).unwrap();
+    assert!(text.contains("\nrecovery: "), "{workload}");
+    let home = Home::with(&text.replace("\nrecovery: ", "\nrecovery: 5m # "));
+    let patient = home.path().join("w.yaml");
+    let ended = example(&home, patient.to_str().unwrap(), &["-n", "1", "--seed", "1"]).code(0);
+    let run = home.runs("out").remove(0);
+    assert!(run["status"] == "valid" && run["operations"]["ok"].as_u64() > Some(0), "{ended}");
 }
 
 #[test(needs(Namespaces, Program("etcd")))]
@@ -67,32 +64,32 @@ fn etcd_serves_in_network_namespaces() {
     serves("workloads/etcd.yaml");
 }
 
-#[test(needs(Namespaces, Program(POSTGRES)))]
+#[test(slow, needs(Namespaces, Program(POSTGRES)))]
 fn postgres_serves_as_an_ordinary_user() {
     serves("workloads/postgres.yaml");
 }
 
-#[test(needs(Namespaces, Program(POSTGRES), PythonModule("psycopg2")))]
+#[test(slow, needs(Namespaces, Program(POSTGRES), PythonModule("psycopg2")))]
 fn the_shop_serves() {
     serves("examples/shop/shop.yaml");
 }
 
-#[test(needs(Namespaces, Program("rabbitmqctl"), PythonModule("pika")))]
+#[test(slow, needs(Namespaces, Program("rabbitmqctl"), PythonModule("pika")))]
 fn rabbitmq_serves() {
-    serves("rabbitmq");
+    serves("workloads/rabbitmq.yaml");
 }
 
-#[test(needs(Namespaces, Program("galera_recovery"), PythonModule("pymysql")))]
+#[test(slow, needs(Namespaces, Program("galera_recovery"), PythonModule("pymysql")))]
 fn galera_serves() {
     serves("examples/databases/galera.yaml");
 }
 
-#[test(needs(Namespaces, Program("patroni"), Program("etcd"), PythonModule("etcd")))]
+#[test(slow, needs(Namespaces, Program("patroni"), Program("etcd"), PythonModule("etcd")))]
 fn patroni_serves() {
     serves("examples/databases/patroni.yaml");
 }
 
-#[test(needs(Namespaces, Program(POSTGRES)))]
+#[test(slow, needs(Namespaces, Program(POSTGRES)))]
 fn transactions_of_a_saved_run_are_judged_as_in_the_run() {
     let home = Home::new();
     example(&home, "workloads/postgres-serializable.yaml", &["-n", "1", "--keep"]);

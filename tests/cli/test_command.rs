@@ -18,12 +18,12 @@ fn reproduces(example: &str, command: &[&str], name: &str) {
     assert!(again.out.contains("✗ failed in 10 of 10 runs"), "{again}");
 }
 
-#[test(needs(Kernel, Program("go")))]
+#[test(slow, needs(Kernel, Program("go")))]
 fn a_flaky_go_test_reproduces() {
     reproduces("examples/flaky/go", &["go", "test", "-run", "MapOrder"], "TestMapOrder");
 }
 
-#[test(needs(Kernel, Program("cargo")))]
+#[test(slow, needs(Kernel, Program("cargo")))]
 fn a_flaky_rust_test_reproduces() {
     reproduces(
         "examples/flaky/rust",
@@ -32,7 +32,7 @@ fn a_flaky_rust_test_reproduces() {
     );
 }
 
-#[test(needs(Kernel, PythonModule("pytest")))]
+#[test(slow, needs(Kernel, PythonModule("pytest")))]
 fn pytest_names_its_tests_and_does_not_see_the_reports() {
     let home = Home::new();
     home.write("test_a.py", "import os\ndef test_good(): assert not os.listdir('reports')\ndef test_bad(): assert 1 == 2\n");
@@ -49,7 +49,7 @@ fn shell(home: &Home, flags: &str, script: &str) -> Ended {
     home.uncached(&format!("test -n 2 --seed 1 {flags} --"), &[script])
 }
 
-#[test(needs(Kernel))]
+#[test(slow, needs(Kernel))]
 fn a_timeout_fails_and_a_run_without_tests_is_unknown() {
     let home = Home::new();
     let hung = shell(&home, "--timeout 90s", "echo '=== RUN   TestHang'; sleep 100").code(1);
@@ -62,7 +62,7 @@ fn a_timeout_fails_and_a_run_without_tests_is_unknown() {
     assert!(refused.err.contains("cannot run `no-such-program`"), "{refused}");
 }
 
-#[test(needs(Kernel))]
+#[test(slow, needs(Kernel))]
 fn a_replay_says_whether_a_variable_changed_the_outcome() {
     let home = Home::new();
     let failed =
@@ -86,4 +86,11 @@ fn real_time_warns_and_leaves_the_directory_alone() {
     assert!(ended.last_line().starts_with("✓ 2 runs valid"), "{ended}");
     assert_eq!(names(home.path()), [".cache", "reports"]);
     assert!(home.path().join("reports/j.xml").exists());
+}
+
+#[test(needs(Namespaces))]
+fn the_exit_code_of_a_command_is_the_verdict_in_real_time() {
+    shell(&Home::new(), "--real-time", "true").code(0);
+    let failed = shell(&Home::new(), "--real-time", "false").code(1);
+    assert!(failed.out.contains("✗ failed in 2 of 2 runs"), "{failed}");
 }

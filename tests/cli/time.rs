@@ -16,7 +16,6 @@ const SCRIPT: &str = "target: raft\nnodes: 3\nrecovery: 1s\nsteps:\n  \
 #[test]
 fn a_run_beyond_its_timeout_is_unknown() {
     let home = Home::with("target: raft\nnodes: 3\nduration: 60s\n");
-    let began = Instant::now();
     for world in [&["--sim"][..], &[]] {
         let args = ["run", "w.yaml", "-n", "2", "--run-timeout", "1500ms", "--out", "out"];
         let args = match world {
@@ -30,7 +29,9 @@ fn a_run_beyond_its_timeout_is_unknown() {
         );
         assert!(ended.out.contains("unknown 2 runs"), "{ended}");
     }
-    assert!(began.elapsed() < Duration::from_secs(30), "they were not waited for");
+    let was_cut_short =
+        |run: &serde_json::Value| run["cluster_time"].as_u64().unwrap() < 60_000_000_000;
+    assert!(home.runs("out").iter().all(was_cut_short));
     assert_eq!(home.runs("out").iter().filter(|run| run["folder"].is_string()).count(), 2);
     home.chaos(&["run", "w.yaml", "--run-timeout", "soon"]).code(64);
 }

@@ -98,7 +98,7 @@ fn nodes_have_names_a_fixed_port_and_ipv6_loopback() {
 }
 
 /// In virtual time, where a busy machine cannot be the reason.
-#[test(needs(Kernel, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn a_server_that_cannot_be_reached_is_told_where_it_listens() {
     let says = |target: &str, wanted: &str| {
         let home = home(&format!("{target}, patience: 2s"), &format!("nodes: 1\n{CALM}"));
@@ -113,7 +113,7 @@ fn a_server_that_cannot_be_reached_is_told_where_it_listens() {
     says("run: python3 quirks.py, ready: serving", "but no line matched `ready`");
 }
 
-#[test(needs(Kernel, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn a_machine_without_power_closes_no_connection() {
     let is_closed_by = |fault: &str| {
         let roles = "roles: [{ name: app, run: python3 quirks.py watch }, \

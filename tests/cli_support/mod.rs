@@ -11,10 +11,10 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 /// The timeout for events that must happen.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(180);
 
-/// A short workload without faults.
-pub(crate) const CALM: &str = "target: raft\nnodes: 3\nduration: 300ms\nfaults: []\n";
+/// A short workload without faults, and without a time bound that a busy machine could miss.
+pub(crate) const CALM: &str = "target: raft\nnodes: 3\nduration: 300ms\nfaults: []\nrecovery: 5m\n";
 
 /// The PostgreSQL server of Debian 12.
 pub(crate) const POSTGRES: &str = "/usr/lib/postgresql/15/bin/postgres";

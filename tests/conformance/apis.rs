@@ -69,32 +69,23 @@ pub(crate) fn conforms(api: &'static Profile, setup: Setup) -> Check {
     for f in api.operations.iter().map(|operation| operation.f).filter(|f| *f != "abandon") {
         ensure!(case.results.iter().any(|(known, _)| *known == f), "the case lacks `{f}`");
     }
-    setup.attempt(|scale| {
-        let run = setup.run(workload(api, setup, None, scale), 1);
-        assert_ne!(run.ended.status.code(), Some(1), "{}", run.ended);
-        run.exited_with(0)?;
-        let operations = completed(&run);
-        for (f, has_type) in case.results {
-            let mut results = operations.iter().filter(|(call, _)| call.f == *f);
-            ensure!(results.any(|(_, end)| has_type(&end.value)), "no `{f}` had the right result");
-        }
-        has_final_reads(&run, api)?;
-        (case.follow_ups)(&run)
-    })?;
-    setup.attempt(|scale| {
-        let run = setup.run(workload(api, setup, Some(FORGETFUL.name), scale), 1);
-        run.exited_with(1)?;
-        ensure!(run.violates(api.checks[0]), "`{}` missed the bug: {}", api.checks[0], run.ended);
-        Ok(())
-    })
+    let run = setup.run(workload(api, setup, None), 1);
+    run.exited_with(0)?;
+    let operations = completed(&run);
+    for (f, has_type) in case.results {
+        let mut results = operations.iter().filter(|(call, _)| call.f == *f);
+        ensure!(results.any(|(_, end)| has_type(&end.value)), "no `{f}` had the right result");
+    }
+    has_final_reads(&run, api)?;
+    (case.follow_ups)(&run)?;
+    let run = setup.run(workload(api, setup, Some(FORGETFUL.name)), 1);
+    run.exited_with(1)?;
+    ensure!(run.violates(api.checks[0]), "`{}` missed the bug: {}", api.checks[0], run.ended);
+    Ok(())
 }
 
-fn workload(
-    api: &'static Profile,
-    setup: Setup,
-    mutant: Option<&str>,
-    scale: u64,
-) -> serde_json::Value {
+fn workload(api: &'static Profile, setup: Setup, mutant: Option<&str>) -> serde_json::Value {
+    let scale = setup.scale();
     // Producers outpace consumers, so that the final drain has work.
     let weight = |f| if f == "enqueue" { 4 } else { 1 };
     let planned = api.operations.iter().filter(|operation| operation.weight > 0);

@@ -15,14 +15,16 @@ use serde_json::{Value, json};
 /// The delay of slow links, disks and nodes. It is far above the jitter of a healthy cluster.
 const DELAY: Nanos = Nanos::from_millis(100);
 
+const SEEDS: u64 = 16;
+
 struct Case {
     /// The fault's keys in the workload.
     keys: Value,
     /// A second fault, without which it has no effect.
     helper: Option<Value>,
     nodes: u16,
-    /// How many seeds may be needed, if the fault's effect is random.
-    seeds: u64,
+    /// A random effect, which one of the first [`SEEDS`] must have. All other checks hold for each seed.
+    sometimes: fn(&Observed) -> bool,
     /// The witness as a command uses neither TCP nor host names. `tests/cli/faults.rs` has servers that do.
     misses_command: bool,
     effect: Box<dyn Fn(&Observed) -> Check>,
@@ -34,7 +36,7 @@ impl Case {
             keys,
             helper: None,
             nodes: 2,
-            seeds: 1,
+            sometimes: |_| true,
             misses_command: false,
             effect: Box::new(effect),
         }
@@ -77,16 +79,17 @@ pub(crate) fn conforms(name: &str, setup: Setup) -> Check {
     let (kind, variant) = split(name);
     let case = machine::case(kind, variant).or_else(|| network::case(kind, variant));
     let case = case.ok_or("this fault has no case in tests/conformance/faults")?;
-    let with_seed = |seed| {
-        setup.attempt(|scale| {
-            let run = setup.run(workload(kind, &case, setup, scale), seed);
-            judge(&run, kind, &case, setup)
-        })
-    };
-    (2..=case.seeds).fold(with_seed(1), |result, seed| result.or_else(|_| with_seed(seed)))
+    for seed in 1..=SEEDS {
+        let observed = judge(&setup.run(workload(kind, &case, setup), seed), kind, &case, setup)?;
+        if observed.as_ref().is_none_or(case.sometimes) {
+            return Ok(());
+        }
+    }
+    Err(format!("none of {SEEDS} seeds had the fault's random effect"))
 }
 
-fn workload(kind: &str, case: &Case, setup: Setup, scale: u64) -> Value {
+fn workload(kind: &str, case: &Case, setup: Setup) -> Value {
+    let scale = setup.scale();
     let mut target = setup.target(Witness.name(), &ECHO, None);
     if setup.launcher == Launcher::Command {
         target["leader"] = json!("^role: Leader");
@@ -108,20 +111,20 @@ fn workload(kind: &str, case: &Case, setup: Setup, scale: u64) -> Value {
         "clients": 1,
         "rate": "1/m",
         "duration": format!("{}ms", 800 * scale),
-        "settle": DELAY.to_string(),
+        "settle": (DELAY * scale * scale).to_string(),
         "recovery": "60s",
         "faults": faults,
         "checks": ["no-crash", "recovery"],
     })
 }
 
-fn judge(run: &Run, kind: &str, case: &Case, setup: Setup) -> Check {
+/// Returns what the witnesses observed, unless the fault cannot reach them.
+fn judge(run: &Run, kind: &str, case: &Case, setup: Setup) -> Result<Option<Observed>, String> {
     let ended = &run.ended;
     if kind == "upgrade" && setup.launcher == Launcher::Hosted {
         ensure!(ended.err.contains("`upgrade` needs the new command"), "no reason: {ended}");
-        return run.exited_with(64);
+        return run.exited_with(64).map(|()| None);
     }
-    assert_ne!(ended.status.code(), Some(1), "{ended}");
     run.exited_with(0)?;
     let records: Vec<FaultRecord> = run.lines("faults.jsonl");
     let record = records.iter().find(|it| it.kind == kind).ok_or("the fault was not attempted")?;
@@ -130,17 +133,21 @@ fn judge(run: &Run, kind: &str, case: &Case, setup: Setup) -> Check {
         assert!(record.applied.is_none() && record.effect.is_none(), "{record:?}");
         assert!(record.what.contains(reason), "{record:?}");
         assert!(ended.words().contains(reason), "the summary lacks `{reason}`: {ended}");
-        return Ok(());
+        return Ok(None);
     }
     ensure!(record.applied.is_some() && record.ended.is_some(), "not applied: {record:?}");
     if case.misses_command && setup.launcher == Launcher::Command {
         assert!(record.effect.is_none(), "{record:?}");
-        return Ok(());
+        return Ok(None);
     }
     ensure!(record.effect.is_some(), "no effect is recorded: {record:?}");
     let observed = Observed::of(run, setup, record.clone(), DELAY);
     let checks = [&*case.effect, &machine::spares_bystanders, &machine::healed, &network::healed];
-    checks.iter().try_for_each(|check| check(&observed)).map_err(|why| format!("{why}\n{record:?}"))
+    checks
+        .iter()
+        .try_for_each(|check| check(&observed))
+        .map_err(|why| format!("{why}\n{record:?}"))?;
+    Ok(Some(observed))
 }
 
 /// Why a world lacks a fault, by the product's own table.

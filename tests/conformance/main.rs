@@ -25,14 +25,14 @@ mod witness;
 
 use chaos::world::WorldKind;
 use chaos_node::{APIS, Target};
-use libtest_mimic::Arguments;
+use harness::Tier;
 use setup::{Launcher, Setup};
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
     match args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        ["run" | "schema" | "node" | "inside", ..] => chaos_cli::main(&targets()),
+        ["run" | "schema" | "node" | "fork-server" | "inside", ..] => chaos_cli::main(&targets()),
         ["test-server", name, ref mutant @ ..] => {
             let target = targets().into_iter().find(|target| target.name() == name).unwrap();
             server::serve(target, mutant.first().copied())
@@ -49,16 +49,17 @@ fn targets() -> Vec<&'static dyn Target> {
 }
 
 fn run_trials() -> ExitCode {
-    let arguments = Arguments::from_args();
+    let arguments = harness::arguments();
     let faults = faults::names();
     let mut trials = Vec::new();
     for setup in Setup::ALL {
+        let tier = if setup.world == WorldKind::Sim { Tier::Quick } else { Tier::Slow };
         // An exact run costs seconds. What a command has in common with a hosted node there, the switch and the
         // clients, is tested with that node, and with the command in real time.
         let only_machine = setup.world == WorldKind::Exact && setup.launcher == Launcher::Command;
         for api in APIS.iter().filter(|_| !only_machine) {
             let name = format!("api::{}::{}", api.name, setup.name);
-            trials.push(harness::trial(&arguments, &name, setup.needs, move || {
+            trials.push(harness::trial(&arguments, &name, tier, setup.needs, move || {
                 Ok(apis::conforms(api, setup)?)
             }));
         }
@@ -66,7 +67,7 @@ fn run_trials() -> ExitCode {
         faults.retain(|fault| !(only_machine && faults::is_of_network(fault)));
         for fault in faults {
             let name = format!("fault::{fault}::{}", setup.name);
-            trials.push(harness::trial(&arguments, &name, setup.needs, move || {
+            trials.push(harness::trial(&arguments, &name, tier, setup.needs, move || {
                 Ok(faults::conforms(&fault, setup)?)
             }));
         }

@@ -75,16 +75,10 @@ impl Setup {
         }
     }
 
-    /// Runs a body, whose argument multiplies its durations. A busy machine can starve a run in real time, so that
-    /// one is repeated with longer durations. What no load excuses is an `assert!` in the body.
-    pub(crate) fn attempt(self, body: impl Fn(u64) -> Check) -> Check {
-        let longer: &[u64] = if self.world == WorldKind::Processes { &[2, 3, 3] } else { &[] };
-        longer.iter().fold(body(1), |result, &scale| {
-            result.or_else(|error| {
-                eprintln!("repeating a run in real time: {}", error.lines().next().unwrap_or(""));
-                body(scale)
-            })
-        })
+    /// Multiplies durations. Checks look for one sample in a span, or at the median, so in real time a span has
+    /// dozens of samples, and a stall spoils only some.
+    pub(crate) fn scale(self) -> u64 {
+        if self.world == WorldKind::Processes { 4 } else { 1 }
     }
 
     /// Runs one seed of a workload. No request times out, however busy the machine is.

@@ -1,7 +1,7 @@
-//! Runs tests that depend on the machine, and reports those that it cannot run as ignored.
+//! Runs end-to-end tests, and reports as ignored those that are slow or that the machine cannot run.
 //!
 //! ```text
-//! #[test(needs(Namespaces, Program("redis-server")))]
+//! #[test(slow, needs(Namespaces, Program("redis-server")))]
 //! fn redis_serves() { ... }
 //! ```
 //!
@@ -18,10 +18,19 @@ use libtest_mimic::{Arguments, Completion, Failed, Trial};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+/// When a test runs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Tier {
+    Quick,
+    /// Only with `--ignored` or `--include-ignored`, as in `.ci/run`.
+    Slow,
+}
+
 /// A function with the `#[test]` attribute of `tests/attribute`.
 pub(crate) struct Test {
     /// Starts with the name of the crate.
     pub(crate) path: &'static str,
+    pub(crate) tier: Tier,
     pub(crate) needs: &'static [Need],
     pub(crate) run: fn(),
 }
@@ -30,12 +39,12 @@ inventory::collect!(Test);
 
 /// Runs the `#[test]` functions of this program.
 pub(crate) fn main() -> ExitCode {
-    let arguments = Arguments::from_args();
+    let arguments = arguments();
     let mut tests: Vec<&Test> = inventory::iter::<Test>().collect();
     tests.sort_by_key(|test| test.path);
     let trials = tests.into_iter().map(|test| {
         let name = test.path.split_once("::").map_or(test.path, |(_, name)| name);
-        trial(&arguments, name, test.needs, || {
+        trial(&arguments, name, test.tier, test.needs, || {
             (test.run)();
             Ok(())
         })
@@ -43,15 +52,31 @@ pub(crate) fn main() -> ExitCode {
     libtest_mimic::run(&arguments, trials.collect()).exit_code()
 }
 
+/// Those of the command line. These tests wait for much of their time, so by default each core runs two.
+pub(crate) fn arguments() -> Arguments {
+    let mut arguments = Arguments::from_args();
+    let threads = std::env::var("RUST_TEST_THREADS").ok().and_then(|it| it.parse().ok());
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    arguments.test_threads.get_or_insert(threads.unwrap_or(2 * cores));
+    arguments
+}
+
 /// A test that runs only if the machine meets its needs.
 pub(crate) fn trial(
     arguments: &Arguments,
     name: &str,
+    tier: Tier,
     needs: &'static [Need],
     run: impl FnOnce() -> Result<(), Failed> + Send + 'static,
 ) -> Trial {
     let required = all_required();
-    let missing = || needs.iter().find_map(|need| need.check().err());
+    if tier == Tier::Slow && !(arguments.ignored || arguments.include_ignored || arguments.list) {
+        let reason = "slow: cargo test --workspace -- --ignored";
+        return Trial::ignorable_test(name, move || Ok(Completion::ignored_with(reason)));
+    }
+    // These checks boot a kernel, in each process of nextest. Without the two, their tests fail anyway.
+    let is_assumed = move |need: &Need| required && matches!(need, Need::Kernel | Need::Namespaces);
+    let missing = move || needs.iter().filter(|it| !is_assumed(it)).find_map(|it| it.check().err());
     // nextest learns from the list which tests are ignored, and reads only the exit code of the others.
     let listed_as_ignored = arguments.list && !required && missing().is_some();
     let trial = Trial::ignorable_test(name, move || match missing() {
@@ -59,7 +84,7 @@ pub(crate) fn trial(
         Some(reason) if required => Err(format!("{reason}, and CHAOS_REQUIRE is `all`").into()),
         Some(reason) => Ok(Completion::ignored_with(reason)),
     });
-    trial.with_ignored_flag(listed_as_ignored)
+    trial.with_ignored_flag(tier == Tier::Slow || listed_as_ignored)
 }
 
 fn all_required() -> bool {

@@ -5,6 +5,7 @@ use chaos_cli::process::{Arenas, diagnose};
 use chaos_node::{NodeId, Rng};
 use std::collections::BTreeSet;
 use std::fs;
+use std::os::fd::AsRawFd;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -53,7 +54,11 @@ fn kill_often(scene: &str, times: u32, folder: &Path) {
         tester.env("TMPDIR", folder).env(MARK, &mark).stdout(Stdio::null());
         let mut tester = tester.spawn().expect("a tester");
         sleep(Duration::from_micros(rng.below(250_000)));
-        let its = &namespaces(&marked(&mark)) - &namespaces(&[PathBuf::from("/proc/self")]);
+        // While a namespace is open, no namespace of another test can get its number.
+        let open: Vec<_> = namespace_links(&marked(&mark)).flat_map(fs::File::open).collect();
+        let name = |file: &fs::File| fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd()));
+        let its: BTreeSet<_> = open.iter().flat_map(name).collect();
+        let its = &its - &namespaces(&[PathBuf::from("/proc/self")]);
         tester.kill().expect("a tester that lives");
         tester.wait().expect("a tester that died");
         eventually("its processes are gone", || marked(&mark).is_empty());
@@ -96,9 +101,12 @@ fn processes() -> Vec<PathBuf> {
 
 /// The namespaces that processes live in.
 fn namespaces(processes: &[PathBuf]) -> BTreeSet<PathBuf> {
+    namespace_links(processes).flat_map(fs::read_link).collect()
+}
+
+fn namespace_links(processes: &[PathBuf]) -> impl Iterator<Item = PathBuf> {
     const KINDS: [&str; 4] = ["ns/user", "ns/mnt", "ns/net", "ns/pid"];
-    let of = |process: &PathBuf| KINDS.map(|kind| fs::read_link(process.join(kind)));
-    processes.iter().flat_map(of).flatten().collect()
+    processes.iter().flat_map(|process| KINDS.map(|kind| process.join(kind)))
 }
 
 /// Runs clusters until it is killed. On loopback, what a node started may survive it.

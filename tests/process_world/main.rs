@@ -18,8 +18,8 @@ mod stage;
 mod troubles;
 
 use chaos_cli::process::Isolation::{Loopback, Namespaces};
-use harness::Need;
-use libtest_mimic::{Arguments, Failed};
+use harness::{Need, Tier};
+use libtest_mimic::Failed;
 use stage::Scene::{self, Alone, On};
 use std::process::{Command, ExitCode};
 
@@ -28,9 +28,9 @@ const SCENES: &[(&str, Scene)] = &[
     ("a_large_stream_arrives_whole", On(Namespaces, load::a_large_stream_arrives_whole)),
     ("many_clusters_run_at_once", On(Namespaces, load::many_clusters_run_at_once)),
     ("a_cut_is_one_way", On(Namespaces, network::a_cut_is_one_way)),
-    ("delays_are_exact", On(Namespaces, network::delays_are_exact)),
+    ("no_delayed_frame_is_early", On(Namespaces, network::no_delayed_frame_is_early)),
     ("losses_copies_and_reordering_are_as_configured", On(Namespaces, network::as_configured)),
-    ("streams_recover_soon", On(Namespaces, network::streams_recover_soon)),
+    ("streams_recover", On(Namespaces, network::streams_recover)),
     ("clients_reach_nodes", On(Namespaces, network::clients_reach_nodes)),
     ("clients_reach_nodes_on_loopback", On(Loopback, network::clients_reach_nodes)),
     ("relays_obey_the_links", On(Loopback, network::relays_obey_the_links)),
@@ -70,6 +70,16 @@ const SCENES: &[(&str, Scene)] = &[
     ("a_machine_is_diagnosed", Alone(deaths::a_machine_is_diagnosed)),
 ];
 
+const SLOW: &[&str] = &[
+    "an_ordinary_user_may",
+    "killed_testers_leave_nothing",
+    "streams_recover",
+    "a_slow_node_stays_paused",
+    "a_slow_disk_delays_syncs",
+    "a_broken_disk_is_no_crash",
+    "a_clock_leaps_and_is_set_right",
+];
+
 /// Scenes that end only when they are killed.
 const ENDLESS: &[(&str, Scene)] = &[
     ("endless", On(Namespaces, deaths::endless)),
@@ -91,14 +101,13 @@ fn scene(name: &str) -> Scene {
     all.find(|(known, _)| *known == name).expect("a scene of that name").1
 }
 
-/// Runs the scenes that the command line selects. By default they run one at a time, because some
-/// measure delays.
+/// Runs the scenes that the command line selects.
 fn run_all() -> ExitCode {
-    let mut arguments = Arguments::from_args();
-    arguments.test_threads.get_or_insert(1);
-    let trials = SCENES
-        .iter()
-        .map(|&(name, scene)| harness::trial(&arguments, name, needs(name, scene), || run(name)));
+    let arguments = harness::arguments();
+    let trials = SCENES.iter().map(|&(name, scene)| {
+        let tier = if SLOW.contains(&name) { Tier::Slow } else { Tier::Quick };
+        harness::trial(&arguments, name, tier, needs(name, scene), || run(name))
+    });
     libtest_mimic::run(&arguments, trials.collect()).exit_code()
 }
 

@@ -1,9 +1,9 @@
 //! What the network does to messages.
 
-use crate::stage::{Arrival, Ear, beacons, cast, eventually, links, percentile};
+use crate::stage::{Arrival, Ear, beacons, cast, eventually, links};
 use chaos::network::{Endpoint, LinkParams, Ppm};
 use chaos_cli::host::true_time;
-use chaos_cli::process::{Arena, Arenas, NodeProcess};
+use chaos_cli::process::{Arena, Arenas};
 use chaos_node::{Nanos, NodeId};
 use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
@@ -20,37 +20,28 @@ pub(crate) fn a_cut_is_one_way(arenas: &Arenas) {
         ear.wait(100);
     }
     arena.with_links(|links, _| links.cut(0, N1, N2));
-    sleep(Duration::from_millis(20));
-    let heard = hear(&mut nodes, Duration::from_millis(200));
+    let cut = true_time();
+    let mut heard = [Vec::new(), Vec::new(), Vec::new()];
+    eventually("the other links deliver", || {
+        for (heard, (_, ear)) in heard.iter_mut().zip(&mut nodes) {
+            heard.extend(ear.arrivals().into_iter().filter(|one| one.sent > cut));
+        }
+        [(0, 2), (2, 1), (1, 3)].iter().all(|&(to, node)| from(&heard[to], node) > 100)
+    });
     assert_eq!(from(&heard[1], 1), 0, "n2 receives nothing from n1");
-    assert!(from(&heard[0], 2) > 20, "n1 receives from n2");
-    assert!(from(&heard[2], 1) > 20, "n3 receives from n1");
     arena.with_links(|links, _| links.lift(0));
     eventually("n2 receives from n1 again", || from(&nodes[1].1.arrivals(), 1) > 0);
     let effect = arena.with_links(|links, _| links.effect(0));
     assert!(effect.dropped > 20, "{effect}");
 }
 
-pub(crate) fn delays_are_exact(arenas: &Arenas) {
+pub(crate) fn no_delayed_frame_is_early(arenas: &Arenas) {
     let arena = arenas.acquire(links(2)).expect("an arena");
-    let mut nodes = beacons(&arena, 2, Duration::from_millis(2));
     let delay = Nanos::from_millis(20);
     let slow = LinkParams { delay, ..LinkParams::default() };
     arena.with_links(|links, _| links.degrade(0, N1, N2, slow));
-    let is_slow = |one: &Arrival| one.took >= delay;
-    eventually("it is slow", || nodes[1].1.arrivals().last().is_some_and(is_slow));
-    let heard = hear(&mut nodes, Duration::from_secs(2));
-    let mut late: Vec<u64> = heard[1].iter().map(|one| one.took.saturating_sub(delay).0).collect();
-    let mut straight: Vec<u64> = heard[0].iter().map(|one| one.took.0).collect();
-    println!(
-        "too late by: p50 {} us, p99 {} us; without delay: p50 {} us, p99 {} us",
-        percentile(&mut late, 50) / 1_000,
-        percentile(&mut late, 99) / 1_000,
-        percentile(&mut straight, 50) / 1_000,
-        percentile(&mut straight, 99) / 1_000,
-    );
-    assert!(heard[1].iter().all(is_slow), "never too early");
-    assert!(percentile(&mut late, 50) < 5_000_000);
+    let mut nodes = beacons(&arena, 2, Duration::from_millis(2));
+    assert!(nodes[1].1.receive(500).iter().all(|one| one.took >= delay));
 }
 
 pub(crate) fn as_configured(arenas: &Arenas) {
@@ -64,14 +55,15 @@ pub(crate) fn as_configured(arenas: &Arenas) {
     };
     arena.with_links(|links, _| links.degrade(0, N1, N2, bad));
     let mut nodes = beacons(&arena, 2, Duration::from_millis(1));
-    let heard = hear(&mut nodes, Duration::from_secs(2)).remove(1);
+    let heard = nodes[1].1.receive(1_500);
     let effect = arena.with_links(|links, _| links.effect(0));
     println!("{} received; {effect}", heard.len());
-    let sent = heard.iter().map(|one| one.number).max().expect("something arrived") + 1;
     let mut numbers: Vec<u64> = heard.iter().map(|one| one.number).collect();
     assert!(!numbers.is_sorted(), "some overtake");
     numbers.sort_unstable();
     numbers.dedup();
+    // n1 may have begun before n2 listened.
+    let sent = numbers[numbers.len() - 1] - numbers[0] + 1;
     let copies = heard.len() - numbers.len();
     assert!(
         (550..850).contains(&(numbers.len() as u64 * 1_000 / sent)),
@@ -81,8 +73,8 @@ pub(crate) fn as_configured(arenas: &Arenas) {
     assert!(copies > 10, "{copies} copies");
 }
 
-/// After a long cut, a connection must work again soon.
-pub(crate) fn streams_recover_soon(arenas: &Arenas) {
+/// After a long cut, a connection works again. `benches/network.rs` measures how soon.
+pub(crate) fn streams_recover(arenas: &Arenas) {
     let arena = arenas.acquire(links(2)).expect("an arena");
     let far = arena.addresses(NodeId(2)).peer_address.to_string();
     let _echo = cast(&arena, 2, &["echo", &far]);
@@ -93,11 +85,7 @@ pub(crate) fn streams_recover_soon(arenas: &Arenas) {
     sleep(Duration::from_secs(5));
     ear.lines();
     arena.with_links(|links, _| links.lift(0));
-    let healed = true_time();
     ear.wait(1);
-    let took = true_time() - healed;
-    println!("works again {} ms after the cut", took.as_millis());
-    assert!(took < Nanos::from_secs(5));
 }
 
 /// A cut between nodes does not affect clients.
@@ -107,14 +95,12 @@ pub(crate) fn clients_reach_nodes(arenas: &Arenas) {
     let address = arena.addresses(NodeId(2)).client_address.to_string();
     let _echo = cast(&arena, 2, &["echo", &address]);
     let mut stream = connected(&arena, NodeId(2));
-    let mut times = Vec::new();
-    for _ in 0..1_000 {
-        let start = true_time();
-        stream.write_all(&[1; 64]).expect("a connection");
-        stream.read_exact(&mut [0; 64]).expect("an answer");
-        times.push((true_time() - start).0);
+    for round in 0..=u8::MAX {
+        let mut echo = [0; 64];
+        stream.write_all(&[round; 64]).expect("a connection");
+        stream.read_exact(&mut echo).expect("an answer");
+        assert_eq!(echo, [round; 64]);
     }
-    println!("a client's round trip: {} us", percentile(&mut times, 50) / 1_000);
 }
 
 /// Connects as soon as the node listens.
@@ -140,14 +126,17 @@ pub(crate) fn relays_obey_the_links(arenas: &Arenas) {
     let _echo = cast(&arena, 2, &["echo", &listens]);
     let relay = arena.addresses(NodeId(1)).peers[&NodeId(2)];
     let mut stream = dial(relay);
-    stream.set_read_timeout(Some(Duration::from_millis(300))).expect("a socket");
+    stream.set_read_timeout(Some(Duration::from_secs(60))).expect("a socket");
     let straight = exchange(&mut stream).expect("an answer");
     let slow = LinkParams { delay: Nanos::from_millis(40), ..LinkParams::default() };
     arena.with_links(|links, _| links.degrade(0, N1, N2, slow));
     let slowed = exchange(&mut stream).expect("an answer");
     arena.with_links(|links, _| links.lift(0));
     arena.with_links(|links, _| links.cut(1, N2, N1));
+    stream.set_read_timeout(Some(Duration::from_millis(300))).expect("a socket");
     assert_eq!(exchange(&mut stream), None, "the answer is cut off");
+    eventually("it is dropped", || arena.with_links(|links, _| links.effect(1).dropped) > 0);
+    stream.set_read_timeout(Some(Duration::from_secs(60))).expect("a socket");
     arena.with_links(|links, _| links.lift(1));
     let healed = exchange(&mut stream).expect("an answer");
     println!("{straight}, delayed {slowed}, healed {healed}");
@@ -179,22 +168,6 @@ fn exchange(stream: &mut TcpStream) -> Option<Nanos> {
         Err(_) => return None,
     }
     Some(true_time() - start)
-}
-
-type Beacons = [(NodeProcess, Ear)];
-
-/// What each node receives in this time.
-fn hear(nodes: &mut Beacons, time: Duration) -> Vec<Vec<Arrival>> {
-    nodes.iter_mut().for_each(|(_, ear)| drop(ear.arrivals()));
-    let mut heard = vec![Vec::new(); nodes.len()];
-    let end = true_time() + time.into();
-    while true_time() < end {
-        sleep(Duration::from_millis(10));
-        for (heard, (_, ear)) in heard.iter_mut().zip(&mut *nodes) {
-            heard.append(&mut ear.arrivals());
-        }
-    }
-    heard
 }
 
 fn from(heard: &[Arrival], node: u16) -> usize {

@@ -30,7 +30,7 @@ pub(crate) fn play(part: &str, args: &[&str]) -> ExitCode {
 }
 
 /// Sends a datagram with the time to each peer every so many microseconds, and prints for each that
-/// it gets: the sender's address, its number, and how long it took, in nanoseconds.
+/// it gets: the sender's address, its number, when it was sent and how long it took, in nanoseconds.
 fn beacon(args: &[&str]) {
     let socket = UdpSocket::bind(args[0]).expect("an address of its own");
     let pause = Duration::from_micros(number(args[1]));
@@ -57,7 +57,7 @@ fn listen(socket: &UdpSocket) {
             u64::from_le_bytes(datagram[at..at + 8].try_into().expect("8 bytes are 8 bytes"))
         };
         let took = true_time().0 - field(8);
-        let _ = writeln!(out, "{} {} {took}", from.ip(), field(0));
+        let _ = writeln!(out, "{} {} {} {took}", from.ip(), field(0), field(8));
         let _ = out.flush();
     }
 }

@@ -142,7 +142,7 @@ pub(crate) fn closed_output_is_no_crash(arenas: &Arenas) {
 
 /// A child of the node holds its output open.
 pub(crate) fn a_crash_is_seen_though_output_is_open(arenas: &Arenas) {
-    let execution = run_script(arenas, MOMENT, "echo @chaos-ready; sleep 1000 & exit 3");
+    let execution = run_script(arenas, MOMENT * 10, "echo @chaos-ready; sleep 1000 & exit 3");
     let crash = execution.nodes[0].crashed.as_ref().expect("it ended by itself");
     assert_eq!(crash.status, "exit status: 3");
 }

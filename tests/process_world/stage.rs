@@ -62,6 +62,7 @@ fn command(program: PathBuf, words: &[&str]) -> NodeCommand {
 pub(crate) struct Arrival {
     pub(crate) from: u16,
     pub(crate) number: u64,
+    pub(crate) sent: Nanos,
     pub(crate) took: Nanos,
 }
 
@@ -108,6 +109,11 @@ impl Ear {
         self.lines().iter().map(|line| arrival(line)).collect()
     }
 
+    /// Waits for so many arrivals.
+    pub(crate) fn receive(&mut self, count: usize) -> Vec<Arrival> {
+        self.wait(count).iter().map(|line| arrival(line)).collect()
+    }
+
     /// Waits for so many lines.
     pub(crate) fn wait(&mut self, count: usize) -> Vec<String> {
         let mut lines = Vec::new();
@@ -122,21 +128,15 @@ impl Ear {
 fn arrival(line: &str) -> Arrival {
     let mut fields = line.split([' ', '.']).rev().map(|field| field.parse().expect("a number"));
     let mut next = || fields.next().expect("a field");
-    let (took, number) = (Nanos(next()), next());
-    Arrival { from: next() as u16, number, took }
+    let (took, sent, number) = (Nanos(next()), Nanos(next()), next());
+    Arrival { from: next() as u16, number, sent, took }
 }
 
-/// Waits until a condition holds, at most 20 s.
+/// Waits until a condition holds, at most two minutes.
 pub(crate) fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
-    let end = true_time() + Nanos::from_secs(20);
+    let end = true_time() + Nanos::from_secs(120);
     while !holds() {
         assert!(true_time() < end, "this never happened: {what}");
         sleep(Duration::from_millis(1));
     }
-}
-
-/// The value below which so many percent of the values are.
-pub(crate) fn percentile(values: &mut [u64], percent: usize) -> u64 {
-    values.sort_unstable();
-    values[(values.len() - 1) * percent / 100]
 }

@@ -7,11 +7,10 @@ use chaos_property::Execution;
 use serde_json::{Value, json};
 
 /// Runs a node that prints a note with the true time, and with the real-time clock as its own, every
-/// millisecond. The last fault must end within a second.
+/// millisecond. The last fault must end within four seconds.
 fn run(arenas: &Arenas, faults: Value) -> Execution {
     let program = std::env::current_exe().expect("a test knows its program");
-    let execution =
-        run_alone(arenas, Nanos::from_millis(1_500), faults, program, &["node", "beats"]);
+    let execution = run_alone(arenas, Nanos::from_secs(6), faults, program, &["node", "beats"]);
     assert_eq!(execution.trouble, None);
     for fault in &execution.faults {
         println!("{}: {:?}", fault.what, fault.effect);
@@ -29,9 +28,9 @@ pub(crate) fn a_slow_node_stays_paused(arenas: &Arenas) {
     let execution = run(
         arenas,
         json!([
-            fault(0, 1_000, &json!({ "slow": { "victims": "n1", "step": 50_000_000 } })),
-            fault(100, 400, &json!({ "pause": { "victims": "n1" } })),
-            fault(600, 50, &json!({ "kill": { "victims": "n1" } })),
+            fault(0, 4_000, &json!({ "slow": { "victims": "n1", "step": 50_000_000 } })),
+            fault(1_000, 1_000, &json!({ "pause": { "victims": "n1" } })),
+            fault(2_600, 50, &json!({ "kill": { "victims": "n1" } })),
         ]),
     );
     let ended = |fault: usize| execution.faults[fault].ended.expect("all have ended");
@@ -50,7 +49,7 @@ fn longest(beats: &[Nanos]) -> Option<Nanos> {
 pub(crate) fn a_slow_disk_delays_syncs(arenas: &Arenas) {
     let slow =
         json!({ "disk": { "victims": "n1", "trouble": { "slow": { "sync": 100_000_000 } } } });
-    let execution = run(arenas, json!([fault(100, 500, &slow)]));
+    let execution = run(arenas, json!([fault(1_000, 2_000, &slow)]));
     let beats: Vec<Nanos> = execution.trace.iter().map(|traced| traced.time).collect();
     assert!(longest(&beats) >= Some(Nanos::from_millis(100)));
     assert!(beats.last() > execution.faults[0].ended.as_ref(), "it goes on in the end");
@@ -59,7 +58,7 @@ pub(crate) fn a_slow_disk_delays_syncs(arenas: &Arenas) {
 /// The node panics when a sync fails, and starts again when the disk works.
 pub(crate) fn a_broken_disk_is_no_crash(arenas: &Arenas) {
     let broken = json!({ "disk": { "victims": "n1", "trouble": "broken" } });
-    let execution = run(arenas, json!([fault(100, 300, &broken)]));
+    let execution = run(arenas, json!([fault(1_000, 2_000, &broken)]));
     assert_eq!((execution.nodes[0].starts, &execution.nodes[0].crashed), (2, &None));
     let last = execution.trace.last().expect("a beat").time;
     assert!(Some(last) > execution.faults[0].ended, "it goes on in the end");
@@ -68,7 +67,7 @@ pub(crate) fn a_broken_disk_is_no_crash(arenas: &Arenas) {
 pub(crate) fn a_clock_leaps_and_is_set_right(arenas: &Arenas) {
     let hour = Nanos::from_secs(3_600);
     let leap = json!({ "clock": { "victims": "n1", "skew": { "jump": { "by": hour } } } });
-    let execution = run(arenas, json!([fault(100, 500, &leap)]));
+    let execution = run(arenas, json!([fault(1_000, 2_000, &leap)]));
     let ahead = |traced: &chaos_property::Traced| traced.clock.saturating_sub(traced.time);
     let first = ahead(execution.trace.first().expect("a beat"));
     let most = execution.trace.iter().map(ahead).max().expect("a beat");

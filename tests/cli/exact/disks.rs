@@ -39,7 +39,7 @@ fn has_effect(home: &Home, words: &str) -> bool {
     faults(home).iter().any(|fault| fault["effect"].as_str().is_some_and(|it| it.contains(words)))
 }
 
-#[test(needs(Kernel, Program("cc")))]
+#[test(slow, needs(Kernel, Program("cc")))]
 fn correct_servers_survive_power_cuts_and_broken_disks() {
     for options in ["", "dsync", "journal"] {
         let home = store(options, &[POWER_CUTS, BROKEN, "kill: { every: 400ms, lasts: 10ms }"]);
@@ -48,14 +48,14 @@ fn correct_servers_survive_power_cuts_and_broken_disks() {
     }
 }
 
-#[test(needs(Kernel, Program("cc")))]
+#[test(slow, needs(Kernel, Program("cc")))]
 fn an_append_that_is_written_again_after_a_failed_fsync_is_durable() {
     let home = store("journal rewrite", &[BROKEN, "power-cut: { every: 700ms, lasts: 10ms }"]);
     run(&home, "2").code(0);
     assert!(has_effect(&home, "failed") && has_effect(&home, "killed; n1: "));
 }
 
-#[test(needs(Kernel, Program("cc")))]
+#[test(slow, needs(Kernel, Program("cc")))]
 fn writes_without_a_flush_are_lost() {
     for options in ["direct", "range"] {
         let home = store(options, &[POWER_CUTS]);
@@ -65,7 +65,7 @@ fn writes_without_a_flush_are_lost() {
     }
 }
 
-#[test(needs(Kernel, Program("cc")))]
+#[test(slow, needs(Kernel, Program("cc")))]
 fn overwrites_and_appends_tear() {
     for options in ["wide", "journal strict"] {
         let home = store(options, &[POWER_CUTS]);
@@ -74,7 +74,7 @@ fn overwrites_and_appends_tear() {
     }
 }
 
-#[test(needs(Kernel, Program("cc")))]
+#[test(slow, needs(Kernel, Program("cc")))]
 fn a_failed_read_is_not_the_end_of_a_file() {
     let faults = [
         "kill: { every: 300ms, lasts: 10ms }",
@@ -87,13 +87,13 @@ fn a_failed_read_is_not_the_end_of_a_file() {
     assert!(has_effect(&home, " failed, 1 node ended by the disk"));
 }
 
-#[test(needs(Kernel, Program("cc")))]
+#[test(slow, needs(Kernel, Program("cc")))]
 fn a_second_fsync_succeeds_without_the_data() {
     let ended = run(&store("retry", &[POWER_CUTS, BROKEN]), "10").code(1);
     assert!(ended.out.contains("✗ linearizable"), "{ended}");
 }
 
-#[test(needs(Kernel, Program("cc")))]
+#[test(slow, needs(Kernel, Program("cc")))]
 fn a_missing_fsync_of_a_directory_is_found_and_labelled() {
     let home = store("journal no-dir", &[POWER_CUTS]);
     let ended = run(&home, "5").code(1);
@@ -101,7 +101,7 @@ fn a_missing_fsync_of_a_directory_is_found_and_labelled() {
     assert!(has_effect(&home, "`journal-"), "{ended}");
 }
 
-#[test(needs(Kernel, Program("cc")))]
+#[test(slow, needs(Kernel, Program("cc")))]
 fn power_cuts_are_deterministic() {
     let [first, second] = [(); 2].map(|()| {
         let home = store("journal", &[POWER_CUTS]);
@@ -112,7 +112,7 @@ fn power_cuts_are_deterministic() {
     assert_eq!(first, second);
 }
 
-#[test(needs(Kernel, Program("cc")))]
+#[test(slow, needs(Kernel, Program("cc")))]
 fn a_power_cut_that_cannot_reach_the_data_has_no_effect() {
     let home = store("elsewhere", &[POWER_CUTS]);
     let ended = run(&home, "1").code(2);
@@ -123,12 +123,12 @@ fn a_power_cut_that_cannot_reach_the_data_has_no_effect() {
     assert!(!faults.is_empty() && faults.iter().all(|fault| fault["effect"].is_null()));
 }
 
-#[test(needs(Kernel, Program("cc")))]
+#[test(slow, needs(Kernel, Program("cc")))]
 fn a_log_and_a_pid_file_may_be_elsewhere() {
     run(&store("chatty", &[POWER_CUTS]), "1").code(0);
 }
 
-#[test(needs(Kernel, Program("cc")))]
+#[test(slow, needs(Kernel, Program("cc")))]
 fn a_slow_disk_delays_all_kinds_of_sync_and_no_signal_interrupts_one() {
     for options in ["timer", "timer dsync"] {
         let home = store(options, &[SLOW]);
@@ -148,7 +148,7 @@ fn no_signal_interrupts_a_slow_sync_in_real_time() {
     assert!(has_effect(&home, " late"), "{ended}");
 }
 
-#[test(needs(Kernel, Program("cc")))]
+#[test(slow, needs(Kernel, Program("cc")))]
 fn a_replay_says_that_it_cannot_follow_a_disk_without_a_cache() {
     let home = store("direct", &[POWER_CUTS]);
     let replay = run(&home, "5").code(1).replay().to_owned();
@@ -163,7 +163,7 @@ fn a_replay_says_that_it_cannot_follow_a_disk_without_a_cache() {
     assert!(said.contains("cannot follow the disks of the saved run"), "{ended}");
 }
 
-#[test(needs(Kernel, Program("cc")))]
+#[test(slow, needs(Kernel, Program("cc")))]
 fn a_node_may_take_some_seconds_to_exit_after_its_disk_failed() {
     let home = store("", &["disk: { kinds: [broken], every: 1s }"]);
     let workload = fs::read_to_string(home.path().join("w.yaml")).unwrap() + "recovery: 30s\n";

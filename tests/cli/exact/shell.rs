@@ -12,7 +12,7 @@ use std::time::Duration;
 
 const ARGS: [&str; 7] = ["replay", "w.yaml", "--exact", "--seed", "1", "--until", "500ms"];
 
-#[test(needs(Kernel, Program("redis-server")))]
+#[test(slow, needs(Kernel, Program("redis-server")))]
 fn a_shell_reads_piped_commands() {
     let home = Home::with(&redis("no", ""));
     let script = home.write("script", "echo $NODE\nredis-cli -p $PORT\nping\n");
@@ -21,7 +21,7 @@ fn a_shell_reads_piped_commands() {
     assert!(home.chaos(&ARGS).code(64).err.contains("nothing to run"));
 }
 
-#[test(needs(Kernel, Program("redis-server")))]
+#[test(slow, needs(Kernel, Program("redis-server")))]
 fn time_stands_still_at_the_prompt_of_an_interactive_shell() {
     let (home, pty) = (Home::with(&redis("no", "")), openpty(None, None).unwrap());
     let (mode, slave) = (tcgetattr(&pty.slave).unwrap(), || pty.slave.try_clone().unwrap());

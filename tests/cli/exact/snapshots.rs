@@ -8,12 +8,13 @@ use nix::unistd::Pid;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 const LIMIT: &str = "CHAOS_SNAPSHOT_MB";
 
-/// A cluster whose seeds sample no options, so that they share a boot.
+/// A cluster whose seeds sample no options, so that they can share a boot.
 const CALM: &str = "target: raft\nnodes: 3\nduration: 200ms\nswarm: false\nfaults: []\n";
 
 fn run(home: &Home, out: &str, seed: &str, runs: &str) -> Command {
@@ -29,6 +30,18 @@ fn run(home: &Home, out: &str, seed: &str, runs: &str) -> Command {
         "--out",
         out,
     ])
+}
+
+/// Makes these seeds the first runs of a campaign, on the boot of the first. Its own runs share boots only later.
+fn share_boot(home: &Home, seeds: Range<u64>) {
+    let line = |seed| {
+        let saved = json!({
+            "workload": "w", "world": "exact", "seed": seed, "boot": seeds.start,
+            "plan": "", "kind": "linearizable", "violation": "",
+        });
+        format!("{saved}\n")
+    };
+    home.write("regressions.jsonl", &seeds.clone().map(line).collect::<String>());
 }
 
 fn ended(command: &mut Command) -> Ended {
@@ -54,6 +67,7 @@ fn recorded(home: &Home, out: &str) -> BTreeMap<PathBuf, Vec<u8>> {
 }
 
 fn assert_forks_equal_boots(home: &Home) {
+    share_boot(home, 1..4);
     ended(run(home, "forks", "1", "3").arg("--keep").env(LIMIT, "4000"));
     ended(run(home, "boots", "1", "3").arg("--keep").env(LIMIT, "0"));
     let (forks, boots) = (recorded(home, "forks"), recorded(home, "boots"));
@@ -67,12 +81,12 @@ fn assert_forks_equal_boots(home: &Home) {
     assert_eq!(histories.len(), 3);
 }
 
-#[test(needs(Kernel))]
+#[test(slow, needs(Kernel))]
 fn forks_give_the_same_bytes_as_boots_from_scratch() {
     assert_forks_equal_boots(&Home::with(&format!("{FORGETFUL}swarm: false")));
 }
 
-#[test(needs(Kernel))]
+#[test(slow, needs(Kernel))]
 fn the_path_of_chaos_is_no_input_of_a_run() {
     let (home, elsewhere) = (Home::with(CALM), Home::new());
     let copy = elsewhere.path().join("in/a/deep/directory/chaos-copy");
@@ -85,7 +99,7 @@ fn the_path_of_chaos_is_no_input_of_a_run() {
     assert!(recorded(&home, "here") == recorded(&home, "there"));
 }
 
-#[test(needs(Kernel, Program("redis-server")))]
+#[test(slow, needs(Kernel, Program("redis-server")))]
 fn forks_have_disks_of_their_own() {
     assert_forks_equal_boots(&Home::with(&redis(
         "everysec",
@@ -93,15 +107,16 @@ fn forks_have_disks_of_their_own() {
     )));
 }
 
-#[test(needs(Kernel, Program("redis-server")))]
-fn forty_seeds_share_the_random_numbers_of_the_boot_but_no_later_ones() {
+#[test(slow, needs(Kernel, Program("redis-server")))]
+fn runs_share_the_random_numbers_of_their_boot_but_no_later_ones() {
     let home = Home::with(&redis("no", "").replace("run: ", "run: . ./random.sh; "));
     home.write(
         "random.sh",
         "r() { echo random $(od -An -N8 -tx8 /dev/urandom); }\nr\n(sleep 1; r) &\n",
     );
+    share_boot(&home, 38..40);
     ended(run(&home, "out", "38", "3").arg("--keep")).code(0);
-    let [a, b, c] = [(38, 0), (39, 0), (40, 40)].map(|(seed, boot)| {
+    let [a, b, c] = [(38, 38), (39, 38), (40, 40)].map(|(seed, boot)| {
         let run = home.campaign("out").join(format!("runs/{seed}"));
         assert_eq!(json(&run.join("plan.json"))["boot"]["seed"], boot);
         let log = fs::read_to_string(run.join("nodes/n1/stderr.log")).unwrap();
@@ -110,7 +125,7 @@ fn forty_seeds_share_the_random_numbers_of_the_boot_but_no_later_ones() {
     assert!(a[0] == b[0] && b[0] != c[0] && a[1] != b[1], "{a:?} {b:?} {c:?}");
 }
 
-#[test(needs(Kernel, Program("redis-server")))]
+#[test(slow, needs(Kernel, Program("redis-server")))]
 fn a_boot_that_does_not_serve_fails_only_its_own_seed() {
     let workload =
         redis("no", "").replace("1500ms", "100ms").replace("run: ", "run: . ./luck.sh; ");
@@ -126,15 +141,17 @@ fn a_boot_that_does_not_serve_fails_only_its_own_seed() {
     let log =
         fs::read_to_string(home.campaign("first").join("runs/40/nodes/n1/stderr.log")).unwrap();
     luck(log.lines().next().unwrap());
+    share_boot(&home, 40..43);
     ended(&mut run(&home, "out", "40", "3")).code(2);
     let statuses: Vec<_> = outcomes(&home, "out").into_values().map(|run| run[0].clone()).collect();
     assert_eq!(statuses, ["unknown", "valid", "valid"]);
 }
 
-#[test(needs(Kernel))]
+#[test(slow, needs(Kernel))]
 fn a_plan_without_a_boot_gets_that_of_its_seed() {
     let home = Home::with(&format!("{FORGETFUL}swarm: false"));
-    ended(run(&home, "out", "47", "20").args(["--fail-fast", "-j", "1"])).code(1);
+    share_boot(&home, 40..60);
+    ended(run(&home, "out", "40", "20").args(["--fail-fast", "-j", "1"])).code(1);
     let runs = home.campaign("out").join("runs");
     let failed = runs.join(names(&runs).pop().unwrap());
     let mut plan = json(&failed.join("plan.json"));
@@ -147,6 +164,31 @@ fn a_plan_without_a_boot_gets_that_of_its_seed() {
         history(&home.campaign("replay").join(format!("runs/{}", plan["seed"])))
             == history(&failed)
     );
+}
+
+/// The shard has the runs 0, 7, 14 and 21 of its campaign.
+#[test(slow, needs(Kernel))]
+fn early_runs_have_their_own_boots_and_a_later_one_is_replayed_on_the_one_that_it_shared() {
+    let home = Home::with(CALM);
+    ended(run(&home, "out", "770", "22").args(["--shard", "1/7", "-j", "1"])).code(0);
+    let runs = home.runs("out");
+    assert_eq!(runs.iter().map(|run| &run["boot"]).collect::<Vec<_>>(), [770, 777, 784, 790]);
+    for (index, seed, end) in [(1, 777, "--seed 777"), (3, 791, "--seed 791 --boot 790")] {
+        let (replay, out) = (runs[index]["replay"].as_str().unwrap(), seed.to_string());
+        assert!(replay.ends_with(end), "{replay}");
+        home.shell(&format!("{replay} --out {out}")).code(0);
+        assert_eq!(outcomes(&home, &out)[&seed], outcomes(&home, "out")[&seed]);
+    }
+}
+
+#[test(slow, needs(Kernel))]
+fn a_regression_keeps_its_boot() {
+    let home = Home::with(&format!("{FORGETFUL}swarm: false"));
+    let options = ["--fail-fast", "-j", "1", "--keep-regressions"];
+    ended(run(&home, "first", "47", "20").args(options)).code(1);
+    ended(run(&home, "later", "5000", "1").args(options)).code(1);
+    let (found, again) = (home.runs("first").pop().unwrap(), home.runs("later").remove(0));
+    assert_eq!((&again["boot"], &again["outcomes"]), (&found["seed"], &found["outcomes"]));
 }
 
 /// Status, duration in nanoseconds and operations, by seed.
@@ -200,9 +242,10 @@ fn sigkill(process: &Process) {
     let _ = kill(Pid::from_raw(process.pid as i32), Signal::SIGKILL);
 }
 
-#[test(needs(Kernel))]
+#[test(slow, needs(Kernel))]
 fn a_killed_fork_fails_only_its_run_and_a_killed_snapshot_none() {
     let home = Home::with(CALM);
+    share_boot(&home, 0..999);
     let tester =
         Tester::start(&home, run(&home, "out", "0", "9999").args(["-j", "1"]).env(LIMIT, "4000"));
     tester.await_runs(1);
@@ -227,6 +270,7 @@ fn a_killed_fork_fails_only_its_run_and_a_killed_snapshot_none() {
     drop(tester);
 
     let disturbed = outcomes(&home, "out");
+    share_boot(&home, 0..disturbed.len() as u64);
     ended(&mut run(&home, "calm", "0", &disturbed.len().to_string())).code(0);
     let calm = outcomes(&home, "calm");
     let other: Vec<_> = disturbed.iter().filter(|(seed, run)| calm[seed] != **run).collect();
@@ -234,7 +278,7 @@ fn a_killed_fork_fails_only_its_run_and_a_killed_snapshot_none() {
     assert!(other.iter().all(|(_, run)| run[0] == "unknown"), "{other:?}");
 }
 
-#[test(needs(Kernel))]
+#[test(slow, needs(Kernel))]
 fn a_snapshot_is_kept_only_within_the_memory_limit() {
     for (limit, is_kept) in [("1", false), ("4000", true)] {
         let home = Home::with(CALM);
@@ -252,10 +296,11 @@ fn a_snapshot_is_kept_only_within_the_memory_limit() {
 }
 
 /// A campaign has the snapshot of its boot. A replay also has that of its second executions.
-#[test(needs(Kernel, Program("redis-server"), Python))]
+#[test(slow, needs(Kernel, Program("redis-server"), Python))]
 fn only_runs_that_repeat_others_leave_snapshots() {
     let background = "run: (sleep 0.5; python3 -c 'sum(range(20_000_000))'; sleep 99) & ";
     let home = Home::with(&redis("no", "").replace("run: ", background).replace("50/s", "5/s"));
+    share_boot(&home, 0..40);
     for (command, repeats) in [("run", false), ("replay", true)] {
         let mut command = home.command(&[command, "w.yaml", "--exact", "--seed", "0", "-n", "40"]);
         let tester =
@@ -270,7 +315,7 @@ fn only_runs_that_repeat_others_leave_snapshots() {
     }
 }
 
-#[test(needs(Kernel))]
+#[test(slow, needs(Kernel))]
 fn a_killed_tester_leaves_no_machine_and_no_file() {
     // During the boot, and with a snapshot and forks.
     for (machines, runs) in [(1, 0), (2, 0), (2, 2)] {
@@ -293,7 +338,7 @@ fn a_killed_tester_leaves_no_machine_and_no_file() {
 
 /// The benchmark reads the CPU time that the operating system reports for a campaign. In both campaigns a node computes
 /// four times, in forks or in machines of their own, and that takes most of the time.
-#[test(needs(Kernel, Program("redis-server"), Python))]
+#[test(slow, needs(Kernel, Program("redis-server"), Python))]
 fn the_cpu_time_of_forks_is_counted() {
     let work = "sum(range(60_000_000))";
     let home = Home::new();

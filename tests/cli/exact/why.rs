@@ -27,6 +27,8 @@ class Handler(BaseHTTPRequestHandler):
         if value == b"1":
             sum(range(10_000_000))
         if value == b"8":
+            print("<script>sampled next", flush=True)
+            time.sleep(0.001)
             number = os.urandom(8).hex()
             print("<script>sampled", number, flush=True)
             if doom in (number, "always"):
@@ -85,7 +87,7 @@ fn assert_points_at_the_eighth_write(run: &Path) {
     assert!(from < response && call < to, "{from} to {to}, but {call} to {response}");
 }
 
-#[test(needs(Kernel, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn why_finds_the_moment_of_bad_luck() {
     let home = home("0000000000000000");
     let valid = run(&home, "valid", 0);
@@ -98,7 +100,10 @@ fn why_finds_the_moment_of_bad_luck() {
     assert!(found.words().contains("became inevitable between"), "{found}");
     assert_points_at_the_eighth_write(&failed);
     let finding = json(&failed, "why.json");
-    assert_eq!((&finding["keep"], &finding["logs"]), (&json!("operations"), &json!({ "1": log })));
+    assert_eq!(finding["keep"], "operations");
+    // One end of the jump may lie between the sample and a line beside it.
+    let printed = finding["logs"]["1"].as_str().unwrap_or_default();
+    assert!(printed.contains("<script>sampled") && log.contains(printed), "{finding}");
     let moments = finding["moments"].as_object().unwrap();
     assert!(moments.values().any(|tally| tally["resumed"] != 0), "{finding}");
     let report = text(&failed, "report.html");
@@ -118,7 +123,7 @@ fn why_finds_the_moment_of_bad_luck() {
     );
 }
 
-#[test(needs(Kernel, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn why_finds_the_operation_if_operations_alone_fail() {
     let home = home("always");
     let failed = run(&home, "failed", 1);
@@ -127,7 +132,7 @@ fn why_finds_the_operation_if_operations_alone_fail() {
     assert_eq!(json(&failed, "why.json")["keep"], "nothing");
 }
 
-#[test(needs(Kernel, Program("redis-server")))]
+#[test(slow, needs(Kernel, Program("redis-server")))]
 fn why_finds_the_fault() {
     let home = Home::with(&super::redis("no", "power-cut: { every: 1s, lasts: 20ms }"));
     let failed = run(&home, "failed", 1);
@@ -148,7 +153,7 @@ fn why_refuses_what_is_no_exact_run() {
 
 /// Of three replays the second leaves snapshots, and the third resumes from the last. Each is compared with an
 /// execution from the start, on another boot.
-#[test(needs(Kernel, Python))]
+#[test(slow, needs(Kernel, Python))]
 fn late_noise_keeps_the_past_and_a_resumed_run_has_the_same_bytes() {
     const AT: u64 = 555_555_555;
     let home = home("never");

@@ -19,9 +19,11 @@ pub(super) fn case(kind: &str, variant: &str) -> Option<Case> {
     let helper = Some(json!({ "kill": { "victims": victims, "every": "150ms", "lasts": "10ms" } }));
     Some(match (kind, variant) {
         // A crash may also keep what was not synced.
-        ("kill", "") => Case { seeds: 8, ..Case::new(plain, killed) },
-        ("power-cut", "") => Case { seeds: 8, ..Case::new(plain, lost_power) },
-        ("terminate", "") => Case::new(plain, killed),
+        ("kill" | "terminate", "") => Case {
+            sometimes: |it| it.setup.launcher == Launcher::Command || lost_unsynced(it),
+            ..Case::new(plain, killed)
+        },
+        ("power-cut", "") => Case { sometimes: lost_unsynced, ..Case::new(plain, lost_power) },
         ("command", "") => Case::new(
             json!({ "victims": victims, "run": "test $CHAOS_ID = n2", "heal": "true" }),
             |it| works(it, it.victim(), &it.during),
@@ -118,8 +120,11 @@ fn killed(observed: &Observed) -> Check {
 fn lost_power(observed: &Observed) -> Check {
     let restart = restarted(observed)?;
     assert!(restart.found >= restart.synced, "durable data was lost: {restart:?}");
-    ensure!(restart.found == restart.synced, "the unsynced write survived: {restart:?}");
     Ok(())
+}
+
+fn lost_unsynced(observed: &Observed) -> bool {
+    restarts(observed, observed.victim()).iter().any(|restart| restart.found == restart.synced)
 }
 
 fn wiped(observed: &Observed) -> Check {

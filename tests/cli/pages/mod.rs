@@ -1,0 +1,29 @@
+//! The pages in a real browser, headless Chromium.
+
+mod browser;
+mod campaign;
+mod explorer;
+mod sound;
+mod tab;
+
+use crate::cli_support::{Home, names, repository};
+use std::fs;
+use std::path::PathBuf;
+use std::sync::OnceLock;
+
+/// A campaign that ended with a failure: its home, its page, and the folder of the failing run.
+fn campaign() -> &'static (Home, PathBuf, PathBuf) {
+    static CAMPAIGN: OnceLock<(Home, PathBuf, PathBuf)> = OnceLock::new();
+    CAMPAIGN.get_or_init(|| {
+        let workload = fs::read_to_string(repository("workloads/raft-kv.yaml"));
+        // Filters need several keys.
+        let home = Home::with(&workload.expect("a workload").replace("keys: [3, 1]", "keys: 3"));
+        let mutant = ["--mutant", "deposed-leader-read", "--until-fail", "--no-shrink"];
+        let run = ["run", "w.yaml", "--sim", "--seed", "22", "-j", "1"];
+        home.chaos(&[&run[..], &mutant].concat()).code(1);
+        let campaign = home.campaign("reports");
+        let run = names(&campaign.join("runs")).into_iter().next().expect("a failing run");
+        let run = campaign.join("runs").join(run);
+        (home, campaign.join("index.html"), run)
+    })
+}
