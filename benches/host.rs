@@ -1,13 +1,16 @@
-//! Measures what hosting a Rust node in a process costs: `cargo build --release --examples && cargo bench --bench host`.
+//! Measures what hosting a Rust node in a process costs: `cargo bench --bench host`.
 
 #![allow(clippy::disallowed_methods, reason = "it measures real processes")]
 #![allow(clippy::unwrap_used, reason = "a measurement that cannot go on fails")]
 
+#[path = "../tests/cli/host/probe.rs"]
+mod probe;
 #[allow(dead_code, reason = "the tests use the rest")]
 #[path = "../tests/cli/host/support.rs"]
 mod support;
 
 use chaos_node::{Reply, Value};
+use std::process::ExitCode;
 use std::time::Instant;
 use support::{Cluster, Probe, eventually};
 
@@ -56,7 +59,14 @@ fn ping_pong(balls: i64, times: i64) {
     );
 }
 
-fn main() {
+fn main() -> ExitCode {
+    probe::main().unwrap_or_else(|| {
+        measure();
+        ExitCode::SUCCESS
+    })
+}
+
+fn measure() {
     ping_pong(1, 200_000);
     ping_pong(10, 100_000);
     ping_pong(100, 50_000);

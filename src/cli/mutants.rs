@@ -119,7 +119,9 @@ impl Hunt<'_> {
             workload.target.mutant = Some(mutant.to_owned());
         }
         let plan = |base: u64, run: usize| {
-            draw::plan(&workloads[run % workloads.len()], base.wrapping_add(run as u64))
+            let plan = draw::plan(&workloads[run % workloads.len()], base.wrapping_add(run as u64));
+            let boot = plan.boot_in_campaign(run as u64);
+            if args.world.exact { plan.with_boot(boot) } else { plan }
         };
         let bases = (0..args.bases.get() as u64).map(|base| args.seed.wrapping_add(base * APART));
         let found = bases.map(|base| self.first(&|run| plan(base, run)));

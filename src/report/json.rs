@@ -159,6 +159,9 @@ struct FailureReport {
 struct SeedReport {
     workload: String,
     seed: u64,
+    /// For an exact run, the `--boot` of its replay.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    boot: Option<u64>,
 }
 
 /// Unknown runs with the same reason.
@@ -244,8 +247,11 @@ impl Counts {
 
 fn failure(cluster: &Cluster<'_>, end: &CampaignEnd) -> FailureReport {
     let (run, violation) = cluster.example();
-    let seed =
-        |(run, _): &(&RunRecord, _)| SeedReport { workload: run.workload.clone(), seed: run.seed };
+    let seed = |(run, _): &(&RunRecord, _)| SeedReport {
+        workload: run.workload.clone(),
+        seed: run.seed,
+        boot: run.boot,
+    };
     FailureReport {
         kind: violation.kind().into(),
         property: violation.property,

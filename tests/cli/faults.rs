@@ -21,6 +21,13 @@ fn application(flaws: &str, fault: &str) -> Home {
     home
 }
 
+/// A run in real time whose time bound no busy machine exceeds.
+fn run_in_real_time(home: &Home) -> Ended {
+    let text = fs::read_to_string(home.path().join("w.yaml")).unwrap();
+    home.write("w.yaml", &text.replace("1500ms", "4s\nrecovery: 5m"));
+    run(home, "").code(0)
+}
+
 fn run(home: &Home, flags: &str) -> Ended {
     let line = format!("run w.yaml --seed 1 --no-shrink --fail-fast --keep -j 1 --out out {flags}");
     home.chaos(&line.split_whitespace().collect::<Vec<_>>())
@@ -86,9 +93,7 @@ fn a_request_that_is_repeated_after_a_reset_counts_twice() {
 #[test(needs(Namespaces, Python))]
 fn connections_are_reset_in_real_time() {
     let home = application("", &RESET.replace("20%", "100%"));
-    let ended = run(&home, "");
-    // A busy machine may leave the run inconclusive.
-    assert!(matches!(ended.status.code(), Some(0 | 2)), "{ended}");
+    let ended = run_in_real_time(&home);
     assert!(saved(&home, "nodes/n1/stderr.log").contains("reset by the database"), "{ended}");
 }
 
@@ -112,7 +117,7 @@ fn a_restart_without_names_excuses_an_exit_but_no_fatal_signal() {
 fn a_lookup_that_hangs_succeeds_after_the_fault() {
     let home =
         application("nameless", "dns: { victims: [n1], kinds: [hang], every: 1h, lasts: 1h }");
-    let ended = run(&home, "");
+    let ended = run_in_real_time(&home);
     assert!(!ended.out.contains("✗ no-crash"), "{ended}");
     assert!(saved(&home, "faults.jsonl").contains(" delayed"), "{ended}");
 }

@@ -30,16 +30,9 @@ fn roles(home: &Home) -> Vec<String> {
 fn runs(home: &Home) {
     let server = home.path().join("server.py");
     fs::copy(repository("tests/services/service.py"), server).unwrap();
-    home.write("workload.yaml", &text(home).replace("duration: 5s", "duration: 300ms"));
-    let mut runs = (0..5).map(|_| home.chaos(&["run", "workload.yaml", "--no-shrink"]));
-    let first = runs.next().unwrap();
-    let shown = first.to_string();
-    [first]
-        .into_iter()
-        .chain(runs)
-        .find(|ended| ended.status.code() != Some(2))
-        .expect(&shown)
-        .code(0);
+    let keys = "duration: 2s\ntimeouts: { attempt: 1m, operation: 1m }";
+    home.write("workload.yaml", &text(home).replace("duration: 5s", keys));
+    home.chaos(&["run", "workload.yaml", "--seed", "1", "--no-shrink"]).code(0);
 }
 
 #[test]

@@ -58,5 +58,5 @@ mod workflows;
 mod workloads;
 
 fn main() -> std::process::ExitCode {
-    harness::main()
+    host::run_as_probe().unwrap_or_else(harness::main)
 }

@@ -10,22 +10,30 @@ fn correct_nodes_violate_nothing() {
 }
 
 /// The README's main command, with fewer runs. Its time bound is lifted, because a busy machine could miss that.
-#[test]
-fn correct_nodes_are_valid_on_real_processes() {
+fn is_valid_on_real_processes(runs: &str) {
     let main = std::fs::read_to_string(repository("workloads/raft-kv.yaml")).unwrap();
     let home = Home::with(&main.replace("\nrecovery: 3s", "\nrecovery: 5m"));
-    let ended = home.chaos(&["run", "w.yaml", "-n", "2", "--seed", "1", "-j", "2"]).code(0);
+    let ended = home.chaos(&["run", "w.yaml", "-n", runs, "--seed", "1", "-j", "3"]).code(0);
     assert!(ended.last_line().ends_with(" took effect"), "{ended}");
+}
+
+#[test]
+fn correct_nodes_are_valid_on_real_processes() {
+    is_valid_on_real_processes("2");
+}
+
+#[test(slow)]
+fn correct_nodes_are_valid_in_twenty_runs_on_real_processes() {
+    is_valid_on_real_processes("20");
 }
 
 /// With the time bound, a busy machine makes a run unknown, and says so.
 #[test(slow, needs(Namespaces))]
 fn the_main_workload_raises_no_false_alarm_on_real_processes() {
     let home = Home::new();
-    let ended =
-        home.chaos(&["run", "raft-kv", "-n", "20", "--seed", "1", "-j", "3", "--no-shrink"]);
+    let ended = home.chaos(&["run", "raft-kv", "-n", "6", "--seed", "1", "-j", "3", "--no-shrink"]);
     let runs = home.runs("reports");
-    assert_eq!(runs.len(), 20, "{ended}");
+    assert_eq!(runs.len(), 6, "{ended}");
     for run in runs.iter().filter(|run| run["status"] != "valid") {
         assert!(run["status"] == "unknown" && run.to_string().contains("overloaded"), "{ended}");
     }

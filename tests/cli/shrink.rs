@@ -77,7 +77,13 @@ fn failures_on_real_processes_are_replayed_to_shrink_them() {
     // How far it gets, and how many replays there is time for, depends on the machine.
     let words = ended.words();
     let (shrunk, replays) = words.split_once(" it reproduced in ").expect("replays");
-    assert!(shrunk.contains(" counterexample") && !replays.starts_with("0 of "), "{ended}");
+    assert!(
+        ["minimal counterexample: ", "counterexample so far: "]
+            .iter()
+            .any(|it| shrunk.contains(it))
+            && !replays.starts_with("0 of "),
+        "{ended}"
+    );
     // Every seed shows it there.
     assert!(shrunk.contains("in the simulator"), "{ended}");
 }

@@ -1,9 +1,10 @@
 //! Clocks go wrong in programs that know nothing about it.
 
 use crate::stage::{Ear, cast, eventually, links};
+use chaos_cli::host::true_time;
 use chaos_cli::process::{Arena, Arenas, Clocks, NodeProcess};
 use chaos_node::Nanos;
-use std::time::{Duration, Instant};
+use std::ops::Range;
 
 const HOUR: Nanos = Nanos::from_secs(3_600);
 
@@ -12,15 +13,20 @@ struct Watched {
     process: NodeProcess,
     ear: Ear,
     first: Option<[i64; 2]>,
-    /// A busy machine held the tester up for longer than a change is announced.
-    was_told_late: bool,
+    /// The changes during which a busy machine held the tester up for longer than a change is announced.
+    late: Vec<Range<Nanos>>,
 }
 
 impl Watched {
     fn start(arena: &Arena, part: &[&str]) -> Watched {
         let mut process = cast(arena, 1, part);
         let ear = Ear::new(process.take_stdout().expect("its first time"));
-        Watched { process, ear, first: None, was_told_late: false }
+        Watched { process, ear, first: None, late: Vec::new() }
+    }
+
+    fn changed_since(&mut self, began: Nanos) {
+        let now = true_time();
+        self.late.extend((now - began >= Nanos::from_millis(4)).then_some(began..now));
     }
 
     /// Waits until the process sees its real-time clock and its raw clock so many hours ahead.
@@ -28,14 +34,17 @@ impl Watched {
     fn sees(&mut self, hours: [i64; 2]) {
         eventually(&format!("it is {hours:?} hours ahead"), || {
             let lines = self.ear.lines();
-            lines.iter().any(|line| {
+            let seen = lines.iter().filter(|line| {
                 let fields = line.split(' ').map(|field| field.parse().expect("a number"));
                 let fields: Vec<i64> = fields.collect();
-                assert!(fields[2] == 0 || self.was_told_late, "the raw clock went back");
+                let [from, to] = [3, 4].map(|index| Nanos(fields[index].cast_unsigned()));
+                let was_late = self.late.iter().any(|it| it.start < to && from < it.end);
+                assert!(fields[2] == 0 || was_late, "the raw clock went back");
                 let first = *self.first.get_or_insert([fields[0], fields[1]]);
                 let ahead = |clock: usize| (fields[clock] - first[clock]) as f64 / HOUR.0 as f64;
                 [0, 1].map(|clock| ahead(clock).round() as i64) == hours
-            })
+            });
+            seen.count() > 0
         });
     }
 }
@@ -49,12 +58,14 @@ pub(crate) fn go_wrong(arenas: &Arenas) {
     node.sees([1, 1]);
     for turn in 0..50 {
         let ppm = if turn % 2 == 0 { 900_000 } else { -900_000 };
-        let began = Instant::now();
+        let began = true_time();
         clocks.skew(ppm, Nanos::ZERO, &processes).expect("a turn");
-        node.was_told_late |= began.elapsed() >= Duration::from_millis(4);
+        node.changed_since(began);
         node.sees([1, 1]);
     }
+    let began = true_time();
     clocks.correct(&processes).expect("a correction");
+    node.changed_since(began);
     node.sees([0, 1]);
 }
 

@@ -139,17 +139,17 @@ fn read(clock: ClockId) -> i64 {
     clock_gettime(clock).expect("a clock").num_nanoseconds()
 }
 
-/// Prints how far each clock is ahead of the monotonic one, and how far the raw clock ever went back,
-/// in nanoseconds.
+/// Prints how far each clock is ahead of the monotonic one, how far the raw clock just went back, and two
+/// monotonic times around that, in nanoseconds.
 fn clocks() {
-    let (mut last, mut back) = (0, 0);
+    let (mut last, mut since) = (0, 0);
     loop {
+        let began = read(ClockId::CLOCK_MONOTONIC);
         let [real, raw, right] =
             [ClockId::CLOCK_REALTIME, ClockId::CLOCK_MONOTONIC_RAW, ClockId::CLOCK_MONOTONIC]
                 .map(read);
-        back = back.max(last - raw);
-        last = raw;
-        println!("{} {} {back}", real - right, raw - right);
+        println!("{} {} {} {since} {right}", real - right, raw - right, (last - raw).max(0));
+        (last, since) = (raw, began);
         sleep(Duration::from_micros(200));
     }
 }

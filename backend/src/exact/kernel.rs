@@ -1,4 +1,4 @@
-//! The kernel of exact runs: User-Mode Linux, an ordinary program, with the additions in `kernel/`.
+//! The kernel of exact runs: User-Mode Linux, an ordinary program, with the additions in `backend/kernel/`.
 //!
 //! `chaos kernel` builds it, [`find`] finds it. Its release, such as `7.2.13-chaos1`, ends in the
 //! [`VERSION`] of our additions, so a kernel that does not fit this program is noticed before a run.

@@ -1,7 +1,7 @@
 //! One Linux, as a group of processes of the host.
 //!
 //! A machine alternates between running and waiting for an input. While it waits, it can be forked any number of
-//! times. `kernel/README.md` has the protocol. All its files are anonymous, and it dies with this process, so
+//! times. `backend/kernel/README.md` has the protocol. All its files are anonymous, and it dies with this process, so
 //! `kill -9` leaves nothing behind.
 
 use super::chance::Chance;

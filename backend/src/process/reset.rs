@@ -1,4 +1,4 @@
-//! Forges the frames that reset a TCP connection. `kernel/switch.c` does the same in exact runs.
+//! Forges the frames that reset a TCP connection. `backend/kernel/switch.c` does the same in exact runs.
 //!
 //! An end accepts an RST only with the next sequence number that it expects (RFC 5961). If that is wrong because other
 //! segments are under way, it sends an ACK, to which the other end responds with the right RST.

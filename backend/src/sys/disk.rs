@@ -1,4 +1,4 @@
-//! A block device with a volatile write cache, in the kernel of exact runs. `kernel/disk.h` has the same numbers
+//! A block device with a volatile write cache, in the kernel of exact runs. `backend/kernel/disk.h` has the same numbers
 //! and structures. All its state is in that kernel.
 
 #![allow(unsafe_code, reason = "ioctls have no safe interface")]

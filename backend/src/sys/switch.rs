@@ -1,4 +1,4 @@
-//! The switch in the kernel of exact runs. `kernel/switch.c` has the same numbers and structures.
+//! The switch in the kernel of exact runs. `backend/kernel/switch.c` has the same numbers and structures.
 
 #![allow(unsafe_code, reason = "ioctls have no safe interface")]
 

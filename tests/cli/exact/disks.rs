@@ -140,10 +140,14 @@ fn a_slow_disk_delays_all_kinds_of_sync_and_no_signal_interrupts_one() {
 #[test(needs(Namespaces, Program("cc")))]
 fn no_signal_interrupts_a_slow_sync_in_real_time() {
     let home = store("timer", &[SLOW]);
-    let ended =
-        home.chaos(&["run", "w.yaml", "--seed", "1", "--no-shrink", "--keep", "--out", "out"]);
-    // A busy machine may leave the run inconclusive.
-    assert!(matches!(ended.status.code(), Some(0 | 2)), "{ended}");
+    let text = fs::read_to_string(home.path().join("w.yaml")).unwrap();
+    home.write(
+        "w.yaml",
+        &format!("{text}recovery: 5m\ntimeouts: {{ attempt: 1m, operation: 1m }}\n"),
+    );
+    let ended = home
+        .chaos(&["run", "w.yaml", "--seed", "1", "--no-shrink", "--keep", "--out", "out"])
+        .code(0);
     // An interrupted sync is not counted as late.
     assert!(has_effect(&home, " late"), "{ended}");
 }

@@ -167,7 +167,7 @@ fn the_host_survives_a_shortage_of_descriptors() {
     let cluster = Cluster::new(1);
     let config = cluster.config(1);
     let mut shell = Command::new("sh");
-    shell.args(["-c", "ulimit -n 20; exec \"$0\" \"$1\""]).arg(program());
+    shell.args(["-c", "ulimit -n 20; exec \"$0\" host-probe \"$1\""]).arg(program());
     let node = Probe::spawn(prepared(shell, &config), config);
     let mut early: Vec<Client> = (0..20).map(|_| node.client()).collect();
     let mut late = node.client();

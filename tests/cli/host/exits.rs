@@ -103,7 +103,7 @@ fn a_node_dies_with_its_parent() {
     let cluster = Cluster::new(1);
     let config = serde_json::to_string(&cluster.config(1)).unwrap();
     let mut shell = Command::new("sh")
-        .args(["-c", "\"$0\" \"$1\" & echo $!; wait"])
+        .args(["-c", "\"$0\" host-probe \"$1\" & echo $!; wait"])
         .arg(super::support::program())
         .arg(config)
         .stdout(Stdio::piped())

@@ -7,10 +7,10 @@ use nix::unistd::Pid;
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU8, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
@@ -25,15 +25,8 @@ pub(crate) fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
     }
 }
 
-/// The example, which `cargo test` builds unless it is told to build only some targets.
-pub(crate) fn program() -> &'static Path {
-    static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
-    PROGRAM.get_or_init(|| {
-        let test = std::env::current_exe().unwrap();
-        let program = test.ancestors().nth(2).unwrap().join("examples/host_probe");
-        assert!(program.exists(), "run `cargo build --workspace --examples` in this profile first");
-        program
-    })
+pub(crate) fn program() -> PathBuf {
+    std::env::current_exe().unwrap()
 }
 
 /// Nodes n1 to n`size`, with folders and addresses that no other test uses.
@@ -173,7 +166,9 @@ impl Drop for Probe {
 }
 
 pub(crate) fn command(config: &HostConfig) -> Command {
-    prepared(Command::new(program()), config)
+    let mut command = Command::new(program());
+    command.arg("host-probe");
+    prepared(command, config)
 }
 
 /// The command with the configuration as its last argument.

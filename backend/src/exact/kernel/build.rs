@@ -1,4 +1,4 @@
-//! Builds the kernel: gets the source of Linux, puts in the files of `kernel/`, and calls `make`.
+//! Builds the kernel: gets the source of Linux, puts in the files of `backend/kernel/`, and calls `make`.
 
 use super::command::run;
 use super::error::{BuildError, in_file};

@@ -1,10 +1,4 @@
-//! A target in a program of its own: a node that executes the commands of its clients. The tests of
-//! the host use it.
-//!
-//! ```text
-//! host_probe '{"node":{"id":1,"nodes":[1]},"seed":1,"peer_address":"127.0.0.1:7001",
-//!     "client_address":"127.0.0.1:8001","peers":{},"data":"/tmp"}'
-//! ```
+//! A node that executes the commands of its clients. The test program hosts it when started as `host-probe CONFIG`.
 
 use chaos_cli::host::{self, HostConfig, HostError};
 use chaos_node::{
@@ -15,13 +9,15 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
-fn main() -> ExitCode {
-    let config = std::env::args().nth(1).unwrap_or_default();
+/// None if this process was not started as the node.
+pub(crate) fn main() -> Option<ExitCode> {
+    std::env::args().nth(1).filter(|command| command == "host-probe")?;
+    let config = std::env::args().nth(2).unwrap_or_default();
     let result = HostConfig::from_json(&config).and_then(|config| host::run(&Probe, config));
-    match result {
+    Some(match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => fail(&error),
-    }
+    })
 }
 
 fn fail(error: &HostError) -> ExitCode {
