@@ -44,10 +44,7 @@ fn exact() -> String {
     match kernel::find(None) {
         Ok(kernel) => {
             let version = format!("Linux {}", kernel.version);
-            let started = Host::look(Some(1))
-                .map_err(|error| error.to_string())
-                .and_then(|host| Exact::new(kernel, host, &[], None).rehearse());
-            match started {
+            match boot(kernel) {
                 Ok(()) => told("ok", NAME, &version, None),
                 Err(why) => failed(&why, None),
             }
@@ -65,4 +62,10 @@ fn told(mark: &str, name: &str, detail: &str, remedy: Option<&str>) -> String {
         Some(remedy) => format!("{found}{:<33}fix: {remedy}\n", ""),
         None => found,
     }
+}
+
+/// Boots a guest without a cluster. The error says why that failed.
+pub(super) fn boot(kernel: kernel::Kernel) -> Result<(), String> {
+    let host = Host::look(Some(1)).map_err(|error| error.to_string())?;
+    Exact::new(kernel, host, &[], None).rehearse()
 }

@@ -20,6 +20,10 @@ pub(super) fn kernel(args: &KernelArgs) -> Result<ExitCode, Failure> {
     match build(source, &output, &interrupt, &complain) {
         Ok(kernel) => {
             say(&format!("built Linux {}: {}\n", kernel.version, kernel.path.display()))?;
+            // It is no error, because the kernel may be meant for another machine.
+            if let Err(why) = super::doctor::boot(kernel) {
+                complain(&format!("warning: the new kernel does not work on this machine: {why}"));
+            }
             Ok(ExitCode::Valid)
         }
         Err(BuildError::Interrupted) => Ok(ExitCode::Interrupted),
