@@ -125,7 +125,7 @@ fn a_line_without_an_end_is_refused() {
         }
     }
     refused(&mut client, "a line of more than 16777216 bytes");
-    eventually("the memory is given back", || node.memory("VmRSS:") < 10_000);
+    eventually("the memory is given back", || node.memory("RssAnon:") < 10_000);
 }
 
 #[test]

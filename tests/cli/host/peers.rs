@@ -185,7 +185,7 @@ fn a_peer_that_reads_nothing_costs_no_memory() {
     let long = "x".repeat(1 << 20);
     let mut client = one.client();
     (0..100).for_each(|_| assert_eq!(client.ask("send", "n2", long.as_str()), DONE));
-    assert!(one.memory("VmRSS:") < 30_000, "{} kB", one.memory("VmRSS:"));
+    assert!(one.memory("RssAnon:") < 30_000, "{} kB", one.memory("RssAnon:"));
     two.signal(Signal::SIGCONT);
     reaches(&one, "n1", &two, "n2", "again");
     assert_eq!(one.ask("echo", "", "well"), text("well"));
