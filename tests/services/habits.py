@@ -6,18 +6,19 @@ import ssl
 import subprocess
 import sys
 import threading
+from collections import defaultdict
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import quote, unquote
 
 HABIT, BROKEN = sys.argv[1], "broken" in sys.argv
 PORT = int(os.environ["CHAOS_PORT"])
 store, seen, lock = {}, set(), threading.Lock()
-turns, ids = itertools.count(1), itertools.count(1)
+turns, ids = defaultdict(lambda: itertools.count(1)), itertools.count(1)
 
 
-def sometimes(key):
-    """Never in the trial before the run."""
-    return key != "k0" and next(turns) % 3 == 0
+def sometimes(key, kind=""):
+    """Every third call of each kind, however clients interleave. Never in the trial before the run."""
+    return key != "k0" and next(turns[kind]) % 3 == 0
 
 
 def cas(key, expected, value):
@@ -25,7 +26,7 @@ def cas(key, expected, value):
         return 409, "busy"
     if HABIT == "no-compare" and key != "k0" and expected in seen:
         pass
-    elif store.get(key) != expected or (BROKEN and sometimes(key)):
+    elif store.get(key) != expected or (BROKEN and sometimes(key, "bug")):
         # A missing key gets the same form of response: that mismatch needs no race between clients.
         found = f"it is {store.get(key, 0)}"
         return (409, found) if HABIT in ("only-409", "both-409") else (412, "")
@@ -44,7 +45,7 @@ def redirect(method, path, key, is_tls):
             return int(status), "", f"https://n1:8443{path}"
         case ["forward"] if os.environ["CHAOS_ID"] != "n1":
             return 307, "", f"//n1:{PORT}/v2{path}"
-        case ["login", status, page] if key.startswith("k") and store and sometimes(key):
+        case ["login", status, page] if key.startswith("k") and store and sometimes(key, method):
             return int(status), "", page
         case ["always", status, page] if method == "PUT":
             return int(status), "", page.replace("PATH", path)
