@@ -372,11 +372,10 @@ impl Campaign {
                 let saved = saved.find(|it| it.seed == seed && it.workload == workload.name);
                 let plan = saved.and_then(|saved| draw::saved_plan(workload, seed, &saved.plan));
                 let plan = plan.unwrap_or_else(|| draw::plan(workload, seed));
-                let boot = match saved {
-                    Some(saved) => saved.boot,
-                    None => self.options.world.exact.then(|| plan.boot_in_campaign(turn.number)),
-                };
-                boot.into_iter().fold(plan, Plan::with_boot)
+                match saved {
+                    Some(saved) => plan.with_saved_boot(saved.boot),
+                    None => self.options.world.assign_boot(plan, turn.number),
+                }
             }
             Source::Plan(plan) => Plan::clone(plan),
         }

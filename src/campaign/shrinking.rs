@@ -53,7 +53,7 @@ impl Campaign {
     ) -> (ShrunkRun, Option<io::Error>) {
         let plan = self.plan(self.start.turn(&run.workload, run.seed));
         // A resumed campaign may have runs of a release that chose other boots.
-        let plan = run.boot.into_iter().fold(Plan { boot: None, ..plan }, Plan::with_boot);
+        let plan = plan.with_saved_boot(run.boot);
         let kind = run.kind.clone().unwrap_or_default();
         if !world.kind().is_deterministic()
             && let Some(again) = races::again(&plan, &kind, targets, interrupt, progress)

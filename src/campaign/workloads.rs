@@ -141,8 +141,10 @@ pub fn plan(
     let mut workload = WorkloadText::read(what.to_owned())?.load(mutant, node_args, targets)?;
     complete(&mut workload, world, out)?;
     let plan = draw::plan(&workload, seed);
-    let boot = boot.unwrap_or_else(|| plan.boot_in_campaign(0));
-    Ok(if world.exact { plan.with_boot(boot) } else { plan })
+    Ok(match boot.filter(|_| world.exact) {
+        Some(boot) => plan.with_boot(boot),
+        None => world.assign_boot(plan, 0),
+    })
 }
 
 /// Gets the images of a workload, and finds its test templates.

@@ -12,7 +12,7 @@ use crate::process::{
 use crate::report::folder::read_world;
 use anyhow::{Context, anyhow};
 
-use chaos::plan::TargetPlan;
+use chaos::plan::{Plan, TargetPlan};
 use chaos::targets::Targets;
 use chaos::workload::Workload;
 use chaos::world::sim::Simulator;
@@ -34,6 +34,12 @@ pub struct WorldNeeds<'a> {
 }
 
 impl WorldOptions {
+    /// Gives the plan of an exact run the boot for its number in a campaign.
+    pub fn assign_boot(&self, plan: Plan, number: u64) -> Plan {
+        let boot = plan.boot_in_campaign(number);
+        if self.exact { plan.with_boot(boot) } else { plan }
+    }
+
     /// A saved run is repeated in its own world, unless the options name one.
     pub fn follow(&mut self, what: &Path) {
         let named = self.isolation != Isolation::Auto || self.data_dir.is_some();

@@ -120,8 +120,7 @@ impl Hunt<'_> {
         }
         let plan = |base: u64, run: usize| {
             let plan = draw::plan(&workloads[run % workloads.len()], base.wrapping_add(run as u64));
-            let boot = plan.boot_in_campaign(run as u64);
-            if args.world.exact { plan.with_boot(boot) } else { plan }
+            args.world.assign_boot(plan, run as u64)
         };
         let bases = (0..args.bases.get() as u64).map(|base| args.seed.wrapping_add(base * APART));
         let found = bases.map(|base| self.first(&|run| plan(base, run)));

@@ -142,7 +142,7 @@ impl Cases {
     /// Those that failed most often come first.
     pub fn tests(&self) -> Vec<&TestTotal> {
         let mut all: Vec<_> = self.tests.values().collect();
-        all.sort_by_cached_key(|test| std::cmp::Reverse(test.failed));
+        all.sort_by_key(|test| std::cmp::Reverse(test.failed));
         all
     }
 

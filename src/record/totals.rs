@@ -221,7 +221,7 @@ impl Runs {
             cluster.failures.extend(failures.take(room));
         }
         let mut clusters: Vec<_> = by_kind.into_values().collect();
-        clusters.sort_by_cached_key(|cluster| Reverse(cluster.runs));
+        clusters.sort_by_key(|cluster| Reverse(cluster.runs));
         clusters
     }
 

@@ -107,7 +107,7 @@ fn missed_case(property: Property, runs: u64) -> TestCase {
 fn judged(property: Property, findings: &Findings, end: &CampaignEnd) -> Vec<TestCase> {
     let name = property.to_string();
     let mut kinds: Vec<_> = findings.violations.iter().collect();
-    kinds.sort_by_cached_key(|(_, group)| std::cmp::Reverse(group.runs));
+    kinds.sort_by_key(|(_, group)| std::cmp::Reverse(group.runs));
     if kinds.is_empty() {
         return vec![TestCase::new(name, undecided(property, findings))];
     }

@@ -49,6 +49,15 @@ impl Plan {
         Plan { boot: Some(Boot { seed, ..Boot::of(&self) }), ..self }
     }
 
+    /// The same plan on the boot that was saved with a run. Runs of older releases have none.
+    #[must_use]
+    pub fn with_saved_boot(self, seed: Option<u64>) -> Plan {
+        match seed {
+            Some(seed) => self.with_boot(seed),
+            None => Plan { boot: None, ..self },
+        }
+    }
+
     /// The seed of its boot, if it is the run with this number of a campaign, counted from 0.
     ///
     /// Some bugs need a certain startup, so the first twenty runs have boots of their own. A boot may cost more than a

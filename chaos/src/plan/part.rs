@@ -61,8 +61,8 @@ impl Plan {
             lengths.push((fault.at + fault.lasts, (index, fault.lasts)));
             faults.push((fault.at, PlannedFault { lasts: OPEN_ENDED, ..fault }));
         }
-        operations.sort_by_cached_key(|(at, _)| *at);
-        lengths.sort_by_cached_key(|(at, _)| *at);
+        operations.sort_by_key(|(at, _)| *at);
+        lengths.sort_by_key(|(at, _)| *at);
         let ending = Ending {
             duration: replace(&mut head.duration, OPEN_ENDED),
             drill: take(&mut head.drill),

@@ -61,7 +61,7 @@ impl<'a> Connections<'a> {
             .iter()
             .filter(|other| crate::faults::outage(other) == crate::faults::outage(fault))
             .collect();
-        others.sort_by_cached_key(|other| other.attempted);
+        others.sort_by_key(|other| other.attempted);
         others.into_iter().fold(end(fault), |over, other| {
             let meanwhile = fault.applied <= Some(other.attempted) && other.attempted <= over;
             if meanwhile { over.max(end(other)) } else { over }

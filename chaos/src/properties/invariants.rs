@@ -71,7 +71,7 @@ fn checked(name: &str, result: program::Result, run: &Run<'_>) -> Verdict {
         events.contains(&it.call.index) || it.end.is_some_and(|end| events.contains(&end.index))
     };
     let mut named: Vec<_> = run.timeline.operations.iter().filter(is_named).collect();
-    named.sort_by_cached_key(|it| it.end.unwrap_or(it.call).index);
+    named.sort_by_key(|it| it.end.unwrap_or(it.call).index);
     let story = if message.len() > 1 { message } else { Vec::new() };
     match Verdict::contradicted(&flaw(name), summary, &named) {
         Verdict::Invalid(evidence) => Verdict::Invalid(Box::new(Evidence { story, ..*evidence })),

@@ -41,7 +41,7 @@ fn check(trace: &[Traced]) -> Verdict {
         return Verdict::Unknown("no node held a lease".to_owned());
     }
     for (resource, spans) in &mut spans {
-        spans.sort_by_cached_key(|span| span.from);
+        spans.sort_by_key(|span| span.from);
         if let Some((first, second)) = overlap(spans) {
             return two_holders(*resource, first, second);
         }

@@ -18,7 +18,7 @@ pub(super) static PROPERTY: Definition = Definition {
 fn check(nodes: &[NodeRecord]) -> Verdict {
     let crashed = |(id, node): (NodeId, &NodeRecord)| node.crashed.clone().map(|crash| (id, crash));
     let mut crashes: Vec<_> = (1..).map(NodeId).zip(nodes).filter_map(crashed).collect();
-    crashes.sort_by_cached_key(|(_, crash)| crash.time);
+    crashes.sort_by_key(|(_, crash)| crash.time);
     let Some((node, first)) = crashes.first() else { return Verdict::Valid };
     let summary = match logged(first) {
         Some(report) => {

@@ -179,7 +179,7 @@ impl<'a> Queue<'a> {
         let delivered =
             self.messages.values().filter_map(|it| it.enqueue.as_ref().zip(it.deliveries.first()));
         let mut delivered: Vec<_> = delivered.collect();
-        delivered.sort_by_cached_key(|(enqueue, _)| enqueue.call.index);
+        delivered.sort_by_key(|(enqueue, _)| enqueue.call.index);
         // Of the messages from each one on, the one that was delivered first.
         let mut soonest = delivered.clone();
         for at in (1..soonest.len()).rev() {
@@ -191,7 +191,7 @@ impl<'a> Queue<'a> {
             early.is_before(delivery).then_some([enqueue, sent, early, delivery])
         });
         let mut overtaking: Vec<_> = overtaking.collect();
-        overtaking.sort_by_cached_key(|[_, _, early, _]| ended(early));
+        overtaking.sort_by_key(|[_, _, early, _]| ended(early));
         let mut doubts = self.doubts.iter().filter(|_| self.has_acks);
         let story @ [first, second, early, late] = overtaking
             .into_iter()

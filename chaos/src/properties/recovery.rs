@@ -77,7 +77,7 @@ fn failed(run: &Run<'_>, healed: Nanos, allowed: Nanos) -> Verdict {
     facts.extend(last_roles(run.timeline, deadline).into_values().map(role));
     facts.extend(run.alive(deadline).filter_map(|node| standing(run, node, healed)));
     facts.push(Fact::at(deadline, over));
-    facts.sort_by_cached_key(|fact| fact.time);
+    facts.sort_by_key(|fact| fact.time);
     let (flaw, time) = (flaw.to_owned(), Some(deadline));
     Verdict::Invalid(Box::new(Evidence { flaw, summary, time, facts, ..Evidence::default() }))
 }
@@ -122,7 +122,7 @@ fn drilled(run: &Run<'_>, recovered: Nanos, allowed: Nanos) -> Verdict {
     facts.extend(roles.into_values().map(role));
     facts.extend(left.iter().filter_map(|node| standing(run, *node, last.attempted)));
     facts.push(Fact::at(deadline, "the time to serve again was over".to_owned()));
-    facts.sort_by_cached_key(|fact| fact.time);
+    facts.sort_by_key(|fact| fact.time);
     let (flaw, time) = ("majority-did-not-serve".to_owned(), Some(deadline));
     Verdict::Invalid(Box::new(Evidence { flaw, summary, time, facts, ..Evidence::default() }))
 }

@@ -90,7 +90,7 @@ fn merge(plan: &Plan, one: usize, other: usize) -> Plan {
     let more = plan.clients.remove(other).operations;
     let operations = &mut plan.clients[one].operations;
     operations.extend(more);
-    operations.sort_by_cached_key(|operation| operation.at);
+    operations.sort_by_key(|operation| operation.at);
     plan
 }
 

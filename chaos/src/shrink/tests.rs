@@ -125,10 +125,9 @@ proptest! {
                 + values(plan).len() as u64;
             plan == &whole || (weight.is_multiple_of(5) && count(plan, "pause") > 0)
         };
-        let plan = plan(seed);
-        let alone = shrunk(&plan, &OneByOne(&fails));
+        let alone = shrunk(&whole, &OneByOne(&fails));
         for threads in [2, 3] {
-            prop_assert_eq!(&shrunk(&plan, &Parallel { threads, fails }), &alone);
+            prop_assert_eq!(&shrunk(&whole, &Parallel { threads, fails }), &alone);
         }
         prop_assert!(fails(&alone.plan) && alone.minimal);
         for fault in 0..alone.plan.faults.len() {

@@ -198,7 +198,7 @@ fn items(run: &Run<'_>) -> Vec<Item> {
             violation(each, run, &mut items);
         }
     }
-    items.sort_by_cached_key(|item| item.time);
+    items.sort_by_key(|item| item.time);
     items
 }
 

@@ -49,7 +49,7 @@ pub fn two_leaders() -> Sample {
     sample.execution.history = clients.events(false);
     let role = Observation::Role { role: Role::Leader, term: 2 };
     sample.execution.trace.push(traced(1_460, 5, role));
-    sample.execution.trace.sort_by_cached_key(|traced| traced.time);
+    sample.execution.trace.sort_by_key(|traced| traced.time);
     sample.plan.target.mutant = Some("forget-vote".to_owned());
     Sample::judged(sample.plan, sample.execution)
 }
@@ -147,7 +147,7 @@ impl Clients {
 
     /// A stale read returns the value from when the leader was isolated.
     fn events(mut self, stale: bool) -> Vec<Event> {
-        self.operations.sort_by_cached_key(|op| op.takes_effect);
+        self.operations.sort_by_key(|op| op.takes_effect);
         let mut store: BTreeMap<&str, Value> = BTreeMap::new();
         let (mut old, mut events) = (None, Vec::new());
         for op in &self.operations {
@@ -263,7 +263,7 @@ fn trace() -> Vec<Traced> {
         traced(2_612, 4, appended(2, 2, second)),
         traced(2_613, 4, role(Role::Follower, 2)),
     ]);
-    trace.sort_by_cached_key(|traced| traced.time);
+    trace.sort_by_key(|traced| traced.time);
     trace
 }
 

@@ -19,7 +19,7 @@ pub(super) fn history(mut wholes: Vec<Whole>) -> History {
     const END: u8 = 0;
     const START: u8 = 1;
     const END_AT_ONCE: u8 = 2;
-    wholes.sort_by_cached_key(|whole| whole.start);
+    wholes.sort_by_key(|whole| whole.start);
     let mut moments: Vec<(i64, u8, usize)> = Vec::with_capacity(wholes.len() * 2);
     for (number, whole) in wholes.iter().enumerate() {
         let rank = if whole.end == Some(whole.start) { END_AT_ONCE } else { END };

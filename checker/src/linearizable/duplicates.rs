@@ -77,7 +77,7 @@ impl<'h> Duplicate<'h> {
 
     fn operations(&self) -> Vec<Operation> {
         let mut all: Vec<_> = self.adds.iter().copied().chain([self.read]).cloned().collect();
-        all.sort_by_cached_key(|operation| operation.invoke_index);
+        all.sort_by_key(|operation| operation.invoke_index);
         all
     }
 }
@@ -101,7 +101,7 @@ pub(super) fn same_id(history: &History, found: &Violation) -> Option<Violation>
             && (&one.key, &one.output) == (&second.key, &second.output)
     })?;
     let mut both = vec![first.clone(), second.clone()];
-    both.sort_by_cached_key(|operation| operation.invoke_index);
+    both.sort_by_key(|operation| operation.invoke_index);
     let (one, other, id) = (&both[0], &both[1], Brief(&second.output));
     let sentence = if one.process == other.process {
         format!("{} received id {id} twice", By(one))

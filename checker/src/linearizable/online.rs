@@ -292,14 +292,14 @@ impl<'b> Prefix<'b> {
     #[allow(clippy::disallowed_methods, reason = "the open operations are sorted")]
     fn history(&self) -> History {
         let mut all: Vec<_> = self.completed.iter().chain(self.open.values()).cloned().collect();
-        all.sort_by_cached_key(|operation| operation.invoke_index);
+        all.sort_unstable_by_key(|operation| operation.invoke_index);
         let mut moments = Vec::with_capacity(2 * all.len());
         for (number, operation) in all.iter().enumerate() {
             moments.push((operation.invoke_index, Moment::call(number)));
             let returned = operation.complete_index.filter(|_| operation.outcome == Outcome::Ok);
             moments.extend(returned.map(|index| (index, Moment::ret(number))));
         }
-        moments.sort_by_cached_key(|(index, _)| *index);
+        moments.sort_unstable_by_key(|(index, _)| *index);
         History::of(all, moments.into_iter().map(|(_, moment)| moment).collect())
     }
 

@@ -66,7 +66,7 @@ fn write_run(trace: &mut Trace<'_>, saved: &SavedRun, timeline: &Timeline<'_>) -
         }
     }
     let mut faults: Vec<&FaultRecord> = saved.execution.faults.iter().collect();
-    faults.sort_by_cached_key(|fault| fault.attempted);
+    faults.sort_by_key(|fault| fault.attempted);
     for fault in faults {
         // A fault without a victim has no duration.
         let until = fault.ended.unwrap_or(if fault.applied.is_some() { end } else { Nanos::ZERO });
@@ -99,7 +99,7 @@ fn write_nodes(
         }
     }
     let mut leases = leases(execution, timeline, nodes.len() as u16);
-    leases.sort_by_cached_key(|lease| lease.from);
+    leases.sort_by_key(|lease| lease.from);
     for lease in leases {
         let name = format!("lease {}, epoch {}", lease.resource, lease.epoch);
         trace.slice(lease.node.0.into(), "leases", lease.from, lease.to, &name, &json!({}))?;

@@ -50,7 +50,7 @@ pub(super) fn counterexample(
     shown.truncate(MOST);
     let drawn = shown.len();
     shown.extend(&context);
-    shown.sort_by_cached_key(|op| op.call);
+    shown.sort_by_key(|op| op.call);
     let keys = keys(&all);
     html! {
         section #counterexample {

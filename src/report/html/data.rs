@@ -172,7 +172,7 @@ impl Data {
         let nodes = nodes(execution, run.plan.nodes).count() as u16;
         let mut texts = Texts::default();
         let mut sorted: Vec<&Operation> = operations.iter().collect();
-        sorted.sort_by_cached_key(|operation| operation.call);
+        sorted.sort_by_key(|operation| operation.call);
         let guilty = violation.map_or(&[][..], |violation| &violation.events);
         let clients = Clients::of(run.plan).count();
         Data {
@@ -437,7 +437,7 @@ impl Commits {
             _ => None,
         };
         let mut all: Vec<_> = trace.iter().filter_map(committed).collect();
-        all.sort_by_cached_key(|(time, ..)| *time);
+        all.sort_by_key(|(time, ..)| *time);
         let every = all.len() / MOST_COMMITS + 1;
         let mut table = Commits::default();
         for (place, (time, node, index)) in all.into_iter().enumerate() {
@@ -464,7 +464,7 @@ impl Messages {
             [message.from, message.to].iter().all(|node| (1..=nodes).contains(&node.0))
         };
         let mut all: Vec<&MessageRecord> = sent.iter().filter(known).collect();
-        all.sort_by_cached_key(|message| message.time);
+        all.sort_by_key(|message| message.time);
         let nearest = nearest(&all, |message| message.time, focus, MOST_MESSAGES);
         let left_out = left_out + (sent.len() - nearest.len()) as u64;
         let all = &all[nearest];
@@ -526,7 +526,7 @@ impl Logs {
         let near = |lines: &[&Traced], room| nearest(lines, |traced| traced.time, focus, room);
         let mut kept = rare[near(&rare, MOST_LOG_LINES)].to_vec();
         kept.extend(&frequent[near(&frequent, MOST_LOG_LINES - kept.len())]);
-        kept.sort_by_cached_key(|traced| traced.time);
+        kept.sort_by_key(|traced| traced.time);
         let left_out = rare.len() + frequent.len() - kept.len();
         let mut table = Logs { left_out, ..Logs::default() };
         for traced in kept {

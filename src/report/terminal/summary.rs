@@ -225,7 +225,7 @@ fn refusals(out: &mut String, end: &CampaignEnd, verbose: bool) {
     let all = ok + fail + info;
     let mut reasons: Vec<_> =
         end.runs.refusals.iter().filter(|(_, count)| verbose || **count * 100 >= all).collect();
-    reasons.sort_by_cached_key(|(_, count)| Reverse(**count));
+    reasons.sort_by_key(|(_, count)| Reverse(**count));
     for (reason, count) in reasons.into_iter().take(SHOWN) {
         let (count, all) = (words::grouped(*count), words::grouped(all));
         let _ = writeln!(out, "refused  {count} of {all}: {}", text::one_line(reason));

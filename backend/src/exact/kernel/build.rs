@@ -4,6 +4,7 @@ use super::command::run;
 use super::error::{BuildError, in_file};
 use super::{Kernel, VERSION, debian, download, hooks, open, supported, tools, version};
 use chaos::shrink::Interrupt;
+use std::cell::LazyCell;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -88,8 +89,10 @@ fn obtain(
     interrupt: &Interrupt,
     report: &dyn Fn(&str),
 ) -> Result<PathBuf, BuildError> {
+    let debian_mirror = LazyCell::new(|| debian::mirror(interrupt));
+    let from_debian = || debian::download(debian_mirror.as_deref(), work, interrupt, report);
     let needs_curl = match source {
-        LinuxSource::KernelOrg => debian::mirror(interrupt).is_none(),
+        LinuxSource::KernelOrg => debian_mirror.is_none(),
         LinuxSource::Mirror(_) => true,
         LinuxSource::Debian | LinuxSource::Local(_) => false,
     };
@@ -99,13 +102,13 @@ fn obtain(
             match download::pinned(download::KERNEL_ORG, work, interrupt, report) {
                 Err(BuildError::Download { reason, .. }) if !needs_curl && !interrupt.is_set() => {
                     report(&format!("`curl` failed, so trying Debian's package: {reason}"));
-                    debian::download(work, interrupt, report)
+                    from_debian()
                 }
                 other => other,
             }
         }
         LinuxSource::Mirror(mirror) => download::pinned(mirror, work, interrupt, report),
-        LinuxSource::Debian => debian::download(work, interrupt, report),
+        LinuxSource::Debian => from_debian(),
         LinuxSource::Local(path) => Ok(path.to_owned()),
     }
 }

@@ -24,11 +24,12 @@ pub(super) fn mirror(interrupt: &Interrupt) -> Option<String> {
 
 /// Returns the tarball of a tested version, in `work`. No other version is downloaded.
 pub(super) fn download(
+    mirror: Option<&str>,
     work: &Path,
     interrupt: &Interrupt,
     report: &dyn Fn(&str),
 ) -> Result<PathBuf, BuildError> {
-    let (apt, package) = find(work, interrupt, report)?;
+    let (apt, package) = find(mirror, work, interrupt, report)?;
     report(&format!("downloading Debian's {package}"));
     let downloads = work.join("downloads");
     fs::create_dir(&downloads).map_err(in_file(&downloads))?;
@@ -43,11 +44,11 @@ pub(super) fn download(
 }
 
 fn find(
+    mirror: Option<&str>,
     work: &Path,
     interrupt: &Interrupt,
     report: &dyn Fn(&str),
 ) -> Result<(Apt, String), BuildError> {
-    let mirror = mirror(interrupt);
     let suites = mirror.iter().flat_map(|mirror| SUITES.map(|suite| (mirror, suite)));
     let newer = suites.filter_map(|(mirror, suite)| {
         let apt = Apt::of_suite(mirror, suite, &work.join(suite), interrupt);

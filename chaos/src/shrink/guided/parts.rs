@@ -191,7 +191,7 @@ impl<'a> Run<'a> {
             part.what = What::Fault { place: record.index, record: Some(Box::new(record.clone())) };
             applied.push((record.index, record.effect.is_some()));
         }
-        applied.sort_by_cached_key(|(place, _)| parts[*place].start);
+        applied.sort_by_key(|(place, _)| parts[*place].start);
         // A failure seldom needs two faults of a kind, but often two kinds.
         let kind = |place: usize| {
             let fault = &self.plan.faults[place].fault;
