@@ -22,6 +22,7 @@ pub mod record;
 #[doc(hidden)]
 #[allow(clippy::disallowed_methods, reason = "an edge: it writes files and to the terminal")]
 pub mod report;
+mod secrets;
 pub mod server;
 #[doc(hidden)]
 pub mod targets;

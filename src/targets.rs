@@ -41,9 +41,43 @@ pub fn builtin() -> Targets {
 #[cfg(test)]
 mod tests {
     use super::builtin;
-    use chaos::check::Property;
-    use chaos_checker::Kind;
-    use chaos_node::{APIS, Profile};
+    use crate::report::sample;
+    use chaos::check::{Property, Status, check};
+    use chaos::plan::Plan;
+    use chaos::testing::{Trace, plan};
+    use chaos_checker::{Budget, Kind};
+    use chaos_node::{APIS, Nanos, Observation, Profile};
+    use chaos_property::{Execution, NodeRecord, Phases};
+
+    /// A run that went through all its phases, in which no node ran and no client was served.
+    #[test]
+    fn no_property_passes_without_evidence() {
+        builtin();
+        let time = |seconds| Some(Nanos::from_secs(seconds));
+        let phases = Phases {
+            ready: time(0),
+            healed: time(1),
+            recovered: time(2),
+            drilled: None,
+            end: Nanos::from_secs(9),
+        };
+        let mut trace = Trace::new();
+        trace.reports(1, Observation::Note { topic: "log".to_owned(), text: "hello".to_owned() });
+        let mut execution = Execution { phases, ..trace.execution(3) };
+        execution.nodes.fill(NodeRecord::default());
+        for property in Property::all() {
+            let plan = Plan { checks: vec![*property], final_reads: Vec::new(), ..plan() };
+            let outcomes = check(&plan, &execution, &Budget::default());
+            assert_eq!(outcomes[0].checked, Some(0), "{property}: {:?}", outcomes[0].verdict);
+            let mut end = sample::campaign();
+            end.start.workloads[0].requested = vec![*property];
+            sample::edit(&mut end, |runs| {
+                runs.truncate(1);
+                (runs[0].status, runs[0].outcomes) = (Status::of(&outcomes), outcomes);
+            });
+            assert_ne!(end.status(), Status::Valid, "{property}");
+        }
+    }
 
     #[test]
     fn profiles_name_existing_operations_models_and_properties() {

@@ -193,6 +193,22 @@ impl<'a> Report<'a> {
     }
 }
 
+/// The first error of a log that is not allowed: a line of the level `ERROR` or above, or else a report.
+pub fn first_error(log: &str, allowed: &[Regex]) -> Option<String> {
+    const LEVELS: [&str; 3] = ["ERROR", "CRITICAL", "FATAL"];
+    let is_error = |line: &Cow<'_, str>| {
+        let has_level = line
+            .split(|c: char| !c.is_alphanumeric() && c != '_')
+            .any(|word| LEVELS.contains(&word));
+        let has_label =
+            ["rror: ", "level=error", "\"level\":\"error\""].iter().any(|it| line.contains(it));
+        (has_level || has_label) && !allowed.iter().any(|pattern| pattern.is_match(line))
+    };
+    let report = || Report::all(log).find(|report| !report.is_allowed(allowed));
+    let line = log.lines().map(without_colours).find(is_error);
+    line.map(Cow::into_owned).or_else(|| Some(report()?.headline()))
+}
+
 fn is_crash(line: &str) -> bool {
     Form::of(line).is_some_and(|form| form.is_crash)
 }

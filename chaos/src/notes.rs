@@ -1,16 +1,23 @@
-//! What the user's assertions, tests and test commands reported during a run.
+//! What a run records besides its history: assertions, tests, test commands, requests and baselines.
 //!
 //! The public types of an execution cannot get new fields. So these are stored as JSON in the notes of the trace, and
 //! only this module reads and writes that.
 
-use chaos_node::{Nanos, Observation};
+use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{Execution, Traced};
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// The topic of a log line that matches a `never_logged` pattern.
 pub const LOGGED: &str = "log";
 
+/// The topic of a sentence about the operations that work at a node before the faults.
+pub const BASELINE: &str = "baseline";
+
+const COMPARISON: &str = "compared";
+const EXCHANGE: &str = "exchange";
+const SERVICE: &str = "service";
 const ASSERTION: &str = "assertion";
 const TEST: &str = "test";
 const COMMAND: &str = "command";
@@ -21,6 +28,97 @@ pub enum Note {
     Assertion(Hit),
     Test(TestResult),
     Command(CommandEnd),
+    Comparison(Comparison),
+    Exchange(Exchange),
+    Service(ServiceState),
+}
+
+/// What worked before the faults was tried again.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Comparison {
+    /// How many operations had to succeed.
+    pub operations: u64,
+    pub loss: Option<Loss>,
+}
+
+/// Something that no longer works.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Loss {
+    pub ability: Ability,
+    pub node: NodeId,
+    pub reason: String,
+}
+
+/// What a node can do. The loss of an earlier one explains that of later ones.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Ability {
+    /// It responds to a read, if only with an error.
+    Responds,
+    /// The operation of this name succeeds, perhaps after redirects.
+    Succeeds(String),
+    /// Its reads return new writes.
+    ShowsWrites,
+}
+
+/// The last request of an operation, as it went over the wire.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Exchange {
+    /// The index of the operation's end in the history.
+    pub event: u64,
+    pub request: String,
+    pub response: Option<String>,
+}
+
+/// A container before the faults.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ServiceState {
+    /// Whether it has exited with 0.
+    pub is_job: bool,
+    /// The TCP ports on which other nodes can reach it.
+    pub ports: BTreeSet<u16>,
+    /// Whether it has no port, and keeps sending.
+    pub polls: bool,
+    /// The number of its processes, by the name of their program.
+    pub programs: BTreeMap<String, usize>,
+}
+
+impl Exchange {
+    /// Those of a run, by their event.
+    pub fn all(execution: &Execution) -> BTreeMap<u64, Exchange> {
+        let notes = execution.trace.iter().filter_map(|traced| Note::of(&traced.observation));
+        notes
+            .filter_map(
+                |note| if let Note::Exchange(it) = note { Some((it.event, it)) } else { None },
+            )
+            .collect()
+    }
+}
+
+impl ServiceState {
+    pub fn processes(&self) -> usize {
+        self.programs.values().sum()
+    }
+
+    pub fn all(execution: &Execution) -> BTreeMap<NodeId, ServiceState> {
+        let state = |(traced, note): (&Traced, Note)| match note {
+            Note::Service(state) => Some((traced.node, state)),
+            _ => None,
+        };
+        Note::all(execution).filter_map(state).collect()
+    }
+}
+
+/// Whether an observation is too frequent for the log of its node.
+#[inline]
+pub fn is_hidden(observation: &Observation) -> bool {
+    observation.is_bookkeeping() || is_exchange(observation)
+}
+
+#[inline]
+fn is_exchange(observation: &Observation) -> bool {
+    matches!(observation, Observation::Note { topic, .. } if topic == EXCHANGE)
 }
 
 /// An assertion of an Antithesis SDK. Its message identifies it.
@@ -109,13 +207,17 @@ impl Note {
             ASSERTION => serde_json::from_str(text).map(Note::Assertion).ok(),
             TEST => serde_json::from_str(text).map(Note::Test).ok(),
             COMMAND => serde_json::from_str(text).map(Note::Command).ok(),
+            COMPARISON => serde_json::from_str(text).map(Note::Comparison).ok(),
+            EXCHANGE => serde_json::from_str(text).map(Note::Exchange).ok(),
+            SERVICE => serde_json::from_str(text).map(Note::Service).ok(),
             _ => None,
         }
     }
 
-    /// In order of time.
+    /// In order of time, without the many [exchanges](Exchange::all).
     pub fn all(execution: &Execution) -> impl Iterator<Item = (&Traced, Note)> {
-        execution.trace.iter().filter_map(|traced| Some((traced, Note::of(&traced.observation)?)))
+        let rare = execution.trace.iter().filter(|traced| !is_exchange(&traced.observation));
+        rare.filter_map(|traced| Some((traced, Note::of(&traced.observation)?)))
     }
 
     pub fn observation(&self) -> Observation {
@@ -123,6 +225,9 @@ impl Note {
             Note::Assertion(_) => ASSERTION,
             Note::Test(_) => TEST,
             Note::Command(_) => COMMAND,
+            Note::Comparison(_) => COMPARISON,
+            Note::Exchange(_) => EXCHANGE,
+            Note::Service(_) => SERVICE,
         };
         let text = serde_json::to_string(self).expect("a note is plain data");
         Observation::Note { topic: topic.to_owned(), text }
@@ -133,6 +238,8 @@ impl Note {
             Note::Assertion(hit) => hit.is_violation(),
             Note::Test(test) => test.outcome == TestOutcome::Failed,
             Note::Command(end) => matches!(end.result, CommandResult::Failed(_)),
+            Note::Comparison(comparison) => comparison.loss.is_some(),
+            Note::Exchange(_) | Note::Service(_) => false,
         }
     }
 }
@@ -187,10 +294,30 @@ impl fmt::Display for Hit {
     }
 }
 
+impl fmt::Display for Exchange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} → {}", self.request, self.response.as_deref().unwrap_or("no response"))
+    }
+}
+
 impl fmt::Display for Note {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Note::Assertion(hit) => hit.fmt(f),
+            Note::Comparison(Comparison { loss: Some(loss), .. }) => write!(f, "{}", loss.reason),
+            Note::Comparison(_) => f.write_str("all that worked before the faults works again"),
+            Note::Exchange(exchange) => exchange.fmt(f),
+            Note::Service(ServiceState { is_job: true, .. }) => f.write_str("it is a finished job"),
+            Note::Service(ServiceState { ports, programs, polls, .. }) => {
+                let programs: Vec<&str> = programs.keys().map(String::as_str).collect();
+                write!(
+                    f,
+                    "it runs {}{}",
+                    programs.join(", "),
+                    if *polls { "; keeps sending" } else { "" }
+                )?;
+                ports.iter().try_for_each(|port| write!(f, "; listens on {port}"))
+            }
             Note::Test(TestResult { name, outcome, .. }) => match outcome {
                 TestOutcome::Skipped => write!(f, "{name} was skipped"),
                 TestOutcome::Passed => write!(f, "{name} passed"),

@@ -25,6 +25,8 @@ pub struct TestScanner {
     had_run: bool,
     /// Whether a framework said that it skipped a test or found none.
     is_idle: bool,
+    /// The number in `Ran 3 tests` of unittest, which counts skipped ones.
+    ran: Option<u64>,
     crashes: CrashScanner,
 }
 
@@ -47,6 +49,7 @@ impl Default for TestScanner {
             has_run: false,
             had_run: false,
             is_idle: false,
+            ran: None,
             crashes,
         }
     }
@@ -93,6 +96,15 @@ impl TestScanner {
         self.is_idle |= counts(&["skipped", "deselected"]) || NONE.contains(&line);
         self.is_idle |=
             line.starts_with("Ran 0 tests") || (is_sum && line.contains("no tests ran"));
+        match words[..] {
+            ["Ran", count, "test" | "tests", ..] => self.ran = count.parse().ok(),
+            ["OK", ..] if let Some(ran @ 1..) = self.ran.take() => {
+                let has_skipped_all = line == format!("OK (skipped={ran})");
+                self.is_idle |= has_skipped_all;
+                self.has_run |= !has_skipped_all;
+            }
+            _ => {}
+        }
         match line {
             // A test passes although none of its subtests was selected.
             "testing: warning: no tests to run" => {
@@ -167,9 +179,9 @@ impl TestScanner {
         let word = if word == "ERROR" { "FAILED" } else { word };
         let outcome = outcome(word, ["PASSED", "FAILED", "SKIPPED"])?;
         if outcome == TestOutcome::Skipped {
-            // It has a location, but no name.
-            self.is_idle |= rest.starts_with('[');
-            return None;
+            // `[1] test_a.py:8: reason`. Its location stands for its name.
+            let (_, place) = rest.strip_prefix('[')?.split_once("] ")?;
+            return Some(untimed(place, outcome));
         }
         let (name, message) = rest.split_once(" - ").map_or((rest, None), |it| (it.0, Some(it.1)));
         name.contains(".py::").then_some(())?;
@@ -288,12 +300,14 @@ mod tests {
             "--- PASS: A (0.00s)\ntesting: warning: no tests to run\nPASS",
             "== 3 deselected in 0.01s ==",
             "1..0",
+            "Ran 2 tests in 0.000s\n\nOK (skipped=2)",
         ] {
             assert!(scan(output).1.has_tested_nothing(), "{output}");
         }
         for output in [
             "running 0 tests\nrunning 1 test\ntest a ... ok",
             "all is well",
+            "Ran 2 tests in 0.000s\n\nOK (skipped=1)",
             "running 0 tests\ntest result: ok. 2 passed; 0 failed; finished in 0.00s",
             "1 passed, 1 skipped in 0.02s",
             "--- PASS: A (0.00s)\nPASS\ntesting: warning: no tests to run\nPASS",

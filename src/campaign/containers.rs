@@ -10,6 +10,7 @@ use crate::process::{Ids, Isolation};
 use anyhow::anyhow;
 use chaos::plan::TargetPlan;
 use chaos::world::WorldKind;
+use chaos_node::Nanos;
 use std::path::Path;
 
 /// Builds or pulls the images of a target, unless it is pinned to ones that the cache has. `out` is the directory for
@@ -43,6 +44,14 @@ pub fn pin(target: &mut TargetPlan, world: &WorldOptions, out: &Path) -> Result<
         );
     }
     Ok(())
+}
+
+/// The longest start that a health check of a pinned target allows.
+pub(super) fn startup(target: &TargetPlan) -> Result<Nanos, Failure> {
+    let Some(pinned) = target.server.as_ref().and_then(|server| server.pinned.as_ref()) else {
+        return Ok(Nanos::ZERO);
+    };
+    Ok(Manifest::load(&Store::open().unavailable()?, pinned).unavailable()?.startup())
 }
 
 /// Many images switch users. If this user has only one id, that works in exact runs alone.

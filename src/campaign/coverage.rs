@@ -1,10 +1,11 @@
 //! What runs reached: how often each kind of fault struck a leader, and which marks nodes passed.
 //!
-//! A kill that never strikes a leader has not tested a change of leader. So each applied fault is
+//! A kill that never strikes a leader has not tested a change of leader. So each effective fault is
 //! counted by its kind and by the leader just before, as far as nodes report their roles.
 
-use crate::record::{Coverage, Marks, VictimRoles};
-use chaos::plan::TargetPlan;
+use crate::record::{Coverage, Marks, Service, Services, VictimRoles};
+use chaos::notes::ServiceState;
+use chaos::plan::{Plan, TargetPlan};
 use chaos::targets::Targets;
 use chaos_node::{Nanos, NodeId, Target};
 use chaos_property::{Execution, FaultRecord, Timeline};
@@ -30,11 +31,35 @@ pub(super) fn reached(execution: &Execution, known: Option<&Marks>) -> BTreeSet<
 pub(super) fn coverage(execution: &Execution, timeline: &Timeline<'_>) -> Coverage {
     let mut coverage = Coverage::new();
     for fault in &execution.faults {
-        if let Some(applied) = fault.applied {
+        if let Some(applied) = fault.applied.filter(|_| fault.effect.is_some()) {
             count(coverage.entry(fault.kind.clone()).or_default(), timeline, fault, applied);
         }
     }
     coverage
+}
+
+/// The services or roles of the user's own system, with the faults that took effect on each.
+pub(super) fn services(plan: &Plan, execution: &Execution) -> Services {
+    let Some(server) = plan.target.server.as_ref().filter(|it| !it.roles.is_empty()) else {
+        return Services::new();
+    };
+    let states = ServiceState::all(execution);
+    let service = |name: &String| {
+        let is_own = |node: &NodeId| server.role_of(*node).is_some_and(|role| role.name == *name);
+        let mut service = Service {
+            is_job: states.iter().any(|(node, it)| it.is_job && is_own(node)),
+            ..Service::default()
+        };
+        for fault in execution
+            .faults
+            .iter()
+            .filter(|it| it.effect.is_some() && it.victims.iter().any(is_own))
+        {
+            *service.faults.entry(fault.kind.clone()).or_default() += 1;
+        }
+        (name.clone(), service)
+    };
+    server.roles.iter().map(|role| service(&role.name)).collect()
 }
 
 fn count(moments: &mut VictimRoles, timeline: &Timeline<'_>, fault: &FaultRecord, applied: Nanos) {
@@ -66,7 +91,7 @@ mod tests {
             attempted: Nanos::ZERO,
             applied: applied.map(Nanos::from_millis),
             ended: None,
-            effect: None,
+            effect: applied.map(|_| "it stopped".to_owned()),
         }
     }
 
@@ -93,6 +118,7 @@ mod tests {
             fault("pause", 1, Some(1)),
             fault("pause", 1, Some(2)),
             fault("pause", 1, None),
+            FaultRecord { effect: None, ..fault("kill", 3, Some(8)) },
         ];
         let phases = Phases { end: Nanos::from_millis(10), ..Phases::default() };
         let execution = Execution { faults, phases, ..trace.execution(3) };

@@ -76,7 +76,16 @@ pub fn merge(args: &MergeOptions) -> Result<Finished, Failure> {
         }
     }
     let (Took { elapsed, tester_cpu, node_cpu }, shrunk) = (took, shrunk(&parts, &start));
-    let end = CampaignEnd { start, runs, shrunk, interrupted, elapsed, tester_cpu, node_cpu };
+    let end = CampaignEnd {
+        start,
+        runs,
+        shrunk,
+        controls: Vec::new(),
+        interrupted,
+        elapsed,
+        tester_cpu,
+        node_cpu,
+    };
     emit(CampaignEvent::Ended(Box::new(end.clone())));
     Ok(Finished { end, unsaved })
 }

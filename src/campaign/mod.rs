@@ -9,6 +9,7 @@
 //! `--resume` and `chaos merge` work even if the workload files have changed.
 
 pub mod containers;
+mod controls;
 mod coverage;
 pub mod engine;
 mod failure;
@@ -27,6 +28,7 @@ mod results;
 mod runs;
 pub mod shipped;
 mod shrinking;
+mod slow_jobs;
 pub mod workloads;
 mod world;
 
@@ -39,7 +41,7 @@ pub use replay_command::{ReplayCommand, quoted};
 pub use results::Finished;
 pub use world::WorldNeeds;
 
-use crate::record::{CampaignStart, SavedFailure, Sink, WorkloadStart};
+use crate::record::{CampaignStart, RunRecord, SavedFailure, Sink, WorkloadStart};
 use crate::report::folder::read_failure;
 use crate::report::{
     GitHub, IndexPage, Journal, Json, JunitFile, RunsFile, Terminal, begun, is_running,
@@ -263,11 +265,16 @@ impl Campaign {
                 }
             }
         }
+        if !interrupt.is_set() && matches!(self.source, Source::Workloads(_)) {
+            self.run_controls(&*world, &interrupt, &mut results);
+        }
         if interrupt.is_set() {
             results.interrupted();
         } else if !self.options.no_shrink && !results.is_full() {
             self.shrink_failures(&*world, targets, &interrupt, &mut results);
         }
+        // Its processes count towards the CPU time once they have exited.
+        drop(world);
         Ok(results.finish())
     }
 
@@ -287,7 +294,11 @@ impl Campaign {
             idle: Mutex::new(Some(0)),
             results: Mutex::new(results),
         };
-        world.execute(&runs);
+        match self.options.seed {
+            Some(_) => slow_jobs::execute(world, &runs),
+            // A saved plan is repeated as it is.
+            None => world.execute(&runs),
+        }
         runs.results.into_inner().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -363,6 +374,14 @@ impl Campaign {
         self.options.fail_fast || self.options.until_fail
     }
 
+    /// The plan that a run had. A resumed campaign may have runs of a release that chose other boots.
+    fn plan_of(&self, run: &RunRecord) -> Plan {
+        let mut plan =
+            self.plan(self.start.turn(&run.workload, run.seed)).with_saved_boot(run.boot);
+        plan.baseline.observe = run.observed.unwrap_or_default();
+        plan
+    }
+
     fn plan(&self, turn: Turn) -> Plan {
         match &self.source {
             Source::Workloads(workloads) => {
@@ -391,6 +410,7 @@ impl Source {
                     name: own.name.clone(),
                     target: own.target.name.clone(),
                     expect: own.expect,
+                    requested: own.requested.clone(),
                     faults: own.fault_names(),
                     clientless: own.target.is_clientless()
                         && !own.target.is_test()
@@ -403,6 +423,7 @@ impl Source {
                 name: plan.workload.clone(),
                 target: plan.target.name.clone(),
                 expect: None,
+                requested: Vec::new(),
                 faults: plan.faults.iter().map(|fault| fault.fault.kind().to_owned()).collect(),
                 clientless: plan.target.is_clientless() && plan.template.is_none(),
                 test: plan.target.is_test(),

@@ -1,8 +1,10 @@
 //! The results of a campaign so far. Every report hears of them through events.
 
 use crate::output::print_error;
-use crate::process::cpu_time;
-use crate::record::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, ShrunkRun, Sink};
+use crate::process::{children_cpu_time, cpu_time};
+use crate::record::{
+    CampaignEnd, CampaignEvent, CampaignStart, Control, RunRecord, ShrunkRun, Sink,
+};
 use crate::report::Took;
 use chaos_node::Nanos;
 use std::collections::BTreeMap;
@@ -24,14 +26,23 @@ pub(super) struct Results {
     is_full: bool,
     /// CPU time of this process before the campaign.
     earlier_cpu: Nanos,
+    /// The same of its children.
+    earlier_children: Nanos,
     began: Instant,
 }
 
 impl Results {
     pub(super) fn new(start: CampaignStart, sinks: Vec<Box<dyn Sink>>) -> Results {
         let (end, earlier_cpu, began) = (CampaignEnd::of(&start), cpu_time(), Instant::now());
-        let mut results =
-            Results { end, sinks, unsaved: Vec::new(), is_full: false, earlier_cpu, began };
+        let mut results = Results {
+            end,
+            sinks,
+            unsaved: Vec::new(),
+            is_full: false,
+            earlier_cpu,
+            earlier_children: children_cpu_time(),
+            began,
+        };
         results.emit(&CampaignEvent::Started(start));
         results
     }
@@ -91,6 +102,10 @@ impl Results {
         unsaved.into_iter().for_each(|error| self.unsaved(error));
     }
 
+    pub(super) fn controlled(&mut self, control: Control) {
+        self.end.controls.push(control);
+    }
+
     /// The campaign goes on without this program.
     pub(super) fn left(&mut self) {
         self.end.interrupted = true;
@@ -122,6 +137,9 @@ impl Results {
     pub(super) fn finish(mut self) -> Finished {
         self.end.elapsed = self.began.elapsed().into();
         self.end.tester_cpu += cpu_time().saturating_sub(self.earlier_cpu);
+        // Guests, clients and the trials of shrinking are children, but no run counts them.
+        let children = children_cpu_time().saturating_sub(self.earlier_children);
+        self.end.node_cpu = self.end.node_cpu.max(children);
         let end = self.end.clone();
         self.emit(&CampaignEvent::Ended(Box::new(end.clone())));
         Finished { end, unsaved: self.unsaved }

@@ -1,10 +1,10 @@
 //! The runs of a campaign, from the next plan to the saved record.
 
-use super::coverage::{coverage, reached};
+use super::coverage::{coverage, reached, services};
 use super::logged_error::logged_error;
 use super::options::WorldOptions;
 use super::order::Turn;
-use super::refusals::{left_out, refusals};
+use super::refusals::{left_out, not_injected, refusals};
 use super::results::Results;
 use super::{Campaign, ReplayCommand};
 use crate::record::{
@@ -17,6 +17,7 @@ use chaos::shrink::Interrupt;
 use chaos::story::Run;
 use chaos::world::{Batch, World, WorldKind};
 use chaos_checker::{Budget, EventType};
+use chaos_node::Nanos;
 use chaos_property::{Execution, FaultRecord, Timeline};
 use std::fs;
 use std::io;
@@ -109,7 +110,10 @@ impl Batch for Runs<'_> {
         let world = &self.campaign.options.world;
         let (run, unsaved) = self.campaign.save(&plan, &execution, outcomes, folder, world);
         let mut results = self.results();
-        results.ended(RunRecord { logged_error, coverage, ..run }, execution.node_cpu, unsaved);
+        // In a guest, that time is virtual.
+        let node_cpu =
+            if self.world.kind() == WorldKind::Exact { Nanos::ZERO } else { execution.node_cpu };
+        results.ended(RunRecord { logged_error, coverage, ..run }, node_cpu, unsaved);
         let stops = useless
             || results.is_full()
             || (status == Status::Invalid && self.campaign.stops_at_violation());
@@ -145,6 +149,9 @@ impl Campaign {
             noticed: noticed(plan, execution),
             left_out: left_out(&execution.faults),
             coverage: Coverage::new(),
+            services: services(plan, execution),
+            not_injected: not_injected(&execution.faults),
+            observed: Some(plan.baseline.observe).filter(|time| *time > Nanos::ZERO),
             reached: reached(execution, self.start.marks.get(&plan.target.name)),
             tests: cases::tests(plan, execution),
             assertions: cases::assertions(execution),

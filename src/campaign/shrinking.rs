@@ -51,9 +51,7 @@ impl Campaign {
         (deadline, interrupt): (&Deadline, &Interrupt),
         progress: &mut dyn FnMut(&Plan),
     ) -> (ShrunkRun, Option<io::Error>) {
-        let plan = self.plan(self.start.turn(&run.workload, run.seed));
-        // A resumed campaign may have runs of a release that chose other boots.
-        let plan = plan.with_saved_boot(run.boot);
+        let plan = self.plan_of(&run);
         let kind = run.kind.clone().unwrap_or_default();
         if !world.kind().is_deterministic()
             && let Some(again) = races::again(&plan, &kind, targets, interrupt, progress)

@@ -7,7 +7,7 @@ use super::options::WorldOptions;
 use super::replay_command::quoted;
 use super::shipped;
 use crate::antithesis::templates;
-use crate::compose::{is_compose_file, read_text};
+use crate::compose::{has_compose_keys, is_compose_file, read_text};
 use crate::container::project::workload_of;
 use crate::output::print_error;
 use crate::report::file::{MOST_JSON, read as read_file};
@@ -44,7 +44,9 @@ impl WorkloadText {
             .and_then(|_| fs::File::open(&file).ok());
         let is_compose =
             whole.and_then(|it| read_text(it).ok()).is_some_and(|it| is_compose_file(&it));
-        let text = if is_compose { workload_of(&file) } else { text(&file).usage()? };
+        let own = (!is_compose).then(|| text(&file)).transpose().usage()?;
+        // Then reading the project says that it is too large.
+        let text = own.filter(|it| !has_compose_keys(it)).unwrap_or_else(|| workload_of(&file));
         Ok(WorkloadText { text, file, pinned: None })
     }
 
@@ -154,6 +156,9 @@ pub(super) fn complete(
     out: &Path,
 ) -> Result<(), Failure> {
     containers::pin(&mut workload.target, world, out)?;
+    if let Some(startup) = &mut workload.startup {
+        *startup = containers::startup(&workload.target)?;
+    }
     let warnings = templates::find(workload).map_err(|message| anyhow!(message)).usage()?;
     warnings.iter().for_each(|warning| print_error(&format!("warning: {warning}")));
     Ok(())

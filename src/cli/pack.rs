@@ -9,13 +9,13 @@ use crate::container::Manifest;
 use crate::exact::builds::{Build, Cache, MB};
 use crate::exact::pack::{self, EXTENSION, HOST_FILES};
 use crate::image::Store;
+use crate::report::file::write_output;
 use crate::report::folder::{read_origin, read_without_messages};
 use anyhow::{Context, anyhow};
 use chaos::story::words::count;
 use chaos_property::{ProgramFile, Repeat};
 use clap::Args;
-use std::fs::{self, File, Permissions};
-use std::io::{self, BufWriter};
+use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
@@ -50,11 +50,13 @@ pub(super) fn pack(args: &PackArgs) -> Result<ExitCode, Failure> {
     if pinned.is_some_and(|pinned| Manifest::load(&store, pinned).is_err()) {
         return Err(anyhow!("the run's images are no longer in the cache: {advice}")).unavailable();
     }
-    let size = write(&output, |to| {
+    // It may have secrets.
+    let written = write_output(&output, 0o600, |to| {
         pack::write(to, &args.run, &build, &host, pinned.map(|it| (&store, it)))
     });
-    let size =
-        size.with_context(|| format!("cannot write `{}`", output.display())).unavailable()?;
+    written.with_context(|| format!("cannot write `{}`", output.display())).unavailable()?;
+    let size = fs::metadata(&output).ok().filter(fs::Metadata::is_file);
+    let size = size.map(|it| format!(" ({} MB)", it.len().div_ceil(MB))).unwrap_or_default();
     if exact.repeat != Repeat::Alike {
         complain("warning: this run differed from its second execution, so it may not reproduce");
     }
@@ -63,22 +65,11 @@ pub(super) fn pack(args: &PackArgs) -> Result<ExitCode, Failure> {
         "It also has the images, and the environment variables, secrets and mounted files of the containers.\n"
     });
     say(&format!(
-        "wrote {output} ({} MB) with the run, its logs, chaos and the kernel\n\n{containers}{}\nreplay  chaos replay {output} \
+        "wrote {output}{size} with the run, its logs, chaos and the kernel\n\n{containers}{}\nreplay  chaos replay {output} \
          --trust\n",
-        size.div_ceil(MB),
         requirements(&host, read_origin(&args.run).as_deref())
     ))?;
     Ok(ExitCode::Valid)
-}
-
-/// Returns the size of the pack. An older file stays if it fails.
-fn write(output: &Path, pack: impl FnOnce(BufWriter<&File>) -> io::Result<()>) -> io::Result<u64> {
-    let directory = std::path::absolute(output)?.with_file_name("");
-    let partial = tempfile::Builder::new()
-        .permissions(Permissions::from_mode(0o666))
-        .tempfile_in(directory)?;
-    pack(BufWriter::new(partial.as_file()))?;
-    Ok(partial.persist(output)?.metadata()?.len())
 }
 
 /// Names the project's files and the programs, and counts libraries and the like.

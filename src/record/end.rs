@@ -1,12 +1,16 @@
 //! What follows from the runs of a campaign: its status, whether saved failures reproduced, and which to save.
 
-use super::run::{RunRecord, ShrunkRun};
+use super::run::{Control, RunRecord, ShrunkRun};
 use super::start::{CampaignStart, Regression, SavedFailure, Tried, WorkloadStart};
 use super::totals::Runs;
 use chaos::check::{Property, Status, Verdict, ViolationKind};
 use chaos::plan::RULES;
 use chaos::world::WorldKind;
 use chaos_node::Nanos;
+use std::collections::BTreeSet;
+
+/// Fewer faults may all miss by chance, as when they wait for an election.
+const MISSES: u64 = 10;
 
 /// The end of a campaign.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -15,13 +19,15 @@ pub struct CampaignEnd {
     pub runs: Runs,
     /// The first failure of each kind, shrunk.
     pub shrunk: Vec<ShrunkRun>,
+    /// The controls that failed.
+    pub controls: Vec<Control>,
     /// Whether it was stopped before its end.
     pub interrupted: bool,
     /// Real time.
     pub elapsed: Nanos,
     /// CPU time of chaos itself, network switch included.
     pub tester_cpu: Nanos,
-    /// CPU time of the nodes.
+    /// CPU time of all that chaos started: nodes, clients, and the kernels of exact runs.
     pub node_cpu: Nanos,
 }
 
@@ -142,9 +148,46 @@ impl CampaignEnd {
             Some(Expectation::Missed { .. } | Expectation::Other { .. }) => Status::Invalid,
             None => {
                 let part = self.runs.part(&workload.name);
-                part.map_or(Status::Valid, |part| part.tally.status())
+                let least = self.untested(workload).map_or(Status::Valid, |_| Status::Unknown);
+                part.map_or(least, |part| part.tally.status().max(least))
             }
         }
+    }
+
+    /// Why the valid runs of a workload are no evidence, if they are not.
+    pub fn untested(&self, workload: &WorkloadStart) -> Option<String> {
+        let part = self
+            .runs
+            .part(&workload.name)
+            .filter(|it| it.tally.valid > 0 && it.tally.invalid == 0)?;
+        let failed = part.not_injected.first().filter(|_| !part.has_injected);
+        if let Some(fault) = failed.and_then(|run| run.not_injected.as_ref()) {
+            return Some(format!("no fault could be injected; the first was: {fault}"));
+        }
+        let attempted = part.tally.faults.attempted;
+        if !part.has_injected && attempted >= MISSES {
+            return Some(format!(
+                "none of {attempted} faults found a victim: check their `victims`, and the events that they wait for"
+            ));
+        }
+        let is_idle = |property: &&Property| {
+            part.properties.get(property).is_none_or(|it| it.vacuous == it.runs)
+        };
+        let idle = workload.requested.iter().find(is_idle)?;
+        Some(format!("`{idle}` is in `checks`, but had nothing to check in any run"))
+    }
+
+    /// The failed control of a run's first violation.
+    pub fn control(&self, run: &RunRecord) -> Option<&Control> {
+        let property = run.violation()?.property;
+        self.controls.iter().find(|it| it.workload == run.workload && it.property == property)
+    }
+
+    /// The services that ran once, before the faults.
+    pub fn jobs(&self) -> Vec<String> {
+        let parts = self.start.workloads.iter().filter_map(|own| self.runs.part(&own.name));
+        let jobs = parts.flat_map(|part| &part.services).filter(|(_, service)| service.is_job);
+        jobs.map(|(name, _)| name.clone()).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     /// Whether the failures of this workload are expected.

@@ -14,6 +14,9 @@ pub use chaos::shrink::Replays;
 pub(crate) use end::listed;
 pub use end::{CampaignEnd, Expectation, MarkCount, NotReproduced, Recurrence};
 pub use event::{CampaignEvent, Sink};
-pub use run::{Coverage, FaultCounts, OperationCounts, RunRecord, ShrunkRun, VictimRoles};
+pub use run::{
+    Control, Coverage, FaultCounts, OperationCounts, RunRecord, Service, Services, ShrunkRun,
+    VictimRoles,
+};
 pub use start::{CampaignStart, Marks, Regression, SavedFailure, Tried, WorkloadStart};
 pub use totals::{Cluster, Findings, Group, Runs, Spans, Tally, TotalCosts};

@@ -1,6 +1,7 @@
 //! The records of single runs.
 
 use super::cases::AssertionResult;
+use chaos::check::control::Diagnosis;
 use chaos::check::{Costs, Outcome, Property, Status, Verdict, Violation, ViolationKind, foremost};
 use chaos::notes::TestResult;
 use chaos::plan::Size;
@@ -34,7 +35,15 @@ pub struct RunRecord {
     /// The faults that its world cannot make, each with the world that can.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub left_out: BTreeSet<String>,
-    /// Which roles the victims of applied faults had.
+    /// Its first fault that failed, with the error, if none was injected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub not_injected: Option<String>,
+    #[serde(default, skip_serializing_if = "Services::is_empty")]
+    pub services: Services,
+    /// How long its containers ran without faults, if it had to wait for a slow job.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observed: Option<Nanos>,
+    /// Which roles the victims of effective faults had.
     #[serde(default, skip_serializing_if = "Coverage::is_empty")]
     pub coverage: Coverage,
     /// The marks of the target that its nodes reached.
@@ -151,7 +160,27 @@ pub struct FaultCounts {
     pub effective: u64,
 }
 
-/// Applied faults by kind.
+/// The services of a Compose project, or the roles of a server, by name.
+pub type Services = BTreeMap<String, Service>;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Service {
+    /// Whether it had exited with 0 before the faults.
+    #[serde(rename = "job")]
+    pub is_job: bool,
+    /// The effective faults that had it as a victim, by kind.
+    pub faults: BTreeMap<String, u64>,
+}
+
+/// A workload violates a property even with one client and without faults.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Control {
+    pub workload: String,
+    pub property: Property,
+    pub diagnosis: Diagnosis,
+}
+
+/// Effective faults by kind.
 pub type Coverage = BTreeMap<String, VictimRoles>;
 
 /// Faults by the roles of the nodes at the time of injection.
@@ -168,6 +197,10 @@ pub struct VictimRoles {
 }
 
 impl VictimRoles {
+    pub fn total(&self) -> u64 {
+        self.leader + self.others + self.leaderless + self.untold
+    }
+
     pub fn add(&mut self, other: &VictimRoles) {
         self.leader += other.leader;
         self.others += other.others;

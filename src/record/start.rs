@@ -65,6 +65,9 @@ pub struct WorkloadStart {
     /// The property that the workload is expected to violate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect: Option<Property>,
+    /// The properties that it names in `checks`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub requested: Vec<Property>,
     /// The names of the faults that may be injected.
     #[serde(default)]
     pub faults: BTreeSet<String>,

@@ -4,7 +4,7 @@
 //! so the result does not depend on it: what is kept is chosen by workload, seed and time alone.
 
 use super::cases::Cases;
-use super::run::{Coverage, FaultCounts, OperationCounts, RunRecord};
+use super::run::{Coverage, FaultCounts, OperationCounts, RunRecord, Services};
 use super::start::CampaignStart;
 use chaos::check::{
     Costs, Property, Span, Status, UnknownCause, Verdict, Violation, ViolationKind, foremost,
@@ -64,6 +64,10 @@ pub struct Part {
     pub properties: BTreeMap<Property, Findings>,
     /// Whether any run [noticed](RunRecord::noticed) a fault.
     pub noticed: Option<bool>,
+    pub services: Services,
+    /// Whether any run injected a fault, and the runs that failed to.
+    pub has_injected: bool,
+    pub not_injected: Group<1>,
     /// How many runs reached each mark.
     pub reached: BTreeMap<String, u64>,
     /// Failed runs by the [kind](Violation::kind) of their first violation.
@@ -76,6 +80,10 @@ pub struct Part {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Findings {
     pub runs: u64,
+    /// How much they checked, in the property's unit.
+    pub checked: u64,
+    /// The runs that reached a verdict although there was nothing to check.
+    pub vacuous: u64,
     /// Violations by kind.
     pub violations: BTreeMap<ViolationKind, Group<1>>,
     pub unknown: Group<1>,
@@ -246,6 +254,17 @@ impl Part {
         let run = shared.run;
         self.tally.add(run);
         self.noticed = self.noticed.max(run.noticed);
+        match run.not_injected {
+            Some(_) => self.not_injected.add(place, shared),
+            None => self.has_injected |= run.faults.applied > 0,
+        }
+        for (name, own) in &run.services {
+            let service = self.services.entry(name.clone()).or_default();
+            service.is_job |= own.is_job;
+            own.faults.iter().for_each(|(kind, count)| {
+                *service.faults.entry(kind.clone()).or_default() += count;
+            });
+        }
         for mark in &run.reached {
             match self.reached.get_mut(mark) {
                 Some(runs) => *runs += 1,
@@ -255,6 +274,9 @@ impl Part {
         for outcome in &run.outcomes {
             let findings = self.properties.entry(outcome.property).or_default();
             findings.runs += 1;
+            findings.checked += outcome.checked.unwrap_or(0);
+            findings.vacuous +=
+                u64::from(outcome.checked == Some(0) && outcome.verdict == Verdict::Valid);
             match &outcome.verdict {
                 Verdict::Valid => {}
                 Verdict::Unknown(_) => findings.unknown.add(place, shared),
@@ -437,7 +459,7 @@ impl Times {
 
     /// The time that so many per cent of the runs did not exceed.
     pub fn rank(&self, percent: u64) -> Nanos {
-        let mut left = self.runs.saturating_sub(1) * percent / 100;
+        let mut left = (self.runs * percent).div_ceil(100).saturating_sub(1);
         let found = self.iter().find(|(_, runs)| match left.checked_sub(*runs) {
             Some(rest) => {
                 left = rest;

@@ -7,13 +7,15 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufWriter, Read, Take, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 /// The largest JSON document that is read, in bytes.
 pub(crate) const MOST_JSON: u64 = 256 << 20;
 /// The largest file of JSON lines that is read, in bytes.
 pub(super) const MOST_LINES: u64 = 4 << 30;
+/// The mode of a new file, before the umask.
+pub(super) const SHARED: u32 = 0o666;
 
 #[derive(Debug, thiserror::Error)]
 pub enum FolderError {
@@ -105,6 +107,43 @@ pub(super) fn write(
         let _ = fs::remove_file(&part);
     }
     written
+}
+
+/// Writes to a path that the user named: through a link, and into a pipe or a device. A regular file is replaced
+/// as by [`write()`], and gets this mode.
+pub(crate) fn write_output(
+    path: &Path,
+    mode: u32,
+    content: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+) -> io::Result<()> {
+    let fill = |file: &File| {
+        let mut out = BufWriter::new(file);
+        content(&mut out).and_then(|()| out.flush())
+    };
+    let path = followed(path)?;
+    if path.symlink_metadata().is_ok_and(|it| !it.is_file()) {
+        return fill(&OpenOptions::new().append(true).open(path)?);
+    }
+    let partial = tempfile::Builder::new()
+        .permissions(PermissionsExt::from_mode(mode))
+        .tempfile_in(path.with_file_name(""))?;
+    fill(partial.as_file())?;
+    Ok(partial.persist(path).map(drop)?)
+}
+
+/// Where links lead, even if no file is there. A link in `/proc`, such as that behind `/dev/stdout`, names an open file
+/// and not a path, so it stays.
+fn followed(path: &Path) -> io::Result<PathBuf> {
+    const MOST_LINKS: usize = 40;
+    let mut path = std::path::absolute(path)?;
+    for _ in 0..MOST_LINKS {
+        let directory = path.with_file_name("").canonicalize()?;
+        match fs::read_link(&path) {
+            Ok(target) if !directory.starts_with("/proc") => path = directory.join(target),
+            _ => return Ok(path),
+        }
+    }
+    Err(io::Error::from_raw_os_error(libc::ELOOP))
 }
 
 pub(super) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, FolderError> {

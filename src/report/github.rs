@@ -4,6 +4,7 @@
 //! error, because the last line of the standard output is the replay command. The summary is HTML, so that
 //! no text from a run is read as Markdown.
 
+use super::checks::untested;
 use super::words;
 use crate::record::{CampaignEnd, CampaignEvent, Cluster, Sink, Status};
 use chaos::story::text;
@@ -71,6 +72,12 @@ fn annotations(end: &CampaignEnd, clusters: &[Cluster<'_>]) -> String {
         let reason = text::one_line(reason);
         lines += &command("warning", &title, &format!("{}: {reason}", words::named(run, end)));
     }
+    lines.extend(
+        untested(end)
+            .iter()
+            .take(MOST)
+            .map(|reason| command("warning", "unknown", &text::one_line(reason))),
+    );
     lines
 }
 
@@ -97,6 +104,7 @@ fn summary(end: &CampaignEnd, clusters: &[Cluster<'_>]) -> String {
                 td { (end.start.seed) } td { (text::one_line(&end.start.world)) }
             }
         }
+        @for reason in untested(end).iter().take(MOST) { p { strong { "Unknown: " } (text::one_line(reason)) } }
         @for (tried, now) in end.recurrences().iter().take(MOST) {
             p { (words::remembered(tried, end)) " " strong { (words::recurrence(tried, *now)) } }
         }

@@ -2,6 +2,7 @@
 //!
 //! Its JSON Schema is committed as `docs/report.schema.json`. An incompatible change gets a new version.
 
+use super::checks::{Checked, checks};
 use super::words;
 use crate::record::cases::{AssertionTotal, TestTotal};
 use crate::record::{
@@ -69,6 +70,10 @@ struct CampaignReport {
     runs: Counts,
     /// The runs of each workload.
     workloads: Vec<WorkloadReport>,
+    /// How much each property checked.
+    checks: Vec<CheckReport>,
+    /// The services that ran once, before the faults.
+    jobs: Vec<String>,
     /// Failures by kind, the most frequent first; at most 100.
     failures: Vec<FailureReport>,
     /// Unknown runs by reason; at most 100.
@@ -85,6 +90,15 @@ struct CampaignReport {
     tests: Vec<TestReport>,
     /// The assertions of Antithesis SDKs.
     assertions: Vec<AssertionReport>,
+}
+
+/// A property in all runs.
+#[derive(Serialize, JsonSchema)]
+struct CheckReport {
+    property: Property,
+    checked: u64,
+    /// What `checked` counts, such as `operation`.
+    unit: &'static str,
 }
 
 /// A test, with its numbers of runs.
@@ -126,6 +140,9 @@ struct WorkloadReport {
     name: String,
     /// The property that the workload is expected to violate.
     expect: Option<Property>,
+    /// Why it is unknown although its runs are valid.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    untested: Option<String>,
     runs: Counts,
 }
 
@@ -138,6 +155,9 @@ struct FailureReport {
     property: Property,
     /// The violation of the example in a sentence.
     sentence: String,
+    /// The likely cause, if one client without faults violates the property too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    control: Option<String>,
     /// The number of runs.
     runs: u64,
     /// The example's workload.
@@ -210,6 +230,7 @@ impl CampaignReport {
         let workload = |own: &crate::record::WorkloadStart| WorkloadReport {
             name: own.name.clone(),
             expect: own.expect,
+            untested: end.untested(own),
             runs: Counts::of(end.runs.part(&own.name).map(|part| &part.tally)),
         };
         let failures = end.runs.clusters();
@@ -227,6 +248,8 @@ impl CampaignReport {
             runs: Counts::of(Some(&end.runs.tally)),
             workloads: start.workloads.iter().map(workload).collect(),
             failures: failures.iter().take(MOST).map(|cluster| failure(cluster, end)).collect(),
+            checks: checks(end).into_iter().map(check).collect(),
+            jobs: end.jobs(),
             unknown: unknown(end),
             logged_errors: end.runs.logged_errors.runs,
             warnings: start.warnings.iter().cloned().chain(words::caveats(end)).collect(),
@@ -256,6 +279,7 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd) -> FailureReport {
         kind: violation.kind().into(),
         property: violation.property,
         sentence: violation.summary.clone(),
+        control: end.control(run).map(|control| control.diagnosis.cause.to_string()),
         runs: cluster.runs,
         workload: run.workload.clone(),
         seed: run.seed,
@@ -264,6 +288,10 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd) -> FailureReport {
         shrunk: end.shrunk(&violation.kind()).map(|shrunk| shrunk.replay.clone()),
         seeds: cluster.failures.iter().take(MOST).map(seed).collect(),
     }
+}
+
+fn check((property, checked): (Property, Checked)) -> CheckReport {
+    CheckReport { property, checked: checked.amount, unit: property.unit() }
 }
 
 fn test(test: &TestTotal) -> TestReport {

@@ -34,7 +34,7 @@ impl Sink for JunitFile {
             io::Error::new(error.kind(), format!("{}: {error}", self.path.display()))
         };
         let write = |out: &mut dyn io::Write| report.serialize(out).map_err(io::Error::other);
-        file::write(&self.path, write).map_err(named)
+        file::write_output(&self.path, file::SHARED, write).map_err(named)
     }
 }
 
@@ -83,6 +83,11 @@ fn cases(end: &CampaignEnd, workload: &WorkloadStart) -> Vec<TestCase> {
         let mut status = TestCaseStatus::skipped();
         status.set_message("no run has finished");
         cases.push(TestCase::new("runs", status));
+    }
+    if let Some(reason) = end.untested(workload) {
+        let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
+        status.set_type("unknown").set_message(text::one_line(&reason).as_ref());
+        cases.push(TestCase::new("evidence", status));
     }
     for case in &mut cases {
         case.set_classname(text::one_line(&workload.name).as_ref());

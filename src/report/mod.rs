@@ -6,6 +6,7 @@
 //! * [`html`] makes the pages.
 
 mod cases;
+mod checks;
 pub(crate) mod file;
 pub mod folder;
 mod github;

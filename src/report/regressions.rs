@@ -34,7 +34,7 @@ pub fn read(path: &Path) -> Result<Vec<Regression>, FolderError> {
 /// # Errors
 /// If the file cannot be written; the old one stays.
 pub fn write(path: &Path, all: &[Regression]) -> io::Result<()> {
-    file::write(path, |out| file::json_lines(out, all))
+    file::write_output(path, file::SHARED, |out| file::json_lines(out, all))
 }
 
 #[cfg(test)]

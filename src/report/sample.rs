@@ -52,6 +52,7 @@ pub(crate) fn campaign() -> CampaignEnd {
             name: "raft-kv".to_owned(),
             target: "raft".to_owned(),
             expect: None,
+            requested: Vec::new(),
             faults: ["kill", "links"].map(str::to_owned).into(),
             clientless: false,
             test: false,
@@ -72,6 +73,7 @@ pub(crate) fn campaign() -> CampaignEnd {
         runs: totals(&start, runs),
         start,
         shrunk: vec![shrunk()],
+        controls: Vec::new(),
         interrupted: false,
         elapsed: Nanos::from_millis(9_400),
         tester_cpu: Nanos::from_millis(1_700),
@@ -103,7 +105,7 @@ pub(crate) fn spoil(run: &mut RunRecord, text: &str) {
 }
 
 fn valid() -> Vec<Outcome> {
-    let holds = |property| Outcome { property, verdict: Verdict::Valid };
+    let holds = |property| Outcome { property, verdict: Verdict::Valid, checked: Some(100) };
     // Only then are all properties known.
     let _ = targets::builtin();
     Property::all().iter().copied().map(holds).collect()
@@ -121,6 +123,9 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
     let fingerprint = kind.as_ref().map(|_| plan().fingerprint());
     RunRecord {
         boot: None,
+        observed: None,
+        not_injected: None,
+        services: Default::default(),
         workload: "raft-kv".to_owned(),
         seed,
         status,

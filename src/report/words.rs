@@ -1,7 +1,8 @@
 //! Phrases about campaigns.
 
 use crate::record::{
-    CampaignEnd, Recurrence, Regression, Replays, RunRecord, ShrunkRun, Tally, Tried, listed,
+    CampaignEnd, Control, OperationCounts, Recurrence, Regression, Replays, RunRecord, ShrunkRun,
+    Tally, Tried, listed,
 };
 use chaos::check::{UNNOTICED, UnknownCause};
 use chaos::story::text;
@@ -89,6 +90,14 @@ pub(crate) fn shrunk(shrunk: &ShrunkRun) -> String {
     }
 }
 
+/// What a failed control means.
+pub(super) fn control(control: &Control) -> String {
+    format!(
+        "One client without faults violates it too, so the workload probably misdescribes the server. Likely cause: {}.",
+        control.diagnosis.cause
+    )
+}
+
 /// Why the runs of a campaign may have tested less than it seems, and what to change.
 pub(super) fn caveats(end: &CampaignEnd) -> Vec<String> {
     let mut caveats = Vec::new();
@@ -113,10 +122,21 @@ pub(super) fn caveats(end: &CampaignEnd) -> Vec<String> {
     }
     let unfinished = end.runs.cases.tests().into_iter().filter(|it| it.passed + it.failed == 0);
     let unfinished: Vec<String> = unfinished.map(|it| format!("`{}`", it.name)).collect();
-    if !unfinished.is_empty() && !end.start.workloads.iter().any(|workload| workload.test) {
+    let is_test = end.start.workloads.iter().any(|workload| workload.test);
+    if !unfinished.is_empty() && is_test {
+        caveats.push(format!("these tests were skipped in every run: {}. If they need a variable, pass it with `--env NAME`", listed(&unfinished)));
+    } else if !unfinished.is_empty() {
         caveats.push(format!(
             "these commands finished in no run: {}. Raise `duration`, or inject fewer kills",
             listed(&unfinished)
+        ));
+    }
+    let OperationCounts { ok, fail, info } = end.runs.tally.operations;
+    if ok > 0 && ok < fail + info && !is_test {
+        caveats.push(format!(
+            "only {} % of the operations succeeded, so this proves little. The history of a run has the reasons; if \
+             nodes began too early, `ready:` in the workload makes clients wait",
+            (ok * 100 / (ok + fail + info)).max(1)
         ));
     }
     let is_clientless = end.start.workloads.iter().any(|workload| workload.clientless);

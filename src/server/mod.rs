@@ -112,7 +112,8 @@ impl Server {
             .env("CHAOS_IP", at.ip().to_string())
             .env("CHAOS_DATA", at.data.to_string_lossy())
             .env("CHAOS_SHARED", at.drive.to_string_lossy());
-        node.env.extend(antithesis::environment(&antithesis::directory(at), "node"));
+        node.env
+            .extend(antithesis::environment(&antithesis::directory(at), antithesis::Writer::Node));
         let role = self.plan.role_of(at.node);
         // Python holds back what it prints into a pipe, and a kill would lose it. The output of a Maelstrom node is its protocol.
         let node = match self.plan.client != ClientRules::Maelstrom {

@@ -1,11 +1,13 @@
 //! Compose projects and roles with images, in real time and in exact runs.
 
+mod health;
+
 use crate::cli_support::images::{BUSYBOX, Layer, Layout, busybox_layer};
 use crate::cli_support::{Ended, Home, program, repository};
 use chaos_cli::exact::kernel;
 use serde_json::{Value, json};
 use std::fs;
-use std::os::unix::fs::chown;
+use std::os::unix::fs::{MetadataExt, chown};
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::Command;
@@ -376,11 +378,13 @@ fn the_example_loses_a_write_that_another_user_reproduces_from_a_pack() {
         .code(0);
     assert_eq!(inside.out.trim(), "PONG");
     let packed = project.chaos(&format!("pack {small} -o lost.chaospack")).code(0);
+    assert_eq!(fs::metadata(home.path().join("lost.chaospack")).unwrap().mode() & 0o777, 0o600);
     assert!(packed.out.contains("It needs no other file"), "{packed}");
 
     let other = Project::empty().owned_by(NOBODY);
     fs::rename(home.path().join("lost.chaospack"), other.home.path().join("lost.chaospack"))
         .unwrap();
+    chown(other.home.path().join("lost.chaospack"), Some(NOBODY), None).unwrap();
     let replayed = other.chaos("replay lost.chaospack --trust --search 0s").code(1);
     assert!(!replayed.err.contains("may differ"), "{replayed}");
     let histories = Command::new("find")

@@ -15,6 +15,7 @@ mod cli_support;
 mod harness;
 
 mod antithesis;
+mod applications;
 mod campaign;
 mod clusters;
 mod compose;
@@ -37,6 +38,7 @@ mod manual;
 mod mistakes;
 mod open;
 mod ordinary_user;
+mod outputs;
 mod pages;
 mod parts;
 mod promises;

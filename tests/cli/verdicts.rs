@@ -140,3 +140,32 @@ fn a_campaign_resumes_from_another_directory() {
     let ended = Ended::from(resume.current_dir(elsewhere).output().unwrap());
     assert!(ended.code(0).last_line().starts_with("✓ 2 runs valid"));
 }
+
+#[test(needs(Namespaces, Python))]
+fn a_campaign_whose_faults_all_fail_is_unknown() {
+    let keys = "nodes: 1\nrate: 10/s\nduration: 1s\nchecks: [no-crash]\nswarm: false";
+    let fault = "faults: [command: { run: 'echo no such replica; exit 3', every: 100ms }]";
+    let home = home("run: python3 quirks.py, patience: 60s", &format!("{keys}\n{fault}"));
+    let ended = run(&home, &["--junit", "j.xml"]).code(2);
+    assert!(ended.last_line().starts_with("unknown after 1 run"), "{ended}");
+    let files = [home.path().join("j.xml"), home.campaign("o").join("index.html")];
+    for report in files.map(|path| fs::read_to_string(path).unwrap()).into_iter().chain([ended.out])
+    {
+        assert!(report.contains("(exit status: 3): no such replica"), "{report}");
+    }
+}
+
+#[test]
+fn a_check_that_had_nothing_to_check_is_unknown() {
+    let with = |keys: &str| {
+        let workload = format!("target: raft\nchecks: [linearizable, availability]\n{keys}");
+        run(&Home::with(&workload), &["--sim"])
+    };
+    assert!(with("").code(0).words().contains("operations), availability ("));
+    // Then no majority counts as connected.
+    let asked = with("network: { loss: 1% }").code(2);
+    assert!(
+        asked.out.contains("`availability` is in `checks`, but had nothing to check"),
+        "{asked}"
+    );
+}

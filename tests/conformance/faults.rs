@@ -125,7 +125,7 @@ fn judge(run: &Run, kind: &str, case: &Case, setup: Setup) -> Result<Option<Obse
         ensure!(ended.err.contains("`upgrade` needs the new command"), "no reason: {ended}");
         return run.exited_with(64).map(|()| None);
     }
-    run.exited_with(0)?;
+    run.exited_with(2).or_else(|_| run.exited_with(0))?;
     let records: Vec<FaultRecord> = run.lines("faults.jsonl");
     let record = records.iter().find(|it| it.kind == kind).ok_or("the fault was not attempted")?;
     let planned = run.json("plan.json")["faults"][record.index]["fault"].take();
@@ -133,8 +133,10 @@ fn judge(run: &Run, kind: &str, case: &Case, setup: Setup) -> Result<Option<Obse
         assert!(record.applied.is_none() && record.effect.is_none(), "{record:?}");
         assert!(record.what.contains(reason), "{record:?}");
         assert!(ended.words().contains(reason), "the summary lacks `{reason}`: {ended}");
-        return Ok(None);
+        let has_other = records.iter().any(|it| it.applied.is_some());
+        return run.exited_with(if has_other { 0 } else { 2 }).map(|()| None);
     }
+    run.exited_with(0)?;
     ensure!(record.applied.is_some() && record.ended.is_some(), "not applied: {record:?}");
     if case.misses_command && setup.launcher == Launcher::Command {
         assert!(record.effect.is_none(), "{record:?}");

@@ -1,19 +1,21 @@
 //! Follows the files in a node's output directory.
 
+use super::own_file::{LINK, OwnFile, Writer};
 use super::record::Record;
 use std::collections::BTreeMap;
-use std::ffi::OsString;
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
 
 /// Bytes of all files. They are in memory.
 const MOST_BYTES: u64 = 256 << 20;
 
 pub(crate) struct Inbox {
     directory: PathBuf,
-    cursors: BTreeMap<OsString, Cursor>,
+    cursors: BTreeMap<PathBuf, Cursor>,
+    links: Vec<OwnFile>,
 }
 
 /// How much of a file was read.
@@ -29,9 +31,29 @@ struct Cursor {
 impl Inbox {
     /// Creates the directory, for all users.
     pub(crate) fn create(directory: PathBuf) -> io::Result<Inbox> {
-        DirBuilder::new().create(&directory)?;
-        fs::set_permissions(&directory, Permissions::from_mode(0o777))?;
-        Ok(Inbox { directory, cursors: BTreeMap::new() })
+        let inbox = Inbox { directory, cursors: BTreeMap::new(), links: Vec::new() };
+        for directory in inbox.directories() {
+            DirBuilder::new().create(&directory)?;
+            fs::set_permissions(&directory, Permissions::from_mode(0o777))?;
+        }
+        Ok(inbox)
+    }
+
+    /// Gives each process a file of its own. The caller must have its own mount namespace.
+    pub(crate) fn with_own_files(mut self) -> io::Result<Inbox> {
+        for writer in Writer::ALL {
+            self.links.push(OwnFile::create(writer.link(&self.directory))?);
+        }
+        // Most stay empty, which one system call can then tell.
+        for directory in self.directories() {
+            File::open(directory)?.set_modified(UNIX_EPOCH)?;
+        }
+        Ok(self)
+    }
+
+    fn directories(&self) -> Vec<PathBuf> {
+        let below = Writer::ALL.map(|writer| writer.directory(&self.directory));
+        [self.directory.clone()].into_iter().chain(below).collect()
     }
 
     /// Adds the new records. One may come again if its file was rewritten.
@@ -39,13 +61,17 @@ impl Inbox {
     /// # Errors
     /// If an assertion may have been lost. The others are still read.
     pub(crate) fn take(&mut self, records: &mut Vec<Record>) -> Result<(), String> {
-        let entries = fs::read_dir(&self.directory).map_err(|error| error.to_string())?;
-        let files: BTreeMap<_, _> =
-            entries.flatten().map(|it| (it.file_name(), it.metadata())).collect();
+        let mut files = BTreeMap::new();
+        let is_mounted = self.links.iter().all(|link| link.is_mounted);
+        let is_unused = |it: &PathBuf| is_mounted && it.metadata().is_ok_and(|it| it.mtime() == 0);
+        for directory in self.directories().into_iter().filter(|it| !is_unused(it)) {
+            let entries = fs::read_dir(directory).map_err(|error| error.to_string())?;
+            files.extend(entries.flatten().map(|it| (it.path(), it.metadata())));
+        }
         let (mut result, mut total) = (Ok(()), 0);
-        for (name, metadata) in files {
-            let is_json =
-                Path::new(&name).extension().is_some_and(|it| it == "jsonl" || it == "json");
+        for (path, metadata) in files {
+            let is_json = writer(&path).is_some()
+                || path.extension().is_some_and(|it| it == "jsonl" || it == "json");
             let Some(metadata) = metadata.ok().filter(|it| it.is_file() && is_json) else {
                 continue;
             };
@@ -53,9 +79,14 @@ impl Inbox {
             if total > MOST_BYTES {
                 return Err(format!("they exceed {} MiB", MOST_BYTES >> 20));
             }
-            let (path, cursor) =
-                (self.directory.join(&name), self.cursors.entry(name).or_default());
-            let version = (metadata.len(), metadata.mtime(), metadata.mtime_nsec());
+            if path.ends_with(LINK) && metadata.len() > 0 {
+                result = Err(
+                    "its processes may overwrite each other's, because Linux refused `open_tree`"
+                        .to_owned(),
+                );
+            }
+            let cursor = self.cursors.entry(path.clone()).or_default();
+            let version = version(&metadata);
             if std::mem::replace(&mut cursor.version, version) != version {
                 result = result.and(cursor.read(&path, records));
             }
@@ -63,13 +94,28 @@ impl Inbox {
         result
     }
 
-    /// Reads no more of a file whose writer has exited.
-    pub(crate) fn remove(&mut self, writer: &str) {
-        let name = OsString::from(format!("{writer}.jsonl"));
-        if self.cursors.remove(&name).is_some() {
-            let _ = fs::remove_file(self.directory.join(name));
-        }
+    /// Deletes the files of test commands that have exited and were read to their end.
+    pub(crate) fn remove_finished(&mut self) {
+        let commands = Writer::Command.directory(&self.directory);
+        self.cursors.retain(|path, cursor| {
+            let has_exited =
+                || writer(path).is_some_and(|pid| !Path::new(&format!("/proc/{pid}")).exists());
+            let is_read = || fs::metadata(path).is_ok_and(|it| version(&it) == cursor.version);
+            !(path.starts_with(&commands)
+                && has_exited()
+                && is_read()
+                && fs::remove_file(path).is_ok())
+        });
     }
+}
+
+/// The process after which a file is named.
+fn writer(path: &Path) -> Option<u32> {
+    path.file_name()?.to_str()?.parse().ok()
+}
+
+fn version(file: &fs::Metadata) -> (u64, i64, i64) {
+    (file.len(), file.mtime(), file.mtime_nsec())
 }
 
 impl Cursor {

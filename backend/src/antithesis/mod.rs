@@ -4,10 +4,12 @@
 //! runs, and otherwise to the file that a variable names. Shell scripts write there by themselves.
 
 mod inbox;
+mod own_file;
 pub mod record;
 pub mod templates;
 
 pub(crate) use inbox::Inbox;
+pub use own_file::Writer;
 
 use chaos_system::Place;
 use std::path::{Path, PathBuf};
@@ -29,11 +31,11 @@ pub fn directory(place: &Place) -> PathBuf {
     place.data.with_extension("sdk")
 }
 
-/// The variables of a program that writes to this directory. Some SDKs truncate their file, so each `writer` has its own.
-pub fn environment(directory: &Path, writer: &str) -> [(String, String); 3] {
+/// The variables of a program that writes to this directory.
+pub fn environment(directory: &Path, writer: Writer) -> [(String, String); 3] {
     let variables = [
         ("ANTITHESIS_OUTPUT_DIR", directory.to_owned()),
-        ("ANTITHESIS_SDK_LOCAL_OUTPUT", directory.join(format!("{writer}.jsonl"))),
+        ("ANTITHESIS_SDK_LOCAL_OUTPUT", writer.link(directory)),
         ("CHAOS_SDK_OUTPUT", directory.join("library.jsonl")),
     ];
     variables.map(|(name, path)| (name.to_owned(), path.to_string_lossy().into_owned()))

@@ -68,12 +68,12 @@ impl Record {
     }
 }
 
-/// Python writes `NaN` and `Infinity`, which JSON lacks.
+/// Python writes `NaN` and `Infinity`, and C++ `nan` and `inf`, which JSON lacks.
 fn finite(text: &str) -> String {
     let (mut result, mut is_quoted, mut is_escaped) = (String::new(), false, false);
     let mut rest = text;
     while let Some(first) = rest.chars().next() {
-        let word = ["NaN", "-Infinity", "Infinity"]
+        let word = ["NaN", "-Infinity", "Infinity", "nan", "-nan", "inf", "-inf"]
             .into_iter()
             .find(|it| !is_quoted && rest.starts_with(it));
         match word {
@@ -170,8 +170,8 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn a_failure_is_read_or_refused_but_never_lost(message in r#"(NaN|[ -~é\n"\\]){0,20}"#, cut in 0_usize..200) {
-            let line = line(&message, "always", [true, true, false]).replace("0.125", "NaN");
+        fn a_failure_is_read_or_refused_but_never_lost(message in r#"(NaN|[ -~é\n"\\]){0,20}"#, cut in 0_usize..200, number in "NaN|-?Infinity|-?nan|-?inf") {
+            let line = line(&message, "always", [true, true, false]).replace("0.125", &number);
             let Ok(Record::Hit(hit)) = Record::parse(line.as_bytes()) else { panic!("{line}") };
             prop_assert_eq!(hit.assertion.message, message);
             let start = &line.as_bytes()[..line.len().saturating_sub(cut + 1).max(20)];

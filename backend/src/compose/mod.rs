@@ -153,11 +153,18 @@ fn services(
 /// reported by the right reader.
 pub fn is_compose_file(text: &str) -> bool {
     let text = text.trim_start_matches('\u{feff}');
-    let documents = Node::parse(text);
-    let has = |key: &str| match &documents {
-        Ok(all) => all.iter().flat_map(Node::entries).any(|(own, _)| own == key),
-        Err(_) => text.lines().any(|line| line.split(':').next() == Some(key)),
-    };
+    match Node::parse(text) {
+        Ok(all) => is_compose(|key| all.iter().flat_map(Node::entries).any(|(own, _)| own == key)),
+        Err(_) => has_compose_keys(text),
+    }
+}
+
+/// The same by the starts of its lines, for a text that cannot be parsed.
+pub fn has_compose_keys(text: &str) -> bool {
+    is_compose(|key| text.lines().any(|line| line.split(':').next() == Some(key)))
+}
+
+fn is_compose(has: impl Fn(&str) -> bool) -> bool {
     (has("services") || has("include")) && !has("target")
 }
 

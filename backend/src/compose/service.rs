@@ -51,6 +51,8 @@ pub struct Service {
     pub depends_on: IndexMap<String, Condition>,
     pub health: Option<HealthCheck>,
     pub restart: Restart,
+    /// From `x-chaos-job`.
+    pub is_job: bool,
     pub stop_signal: Option<String>,
     pub stop_grace_period: Option<Duration>,
     pub replicas: u64,
@@ -134,6 +136,7 @@ impl Service {
             group_add: unique(node.strings("group_add")),
             init: node.is_on("init")?,
             read_only: node.is_on("read_only")?,
+            is_job: node.is_on("x-chaos-job")?,
             shm_size: node.bytes("shm_size")?.filter(|size| *size > 0),
             sysctls: assignments(node, "sysctls")?,
             hostname: node.owned("hostname")?,

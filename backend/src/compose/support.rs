@@ -13,8 +13,8 @@ const APPLIED: &str = "
     depends_on deploy.replicas deploy.restart_policy.condition deploy.restart_policy.max_attempts entrypoint env_file
     environment expose extra_hosts group_add healthcheck.disable healthcheck.interval healthcheck.retries
     healthcheck.start_period healthcheck.test healthcheck.timeout hostname image init links networks.*.aliases
-    networks.*.ipv4_address ports profiles pull_policy read_only restart scale secrets shm_size sysctls
-    tmpfs user volumes volumes_from working_dir";
+    networks.*.ipv4_address ports profiles pull_policy read_only restart scale secrets shm_size
+    stop_grace_period stop_signal sysctls tmpfs user volumes volumes_from working_dir";
 
 const NO_DEVICES: &str = "a node has none of the host's devices";
 const NO_HOOKS: &str =

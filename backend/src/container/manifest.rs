@@ -103,9 +103,9 @@ pub struct Lifecycle {
     /// By the names of roles.
     pub needs: Vec<(String, Condition)>,
     pub restart: Restart,
-    /// Whether others wait for its exit.
+    /// Whether the file says that it runs once.
     pub is_job: bool,
-    /// Whether an exit with 0 is an error even before it has served.
+    /// Whether an exit with 0 is an error even before any fault.
     pub is_server: bool,
     pub check: Option<Check>,
     /// The TCP ports on which it may listen.
@@ -144,6 +144,34 @@ pub enum Restart {
 pub struct Check {
     pub argv: Vec<String>,
     pub timeout: Nanos,
+    /// These three as the file or the image states them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub start_period: Option<Nanos>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub interval: Option<Nanos>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retries: Option<u32>,
+}
+
+impl Check {
+    /// The time between two checks, with Docker's default.
+    pub fn interval(&self) -> Nanos {
+        self.interval.unwrap_or(Nanos::from_secs(30))
+    }
+
+    /// How many failures in a row make a container unhealthy, with Docker's default.
+    pub fn retries(&self) -> u32 {
+        self.retries.unwrap_or(3)
+    }
+
+    /// How long after its start a container may fail the check, as far as that is stated.
+    pub fn startup(&self) -> Nanos {
+        const LONGEST: Nanos = Nanos::from_secs(3600);
+        let is_stated = self.interval.is_some() || self.retries.is_some();
+        let failures =
+            if is_stated { self.interval().0.saturating_mul(self.retries().into()) } else { 0 };
+        Nanos(failures.saturating_add(self.start_period.unwrap_or_default().0)).min(LONGEST)
+    }
 }
 
 impl Manifest {
@@ -164,6 +192,12 @@ impl Manifest {
     pub fn digest(pinned: &str) -> io::Result<Digest> {
         let invalid = |_| io::Error::new(io::ErrorKind::InvalidData, "`pinned` is not a digest");
         pinned.parse().map_err(invalid)
+    }
+
+    /// The longest [`Check::startup`].
+    pub fn startup(&self) -> Nanos {
+        let checks = self.containers.values().filter_map(|it| it.lifecycle.check.as_ref());
+        checks.map(Check::startup).max().unwrap_or_default()
     }
 
     pub fn trees(&self) -> BTreeSet<&Digest> {

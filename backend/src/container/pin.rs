@@ -253,12 +253,6 @@ impl Pinner<'_> {
         if ports.is_empty() && !is_worker {
             ports.clone_from(&config.ports);
         }
-        let (own, inherited) =
-            (service.health.as_ref(), config.health.as_ref().filter(|_| !is_worker));
-        let test = own.and_then(|it| it.test.clone());
-        let test = test.or_else(|| Some(inherited?.test.clone())).filter(|it| !it.is_empty());
-        let timeout = own.and_then(|it| it.timeout).or_else(|| inherited?.timeout);
-        let timeout = timeout.filter(|it| !it.is_zero()).map_or(CHECK_TIMEOUT, Nanos::from);
         let need = |(name, condition): (&String, &compose::Condition)| {
             let condition = match condition {
                 compose::Condition::Started => Condition::Started,
@@ -278,7 +272,7 @@ impl Pinner<'_> {
             is_server: !published.is_empty() || self.project.services.len() == 1,
             must_listen: service.build.is_none() && !has_own_command,
             published,
-            check: test.map(|argv| Check { argv, timeout }),
+            check: check(service.health.as_ref(), config.health.as_ref().filter(|_| !is_worker)),
             ports,
             stop_signal: self.stop_signal(service, config),
             stop_grace: service.stop_grace_period.map(Nanos::from),
@@ -314,6 +308,18 @@ impl Pinner<'_> {
             self.warnings.insert(format!("these keys are ignored: {}", each.join(", ")));
         }
     }
+}
+
+/// The service's settings take the place of its image's, one by one.
+fn check(own: Option<&compose::HealthCheck>, image: Option<&image::Health>) -> Option<Check> {
+    let (own, image) = (own.cloned().unwrap_or_default(), image.cloned().unwrap_or_default());
+    Some(Check {
+        argv: Some(own.test.unwrap_or(image.test)).filter(|argv| !argv.is_empty())?,
+        timeout: own.timeout.or(image.timeout).map_or(CHECK_TIMEOUT, Nanos::from),
+        start_period: own.start_period.or(image.start_period).map(Nanos::from),
+        interval: own.interval.or(image.interval).map(Nanos::from),
+        retries: own.retries.or(image.retries),
+    })
 }
 
 fn tcp_ports(service: &Service) -> Vec<u16> {

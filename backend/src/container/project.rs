@@ -76,11 +76,11 @@ fn check_serving(serving: &[String], project: &Project) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether another service waits for its exit.
+/// Whether it says so, or another service waits for its exit.
 pub(super) fn is_job(service: &Service, project: &Project) -> bool {
     let awaits =
         |other: &Service| other.depends_on.get(&service.name) == Some(&Condition::Completed);
-    project.services.iter().any(awaits)
+    service.is_job || project.services.iter().any(awaits)
 }
 
 /// The project without services that have no replica, and its directory.

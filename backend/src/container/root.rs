@@ -258,7 +258,7 @@ fn bind(source: &Path, target: &Path) -> io::Result<()> {
         let _ = fs::remove_file(target);
         File::create(target)?;
     }
-    Ok(mount(Some(source), target, NONE, MsFlags::MS_BIND, NONE)?)
+    Ok(mount(Some(source), target, NONE, MsFlags::MS_BIND | MsFlags::MS_REC, NONE)?)
 }
 
 /// Makes a mount read-only. In a user namespace its other flags must stay.

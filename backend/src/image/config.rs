@@ -30,6 +30,8 @@ pub struct Health {
     pub test: Vec<String>,
     pub timeout: Option<Duration>,
     pub start_period: Option<Duration>,
+    pub interval: Option<Duration>,
+    pub retries: Option<u32>,
 }
 
 /// The JSON document whose digest is the image's id. Go writes `null` for what is empty.
@@ -75,6 +77,8 @@ struct Healthcheck {
     test: Option<Vec<String>>,
     timeout: Option<u64>,
     start_period: Option<u64>,
+    interval: Option<u64>,
+    retries: Option<u32>,
 }
 
 impl Platform {
@@ -145,6 +149,12 @@ impl Healthcheck {
             _ => Vec::new(),
         };
         let time = |nanos: Option<u64>| nanos.filter(|&it| it > 0).map(Duration::from_nanos);
-        Some(Health { test, timeout: time(self.timeout), start_period: time(self.start_period) })
+        Some(Health {
+            test,
+            timeout: time(self.timeout),
+            start_period: time(self.start_period),
+            interval: time(self.interval),
+            retries: self.retries.filter(|it| *it > 0),
+        })
     }
 }

@@ -20,6 +20,14 @@ pub(super) fn has_udp_port(pid: i32, port: u16) -> bool {
     sockets(pid, "udp").lines().filter_map(|row| row.split_whitespace().nth(1)).any(has_port)
 }
 
+/// How many TCP segments were sent in the network namespace of a process, without retransmissions.
+pub(super) fn segments_sent(pid: i32) -> Option<u64> {
+    let counters = fs::read_to_string(format!("/proc/{pid}/net/snmp")).ok()?;
+    let mut rows =
+        counters.lines().filter(|row| row.starts_with("Tcp:")).map(str::split_whitespace);
+    rows.next()?.zip(rows.next()?).find(|(name, _)| *name == "OutSegs")?.1.parse().ok()
+}
+
 /// The kernel's tables of a protocol's sockets, for IPv4 and IPv6.
 fn sockets(pid: i32, protocol: &str) -> String {
     let table = |suffix| fs::read_to_string(format!("/proc/{pid}/net/{protocol}{suffix}"));

@@ -22,6 +22,15 @@ pub(super) fn is_alive(pid: i32) -> bool {
     fields(pid, 23).is_some_and(|[bytes]| bytes > 0)
 }
 
+/// The name of the program that it has executed. None for a zombie, and for a fork that runs its parent's program.
+pub(super) fn program(pid: i32) -> Option<String> {
+    const PF_FORKNOEXEC: u64 = 0x40;
+    fields(pid, 9).filter(|[flags]| flags & PF_FORKNOEXEC == 0 && is_alive(pid))?;
+    Some(
+        String::from_utf8_lossy(&fs::read(format!("/proc/{pid}/comm")).ok()?).trim_end().to_owned(),
+    )
+}
+
 /// Whether it has a handler for a signal.
 pub(super) fn handles(pid: i32, signal: Signal) -> bool {
     fields(pid, 34).is_some_and(|[caught]| caught >> (signal as u32 - 1) & 1 == 1)

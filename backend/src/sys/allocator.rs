@@ -9,7 +9,12 @@ use std::sync::{Mutex, PoisonError};
 #[derive(Debug)]
 pub struct Allocator;
 
-/// What to print on standard output when the memory is exhausted, and the exit code.
+const EXHAUSTED: &str = "error: out of memory. A run keeps its history and its trace in memory: lower `duration`, \
+    `rate` or `--jobs`, or raise the limit\n";
+/// The exit code if the machine lacks something.
+const UNAVAILABLE: u8 = 69;
+
+/// What to print on standard output instead, and the exit code.
 static LAST_WORDS: Mutex<Option<(String, u8)>> = Mutex::new(None);
 
 /// Prints this and exits, if the memory does not suffice for what follows.
@@ -17,7 +22,7 @@ pub fn when_exhausted(words: String, code: u8) {
     *LAST_WORDS.lock().unwrap_or_else(PoisonError::into_inner) = Some((words, code));
 }
 
-/// Returns the pointer, unless it is null and there are last words. It must not allocate.
+/// Returns the pointer, unless it is null. It must not allocate.
 #[inline]
 fn checked(pointer: *mut u8) -> *mut u8 {
     if pointer.is_null() {
@@ -29,11 +34,14 @@ fn checked(pointer: *mut u8) -> *mut u8 {
 #[cold]
 fn say_last_words() {
     // Other threads that need memory wait here for the exit.
-    if let Some((words, code)) = &*LAST_WORDS.lock().unwrap_or_else(PoisonError::into_inner) {
-        // SAFETY: the pointer and the length are those of `words`.
-        unsafe { libc::write(libc::STDOUT_FILENO, words.as_ptr().cast(), words.len()) };
-        exit_now(*code);
-    }
+    let last = LAST_WORDS.lock().unwrap_or_else(PoisonError::into_inner);
+    let (to, words, code) = match &*last {
+        Some((words, code)) => (libc::STDOUT_FILENO, words.as_str(), *code),
+        None => (libc::STDERR_FILENO, EXHAUSTED, UNAVAILABLE),
+    };
+    // SAFETY: the pointer and the length are those of `words`.
+    unsafe { libc::write(to, words.as_ptr().cast(), words.len()) };
+    exit_now(code);
 }
 
 // SAFETY: `MiMalloc` does the work.

@@ -1,5 +1,6 @@
 //! Judges an execution by the [properties](crate::properties) of its plan.
 
+pub mod control;
 mod costs;
 mod kind;
 mod noticed;
@@ -61,6 +62,9 @@ impl Violation {
 pub struct Outcome {
     pub property: Property,
     pub verdict: Verdict,
+    /// How much it checked, in its [unit](Property::unit). Older releases did not record that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checked: Option<u64>,
 }
 
 /// The result of a run, ordered from good to bad.
@@ -106,9 +110,11 @@ pub fn check_timeline(
 ) -> Vec<Outcome> {
     let run = Run { execution, timeline, terms: terms(plan), budget };
     let names = plan.target.names();
-    let outcome = |property: &Property| Outcome {
-        property: *property,
-        verdict: named(judge(*property, plan, &run), &names),
+    let outcome = |property: &Property| {
+        let verdict = named(judge(*property, plan, &run), &names);
+        let is_decided = !matches!(verdict, Verdict::Unknown(_));
+        let checked = if is_decided { property.measure().of(&run) } else { 0 };
+        Outcome { property: *property, verdict, checked: Some(checked) }
     };
     let applies = |property: &&Property| {
         **property != Property::ASSERTIONS || plan.checks.len() == 1 || assertions::exist(execution)
@@ -133,7 +139,7 @@ pub fn terms(plan: &Plan) -> Terms<'_> {
         leader_changes: plan.leader_changes,
         messages_per_operation: plan.messages_per_operation,
         settle: plan.settle,
-        recovery: plan.recovery,
+        recovery: plan.time_to_recover(),
         failover: plan.failover(),
         operation: plan.timeouts.operation,
         final_reads: &plan.final_reads,

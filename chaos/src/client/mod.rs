@@ -14,6 +14,9 @@ pub use session::{Attempt, Completion, Session, Todo};
 use chaos_checker::{Event, EventType, Nanos as Time, Value};
 use chaos_node::{Nanos, NodeId, Op, OperationId};
 
+/// The `node` of a write that no client sent, and that stands for data which the cluster had from the start.
+pub const INITIAL_STATE: &str = "initial state";
+
 /// The history of a run so far.
 #[derive(Debug, Default)]
 pub struct Recorder {
@@ -41,6 +44,18 @@ impl Recorder {
         if let Some(event) = self.events.last_mut() {
             event.node = Some(name(completion.node));
         }
+    }
+
+    /// Records a part of the state that existed before the run, as a write that succeeded.
+    pub fn initialized(&mut self, time: Nanos, process: u64, op: &Op) {
+        self.invoked(time, process, op);
+        self.push(time, process, EventType::Ok, op, Value::Nil, None);
+        self.events.last_mut().into_iter().for_each(|it| it.node = Some(INITIAL_STATE.to_owned()));
+    }
+
+    /// The index of the last event.
+    pub fn last(&self) -> Option<u64> {
+        self.events.last().map(|event| event.index)
     }
 
     pub fn into_history(self) -> Vec<Event> {

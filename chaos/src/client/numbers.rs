@@ -26,12 +26,12 @@ impl Clients {
         Clients { planned, all: planned + 2 + plan.submitted() as u64 }
     }
 
-    /// It finds out when the cluster first serves, and is not in the history.
+    /// It finds out when the cluster first serves, and stands for the initial state in the history.
     pub fn probe(self) -> u64 {
         self.planned
     }
 
-    /// It reads every key at the end.
+    /// It records the baseline, and reads every key at the end.
     pub fn reader(self) -> u64 {
         self.planned + 1
     }

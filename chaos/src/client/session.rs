@@ -118,6 +118,8 @@ struct Operation {
     stays: bool,
     /// Do not retry once a node may have executed it.
     once: bool,
+    /// Only follow redirects, and try nothing else.
+    is_direct: bool,
     /// An attempt is under way, not a pause.
     asked: bool,
     doubt: bool,
@@ -205,6 +207,7 @@ impl Session {
             deadline: now + self.timeouts.operation,
             stays: planned.stays,
             once: planned.once,
+            is_direct: false,
             asked: false,
             doubt: false,
             is_unanswered: false,
@@ -212,6 +215,13 @@ impl Session {
             setback: Setback::NotAsked,
         });
         self.attempt(now)
+    }
+
+    /// Starts an operation that tests its first node: it follows redirects, and ends with any other failure.
+    pub fn begin_direct(&mut self, now: Nanos, planned: &PlannedOperation) -> Todo {
+        let todo = self.begin(now, planned);
+        self.operation.iter_mut().for_each(|it| (it.is_direct, it.once) = (true, true));
+        todo
     }
 
     pub fn answered(&mut self, now: Nanos, reply: Reply) -> Todo {
@@ -264,9 +274,11 @@ impl Session {
             return self.attempt(now);
         }
         operation.unanswered(true);
-        let setback = Setback::NoAnswer(self.node);
+        self.current().setback = Setback::NoAnswer(self.node);
+        if self.current().is_direct {
+            return self.give_up();
+        }
         self.advance();
-        self.current().setback = setback;
         self.attempt(now)
     }
 
@@ -297,6 +309,9 @@ impl Session {
     /// Asks the next node, after a short while.
     fn elsewhere(&mut self, now: Nanos, setback: Setback) -> Todo {
         self.current().setback = setback;
+        if self.current().is_direct {
+            return self.give_up();
+        }
         self.advance();
         let wait = self.rng.time(BACK_OFF);
         self.wait(now + wait)

@@ -18,7 +18,7 @@ pub(super) struct Client<'a> {
     /// The workflow's operation, which is sent instead of the planned one.
     follow_up: Option<PlannedOperation>,
     /// Whether the first step for the planned operation succeeded.
-    succeeded: Option<bool>,
+    pub(super) succeeded: Option<bool>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,7 +96,7 @@ impl<'a> Driver<'a> {
         let mut turn = Turn {
             client: index,
             now: self.now,
-            is_healed: !matches!(self.phase, Phase::Faults | Phase::Healing),
+            is_healed: self.phases.healed.is_some(),
             keys: &self.plan.final_reads,
             nodes: self.sessions.nodes,
             recovery: self.plan.recovery,
@@ -131,11 +131,18 @@ impl<'a> Driver<'a> {
     /// of the rest, which leaves time to ask other nodes.
     fn reader_timeouts(&self) -> Timeouts {
         let usual = self.sessions.timeouts;
-        let Phase::Recovery { deadline, .. } = self.phase else { return usual };
+        let (Phase::Recovery { deadline, .. }
+        | Phase::Comparison { deadline }
+        | Phase::InitialState { deadline, .. }) = self.phase
+        else {
+            return usual;
+        };
         let left = deadline.saturating_sub(self.now);
-        if left > self.plan.recovery * 2 / 3 {
+        if left > self.plan.time_to_recover() * 2 / 3 {
             return usual;
         }
+        // The last pass of a survey gives the reason, so it must not be cut short.
+        let left = if self.is_surveying() { left.max(self.plan.recovery / 3) } else { left };
         Timeouts { attempt: usual.attempt.max(left / 3), operation: usual.operation.max(left / 3) }
     }
 
@@ -145,6 +152,8 @@ impl<'a> Driver<'a> {
             self.clients[index].session.set_timeouts(timeouts);
         }
         let command = self.test_command(index);
+        let is_trial = self.is_surveying() && self.clients[index].succeeded.is_none();
+        let is_recording = self.is_recording();
         let Client { session, operations, next, follow_up, state, .. } = &mut self.clients[index];
         let mut planned = Cow::Borrowed(follow_up.as_ref().unwrap_or_else(|| &operations[*next]));
         if !self.deduplicates && !is_idempotent(&self.profile, &planned.op.f) {
@@ -155,8 +164,11 @@ impl<'a> Driver<'a> {
             (planned.first, planned.stays) = (command.node.or(Some(NodeId(1))), true);
         }
         *state = ClientState::Sending;
-        self.recorder.invoked(self.now, index as u64, &planned.op);
-        let todo = session.begin(self.now, &planned);
+        if is_recording {
+            self.recorder.invoked(self.now, index as u64, &planned.op);
+        }
+        let begin = if is_trial { Session::begin_direct } else { Session::begin };
+        let todo = begin(session, self.now, &planned);
         self.follow(index, todo, false);
     }
 
@@ -170,12 +182,21 @@ impl<'a> Driver<'a> {
     }
 
     fn completed(&mut self, index: usize, done: &Completion, is_response: bool) {
+        if self.is_in_baseline() && self.clients[index].succeeded.is_none() {
+            let op = self.clients[index].operations[0].op.clone();
+            self.surveyed(&op, done);
+        }
+        let is_recording = self.is_recording();
         let client = &mut self.clients[index];
         let follow_up = client.follow_up.take();
         let op = &follow_up.as_ref().unwrap_or_else(|| &client.operations[client.next]).op;
-        self.recorder.completed(self.now, index as u64, op, done);
+        if is_recording {
+            self.recorder.completed(self.now, index as u64, op, done);
+        }
         let note = done.note(index as u64, op).map(|note| (done.node, note));
         self.commands.push_back(Command::Completed {
+            client: index,
+            event: self.recorder.last().filter(|_| is_recording),
             session: client.session.id(),
             kind: done.kind,
             note,
@@ -198,11 +219,27 @@ impl<'a> Driver<'a> {
         for admitted in self.gate.leave(index) {
             self.wake(self.now, Alarm::Client(admitted));
         }
+        let succeeded = self.clients[index].succeeded.take() == Some(true);
+        self.clients[index].state = ClientState::Idle;
+        match self.is_in_baseline() {
+            true => self.continue_baseline(succeeded),
+            false => self.advance(index, succeeded),
+        }
+        match self.phase {
+            Phase::Quiescing if self.clients.iter().all(Client::is_done) => self.compare(),
+            Phase::Stragglers { .. } if self.clients.iter().all(Client::is_done) => {
+                self.phase = Phase::Drain;
+                self.consult(self.reader(), |workflow, turn| workflow.drain(turn));
+            }
+            _ => {}
+        }
+    }
+
+    /// Schedules a client's next operation, and ends the phase that waited for its last.
+    fn advance(&mut self, index: usize, succeeded: bool) {
         let reader = self.reader();
         let is_open = self.phase == Phase::Faults && self.plan_time() < self.duration;
         let client = &mut self.clients[index];
-        let succeeded = client.succeeded.take() == Some(true);
-        client.state = ClientState::Idle;
         client.next = match index == reader {
             // The reader repeats an operation until it succeeds.
             true => client.next + usize::from(succeeded),
@@ -223,12 +260,6 @@ impl<'a> Driver<'a> {
             }
             Phase::Drain => self.phase = Phase::Over,
             _ => {}
-        }
-        if matches!(self.phase, Phase::Stragglers { .. })
-            && self.clients.iter().all(Client::is_done)
-        {
-            self.phase = Phase::Drain;
-            self.consult(reader, |workflow, turn| workflow.drain(turn));
         }
     }
 }

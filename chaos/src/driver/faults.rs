@@ -91,29 +91,32 @@ impl Driver<'_> {
     }
 
     fn recover(&mut self, deaths: usize, reads: Nanos) {
-        self.phase =
-            Phase::Recovery { deadline: self.now + self.plan.settle + self.plan.recovery, deaths };
+        self.phase = Phase::Recovery {
+            deadline: self.now + self.plan.settle + self.plan.time_to_recover(),
+            deaths,
+        };
         self.wake(reads, Alarm::Client(self.reader()));
     }
 
-    /// The reader is done, so the cluster serves. The next node of the drill dies.
+    /// The reader is done, so the cluster serves. The baseline is compared, or the next node of the drill dies.
     pub(super) fn recovered(&mut self, deadline: Nanos, deaths: usize) {
         self.phases.recovered.get_or_insert(self.now);
+        if self.survey.is_some() {
+            self.phase = Phase::Quiescing;
+            return;
+        }
         let orders = self.nemesis.drill(self.plan_time(), &self.view());
         if orders.is_empty() {
             self.phases.drilled = (deaths > 0).then_some(self.now);
-            let drains = self.workflow.as_ref().is_some_and(|workflow| workflow.drains());
             let deadline = match &self.plan.template {
                 Some(template) => template.interrupts_drivers().then_some(self.now),
-                None => (!drains).then_some(deadline),
+                None => (!self.drains()).then_some(deadline),
             };
             self.phase = Phase::Stragglers { deadline };
             return;
         }
         self.inject(orders);
-        let reader = self.reader();
-        let reader = &mut self.clients[reader];
-        (reader.operations, reader.next) = (self.plan.after_death(deaths + 1).into(), 0);
+        self.set_reads(self.plan.after_death(deaths + 1));
         self.recover(deaths + 1, self.now);
     }
 }

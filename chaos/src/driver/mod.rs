@@ -1,20 +1,26 @@
 //! Runs a plan on a booted cluster: the phases of a run and its clients, for every backend.
 //!
-//! Clients work while faults are injected. Then all faults are healed, and the reader reads every key. In the drill
-//! nodes die one after the other, and the reader repeats its work after each death. At last the client API may drain
-//! the cluster.
+//! The reader records a baseline. Clients work while faults are injected. Then all faults are healed, the reader reads
+//! every key, and tries again what worked in the baseline. In the drill nodes die one after the other, and the reader
+//! repeats its reads after each death. The client API may drain the cluster. At last come the [`Task`]s, which need no
+//! client.
 //!
 //! The driver is pure. A backend passes it [`Event`]s, executes its [`Command`]s in order, and only carries time
 //! and bytes. It may give the driver only the head of a plan, and [the rest](Driver::extend) in time.
 
+mod baseline;
 mod clients;
 mod faults;
+mod survey;
+#[cfg(test)]
+mod survey_tests;
 
 use crate::client::{Attempt, Gate, Recorder, Sessions};
 use crate::faults::{Limits, Order};
 use crate::nemesis::{LogStep, Nemesis, Script};
 use crate::network::Sent;
-use crate::plan::{OPEN_ENDED, Part, Plan, PlannedFault};
+use crate::plan::template::{CommandKind, Template};
+use crate::plan::{OPEN_ENDED, Part, Plan, PlannedFault, PlannedOperation, Property};
 use chaos_checker::EventType;
 use chaos_node::behaviour::{Api, Workflow};
 use chaos_node::{Nanos, NodeId, Observation, Profile, Reply, Request};
@@ -23,6 +29,7 @@ use clients::Client;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::VecDeque;
+use survey::Survey;
 
 /// The most events for which room is reserved at the start.
 const MOST_ROOM: usize = 1 << 16;
@@ -79,12 +86,28 @@ pub enum Command {
         client: usize,
     },
     Inject(Order),
+    /// Add this to the trace.
+    Note(NodeId, Observation),
     /// An operation is over. The note is for the trace of its node.
     Completed {
+        client: usize,
+        /// The index of its end in the history, if it is there.
+        event: Option<u64>,
         session: u64,
         kind: EventType,
         note: Option<(NodeId, Observation)>,
     },
+}
+
+/// A last phase, which the backend carries out by itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Task {
+    /// Kill the test commands that still run.
+    Interrupt,
+    /// Wait until the nodes are as healthy as before the faults, at most until this time.
+    AwaitHealth(Nanos),
+    /// Run the test command of this kind, if the plan has one.
+    Run(CommandKind),
 }
 
 /// What the driver must know of a booted cluster.
@@ -132,6 +155,10 @@ pub struct Driver<'a> {
     workflow: Option<Box<dyn Workflow>>,
     /// By [number](crate::client::Clients).
     clients: Vec<Client<'a>>,
+    /// Until it was repeated after the faults.
+    survey: Option<Survey<'a>>,
+    /// Whether a node has responded to its present trial.
+    has_responded: bool,
     gate: Gate,
     recorder: Recorder,
     commands: VecDeque<Command>,
@@ -141,6 +168,12 @@ pub struct Driver<'a> {
 enum Phase {
     /// The backend reports what nodes observed while they booted.
     Booted,
+    /// The reader reads the key with this index. After the deadline the key counts as empty.
+    InitialState {
+        key: usize,
+        deadline: Nanos,
+    },
+    Baseline,
     Faults,
     /// Their time is over, but a node still shuts down or a command still runs.
     Healing,
@@ -148,6 +181,12 @@ enum Phase {
     Recovery {
         deadline: Nanos,
         deaths: usize,
+    },
+    /// All data is read. Slow clients must finish, or they could see writes that are not in the history.
+    Quiescing,
+    /// The reader tries what worked in the baseline.
+    Comparison {
+        deadline: Nanos,
     },
     /// The reader is done, and slow clients may finish. Before a drain they must.
     Stragglers {
@@ -181,6 +220,8 @@ impl<'a> Driver<'a> {
             has_slow_reads: cluster.has_slow_reads,
             workflow: Api::of(&cluster.profile).workflow(cluster.can),
             clients: all.zip(0..).map(client).collect(),
+            survey: None,
+            has_responded: false,
             gate: Gate::default(),
             recorder: Recorder::with_room((2 * operations + FINAL_EVENTS).min(MOST_ROOM)),
             commands: VecDeque::new(),
@@ -251,6 +292,9 @@ impl<'a> Driver<'a> {
             Event::Alarm(Alarm::Heal) => self.heal(),
             Event::Attempt { client, attempt } => {
                 let is_response = matches!(attempt, Attempt::Answered(Reply::Fail(_)));
+                self.has_responded |= self.is_surveying()
+                    && self.clients[client].succeeded.is_none()
+                    && matches!(attempt, Attempt::Answered(_) | Attempt::Refused(_));
                 let todo = self.clients[client].session.attempted(now, attempt);
                 self.follow(client, todo, is_response);
             }
@@ -295,9 +339,18 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// When the faults ended, if they have.
-    pub fn healed(&self) -> Option<Nanos> {
-        self.phases.healed
+    /// What follows, in this order, when it [is over](Driver::is_over).
+    pub fn last_tasks(&self) -> Vec<Task> {
+        let Some(healed) = self.phases.healed else { return Vec::new() };
+        let needs_health = self.plan.checks.contains(&Property::HEALTH)
+            || self.plan.template.as_ref().is_some_and(Template::has_ending);
+        let health = Task::AwaitHealth(healed + self.plan.settle + self.plan.time_to_recover());
+        let commands = [CommandKind::Eventually, CommandKind::Finally].map(Task::Run);
+        [Task::Interrupt]
+            .into_iter()
+            .chain(needs_health.then_some(health))
+            .chain(commands)
+            .collect()
     }
 
     /// The history, the faults, the script's result and the phases. The backend adds the rest.
@@ -326,6 +379,15 @@ impl<'a> Driver<'a> {
 
     fn reader(&self) -> usize {
         self.plan.clients.len() + 1
+    }
+
+    fn set_reads(&mut self, operations: Vec<PlannedOperation>) {
+        let reader = self.reader();
+        (self.clients[reader].operations, self.clients[reader].next) = (operations.into(), 0);
+    }
+
+    fn drains(&self) -> bool {
+        self.workflow.as_ref().is_some_and(|workflow| workflow.drains())
     }
 
     fn wake(&mut self, at: Nanos, alarm: Alarm) {

@@ -229,6 +229,11 @@ pub fn is_gradual(fault: &FaultRecord) -> bool {
     [terminate::KIND.name, upgrade::KIND.name].contains(&fault.kind.as_str())
 }
 
+/// Whether a recorded fault found a victim, and succeeded if it is a command.
+pub fn was_injected(fault: &FaultRecord) -> bool {
+    fault.applied.is_some() && (fault.effect.is_some() || fault.kind != command::KIND.name)
+}
+
 /// Whether a recorded fault may have ended after the time of the faults, when clients send nothing.
 pub fn may_overrun(fault: &FaultRecord) -> bool {
     is_gradual(fault) || fault.kind == command::KIND.name

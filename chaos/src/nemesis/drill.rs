@@ -50,6 +50,11 @@ impl Drill {
 }
 
 impl Nemesis {
+    /// Whether a death or a turn of the tour is still to come.
+    pub fn has_drill(&self) -> bool {
+        !(self.drill.victims.is_empty() && self.drill.tour.is_empty())
+    }
+
     /// The cluster serves again. Lets the next node die, or takes the next turn of the tour.
     /// No order means that the drill is over.
     pub fn drill(&mut self, now: Nanos, view: &View) -> Vec<Order> {

@@ -4,7 +4,7 @@ use super::script::Act;
 use super::{Boot, Disks, LoggedCrashes, Plan, PlannedOperation, TargetPlan};
 use crate::client::{Clients, Sessions};
 use crate::network::{LinkParams, Links};
-use chaos_node::{NodeConfig, NodeId};
+use chaos_node::{Nanos, NodeConfig, NodeId};
 use serde::{Deserialize, Serialize};
 
 /// What a backend needs to boot a cluster.
@@ -29,6 +29,8 @@ pub struct ClusterSpec {
     pub counts_messages: bool,
     /// Whether steps decide all that happens to the cluster.
     pub is_scripted: bool,
+    /// See [`Baseline::observe`](super::Baseline::observe).
+    pub observe: Nanos,
 }
 
 impl ClusterSpec {
@@ -46,6 +48,7 @@ impl ClusterSpec {
             probe: Clients::of(plan).probe(),
             reads: plan.final_reads.iter().map(|key| plan.read_of(key)).collect(),
             disks: Disks::of(plan),
+            observe: plan.baseline.observe,
             is_scripted: !plan.script.is_empty(),
             counts_messages: plan.script.iter().any(|step| matches!(step.act, Act::Count)),
         }

@@ -4,6 +4,7 @@
 //! before, such as which node leads when a fault strikes. For these the plan has a rule and the seed of
 //! its draw, so that removing one fault changes no other.
 
+mod baseline;
 mod boot;
 mod cluster;
 mod invariant;
@@ -25,6 +26,7 @@ use std::fmt;
 use template::Template;
 
 pub use crate::properties::Property;
+pub use baseline::Baseline;
 pub use boot::{Boot, Disks};
 pub use cluster::ClusterSpec;
 pub use invariant::Invariant;
@@ -108,6 +110,8 @@ pub struct Plan {
     /// off.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tour: Vec<Vec<NodeId>>,
+    #[serde(default, skip_serializing_if = "Baseline::is_empty")]
+    pub baseline: Baseline,
     /// The keys to read at the end.
     pub final_reads: Vec<Value>,
     /// The operation that reads a key, and shows that the cluster serves.
@@ -245,12 +249,18 @@ pub enum Moment {
 }
 
 impl Plan {
-    /// Sixteen hexadecimal digits that identify the plan: a hash of its JSON. The first rules, the boot and the
+    /// Sixteen hexadecimal digits that identify the plan: a hash of its JSON. The first rules, the boot, the baseline and the
     /// checks of promises, refusals and assertions have no part in it, because plans did not always name them. Nor have pinned images, because
     /// a saved failure is meant to be tried on later builds.
     pub fn fingerprint(&self) -> String {
         let rules = if self.rules == 1 { 0 } else { self.rules };
-        let mut plan = Plan { rules, boot: None, refusals: Refusals::default(), ..self.clone() };
+        let mut plan = Plan {
+            rules,
+            boot: None,
+            baseline: Baseline::default(),
+            refusals: Refusals::default(),
+            ..self.clone()
+        };
         plan.checks.retain(|check| {
             !Property::OF_PROMISES.contains(check)
                 && ![Property::ASSERTIONS, Property::REFUSALS].contains(check)

@@ -447,6 +447,17 @@ impl Rule {
 }
 
 impl HttpRules {
+    /// The reason of a write that got a status of `refused`.
+    pub fn refusal(node: NodeId, status: u16, body: &str) -> String {
+        format!("{node} refused with {status}: {body}")
+    }
+
+    /// Whether the status of such a reason blames the request (4xx), and not the server.
+    pub(crate) fn blames_request(&self, node: NodeId, reason: &str) -> bool {
+        let mut statuses = self.refused.iter().filter(|status| (400..500).contains(*status));
+        statuses.any(|status| reason.starts_with(&HttpRules::refusal(node, *status, "")))
+    }
+
     /// The variables of the environment that headers name.
     pub fn variables(&self) -> impl Iterator<Item = &str> {
         self.names_in_headers().filter(|name| !PLACEHOLDERS.contains(name))

@@ -18,7 +18,9 @@ fn check(run: &Run<'_>) -> Verdict {
     };
     let calls = run.execution.history.iter().filter(|event| event.kind == EventType::Invoke);
     let operations = calls.count() as u64;
-    let Some(limit) = run.terms.messages_per_operation else { return Verdict::Valid };
+    let Some(limit) = run.terms.messages_per_operation else {
+        return Verdict::Unknown("the workload has no `messages_per_operation`".to_owned());
+    };
     if operations == 0 {
         return Verdict::Unknown("clients did nothing".to_owned());
     }

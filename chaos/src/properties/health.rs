@@ -16,8 +16,8 @@ pub const EXITED: &str = "exit";
 pub(super) static PROPERTY: Definition = Definition {
     name: "health",
     about: "every container is healthy again once faults are over",
-    demands: "Within `recovery` after the last fault, every container must run and pass its health check. One without \
-        a health check must listen on the ports on which it listened before the faults.",
+    demands: "Within `recovery` after the last fault, every container that is no job must pass its health check, \
+        and run, listen and poll as it did before the faults.",
     source: "",
     timed: true,
     check,

@@ -2,7 +2,7 @@
 
 use crate::check::program;
 use crate::client::Completion;
-use crate::notes::{LOGGED, flaw};
+use crate::notes::{BASELINE, LOGGED, Note, flaw};
 use crate::plan::{Invariant, Plan};
 use crate::story::text::shortened;
 use chaos_node::Observation;
@@ -45,10 +45,13 @@ fn logged(name: &str, pattern: &str, plan: &Plan, run: &Run<'_>) -> Verdict {
         return Verdict::Unknown(format!("the pattern of `{name}` is not a regular expression"));
     };
     let is_log = |topic: &str| {
-        topic == LOGGED || (plan.target.server.is_none() && !Completion::TOPICS.contains(&topic))
+        topic == LOGGED
+            || (plan.target.server.is_none()
+                && !Completion::TOPICS.contains(&topic)
+                && topic != BASELINE)
     };
     let found = run.execution.trace.iter().find_map(|traced| match &traced.observation {
-        observation if observation.is_bookkeeping() => None,
+        observation if observation.is_bookkeeping() || Note::of(observation).is_some() => None,
         Observation::Note { topic, text } if is_log(topic) && pattern.is_match(text) => {
             Some((traced, text))
         }

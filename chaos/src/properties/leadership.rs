@@ -28,6 +28,9 @@ pub(super) static PROPERTY: Definition = Definition {
 const TOO_LARGE_A_PART: u64 = 20;
 
 fn check(run: &Run<'_>) -> Verdict {
+    if run.timeline.roles.is_empty() {
+        return Verdict::Unknown("no node reported its role".to_owned());
+    }
     let Some(time) = run.terms.failover else { return Verdict::Valid };
     let connections = Connections::of(run);
     let mut leaders = run.timeline.roles.iter().filter(|span| span.role == Role::Leader);

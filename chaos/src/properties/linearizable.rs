@@ -2,6 +2,7 @@
 //! some instant between its call and its return. The `chaos-checker` crate decides it.
 
 use super::evidence::noted;
+use super::lost_element;
 use super::refusals::as_reads;
 use crate::client::Completion;
 use chaos_checker::{
@@ -34,10 +35,11 @@ pub(super) fn check_events(run: &Run<'_>, events: &[Event]) -> Verdict {
         }
         Ok(Checked::Valid(_)) => Verdict::Valid,
         Ok(Checked::Unknown(unknown)) => Verdict::Unknown(unknown.to_string()),
-        Ok(Checked::Invalid(violation)) => Verdict::Invalid(Box::new(explained(
-            evidence(&violation, &run.terms, events),
-            run.execution,
-        ))),
+        Ok(Checked::Invalid(violation)) => {
+            let mut evidence = evidence(&violation, &run.terms, events);
+            evidence.summary = lost_element::summary(run, &evidence).unwrap_or(evidence.summary);
+            Verdict::Invalid(Box::new(explained(evidence, run.execution)))
+        }
         Err(reason) => Verdict::Unknown(reason),
     }
 }

@@ -26,6 +26,8 @@ pub(crate) mod linearizable;
 mod log;
 mod log_durability;
 mod log_matching;
+mod lost_element;
+mod measure;
 mod no_crash;
 mod offsets;
 mod one_leader;
@@ -49,42 +51,43 @@ mod validity;
 pub use property::Property;
 
 use chaos_property::Definition;
+use measure::Measure;
 
-/// The general properties, in the order in which they are reported.
-const GENERAL: &[&Definition] = &[
-    &linearizable::PROPERTY,
-    &election_safety::PROPERTY,
-    &leader_append_only::PROPERTY,
-    &log_matching::PROPERTY,
-    &leader_completeness::PROPERTY,
-    &state_machine_safety::PROPERTY,
-    &commit_rule::PROPERTY,
-    &no_crash::PROPERTY,
-    &recovery::PROPERTY,
-    &availability::PROPERTY,
-    &leadership::PROPERTY,
-    &one_leader::PROPERTY,
-    &one_value::PROPERTY,
-    &agreement::PROPERTY,
-    &validity::PROPERTY,
-    &termination::PROPERTY,
-    &stability::PROPERTY,
-    &script::PROPERTY,
-    &lease_exclusive::PROPERTY,
-    &lease_fencing::PROPERTY,
-    &same_answer::PROPERTY,
-    &same_set::PROPERTY,
-    &same_sum::PROPERTY,
-    &offsets::PROPERTY,
-    &efficiency::PROPERTY,
-    &queue::DELIVERY,
-    &queue::ONCE,
-    &queue::ORDER,
-    &promises::PROPERTY,
-    &log_durability::PROPERTY,
-    &health::PROPERTY,
-    &invariants::PROPERTY,
-    &assertions::PROPERTY,
-    &test_commands::PROPERTY,
-    &refusals::PROPERTY,
+/// The general properties, in the order in which they are reported, with what each reads.
+const GENERAL: &[(&Definition, Measure)] = &[
+    (&linearizable::PROPERTY, Measure::Operations),
+    (&election_safety::PROPERTY, Measure::Elections),
+    (&leader_append_only::PROPERTY, Measure::LogEntries),
+    (&log_matching::PROPERTY, Measure::LogEntries),
+    (&leader_completeness::PROPERTY, Measure::Commits),
+    (&state_machine_safety::PROPERTY, Measure::AppliedEntries),
+    (&commit_rule::PROPERTY, Measure::Commits),
+    (&no_crash::PROPERTY, Measure::NodeStarts),
+    (&recovery::PROPERTY, Measure::RecoveryOperations),
+    (&availability::PROPERTY, Measure::OperationsWithFailover),
+    (&leadership::PROPERTY, Measure::ElectionsWithFailover),
+    (&one_leader::PROPERTY, Measure::Operations),
+    (&one_value::PROPERTY, Measure::ChosenValues),
+    (&agreement::PROPERTY, Measure::Elections),
+    (&validity::PROPERTY, Measure::Elections),
+    (&termination::PROPERTY, Measure::Elections),
+    (&stability::PROPERTY, Measure::Elections),
+    (&script::PROPERTY, Measure::Scripts),
+    (&lease_exclusive::PROPERTY, Measure::LeaseEvents),
+    (&lease_fencing::PROPERTY, Measure::LeaseEvents),
+    (&same_answer::PROPERTY, Measure::Operations),
+    (&same_set::PROPERTY, Measure::Operations),
+    (&same_sum::PROPERTY, Measure::Operations),
+    (&offsets::PROPERTY, Measure::Operations),
+    (&efficiency::PROPERTY, Measure::Operations),
+    (&queue::DELIVERY, Measure::Operations),
+    (&queue::ONCE, Measure::Operations),
+    (&queue::ORDER, Measure::Operations),
+    (&promises::PROPERTY, Measure::Promises),
+    (&log_durability::PROPERTY, Measure::LogEntries),
+    (&health::PROPERTY, Measure::Containers),
+    (&invariants::PROPERTY, Measure::Events),
+    (&assertions::PROPERTY, Measure::Assertions),
+    (&test_commands::PROPERTY, Measure::Commands),
+    (&refusals::PROPERTY, Measure::Operations),
 ];

@@ -1,6 +1,6 @@
 //! A property as the rest of the tool sees it: a name that workloads, plans and reports can hold.
 
-use super::{GENERAL, linearizable, log_durability, promises, script};
+use super::{GENERAL, Measure, linearizable, log_durability, promises, script};
 use chaos_property::Definition;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::Error;
@@ -19,7 +19,7 @@ const GENERAL_ONES: [Property; GENERAL.len()] = {
     let mut all = [Property::LINEARIZABLE; GENERAL.len()];
     let mut index = 0;
     while index < GENERAL.len() {
-        all[index] = Property(GENERAL[index]);
+        all[index] = Property(GENERAL[index].0);
         index += 1;
     }
     all
@@ -36,7 +36,16 @@ impl Property {
     pub const SCRIPT: Property = Property(&script::PROPERTY);
     /// Every container is healthy again once faults are over.
     pub const HEALTH: Property = Property(&super::health::PROPERTY);
-
+    /// The cluster serves again once faults are over.
+    pub const RECOVERY: Property = Property(&super::recovery::PROPERTY);
+    /// No node exits by itself.
+    pub const NO_CRASH: Property = Property(&super::no_crash::PROPERTY);
+    /// Those that compare what was read with what was written.
+    pub(crate) const OF_DATA: [Property; 3] = [
+        Property::LINEARIZABLE,
+        Property(&super::same_set::PROPERTY),
+        Property(&super::same_sum::PROPERTY),
+    ];
     /// The invariants of the workload hold.
     pub const INVARIANTS: Property = Property(&super::invariants::PROPERTY);
     /// Each refusal has a reason that the workload lists, and that holds.
@@ -106,6 +115,16 @@ impl Property {
     /// The property of that name.
     pub fn named(name: &str) -> Option<Property> {
         Property::all().iter().copied().find(|property| property.name() == name)
+    }
+
+    /// What the amount that it checked counts, in the singular.
+    pub fn unit(self) -> &'static str {
+        self.measure().unit()
+    }
+
+    pub(crate) fn measure(self) -> Measure {
+        let general = GENERAL.iter().find(|(definition, _)| std::ptr::eq(*definition, self.0));
+        general.map_or(Measure::Events, |(_, measure)| *measure)
     }
 
     pub(crate) fn definition(self) -> &'static Definition {

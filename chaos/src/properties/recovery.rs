@@ -1,8 +1,11 @@
 //! Recovery: once all faults are over, the cluster serves again within the time that the workload
-//! states. It serves when every key can be read. In the drill that follows, nodes die one after the
+//! states. It serves when every key can be read, and the operations of its baseline succeed again.
+//! In the drill that follows, nodes die one after the
 //! other, and the cluster has the same time after each death to answer these reads and a write.
 
 use super::evidence::{At, last_roles, named, role};
+use crate::notes::{Ability, Loss, Note};
+use crate::story::text::shortened;
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{
     Definition, Evidence, Fact, FaultRecord, OVERLOADED, RoleSpan, Run, Timeline, Verdict,
@@ -12,8 +15,9 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) static PROPERTY: Definition = Definition {
     name: "recovery",
     about: "the cluster serves again once faults are over, even if some nodes die then",
-    demands: "Once all faults are over, the cluster must serve again within the stated time. If the \
-        workload has a drill, it must also do so after each death of a node.",
+    demands: "Once all faults are over, the cluster must serve again within the stated time: every key can be \
+        read, and each operation succeeds at as many nodes as before the faults. If the workload has a drill, it \
+        must also serve after each death of a node.",
     source: "",
     timed: true,
     check,
@@ -40,7 +44,9 @@ fn judge(run: &Run<'_>, allowed: Nanos) -> Verdict {
     };
     let deadline = healed + allowed;
     match phases.recovered {
-        Some(recovered) if recovered <= deadline => drilled(run, recovered, allowed),
+        Some(recovered) if recovered <= deadline => {
+            compared(run, healed).unwrap_or_else(|| drilled(run, recovered, allowed))
+        }
         None if phases.end < deadline => {
             Verdict::Unknown("the run ended before the time to recover was over".to_owned())
         }
@@ -62,9 +68,10 @@ fn failed(run: &Run<'_>, healed: Nanos, allowed: Nanos) -> Verdict {
         }
         None => {
             let summary = format!(
-                "the cluster did not serve again within {} after the last fault: {}",
+                "the cluster did not serve again within {} after the last fault: {}{}",
                 At(allowed),
-                unread(&silent, run.terms.final_reads.len())
+                unread(&silent, run.terms.final_reads.len()),
+                last_error(run)
             );
             ("did-not-serve", summary)
         }
@@ -80,6 +87,35 @@ fn failed(run: &Run<'_>, healed: Nanos, allowed: Nanos) -> Verdict {
     facts.sort_by_key(|fact| fact.time);
     let (flaw, time) = (flaw.to_owned(), Some(deadline));
     Verdict::Invalid(Box::new(Evidence { flaw, summary, time, facts, ..Evidence::default() }))
+}
+
+/// The end of a sentence about reads that failed.
+fn last_error(run: &Run<'_>) -> String {
+    let error = run.execution.history.iter().rev().find_map(|event| event.error.as_deref());
+    error.map(|error| format!("; the last error: {}", shortened(error, 300))).unwrap_or_default()
+}
+
+/// The violation, if something of the baseline no longer works.
+fn compared(run: &Run<'_>, healed: Nanos) -> Option<Verdict> {
+    let (traced, Loss { ability, node, reason }) =
+        Note::all(run.execution).find_map(|(traced, note)| match note {
+            Note::Comparison(comparison) => Some((traced, comparison.loss?)),
+            _ => None,
+        })?;
+    let (flaw, before) = match ability {
+        Ability::Responds => ("stopped-responding", format!("{node} responded")),
+        Ability::Succeeds(f) => ("stopped-working", format!("`{f}` succeeded at {node}")),
+        Ability::ShowsWrites => ("stays-stale", format!("new writes became visible at {node}")),
+    };
+    let (waited, reason) = (At(traced.time.saturating_sub(healed)), shortened(&reason, 300));
+    let summary =
+        format!("{before} before the faults, but not within {waited} after them: {reason}");
+    let facts = vec![
+        Fact::at(run.execution.phases.ready.unwrap_or_default(), before),
+        Fact::at(healed, "all faults were over".to_owned()),
+        traced.fact(reason.into_owned()),
+    ];
+    Some(Verdict::refuted(flaw, summary, facts))
 }
 
 /// Judges the drill. Only its deaths come after the recovery.

@@ -26,6 +26,9 @@ fn check(run: &Run<'_>) -> Verdict {
     let (Some(ready), Some(healed)) = (phases.ready, phases.healed) else {
         return Verdict::Unknown("the faults never ended".to_owned());
     };
+    if run.timeline.roles.is_empty() {
+        return Verdict::Unknown("no node reported its role".to_owned());
+    }
     let time = healed.saturating_sub(ready);
     if is_late(run.execution, time) {
         return Verdict::Unknown(OVERLOADED.to_owned());

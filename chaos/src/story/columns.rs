@@ -7,7 +7,7 @@
 use super::text::{self, Paint};
 use super::{Operation, Run, words};
 use crate::check::{Fact, Verdict, Violation};
-use crate::notes::Note;
+use crate::notes::{Note, is_hidden};
 use crate::plan::Names;
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation, Role};
 use chaos_property::{
@@ -173,11 +173,12 @@ fn note<'a>(topic: &'a str, text: &str, observation: &Observation) -> (&'a str, 
 fn items(run: &Run<'_>) -> Vec<Item> {
     let execution = run.execution;
     let mut items = Vec::new();
-    phases(&execution.phases, &mut items);
+    let recovered = execution.phases.recovered.filter(|_| !run.plan.final_reads.is_empty());
+    phases(&Phases { recovered, ..execution.phases }, &mut items);
     execution.faults.iter().for_each(|each| fault(each, &mut items));
     clients(run, &mut items);
     messages(execution, &mut items);
-    let shown = execution.trace.iter().filter(|traced| !traced.observation.is_bookkeeping());
+    let shown = execution.trace.iter().filter(|traced| !is_hidden(&traced.observation));
     items.extend(shown.map(|traced| {
         let Line { topic, text, tone } = line(&traced.observation);
         let text = match &traced.observation {
@@ -206,7 +207,7 @@ fn phases(phases: &Phases, items: &mut Vec<Item>) {
     let named = [
         (phases.ready, "the cluster is ready: clients and faults start"),
         (phases.healed, "all faults are over"),
-        (phases.recovered, "the cluster has recovered: every final read succeeded"),
+        (phases.recovered, "every final read succeeded"),
         (phases.drilled, "the drill is over: the cluster served after each death"),
         (Some(phases.end), "the end"),
     ];

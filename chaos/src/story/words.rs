@@ -2,7 +2,7 @@
 
 use super::text;
 use crate::check::Status;
-use crate::notes::Note;
+use crate::notes::{Note, is_hidden};
 use chaos_node::{Nanos, Observation, Role};
 use chaos_property::{FaultRecord, Traced};
 
@@ -55,7 +55,7 @@ pub fn fault(fault: &FaultRecord) -> String {
 /// A note or a role of a node, as a line of its `notes.log`.
 pub fn note(traced: &Traced) -> Option<String> {
     let (topic, said) = match &traced.observation {
-        observation if observation.is_bookkeeping() => return None,
+        observation if is_hidden(observation) => return None,
         Observation::Note { topic, text } => {
             let typed = Note::of(&traced.observation).map(|note| note.to_string());
             let said = text::one_line(typed.as_ref().unwrap_or(text)).into_owned();

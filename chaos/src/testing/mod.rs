@@ -90,6 +90,7 @@ pub fn plan() -> Plan {
         final_reads: vec!["x".into(), "y".into()],
         model: "kv".to_owned(),
         boot: None,
+        baseline: crate::plan::Baseline::default(),
         noise: Vec::new(),
         logged_crashes: Default::default(),
         refusals: crate::plan::Refusals::default(),

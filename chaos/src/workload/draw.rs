@@ -2,9 +2,9 @@
 //!
 //! Each concern draws from a random stream of its own, so that one more fault changes no operation.
 
-use super::{Sampling, Workload, commands, long_fault, script, strikes, variants};
+use super::{Sampling, Workload, baseline, commands, long_fault, script, strikes, variants};
 use crate::faults::NodeSpec;
-use crate::plan::{ClientPlan, PLAN_VERSION, Plan, PlannedOperation, Property, RULES};
+use crate::plan::{Baseline, ClientPlan, PLAN_VERSION, Plan, PlannedOperation, Property, RULES};
 use chaos_node::{Nanos, NodeId, Op, Rng, Value, Values};
 use std::sync::Arc;
 
@@ -37,6 +37,7 @@ pub fn plan(workload: &Workload, seed: u64) -> Plan {
         workload: workload.name.clone(),
         seed,
         boot: None,
+        baseline: Baseline::default(),
         noise: Vec::new(),
         target: workload.target.clone(),
         nodes: workload.nodes,
@@ -72,7 +73,7 @@ pub fn plan(workload: &Workload, seed: u64) -> Plan {
         retries: workload.retries,
         template: None,
     };
-    commands::add(plan, workload)
+    commands::add(Plan { baseline: baseline::of(&plan, workload), ..plan }, workload)
 }
 
 /// The plan that the first releases made of a seed.

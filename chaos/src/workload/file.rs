@@ -190,12 +190,9 @@ impl Loader<'_> {
         let reader = TargetReader { document: self.document, targets: self.targets };
         let (target, subject, options) = reader.target(raw.target.take(), &sizes)?;
         self.check_clientless(&raw, &target)?;
-        let profile = profile(&subject);
-        let scripted = raw.steps.is_some();
+        let (profile, scripted) = (profile(&subject), raw.steps.is_some());
         let place = raw.duration.as_ref().map_or(Location::UNKNOWN, |time| time.place);
-        let has_default_duration = raw.duration.is_none();
-        let duration = self.duration(raw.duration.take(), scripted)?;
-        let calm = self.calm(raw.calm.take(), duration)?;
+        let duration = self.duration(raw.duration.clone(), scripted)?;
         let conditions = checks::conditions(&raw, &subject);
         let checks = checks::properties(&raw, &profile, &target);
         let leaders = subject.system().is_none_or(|system| system.tells_leaders());
@@ -218,7 +215,7 @@ impl Loader<'_> {
             nodes: sizes[0],
             clients: clients[0],
             duration,
-            has_default_duration,
+            has_default_duration: raw.duration.is_none(),
             assumed_timeout: self.assumed_timeout(&subject, recovery),
             sampling: Sampling::CURRENT,
             every: every[0],
@@ -234,9 +231,12 @@ impl Loader<'_> {
             swarm: raw.swarm.unwrap_or(true),
             drill: self.ending("drill", raw.drill, scripted, nodes, read)?,
             tour: tour == Some(true),
-            calm,
+            calm: self.calm(raw.calm, duration)?,
             read,
             recovery,
+            startup: raw.recovery.is_none().then_some(Nanos::ZERO),
+            is_external: subject.system().is_some(),
+            requested: raw.checks.unwrap_or_default(),
             settle: raw.settle.map_or(default_settle(read), |Time(nanos)| nanos),
             failover: raw.failover.map(|Time(nanos)| nanos),
             leader_changes: raw.leader_changes,

@@ -8,6 +8,7 @@
 //! 2. A [`Workload`] is the result. It is valid.
 //! 3. `draw.rs` makes a [`Plan`](crate::plan::Plan) of it and a seed.
 
+mod baseline;
 mod checks;
 mod commands;
 mod defaults;
@@ -83,6 +84,11 @@ pub struct Workload {
     pub read: &'static Operation,
     /// How soon after the last fault the cluster must serve again.
     pub recovery: Nanos,
+    /// The longest start that a health check allows, unless the file states `recovery`. The caller finds it, because
+    /// images have health checks, too.
+    pub startup: Option<Nanos>,
+    /// Whether its nodes are programs that were not written for chaos.
+    pub is_external: bool,
     /// How long after the last fault elections may go on.
     pub settle: Nanos,
     /// How soon a connected majority must have a leader while faults last, if the file says so.
@@ -97,6 +103,8 @@ pub struct Workload {
     /// The name of the sequential specification.
     pub model: String,
     pub checks: Vec<Property>,
+    /// Those that the file names in `checks`.
+    pub requested: Vec<Property>,
     /// Checks that a run leaves out if this option of the target is false.
     pub conditions: Vec<(Property, &'static str)>,
     pub choices: Choices,

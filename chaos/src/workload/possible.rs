@@ -44,8 +44,13 @@ impl Plan {
         known_model(&self.model)?;
         self.logged_crashes.allowed().map_err(|error| format!("logged_crashes: {error}"))?;
         self.refusals.patterns(&self.model).map_err(|error| format!("refusals: {error}"))?;
-        let times =
-            [("duration", self.duration), ("recovery", self.recovery), ("settle", self.settle)];
+        let times = [
+            ("duration", self.duration),
+            ("recovery", self.recovery),
+            ("settle", self.settle),
+            ("baseline.startup", self.baseline.startup),
+            ("baseline.observe", self.baseline.observe),
+        ];
         if let Some((name, time)) = times.into_iter().find(|(_, time)| *time > LONGEST) {
             return Err(format!("{name}: expected at most {LONGEST}, found {time}"));
         }

@@ -236,4 +236,10 @@ pub trait Client {
     fn unanswered(&self) -> Option<String> {
         None
     }
+
+    /// The last request of the last call and its response, if any came, for reports. They must be short, and contain
+    /// no secret.
+    fn transcript(&mut self) -> Option<(String, Option<String>)> {
+        None
+    }
 }

@@ -11,12 +11,13 @@ use crate::campaign::engine::EngineOptions;
 use crate::campaign::options::{ReportOptions, WorldOptions, positive};
 use crate::campaign::{Campaign, CampaignOptions};
 use crate::exact::kernel;
+use crate::secrets::is_secret;
 use anyhow::{Context, anyhow};
 use chaos::targets::Targets;
 use chaos_node::Nanos;
 use clap::Args;
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::{NonZeroU64, NonZeroUsize};
 use std::path::{Path, PathBuf};
 use std::{env, fs};
@@ -24,7 +25,7 @@ use std::{env, fs};
 const RUNS: u64 = 10;
 
 /// The variables that toolchains read, and that hold no secrets. Others would make a run depend on the shell.
-const INHERITED: [&str; 20] = [
+const INHERITED: &[&str] = &[
     "HOME",
     "USER",
     "LANG",
@@ -45,8 +46,23 @@ const INHERITED: [&str; 20] = [
     "NODE_ENV",
     "NODE_OPTIONS",
     "NODE_PATH",
+    "PYTEST_ADDOPTS",
+    "PYTEST_PLUGINS",
+    "PYTHONDONTWRITEBYTECODE",
+    "PYTHONHASHSEED",
+    "PYTHONHOME",
+    "PYTHONPATH",
+    "PYTHONUNBUFFERED",
+    "PYTHONWARNINGS",
+    "RUST_BACKTRACE",
+    "RUST_LOG",
+    "RUST_MIN_STACK",
+    "RUST_TEST_THREADS",
 ];
-const INHERITED_PREFIXES: [&str; 4] = ["LC_", "PYTHON", "PYTEST_", "RUST_"];
+/// Projects name their own variables so, too. Those may be secrets, so only their names are saved.
+const PASSED_PREFIXES: [&str; 3] = ["PYTHON", "PYTEST_", "RUST_"];
+/// With these options pytest names each test.
+const PYTEST_OPTIONS: &str = "-rfEps";
 
 #[derive(Debug, Args)]
 pub(super) struct TestArgs {
@@ -135,20 +151,22 @@ pub(super) fn test(args: TestArgs, targets: &Targets) -> Result<ExitCode, Failur
 }
 
 fn workload(args: &TestArgs) -> Result<serde_json::Value, Failure> {
-    let (mut variables, mut passed) = (inherited(), Vec::new());
+    let (mut variables, mut passed) = inherited();
     for text in &args.env {
         match text.split_once('=') {
             Some(("", _)) => {
                 return Err(anyhow!("--env: expected NAME=VALUE or NAME, found `{text}`")).usage();
             }
-            Some((name, value)) => _ = variables.insert(name.to_owned(), value.to_owned()),
-            None if env::var(text).is_ok() => passed.push(text),
+            Some((name, value)) => {
+                passed.remove(name);
+                variables.insert(name.to_owned(), value.to_owned());
+            }
+            None if env::var(text).is_ok() => _ = passed.insert(text.clone()),
             None => return Err(anyhow!("--env: the variable `{text}` is not set")).usage(),
         }
     }
-    variables.retain(|name, _| !passed.contains(&name));
-    // Then pytest names each test.
-    variables.entry("PYTEST_ADDOPTS".to_owned()).or_default().push_str(" -rfEps");
+    variables.entry("PYTEST_ADDOPTS".to_owned()).or_default().extend([" ", PYTEST_OPTIONS]);
+    variables.retain(|name, _| !passed.contains(name));
     if args.timeout == Some(Nanos::ZERO) {
         return Err(anyhow!("--timeout: expected a time above 0s")).usage();
     }
@@ -166,10 +184,16 @@ fn workload(args: &TestArgs) -> Result<serde_json::Value, Failure> {
     }))
 }
 
-fn inherited() -> BTreeMap<String, String> {
-    let is_inherited = |name: &str| {
-        INHERITED.contains(&name)
-            || INHERITED_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
-    };
-    crate::environment::variables().filter(|(name, _)| is_inherited(name)).collect()
+/// The variables that are saved with their values, and those that are saved by name.
+fn inherited() -> (BTreeMap<String, String>, BTreeSet<String>) {
+    let is_known = |name: &str| INHERITED.contains(&name) || name.starts_with("LC_");
+    let all = crate::environment::variables().filter(|(name, _)| {
+        is_known(name) || PASSED_PREFIXES.iter().any(|it| name.starts_with(it))
+    });
+    let (saved, passed): (_, BTreeMap<_, _>) = all.partition(|(name, value)| {
+        // Options may have a password, or a URL with one.
+        let has_secret = value.contains("://") || (value.starts_with('-') && is_secret(value));
+        is_known(name) && !is_secret(name) && !has_secret
+    });
+    (saved, passed.into_keys().collect())
 }

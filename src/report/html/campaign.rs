@@ -2,14 +2,14 @@
 //! Violations that a workload expects are no failures.
 
 use super::counterexample::percent;
-use super::{Stage, href, page, with_code};
+use super::coverage::{faults, marks, own_tests, properties};
+use super::{Stage, exchanges, href, page, with_code};
 use crate::record::{
-    CampaignEnd, Cluster, Coverage, Expectation, RunRecord, Runs, ShrunkRun, Status, Tally,
-    VictimRoles, WorkloadStart,
+    CampaignEnd, Cluster, Expectation, RunRecord, Runs, ShrunkRun, Status, Tally, WorkloadStart,
 };
 use crate::report::folder::PAGE;
 use crate::report::regressions::REGRESSIONS;
-use crate::report::{cases, words};
+use crate::report::{checks, words};
 use chaos::story::text;
 use chaos_node::Nanos;
 use maud::{Markup, PreEscaped, html};
@@ -19,8 +19,6 @@ use std::cmp::Reverse;
 const MOST_KINDS: usize = 100;
 /// Reasons for unknown runs that are shown.
 const MOST_REASONS: usize = 20;
-/// Tests and assertions that are shown.
-const MOST_CASES: usize = 2_000;
 /// Known failures that are shown.
 const MOST_KNOWN: usize = 50;
 /// The result of a workload or a run that violates what it is expected to violate.
@@ -33,13 +31,14 @@ pub fn index_page(end: &CampaignEnd) -> String {
     let content = html! {
         (header(end, Stage::Ended))
         (violations(end, false))
+        (unknown(end))
+        (properties(end))
         (workloads(end))
+        (faults(end))
         (own_tests(end))
         (regressions(end))
-        (unknown(end))
         (violations(end, true))
         (distribution(&end.runs))
-        (coverage(&end.runs.coverage))
         (marks(end))
         (slowest(end))
         (runs(end))
@@ -68,6 +67,9 @@ fn header(end: &CampaignEnd, stage: Stage) -> Markup {
     let tally = &end.runs.tally;
     let start = &end.start;
     let expected = expected_runs(end);
+    let is_whole = tally.runs() > 0 && !end.interrupted;
+    let verdict =
+        words::status(end.status().max(if is_whole { Status::Valid } else { Status::Unknown }));
     let tiles = [
         ("valid", "valid", tally.valid),
         ("valid", AS_EXPECTED, expected),
@@ -78,6 +80,7 @@ fn header(end: &CampaignEnd, stage: Stage) -> Markup {
     html! {
         header {
             p.kicker {
+                @if stage == Stage::Ended { span class={ "badge " (verdict) } { (verdict) } }
                 (text::one_line(&start.workload)) " · seeds from " (start.seed) " · "
                 (text::one_line(&start.world))
             }
@@ -99,23 +102,33 @@ fn header(end: &CampaignEnd, stage: Stage) -> Markup {
                     " runs."
                 }
             }
-            @for version in &start.versions { p { "Under test: " (text::one_line(version)) } }
-            @for warning in start.warnings.iter().chain(&words::caveats(end)) {
-                p { "Warning: " (with_code(&text::one_line(warning))) }
-            }
-            @if let Some(run) = end.runs.logged_errors.first() {
-                p {
-                    "Warning: errors in the logs of " (words::count(end.runs.logged_errors.runs, "run"))
-                    ", such as " (linked(run, &name(run, end))) ": "
-                    (text::one_line(run.logged_error.as_deref().unwrap_or_default()))
-                }
-            }
+            (warnings(end, stage))
             ul.tiles {
                 @for (class, name, number) in tiles {
                     li.zero[number == 0] {
                         strong { (words::grouped(number)) } span class={ "badge " (class) } { (name) }
                     }
                 }
+            }
+        }
+    }
+}
+
+/// Why the verdict may mean less than it seems.
+fn warnings(end: &CampaignEnd, stage: Stage) -> Markup {
+    let untested = if stage == Stage::Ended { checks::untested(end) } else { Vec::new() };
+    html! {
+        @for reason in &untested {
+            p.caveat { strong { "Unknown: " } (with_code(&text::one_line(reason))) }
+        }
+        @for warning in words::caveats(end).iter().chain(&end.start.warnings) {
+            p.caveat { strong { "Warning: " } (with_code(&text::one_line(warning))) }
+        }
+        @if let Some(run) = end.runs.logged_errors.first() {
+            p.caveat {
+                strong { "Warning: " } "errors in the logs of " (words::count(end.runs.logged_errors.runs, "run"))
+                ", such as " (linked(run, &words::named(run, end))) ": "
+                (text::one_line(run.logged_error.as_deref().unwrap_or_default()))
             }
         }
     }
@@ -145,6 +158,9 @@ fn headline(end: &CampaignEnd, stage: Stage, tally: &Tally) -> String {
     }
     if parts.is_empty() {
         parts.push("no violation".to_owned());
+    }
+    if stage == Stage::Ended && !checks::untested(end).is_empty() {
+        parts.push("but no evidence".to_owned());
     }
     if tally.unknown > 0 {
         parts.push(format!("{} unknown", words::grouped(tally.unknown)));
@@ -200,6 +216,10 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd, expected: bool) -> Markup {
                 @if expected { ", " (AS_EXPECTED) }
             }
             p.sentence { (linked(run, &text::one_line(&violation.summary))) }
+            @if let Some(control) = end.control(run) {
+                p.caveat { (with_code(&text::one_line(&words::control(control)))) }
+                (exchanges(control.diagnosis.exchanges.iter().map(|it| (None, it))))
+            }
             pre.command { code { (text::one_line(&run.replay)) } }
             @if let Some(shrunk) = end.shrunk(&violation.kind()) { (shrunk_run(shrunk)) }
             @if cluster.failures.len() > 1 {
@@ -368,7 +388,7 @@ fn distribution(runs: &Runs) -> Markup {
     }
     let rank = |percent| words::span(times.rank(percent));
     let summary = format!(
-        "{} to {}; median {}, 90 % below {}, 99 % below {}",
+        "{} to {}; median {}, 90 % within {}, 99 % within {}",
         words::span(first),
         words::span(last),
         rank(50),
@@ -399,121 +419,6 @@ fn distribution(runs: &Runs) -> Markup {
                 line.lane x1="0" x2="100%" y1="89" y2="89" {}
             }
             p.ends { span { (words::span(first)) } span { (words::span(last)) } }
-        }
-    }
-}
-
-/// What the victims of faults were at that moment.
-fn coverage(sums: &Coverage) -> Markup {
-    let untold = sums.values().any(|moments| moments.untold > 0);
-    let row = |moments: &VictimRoles| {
-        let cells = [moments.leader, moments.others, moments.leaderless, moments.untold];
-        cells.into_iter().take(if untold { 4 } else { 3 })
-    };
-    html! {
-        @if !sums.is_empty() {
-            section #coverage {
-                h2 { "Coverage of faults" }
-                p { "How often each fault took effect, by the role of its victims." }
-                div.wide {
-                    table.narrow {
-                        thead {
-                            tr {
-                                th scope="col" { "fault" }
-                                th.right scope="col" { "leader" }
-                                th.right scope="col" { "only others" }
-                                th.right scope="col" { "no leader then" }
-                                @if untold { th.right scope="col" { "roles unknown" } }
-                            }
-                        }
-                        tbody {
-                            @for (kind, moments) in sums {
-                                tr {
-                                    th scope="row" { (text::one_line(kind)) }
-                                    @for number in row(moments) {
-                                        td.right {
-                                            @if number == 0 { strong.never { "never" } }
-                                            @else { (words::grouped(number)) }
-                                        }
-                                    }
-                                }
-                            }
-                        }
-                    }
-                }
-            }
-        }
-    }
-}
-
-/// The rare paths that nodes took.
-fn own_tests(end: &CampaignEnd) -> Markup {
-    html! {
-        @for table in cases::tables(&end.runs.cases) {
-            section id=(table.title.to_lowercase()) {
-                h2 { (table.title) }
-                div.wide {
-                    table.narrow {
-                        thead {
-                            tr { @for (index, head) in table.heads.iter().enumerate() { th.right[index > 0] scope="col" { (head) } } }
-                        }
-                        tbody {
-                            @for row in table.rows.iter().take(MOST_CASES) {
-                                tr {
-                                    th scope="row" {
-                                        (row.cells[0])
-                                        @if !row.location.is_empty() { " " code { (row.location) } }
-                                        @if row.has_failed { " " span.badge.invalid { "failed" } }
-                                        @if row.is_missed { " " strong.never { "never" } }
-                                    }
-                                    @for cell in &row.cells[1..] { td.right { (cell) } }
-                                }
-                            }
-                        }
-                    }
-                }
-                @if table.rows.len() > MOST_CASES { p { "And " (table.rows.len() - MOST_CASES) " more." } }
-            }
-        }
-    }
-}
-
-fn marks(end: &CampaignEnd) -> Markup {
-    let marks = end.marks();
-    html! {
-        @if !marks.is_empty() {
-            section #marks {
-                h2 { "Rare paths" }
-                p { "How many runs reached each path that the system under test marks." }
-                div.wide {
-                    table.narrow {
-                        thead {
-                            tr {
-                                th scope="col" { "path" }
-                                th.right scope="col" { "runs" }
-                                th scope="col" { "what happens there" }
-                            }
-                        }
-                        tbody {
-                            @for mark in marks {
-                                tr {
-                                    th scope="row" {
-                                        @if end.start.marks.len() > 1 {
-                                            (text::one_line(mark.target)) " "
-                                        }
-                                        (text::one_line(mark.name))
-                                    }
-                                    td.right {
-                                        @if mark.runs == 0 { strong.never { "never" } }
-                                        @else { (words::grouped(mark.runs)) }
-                                    }
-                                    td { (text::one_line(mark.about)) }
-                                }
-                            }
-                        }
-                    }
-                }
-            }
         }
     }
 }
@@ -618,7 +523,7 @@ fn totals(end: &CampaignEnd) -> Markup {
         (
             "faults",
             format!(
-                "{} attempted, {} applied, {} effective",
+                "{} attempted, {} applied, {} took effect",
                 number(faults.attempted),
                 number(faults.applied),
                 number(faults.effective)
@@ -633,6 +538,7 @@ fn totals(end: &CampaignEnd) -> Markup {
         section #totals {
             h2 { "Totals" }
             dl { @for (name, value) in &rows { div { dt { (name) } dd { (value) } } } }
+            @for version in &end.start.versions { p { "Under test: " (text::one_line(version)) } }
         }
     }
 }

@@ -2,8 +2,10 @@
 //! to order them. Buttons that need no script choose the attempt.
 
 use super::cycle::{circle, name};
+use super::exchanges;
 use crate::report::words;
 use chaos::check::{Violation, retold};
+use chaos::notes::Exchange;
 use chaos::plan::Property;
 use chaos::story::{Operation, Outcome, bare};
 use chaos::story::{Run, text};
@@ -28,6 +30,22 @@ const SLOT: usize = 62;
 const DECIMAL: usize = 7;
 /// The longest name of a fault, in characters.
 const LONGEST: usize = 120;
+
+/// What went over the wire for these operations, if their client keeps that.
+fn requests(run: &Run<'_>, operations: &[&Operation]) -> Markup {
+    let (all, history) = (Exchange::all(run.execution), &run.execution.history);
+    exchanges(operations.iter().filter_map(|op| {
+        let end = history.iter().find(|it| it.index > op.index && it.process == op.process)?;
+        let caption = format!(
+            "{}: client {} to {} at {}",
+            op.asked(),
+            op.process,
+            op.node.as_ref()?,
+            words::at(op.call)
+        );
+        Some((Some(caption), all.get(&end.index)?))
+    }))
+}
 
 /// The counterexample of a violation of a history, or nothing for other violations.
 pub(super) fn counterexample(
@@ -78,6 +96,7 @@ pub(super) fn counterexample(
             @if let Some(cycle) = &violation.cycle { (circle(cycle, operations)) }
             (Drawing::of(run, &shown, culprit, events, attempts.as_ref()).svg(violation))
             @if let Some(attempts) = &attempts { (attempts.choice(&all, &keys)) }
+            (requests(run, &shown))
             @if !violation.story.is_empty() {
                 details open[attempts.is_none() && violation.story.len() <= LONG] {
                     summary { "Explanation" }

@@ -542,18 +542,19 @@ impl Logs {
 
 /// Whether nodes report this for every operation.
 fn is_frequent(traced: &Traced) -> bool {
-    matches!(
-        traced.observation,
-        Observation::Appended { .. }
-            | Observation::Applied { .. }
-            | Observation::Committed { .. }
-            | Observation::Lease(LeaseFact::Mutated { .. })
-            | Observation::Ballot { .. }
-            | Observation::Chosen { .. }
-            | Observation::Stored { .. }
-            | Observation::Sent { .. }
-            | Observation::Delivered { .. }
-    )
+    chaos::notes::is_hidden(&traced.observation)
+        || matches!(
+            traced.observation,
+            Observation::Appended { .. }
+                | Observation::Applied { .. }
+                | Observation::Committed { .. }
+                | Observation::Lease(LeaseFact::Mutated { .. })
+                | Observation::Ballot { .. }
+                | Observation::Chosen { .. }
+                | Observation::Stored { .. }
+                | Observation::Sent { .. }
+                | Observation::Delivered { .. }
+        )
 }
 
 /// The rows before and after a time.

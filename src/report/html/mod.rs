@@ -2,6 +2,7 @@
 
 mod campaign;
 mod counterexample;
+mod coverage;
 mod cycle;
 mod data;
 mod run;
@@ -13,6 +14,8 @@ pub use run::run_page;
 pub(super) use run::with_link;
 pub(super) use why::with_why;
 
+use chaos::notes::Exchange;
+use chaos::story::text;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use std::path::Path;
@@ -73,6 +76,19 @@ fn href(path: &Path) -> String {
     const RESERVED: &AsciiSet =
         &NON_ALPHANUMERIC.remove(b'/').remove(b'-').remove(b'_').remove(b'.').remove(b'~');
     format!("./{}", percent_encode(path.as_os_str().as_encoded_bytes(), RESERVED))
+}
+
+/// Requests and their responses, each below its caption.
+fn exchanges<'a>(all: impl Iterator<Item = (Option<String>, &'a Exchange)>) -> Markup {
+    html! {
+        @for (caption, exchange) in all {
+            @if let Some(caption) = caption { h3 { (text::one_line(&caption)) } }
+            pre.story {
+                "→ " (text::one_line(&exchange.request)) "\n"
+                "← " (text::one_line(exchange.response.as_deref().unwrap_or("no response")))
+            }
+        }
+    }
 }
 
 /// Sets what stands between backticks as code, if they come in pairs.

@@ -400,6 +400,7 @@ fn checks(outcomes: &[Outcome], headline: Option<&Violation>) -> Markup {
                         tr {
                             td { (outcome.property) }
                             td { span class={ "badge " (class) } { (word) } }
+                            td { @if let Some(amount) = outcome.checked { (words::count(amount, outcome.property.unit())) } }
                             @if headline.is_some_and(|it| it.property == outcome.property) {
                                 td { a href="#" { "see the top of this report" } }
                             } @else {

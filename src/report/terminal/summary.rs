@@ -6,7 +6,7 @@ use crate::record::{
     CampaignEnd, Cluster, Expectation, FaultCounts, Group, NotReproduced, OperationCounts,
     Recurrence, RunRecord, ShrunkRun, Spans, Tally, TotalCosts, WorkloadStart,
 };
-use crate::report::words;
+use crate::report::{checks, words};
 use chaos::story::text;
 use chaos::story::text::Paint;
 use chaos_node::Nanos;
@@ -45,14 +45,12 @@ pub(super) fn summary(end: &CampaignEnd, verbose: bool, paint: Paint) -> String 
     let _ = writeln!(out);
     never_reached(&mut out, end);
     refusals(&mut out, end, verbose);
-    if !end.start.workloads.iter().all(|workload| workload.test) {
-        refused(&mut out, &tally.operations, paint);
-    }
     for caveat in words::caveats(end) {
         for line in text::wrapped(&text::one_line(&caveat), WIDTH) {
             let _ = writeln!(out, "{}", paint.doubtful(&line));
         }
     }
+    checked(&mut out, end, verbose);
     costs(&mut out, &end.runs.costs);
     let _ = writeln!(out, "report   chaos open {}", shown(&end.start.out));
     if end.interrupted && end.start.recipe.is_some() {
@@ -156,6 +154,9 @@ fn unknowns(out: &mut String, end: &CampaignEnd, paint: Paint) {
         let unknown = paint.doubtful("unknown");
         let _ = writeln!(out, "\n{unknown} {count}, such as {example}: {reason}");
     }
+    for reason in checks::untested(end).iter().take(SHOWN) {
+        let _ = writeln!(out, "\n{}: {}", paint.doubtful("unknown"), text::one_line(reason));
+    }
 }
 
 fn regressions(out: &mut String, end: &CampaignEnd, paint: Paint) {
@@ -235,20 +236,20 @@ fn refusals(out: &mut String, end: &CampaignEnd, verbose: bool) {
     }
 }
 
-/// Says if most operations failed: then what was checked is only a small part of what clients wanted.
-fn refused(out: &mut String, operations: &OperationCounts, paint: Paint) {
-    let OperationCounts { ok, fail, info } = *operations;
-    let all = ok + fail + info;
-    if ok == 0 || ok * 2 >= all {
-        return;
-    }
-    let share = (ok * 100 / all).max(1);
-    let said = format!(
-        "only {share} % of the operations succeeded, so this proves little. The history of a run has the \
-         reasons; if nodes began too early, `ready:` in the workload makes clients wait"
-    );
-    for line in text::wrapped(&said, WIDTH) {
-        let _ = writeln!(out, "{}", paint.doubtful(&line));
+/// The jobs, and how much each property checked. The many properties of a protocol need `verbose`.
+fn checked(out: &mut String, end: &CampaignEnd, verbose: bool) {
+    let all = checks::checks(end);
+    let is_shown = (verbose || all.len() <= SHOWN)
+        && all.values().any(|it| it.amount > 0)
+        && !end.start.workloads.iter().all(|workload| workload.test);
+    let amounts =
+        all.iter().filter(|_| is_shown).map(|(name, it)| format!("{name} ({})", it.amount(*name)));
+    for (label, items) in [("jobs", end.jobs()), ("checked", amounts.collect())] {
+        let joined = text::one_line(&items.join(", ")).into_owned();
+        let lines = text::wrapped(&joined, WIDTH - 9);
+        for (number, line) in lines.iter().filter(|line| !line.is_empty()).enumerate() {
+            let _ = writeln!(out, "{:<9}{line}", if number == 0 { label } else { "" });
+        }
     }
 }
 
@@ -322,6 +323,12 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd, expected: bool, paint: Pain
     say(&text::one_line(summary.unwrap_or(&violation.summary)));
     let case = shrunk.map(words::shrunk);
     case.iter().for_each(|case| say(case));
+    if let Some(control) = end.control(run) {
+        say(&text::one_line(&words::control(control)));
+        for exchange in &control.diagnosis.exchanges {
+            let _ = writeln!(out, "    {}", text::one_line(&exchange.to_string()));
+        }
+    }
     // The smaller case, unless the failure did not reproduce.
     let came_back = |shrunk: &&ShrunkRun| {
         shrunk.is_from_elsewhere() || shrunk.replays.is_none_or(|replays| replays.failed > 0)
@@ -388,6 +395,9 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
         (_, 0) if end.missed().is_some() => {
             let runs = words::count(runs, "run");
             paint.doubtful(&format!("{runs}{of} without the saved failure {time}{faults}"))
+        }
+        (_, 0) if !checks::untested(end).is_empty() => {
+            paint.doubtful(&format!("unknown after {}{of} {time}", words::count(runs, "run")))
         }
         (_, 0) => {
             let line = format!("✓ {}{of} valid {time}{faults}", words::count(runs, "run"));

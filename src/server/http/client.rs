@@ -5,6 +5,7 @@ use super::redirect::{self, Hosts, Route, Url};
 use super::request::Template;
 use super::result::{self, returns};
 use super::rules::{CREATE, handles, needs_handle, offers, rule};
+use super::transcript::Transcript;
 use super::{Learned, headers, lock};
 use chaos::client::request_id;
 use chaos::plan::server::{HttpRules, Rule, ServerPlan};
@@ -57,6 +58,7 @@ pub(in crate::server) fn connect<'a>(
             api,
             learned,
             request: None,
+            transcript: Transcript::new(plan, rules),
         }) as Box<dyn Client>)
     })
 }
@@ -87,6 +89,7 @@ struct HttpClient {
     learned: Arc<Mutex<Learned>>,
     /// The request under way, and the name of its operation.
     request: Option<(OperationId, String)>,
+    transcript: Transcript,
 }
 
 /// An operation on its way through redirects.
@@ -139,6 +142,10 @@ impl Client for HttpClient {
             Ok(reply)
         })
     }
+
+    fn transcript(&mut self) -> Option<(String, Option<String>)> {
+        self.transcript.last.take()
+    }
 }
 
 impl HttpClient {
@@ -174,8 +181,11 @@ impl HttpClient {
             Outcome::Reply(reply) => return Ok(reply),
         };
         if !self.reads(op) && self.rules.refused.contains(&answer.status) {
-            let (node, text) = (self.root.node, answer.excerpt());
-            let why = format!("{node} refused with {}: {text}", answer.status);
+            let why = HttpRules::refusal(
+                self.root.node,
+                answer.status,
+                &self.transcript.excerpt(&answer),
+            );
             return Err(io::Error::other(Refused(why)));
         }
         let reply = self.reply(op, &answer);
@@ -228,12 +238,14 @@ impl HttpClient {
             let Exchange { method, url, headers, body, .. } = &exchange;
             let connection =
                 self.connections.get_mut(&(url.address, url.is_tls)).expect("it was opened");
+            self.transcript.sent(method, &url.target, body);
             let body = body.clone().into();
             let sent = connection.send_with(method.clone(), &url.target, headers, body).await;
             let answer = self.with_tls_hint(sent).await?;
+            self.transcript.received(&answer);
             let mut listed = self.rules.missing.iter().chain(&self.rules.refused);
             if !redirect::is_redirect(answer.status) || listed.any(|it| *it == answer.status) {
-                return Ok(exchange.end(answer));
+                return Ok(exchange.end(answer, &self.transcript));
             }
             if let Some(outcome) = self.follow(&mut exchange, answer).await? {
                 return Ok(outcome);
@@ -270,7 +282,8 @@ impl HttpClient {
         answer: Answer,
     ) -> io::Result<Option<Outcome>> {
         let (op, from, status) = (exchange.op, exchange.url.clone(), answer.status);
-        let explain = |why: &str| format!("{}; {why}", described(&from, op, &answer));
+        let described = self.transcript.described(&from, op, &answer);
+        let explain = |why: &str| format!("{described}; {why}");
         let unknown = |why: &str| Ok(Some(Outcome::Reply(Reply::Info(explain(why)))));
         let is_write = !self.reads(op) && !exchange.executed;
         let to = match self.hosts.resolve(&from, answer.location.as_deref()) {
@@ -342,21 +355,25 @@ impl HttpClient {
             }
             200..=299 => Some(match self.result(op, answer) {
                 Ok(result) => Reply::Ok(result),
-                Err(mistake) => Reply::Info(format!("`{}`: {mistake}: {}", op.f, answer.excerpt())),
+                Err(mistake) => Reply::Info(format!(
+                    "`{}`: {mistake}: {}",
+                    op.f,
+                    self.transcript.excerpt(answer)
+                )),
             }),
             _ if self.rules.refused.contains(&status) => Some(Reply::Redirect(None)),
             // A conflict, a condition that does not hold, or a lock.
             409 | 412 | 423 => result::conflict(shape).map(|reply| {
                 let conflicts = &mut lock(&self.learned).conflicts;
                 match matches!(reply, Reply::Ok(_)) && !conflicts.shows_state(&op.f, answer) {
-                    true => Reply::Fail(described(&self.root, op, answer)),
+                    true => Reply::Fail(self.transcript.described(&self.root, op, answer)),
                     false => reply,
                 }
             }),
             403 | 404 | 410 if shape == Returns::Returned => result::conflict(shape),
             _ => None,
         };
-        reply.unwrap_or_else(|| Reply::Info(described(&self.root, op, answer)))
+        reply.unwrap_or_else(|| Reply::Info(self.transcript.described(&self.root, op, answer)))
     }
 
     /// Reads the result of an answer, and keeps the id that a later request needs.
@@ -431,11 +448,12 @@ impl Exchange<'_> {
     }
 
     /// The outcome for a response that is not a redirect.
-    fn end(self, answer: Answer) -> Outcome {
+    fn end(self, answer: Answer, transcript: &Transcript) -> Outcome {
         let is_html = self.route.is_some() && answer.body.trim_ascii_start().starts_with(b"<");
         // After an acknowledgement, no error means that the write did not happen.
         if is_html || (self.executed && !answer.is_success()) {
-            let (last, target) = (described(&self.url, self.op, &answer), &self.url.target);
+            let (last, target) =
+                (transcript.described(&self.url, self.op, &answer), &self.url.target);
             return Outcome::Reply(Reply::Info(format!("after a redirect to `{target}`, {last}")));
         }
         Outcome::Response(answer, self.route)
@@ -444,15 +462,6 @@ impl Exchange<'_> {
 
 fn is_trial(op: &Op) -> bool {
     matches!(&op.key, Value::Text(key) if key == Probe::KEY)
-}
-
-/// A response for an error message.
-fn described(at: &Url, op: &Op, answer: &Answer) -> String {
-    let start = format!("{} answered {} to `{} {}`", at.node, answer.status, op.f, op.key);
-    match &answer.location {
-        Some(location) => format!("{start} with `Location: {location:.200}`"),
-        None => format!("{start}: {}", answer.excerpt()),
-    }
 }
 
 /// The id at a place of an answer, or else at the end of its `Location`.

@@ -8,6 +8,7 @@ mod redirect;
 mod request;
 mod result;
 mod rules;
+mod transcript;
 
 pub(super) use client::connect;
 pub(super) use rules::{check, offers};

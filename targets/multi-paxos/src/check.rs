@@ -23,6 +23,9 @@ fn check(execution: &Execution, allowed: Nanos) -> Verdict {
     let Some(healed) = phases.healed else {
         return Verdict::Unknown("the faults never ended".to_owned());
     };
+    if !execution.trace.iter().any(|it| matches!(it.observation, Observation::Chosen { .. })) {
+        return Verdict::Unknown("no node learned a chosen value".to_owned());
+    }
     let deadline = healed + allowed;
     if phases.recovered.is_some() {
         // A read at the end of the log was applied, so there was no hole in front of it.

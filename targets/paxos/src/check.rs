@@ -40,6 +40,9 @@ fn check(execution: &Execution) -> Verdict {
     let Some(healed) = execution.phases.healed else {
         return Verdict::Unknown("the faults never ended".to_owned());
     };
+    if !execution.trace.iter().any(|it| matches!(it.observation, Observation::Ballot { .. })) {
+        return Verdict::Unknown("no node reported a ballot".to_owned());
+    }
     let mut duels: BTreeMap<&Value, Duel<'_>> = BTreeMap::new();
     // In a tour, nodes are cut off again, and their ballots must fail.
     let cuts = execution.faults.iter().filter(|fault| !fault.cut.is_empty());

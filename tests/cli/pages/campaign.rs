@@ -71,7 +71,16 @@ fn the_page_of_a_running_campaign_reloads_itself() {
     let mut totals = Runs::of(&start);
     runs.iter().for_each(|run| totals.add(run));
     let runs = totals;
-    let end = CampaignEnd { start, runs, shrunk, interrupted, elapsed, tester_cpu, node_cpu };
+    let end = CampaignEnd {
+        controls: Vec::new(),
+        start,
+        runs,
+        shrunk,
+        interrupted,
+        elapsed,
+        tester_cpu,
+        node_cpu,
+    };
     tell(CampaignEvent::Ended(Box::new(end)));
     eventually("it shows the end", || {
         tab.evaluate("document.querySelector('#totals') !== null") == json!(true)

@@ -127,7 +127,7 @@ fn a_gzipped_docker_archive_keeps_its_configuration() {
         working_dir: "/srv".into(),
         ports: vec![80, 443, 9_000, 9_001],
         volumes: vec!["/data".into()],
-        health: Some(Health { test, timeout: Some(Duration::from_secs(2)), start_period: None }),
+        health: Some(Health { test, timeout: Some(Duration::from_secs(2)), ..Health::default() }),
         stop_signal: Some("SIGINT".into()),
     };
     assert_eq!(image.config, expected);

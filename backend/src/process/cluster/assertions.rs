@@ -27,7 +27,7 @@ impl Assertions {
     pub(super) fn open(site: &Site) -> io::Result<Assertions> {
         let places = site.places.iter().filter(|_| site.spec.target.server.is_some());
         let inboxes = places
-            .map(|place| Inbox::create(antithesis::directory(place)))
+            .map(|place| Inbox::create(antithesis::directory(place))?.with_own_files())
             .collect::<io::Result<_>>()?;
         Ok(Assertions { inboxes, ..Assertions::default() })
     }
@@ -65,9 +65,9 @@ impl Assertions {
     }
 
     /// A test command has exited, and its records were read.
-    pub(super) fn forget(&mut self, node: NodeId, command: u64) {
+    pub(super) fn forget_commands(&mut self, node: NodeId) {
         if let Some(inbox) = self.inboxes.get_mut(usize::from(node.0) - 1) {
-            inbox.remove(&format!("command-{command}"));
+            inbox.remove_finished();
         }
     }
 }

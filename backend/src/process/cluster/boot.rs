@@ -2,9 +2,9 @@
 
 use super::commands;
 use super::disk::Disk;
-use super::health;
 use super::node::{Node, log_end};
 use super::probe::{Prober, Served};
+use super::startup;
 use super::state::Cluster;
 use super::transport::Transport;
 use crate::process::Arena;
@@ -47,24 +47,27 @@ pub(super) async fn boot(cluster: &mut Cluster) -> Result<Option<Served>, String
     for group in launcher.groups(&site.spec) {
         start(cluster, &group.nodes, group.announces).await?;
     }
-    if cluster.nodes.iter().any(|node| node.service.is_some()) {
-        health::boot(cluster).await?;
+    if cluster.nodes.iter().all(|node| node.service.is_none()) {
+        commands::await_setup(cluster, Nanos::ZERO).await?;
+        return probe(cluster, Nanos::ZERO, true).await;
     }
-    commands::await_setup(cluster).await?;
-    probe(cluster, None).await
+    // Each step has its own time limit, because services state how long they take.
+    startup::start(cluster).await?;
+    commands::await_setup(cluster, cluster.now()).await?;
+    startup::settle(cluster).await?;
+    probe(cluster, cluster.now(), true).await
 }
 
-/// Waits until the cluster serves, with the result of [`boot`]. One that has served before is probed again from the
-/// given time.
+/// Waits until the cluster serves, with the result of [`boot`]. Its time limit counts from `since`.
 pub(super) async fn probe(
     cluster: &mut Cluster,
-    again: Option<Nanos>,
+    since: Nanos,
+    is_first: bool,
 ) -> Result<Option<Served>, String> {
     let mut transport = Transport::new(&cluster.site, &cluster.launcher);
-    let mut prober =
-        Prober::new(&mut transport, cluster.site.spec.sessions, again.unwrap_or_default());
+    let mut prober = Prober::new(&mut transport, cluster.site.spec.sessions, since);
     let probe = async move {
-        if again.is_none() {
+        if is_first {
             prober.complete().await?;
         }
         prober.serves().await

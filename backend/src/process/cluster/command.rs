@@ -173,7 +173,7 @@ impl Running {
         match (status.code(), scanner.failed()) {
             (Some(0), Some(test)) => Some(format!("{test} failed, but the command exited with 0")),
             (Some(0 | NO_TESTS), _) if scanner.has_tested_nothing() => {
-                Some("the command ran no test: check its filter".to_owned())
+                Some("the command ran no test: check its filter, and pass the variables that skipped tests need with `--env NAME`".to_owned())
             }
             _ => (is_unstarted && !scanner.has_begun()).then(|| unstarted("the command")),
         }

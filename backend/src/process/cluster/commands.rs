@@ -4,7 +4,7 @@ use super::command::Running;
 use super::node::Node;
 use super::output::Source;
 use super::state::{Cluster, TICK};
-use crate::antithesis;
+use crate::antithesis::{self, Writer};
 use crate::process::Kind;
 use crate::process::launcher::on_host;
 use crate::process::sockets::listeners;
@@ -43,9 +43,8 @@ pub(super) fn start(
         true => PathBuf::from(antithesis::IN_CONTAINER),
         false => antithesis::directory(site.place(node)),
     };
-    let env = antithesis::environment(&output, &format!("command-{id}"))
-        .into_iter()
-        .chain(template.env.clone());
+    let env =
+        antithesis::environment(&output, Writer::Command).into_iter().chain(template.env.clone());
     process.env.extend(env.map(|(name, value)| (name.into(), value.into())));
     let failed = |error| format!("cannot start `{}`: {error}", command.argv[0]);
     let spawned = match process.kind {
@@ -73,7 +72,7 @@ pub(super) fn start(
 }
 
 /// Waits until a cluster without clients says that it is ready for tests.
-pub(super) async fn await_setup(cluster: &mut Cluster) -> Result<(), String> {
+pub(super) async fn await_setup(cluster: &mut Cluster, since: Nanos) -> Result<(), String> {
     let site = cluster.site.clone();
     let Some(server) =
         site.spec.target.server.as_ref().filter(|it| it.client.is_none() && it.test.is_none())
@@ -91,7 +90,7 @@ pub(super) async fn await_setup(cluster: &mut Cluster) -> Result<(), String> {
         return Ok(());
     }
     let timeout = cluster.launcher.software().habits().boot_timeout;
-    let timeout = if is_required { timeout } else { cluster.now() + OPTIONAL_SETUP };
+    let deadline = if is_required { since + timeout } else { cluster.now() + OPTIONAL_SETUP };
     while !(cluster.assertions.is_set_up || (is_local && listening(cluster) == cluster.nodes.len()))
     {
         if let Some(node) = cluster.nodes.iter().find(|node| node.crashed.is_some()) {
@@ -100,11 +99,11 @@ pub(super) async fn await_setup(cluster: &mut Cluster) -> Result<(), String> {
             // Nothing was tested, so this is no crash.
             cluster.end_nodes();
             return Err(reason);
-        } else if cluster.now() > timeout && is_required {
+        } else if cluster.now() > deadline && is_required {
             return Err(format!(
                 "no node sent `setup_complete` within {timeout}: raise `patience`, or name a log line in `ready`"
             ));
-        } else if cluster.now() > timeout {
+        } else if cluster.now() > deadline {
             break;
         }
         cluster.until(sleep(TICK.into()), |_| false).await?;

@@ -146,7 +146,7 @@ async fn adopt(
     let (sessions, probing) = (site.spec.sessions, cluster.launcher.probing());
     // The latencies of the boot say nothing about those with other delays.
     if probing.adapts_timeouts || probing.creates_keys {
-        return boot::probe(cluster, Some(cluster.now())).await;
+        return boot::probe(cluster, cluster.now(), false).await;
     }
     boot::settle(cluster)?;
     Ok(Some(Served { sessions, ..booted }))

@@ -11,10 +11,12 @@
 //! | `guest` | boots and runs in two steps, for exact runs |
 //! | `console` | a command or a shell in a paused cluster |
 //! | `run`, `boot` | executes the driver's commands; starts nodes and probes them |
-//! | `inject`, `probe`, `health`, `commands` | executes the orders of faults; waits until the cluster serves, or is healthy; starts test commands |
-//! | `state`, `ongoing`, `transport` | the cluster and its events; those of faults that take time; the connections of one client |
-//! | `node`, `output`, `log`, `service`, `command`, `assertions`, `clocks`, `dns`, `shutdown`, `fault_commands`, `timers`, `checkpoints`, `messages`, `disk` | parts of that state |
+//! | `inject`, `probe`, `startup`, `health`, `commands` | executes the orders of faults; waits until the cluster serves, or is healthy; starts test commands |
+//! | `inspect` | the ports and processes of a service |
+//! | `state`, `ongoing`, `transport` | the cluster and its events; those of health checks and of faults that take time; the connections of one client |
+//! | `node`, `output`, `log`, `service`, `healthcheck`, `activity`, `command`, `assertions`, `clocks`, `dns`, `shutdown`, `fault_commands`, `timers`, `checkpoints`, `messages`, `disk` | parts of that state |
 
+mod activity;
 mod assertions;
 mod boot;
 mod checkpoints;
@@ -27,7 +29,9 @@ mod dns;
 mod fault_commands;
 mod guest;
 mod health;
+mod healthcheck;
 mod inject;
+mod inspect;
 mod log;
 mod messages;
 mod node;
@@ -37,6 +41,7 @@ mod probe;
 mod run;
 mod service;
 mod shutdown;
+mod startup;
 mod state;
 mod timers;
 mod transport;

@@ -2,11 +2,12 @@
 
 use super::disk::Disk;
 use super::dns::NameServer;
+use super::healthcheck::HealthCheck;
 use super::log::Log;
 use super::service::{Exit, Service, is_fatal};
 use super::shutdown::Shutdown;
 use crate::process::{NodeProcess, Signalled};
-use chaos::crash_reports::CrashScanner;
+use chaos::crash_reports::{CrashScanner, first_error};
 use chaos::plan::ClusterSpec;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::{Crash, NodeRecord};
@@ -28,7 +29,7 @@ pub(super) enum Hold {
 pub(super) struct Node {
     pub(super) id: NodeId,
     pub(super) processes: Vec<NodeProcess>,
-    /// The test commands in its container. Faults hit them too, but their exits are not its own.
+    /// The test commands and health checks in its container. Faults hit them too, but their exits are not its own.
     commands: Vec<Weak<NodeProcess>>,
     /// The process that ended by itself, if one did.
     culprit: Option<usize>,
@@ -41,6 +42,7 @@ pub(super) struct Node {
     pub(super) ready: bool,
     pub(super) crashed: Option<Crash>,
     pub(super) service: Option<Service>,
+    pub(super) health: HealthCheck,
     pub(super) disk: Disk,
     /// It has exited because of its disk or a failed lookup, and starts again when those work.
     pub(super) awaits_repair: bool,
@@ -85,6 +87,7 @@ impl Node {
             ready: false,
             crashed: None,
             service,
+            health: HealthCheck::default(),
             disk: Disk::default(),
             awaits_repair: false,
             is_killed: false,
@@ -251,11 +254,13 @@ impl Node {
 
     /// What the exit of a process means. A job is done from then on.
     fn classify(&mut self, process: &NodeProcess, now: Nanos) -> Exit {
+        let is_clean = first_error(&self.last_words(), &[]).is_none();
         let Some((service, status)) = self.service.as_mut().zip(process.try_wait()) else {
             return Exit::Crash;
         };
         let exit = service.classify(status, now);
-        (service.is_done, service.has_succeeded) = (exit == Exit::Done, status.success());
+        (service.is_done, service.has_succeeded) =
+            (exit == Exit::Done, status.success() && is_clean);
         // No policy excuses a panic, unless that is how it waits for a dependency.
         let has_panicked = exit == Exit::Restart && self.scanner.take().is_some();
         if has_panicked && !service.is_starting(now) { Exit::Crash } else { exit }

@@ -1,11 +1,11 @@
-//! Faults that take time: shutdowns, failing lookups and commands.
+//! What goes on beside the nodes: shutdowns, failing lookups, the commands of faults, and health checks.
 
 use super::dns::NameServer;
 use super::fault_commands::Outcome;
 use super::state::{Cluster, News, Timer};
 use crate::process::Signalled;
 use chaos::faults::command::Stage;
-use chaos_node::{Nanos, NodeId};
+use chaos_node::{Nanos, NodeId, Observation};
 
 /// How often the tester serves DNS queries and looks after commands during those faults.
 const POLL: Nanos = Nanos::from_millis(10);
@@ -27,6 +27,32 @@ impl Cluster {
     pub(super) fn serve_lookups(&mut self) {
         let servers = self.nodes.iter_mut().filter_map(|node| node.name_server.as_mut());
         servers.for_each(|server| server.serve(&mut self.harm));
+    }
+
+    /// Starts the health checks that are due, and notes each change of a status.
+    pub(super) fn check_health(&mut self) {
+        for id in self.site.spec.node_ids() {
+            let Cluster { site, launcher, nodes, awaits_health, .. } = self;
+            let node = &mut nodes[usize::from(id.0) - 1];
+            let check = node.service.as_ref().and_then(|it| it.lifecycle.check.as_ref());
+            let runs = !node.processes.is_empty() && !node.is_held() && node.shutdown.is_none();
+            let Some(check) = check.filter(|_| runs) else { continue };
+            let now = site.arena.now();
+            if node.health.poll(check, now) {
+                let text = node
+                    .health
+                    .status()
+                    .err()
+                    .unwrap_or_else(|| "its health check passed".to_owned());
+                self.note(id, Observation::Note { topic: "health".to_owned(), text });
+            } else if node.health.is_due(check, *awaits_health, now)
+                && launcher.can_exec(site, id)
+                && let Some(command) = launcher.exec(site, id, &check.argv)
+                && let Some(process) = node.health.begin(check, site.arena.spawn(id, &command), now)
+            {
+                node.adopt(&process);
+            }
+        }
     }
 
     pub(super) fn poll_faults(&mut self) {

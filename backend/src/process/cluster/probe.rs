@@ -6,7 +6,7 @@ use chaos::client::{Attempt, Completion, Session, Sessions, Todo};
 use chaos::plan::{PlannedOperation, Timeouts};
 use chaos_checker::EventType;
 use chaos_node::behaviour::{Probe, is_idempotent};
-use chaos_node::{Nanos, Op, Value};
+use chaos_node::{Nanos, Op, Reply, Value};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
@@ -33,7 +33,7 @@ pub(super) struct Prober<'a> {
     until: Nanos,
     /// How long the last attempt took.
     latency: Nanos,
-    /// The last connection error since a node responded. It says more than a timeout after it.
+    /// The last error of a connection or a node. It says more than a timeout after it.
     error: Option<String>,
 }
 
@@ -134,9 +134,13 @@ impl<'a> Prober<'a> {
         let habits = self.transport.launcher.software().habits();
         let once =
             planned.once || !(habits.deduplicates || is_idempotent(&habits.profile, &planned.op.f));
+        // An object that is created twice may find its name taken.
+        let creates = self.transport.launcher.probing().creates_keys;
         let planned = &PlannedOperation { once, ..planned.clone() };
         loop {
-            self.session.set_timeouts(self.sessions.timeouts);
+            let patient = self.sessions.timeouts.attempt.max(habits.boot_timeout / 2);
+            let patient = Timeouts { attempt: patient, operation: patient * 2 };
+            self.session.set_timeouts(if creates { patient } else { self.sessions.timeouts });
             let done = self.operation(planned).await;
             if done.kind == EventType::Ok {
                 return Ok(done.value);
@@ -171,6 +175,7 @@ impl<'a> Prober<'a> {
             };
             match &attempt {
                 Attempt::Broken { why, .. } => self.error.clone_from(why),
+                Attempt::Answered(Reply::Info(why)) => self.error = Some(why.clone()),
                 Attempt::Elapsed => {}
                 _ => self.error = None,
             }

@@ -11,8 +11,8 @@ use super::state::{Cluster, News, Timer};
 use super::transport::Transport;
 use crate::process::sockets::has_udp_port;
 use chaos::client::Attempt;
-use chaos::driver::{Alarm, Booted, Command, Driver, Event};
-use chaos::notes::{Assertion, LOGGED};
+use chaos::driver::{Alarm, Booted, Command, Driver, Event, Task};
+use chaos::notes::{Assertion, Exchange, LOGGED, Note};
 use chaos::plan::template::{CommandKind, Template};
 use chaos::plan::{Plan, PlannedFault, Property};
 use chaos_node::{Nanos, Observation, Reply, Value};
@@ -32,6 +32,14 @@ struct Run<'a, 'p> {
     tasks: JoinSet<(usize, Transport, Option<Attempt>)>,
 }
 
+/// Why a run stops handling events.
+#[derive(PartialEq, Eq)]
+enum Pause {
+    Checkpoint,
+    /// With the baseline, or with the plan.
+    Done,
+}
+
 /// Where the rest of a plan comes from.
 struct Checkpoints<'a> {
     source: &'a mut Source<'a>,
@@ -48,7 +56,7 @@ pub(super) async fn run<'p>(
     driver: &mut Option<Driver<'p>>,
 ) -> Result<(), String> {
     let reads = served.read_time * plan.last_reads().len() as u64;
-    if reads > plan.recovery && plan.checks.iter().any(|check| check.name() == "recovery") {
+    if reads > plan.recovery && plan.checks.contains(&Property::RECOVERY) {
         let (recovery, enough) = (plan.recovery, reads.as_millis().div_ceil(1_000) * 2);
         return Err(format!(
             "even without faults, reading all keys takes longer than `recovery` ({recovery}): try `recovery: {enough}s`"
@@ -85,17 +93,17 @@ pub(super) async fn run<'p>(
     Run { cluster, driver, checkpoints, template, transports, tasks: JoinSet::new() }
         .drive()
         .await?;
-    let Some(healed) = driver.healed() else { return Ok(()) };
-    commands::interrupt(cluster).await?;
-    let deadline = healed + plan.settle + plan.recovery;
-    if has_ending || plan.checks.contains(&Property::HEALTH) {
-        health::recover(cluster, deadline).await?;
+    for task in driver.last_tasks() {
+        match task {
+            Task::Interrupt => commands::interrupt(cluster).await?,
+            Task::AwaitHealth(deadline) => {
+                health::recover(cluster, deadline).await?;
+                commands::await_listeners(cluster, listening, deadline).await?;
+            }
+            Task::Run(kind) => commands::run(cluster, plan, kind).await?,
+        }
     }
-    if listening > 0 {
-        commands::await_listeners(cluster, listening, deadline).await?;
-    }
-    commands::run(cluster, plan, CommandKind::Eventually).await?;
-    commands::run(cluster, plan, CommandKind::Finally).await
+    Ok(())
 }
 
 /// Prepares links and disks for the faults from the index `new` on.
@@ -138,28 +146,37 @@ async fn connect(
 
 impl Run<'_, '_> {
     async fn drive(mut self) -> Result<(), String> {
-        self.pass_news()?;
+        self.record_baseline().await?;
         self.cluster.forget_lag();
         let ready = self.cluster.now();
         self.driver.start(ready);
-        if !self.checkpoint(ready)? {
-            return Ok(());
-        }
+        while self.checkpoint(ready)? && self.work().await? == Pause::Checkpoint {}
+        Ok(())
+    }
+
+    async fn record_baseline(&mut self) -> Result<(), String> {
+        self.pass_news()?;
+        self.driver.record_baseline(self.cluster.now());
+        self.work().await?;
+        // The faults would break them, and the final reads would find out.
+        let connected = self.transports.values_mut().filter(|it| it.program.is_none());
+        connected.for_each(Transport::disconnect);
+        Ok(())
+    }
+
+    async fn work(&mut self) -> Result<Pause, String> {
         loop {
             self.pass_news()?;
             self.pass(Event::Poll(self.cluster.sent()))?;
-            if self.driver.is_over(self.cluster.now()) {
-                return Ok(());
+            if self.driver.is_idle() || self.driver.is_over(self.cluster.now()) {
+                return Ok(Pause::Done);
             } else if !self.cluster.news.is_empty() {
                 continue;
             }
             tokio::select! {
                 biased;
                 Some(rung) = async { Some(self.checkpoints.as_ref()?.alarm.rung().await) } => {
-                    rung.map_err(no_checkpoint)?;
-                    if !self.checkpoint(ready)? {
-                        return Ok(());
-                    }
+                    return rung.map(|()| Pause::Checkpoint).map_err(no_checkpoint);
                 }
                 Some(ended) = self.tasks.join_next() => {
                     let (client, mut transport, attempt) =
@@ -274,7 +291,12 @@ impl Run<'_, '_> {
                     inject(self.cluster, self.driver.faults(), order, now)?;
                     continue;
                 }
-                Command::Completed { note, .. } => {
+                Command::Note(node, note) => {
+                    self.cluster.note(node, note);
+                    continue;
+                }
+                Command::Completed { client, event, note, .. } => {
+                    self.note_exchange(client, event);
                     note.into_iter().for_each(|(node, note)| self.cluster.note(node, note));
                     continue;
                 }
@@ -283,6 +305,15 @@ impl Run<'_, '_> {
             self.cluster.timers.set(now, at, Timer::Driver(news));
         }
         Ok(())
+    }
+
+    /// Keeps the last request of an operation that is in the history.
+    fn note_exchange(&mut self, client: usize, event: Option<u64>) {
+        let transcript = self.transports.get_mut(&client).and_then(|it| it.transcript.take());
+        if let Some((event, (node, (request, response)))) = event.zip(transcript) {
+            self.cluster
+                .note(node, Note::Exchange(Exchange { event, request, response }).observation());
+        }
     }
 
     /// The clients of a script come without one.

@@ -1,13 +1,15 @@
 //! What the exit of a node with a [`Lifecycle`] means.
 //!
 //! A restart policy makes an exit code part of the design: many applications exit when they lose their database. It does
-//! not excuse a fatal signal. A program that exits with 0 and never served was a job.
+//! not excuse a fatal signal. A program that exits with 0 before the faults was a job.
 //!
 //! When a fault ends, its victims start at once, whereas Compose would wait for their dependencies. So a service that has
 //! some may exit at first even without a policy.
 
+use super::activity::Activity;
 use crate::container::runtime::NOT_STARTED;
 use crate::container::{Lifecycle, Restart};
+use chaos::notes::ServiceState;
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt;
@@ -18,10 +20,8 @@ const FIRST_DELAY: Nanos = Nanos::from_millis(100);
 const LONGEST_DELAY: Nanos = Nanos::from_millis(3200);
 const STABLE: Nanos = Nanos::from_secs(10);
 
-/// A container without a port or a check must run for so long. During the boot it may be a job, which needs longer.
-const STEADY: Nanos = Nanos::from_secs(3);
-const JOB: Nanos = Nanos::from_secs(5);
-const PERIOD: Nanos = Nanos::from_secs(1);
+/// How long all services must stay healthy, before the faults and after them.
+pub(super) const STEADY: Nanos = Nanos::from_secs(3);
 
 const FATAL: [i32; 6] =
     [libc::SIGILL, libc::SIGTRAP, libc::SIGABRT, libc::SIGBUS, libc::SIGFPE, libc::SIGSEGV];
@@ -41,12 +41,14 @@ pub(super) enum Exit {
 #[derive(Debug, Default)]
 pub(super) struct Service {
     pub(super) lifecycle: Lifecycle,
-    /// The time of its last start.
+    /// The times of its first and its last start.
+    pub(super) first_started: Nanos,
     pub(super) started: Nanos,
-    /// Whether it has passed its health check or listened on a port.
-    pub(super) has_served: bool,
-    /// The ports on which it listened before the faults.
-    pub(super) ports: BTreeSet<u16>,
+    /// When it last started, or opened or closed a port during the boot.
+    pub(super) changed: Nanos,
+    /// Until the boot is over, only the ports that are open so far.
+    pub(super) baseline: ServiceState,
+    pub(super) activity: Activity,
     pub(super) is_done: bool,
     pub(super) restarts: u32,
     /// The exit after which it was last restarted, or waits for that.
@@ -54,7 +56,7 @@ pub(super) struct Service {
     delay: Nanos,
     /// How long it had run then.
     last_uptime: Nanos,
-    /// Whether its last exit was with 0.
+    /// Whether its last exit was with 0, and followed no error in its log.
     pub(super) has_succeeded: bool,
     has_booted: bool,
     /// Whether a fault started it, and it has not been stable since.
@@ -66,23 +68,32 @@ impl Service {
         Service { lifecycle, ..Service::default() }
     }
 
-    /// The boot is over, and it listens on these ports.
-    pub(super) fn booted(&mut self, open: &BTreeSet<u16>) {
-        self.has_booted = true;
-        self.ports = self.lifecycle.ports.iter().copied().filter(|it| open.contains(it)).collect();
+    pub(super) fn start(&mut self, is_first: bool, now: Nanos) {
+        (self.started, self.changed) = (now, now);
+        if is_first {
+            self.first_started = now;
+        }
     }
 
-    /// Whether it has run for so long that it is neither in a crash loop nor about to finish.
-    pub(super) fn is_steady(&self, now: Nanos) -> bool {
-        let needed = match self.lifecycle.restart {
-            // Its restart policy repeats a periodic job.
-            _ if self.last_exit.is_some() && self.has_succeeded && !self.has_served => PERIOD,
-            _ if self.last_exit.is_some() => (self.last_uptime * 2).clamp(STEADY, STABLE),
-            _ if self.has_served && !self.is_revived => Nanos::ZERO,
-            Restart::No | Restart::OnFailure(_) if !self.has_booted => JOB,
-            _ => STEADY,
-        };
-        now >= self.started + needed
+    /// It listens on these ports during the boot.
+    pub(super) fn listens_on(&mut self, ports: &BTreeSet<u16>, now: Nanos) {
+        if self.baseline.ports != *ports {
+            (self.baseline.ports, self.changed) = (ports.clone(), now);
+        }
+    }
+
+    pub(super) fn booted(&mut self, baseline: ServiceState) {
+        (self.has_booted, self.baseline) = (true, baseline);
+    }
+
+    /// Whether it was restarted after an exit, and has not outlived that start yet. A service without ports that exits
+    /// with 0 after some work is repeated by its restart policy on purpose.
+    pub(super) fn may_be_looping(&self, now: Nanos) -> bool {
+        let is_periodic =
+            self.has_succeeded && self.baseline.ports.is_empty() && self.last_uptime > STEADY;
+        self.last_exit.is_some()
+            && !is_periodic
+            && now < self.started + (self.last_uptime * 2).min(STABLE)
     }
 
     /// Whether an exit may come from a dependency that is not up yet.
@@ -93,12 +104,9 @@ impl Service {
     }
 
     pub(super) fn classify(&self, status: ExitStatus, now: Nanos) -> Exit {
-        let is_daemon = self.has_booted && self.lifecycle.restart == Restart::Always;
-        // It ran through the whole boot, so it has not done its work in a moment.
-        let gave_up = self.is_revived && now < self.started + STEADY;
-        let is_server = self.has_served || self.lifecycle.is_server || is_daemon || gave_up;
+        let may_finish = self.lifecycle.is_job || !(self.has_booted || self.lifecycle.is_server);
         match self.lifecycle.restart {
-            _ if status.success() && (self.lifecycle.is_job || !is_server) => Exit::Done,
+            _ if status.success() && may_finish => Exit::Done,
             _ if is_fatal(status) => Exit::Crash,
             _ if status.code() == Some(NOT_STARTED.into()) => Exit::Crash,
             Restart::Always => Exit::Restart,
@@ -133,14 +141,14 @@ mod tests {
     use super::{Exit, ExitStatus, ExitStatusExt, Lifecycle, Nanos, Restart, Service};
     use crate::container::Condition;
 
-    fn service(restart: Restart, has_served: bool) -> Service {
-        Service { has_served, ..Service::new(Lifecycle { restart, ..Lifecycle::default() }) }
+    fn service(restart: Restart, has_booted: bool) -> Service {
+        Service { has_booted, ..Service::new(Lifecycle { restart, ..Lifecycle::default() }) }
     }
 
     #[test]
     fn a_restart_policy_excuses_exit_codes_but_no_fatal_signal() {
         let code = |code: i32| ExitStatus::from_raw(code << 8);
-        for (restart, has_served, status, exit) in [
+        for (restart, has_booted, status, exit) in [
             (Restart::No, false, code(0), Exit::Done),
             (Restart::No, true, code(0), Exit::Crash),
             (Restart::No, false, code(1), Exit::Crash),
@@ -153,7 +161,7 @@ mod tests {
             (Restart::Always, true, ExitStatus::from_raw(libc::SIGABRT), Exit::Crash),
         ] {
             assert_eq!(
-                service(restart, has_served).classify(status, Nanos::ZERO),
+                service(restart, has_booted).classify(status, Nanos::ZERO),
                 exit,
                 "{restart:?} {status}"
             );
@@ -163,7 +171,6 @@ mod tests {
     #[test]
     fn a_revived_service_may_exit_until_its_dependencies_are_back() {
         let (mut web, failure) = (service(Restart::No, true), ExitStatus::from_raw(1 << 8));
-        web.booted(&[].into());
         web.is_revived = true;
         assert_eq!(web.classify(failure, Nanos::ZERO), Exit::Crash);
         web.lifecycle.needs = vec![("db".to_owned(), Condition::Started)];
@@ -174,10 +181,10 @@ mod tests {
     #[test]
     fn a_slow_crash_loop_is_not_steady() {
         let (mut worker, at) = (service(Restart::Always, false), Nanos::from_secs);
-        assert!(!worker.is_steady(at(2)) && worker.is_steady(at(3)));
+        assert!(!worker.may_be_looping(at(2)));
         worker.restart(String::new(), at(4));
         worker.started = at(4);
-        assert!(!worker.is_steady(at(11)) && worker.is_steady(at(12)));
+        assert!(worker.may_be_looping(at(11)) && !worker.may_be_looping(at(12)));
     }
 
     #[test]

@@ -6,6 +6,7 @@ use super::command::Commands;
 use super::disk;
 use super::dns::NameServer;
 use super::fault_commands::FaultCommand;
+use super::healthcheck::HealthCheck;
 use super::messages::MessageLog;
 use super::node::{Ended, Hold, Node};
 use super::output::{BACKLOG, Event, Source, read};
@@ -43,12 +44,13 @@ const MOST_OF_NODE: usize = 32 << 20;
 const MOST_OF_RUN: usize = 64 << 20;
 
 pub(super) struct Cluster {
+    /// Before the site, which removes the directories of their mounts.
+    pub(super) assertions: Assertions,
     pub(super) site: Rc<Site>,
     pub(super) launcher: Arc<dyn Launcher>,
 
     pub(super) nodes: Vec<Node>,
     pub(super) commands: Commands,
-    pub(super) assertions: Assertions,
     pub(super) timers: Timers<Timer>,
     /// What the driver has not heard yet.
     pub(super) news: VecDeque<News>,
@@ -64,6 +66,8 @@ pub(super) struct Cluster {
     pub(super) outcomes: BTreeMap<usize, Vec<Result<String, String>>>,
     /// Nodes that had already exited when a fault hit them, and when that was.
     pub(super) misses: Vec<(Nanos, NodeId)>,
+    /// Whether chaos waits for health checks to pass.
+    pub(super) awaits_health: bool,
     /// The first reason why the run cannot be checked.
     pub(super) trouble: Option<String>,
     /// The latest that the tester, a frame or a node was for lack of a CPU.
@@ -173,6 +177,7 @@ impl Cluster {
             fault_commands: Vec::new(),
             outcomes: BTreeMap::new(),
             misses: Vec::new(),
+            awaits_health: true,
             trouble: None,
             lag: Nanos::ZERO,
             waits: if forks { waits } else { waits.of_main_threads() },
@@ -245,6 +250,7 @@ impl Cluster {
                 self.read_assertions();
                 self.poll_commands();
                 self.serve_lookups();
+                self.check_health();
             }
             Timer::Grace { node, start } => {
                 let grace = self.node(node).shutdown.as_ref().map(|it| it.grace);
@@ -329,14 +335,15 @@ impl Cluster {
 
     /// Starts a node on the files of its last start. Returns how long the next node of a booting cluster waits.
     pub(super) fn start(&mut self, id: NodeId) -> Result<Nanos, String> {
-        // The new process may truncate the file of the old one.
+        // The new process may truncate a file of the old one.
         self.read_assertions();
         let site = self.site.clone();
         let node = self.node(id);
         node.starts += 1;
         (node.awaits_restart, node.is_killed, node.started) = (false, false, site.arena.now());
         node.name_server.iter_mut().for_each(|server| server.has_failed = false);
-        node.service.iter_mut().for_each(|service| service.started = site.arena.now());
+        node.service.iter_mut().for_each(|service| service.start(node.starts == 1, node.started));
+        node.health = HealthCheck::new(node.started);
         let is_new = std::mem::take(&mut node.is_new);
         let start = Start { node: id, number: node.starts, is_new, is_upgraded: node.is_upgraded };
         let notes = node.disk.power_on(site.spec.seed, start);
@@ -567,7 +574,7 @@ impl Cluster {
                 running.start.is_some_and(|start| !self.node(node).runs(start));
             let (end, unfinished) = running.end(status, has_lost_container);
             self.read_assertions();
-            self.assertions.forget(node, id);
+            self.assertions.forget_commands(node);
             let has_finished =
                 matches!(end.result, CommandResult::Passed | CommandResult::Failed(_));
             let code = status.code().filter(|_| has_finished);

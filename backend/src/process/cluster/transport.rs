@@ -21,6 +21,8 @@ pub(super) struct Transport {
     pub(super) program: Option<Nanos>,
     /// The first response that broke the protocol. It makes the run unknown.
     pub(super) malformed: Option<String>,
+    /// The last node that got a request, with the [transcript](chaos_system::Client::transcript).
+    pub(super) transcript: Option<(NodeId, (String, Option<String>))>,
 }
 
 impl Transport {
@@ -32,6 +34,7 @@ impl Transport {
             links: BTreeMap::new(),
             program,
             malformed: None,
+            transcript: None,
         }
     }
 
@@ -90,6 +93,9 @@ impl Transport {
                     (failed.unwrap_or(Attempt::Elapsed), link.survives_timeouts())
                 }
             };
+        if let Link::System(client) = &mut link {
+            self.transcript = client.transcript().map(|transcript| (node, transcript));
+        }
         self.links.extend(keeps.then_some((key, link)));
         attempt
     }

@@ -189,7 +189,10 @@ impl Launcher for Containers {
         if self.server().compose.is_none() {
             self.add_conventions(site, node, &mut container);
         }
-        container.env.extend(antithesis::environment(Path::new(antithesis::IN_CONTAINER), "node"));
+        container.env.extend(antithesis::environment(
+            Path::new(antithesis::IN_CONTAINER),
+            antithesis::Writer::Node,
+        ));
         let start = runtime::Start {
             image: self.trees.directory(&container.tree)?,
             files: self.manifest.files.as_ref().map(|it| self.trees.directory(it)).transpose()?,

@@ -5,6 +5,7 @@ use super::link::Link;
 use super::program::ClientProgram;
 use crate::antithesis;
 use crate::process::{Kind, NodeCommand, find_program};
+use chaos::client::INITIAL_STATE;
 use chaos::plan::ClusterSpec;
 use chaos::world::Storage;
 use chaos_checker::{Event, EventType};
@@ -19,15 +20,12 @@ use std::io;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A system whose programs are on this machine.
 pub(super) struct Installed {
     system: Arc<dyn System>,
     /// The absolute path of each.
     programs: BTreeMap<String, PathBuf>,
-    /// How many client programs it has started.
-    clients: AtomicU64,
 }
 
 impl Installed {
@@ -49,7 +47,6 @@ impl Installed {
             Ok((name, path))
         };
         Ok(Installed {
-            clients: AtomicU64::new(0),
             programs: system.programs().into_iter().map(find).collect::<Result<_, _>>()?,
             system,
         })
@@ -228,8 +225,10 @@ impl Software for Installed {
             let Some(mut process) = self.system.client(place) else {
                 return self.system.connect(place).await.map(Link::System);
             };
-            let writer = format!("client-{}", self.clients.fetch_add(1, Ordering::Relaxed));
-            process.env.extend(antithesis::environment(&antithesis::directory(place), &writer));
+            process.env.extend(antithesis::environment(
+                &antithesis::directory(place),
+                antithesis::Writer::Node,
+            ));
             let command = self.command(place, &process, Kind::Client);
             ClientProgram::start(&site.arena, &command, site.spec.sessions.retries > 0)
                 .map(Link::Program)
@@ -250,8 +249,9 @@ impl Software for Installed {
         const ENOUGH: usize = 5;
         let profile = self.system.profile();
         let writes = |event: &&Event| profile.operation(&event.f).is_none_or(|known| !known.reads);
-        let ends =
-            execution.history.iter().filter(writes).filter(|event| event.kind != EventType::Invoke);
+        let ends = execution.history.iter().filter(writes).filter(|event| {
+            event.kind != EventType::Invoke && event.node.as_deref() != Some(INITIAL_STATE)
+        });
         let ends: Vec<&Event> = ends.collect();
         if ends.len() < ENOUGH || ends.iter().any(|end| end.kind == EventType::Ok) {
             return None;

@@ -36,6 +36,13 @@ impl Values {
         }
     }
 
+    /// The same, but all fresh numbers are above this one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn above(self, written: u64) -> Values {
+        Values { written, ..self }
+    }
+
     /// From now on some comparisons expect a stale value. Otherwise a server that never compares would pass
     /// whenever operations succeed in order.
     #[doc(hidden)]

@@ -1,0 +1,166 @@
+//! The control of a failure: the same operations from one client, and no fault.
+//!
+//! Few servers fail that. If one does, its workload more likely describes it wrongly, and the history says how.
+
+use crate::network::LinkParams;
+use crate::notes::Exchange;
+use crate::plan::{Baseline, ClientPlan, Plan, PlannedOperation};
+use chaos_checker::Value;
+use chaos_property::{Evidence, Execution, Operation, Timeline};
+use serde_json::Value as Json;
+use std::fmt;
+
+/// A list that stops growing at a smaller size is hardly a page.
+const SMALLEST_PAGE: usize = 5;
+
+/// The client stays with one node while that responds, so replication lag is no part of the control.
+pub fn plan(failed: &Plan) -> Plan {
+    let all = failed.clients.iter().flat_map(|client| &client.operations);
+    let mut operations: Vec<_> =
+        all.map(|it| PlannedOperation { first: None, stays: false, ..it.clone() }).collect();
+    operations.sort_by_key(|operation| operation.at);
+    Plan {
+        clients: vec![ClientPlan { operations }],
+        faults: Vec::new(),
+        script: Vec::new(),
+        drill: Vec::new(),
+        tour: Vec::new(),
+        network: LinkParams::default(),
+        baseline: Baseline { operations: Vec::new(), ..failed.baseline.clone() },
+        ..failed.clone()
+    }
+}
+
+/// How a workload may misdescribe its server.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Cause {
+    ErrorInBody,
+    /// With their size.
+    Pages(usize),
+    SharedObject,
+    DefaultValue(Value),
+    Unclear,
+}
+
+/// Why a control failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Diagnosis {
+    pub cause: Cause,
+    /// Of the write that is to blame, and of the wrong response.
+    pub exchanges: Vec<Exchange>,
+}
+
+/// None if the violation involves more than one node, because the replicas may really differ.
+pub fn diagnose(plan: &Plan, execution: &Execution, evidence: &Evidence) -> Option<Diagnosis> {
+    let (operations, exchanges) = (Timeline::of(execution).operations, Exchange::all(execution));
+    let involved: Vec<_> =
+        operations.iter().filter(|it| evidence.events.contains(&it.call.index)).collect();
+    let wrong = *involved.last()?;
+    let is_write = |it: &&Operation<'_>| {
+        it.call.f != plan.read && it.key() == wrong.key() && it.is_before(wrong)
+    };
+    let write =
+        involved.iter().copied().rfind(is_write).or_else(|| operations.iter().rfind(is_write));
+    let node = |it: &Operation<'_>| it.end?.node.as_ref()?.parse::<chaos_node::NodeId>().ok();
+    if write.and_then(node).is_some_and(|other| Some(other) != node(wrong)) {
+        return None;
+    }
+    let shown = write.into_iter().chain([wrong]);
+    let exchanges: Vec<_> = shown.filter_map(|it| exchanges.get(&it.end?.index).cloned()).collect();
+    let cause = match exchanges.iter().filter_map(|it| it.response.as_deref()).any(has_error) {
+        true => Cause::ErrorInBody,
+        false => cause(wrong, &operations).unwrap_or(Cause::Unclear),
+    };
+    Some(Diagnosis { cause, exchanges })
+}
+
+fn cause(wrong: &Operation<'_>, all: &[Operation<'_>]) -> Option<Cause> {
+    let found = &wrong.ok()?.value;
+    let values = found.as_list().unwrap_or(std::slice::from_ref(found));
+    let has =
+        |it: &Value, value| it == value || it.as_list().is_some_and(|all| all.contains(value));
+    for value in values.iter().filter(|value| matches!(value, Value::Text(_))) {
+        let mut writers = all.iter().filter(|it| has(&it.call.value, value)).peekable();
+        // Clients write numbers, and an `append` joins them.
+        let is_foreign = !value.to_string().contains(|c: char| c.is_ascii_digit());
+        if is_foreign && found.as_list().is_none() {
+            return Some(Cause::DefaultValue(value.clone()));
+        } else if writers.peek().is_some() && writers.all(|it| it.key() != wrong.key()) {
+            return Some(Cause::SharedObject);
+        }
+    }
+    let longest = all.iter().filter_map(|it| Some(it.ok()?.value.as_list()?.len())).max()?;
+    (values.len() == longest && longest >= SMALLEST_PAGE).then_some(Cause::Pages(longest))
+}
+
+/// Whether the JSON of a response reports a failure in one of the usual ways.
+fn has_error(response: &str) -> bool {
+    let body = response.find('{').map_or("", |start| &response[start..]);
+    let Ok(body) = serde_json::from_str::<Json>(body) else {
+        // A long body is cut off.
+        return body.contains("\"errors\"") || body.contains("\"error\"");
+    };
+    let is_set = |it: &Json| {
+        !(it.is_null() || it == false || it == "" || it.as_array().is_some_and(Vec::is_empty))
+    };
+    is_set(&body["error"])
+        || is_set(&body["errors"])
+        || body["ok"] == false
+        || body["success"] == false
+        || body["status"] == "error"
+}
+
+impl fmt::Display for Cause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Cause::ErrorInBody => f.write_str(
+                "the server reports an error in the body of a 2xx response, which counts as success. A client \
+                 program can read the body",
+            ),
+            Cause::Pages(size) => write!(f, "the list has pages of {size}, and only the first is read. Ask for a larger page in the request"),
+            Cause::SharedObject => f.write_str("all keys are the same object. Put `${key}` into the requests, or set `keys: 1`"),
+            Cause::DefaultValue(value) => write!(f, "the server returns the default value {value} instead of none. Check `value` and `missing`"),
+            Cause::Unclear => f.write_str("the write and the read name different objects, or the server applies writes later"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Cause, Timeline, Value, cause, has_error};
+    use crate::testing::Clients;
+
+    /// One client writes 1 to 6 to `x` and 7 to `y`, and then reads `x`.
+    fn after_reading(found: Value) -> Option<Cause> {
+        let execution = Clients::execution(|clients| {
+            for n in 1..=7 {
+                let write = ("add", if n < 7 { "x" } else { "y" }, n.to_string().as_str().into());
+                clients.did(0, (2 * n, 2 * n + 1), write, Ok(Value::Nil));
+            }
+            clients.did(0, (20, 21), ("read", "x", Value::Nil), Ok(found));
+        });
+        let all = Timeline::of(&execution).operations;
+        cause(all.last().unwrap(), &all)
+    }
+
+    #[test]
+    fn the_wrong_result_names_the_cause() {
+        let first =
+            |count: u8| Value::list((1..=count).map(|n| Value::from(n.to_string().as_str())));
+        assert_eq!(after_reading(first(5)), Some(Cause::Pages(5)));
+        assert_eq!(after_reading(first(7)), Some(Cause::SharedObject));
+        assert_eq!(after_reading("none".into()), Some(Cause::DefaultValue("none".into())));
+        assert_eq!(after_reading(first(2)), None);
+        assert_eq!(after_reading("5".into()), None);
+    }
+
+    #[test]
+    fn an_empty_error_is_none() {
+        for body in [r#"{"errors": [{}]}"#, r#"{"ok": false}"#, r#"{"error": "a long te…"#] {
+            assert!(has_error(&format!("200 {body}")), "{body}");
+        }
+        for body in [r#"{"errors": []}"#, r#"{"error": null, "ok": true}"#, "error", ""] {
+            assert!(!has_error(&format!("200 {body}")), "{body}");
+        }
+    }
+}

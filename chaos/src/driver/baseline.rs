@@ -1,0 +1,127 @@
+//! The reader's work before the faults, and its repetition after the final reads.
+//!
+//! The reader first reads the initial state of each key, and then [surveys](super::survey) the nodes. A survey is in
+//! the history if reads follow that could see its writes. So the one after the faults is left out unless a drill or a
+//! drain follows, and the final reads stay the last operations.
+
+use super::survey::Survey;
+use super::{Alarm, Command, Driver, Phase};
+use crate::client::{Clients, Completion};
+use crate::notes::{BASELINE, Note};
+use crate::plan::PlannedOperation;
+use chaos_node::behaviour::Api;
+use chaos_node::{Nanos, NodeId, Observation, Op, Value};
+
+impl Driver<'_> {
+    /// Records the baseline. The plan can [start](Driver::start) when the driver is [idle](Driver::is_idle) again.
+    pub fn record_baseline(&mut self, now: Nanos) {
+        assert_eq!(self.phase, Phase::Booted, "the baseline precedes the plan");
+        self.now = now;
+        self.read_initial_state(0);
+    }
+
+    /// Whether it waits for its start.
+    pub fn is_idle(&self) -> bool {
+        self.phase == Phase::Booted
+    }
+
+    /// Reads the key with this index, or else begins the survey.
+    fn read_initial_state(&mut self, key: usize) {
+        if let Some(name) = self.plan.baseline.keys.get(key) {
+            self.phase = Phase::InitialState { key, deadline: self.now + self.plan.recovery };
+            return self.assign(self.now, self.plan.read_of(name));
+        }
+        (self.phase, self.survey) =
+            (Phase::Baseline, Survey::new(self.plan, &self.profile, self.now));
+        self.continue_baseline(true);
+    }
+
+    /// Repeats the survey. A node that the last fault restarted gets the time of a boot on top.
+    pub(super) fn compare(&mut self) {
+        let boot = self.ready().saturating_sub(self.plan.baseline.observe);
+        let deadline = self.now + self.plan.settle + self.plan.time_to_recover() + boot;
+        self.phase = Phase::Comparison { deadline };
+        self.survey.iter_mut().for_each(|survey| survey.repeat(self.now, deadline));
+        self.continue_baseline(true);
+    }
+
+    /// Whether the present operation is a trial of a survey.
+    pub(super) fn is_surveying(&self) -> bool {
+        matches!(self.phase, Phase::Baseline | Phase::Comparison { .. })
+    }
+
+    /// Whether the reader, and no other client, does the work of this file.
+    pub(super) fn is_in_baseline(&self) -> bool {
+        self.is_surveying() || matches!(self.phase, Phase::InitialState { .. })
+    }
+
+    /// Whether operations enter the history now.
+    pub(super) fn is_recording(&self) -> bool {
+        match self.phase {
+            Phase::InitialState { .. } => false,
+            Phase::Comparison { .. } => self.nemesis.has_drill() || self.drains(),
+            _ => true,
+        }
+    }
+
+    /// Takes the result of the reader's operation, without its follow-ups.
+    pub(super) fn surveyed(&mut self, op: &Op, done: &Completion) {
+        let has_responded = std::mem::take(&mut self.has_responded);
+        if let Some(survey) = &mut self.survey {
+            return survey.record(op, done, has_responded);
+        }
+        let Some(probe) = Api::of(&self.profile).probe else { return };
+        let values = match &done.value {
+            Value::Nil | Value::Int(0) => &[],
+            Value::List(elements) => &elements[..],
+            value => std::slice::from_ref(value),
+        };
+        for value in values {
+            let write = Op { f: probe.write.to_owned(), key: op.key.clone(), value: value.clone() };
+            self.recorder.initialized(self.now, Clients::of(self.plan).probe(), &write);
+        }
+    }
+
+    /// Gives the reader its next operation, or ends the phase.
+    pub(super) fn continue_baseline(&mut self, has_succeeded: bool) {
+        const RETRY: Nanos = Nanos::from_millis(50);
+        if let Phase::InitialState { key, deadline } = self.phase {
+            return match has_succeeded || self.now > deadline {
+                true => self.read_initial_state(key + 1),
+                false => {
+                    self.assign(self.now + RETRY, self.plan.read_of(&self.plan.baseline.keys[key]));
+                }
+            };
+        }
+        match (self.survey.as_mut().and_then(|survey| survey.next(self.now)), self.phase) {
+            (Some((at, trial)), _) => self.assign(at, trial),
+            (None, Phase::Comparison { deadline }) => self.end_comparison(deadline),
+            (None, _) => self.end_baseline(),
+        }
+    }
+
+    fn assign(&mut self, at: Nanos, operation: PlannedOperation) {
+        self.set_reads(vec![operation]);
+        self.wake(at, Alarm::Client(self.reader()));
+    }
+
+    fn end_baseline(&mut self) {
+        if let Some(survey) = &self.survey {
+            self.commands.extend((1..=self.sessions.nodes).map(NodeId).map(|node| {
+                let (topic, text) = (BASELINE.to_owned(), survey.baseline_of(node));
+                Command::Note(node, Observation::Note { topic, text })
+            }));
+        }
+        self.set_reads(self.plan.last_reads());
+        self.phase = Phase::Booted;
+    }
+
+    fn end_comparison(&mut self, deadline: Nanos) {
+        let Some(comparison) = self.survey.take().map(|survey| survey.comparison()) else { return };
+        let broken = comparison.loss.as_ref().map(|loss| loss.node);
+        let note = Note::Comparison(comparison).observation();
+        self.commands.push_back(Command::Note(broken.unwrap_or(NodeId(1)), note));
+        self.set_reads(Vec::new());
+        self.recovered(deadline, 0);
+    }
+}

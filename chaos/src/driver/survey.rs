@@ -1,0 +1,233 @@
+//! Which operations work at which node: before the faults, and again after them.
+//!
+//! A *pass* tries each operation at each node. The baseline is the pass at which the results have settled. After the
+//! faults, passes repeat until each operation has succeeded as often as then. Only the numbers are compared, because
+//! a failover changes which node accepts writes, but not how many do.
+
+use crate::client::Completion;
+use crate::notes::{Ability, Comparison, Loss};
+use crate::plan::{Plan, PlannedOperation};
+use chaos_checker::EventType;
+use chaos_node::behaviour::{Api, Probe};
+use chaos_node::{Nanos, NodeId, Op, Operation, Profile, Rng, Value, Values};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// The first pause between two passes. Pauses double, up to this part of the time to recover.
+const PAUSE: Nanos = Nanos::from_millis(50);
+const LONGEST_PAUSE: u64 = 20;
+/// How long the baseline waits for a node that does not respond, which may be a standby.
+const SILENCE: Nanos = Nanos::from_secs(2);
+
+/// The nodes at which something was tried, with the reason if it failed.
+type Results = Vec<(NodeId, Result<(), String>)>;
+type Pass = BTreeMap<Ability, Results>;
+
+pub(super) struct Survey<'a> {
+    plan: &'a Plan,
+    /// The trials of a pass: writes first, so that reads can show them.
+    trials: Vec<(NodeId, &'static Operation)>,
+    /// The write that reads can show.
+    probe: Option<Probe>,
+    values: Values,
+    rng: Rng,
+    baseline: Pass,
+    /// Whether nodes gave a declared refusal before the faults. Then it marks a follower, and is no success.
+    followers_refuse: bool,
+    round: Round,
+}
+
+/// The passes before the faults, or those after them.
+#[derive(Default)]
+struct Round {
+    began: Nanos,
+    /// After the faults: a pass that begins later than this is the last.
+    deadline: Option<Nanos>,
+    is_last_pass: bool,
+    pause: Nanos,
+    /// The first is under way.
+    queue: VecDeque<(NodeId, &'static Operation)>,
+    pass: Pass,
+    written: Vec<Value>,
+    /// Whether the write was rightly refused, so that reads may have nothing new to show.
+    was_refused: bool,
+    restored: BTreeSet<Ability>,
+}
+
+impl<'a> Survey<'a> {
+    /// None if the plan has no operations to try.
+    pub(super) fn new(plan: &'a Plan, profile: &Profile, now: Nanos) -> Option<Survey<'a>> {
+        let all = plan.baseline.operations.iter().filter_map(|f| profile.operation(f));
+        let (reads, mut writes): (Vec<&Operation>, Vec<_>) = all.partition(|it| it.reads);
+        let probe = Api::of(profile).probe.filter(|it| profile.write == Some(it.write));
+        // The others may remove its value.
+        let shown = writes.iter().position(|it| probe.is_some_and(|probe| probe.write == it.f));
+        writes.extend(shown.filter(|at| at + 1 < writes.len()).map(|at| writes[at]));
+        let mut trials = Vec::new();
+        for operations in [writes, reads] {
+            for node in (1..=plan.serving()).map(NodeId) {
+                for operation in &operations {
+                    trials.extend(std::iter::repeat_n((node, *operation), repeats(plan)));
+                }
+            }
+        }
+        (!trials.is_empty() && !plan.final_reads.is_empty()).then(|| Survey {
+            plan,
+            probe: shown.and(probe),
+            values: Values::new(plan.nodes, 1).above(plan.baseline.values_above),
+            rng: Rng::stream(plan.seed, "baseline"),
+            baseline: Pass::new(),
+            followers_refuse: false,
+            round: Round { began: now, queue: trials.clone().into(), ..Round::default() },
+            trials,
+        })
+    }
+
+    /// Begins the passes after the faults.
+    pub(super) fn repeat(&mut self, now: Nanos, deadline: Nanos) {
+        let queue = self.trials.clone().into();
+        self.round = Round { began: now, deadline: Some(deadline), queue, ..Round::default() };
+    }
+
+    /// The next trial and its time. None if the round is over.
+    pub(super) fn next(&mut self, now: Nanos) -> Option<(Nanos, PlannedOperation)> {
+        let at = if self.round.queue.is_empty() { self.next_pass(now)? } else { now };
+        let (node, operation) = self.round.queue[0];
+        let key = if operation.keyless { &Value::Nil } else { &self.plan.final_reads[0] };
+        let value = (operation.argument)(&mut self.values, &mut self.rng);
+        let op = Op { f: operation.f.to_owned(), key: key.clone(), value };
+        Some((at, PlannedOperation { op, first: Some(node), ..self.plan.read_of(key) }))
+    }
+
+    fn next_pass(&mut self, now: Nanos) -> Option<Nanos> {
+        let is_over = match self.round.deadline {
+            None => self.has_settled(now),
+            Some(_) => self.is_restored() || self.round.is_last_pass,
+        };
+        if is_over {
+            return None;
+        }
+        let round = &mut self.round;
+        round.pause = (round.pause * 2).min(self.plan.recovery / LONGEST_PAUSE).max(PAUSE);
+        round.is_last_pass = round.deadline.is_some_and(|deadline| now + round.pause >= deadline);
+        (round.queue, round.pass) = (self.trials.clone().into(), Pass::new());
+        Some(now + round.pause)
+    }
+
+    /// Takes the pass as the baseline. Returns whether another one would add nothing.
+    fn has_settled(&mut self, now: Nanos) -> bool {
+        let previous = std::mem::replace(&mut self.baseline, self.round.pass.clone());
+        let waited = now.saturating_sub(self.round.began);
+        let is_settled = |(ability, trials): (&Ability, &Vec<_>)| {
+            let count = successes(&self.baseline, ability);
+            let wait = match ability {
+                Ability::Responds => SILENCE,
+                Ability::Succeeds(_) => Nanos::ZERO,
+                Ability::ShowsWrites => self.plan.settle,
+            };
+            let is_same = !previous.is_empty() && count == successes(&previous, ability);
+            count == trials.len() || (is_same && waited >= wait)
+        };
+        self.baseline.iter().all(is_settled) || waited > SILENCE + self.plan.settle
+    }
+
+    fn is_restored(&mut self) -> bool {
+        let Round { pass, restored, .. } = &mut self.round;
+        let holds = |it: &&Ability| successes(pass, it) >= successes(&self.baseline, it);
+        restored.extend(self.baseline.keys().filter(holds).cloned());
+        restored.len() == self.baseline.len()
+    }
+
+    /// Takes the result of the trial under way.
+    pub(super) fn record(&mut self, op: &Op, done: &Completion, has_responded: bool) {
+        let Some((node, operation)) = self.round.queue.pop_front() else { return };
+        let reason = done.setback.as_ref().or(done.error.as_ref()).cloned().unwrap_or_default();
+        let (is_ok, is_refusal) = (done.kind == EventType::Ok, self.is_declared_refusal(done));
+        self.followers_refuse |= is_refusal && self.round.deadline.is_none();
+        let Round { pass, written, queue, was_refused, .. } = &mut self.round;
+        let mut add = |ability, holds: bool, reason: &str| {
+            let result = if holds { Ok(()) } else { Err(reason.to_owned()) };
+            pass.entry(ability).or_default().push((node, result));
+        };
+        let works = is_ok || (is_refusal && !self.followers_refuse);
+        add(Ability::Succeeds(operation.f.to_owned()), works, &reason);
+        if operation.f == self.plan.read {
+            add(Ability::Responds, has_responded, &reason);
+        }
+        match self.probe {
+            Some(probe) if op.f == probe.write && is_ok => written.push(op.value.clone()),
+            Some(probe) if op.f == probe.write => *was_refused |= works,
+            Some(probe) if op.f == self.plan.read => {
+                let shows = written.iter().any(|value| (probe.shows)(&done.value, value));
+                let stale = written.first().map(|first| {
+                    format!("{first} was acknowledged, but `{}` returned {}", op.f, done.value)
+                });
+                let holds = is_ok && (shows || (stale.is_none() && *was_refused));
+                add(
+                    Ability::ShowsWrites,
+                    holds,
+                    &stale.filter(|_| is_ok).unwrap_or(reason.clone()),
+                );
+            }
+            _ => {}
+        }
+        // Each of its other writes would cost a timeout.
+        while let Some((_, skipped)) =
+            queue.pop_front_if(|(at, next)| !has_responded && *at == node && !next.reads)
+        {
+            add(Ability::Succeeds(skipped.f.to_owned()), false, &reason);
+        }
+    }
+
+    /// A server that has sold its stock refuses orders, and works.
+    fn is_declared_refusal(&self, done: &Completion) -> bool {
+        let Some(reason) = done.error.as_ref().filter(|_| done.kind == EventType::Fail) else {
+            return false;
+        };
+        let rules = self.plan.target.server.as_ref().and_then(|server| server.http());
+        let patterns = self.plan.refusals.patterns(&self.plan.model).unwrap_or_default();
+        done.setback.is_none()
+            && (rules.is_some_and(|rules| rules.blames_request(done.node, reason))
+                || patterns.iter().any(|(pattern, _)| pattern.is_match(reason)))
+    }
+
+    /// What works at a node before the faults, for its log.
+    pub(super) fn baseline_of(&self, node: NodeId) -> String {
+        let describe = |(ability, trials): (&Ability, &Results)| {
+            let Ability::Succeeds(f) = ability else { return None };
+            let mut own = trials.iter().filter(|(at, _)| *at == node);
+            Some(match own.find_map(|(_, result)| result.as_ref().err()) {
+                Some(reason) => format!("`{f}` fails ({reason})"),
+                None => format!("`{f}` succeeds"),
+            })
+        };
+        self.baseline.iter().filter_map(describe).collect::<Vec<_>>().join(", ")
+    }
+
+    /// The result of the passes after the faults.
+    pub(super) fn comparison(&self) -> Comparison {
+        let operations = self.baseline.keys().filter(|it| matches!(it, Ability::Succeeds(_)));
+        let lost = self.baseline.keys().find(|ability| !self.round.restored.contains(ability));
+        Comparison {
+            operations: operations.map(|it| successes(&self.baseline, it) as u64).sum(),
+            loss: lost.map(|ability| self.loss(ability)),
+        }
+    }
+
+    /// Blames a trial that succeeded before. Both passes have the same trials, so there is one.
+    fn loss(&self, ability: &Ability) -> Loss {
+        let both = self.baseline[ability].iter().zip(&self.round.pass[ability]);
+        let mut broken = both.filter(|((_, before), _)| before.is_ok());
+        let found = broken.find_map(|(_, (node, after))| Some((*node, after.clone().err()?)));
+        let (node, reason) = found.expect("fewer trials succeeded");
+        Loss { ability: ability.clone(), node, reason }
+    }
+}
+
+fn successes(pass: &Pass, ability: &Ability) -> usize {
+    pass.get(ability).into_iter().flatten().filter(|(_, result)| result.is_ok()).count()
+}
+
+/// How often an operation is tried in a row. The node that clients talk to may balance the load over all others.
+fn repeats(plan: &Plan) -> usize {
+    usize::from(plan.nodes.saturating_sub(plan.serving())).max(1)
+}

@@ -1,0 +1,118 @@
+//! How much a property had to check in a run. One that had nothing cannot have found anything.
+
+use super::health::{HEALTHY, UNHEALTHY};
+use crate::client::INITIAL_STATE;
+use crate::notes::{CommandResult, Note};
+use chaos_checker::{Event, EventType};
+use chaos_node::{Observation, Role};
+use chaos_property::Run;
+
+/// What a property reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Measure {
+    /// Those that succeeded.
+    Operations,
+    /// The same, if the network is good enough that a failover can be required.
+    OperationsWithFailover,
+    /// Those that had to succeed after the faults.
+    RecoveryOperations,
+    Elections,
+    ElectionsWithFailover,
+    /// That nodes appended, restored or installed.
+    LogEntries,
+    Commits,
+    AppliedEntries,
+    ChosenValues,
+    LeaseEvents,
+    Promises,
+    NodeStarts,
+    Containers,
+    Assertions,
+    Commands,
+    Scripts,
+    /// All of the history and the trace, and each line of a log, for properties that may read anything.
+    Events,
+}
+
+impl Measure {
+    /// In the singular.
+    pub(crate) fn unit(self) -> &'static str {
+        match self {
+            Measure::Operations | Measure::OperationsWithFailover | Measure::RecoveryOperations => {
+                "operation"
+            }
+            Measure::Elections | Measure::ElectionsWithFailover => "election",
+            Measure::LogEntries => "log update",
+            Measure::Commits => "commit",
+            Measure::AppliedEntries => "applied command",
+            Measure::ChosenValues => "chosen value",
+            Measure::LeaseEvents => "lease event",
+            Measure::Promises => "promise",
+            Measure::NodeStarts => "node start",
+            Measure::Containers => "container",
+            Measure::Assertions => "assertion",
+            Measure::Commands => "command",
+            Measure::Scripts => "script",
+            Measure::Events => "event",
+        }
+    }
+
+    pub(crate) fn of(self, run: &Run<'_>) -> u64 {
+        use Observation::{Appended, Applied, Chosen, Committed, Installed, Lease, Restored};
+        let execution = run.execution;
+        let observed = || execution.trace.iter().map(|traced| &traced.observation);
+        let notes = || Note::all(execution).map(|(_, note)| note);
+        let count = match self {
+            Measure::OperationsWithFailover | Measure::ElectionsWithFailover
+                if run.terms.failover.is_none() =>
+            {
+                0
+            }
+            Measure::Operations | Measure::OperationsWithFailover => succeeded(run).count(),
+            Measure::RecoveryOperations => return recovery_operations(run),
+            Measure::Elections | Measure::ElectionsWithFailover => {
+                run.timeline.roles.iter().filter(|span| span.role == Role::Leader).count()
+            }
+            Measure::LogEntries => observed()
+                .filter(|it| matches!(it, Appended { .. } | Restored { .. } | Installed { .. }))
+                .count(),
+            Measure::Commits => observed().filter(|it| matches!(it, Committed { .. })).count(),
+            Measure::AppliedEntries => observed().filter(|it| matches!(it, Applied { .. })).count(),
+            Measure::ChosenValues => observed().filter(|it| matches!(it, Chosen { .. })).count(),
+            Measure::LeaseEvents => observed().filter(|it| matches!(it, Lease(_))).count(),
+            Measure::Promises => observed().filter(|it| it.stance().is_some()).count(),
+            Measure::NodeStarts => execution.nodes.iter().map(|node| node.starts as usize).sum(),
+            Measure::Containers => observed().filter(|it| is_health(it)).count(),
+            Measure::Assertions => notes().filter(|it| matches!(it, Note::Assertion(_))).count(),
+            Measure::Commands => notes().filter(is_finished_command).count(),
+            Measure::Scripts => usize::from(execution.script.is_some()),
+            Measure::Events => {
+                let lines: usize = execution.nodes.iter().map(|it| it.stderr.lines().count()).sum();
+                execution.history.len() + execution.trace.len() + lines
+            }
+        };
+        count as u64
+    }
+}
+
+fn succeeded<'a>(run: &Run<'a>) -> impl Iterator<Item = &'a Event> {
+    let ends = run.execution.history.iter().filter(|event| event.kind == EventType::Ok);
+    ends.filter(|event| event.node.as_deref() != Some(INITIAL_STATE))
+}
+
+fn recovery_operations(run: &Run<'_>) -> u64 {
+    let compared = Note::all(run.execution).map(|(_, note)| match note {
+        Note::Comparison(comparison) => comparison.operations,
+        _ => 0,
+    });
+    run.terms.final_reads.len() as u64 + compared.sum::<u64>()
+}
+
+fn is_health(observation: &Observation) -> bool {
+    matches!(observation, Observation::Note { topic, .. } if topic == HEALTHY || topic == UNHEALTHY)
+}
+
+fn is_finished_command(note: &Note) -> bool {
+    let Note::Command(end) = note else { return false };
+    matches!(end.result, CommandResult::Passed | CommandResult::Failed(_))
+}

@@ -1,0 +1,57 @@
+//! What a campaign has checked, for all reports.
+
+use super::words;
+use crate::record::{CampaignEnd, Status};
+use chaos::plan::Property;
+use std::collections::BTreeMap;
+
+/// A property in all runs of a campaign.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Checked {
+    /// In the unit of the property.
+    pub(super) amount: u64,
+    /// The runs in which it checked something, and held.
+    pub(super) held: u64,
+    pub(super) violated: u64,
+    pub(super) unknown: u64,
+}
+
+impl Checked {
+    pub(super) fn status(self) -> Status {
+        match self {
+            Checked { violated: 1.., .. } => Status::Invalid,
+            Checked { unknown: 1.., .. } | Checked { held: 0, .. } => Status::Unknown,
+            _ => Status::Valid,
+        }
+    }
+
+    /// `1,200 operations`. Runs of older releases have no amount.
+    pub(super) fn amount(self, property: Property) -> String {
+        match (self.amount, self.held + self.violated) {
+            (0, 0) => "nothing".to_owned(),
+            (0, runs) => words::count(runs, "run"),
+            (amount, _) => words::count(amount, property.unit()),
+        }
+    }
+}
+
+pub(super) fn checks(end: &CampaignEnd) -> BTreeMap<Property, Checked> {
+    let mut all: BTreeMap<Property, Checked> = BTreeMap::new();
+    for part in end.start.workloads.iter().filter_map(|own| end.runs.part(&own.name)) {
+        for (property, findings) in &part.properties {
+            let (sum, violated) = (all.entry(*property).or_default(), part.violated(*property));
+            sum.amount += findings.checked;
+            sum.violated += violated;
+            sum.unknown += findings.unknown.runs;
+            sum.held += findings.runs - violated - findings.unknown.runs - findings.vacuous;
+        }
+    }
+    all
+}
+
+/// Why workloads are unknown although their runs are valid.
+pub(super) fn untested(end: &CampaignEnd) -> Vec<String> {
+    let all = &end.start.workloads;
+    let reasons = all.iter().filter_map(|own| Some((&own.name, end.untested(own)?)));
+    reasons.map(|(name, why)| if all.len() > 1 { format!("{name}: {why}") } else { why }).collect()
+}

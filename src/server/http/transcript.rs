@@ -1,0 +1,65 @@
+//! The last request of a client and its response, for reports. Headers are left out.
+
+use super::redirect::Url;
+use crate::secrets::{is_secret, redacted};
+use crate::server::variable;
+use chaos::plan::server::{HttpRules, ServerPlan};
+use chaos::story::text::shortened;
+use chaos_connection::http::{Answer, Method};
+use chaos_node::Op;
+
+/// Characters of a request or a response that are kept,
+const MOST: usize = 400;
+/// and the bytes of a body that are searched for secrets before it is cut.
+const SEARCHED: usize = 4 << 10;
+
+pub(super) struct Transcript {
+    /// A server may send them back.
+    secrets: Vec<String>,
+    pub(super) last: Option<(String, Option<String>)>,
+}
+
+impl Transcript {
+    pub(super) fn new(plan: &ServerPlan, rules: &HttpRules) -> Transcript {
+        let headers = rules.headers.iter().filter(|(name, _)| is_secret(name));
+        let literal = headers.filter_map(|(_, value)| value.rsplit(' ').next().map(str::to_owned));
+        Transcript {
+            secrets: plan.variables().filter_map(variable).chain(literal).collect(),
+            last: None,
+        }
+    }
+
+    pub(super) fn sent(&mut self, method: &Method, target: &str, body: &str) {
+        self.last = Some((self.shown(&format!("{method} {target} {body}"), MOST), None));
+    }
+
+    pub(super) fn received(&mut self, answer: &Answer) {
+        let response = format!("{} {}", answer.status, self.body(answer, MOST));
+        self.last.iter_mut().for_each(|(_, last)| *last = Some(response.trim_end().to_owned()));
+    }
+
+    /// The start of a response's body, for an error.
+    pub(super) fn excerpt(&self, answer: &Answer) -> String {
+        self.body(answer, MOST / 2)
+    }
+
+    fn body(&self, answer: &Answer, most: usize) -> String {
+        self.shown(&String::from_utf8_lossy(&answer.body[..answer.body.len().min(SEARCHED)]), most)
+    }
+
+    fn shown(&self, text: &str, most: usize) -> String {
+        shortened(redacted(text, &self.secrets).trim(), most).into_owned()
+    }
+
+    /// A response for an error message.
+    pub(super) fn described(&self, at: &Url, op: &Op, answer: &Answer) -> String {
+        let start = format!("{} answered {} to `{} {}`", at.node, answer.status, op.f, op.key);
+        match (&answer.location, self.excerpt(answer)) {
+            (Some(location), _) => {
+                format!("{start} with `Location: {}`", self.shown(location, MOST / 2))
+            }
+            (None, body) if body.is_empty() => start,
+            (None, body) => format!("{start}: {body}"),
+        }
+    }
+}
