@@ -206,8 +206,26 @@ fn each_guarantee_has_a_history_that_violates_it() {
 }
 
 #[test]
+fn a_counterexample_with_repeated_values_keeps_every_possible_source() {
+    let check = |script| check_script(Consistency::Sequential, script).to_string();
+    assert_eq!(check("0 w1; 0 w2; 0 w1; 1 r1; 1 r2"), "valid");
+    assert_eq!(
+        check("0 w1; 0 w2; 0 w1; 2 w3; 2 r1; 1 r2; 1 r1; 1 r2"),
+        "violated: no order of these 6 operations keeps the order of each client and explains their results
+    client 0: write 1  [0.000 s, 1 ns]
+    client 0: write 2  [2 ns, 3 ns]
+    client 0: write 1  [4 ns, 5 ns]
+    client 1: read → 2  [10 ns, 11 ns]
+    client 1: read → 1  [12 ns, 13 ns]
+    client 1: read → 2  [14 ns, 15 ns]
+  they cannot have observed any other write
+"
+    );
+}
+
+#[test]
 fn undecided_findings_give_the_reason() {
-    let twice = check_script(Consistency::Sequential, "0 w1; 0 w1; 1 r1; 1 r");
+    let twice = check_script(Consistency::Causal, "0 w1; 0 w1; 1 r1; 1 r");
     assert_eq!(twice.to_string(), "unknown: the value 1 was read and may come from several writes");
     let unwritten = check_script(Consistency::MonotonicReads, "0 w1; 1 r7");
     assert_eq!(

@@ -11,6 +11,7 @@ mod explanations;
 mod forms;
 mod fuzz;
 mod hints;
+mod interleavings;
 mod laws;
 mod online;
 mod operations;

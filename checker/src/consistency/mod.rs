@@ -23,13 +23,16 @@
 //!
 //! # Method
 //!
-//! The check needs to know which write each read observed. This is the case if no value that was
-//! read was written twice; otherwise the finding is [`Undecided::Ambiguous`]. A text to which
-//! others were appended shows several writes at once, see `versions`.
+//! It helps to know which write each read observed. This is the case if no value that was
+//! read was written twice. A text to which others were appended shows several writes at once,
+//! see `versions`.
 //!
 //! The session guarantees can then be decided in polynomial time, see `session`. Sequential
 //! consistency is NP-hard even so (Gibbons & Korach 1997); `sequential` searches for an order
 //! within the budget.
+//!
+//! Otherwise the session guarantees are [`Undecided::Ambiguous`], and sequential consistency takes
+//! the slower search of `interleaving`.
 //!
 //! A linearizable history satisfies all these models, whatever its values. So
 //! [`Kind::check_consistency`] tries that first.
@@ -37,6 +40,7 @@
 //! [`Kind::check_consistency`]: crate::Kind::check_consistency
 
 mod graph;
+mod interleaving;
 mod reads_from;
 mod sequential;
 mod session;
@@ -92,17 +96,24 @@ pub(crate) fn check_in(
     budget: &Budget<'_>,
 ) -> Result<Finding, NotInModel> {
     budget.spend(|budget| {
-        let reads_from = match reads_from::ReadsFrom::of(space, history, budget)? {
-            Ok(reads_from) => reads_from,
-            Err(finding) => return Ok(finding),
-        };
-        Ok(match level.guarantees() {
-            Some(guarantees) => session::check(&reads_from, guarantees, budget),
-            None => match reads_from.with_sources_of_appends() {
-                Ok(reads_from) => sequential::check(&reads_from, budget),
+        let fresh = space.fresh();
+        let reads_from = reads_from::ReadsFrom::of(space, history, budget)?;
+        if let Some(guarantees) = level.guarantees() {
+            return Ok(match reads_from {
+                Ok(reads_from) => session::check(&reads_from, guarantees, budget),
                 Err(finding) => finding,
-            },
-        })
+            });
+        }
+        let finding = match reads_from.and_then(reads_from::ReadsFrom::with_sources_of_appends) {
+            Ok(reads_from) => sequential::check(&reads_from, budget),
+            Err(finding) => finding,
+        };
+        match finding {
+            Finding::Unknown(Undecided::Ambiguous { .. } | Undecided::NotARegister { .. }) => {
+                interleaving::check(fresh, history, budget)
+            }
+            finding => Ok(finding),
+        }
     })
 }
 
