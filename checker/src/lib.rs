@@ -45,6 +45,7 @@ extern crate self as chaos_checker;
 pub mod consistency;
 pub mod history;
 pub mod linearizable;
+pub mod maelstrom;
 #[doc(hidden)]
 pub mod model;
 mod recorder;

@@ -13,6 +13,7 @@ mod fuzz;
 mod hints;
 mod interleavings;
 mod laws;
+mod maelstrom;
 mod online;
 mod operations;
 mod oracle;

@@ -74,6 +74,11 @@ pub enum Undecided {
     Space,
     /// The time limit was reached.
     Time,
+    /// The history shows neither a violation nor that the guarantee held.
+    NoEvidence {
+        /// What it lacks.
+        why: String,
+    },
 }
 
 impl Finding {
@@ -145,6 +150,7 @@ impl fmt::Display for Undecided {
             Undecided::Space => {
                 f.write_str("more memory or configurations needed than the budget allows")
             }
+            Undecided::NoEvidence { why } => f.write_str(why),
             Undecided::Time => f.write_str("the time limit was reached"),
         }
     }

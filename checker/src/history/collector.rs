@@ -1,6 +1,8 @@
 //! Collects the records of a file to a history. The first record decides whether they are events or whole
 //! operations.
 
+use std::collections::BTreeSet;
+
 use super::clerk::Clerk;
 use super::edn::Form;
 use super::operation_log::OperationLog;
@@ -116,6 +118,8 @@ struct EventLog {
     time_field: Option<String>,
     /// Transactions without an invocation, in files that have none at all: databases log what they committed.
     alone: Vec<Operation>,
+    /// The indexes of queued events that are marked as final.
+    finals: BTreeSet<u64>,
 }
 
 impl EventLog {
@@ -127,6 +131,7 @@ impl EventLog {
             timeline: is_strict.then(Timeline::default),
             time_field: None,
             alone: Vec::new(),
+            finals: BTreeSet::new(),
         }
     }
 
@@ -137,6 +142,7 @@ impl EventLog {
         renames: &Renames,
     ) -> Result<(), HistoryError> {
         let malformed = |reason| HistoryError::Malformed { line, reason };
+        let is_final = is_final(&fields, renames);
         let mut record = Record::of(fields, renames).map_err(malformed)?;
         let (index, time) = (record.index, record.time);
         self.time_field = record.time_field.take().or(self.time_field.take());
@@ -144,6 +150,7 @@ impl EventLog {
             index.into_iter().for_each(|index| self.queue.skip(index));
             return Ok(());
         };
+        self.finals.extend(is_final.then_some(event.index));
         match &mut self.timeline {
             Some(timeline) if index.is_none() => timeline.push(line, time),
             timeline => *timeline = None,
@@ -178,7 +185,15 @@ impl EventLog {
         if is_call && let Some(name) = self.clerk.name(event.process) {
             self.builder.name(event.process, name);
         }
-        self.builder.push(line, event)
+        if !self.finals.remove(&event.index) {
+            return self.builder.push(line, event);
+        }
+        // The operation is open before its completion, and after its invocation.
+        let process = event.process;
+        self.builder.mark_final(process);
+        self.builder.push(line, event)?;
+        self.builder.mark_final(process);
+        Ok(())
     }
 
     fn finish(mut self) -> Result<History, HistoryError> {
@@ -192,6 +207,14 @@ impl EventLog {
             None => Ok(lines),
         }
     }
+}
+
+/// Whether the event has Jepsen's mark for a final read, or for the `assign` before the final polls.
+fn is_final(fields: &Fields<'_>, renames: &Renames) -> bool {
+    fields.iter().any(|(name, form)| {
+        matches!((&**name, form), ("final?" | "seek-to-beginning?", Form::Bool(true)))
+            && renames.field(name).is_none()
+    })
 }
 
 /// Whether this is what a transaction did, such as `[["r", "x", 1], ["w", "y", 2]]`.

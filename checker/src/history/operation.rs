@@ -51,6 +51,9 @@ pub struct Operation {
     /// Whether its result is the text of a value in Rust, which needs no quotes.
     #[serde(skip)]
     pub(crate) is_bare: bool,
+    /// Whether the file marks it as a part of the final phase of a Jepsen test.
+    #[serde(skip)]
+    pub(crate) is_final: bool,
 }
 
 impl Operation {
@@ -69,6 +72,7 @@ impl Operation {
             invoke_index: index,
             complete_index: None,
             is_bare: false,
+            is_final: false,
         }
     }
 

@@ -64,6 +64,7 @@ impl OperationLog {
             invoke_index: 0,
             complete_index: None,
             is_bare: false,
+            is_final: false,
         };
         let ret = ret.filter(|_| outcome != Outcome::Info).map(|ret| ret.ticks);
         self.all.push(Timed { operation, call: call.ticks, ret });

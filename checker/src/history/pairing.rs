@@ -197,6 +197,13 @@ impl HistoryBuilder {
         self.clients.entry(process).or_insert_with(|| name.clone());
     }
 
+    /// Marks the open operation of the client as final, if there is one.
+    pub(super) fn mark_final(&mut self, process: u64) {
+        if let Some(number) = self.open.get(&process) {
+            self.history.operations[*number].is_final = true;
+        }
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.history.is_empty()
     }

@@ -42,6 +42,7 @@ pub(super) fn history(mut wholes: Vec<Whole>) -> History {
         invoke_index: 0,
         complete_index: None,
         is_bare: false,
+        is_final: false,
     };
     let mut operations: Vec<Operation> = wholes.into_iter().map(operation).collect();
     for (index, (_, rank, number)) in (0..).zip(&moments) {
