@@ -339,7 +339,8 @@ pub(super) struct CheckArgs {
     /// store, or - for standard input
     #[arg(required = true)]
     pub(super) files: Vec<PathBuf>,
-    /// The sequential model of the system, see `chaos list`
+    /// The sequential model of the system, see `chaos list`, or Maelstrom's broadcast, g-set,
+    /// g-counter, pn-counter, echo or kafka
     #[arg(long, default_value = "auto")]
     pub(super) model: String,
     /// The value that registers or keys hold at first, such as 0
@@ -352,7 +353,8 @@ pub(super) struct CheckArgs {
     /// Consistency levels to check: linearizable, sequential, causal, read-your-writes,
     /// monotonic-reads, monotonic-writes, writes-follow-reads, or session for the last five. For
     /// transactions, an isolation level such as serializable, snapshot-isolation or read-committed
-    #[arg(long, default_value = "linearizable", value_delimiter = ',', value_name = "LEVELS")]
+    /// [default: linearizable, or the guarantee of a Maelstrom workload]
+    #[arg(long, value_delimiter = ',', value_name = "LEVELS")]
     pub(super) consistency: Vec<String>,
     /// Time limit; the result is unknown after it
     #[arg(long, default_value = "60s", value_name = "TIME")]

@@ -1,5 +1,6 @@
 //! `chaos check`: checks recorded histories.
 
+mod maelstrom;
 mod parts;
 mod progress;
 mod source;
@@ -13,6 +14,7 @@ use crate::sys::allocator::when_exhausted;
 use anyhow::{Context, anyhow};
 use chaos::plan::{NO_MODEL, Plan};
 use chaos_checker::history::{Events, Renames, read_renamed};
+use chaos_checker::maelstrom::Workload;
 use chaos_checker::transactions::{Level, SessionLevel};
 use chaos_checker::{Budget, Consistency, Finding, Format, History, HistoryBuilder, HistoryError};
 use chaos_checker::{Event, Kind, Operation, Outcome, Value, Verdict};
@@ -28,6 +30,7 @@ use transactions::{Subject, levels};
 pub(super) fn check(args: &CheckArgs) -> Result<ExitCode, Failure> {
     let options = Options {
         promises: promises(&args.consistency)?,
+        names_levels: !args.consistency.is_empty(),
         model: named_model(&args.model)?,
         initial: args.initial.as_deref().map(initial),
         renames: renames(&args.rename)?,
@@ -48,6 +51,8 @@ pub(super) fn check(args: &CheckArgs) -> Result<ExitCode, Failure> {
 /// What the command line says about all histories.
 struct Options {
     promises: Vec<Promise>,
+    /// Whether `--consistency` was given.
+    names_levels: bool,
     model: Option<Model>,
     initial: Option<Value>,
     renames: Renames,
@@ -84,7 +89,9 @@ fn one(path: &Path, options: &Options) -> Result<ExitCode, Failure> {
     let progress = Progress::default();
     let (format, history) = history(path, plan.as_ref(), named, &options.renames, &progress)?;
     progress.judging(&history);
-    let model = named.map_or_else(|| detect(path, format, &history), Ok)?;
+    let known =
+        named.or_else(|| maelstrom::detect(format, &history, options).map(Model::Maelstrom));
+    let model = known.map_or_else(|| detect(path, format, &history), Ok)?;
     let judge = |history, start| verdicts(path, plan.as_ref(), model, history, options, start);
     let mut found = judge(&history, start)?;
     if let Some((other, question)) = history.alternative() {
@@ -113,6 +120,9 @@ fn verdicts(
 ) -> Result<Vec<Answer>, Failure> {
     let kind = match model {
         Model::Sequential(kind) => kind,
+        Model::Maelstrom(workload) => {
+            return Ok(vec![maelstrom::check(path, workload, history, options, start)?]);
+        }
         Model::Transactions(subject) => {
             let levels = levels(&options.promises, plan, history)?;
             return subject.check(path, history, &levels, options.limit, start);
@@ -137,6 +147,7 @@ fn verdicts(
 enum Model {
     Sequential(Kind),
     Transactions(Subject),
+    Maelstrom(Workload),
 }
 
 fn budget<'e>(expired: &'e (dyn Fn() -> bool + Sync)) -> Budget<'e> {
@@ -157,6 +168,14 @@ fn violated(why: &impl fmt::Display) -> Answer {
 
 fn unknown(why: &impl fmt::Display) -> Answer {
     (ExitCode::Unknown, format!(": {why}\n"))
+}
+
+fn answer(finding: &Finding) -> Answer {
+    match finding {
+        Finding::Valid => valid(),
+        Finding::Invalid(why) => violated(why),
+        Finding::Unknown(why) => unknown(why),
+    }
 }
 
 /// A history of objects with the same model.
@@ -187,7 +206,11 @@ impl Object<'_> {
                 let succeeded = |one: &Operation| one.outcome == Outcome::Ok;
                 let (code, why) = match &verdict {
                     Verdict::Valid(_) if !history.operations().iter().any(succeeded) => {
-                        (ExitCode::Valid, ", but no operation succeeded\n".to_owned())
+                        match kind {
+                            // Jepsen and Maelstrom do not pass such a test either.
+                            Kind::Knossos | Kind::UniqueIds => unknown(&"no operation succeeded"),
+                            _ => (ExitCode::Valid, ", but no operation succeeded\n".to_owned()),
+                        }
                     }
                     Verdict::Valid(_) => valid(),
                     Verdict::Invalid(why) => violated(why),
@@ -199,11 +222,7 @@ impl Object<'_> {
             }
             Promise::Less(level) => {
                 let finding = kind.check_consistency_from(initial, history, level, budget);
-                match finding.map_err(misfit).usage()? {
-                    Finding::Valid => valid(),
-                    Finding::Invalid(why) => violated(&why),
-                    Finding::Unknown(why) => unknown(&why),
-                }
+                answer(&finding.map_err(misfit).usage()?)
             }
             Promise::Isolated(_) | Promise::InSessions(_) => {
                 let (place, model) = (place(), kind.name());
@@ -280,6 +299,9 @@ fn named_model(name: &str) -> Result<Option<Model>, Failure> {
     }
     if let Some(subject) = Subject::named(name) {
         return Ok(Some(Model::Transactions(subject)));
+    }
+    if let Some(workload) = Workload::ALL.iter().find(|one| one.name() == name) {
+        return Ok(Some(Model::Maelstrom(*workload)));
     }
     let kind = name.parse().with_context(|| "--model".to_owned()).usage()?;
     Ok(Some(Model::Sequential(kind)))
@@ -371,6 +393,9 @@ impl fmt::Display for Promise {
 }
 
 fn promises(names: &[String]) -> Result<Vec<Promise>, Failure> {
+    if names.is_empty() {
+        return Ok(vec![Promise::Linearizable]);
+    }
     let mut promises = Vec::new();
     for name in names {
         let levels = Consistency::ALL.into_iter();

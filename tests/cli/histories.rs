@@ -170,6 +170,55 @@ fn histories_of_other_tools_are_judged() {
     }
 }
 
+/// Operations of one client in EDN, each with its name, its argument and its result.
+fn edn(operations: &[[&str; 3]], outcome: &str) -> String {
+    let event =
+        |kind, f, value| format!("{{:type :{kind}, :process 0, :f :{f}, :value {value}}}\n");
+    operations
+        .iter()
+        .map(|[f, input, output]| event("invoke", f, input) + &event(outcome, f, output))
+        .collect()
+}
+
+const FINAL: &str = "read, :final? true";
+
+#[test]
+fn maelstroms_workloads_need_no_flags() {
+    let home = Home::new();
+    // A history is valid with 4 in place of `_`, and not with 5.
+    let check = |said: &str, operations: &[[&str; 3]]| {
+        for (outcome, value, code) in [("ok", "4", 0), ("ok", "5", 1), ("fail", "4", 2)] {
+            home.write("h", &edn(operations, outcome).replace('_', value));
+            let ended = home.chaos(&["check", "h"]).code(code);
+            assert!(code != 0 || ended.out.contains(said), "{ended}");
+        }
+    };
+    let (stale, last) = (["read", "nil", "[]"], [FINAL, "nil", "[_]"]);
+    check("eventually consistent (broadcast", &[["broadcast", "4", "4"], stale, last]);
+    check("eventually consistent (g-set", &[["add", "4", "4"], stale, last]);
+    check("eventually consistent (g-counter", &[["add", "4", "4"], [FINAL, "nil", "_"]]);
+    check("eventually consistent (pn-counter", &[["add", "-4", "-4"], [FINAL, "nil", "-_"]]);
+    check("(unique-ids", &[["generate", "nil", "5"], ["generate", "nil", "_"]]);
+    check("guarantee: each response", &[["echo", "4", "{:echo _}"]]);
+    check("linearizable", &[["write", "[0 4]", "[0 4]"], ["read", "[0 nil]", "[0 _]"]]);
+    for (write, read) in [("[[:append 0 4]]", "[[:r 0 [_]]]"), ("[[:w 0 4]]", "[[:r 0 _]]")] {
+        check("strict-serializable", &[["txn", write, write], ["txn", "[[:r 0 nil]]", read]]);
+    }
+    let send = ["send", "[[:send :k 4]]", "[[:send :k [0 4]]]"];
+    check("valid (kafka", &[send, ["poll", "[[:poll]]", "[[:poll {:k [[0 _]]}]]"]]);
+}
+
+#[test]
+fn flags_override_the_guarantee_of_a_detected_workload() {
+    let home = Home::new();
+    home.write("h", &edn(&[["add", "4", "4"], ["read", "nil", "0"], [FINAL, "nil", "4"]], "ok"));
+    home.chaos(&["check", "h"]).code(0);
+    home.chaos(&["check", "h", "--model", "pn-counter"]).code(0);
+    home.chaos(&["check", "h", "--model", "counter"]).code(1);
+    home.chaos(&["check", "h", "--consistency", "linearizable"]).code(1);
+    home.chaos(&["check", "h", "--model", "g-counter", "--consistency", "causal"]).code(64);
+}
+
 #[test]
 fn files_may_be_packed_and_piped() {
     let home = Home::new();
