@@ -206,11 +206,7 @@ impl Object<'_> {
                 let succeeded = |one: &Operation| one.outcome == Outcome::Ok;
                 let (code, why) = match &verdict {
                     Verdict::Valid(_) if !history.operations().iter().any(succeeded) => {
-                        match kind {
-                            // Jepsen and Maelstrom do not pass such a test either.
-                            Kind::Knossos | Kind::UniqueIds => unknown(&"no operation succeeded"),
-                            _ => (ExitCode::Valid, ", but no operation succeeded\n".to_owned()),
-                        }
+                        unknown(&"no operation succeeded")
                     }
                     Verdict::Valid(_) => valid(),
                     Verdict::Invalid(why) => violated(why),

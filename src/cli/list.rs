@@ -8,7 +8,7 @@ use chaos::faults::Kind as FaultKind;
 use chaos::plan::{NO_MODEL, Property};
 use chaos::targets::Targets;
 use chaos::workload::load;
-use chaos_checker::Kind;
+use chaos_checker::{Kind, maelstrom};
 use chaos_node::APIS;
 use std::fmt::{Result as Written, Write};
 
@@ -51,8 +51,9 @@ fn write(out: &mut String, targets: &Targets) -> Written {
         writeln!(out, "  {:<26}{}", api.name, operations.join(", "))?;
     }
     writeln!(out, "\nmodels\n  {}, {NO_MODEL}", Kind::ALL.map(Kind::name).join(", "))?;
+    let of_maelstrom: Vec<_> = maelstrom::Workload::ALL.iter().map(|it| it.name()).collect();
     let subjects = Subject::ALL.map(|subject| subject.to_string()).join(", ");
-    writeln!(out, "  for `chaos check` alone: {subjects}")?;
+    writeln!(out, "  for `chaos check` alone: {subjects}, {}", of_maelstrom.join(", "))?;
     writeln!(out, "\nproperties")?;
     for property in Property::all() {
         writeln!(out, "  {:<26}{}", property.name(), property.about())?;

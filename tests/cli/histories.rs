@@ -95,8 +95,8 @@ const HISTORIES: &[(&str, &str, i32, &str)] = &[
         "nothing succeeded",
         r#"{"process":0,"type":"invoke","f":"write","value":1}
 {"process":0,"type":"info","f":"write","value":1}"#,
-        0,
-        "but no operation succeeded",
+        2,
+        "no operation succeeded",
     ),
     (
         "an element is read twice",

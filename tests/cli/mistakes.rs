@@ -364,12 +364,12 @@ fn consistency_levels_are_checked_separately() {
     let twice =
         [(0, "write", "1", 1), (0, "write", "1", 2), (1, "read", "1", 3), (1, "read", "null", 4)];
     home.write("twice.jsonl", &history_of(&twice));
-    let sequential =
-        |files: &[&str]| home.chaos(&[&["check", "--consistency", "sequential"], files].concat());
-    let unknown = sequential(&["twice.jsonl"]).code(2);
+    let causal =
+        |files: &[&str]| home.chaos(&[&["check", "--consistency", "causal"], files].concat());
+    let unknown = causal(&["twice.jsonl"]).code(2);
     assert!(unknown.out.contains("may come from several writes"), "{unknown}");
     // A violation outranks an unknown verdict.
-    sequential(&["h.jsonl", "twice.jsonl"]).code(1);
+    causal(&["h.jsonl", "twice.jsonl"]).code(1);
 }
 
 #[test]
