@@ -1,6 +1,8 @@
 //! Keeps what may be a secret out of saved runs and reports.
 
 const HIDDEN: &str = "***";
+/// Of JSON, of Python, and of JSON inside a string.
+const QUOTES: [char; 3] = ['"', '\'', '\\'];
 /// Shorter values occur by chance.
 const SHORTEST: usize = 4;
 
@@ -21,20 +23,22 @@ pub fn is_secret(name: &str) -> bool {
         "accesskey",
         "privatekey",
     ];
-    let name = name.replace(['_', '-'], "").to_ascii_lowercase();
-    WORDS.iter().any(|word| name.contains(word)) || ["auth", "jwt", "pass"].contains(&&*name)
+    let name = name.to_ascii_lowercase();
+    let (joined, mut parts) = (name.replace(['_', '-'], ""), name.split(['_', '-', '=']));
+    WORDS.iter().any(|word| joined.contains(word))
+        || parts.any(|it| ["auth", "jwt", "pass"].contains(&it))
 }
 
-/// Hides these values, and those that follow a secret name as in `name=value` or `"name": "value"`.
+/// Hides these values, the users of URLs, and values that follow a secret name as in `name=value` or `"name": "value"`.
 pub fn redacted(text: &str, values: &[String]) -> String {
     let known = values.iter().filter(|value| value.len() >= SHORTEST);
     let text = known.fold(text.to_owned(), |text, value| text.replace(value, HIDDEN));
     let (mut result, mut rest) = (String::new(), text.as_str());
     while let Some(at) = rest.find(['=', ':']) {
         let (before, value) = (&rest[..at], rest[at + 1..].trim_start());
-        let is_field = rest[at..].starts_with('=') || before.ends_with('"');
+        let is_field = rest[at..].starts_with('=') || before.ends_with(QUOTES);
         let name = before
-            .trim_end_matches('"')
+            .trim_end_matches(QUOTES)
             .rsplit(|c: char| !c.is_alphanumeric() && !"_-".contains(c))
             .next();
         result.push_str(&rest[..rest.len() - value.len()]);
@@ -42,6 +46,11 @@ pub fn redacted(text: &str, values: &[String]) -> String {
         if is_field && name.is_some_and(is_secret) {
             result.push_str(HIDDEN);
             rest = &value[length(value)..];
+        } else if let Some(url) = value.strip_prefix("//")
+            && let Some(host) = url.split(['/', ' ', '"']).next().and_then(|it| it.rfind('@'))
+        {
+            result.extend(["//", HIDDEN]);
+            rest = &url[host..];
         }
     }
     result + rest
@@ -49,6 +58,11 @@ pub fn redacted(text: &str, values: &[String]) -> String {
 
 /// That of the value at the start: a word, a string or a nested value of JSON.
 fn length(text: &str) -> usize {
+    for quote in ["'", "\\\""] {
+        if let Some(inner) = text.strip_prefix(quote) {
+            return inner.find(quote).map_or(text.len(), |end| end + 2 * quote.len());
+        }
+    }
     if !text.starts_with(['"', '{', '[']) {
         return text.find(['&', ',', '}', ' ', '"']).unwrap_or(text.len());
     }
@@ -71,6 +85,8 @@ mod tests {
                 r#"{"author": "x", "accessToken": ***, "n": 1}"#,
             ),
             (r#"{"session": {"id": "cut of"#, r#"{"session": ***"#),
+            ("no postgres://app:s3@db/x, DB_PASS=s3", "no postgres://***@db/x, DB_PASS=***"),
+            (r#"{'pwd': 'a b'} "{\"pwd\":\"a b\"}""#, r#"{'pwd': ***} "{\"pwd\":***}""#),
             ("invalid token: hunter2 is 1", "invalid token: *** is 1"),
         ] {
             assert_eq!(redacted(text, &["hunter2".to_owned(), "1".to_owned()]), expected);

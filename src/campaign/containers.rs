@@ -47,7 +47,7 @@ pub fn pin(target: &mut TargetPlan, world: &WorldOptions, out: &Path) -> Result<
 }
 
 /// The longest start that a health check of a pinned target allows.
-pub(super) fn startup(target: &TargetPlan) -> Result<Nanos, Failure> {
+pub fn startup(target: &TargetPlan) -> Result<Nanos, Failure> {
     let Some(pinned) = target.server.as_ref().and_then(|server| server.pinned.as_ref()) else {
         return Ok(Nanos::ZERO);
     };

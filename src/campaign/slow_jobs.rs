@@ -82,9 +82,10 @@ impl Batch for Second<'_> {
     fn ended(&self, index: usize, plan: Plan, execution: Execution) {
         let (held, later) = (&self.held[index], ServiceState::all(&execution));
         let has_exited = |(node, before): (&NodeId, &ServiceState)| {
-            later.get(node).is_some_and(|it| {
-                it.is_job || it.processes() < before.processes() || (before.polls && !it.polls)
-            })
+            let Some(after) = later.get(node) else { return false };
+            let has_less = after.processes() < before.processes() || (before.polls && !after.polls);
+            after.is_job
+                || (has_less && held.execution.nodes[usize::from(node.0) - 1].crashed.is_none())
         };
         if held.suspects.iter().any(has_exited) {
             return self.first.batch.ended(held.number, plan, execution);

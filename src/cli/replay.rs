@@ -128,6 +128,9 @@ fn pin(plan: &mut Plan, args: &ReplayArgs) -> Result<(), Failure> {
     let saved = server.pinned.clone().filter(|_| !args.rebuild);
     server.pinned.clone_from(&saved);
     containers::pin(&mut plan.target, &args.world, &args.out)?;
+    if args.rebuild && plan.baseline.startup > Nanos::ZERO {
+        plan.baseline.startup = containers::startup(&plan.target)?;
+    }
     if saved.is_some()
         && !args.build.trust
         && plan.target.server.as_ref().is_some_and(|it| it.pinned == saved)

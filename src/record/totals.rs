@@ -441,20 +441,21 @@ impl Spans {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Times {
     runs: u64,
-    /// Their number by the first eight bits of the time, and the number of bits behind them.
-    counts: BTreeMap<(u32, u64), u64>,
+    /// The longest and their number, by the first eight bits of the time, and the number of bits behind them.
+    counts: BTreeMap<(u32, u64), (Nanos, u64)>,
 }
 
 impl Times {
     fn add(&mut self, time: Nanos) {
         let behind = (u64::BITS - time.0.leading_zeros()).saturating_sub(8);
         self.runs += 1;
-        *self.counts.entry((behind, time.0 >> behind)).or_default() += 1;
+        let (longest, runs) = self.counts.entry((behind, time.0 >> behind)).or_default();
+        (*longest, *runs) = (time.max(*longest), *runs + 1);
     }
 
     /// Times with their numbers, the shortest first.
     pub fn iter(&self) -> impl Iterator<Item = (Nanos, u64)> {
-        self.counts.iter().map(|((behind, bits), runs)| (Nanos(bits << behind), *runs))
+        self.counts.values().copied()
     }
 
     /// The time that so many per cent of the runs did not exceed.
@@ -558,5 +559,15 @@ mod tests {
         assert_eq!(tally.deviation.as_millis(), 2138);
         let one: Tally = runs[..1].iter().collect();
         assert_eq!((one.mean, one.deviation), (Nanos::from_secs(2), Nanos::ZERO));
+    }
+
+    #[test]
+    fn a_percentile_is_a_time_that_so_many_runs_did_not_exceed() {
+        let mut times = super::Times::default();
+        let [short, usual, long] = [13, 14, 49].map(chaos_node::Nanos::from_secs);
+        for time in [usual, long, short] {
+            times.add(time);
+        }
+        assert_eq!([33, 50, 99].map(|percent| times.rank(percent)), [short, usual, long]);
     }
 }

@@ -70,6 +70,12 @@ impl Driver<'_> {
         if let Some(survey) = &mut self.survey {
             return survey.record(op, done, has_responded);
         }
+        if let (Phase::InitialState { deadline, .. }, Some(error)) = (self.phase, &done.error)
+            && self.now > deadline
+        {
+            let reason = format!("{} could not be read before any fault: {error}", op.key);
+            self.commands.push_back(Command::GiveUp(reason));
+        }
         let Some(probe) = Api::of(&self.profile).probe else { return };
         let values = match &done.value {
             Value::Nil | Value::Int(0) => &[],
@@ -86,12 +92,13 @@ impl Driver<'_> {
     pub(super) fn continue_baseline(&mut self, has_succeeded: bool) {
         const RETRY: Nanos = Nanos::from_millis(50);
         if let Phase::InitialState { key, deadline } = self.phase {
-            return match has_succeeded || self.now > deadline {
-                true => self.read_initial_state(key + 1),
-                false => {
-                    self.assign(self.now + RETRY, self.plan.read_of(&self.plan.baseline.keys[key]));
-                }
-            };
+            let name = &self.plan.baseline.keys[key];
+            if has_succeeded {
+                self.read_initial_state(key + 1);
+            } else if self.now <= deadline {
+                self.assign(self.now + RETRY, self.plan.read_of(name));
+            }
+            return;
         }
         match (self.survey.as_mut().and_then(|survey| survey.next(self.now)), self.phase) {
             (Some((at, trial)), _) => self.assign(at, trial),

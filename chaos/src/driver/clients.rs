@@ -184,7 +184,11 @@ impl<'a> Driver<'a> {
     fn completed(&mut self, index: usize, done: &Completion, is_response: bool) {
         if self.is_in_baseline() && self.clients[index].succeeded.is_none() {
             let op = self.clients[index].operations[0].op.clone();
-            self.surveyed(&op, done);
+            // A workflow may first finish an earlier operation, such as a release. Then the trial is repeated.
+            let is_other = self.clients[index].follow_up.as_ref().is_some_and(|it| it.op.f != op.f);
+            if !(is_other && (done.kind == EventType::Ok || is_response)) {
+                self.surveyed(&op, done);
+            }
         }
         let is_recording = self.is_recording();
         let client = &mut self.clients[index];

@@ -86,6 +86,8 @@ pub enum Command {
         client: usize,
     },
     Inject(Order),
+    /// End the run, which cannot be checked for this reason.
+    GiveUp(String),
     /// Add this to the trace.
     Note(NodeId, Observation),
     /// An operation is over. The note is for the trace of its node.
@@ -168,7 +170,7 @@ pub struct Driver<'a> {
 enum Phase {
     /// The backend reports what nodes observed while they booted.
     Booted,
-    /// The reader reads the key with this index. After the deadline the key counts as empty.
+    /// The reader reads the key with this index, at most until the deadline.
     InitialState {
         key: usize,
         deadline: Nanos,

@@ -6,6 +6,7 @@
 
 use crate::client::Completion;
 use crate::notes::{Ability, Comparison, Loss};
+use crate::plan::server::HttpRules;
 use crate::plan::{Plan, PlannedOperation};
 use chaos_checker::EventType;
 use chaos_node::behaviour::{Api, Probe};
@@ -31,8 +32,8 @@ pub(super) struct Survey<'a> {
     values: Values,
     rng: Rng,
     baseline: Pass,
-    /// Whether nodes gave a declared refusal before the faults. Then it marks a follower, and is no success.
-    followers_refuse: bool,
+    /// The declared refusals of the baseline, by operation. They mark followers, so they are no success.
+    of_followers: BTreeSet<(&'static str, String)>,
     round: Round,
 }
 
@@ -48,6 +49,8 @@ struct Round {
     queue: VecDeque<(NodeId, &'static Operation)>,
     pass: Pass,
     written: Vec<Value>,
+    /// The first value of a counter at each node. Its additions are all alike, so it shows them by growing.
+    sums: BTreeMap<NodeId, i64>,
     /// Whether the write was rightly refused, so that reads may have nothing new to show.
     was_refused: bool,
     restored: BTreeSet<Ability>,
@@ -58,7 +61,7 @@ impl<'a> Survey<'a> {
     pub(super) fn new(plan: &'a Plan, profile: &Profile, now: Nanos) -> Option<Survey<'a>> {
         let all = plan.baseline.operations.iter().filter_map(|f| profile.operation(f));
         let (reads, mut writes): (Vec<&Operation>, Vec<_>) = all.partition(|it| it.reads);
-        let probe = Api::of(profile).probe.filter(|it| profile.write == Some(it.write));
+        let probe = Api::of(profile).probe;
         // The others may remove its value.
         let shown = writes.iter().position(|it| probe.is_some_and(|probe| probe.write == it.f));
         writes.extend(shown.filter(|at| at + 1 < writes.len()).map(|at| writes[at]));
@@ -76,7 +79,7 @@ impl<'a> Survey<'a> {
             values: Values::new(plan.nodes, 1).above(plan.baseline.values_above),
             rng: Rng::stream(plan.seed, "baseline"),
             baseline: Pass::new(),
-            followers_refuse: false,
+            of_followers: BTreeSet::new(),
             round: Round { began: now, queue: trials.clone().into(), ..Round::default() },
             trials,
         })
@@ -141,14 +144,15 @@ impl<'a> Survey<'a> {
     pub(super) fn record(&mut self, op: &Op, done: &Completion, has_responded: bool) {
         let Some((node, operation)) = self.round.queue.pop_front() else { return };
         let reason = done.setback.as_ref().or(done.error.as_ref()).cloned().unwrap_or_default();
-        let (is_ok, is_refusal) = (done.kind == EventType::Ok, self.is_declared_refusal(done));
-        self.followers_refuse |= is_refusal && self.round.deadline.is_none();
-        let Round { pass, written, queue, was_refused, .. } = &mut self.round;
+        let refusal = self.declared_refusal(done).map(|kind| (operation.f, kind));
+        self.of_followers.extend(refusal.clone().filter(|_| self.round.deadline.is_none()));
+        let is_ok = done.kind == EventType::Ok;
+        let Round { pass, written, sums, queue, was_refused, .. } = &mut self.round;
         let mut add = |ability, holds: bool, reason: &str| {
             let result = if holds { Ok(()) } else { Err(reason.to_owned()) };
             pass.entry(ability).or_default().push((node, result));
         };
-        let works = is_ok || (is_refusal && !self.followers_refuse);
+        let works = is_ok || refusal.is_some_and(|it| !self.of_followers.contains(&it));
         add(Ability::Succeeds(operation.f.to_owned()), works, &reason);
         if operation.f == self.plan.read {
             add(Ability::Responds, has_responded, &reason);
@@ -157,11 +161,14 @@ impl<'a> Survey<'a> {
             Some(probe) if op.f == probe.write && is_ok => written.push(op.value.clone()),
             Some(probe) if op.f == probe.write => *was_refused |= works,
             Some(probe) if op.f == self.plan.read => {
-                let shows = written.iter().any(|value| (probe.shows)(&done.value, value));
+                let shows = match done.value {
+                    Value::Int(sum) => sum > *sums.entry(node).or_insert(sum),
+                    _ => written.iter().any(|value| (probe.shows)(&done.value, value)),
+                };
                 let stale = written.first().map(|first| {
                     format!("{first} was acknowledged, but `{}` returned {}", op.f, done.value)
                 });
-                let holds = is_ok && (shows || (stale.is_none() && *was_refused));
+                let holds = is_ok && (shows || *was_refused);
                 add(
                     Ability::ShowsWrites,
                     holds,
@@ -178,16 +185,21 @@ impl<'a> Survey<'a> {
         }
     }
 
-    /// A server that has sold its stock refuses orders, and works.
-    fn is_declared_refusal(&self, done: &Completion) -> bool {
-        let Some(reason) = done.error.as_ref().filter(|_| done.kind == EventType::Fail) else {
-            return false;
-        };
+    /// The status or the pattern by which the workload declares a refusal. A server that has sold its stock refuses
+    /// orders, and works.
+    fn declared_refusal(&self, done: &Completion) -> Option<String> {
+        let reason = done
+            .error
+            .as_ref()
+            .filter(|_| done.kind == EventType::Fail && done.setback.is_none())?;
         let rules = self.plan.target.server.as_ref().and_then(|server| server.http());
-        let patterns = self.plan.refusals.patterns(&self.plan.model).unwrap_or_default();
-        done.setback.is_none()
-            && (rules.is_some_and(|rules| rules.blames_request(done.node, reason))
-                || patterns.iter().any(|(pattern, _)| pattern.is_match(reason)))
+        let mut statuses = rules.into_iter().flat_map(HttpRules::client_errors);
+        let status =
+            statuses.find(|it| reason.starts_with(&HttpRules::refusal(done.node, *it, "")));
+        status.map(|status| status.to_string()).or_else(|| {
+            let patterns = self.plan.refusals.patterns(&self.plan.model).ok()?;
+            Some(patterns.iter().find(|(pattern, _)| pattern.is_match(reason))?.0.to_string())
+        })
     }
 
     /// What works at a node before the faults, for its log.

@@ -6,7 +6,7 @@ use crate::client::{Attempt, Sessions};
 use crate::faults::{NodeSpec, no_limits};
 use crate::plan::{Baseline, Plan};
 use chaos_checker::Budget;
-use chaos_node::{KEY_VALUE, Nanos, NodeId, Reply, Value};
+use chaos_node::{COUNTER, KEY_VALUE, Nanos, NodeId, Reply, Value};
 use chaos_property::{Execution, Traced};
 use std::collections::BTreeMap;
 
@@ -32,7 +32,7 @@ fn execute(plan: &Plan, quirk: Quirk<'_>) -> Execution {
     let booted = Booted {
         sessions: Sessions::of(plan),
         limits: no_limits,
-        profile: KEY_VALUE,
+        profile: if plan.model == "counter" { COUNTER } else { KEY_VALUE },
         can: &|_| true,
         deduplicates: false,
         has_slow_reads: true,
@@ -49,6 +49,9 @@ fn execute(plan: &Plan, quirk: Quirk<'_>) -> Execution {
             }
             Some(Command::Completed { .. } | Command::Inject(_) | Command::Disconnect { .. }) => {
                 continue;
+            }
+            Some(Command::GiveUp(reason)) => {
+                return Execution { trouble: Some(reason), ..driver.finish(now) };
             }
             _ if driver.is_over(now) => return Execution { trace, ..driver.finish(now) },
             None => {
@@ -94,6 +97,7 @@ fn error() -> Attempt {
 fn the_model_starts_from_the_initial_state() {
     let mut plan = plan();
     assert_eq!(verdict(&plan, &mut |_, _, _| None), "Valid");
+    assert_eq!(verdict(&plan, &mut |healed, _, _| (!healed).then(error)), "Unknown");
     plan.baseline.keys.clear();
     assert!(verdict(&plan, &mut |_, _, _| None).contains("seeded"));
 }
@@ -173,4 +177,39 @@ fn new_writes_follow_the_final_reads_and_are_recorded_only_before_a_drill() {
     };
     assert_eq!(calls(&plan()), ["get", "get"]);
     assert_eq!(calls(&Plan { drill: vec![NodeSpec::One], ..plan() })[..3], ["get", "get", "put"]);
+}
+
+#[test]
+fn the_refusals_of_followers_are_no_success_but_that_of_a_leader_is() {
+    let refusals =
+        serde_json::from_str(r#"{ "sold out": "transient", "follower": "transient" }"#).unwrap();
+    let plan = Plan { refusals, ..plan() };
+    for (of_leader, expected) in [("sold out", "Valid"), ("follower", "`put` succeeded at n1")] {
+        let found = verdict(&plan, &mut |healed, node, f| {
+            let reason = if node == 1 { healed.then_some(of_leader)? } else { "follower" };
+            (f == "put").then(|| Attempt::Refused(reason.to_owned()))
+        });
+        assert_eq!(found, expected);
+    }
+}
+
+#[test]
+fn a_counter_must_grow_again() {
+    let operations = vec!["add".to_owned(), "read".to_owned()];
+    let baseline = Baseline { operations, ..Baseline::default() };
+    let plan = Plan {
+        baseline,
+        read: "read".to_owned(),
+        model: "counter".to_owned(),
+        checks: vec![Property::RECOVERY],
+        ..plan()
+    };
+    for (freezes, expected) in [(false, "Valid"), (true, "new writes became visible at n1")] {
+        let mut sum = 0;
+        let found = verdict(&plan, &mut |healed, _, f| {
+            sum += i64::from(f == "add" && !(healed && freezes));
+            Some(Attempt::Answered(Reply::Ok(Value::Int(sum))))
+        });
+        assert_eq!(found, expected);
+    }
 }

@@ -452,10 +452,9 @@ impl HttpRules {
         format!("{node} refused with {status}: {body}")
     }
 
-    /// Whether the status of such a reason blames the request (4xx), and not the server.
-    pub(crate) fn blames_request(&self, node: NodeId, reason: &str) -> bool {
-        let mut statuses = self.refused.iter().filter(|status| (400..500).contains(*status));
-        statuses.any(|status| reason.starts_with(&HttpRules::refusal(node, *status, "")))
+    /// The statuses of `refused` that blame the request, and not the server.
+    pub(crate) fn client_errors(&self) -> impl Iterator<Item = u16> {
+        self.refused.iter().copied().filter(|status| (400..500).contains(status))
     }
 
     /// The variables of the environment that headers name.

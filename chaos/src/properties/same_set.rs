@@ -4,6 +4,7 @@
 use super::evidence::At;
 use super::evidence::listed;
 use super::last_reads::{LastReads, by_key, last_reads};
+use crate::client::INITIAL_STATE;
 use chaos_checker::Value;
 use chaos_node::Nanos;
 use chaos_property::{Definition, Operation, Run, Timeline, Verdict};
@@ -24,7 +25,12 @@ fn check(run: &Run<'_>) -> Verdict {
     let keys = by_key(run.timeline);
     for operations in keys.values() {
         let added = added(operations);
-        if let Some(refuted) = reads(operations).find_map(|read| strange(&read, &added)) {
+        // Data from before the run may repeat itself, or equal what a client adds.
+        let is_initial = |it: &&Operation<'_>| {
+            it.ok().is_some_and(|end| end.node.as_deref() == Some(INITIAL_STATE))
+        };
+        let initial = operations.iter().filter(is_initial).map(|it| &it.call.value).collect();
+        if let Some(refuted) = reads(operations).find_map(|read| strange(&read, &added, &initial)) {
             return refuted;
         }
     }
@@ -112,10 +118,14 @@ fn lacked(operations: &[Operation<'_>]) -> Vec<Nanos> {
 }
 
 /// Refutes a read that shows what no order of events explains.
-fn strange(read: &Operation<'_>, added: &FxHashMap<&Value, Operation<'_>>) -> Option<Verdict> {
+fn strange(
+    read: &Operation<'_>,
+    added: &FxHashMap<&Value, Operation<'_>>,
+    initial: &FxHashSet<&Value>,
+) -> Option<Verdict> {
     let node = read.end?.node.as_deref().unwrap_or("a node");
     let mut seen = FxHashSet::default();
-    for value in values(read) {
+    for value in values(read).iter().filter(|value| !initial.contains(value)) {
         match added.get(value) {
             None => {
                 let summary = format!("{node} has {value}, which no client added");

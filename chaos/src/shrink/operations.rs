@@ -56,8 +56,11 @@ pub(super) fn without_unused_keys(plan: &Plan) -> Plan {
         named.insert(&op.key);
         add_parts(&op.value, &mut named);
     }
-    let final_reads = plan.final_reads.iter().filter(|key| named.contains(key)).cloned();
-    Plan { final_reads: final_reads.collect(), ..plan.clone() }
+    let mut less = plan.clone();
+    less.final_reads.retain(|key| named.contains(key));
+    // The operations of a script are not among the named ones.
+    less.baseline.keys.retain(|key| named.contains(key) || !plan.script.is_empty());
+    less
 }
 
 /// Arguments name keys, too: the steps of a transaction do.

@@ -2,7 +2,7 @@
 
 use super::Search;
 use super::witness::Failed;
-use crate::plan::{Plan, Property};
+use crate::plan::{Baseline, Plan, Property};
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
 
@@ -73,12 +73,14 @@ pub(super) fn hurried(plan: &Plan, failed: &Failed, violated: Option<Property>) 
         return plan.clone();
     }
     let checks = plan.checks.iter().copied().filter(|it| !it.definition().timed).collect();
-    Plan { recovery, checks, ..plan.clone() }
+    let baseline = Baseline { startup: Nanos::ZERO, ..plan.baseline.clone() };
+    Plan { recovery, checks, baseline, ..plan.clone() }
 }
 
 /// Undoes [`hurried`].
 pub(super) fn unhurried(plan: &Plan, original: &Plan) -> Plan {
-    Plan { recovery: original.recovery, checks: original.checks.clone(), ..plan.clone() }
+    let baseline = Baseline { startup: original.baseline.startup, ..plan.baseline.clone() };
+    Plan { baseline, recovery: original.recovery, checks: original.checks.clone(), ..plan.clone() }
 }
 
 pub(super) fn shorten(search: &mut Search<'_>) {

@@ -3,7 +3,7 @@
 use super::Workload;
 use crate::plan::{Baseline, Plan, Property};
 use chaos_node::behaviour::Api;
-use chaos_node::{Nanos, Operation};
+use chaos_node::{Nanos, Operation, Rng, is_compare_and_set};
 
 /// The most values that one operation writes: those of a transaction.
 const VALUES_PER_OPERATION: u64 = 4;
@@ -22,22 +22,55 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
         && plan.checks.iter().any(|check| Property::OF_DATA.contains(check));
     Baseline {
         keys: if may_have_data { plan.final_reads.clone() } else { Vec::new() },
-        operations: if compares { operations(workload) } else { Vec::new() },
+        operations: if compares { operations(workload, plan.seed) } else { Vec::new() },
         values_above: (planned as u64 * VALUES_PER_OPERATION + 1).next_multiple_of(1000),
         startup,
         observe: Nanos::ZERO,
     }
 }
 
-/// The operations of clients, and the final read. A write that decides a key for good, such as a proposal, would leave
-/// nothing for the clients to compete for.
-fn operations(workload: &Workload) -> Vec<String> {
-    let api = Api::of(&workload.profile);
-    let is_final = |f| api.profile.write == Some(f) && api.creating.contains(&f);
+/// The operations of clients, and the final read. Where a write may use up what clients are to compete for, half of the
+/// runs have only the reads.
+fn operations(workload: &Workload, seed: u64) -> Vec<String> {
     let is_used = |known: &&Operation| {
         known.f == workload.read.f
             || workload.operations.iter().any(|(it, weight)| it.f == known.f && *weight > 0)
     };
-    let used = api.profile.operations.iter().filter(is_used).map(|operation| operation.f);
-    used.filter(|f| Api::variant(f).is_none() && !is_final(f)).map(str::to_owned).collect()
+    let mut used: Vec<_> = workload.profile.operations.iter().filter(is_used).collect();
+    let writes =
+        !may_be_scarce(workload, &used) || Rng::stream(seed, "baseline writes").below(2) == 0;
+    used.retain(|it| Api::variant(it.f).is_none() && (it.reads || writes));
+    used.iter().map(|operation| operation.f.to_owned()).collect()
+}
+
+/// Whether only the first writes may succeed: those that sell a stock, decide a key, or compare it with nil.
+fn may_be_scarce(workload: &Workload, used: &[&Operation]) -> bool {
+    let (api, server) = (Api::of(&workload.profile), workload.target.server.as_ref());
+    let has_rules = !workload.refusals.is_empty()
+        || workload.invariants.iter().any(|invariant| invariant.check.is_some())
+        || server.and_then(|it| it.http()).is_some_and(|it| it.client_errors().next().is_some());
+    let only_compares = used.iter().all(|it| it.reads || is_compare_and_set(it.f));
+    has_rules || only_compares || api.profile.write.is_some_and(|f| api.creating.contains(&f))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::targets::Targets;
+    use crate::workload::{Workload, draw, load};
+
+    #[test]
+    fn some_runs_leave_the_first_write_to_the_clients_if_only_that_may_succeed() {
+        let runs_that_write = |keys: &str| {
+            let workload = load("w", &format!("target: raft\n{keys}"), &Targets::own()).unwrap();
+            let workload = Workload { is_external: true, ..workload };
+            (0..20)
+                .filter(|seed| draw::plan(&workload, *seed).baseline.operations.len() > 1)
+                .count()
+        };
+        assert_eq!(runs_that_write(""), 20);
+        assert_eq!(runs_that_write("faults: []"), 0);
+        for keys in ["operations: { get: 1, cas: 1 }", "refusals: { sold out: transient }"] {
+            assert!((5..=15).contains(&runs_that_write(keys)), "{keys}");
+        }
+    }
 }

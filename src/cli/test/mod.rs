@@ -192,7 +192,8 @@ fn inherited() -> (BTreeMap<String, String>, BTreeSet<String>) {
     });
     let (saved, passed): (_, BTreeMap<_, _>) = all.partition(|(name, value)| {
         // Options may have a password, or a URL with one.
-        let has_secret = value.contains("://") || (value.starts_with('-') && is_secret(value));
+        let has_secret = value.contains("://")
+            || value.split(' ').any(|it| it.starts_with('-') && is_secret(it));
         is_known(name) && !is_secret(name) && !has_secret
     });
     (saved, passed.into_keys().collect())

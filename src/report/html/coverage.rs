@@ -101,7 +101,7 @@ pub(super) fn faults(end: &CampaignEnd) -> Markup {
                                 (by_role("only followers", |it| it.others))
                                 (by_role("while no node led", |it| it.leaderless))
                             }
-                            (by_role("all", VictimRoles::total))
+                            (by_role("total", VictimRoles::total))
                         }
                     }
                 }

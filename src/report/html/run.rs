@@ -221,14 +221,11 @@ fn facts(violation: &Violation, names: &Names) -> Markup {
 fn timeline(run: &Run<'_>) -> Markup {
     let phases = run.execution.phases;
     let drill = (!run.plan.drill.is_empty()).then_some(("drill over", phases.drilled));
-    let phases = [
-        ("ready", phases.ready),
-        ("faults over", phases.healed),
-        ("recovered", phases.recovered),
-        ("end", Some(phases.end)),
-    ]
-    .into_iter()
-    .chain(drill);
+    let phases = [("ready", phases.ready), ("faults over", phases.healed)]
+        .into_iter()
+        .chain((!run.plan.final_reads.is_empty()).then_some(("all keys read", phases.recovered)))
+        .chain(drill)
+        .chain([("end", Some(phases.end))]);
     let bars = [
         ("ok", "ok"),
         ("fail", "failed, certainly without effect"),
@@ -391,7 +388,7 @@ fn found(verdict: &Verdict) -> (&'static str, &'static str, &str) {
 
 fn checks(outcomes: &[Outcome], headline: Option<&Violation>) -> Markup {
     html! {
-        section #checks {
+        section.wide #checks {
             h2 { "Checks" }
             table {
                 tbody {

@@ -7,6 +7,7 @@ use super::result::{self, returns};
 use super::rules::{CREATE, handles, needs_handle, offers, rule};
 use super::transcript::Transcript;
 use super::{Learned, headers, lock};
+use crate::secrets::redacted;
 use chaos::client::request_id;
 use chaos::plan::server::{HttpRules, Rule, ServerPlan};
 use chaos_connection::http::{Answer, Connection, Method};
@@ -452,8 +453,10 @@ impl Exchange<'_> {
         let is_html = self.route.is_some() && answer.body.trim_ascii_start().starts_with(b"<");
         // After an acknowledgement, no error means that the write did not happen.
         if is_html || (self.executed && !answer.is_success()) {
-            let (last, target) =
-                (transcript.described(&self.url, self.op, &answer), &self.url.target);
+            let (last, target) = (
+                transcript.described(&self.url, self.op, &answer),
+                redacted(&self.url.target, &[]),
+            );
             return Outcome::Reply(Reply::Info(format!("after a redirect to `{target}`, {last}")));
         }
         Outcome::Response(answer, self.route)

@@ -258,9 +258,9 @@ impl Node {
         let Some((service, status)) = self.service.as_mut().zip(process.try_wait()) else {
             return Exit::Crash;
         };
+        service.has_succeeded = status.success() && is_clean;
         let exit = service.classify(status, now);
-        (service.is_done, service.has_succeeded) =
-            (exit == Exit::Done, status.success() && is_clean);
+        service.is_done = exit == Exit::Done;
         // No policy excuses a panic, unless that is how it waits for a dependency.
         let has_panicked = exit == Exit::Restart && self.scanner.take().is_some();
         if has_panicked && !service.is_starting(now) { Exit::Crash } else { exit }

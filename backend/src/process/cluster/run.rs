@@ -291,6 +291,7 @@ impl Run<'_, '_> {
                     inject(self.cluster, self.driver.faults(), order, now)?;
                     continue;
                 }
+                Command::GiveUp(reason) => return Err(reason),
                 Command::Note(node, note) => {
                     self.cluster.note(node, note);
                     continue;

@@ -104,7 +104,11 @@ impl Service {
     }
 
     pub(super) fn classify(&self, status: ExitStatus, now: Nanos) -> Exit {
-        let may_finish = self.lifecycle.is_job || !(self.has_booted || self.lifecycle.is_server);
+        let is_periodic = self.lifecycle.restart == Restart::Always
+            && self.has_succeeded
+            && now > self.started + STEADY;
+        let may_finish =
+            self.lifecycle.is_job || !(self.has_booted || self.lifecycle.is_server || is_periodic);
         match self.lifecycle.restart {
             _ if status.success() && may_finish => Exit::Done,
             _ if is_fatal(status) => Exit::Crash,

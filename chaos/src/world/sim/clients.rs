@@ -39,7 +39,9 @@ impl Run<'_> {
             // Simulated nodes know no connections.
             Command::Disconnect { .. } => {}
             Command::Inject(order) => self.obey(order),
-            Command::Note(..) => unreachable!("a simulated run has no baseline"),
+            Command::Note(..) | Command::GiveUp(_) => {
+                unreachable!("a simulated run has no baseline")
+            }
             Command::Completed { session, kind, note, .. } => {
                 note.into_iter().for_each(|(node, note)| self.note(node, note));
                 (self.now, session, kind).hash(&mut self.hash);
