@@ -2,7 +2,7 @@
 #
 # ZooKeeper 3.8.0 loses acknowledged writes when its nodes start one after another. See docs/findings/zookeeper-lost.md.
 #
-#     chaos run workloads/zookeeper-lost.yaml -n 10
+#     chaos run workloads/zookeeper-lost.yaml -n 60 --fail-fast
 #
 about: ZooKeeper 3.8.0 loses acknowledged writes after a restart
 target: { name: zookeeper, options: { quorum: true } }

@@ -1,4 +1,4 @@
-//! Tells a slow job from a service that a fault has broken.
+//! Distinguishes a slow job from a service that a fault has broken.
 //!
 //! Something that runs when the baseline is recorded may still be a job, such as `sleep 20; ./seed`. So a run that
 //! would blame it is held back, and repeated with a long time without faults before the baseline. If it exits in that

@@ -541,7 +541,7 @@ mod tests {
         for percent in [0, 10, 50, 90, 99, 100] {
             let exact = times[4_999 * percent / 100].0;
             let found = totals.times.rank(percent as u64).0;
-            assert!(found <= exact && exact - found <= exact / 100, "{percent}: {found} {exact}");
+            assert!(found >= exact && found - exact <= exact / 100, "{percent}: {found} {exact}");
         }
     }
 

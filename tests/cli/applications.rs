@@ -34,7 +34,10 @@ fn data_from_before_the_run_is_valid_and_must_stay() {
 
 #[test(slow, needs(Kernel, Python))]
 fn writes_must_work_again() {
-    let ended = run("read-only", RESTART).1.code(1);
+    let (home, ended) = run("read-only", RESTART);
+    let ended = ended.code(1);
+    let page = fs::read_to_string(home.campaign("reports").join("runs/1/report.html")).unwrap();
+    assert!(page.contains("POST /orders 1001 → 201"));
     assert!(ended.words().contains("`add` succeeded at n1 before the faults"), "{ended}");
     assert!(ended.words().contains("channel closed"), "{ended}");
 }

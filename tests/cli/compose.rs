@@ -69,7 +69,12 @@ impl Project {
 
     /// One saved run of the project with these keys of a workload.
     fn run(&self, keys: &str, flags: &str) -> Ended {
-        self.home.write("w.yaml", &format!("target: {{ compose: compose.yaml }}\n{keys}"));
+        // A service that may be a job is watched for so long. Only real time needs room for a busy machine.
+        let patience = if flags.contains("--exact") { "12s" } else { "60s" };
+        self.home.write(
+            "w.yaml",
+            &format!("target: {{ compose: compose.yaml, patience: {patience} }}\n{keys}"),
+        );
         self.chaos(
             format!("run w.yaml --images images --seed 1 --keep --no-shrink {flags}").trim_end(),
         )

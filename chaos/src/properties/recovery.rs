@@ -4,8 +4,9 @@
 //! other, and the cluster has the same time after each death to answer these reads and a write.
 
 use super::evidence::{At, last_roles, named, role};
-use crate::notes::{Ability, Loss, Note};
+use crate::notes::{Ability, Exchange, Loss, Note};
 use crate::story::text::shortened;
+use chaos_checker::EventType;
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{
     Definition, Evidence, Fact, FaultRecord, OVERLOADED, RoleSpan, Run, Timeline, Verdict,
@@ -102,6 +103,7 @@ fn compared(run: &Run<'_>, healed: Nanos) -> Option<Verdict> {
             Note::Comparison(comparison) => Some((traced, comparison.loss?)),
             _ => None,
         })?;
+    let request = request(run, node, &ability).map(|it| format!(": {it}")).unwrap_or_default();
     let (flaw, before) = match ability {
         Ability::Responds => ("stopped-responding", format!("{node} responded")),
         Ability::Succeeds(f) => ("stopped-working", format!("`{f}` succeeded at {node}")),
@@ -111,11 +113,18 @@ fn compared(run: &Run<'_>, healed: Nanos) -> Option<Verdict> {
     let summary =
         format!("{before} before the faults, but not within {waited} after them: {reason}");
     let facts = vec![
-        Fact::at(run.execution.phases.ready.unwrap_or_default(), before),
+        Fact::at(run.execution.phases.ready.unwrap_or_default(), before + &request),
         Fact::at(healed, "all faults were over".to_owned()),
-        traced.fact(reason.into_owned()),
+        traced.fact(format!("still failed: {reason}")),
     ];
     Some(Verdict::refuted(flaw, summary, facts))
+}
+
+/// The request by which an operation first succeeded at a node.
+fn request(run: &Run<'_>, node: NodeId, ability: &Ability) -> Option<Exchange> {
+    let Ability::Succeeds(f) = ability else { return None };
+    let mut ends = run.execution.history.iter().filter(|it| it.kind == EventType::Ok && it.f == *f);
+    Exchange::all(run.execution).remove(&ends.find(|it| it.node == Some(node.to_string()))?.index)
 }
 
 /// Judges the drill. Only its deaths come after the recovery.

@@ -7,7 +7,7 @@ use super::{Stage, page};
 use crate::record::Status;
 use crate::report::words;
 use chaos::check::{Fact, Outcome, Verdict, Violation};
-use chaos::plan::Names;
+use chaos::plan::{Names, Property};
 use chaos::story::{self, Operation, nodes, outages, roles};
 use chaos::story::{Run, text};
 use chaos_node::{Nanos, NodeId, Role};
@@ -88,6 +88,10 @@ fn window(
     const AFTER: Nanos = Nanos::from_millis(100);
     const FARTHEST: Nanos = Nanos::from_millis(1_500);
     let end = end(run);
+    // Their moment is only the end of a wait. The cause is among the faults.
+    if violation.is_some_and(|it| [Property::RECOVERY, Property::HEALTH].contains(&it.property)) {
+        return Nanos::ZERO..end.max(Nanos(1));
+    }
     let moment = violation.and_then(|violation| violation.time).unwrap_or(end);
     let facts = || violation.into_iter().flat_map(|v| &v.facts).map(|fact| fact.time);
     let first = facts().chain(culprit.map(|operation| operation.call)).min();

@@ -4,7 +4,7 @@ use super::cases::own_tests;
 use crate::campaign::quoted;
 use crate::record::{
     CampaignEnd, Cluster, Expectation, FaultCounts, Group, NotReproduced, OperationCounts,
-    Recurrence, RunRecord, ShrunkRun, Spans, Tally, TotalCosts, WorkloadStart,
+    Recurrence, RunRecord, ShrunkRun, Spans, Status, Tally, TotalCosts, WorkloadStart,
 };
 use crate::report::{checks, words};
 use chaos::story::text;
@@ -399,7 +399,8 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
         (_, 0) if !checks::untested(end).is_empty() => {
             paint.doubtful(&format!("unknown after {}{of} {time}", words::count(runs, "run")))
         }
-        (_, 0) => {
+        // Otherwise an expected violation is missing.
+        (_, 0) if end.status() == Status::Valid => {
             let line = format!("✓ {}{of} valid {time}{faults}", words::count(runs, "run"));
             let proves = (tally.faults.effective > 0 || no_faults) && end.unnoticed().is_empty();
             if proves && !end.interrupted { paint.good(&line) } else { paint.doubtful(&line) }
