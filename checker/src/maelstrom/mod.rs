@@ -1,7 +1,7 @@
 //! The workloads of [Maelstrom](https://github.com/jepsen-io/maelstrom) that promise something other
 //! than linearizability or isolation.
 //!
-//! The remaining ones have ordinary models: `lin-kv` and `unique-ids` a [`Kind`](crate::Kind),
+//! The remaining ones have ordinary models: `lin-kv` and `unique-ids` a [`Kind`],
 //! `txn-list-append` and `txn-rw-register` those of [`transactions`](crate::transactions).
 
 mod counter;
