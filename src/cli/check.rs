@@ -17,7 +17,7 @@ use chaos_checker::history::{Events, Renames, read_renamed};
 use chaos_checker::maelstrom::Workload;
 use chaos_checker::transactions::{Level, SessionLevel};
 use chaos_checker::{Budget, Consistency, Finding, Format, History, HistoryBuilder, HistoryError};
-use chaos_checker::{Event, Kind, Operation, Outcome, Value, Verdict};
+use chaos_checker::{Event, Kind, Outcome, Value, Verdict};
 use chaos_node::{BALANCES, is_transaction};
 use progress::Progress;
 use std::fmt;
@@ -104,9 +104,25 @@ fn one(path: &Path, options: &Options) -> Result<ExitCode, Failure> {
             }
         }
     }
+    if !has_success(&history) {
+        found = found.into_iter().map(|answer| without_success(path, answer)).collect();
+        found.dedup();
+    }
     found.iter().try_for_each(|(_, text)| say(text))?;
     history.notes().iter().try_for_each(|note| say(&format!("  note: {note}\n")))?;
     Ok(found.iter().map(|(code, _)| *code).fold(ExitCode::Valid, worse))
+}
+
+fn has_success(history: &History) -> bool {
+    history.operations().iter().any(|one| one.outcome == Outcome::Ok)
+}
+
+/// A history in which nothing succeeded is no evidence, for any model or level.
+fn without_success(path: &Path, answer: Answer) -> Answer {
+    if answer.0 != ExitCode::Valid {
+        return answer;
+    }
+    (ExitCode::Unknown, format!("{}: unknown: no operation succeeded\n", path.display()))
 }
 
 /// The verdict on each consistency level, with its whole text.
@@ -203,11 +219,7 @@ impl Object<'_> {
                     None => kind.check(history, budget),
                 };
                 let verdict = verdict.map_err(misfit).usage()?;
-                let succeeded = |one: &Operation| one.outcome == Outcome::Ok;
                 let (code, why) = match &verdict {
-                    Verdict::Valid(_) if !history.operations().iter().any(succeeded) => {
-                        unknown(&"no operation succeeded")
-                    }
                     Verdict::Valid(_) => valid(),
                     Verdict::Invalid(why) => violated(why),
                     Verdict::Unknown(why) => unknown(why),

@@ -308,3 +308,14 @@ fn the_error_suggests_the_rename_that_makes_a_history_readable() {
     }
     home.chaos(&["check", "h.txt", "--rename", "insert-one=add", "--rename", "find=read"]).code(1);
 }
+
+#[test]
+fn no_level_holds_if_nothing_succeeded() {
+    let home = Home::new();
+    for (end, code) in [("ok", 0), ("fail", 2), ("info", 2)] {
+        home.write("h.txt", &format!("0\t:invoke\t:write\t1\n0\t:{end}\t:write\t1\n"));
+        for level in ["linearizable", "sequential", "session"] {
+            home.chaos(&["check", "h.txt", "--consistency", level]).code(code);
+        }
+    }
+}

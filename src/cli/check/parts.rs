@@ -3,7 +3,8 @@
 
 use super::progress::Progress;
 use super::{
-    Answer, Model, Object, Options, Promise, budget, detect, report, source, unknown, worse,
+    Answer, Model, Object, Options, Promise, budget, detect, has_success, report, source, unknown,
+    without_success, worse,
 };
 use crate::cli::exit::{Blame, ExitCode, Failure};
 use crate::cli::say::say;
@@ -55,6 +56,7 @@ pub(super) fn check(
     let mut found: Option<(Kind, Answer)> = None;
     let file = source::open(path, &progress).with_context(|| path.display().to_string());
     let Some(parts) = deal(file.usage()?, parts, &options.renames) else { return Ok(None) };
+    let mut has_evidence = false;
     for part in parts {
         if let Some((kind, _)) = found.as_ref().filter(|_| expired()) {
             found = Some((*kind, unknown(&"the time was up")));
@@ -64,6 +66,7 @@ pub(super) fn check(
         if history.is_empty() {
             continue;
         }
+        has_evidence |= has_success(&history);
         progress.judging(&history);
         let model = model.map_or_else(|| detect(path, Format::JsonLines, &history), Ok);
         let Ok(Model::Sequential(kind)) = model else {
@@ -83,7 +86,8 @@ pub(super) fn check(
         }
     }
     let Some((kind, answer)) = found else { return Ok(None) };
-    let (code, text) = report(path, kind, Promise::Linearizable, start, answer);
+    let answer = report(path, kind, Promise::Linearizable, start, answer);
+    let (code, text) = if has_evidence { answer } else { without_success(path, answer) };
     say(&text)?;
     Ok(Some(code))
 }
@@ -140,6 +144,30 @@ fn collect(mut part: File) -> Option<History> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_success_in_any_part_is_evidence() {
+        let options = Options {
+            promises: vec![Promise::Linearizable],
+            names_levels: false,
+            model: None,
+            initial: None,
+            renames: Renames::default(),
+            limit: std::time::Duration::MAX,
+        };
+        for (end, expected) in [("ok", ExitCode::Valid), ("fail", ExitCode::Unknown)] {
+            let mut file = tempfile::NamedTempFile::new().unwrap();
+            for (kind, key) in [("invoke", "x"), (end, "x"), ("invoke", "y"), ("fail", "y")] {
+                writeln!(
+                    file,
+                    r#"{{"process":0,"type":"{kind}","f":"put","key":"{key}","value":1}}"#
+                )
+                .unwrap();
+            }
+            let code = check(file.path(), 64, None, &options, Instant::now());
+            assert_eq!(code.ok().flatten(), Some(expected));
+        }
+    }
 
     #[test]
     fn each_part_has_the_operations_of_its_keys() {
