@@ -24,6 +24,7 @@ pub mod record;
 pub mod report;
 mod secrets;
 pub mod server;
+mod sync;
 #[doc(hidden)]
 pub mod targets;
 #[allow(clippy::disallowed_methods, reason = "an edge: it runs futures on threads")]

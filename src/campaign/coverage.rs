@@ -1,6 +1,6 @@
-//! What runs reached: how often each kind of fault struck a leader, and which marks nodes passed.
+//! What runs reached: how often each kind of fault hit a leader, and which marks nodes passed.
 //!
-//! A kill that never strikes a leader has not tested a change of leader. So each effective fault is
+//! A kill that never hits a leader has not tested a change of leader. So each effective fault is
 //! counted by its kind and by the leader just before, as far as nodes report their roles.
 
 use crate::record::{Coverage, Marks, Service, Services, VictimRoles};

@@ -48,7 +48,7 @@ use crate::report::{
 };
 use anyhow::{Context, anyhow};
 use chaos::plan::{Plan, TargetPlan};
-use chaos::shrink::Interrupt;
+use chaos::shrink::{Interrupt, Trials};
 use chaos::targets::Targets;
 use chaos::workload::{Sampling, Workload, draw};
 use chaos::world::World;
@@ -266,7 +266,8 @@ impl Campaign {
             }
         }
         if !interrupt.is_set() && matches!(self.source, Source::Workloads(_)) {
-            self.run_controls(&*world, &interrupt, &mut results);
+            let trials = Trials { world: &*world, targets, stop: &|| interrupt.is_set() };
+            self.run_controls(trials, &mut results);
         }
         if interrupt.is_set() {
             results.interrupted();

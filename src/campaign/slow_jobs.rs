@@ -4,6 +4,7 @@
 //! would blame it is held back, and repeated with a long time without faults before the baseline. If it exits in that
 //! time, the second run takes the place of the first.
 
+use crate::sync::lock;
 use chaos::check::UNHEALTHY;
 use chaos::notes::ServiceState;
 use chaos::plan::Plan;
@@ -11,8 +12,8 @@ use chaos::world::{Batch, World};
 use chaos_node::{NodeId, Observation};
 use chaos_property::Execution;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Like [`World::execute`].
 pub(super) fn execute(world: &dyn World, batch: &dyn Batch) {
@@ -114,8 +115,4 @@ fn suspects(plan: &Plan, execution: &Execution) -> BTreeMap<NodeId, ServiceState
         }
     });
     states
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -38,8 +38,6 @@ impl Property {
     pub const HEALTH: Property = Property(&super::health::PROPERTY);
     /// The cluster serves again once faults are over.
     pub const RECOVERY: Property = Property(&super::recovery::PROPERTY);
-    /// No node exits by itself.
-    pub const NO_CRASH: Property = Property(&super::no_crash::PROPERTY);
     /// Those that compare what was read with what was written.
     pub(crate) const OF_DATA: [Property; 3] = [
         Property::LINEARIZABLE,

@@ -9,6 +9,7 @@ mod summary;
 
 use super::words;
 use crate::record::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, Sink, Status, Tally};
+use crate::sync::lock;
 use chaos::plan::{Property, Size};
 use chaos::story::text;
 use chaos::story::text::Paint;
@@ -17,7 +18,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal, Write};
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 use summary::{Part, table};
@@ -406,11 +407,6 @@ impl Shared {
         let (count, line) = (self.progress.count(), self.progress.line(self.began.elapsed()));
         writeln!(self.out, "{count} done · {line}")
     }
-}
-
-/// A panic elsewhere leaves the data consistent.
-fn lock(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -13,11 +13,12 @@ mod transcript;
 pub(super) use client::connect;
 pub(super) use rules::{check, offers};
 
+use crate::sync::lock;
 use chaos_node::Value;
 use chaos_system::Place;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 /// What the clients of one cluster have learned about it.
 #[derive(Debug, Default)]
@@ -43,8 +44,4 @@ impl Clusters {
     pub(super) fn of(&self, at: &Place) -> Arc<Mutex<Learned>> {
         lock(&self.0).entry(at.addresses[0]).or_default().clone()
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -9,6 +9,7 @@ use super::hub::Note;
 use super::names::Names;
 use super::services::Services;
 use crate::process::family;
+use crate::sync::lock;
 use anyhow::{Context, Result, anyhow, bail};
 use chaos_node::NodeId;
 use nix::sys::signal::{Signal, kill};
@@ -27,7 +28,7 @@ use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -63,10 +64,6 @@ struct Bridge {
     input: Mutex<ChildStdin>,
     hub: Mutex<UnixStream>,
     clients: Mutex<BTreeMap<String, TcpStream>>,
-}
-
-fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Bridge {
