@@ -7,6 +7,7 @@ use crate::notes::Exchange;
 use crate::plan::{Baseline, ClientPlan, Plan, PlannedOperation};
 use chaos_checker::Value;
 use chaos_property::{Evidence, Execution, Operation, Timeline};
+use rustc_hash::FxHashMap;
 use serde_json::Value as Json;
 use std::fmt;
 
@@ -77,15 +78,20 @@ pub fn diagnose(plan: &Plan, execution: &Execution, evidence: &Evidence) -> Opti
 fn cause(wrong: &Operation<'_>, all: &[Operation<'_>]) -> Option<Cause> {
     let found = &wrong.ok()?.value;
     let values = found.as_list().unwrap_or(std::slice::from_ref(found));
-    let has =
-        |it: &Value, value| it == value || it.as_list().is_some_and(|all| all.contains(value));
+    // For each value, whether it was written only to other keys.
+    let mut is_elsewhere: FxHashMap<&Value, bool> = FxHashMap::default();
+    for operation in all {
+        let written = &operation.call.value;
+        for value in written.as_list().unwrap_or(std::slice::from_ref(written)) {
+            *is_elsewhere.entry(value).or_insert(true) &= operation.key() != wrong.key();
+        }
+    }
     for value in values.iter().filter(|value| matches!(value, Value::Text(_))) {
-        let mut writers = all.iter().filter(|it| has(&it.call.value, value)).peekable();
         // Clients write numbers, and an `append` joins them.
         let is_foreign = !value.to_string().contains(|c: char| c.is_ascii_digit());
         if is_foreign && found.as_list().is_none() {
             return Some(Cause::DefaultValue(value.clone()));
-        } else if writers.peek().is_some() && writers.all(|it| it.key() != wrong.key()) {
+        } else if is_elsewhere.get(value) == Some(&true) {
             return Some(Cause::SharedObject);
         }
     }
