@@ -80,7 +80,7 @@ pub fn merge(args: &MergeOptions) -> Result<Finished, Failure> {
         start,
         runs,
         shrunk,
-        controls: Vec::new(),
+        controls: parts.iter().flat_map(|part| part.journal.controls.clone()).collect(),
         interrupted,
         elapsed,
         tester_cpu,

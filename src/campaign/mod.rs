@@ -82,6 +82,8 @@ pub struct Campaign {
     /// The interrupted campaign that this one continues, and the file to continue.
     resumed: Option<(Journal, fs::File)>,
     folders: RunFolders,
+    /// Whether it is a shard of `--on`, whose controls the whole campaign runs.
+    is_job: bool,
 }
 
 /// Where plans come from.
@@ -190,7 +192,8 @@ impl Campaign {
             while is_running(&out) {
                 thread::sleep(Duration::from_secs(1));
             }
-            return Campaign::resume(&out, &CampaignOptions::default(), targets);
+            let resumed = Campaign::resume(&out, &CampaignOptions::default(), targets)?;
+            return Ok(Campaign { is_job: true, ..resumed });
         }
         let options = CampaignOptions {
             shard: Some(shard.usage()?),
@@ -208,7 +211,8 @@ impl Campaign {
         saved.pin(&mut loaded)?;
         let (source, files) = (Source::Workloads(loaded), saved.files());
         let start = CampaignStart { out, recipe, ..start };
-        Ok(Campaign::of(saved.options, source, files, start, BTreeSet::new()))
+        let campaign = Campaign::of(saved.options, source, files, start, BTreeSet::new());
+        Ok(Campaign { is_job: true, ..campaign })
     }
 
     /// Repeats a plan as often as the options say. `changes` are those of a saved exact run's inputs.
@@ -235,7 +239,7 @@ impl Campaign {
         let (keep, several) = (options.keep, start.workloads.len() > 1);
         let folders =
             RunFolders { keep, several, chosen: Mutex::default(), logged_errors: 0.into() };
-        Campaign { options, source, files, start, order, resumed: None, folders }
+        Campaign { options, source, files, start, order, resumed: None, folders, is_job: false }
     }
 
     /// Runs the campaign until it is over or interrupted. The last report is optional.
@@ -265,7 +269,7 @@ impl Campaign {
                 }
             }
         }
-        if !interrupt.is_set() && matches!(self.source, Source::Workloads(_)) {
+        if !interrupt.is_set() && !self.is_job && matches!(self.source, Source::Workloads(_)) {
             let trials = Trials { world: &*world, targets, stop: &|| interrupt.is_set() };
             self.run_controls(trials, &mut results);
         }

@@ -173,7 +173,7 @@ pub struct Service {
 }
 
 /// A workload violates a property even with one client and without faults.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Control {
     pub workload: String,
     pub property: Property,

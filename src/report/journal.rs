@@ -5,7 +5,9 @@
 //! may lose the last seconds.
 
 use super::file::{self, FolderError, MOST_JSON, json, known_version, read_json, refused};
-use crate::record::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, ShrunkRun, Sink, Tally};
+use crate::record::{
+    CampaignEnd, CampaignEvent, CampaignStart, Control, RunRecord, ShrunkRun, Sink, Tally,
+};
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -92,6 +94,8 @@ struct WrittenEnd<'a> {
     tester_cpu: Nanos,
     node_cpu: Nanos,
     shrunk: &'a [ShrunkRun],
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    controls: &'a [Control],
     tally: &'a Tally,
 }
 
@@ -108,6 +112,7 @@ impl Written<'_> {
             tester_cpu: end.tester_cpu,
             node_cpu: end.node_cpu,
             shrunk: &end.shrunk,
+            controls: &end.controls,
             tally: &end.runs.tally,
         };
         Written { end: Some(last), ..Written::begun(&end.start) }
@@ -123,6 +128,7 @@ fn write(out: &Path, content: &Written<'_>) -> io::Result<()> {
 pub struct Journal {
     pub start: CampaignStart,
     pub shrunk: Vec<ShrunkRun>,
+    pub controls: Vec<Control>,
     /// Whether it ended without interruption.
     pub ended: bool,
     pub took: Took,
@@ -141,6 +147,8 @@ struct CampaignFile {
 struct End {
     interrupted: bool,
     shrunk: Vec<ShrunkRun>,
+    #[serde(default)]
+    controls: Vec<Control>,
     #[serde(flatten)]
     took: Took,
 }
@@ -179,10 +187,11 @@ impl Journal {
         lock(&file, folder)?;
         cut(&mut file).map_err(refused(&path))?;
         let ended = end.as_ref().is_some_and(|end| !end.interrupted);
-        let (shrunk, took) = end.map(|end| (end.shrunk, end.took)).unwrap_or_default();
+        let (shrunk, controls, took) =
+            end.map(|end| (end.shrunk, end.controls, end.took)).unwrap_or_default();
         // A resumed campaign may change the working directory.
         let path = std::path::absolute(&path).map_err(refused(&path))?;
-        Ok((Journal { start, shrunk, ended, took, path }, file))
+        Ok((Journal { start, shrunk, controls, ended, took, path }, file))
     }
 
     /// The finished runs, each once, in the order in which they ended. Skips a line that a full disk left

@@ -62,4 +62,6 @@ fn a_failure_without_faults_names_its_cause_and_shows_the_requests() {
         );
         assert!(!page.contains("made-up"));
     }
+    let merged = home.chaos(&["merge", "reports", "--out", "merged"]).code(1);
+    assert!(merged.words().contains("the list has pages of 6"), "{merged}");
 }

@@ -8,6 +8,7 @@ use crate::plan::{Baseline, ClientPlan, Plan, PlannedOperation};
 use chaos_checker::Value;
 use chaos_property::{Evidence, Execution, Operation, Timeline};
 use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::fmt;
 
@@ -33,7 +34,8 @@ pub fn plan(failed: &Plan) -> Plan {
 }
 
 /// How a workload may misdescribe its server.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Cause {
     ErrorInBody,
     /// With their size.
@@ -44,7 +46,7 @@ pub enum Cause {
 }
 
 /// Why a control failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Diagnosis {
     pub cause: Cause,
     /// Of the write that is to blame, and of the wrong response.
