@@ -17,7 +17,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Like [`World::execute`].
 pub(super) fn execute(world: &dyn World, batch: &dyn Batch) {
-    let first = First { batch, held: Mutex::default(), lasting: Mutex::default() };
+    let lasting = (!world.kind().is_deterministic()).then(Mutex::default);
+    let first = First { batch, held: Mutex::default(), lasting };
     loop {
         world.execute(&first);
         let held = std::mem::take(&mut *lock(&first.held));
@@ -31,8 +32,9 @@ pub(super) fn execute(world: &dyn World, batch: &dyn Batch) {
 struct First<'a> {
     batch: &'a dyn Batch,
     held: Mutex<Vec<Held>>,
-    /// By workload, the nodes in which nothing exits without faults.
-    lasting: Mutex<BTreeSet<(String, NodeId)>>,
+    /// By workload, the nodes in which nothing exits without faults. It saves minutes of real time, but depends on the
+    /// order in which runs end, so a deterministic world repeats every suspect run instead.
+    lasting: Option<Mutex<BTreeSet<(String, NodeId)>>>,
 }
 
 struct Held {
@@ -54,7 +56,9 @@ impl Batch for First<'_> {
 
     fn ended(&self, number: usize, plan: Plan, execution: Execution) {
         let mut suspects = suspects(&plan, &execution);
-        suspects.retain(|node, _| !lock(&self.lasting).contains(&(plan.workload.clone(), *node)));
+        if let Some(lasting) = &self.lasting {
+            suspects.retain(|node, _| !lock(lasting).contains(&(plan.workload.clone(), *node)));
+        }
         match suspects.is_empty() {
             true => self.batch.ended(number, plan, execution),
             false => lock(&self.held).push(Held { number, plan, execution, suspects }),
@@ -91,8 +95,9 @@ impl Batch for Second<'_> {
         if held.suspects.iter().any(has_exited) {
             return self.first.batch.ended(held.number, plan, execution);
         }
-        lock(&self.first.lasting)
-            .extend(held.suspects.keys().map(|node| (plan.workload.clone(), *node)));
+        if let Some(lasting) = &self.first.lasting {
+            lock(lasting).extend(held.suspects.keys().map(|node| (plan.workload.clone(), *node)));
+        }
         self.first.batch.ended(held.number, held.plan.clone(), held.execution.clone());
     }
 }
