@@ -1,6 +1,6 @@
 //! Why operations and faults were refused. No check doubts most refusals, so the reader of a summary must see them.
 
-use chaos::faults::was_injected;
+use chaos::faults::{refusal, was_injected};
 use chaos_checker::{Event, EventType};
 use chaos_property::FaultRecord;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,13 +22,13 @@ pub(super) fn refusals(history: &[Event]) -> BTreeMap<String, u64> {
 
 /// The faults that the world cannot make. Each of its [limits](chaos::faults::Limits) begins with "only".
 pub(super) fn left_out(faults: &[FaultRecord]) -> BTreeSet<String> {
-    let missed = faults.iter().filter(|fault| fault.applied.is_none());
-    missed.map(|fault| &fault.what).filter(|what| what.contains(": only ")).cloned().collect()
+    let missed = faults.iter().filter(|it| refusal(it).is_some_and(|why| why.starts_with("only ")));
+    missed.map(|fault| fault.what.clone()).collect()
 }
 
 /// The first fault of a run that failed with an error, if none was injected. The error is part of its description.
 pub(super) fn not_injected(faults: &[FaultRecord]) -> Option<String> {
-    let failed = faults.iter().find(|it| it.applied.is_some() || it.what.contains(": "));
+    let failed = faults.iter().find(|it| it.applied.is_some() || refusal(it).is_some());
     failed.filter(|_| !faults.iter().any(was_injected)).map(|fault| fault.what.clone())
 }
 

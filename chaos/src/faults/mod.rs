@@ -234,6 +234,16 @@ pub fn was_injected(fault: &FaultRecord) -> bool {
     fault.applied.is_some() && (fault.effect.is_some() || fault.kind != command::KIND.name)
 }
 
+/// Describes a fault that could not be applied. [`FaultRecord`] is public and can get no field for the reason.
+pub fn refused(what: &str, reason: &str) -> String {
+    format!("{what}: {reason}")
+}
+
+/// The reason of a fault that was [`refused`].
+pub fn refusal(fault: &FaultRecord) -> Option<&str> {
+    fault.what.split_once(": ").filter(|_| fault.applied.is_none()).map(|(_, reason)| reason)
+}
+
 /// Whether a recorded fault may have ended after the time of the faults, when clients send nothing.
 pub fn may_overrun(fault: &FaultRecord) -> bool {
     is_gradual(fault) || fault.kind == command::KIND.name

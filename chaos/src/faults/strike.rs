@@ -166,7 +166,7 @@ impl Strike<'_> {
         inject: impl FnOnce(&mut Self) -> Vec<NodeId>,
     ) -> Struck {
         match (self.limits)(trouble) {
-            Some(reason) => Struck::nodes(&format!("{what}: {reason}"), Vec::new()),
+            Some(reason) => Struck::nodes(&super::refused(what, reason), Vec::new()),
             None => Struck::nodes(what, inject(self)),
         }
     }

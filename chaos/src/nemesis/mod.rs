@@ -271,7 +271,7 @@ impl Nemesis {
     /// The fault waits for its event. The record stays as it is if the event never happens.
     fn wait(&mut self, fault: usize, event: String, now: Nanos) {
         let kind = self.faults[fault].fault.kind();
-        let what = format!("{kind}: waited in vain for the event `{event}`");
+        let what = crate::faults::refused(kind, &format!("waited in vain for the event `{event}`"));
         self.waiting.push((fault, event));
         self.update_ignored();
         self.record(fault, now, Struck { what, ..Struck::default() });

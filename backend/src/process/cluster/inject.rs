@@ -229,7 +229,7 @@ pub(super) fn effects(
         if let Some(reason) =
             clocks.refusals.get(&record.index).filter(|_| !harm.contains_key(&record.index))
         {
-            (record.applied, record.what) = (None, format!("{}: {reason}", record.what));
+            (record.applied, record.what) = (None, chaos::faults::refused(&record.what, reason));
         }
     }
     let mut records =
