@@ -9,6 +9,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufWriter, Read, Take, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use tempfile::{NamedTempFile, TempPath};
 
 /// The largest JSON document that is read, in bytes.
 pub(crate) const MOST_JSON: u64 = 256 << 20;
@@ -92,21 +93,27 @@ pub(super) fn write(
     path: &Path,
     content: impl FnOnce(&mut dyn Write) -> io::Result<()>,
 ) -> io::Result<()> {
-    let mut name = path.file_name().unwrap_or_default().to_owned();
-    name.push(".part");
-    let part = path.with_file_name(name);
-    let fill = || {
-        let mut file = BufWriter::new(File::create(&part)?);
-        content(&mut file)?;
-        file.flush()?;
-        fs::rename(&part, path)
-    };
-    let written = fill();
-    if written.is_err() {
-        // The first error is the one to report.
-        let _ = fs::remove_file(&part);
-    }
-    written
+    // With a fixed name, `--resume` overwrites what a killed tester left.
+    let part = path.with_added_extension("part");
+    replace(
+        path,
+        NamedTempFile::from_parts(File::create(&part)?, TempPath::try_from_path(part)?),
+        content,
+    )
+}
+
+fn replace(
+    path: &Path,
+    partial: NamedTempFile,
+    content: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+) -> io::Result<()> {
+    fill(partial.as_file(), content)?;
+    Ok(partial.persist(path).map(drop)?)
+}
+
+fn fill(file: &File, content: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> io::Result<()> {
+    let mut out = BufWriter::new(file);
+    content(&mut out).and_then(|()| out.flush())
 }
 
 /// Writes to a path that the user named: through a link, and into a pipe or a device. A regular file is replaced
@@ -116,19 +123,14 @@ pub(crate) fn write_output(
     mode: u32,
     content: impl FnOnce(&mut dyn Write) -> io::Result<()>,
 ) -> io::Result<()> {
-    let fill = |file: &File| {
-        let mut out = BufWriter::new(file);
-        content(&mut out).and_then(|()| out.flush())
-    };
     let path = followed(path)?;
     if path.symlink_metadata().is_ok_and(|it| !it.is_file()) {
-        return fill(&OpenOptions::new().append(true).open(path)?);
+        return fill(&OpenOptions::new().append(true).open(path)?, content);
     }
     let partial = tempfile::Builder::new()
         .permissions(PermissionsExt::from_mode(mode))
         .tempfile_in(path.with_file_name(""))?;
-    fill(partial.as_file())?;
-    Ok(partial.persist(path).map(drop)?)
+    replace(&path, partial, content)
 }
 
 /// Where links lead, even if no file is there. A link in `/proc`, such as that behind `/dev/stdout`, names an open file
