@@ -23,11 +23,15 @@ pub(super) struct Row {
 
 /// Those that have rows.
 pub(super) fn tables(cases: &Cases) -> impl Iterator<Item = Table> {
-    let tests = cases.tests();
+    let mut tests = cases.tests();
+    // The terminal shows only the first rows.
+    tests.sort_by_key(|test| test.passed + test.failed == 0);
     let has_times = tests.iter().any(|test| test.mean_time().is_some());
+    let has_skips = tests.iter().any(|test| test.skipped > 0);
     let test = |test: &TestTotal| {
         let mut cells = vec![one_line(&test.name).into_owned()];
         cells.extend([test.failed, test.passed + test.failed].map(words::grouped));
+        cells.extend(has_skips.then(|| words::grouped(test.skipped)));
         cells.extend(has_times.then(|| test.mean_time().map_or("–".to_owned(), words::span)));
         Row {
             cells,
@@ -43,7 +47,8 @@ pub(super) fn tables(cases: &Cases) -> impl Iterator<Item = Table> {
         let location = one_line(&own.location).into_owned();
         Row { cells, location, has_failed: total.failed > 0, is_missed: total.is_missed() }
     };
-    let heads = ["test", "failed", "runs"].into_iter().chain(has_times.then_some("time")).collect();
+    let heads = ["test", "failed", "runs"].into_iter().chain(has_skips.then_some("skipped"));
+    let heads = heads.chain(has_times.then_some("time")).collect();
     let tests = Table { title: "Tests", heads, rows: tests.into_iter().map(test).collect() };
     let (heads, rows) = (
         vec!["assertion", "failed", "held"],

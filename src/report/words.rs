@@ -124,7 +124,11 @@ pub(super) fn caveats(end: &CampaignEnd) -> Vec<String> {
     let unfinished: Vec<String> = unfinished.map(|it| format!("`{}`", it.name)).collect();
     let is_test = end.start.workloads.iter().any(|workload| workload.test);
     if !unfinished.is_empty() && is_test {
-        caveats.push(format!("these tests were skipped in every run: {}. If they need a variable, pass it with `--env NAME`", listed(&unfinished)));
+        let skipped = match unfinished.len() {
+            1 => "1 test was".to_owned(),
+            count => format!("{count} tests were"),
+        };
+        caveats.push(format!("{skipped} skipped in every run: {}. If a test needs a variable, pass it with `--env NAME`", listed(&unfinished)));
     } else if !unfinished.is_empty() {
         caveats.push(format!(
             "these commands finished in no run: {}. Raise `duration`, or inject fewer kills",
