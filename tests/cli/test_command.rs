@@ -37,9 +37,10 @@ fn pytest_names_its_tests_and_does_not_see_the_reports() {
     let home = Home::new();
     home.write("test_a.py", "import os\ndef test_good(): assert not os.listdir('reports')\ndef test_bad(): assert 1 == 2\n");
     let ended = home.uncached("test -n 1 -- /usr/bin/python3 -m pytest", &[]).code(1);
-    let table = "test failed runs test_a.py::test_bad 1 1 test_a.py::test_good 0 1";
+    let rows = ["test failed runs time test_a.py::test_bad 1 1", "test_a.py::test_good 0 1"];
     assert!(
-        ended.words().contains(table) && ended.out.contains("test_bad failed: assert 1 == 2"),
+        rows.iter().all(|row| ended.words().contains(row))
+            && ended.out.contains("test_bad failed: assert 1 == 2"),
         "{ended}"
     );
     assert_eq!(names(home.path()), [".cache", "reports", "test_a.py"]);
@@ -93,4 +94,33 @@ fn the_exit_code_of_a_command_is_the_verdict_in_real_time() {
     shell(&Home::new(), "--real-time", "true").code(0);
     let failed = shell(&Home::new(), "--real-time", "false").code(1);
     assert!(failed.out.contains("✗ failed in 2 of 2 runs"), "{failed}");
+}
+
+#[test(slow, needs(Namespaces, PythonModule("pytest")))]
+fn pytest_names_the_test_that_crashed_and_counts_skipped_ones() {
+    let home = Home::new();
+    home.write(
+        "test_a.py",
+        "import os, pytest\ndef test_db(): pytest.skip()\ndef test_exit(): os._exit(3)\n",
+    );
+    let pytest =
+        |words| home.uncached("test -n 1 --real-time -- /usr/bin/python3 -m pytest", words);
+    let crashed = pytest(&[]).code(1);
+    assert!(crashed.words().contains("test_a.py::test_exit failed (exit status: 3)"), "{crashed}");
+    let idle = pytest(&["-k", "test_db"]).code(2);
+    assert!(
+        idle.words().contains("1 test was skipped in every run: `test_a.py::test_db`"),
+        "{idle}"
+    );
+}
+
+#[test(needs(Namespaces))]
+fn only_junit_xml_of_the_run_is_read() {
+    let home = Home::new();
+    home.write("TEST-old.xml", r#"<testcase name="b"><failure message="got 3"/></testcase>"#);
+    shell(&home, "--real-time", "echo ' T E S T S'").code(0);
+    let failed =
+        shell(&home, "--real-time", "echo ' T E S T S'; cp TEST-old.xml TEST-new.xml; false")
+            .code(1);
+    assert!(failed.out.contains("b failed: got 3"), "{failed}");
 }

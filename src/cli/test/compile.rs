@@ -99,13 +99,19 @@ pub(super) fn command(words: &[String]) -> Result<Compiled, Failure> {
     }
     let program = Path::new(&words[0]).file_name().unwrap_or_default().to_string_lossy();
     let programs = match (&*program, after_subcommand(words)) {
-        ("go", Some(at)) => compiled(words, at, go)?,
+        ("go", Some(at)) => framed(&words[0], compiled(words, at, go)?),
         ("cargo", Some(at)) => compiled(words, at, cargo)?,
         _ => {
             let mut command = words.to_vec();
             // A test program of Go names the tests that pass only on request.
             if program.ends_with(".test") && !words.iter().any(|word| word.starts_with("-test.v")) {
                 command.insert(1, "-test.v".to_owned());
+            }
+            // So does unittest.
+            if words.windows(2).any(|it| it == ["-m", "unittest"])
+                && !words.iter().any(|it| ["-v", "-q", "--quiet", "--"].contains(&&**it))
+            {
+                command.push("-v".to_owned());
             }
             vec![Captured { directory: ".".to_owned(), command, variables: BTreeMap::new() }]
         }
@@ -123,6 +129,19 @@ pub(super) fn command(words: &[String]) -> Result<Compiled, Failure> {
         .filter_map(|it| it.strip_prefix("-test.timeout="));
     let timeout = timeouts.map(go_timeout).reduce(|sum, it| sum + it);
     Ok(Compiled { line, timeout: timeout.map(|it| (it + Nanos::from_secs(60)).min(DAY)) })
+}
+
+/// Since Go 1.20 a test program can mark its own lines, so that the output of a test is never taken for a result.
+fn framed(go: &str, mut programs: Vec<Captured>) -> Vec<Captured> {
+    let version = Command::new(go).args(["env", "GOVERSION"]).output().map(|it| it.stdout);
+    let version = String::from_utf8(version.unwrap_or_default()).unwrap_or_default();
+    let minor =
+        version.split(|c: char| !c.is_ascii_digit()).filter_map(|it| it.parse::<u32>().ok()).nth(1);
+    if minor >= Some(20) {
+        let words = programs.iter_mut().flat_map(|it| &mut it.command);
+        words.filter(|it| *it == "-test.v=true").for_each(|it| "-test.v=test2json".clone_into(it));
+    }
+    programs
 }
 
 /// Where the arguments of the subcommand `test` begin. Go wants `-C DIR` before all of them.

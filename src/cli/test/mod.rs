@@ -61,8 +61,6 @@ const INHERITED: &[&str] = &[
 ];
 /// Projects name their own variables so, too. Those may be secrets, so only their names are saved.
 const PASSED_PREFIXES: [&str; 3] = ["PYTHON", "PYTEST_", "RUST_"];
-/// With these options pytest names each test.
-const PYTEST_OPTIONS: &str = "-rfEps";
 
 #[derive(Debug, Args)]
 pub(super) struct TestArgs {
@@ -165,7 +163,7 @@ fn workload(args: &TestArgs) -> Result<serde_json::Value, Failure> {
             None => return Err(anyhow!("--env: the variable `{text}` is not set")).usage(),
         }
     }
-    variables.entry("PYTEST_ADDOPTS".to_owned()).or_default().extend([" ", PYTEST_OPTIONS]);
+    variables.entry(chaos::test_output::REPORTERS.to_owned()).or_insert_with(|| "1".to_owned());
     variables.retain(|name, _| !passed.contains(name));
     if args.timeout == Some(Nanos::ZERO) {
         return Err(anyhow!("--timeout: expected a time above 0s")).usage();

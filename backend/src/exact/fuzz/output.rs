@@ -10,6 +10,8 @@ libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     for line in bytes.split(|byte| *byte == b'\n') {
         let _ = Record::parse(line);
         scanner.line(&String::from_utf8_lossy(line));
+        scanner.event(&String::from_utf8_lossy(line));
     }
+    scanner.junit_xml(&String::from_utf8_lossy(bytes));
     scanner.diagnosis();
 });

@@ -1,13 +1,15 @@
 //! A test command that runs: its output, its time limit, and what its exit means.
 
+use super::reporters::Reporters;
 use crate::container::runtime::NOT_STARTED;
 use crate::process::NodeProcess;
 use chaos::crash_reports::Report;
-use chaos::notes::{CommandEnd, CommandFailure, CommandResult, Note, TestOutcome, TestResult};
+use chaos::notes::{CommandEnd, CommandFailure, CommandResult, TestOutcome, TestResult};
 use chaos::plan::template::{CommandKind, TestCommand};
 use chaos::story::text::shortened;
-use chaos::test_output::{Diagnosis, TestScanner};
+use chaos::test_output::{Diagnosis, TestScanner, without_framing};
 use chaos_node::Nanos;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
@@ -20,8 +22,8 @@ const LONGEST_LINE: usize = 300;
 const LINGER: Nanos = Nanos::from_secs(1);
 /// The exit codes of a shell that cannot start a program.
 const UNSTARTED: [i32; 3] = [NOT_STARTED as i32, 126, 127];
-/// The exit code of pytest and unittest if they found no test.
-const NO_TESTS: i32 = 5;
+/// The exit codes of a runner that found no test: nextest has 4, and pytest and unittest have 5.
+const NO_TESTS: [i32; 3] = [0, 4, 5];
 
 /// The test commands of a cluster.
 #[derive(Default)]
@@ -49,6 +51,7 @@ pub(super) struct Running {
     pub(super) start: Option<u32>,
     /// Whether its output has ended.
     pub(super) is_closed: bool,
+    pub(super) reporters: Option<Reporters>,
     process: Rc<NodeProcess>,
     began: Nanos,
     timeout: Nanos,
@@ -77,6 +80,7 @@ impl Running {
             client: None,
             start: None,
             is_closed: false,
+            reporters: None,
             process,
             began,
             timeout,
@@ -92,14 +96,21 @@ impl Running {
         if self.scanner.is_some() { String::new() } else { format!("[{}] ", self.command.name) }
     }
 
+    /// A line of its output as people read it.
+    pub(super) fn logged<'a>(&self, line: &'a [u8]) -> Cow<'a, [u8]> {
+        if self.scanner.is_some() { without_framing(line) } else { line.into() }
+    }
+
     pub(super) fn printed(&mut self, line: &[u8]) -> Option<TestResult> {
-        let line = String::from_utf8_lossy(line);
-        let line = line.trim_end();
-        if self.tail.len() == LAST_LINES {
-            self.tail.pop_front();
+        let logged = self.logged(line);
+        if !logged.is_empty() {
+            if self.tail.len() == LAST_LINES {
+                self.tail.pop_front();
+            }
+            let logged = String::from_utf8_lossy(&logged);
+            self.tail.push_back(shortened(logged.trim_end(), LONGEST_LINE).into_owned());
         }
-        self.tail.push_back(shortened(line, LONGEST_LINE).into_owned());
-        self.scanner.as_mut()?.line(line)
+        self.scanner.as_mut()?.line(&String::from_utf8_lossy(line))
     }
 
     pub(super) fn interrupt(&mut self) {
@@ -126,13 +137,20 @@ impl Running {
             .then_some(status)
     }
 
-    /// What to note of its end, and the test that it left unfinished.
+    /// What to note of its end, and the results of tests that `printed` has not returned.
     pub(super) fn end(
         mut self,
         status: ExitStatus,
         has_lost_container: bool,
-    ) -> (CommandEnd, Option<Note>) {
-        let (name, mut unfinished) = (self.command.name.clone(), None);
+    ) -> (CommandEnd, Vec<TestResult>) {
+        let (name, mut tests) = (self.command.name.clone(), Vec::new());
+        if let Some(scanner) = &mut self.scanner {
+            self.reporters.iter().for_each(|it| it.read(scanner));
+            if self.stop == Some(Stop::Timeout) {
+                scanner.timed_out();
+            }
+            tests = scanner.remaining();
+        }
         let result = match self.stop {
             Some(Stop::Interrupt) => CommandResult::Interrupted,
             None if has_lost_container && !status.success() => CommandResult::Interrupted,
@@ -142,15 +160,17 @@ impl Running {
                 let is_test = self.scanner.is_some();
                 let diagnosis = self.scanner.take().map(TestScanner::diagnosis).unwrap_or_default();
                 let test = diagnosis.test.clone().filter(|_| diagnosis.is_unfinished);
-                unfinished = test.map(|name| {
-                    Note::Test(TestResult { name, outcome: TestOutcome::Failed, time: None })
-                });
+                tests.extend(test.map(|name| TestResult {
+                    name,
+                    outcome: TestOutcome::Failed,
+                    time: None,
+                }));
                 CommandResult::Failed(self.failure(diagnosis, status, is_test))
             }
         };
         let (client, is_setup) =
             (self.client.map(|it| it as u64), self.command.kind == CommandKind::First);
-        (CommandEnd { command: name, client, is_setup, result }, unfinished)
+        (CommandEnd { command: name, client, is_setup, result }, tests)
     }
 
     /// Why its exit is neither a pass nor a failure.
@@ -172,7 +192,8 @@ impl Running {
         };
         match (status.code(), scanner.failed()) {
             (Some(0), Some(test)) => Some(format!("{test} failed, but the command exited with 0")),
-            (Some(0 | NO_TESTS), _) if scanner.has_tested_nothing() => {
+            (Some(code), _) if scanner.has_found_nothing()
+                || (NO_TESTS.contains(&code) && scanner.has_tested_nothing()) => {
                 Some("the command ran no test: check its filter, and pass the variables that skipped tests need with `--env NAME`".to_owned())
             }
             _ => (is_unstarted && !scanner.has_begun()).then(|| unstarted("the command")),

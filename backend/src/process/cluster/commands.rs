@@ -3,6 +3,7 @@
 use super::command::Running;
 use super::node::Node;
 use super::output::Source;
+use super::reporters::Reporters;
 use super::state::{Cluster, TICK};
 use crate::antithesis::{self, Writer};
 use crate::process::Kind;
@@ -47,6 +48,8 @@ pub(super) fn start(
         antithesis::environment(&output, Writer::Command).into_iter().chain(template.env.clone());
     process.env.extend(env.map(|(name, value)| (name.into(), value.into())));
     let failed = |error| format!("cannot start `{}`: {error}", command.argv[0]);
+    let directory = site.place(node).data.with_extension("reporters");
+    let reporters = Reporters::add(&mut process, directory).map_err(failed)?;
     let spawned = match process.kind {
         Kind::Driver => site.arena.spawn_client(&process),
         _ => site.arena.spawn(node, &process),
@@ -67,6 +70,7 @@ pub(super) fn start(
         site.spec.target.is_test(),
     );
     (running.client, running.start) = (client, is_contained.then_some(start));
+    running.reporters = reporters;
     cluster.commands.running.insert(id, running);
     Ok(())
 }

@@ -38,6 +38,7 @@ mod node;
 mod ongoing;
 mod output;
 mod probe;
+mod reporters;
 mod run;
 mod service;
 mod shutdown;

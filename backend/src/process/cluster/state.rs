@@ -551,7 +551,7 @@ impl Cluster {
         let (node, prefix, mut results) =
             (running.command.node.unwrap_or(NodeId(1)), running.prefix(), Vec::new());
         for line in bytes.split_inclusive(|byte| *byte == b'\n') {
-            self.nodes[usize::from(node.0) - 1].output.add(&prefix, line, now);
+            self.nodes[usize::from(node.0) - 1].output.add(&prefix, &running.logged(line), now);
             results.extend(running.printed(line));
         }
         for result in results {
@@ -572,7 +572,7 @@ impl Cluster {
             let (node, client) = (running.command.node.unwrap_or(NodeId(1)), running.client);
             let has_lost_container =
                 running.start.is_some_and(|start| !self.node(node).runs(start));
-            let (end, unfinished) = running.end(status, has_lost_container);
+            let (end, tests) = running.end(status, has_lost_container);
             self.read_assertions();
             self.assertions.forget_commands(node);
             let has_finished =
@@ -581,7 +581,7 @@ impl Cluster {
             self.news.extend(client.map(|client| News::Exited { client, code }));
             self.commands.has_unfinished |= !has_finished;
             self.commands.last = Some(end.result.clone());
-            for note in unfinished.into_iter().chain([Note::Command(end)]) {
+            for note in tests.into_iter().map(Note::Test).chain([Note::Command(end)]) {
                 self.note(node, note.observation());
             }
         }

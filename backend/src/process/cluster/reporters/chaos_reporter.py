@@ -1,0 +1,53 @@
+"""A pytest plugin of `chaos test`. It writes the events of chaos/src/test_output/events.rs."""
+
+import os
+from json import dumps
+from typing import Any, BinaryIO
+
+
+def pytest_configure(config: Any) -> None:
+    # Workers of xdist, and a pytest that a test starts, must not report.
+    path = os.environ.pop("CHAOS_TEST_EVENTS", None)
+    if path:
+        config.add_cleanup(lambda: os.environ.update(CHAOS_TEST_EVENTS=path))
+        try:
+            # Opened now, because tests may mock the file system.
+            file = open(path, "ab", buffering=0)
+        except OSError:
+            return
+        config.add_cleanup(file.close)
+        config.pluginmanager.register(Reporter(file))
+
+
+class Reporter:
+    def __init__(self, file: BinaryIO) -> None:
+        self.file = file
+
+    def emit(self, **event: object) -> None:
+        self.file.write(dumps(dict(event, runner="pytest")).encode() + b"\n")
+
+    def result(self, report: Any) -> None:
+        message = None
+        if report.failed:
+            crash = getattr(report.longrepr, "reprcrash", None)
+            text = crash.message.split("\n")[0] if crash else report.longreprtext.split("\n")[-1]
+            message = text[:1000].encode(errors="replace").decode()
+        # An expected failure was executed.
+        is_expected = report.skipped and report.when == "call" and hasattr(report, "wasxfail")
+        outcome = "passed" if is_expected else report.outcome
+        self.emit(name=report.nodeid, outcome=outcome, message=message, seconds=getattr(report, "duration", None))
+
+    def pytest_sessionstart(self) -> None:
+        self.emit()
+
+    def pytest_collectreport(self, report: Any) -> None:
+        if not report.passed:
+            self.result(report)
+
+    def pytest_runtest_logstart(self, nodeid: str) -> None:
+        self.emit(name=nodeid)
+
+    def pytest_runtest_logreport(self, report: Any) -> None:
+        # An attempt that a plugin repeats has none of these outcomes.
+        if report.failed or report.skipped or (report.passed and report.when == "call"):
+            self.result(report)

@@ -1,0 +1,121 @@
+//! Gets structured results from the runners of `chaos test`, also from behind `npm test` or `make`.
+//!
+//! Variables add a reporter to pytest, Jest, Vitest and Mocha, which appends JSON lines to a file. A command that resets
+//! them loses only the reporter, and then its text is read. Maven and Gradle write JUnit XML by themselves.
+
+use crate::process::NodeCommand;
+use chaos::test_output::{REPORTERS, TestScanner};
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+const EVENTS: &str = "events.jsonl";
+/// pytest finds the plugin by its entry point. With `-p` it would fail if a script replaced `PYTHONPATH`.
+const PACKAGE: &str = "chaos_reporter-1.dist-info";
+const ENTRY_POINTS: &str = "[pytest11]\nchaos_reporter = chaos_reporter\n";
+const METADATA: &str = "Metadata-Version: 2.1\nName: chaos-reporter\nVersion: 1\n";
+/// The bytes of a file that are read.
+const LARGEST: u64 = 64 << 20;
+/// How far below the working directory reports are searched.
+const DEEPEST: usize = 7;
+
+pub(super) struct Reporters {
+    directory: PathBuf,
+    /// The working directory as the command sees it.
+    project: PathBuf,
+}
+
+impl Reporters {
+    /// None unless the command asks for them, so older runs replay with their own environment.
+    pub(super) fn add(
+        command: &mut NodeCommand,
+        directory: PathBuf,
+    ) -> io::Result<Option<Reporters>> {
+        if variable(command, REPORTERS).is_none_or(|it| it != "1") {
+            return Ok(None);
+        }
+        let package = directory.join(PACKAGE);
+        fs::create_dir_all(&package)?;
+        fs::write(package.join("entry_points.txt"), ENTRY_POINTS)?;
+        fs::write(package.join("METADATA"), METADATA)?;
+        fs::write(directory.join("chaos_reporter.py"), include_str!("chaos_reporter.py"))?;
+        let script = directory.join("reporter.cjs");
+        fs::write(&script, include_str!("reporter.cjs"))?;
+
+        let require = format!("--require {}", serde_json::to_string(&script)?);
+        for (name, separator, addition) in [
+            ("NODE_OPTIONS", " ", require.as_ref()),
+            ("PYTHONPATH", ":", directory.as_os_str()),
+            // So that its text names each test.
+            ("PYTEST_ADDOPTS", " ", "-rfEps".as_ref()),
+        ] {
+            let parts: Vec<_> =
+                variable(command, name).into_iter().chain([addition.to_owned()]).collect();
+            command.env.retain(|it| it.0 != name);
+            command.env.push((name.into(), parts.join(std::ffi::OsStr::new(separator))));
+        }
+        command.env.push(("CHAOS_TEST_EVENTS".into(), directory.join(EVENTS).into()));
+        if variable(command, "NEXTEST_STATUS_LEVEL").is_none() {
+            command.env.push(("NEXTEST_STATUS_LEVEL".into(), "skip".into()));
+        }
+        let here = command.folder.clone().unwrap_or_default();
+        let view = command.binds.iter().find(|it| it.1 == here).map(|it| it.0.clone());
+        Ok(Some(Reporters { directory, project: view.unwrap_or(here) }))
+    }
+
+    /// Reads what the command has written.
+    pub(super) fn read(&self, scanner: &mut TestScanner) {
+        text(&self.directory.join(EVENTS)).lines().for_each(|line| scanner.event(line));
+        if scanner.expects_junit_xml()
+            && let Some(began) = modified(&self.directory.join(PACKAGE))
+        {
+            // The date of an exact run may lie before that of the user's old reports.
+            read_reports(&self.project, &(began..=SystemTime::now()), DEEPEST, scanner);
+        }
+    }
+}
+
+fn variable(command: &NodeCommand, name: &str) -> Option<OsString> {
+    command.env.iter().rfind(|it| it.0 == name).map(|it| it.1.clone()).filter(|it| !it.is_empty())
+}
+
+fn modified(path: &Path) -> Option<SystemTime> {
+    path.metadata().and_then(|it| it.modified()).ok()
+}
+
+/// Empty unless it is a regular file.
+fn text(path: &Path) -> String {
+    let mut bytes = Vec::new();
+    if path.is_file() {
+        let _ = File::open(path).and_then(|file| file.take(LARGEST).read_to_end(&mut bytes));
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+fn read_reports(
+    directory: &Path,
+    run: &RangeInclusive<SystemTime>,
+    depth: usize,
+    scanner: &mut TestScanner,
+) {
+    // The build copies fixtures into some of these.
+    const OTHERS: [&str; 5] = ["src", "node_modules", "classes", "test-classes", "resources"];
+    let mut entries: Vec<_> = fs::read_dir(directory).into_iter().flatten().flatten().collect();
+    entries.sort_by_key(fs::DirEntry::file_name);
+    for entry in entries {
+        let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
+        if entry.file_type().is_ok_and(|it| it.is_dir()) {
+            if depth > 0 && !name.starts_with('.') && !OTHERS.contains(&&*name) {
+                read_reports(&path, run, depth - 1, scanner);
+            }
+        } else if name.starts_with("TEST-")
+            && name.ends_with(".xml")
+            && modified(&path).is_some_and(|it| run.contains(&it))
+        {
+            scanner.junit_xml(&text(&path));
+        }
+    }
+}

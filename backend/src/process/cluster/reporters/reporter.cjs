@@ -1,0 +1,174 @@
+// `chaos test` preloads this into Node.js. In Jest, Vitest and Mocha it writes the events of
+// chaos/src/test_output/events.rs, beside the user's reporters. In other programs it does nothing.
+'use strict';
+/** @typedef {any} Foreign An object of a runner, whose types are not installed. */
+/** @typedef {(this: Foreign, ...args: Foreign[]) => void} Method */
+
+// Bound now, because tests may mock them.
+const { openSync, readFileSync, readdirSync, realpathSync, writeSync } = require('node:fs');
+const { relative } = require('node:path');
+const { stringify } = JSON;
+/** @type {Foreign} */
+const Module = require('node:module');
+
+// An unknown version of a runner must not fail because of this file.
+/** @template T @param {() => T} action */
+function attempt(action) {
+  try {
+    return action();
+  } catch {}
+}
+
+let file = -1;
+let runner = '';
+/** @param {object} event */
+const emit = (event) => attempt(() => writeSync(file, `${stringify({ runner, ...event })}\n`));
+const root = attempt(() => process.cwd()) ?? '/';
+
+/** @param {string} name */
+function start(name) {
+  runner = name;
+  file = attempt(() => openSync(process.env.CHAOS_TEST_EVENTS ?? '', 'a')) ?? file;
+  // Workers, and a runner that a test starts, must not report.
+  delete process.env.CHAOS_TEST_EVENTS;
+  const options = (process.env.NODE_OPTIONS || '').replace(`--require ${stringify(__filename)}`, '').trim();
+  if (options) process.env.NODE_OPTIONS = options;
+  else delete process.env.NODE_OPTIONS;
+  emit({});
+}
+
+/** @param {string} name @param {string} outcome @param {Foreign} [error] */
+function result(name, outcome, milliseconds = NaN, error = undefined) {
+  const text = error ? String(error.message || error).split(/\n\s+at /)[0].slice(0, 1000) : '';
+  emit({ name, outcome, seconds: milliseconds / 1000, message: Buffer.from(text).toString() });
+}
+
+/** @param {Foreign} object @param {string} method @param {Method} listener */
+function observe(object, method, listener) {
+  const original = object[method];
+  /** @param {unknown[]} args */
+  object[method] = function (...args) {
+    attempt(() => listener.apply(this, args));
+    return original?.apply(this, args);
+  };
+}
+
+// `--reporters` would replace the configured ones, so this listens to the one that prints the summary.
+function jest() {
+  const load = Module._load;
+  let isFound = false;
+  /** @param {unknown[]} args */
+  Module._load = function (...args) {
+    const exports = load.apply(this, args);
+    if (args[0] === '@jest/reporters' && !isFound) {
+      isFound = true;
+      attempt(() => listenToJest(exports.SummaryReporter.prototype));
+    }
+    return exports;
+  };
+}
+
+/** @param {Foreign} reporter */
+function listenToJest(reporter) {
+  /** @param {Foreign} suite @param {Foreign} test */
+  const name = (suite, test) => [relative(root, suite.path), ...test.ancestorTitles, test.title].join(' > ');
+  const running = new Map();
+  observe(reporter, 'onRunStart', () => start('jest'));
+  observe(reporter, 'onTestCaseStart', (suite, test) => {
+    if (test.mode === 'skip' || test.mode === 'todo') return;
+    running.set(suite.path, name(suite, test));
+    emit({ name: name(suite, test) });
+  });
+  // A failure may yet be retried, so it is reported with its file.
+  observe(reporter, 'onTestCaseResult', (suite, test) => {
+    running.delete(suite.path);
+    if (test.status === 'passed') result(name(suite, test), 'passed', test.duration);
+  });
+  observe(reporter, 'onTestResult', function (suite, { testResults, testExecError }) {
+    const filter = new RegExp(this._globalConfig?.testNamePattern || '', 'i');
+    for (const test of testResults) {
+      if (['passed', 'failed'].includes(test.status)) {
+        result(name(suite, test), test.status, test.duration, test.failureMessages[0]);
+      } else if (filter.test(test.fullName)) result(name(suite, test), 'skipped');
+    }
+    if (testExecError) result(running.get(suite.path) || relative(root, suite.path), 'failed', NaN, testExecError);
+  });
+}
+
+// It has only one reporter, so this listens to the events that the reporter gets.
+/** @param {string} main */
+function mocha(main) {
+  /** @type {Record<string, string>} */
+  const outcomes = { pass: 'passed', fail: 'failed', pending: 'skipped' };
+  /** @param {Foreign} test */
+  const name = (test) => test.titlePath().join(' > ');
+  /** @type {unknown} */
+  let outermost;
+  observe(Module.createRequire(main)('mocha').Runner.prototype, 'emit', function (event, test, error) {
+    if (event === 'start' && !outermost) {
+      outermost = this;
+      start('mocha');
+    }
+    if (this !== outermost) return;
+    if (event === 'test') emit({ name: name(test) });
+    else if (outcomes[event]) result(name(test), outcomes[event], test.duration, error);
+  });
+}
+
+// `--reporter` would replace the configured ones, so such a project is left alone.
+/** @param {string} main */
+function vitest(main) {
+  const { version } = Module.createRequire(main)('vitest/package.json');
+  /** @param {RegExp} pattern */
+  const has = (pattern) => process.argv.slice(2).some((word) => pattern.test(word));
+  if (parseInt(version, 10) < 3 || has(/^(--|bench|list|init)$/)) return;
+  if (!has(/^--reporter/)) {
+    const configs = readdirSync('.').filter((name) => /^vite(st)?\.config\./.test(name));
+    if (has(/^(-[cr]|--config|--root)/) || configs.some((it) => readFileSync(it, 'utf8').includes('reporters'))) return;
+    process.argv.push('--reporter=default');
+  }
+  process.argv.push(`--reporter=${__filename}`);
+}
+
+/** @param {Foreign} test */
+const inVitest = (test) => [relative(root, (test.module || test).moduleId), test.fullName].filter(Boolean).join(' > ');
+
+module.exports = class VitestReporter {
+  /** @param {Foreign} vitest */
+  onInit({ config }) {
+    this.filter = config.testNamePattern || /^/;
+    start('vitest');
+  }
+  /** @param {Foreign} test */
+  isSelected(test) {
+    return test.fullName.split(' > ').join(' ').match(this.filter);
+  }
+  /** @param {Foreign} test */
+  onTestCaseReady(test) {
+    attempt(() => this.isSelected(test) && emit({ name: inVitest(test) }));
+  }
+  /** @param {Foreign} test */
+  onTestCaseResult(test) {
+    attempt(() => {
+      const { state, errors = [] } = test.result();
+      if (state !== 'skipped') result(inVitest(test), state, test.diagnostic()?.duration, errors[0]);
+      else if (this.isSelected(test)) result(inVitest(test), state);
+    });
+  }
+  /** @param {Foreign} suite */
+  onTestSuiteResult(suite) {
+    const error = attempt(() => suite.errors()[0]);
+    if (error) result(inVitest(suite), 'failed', NaN, error);
+  }
+  /** @param {Foreign} module */
+  onTestModuleEnd(module) {
+    this.onTestSuiteResult(module);
+  }
+};
+
+attempt(() => {
+  if (!process.env.CHAOS_TEST_EVENTS || !/jest|mocha|vitest/.test(process.argv[1])) return;
+  const main = realpathSync(process.argv[1]);
+  const [, name] = main.match(/node_modules\/(jest|mocha|vitest)(-cli)?\/(bin\/|lib\/cli\/|vitest\.mjs)/) ?? [];
+  [jest, mocha, vitest].find((hook) => hook.name === name)?.(main);
+});

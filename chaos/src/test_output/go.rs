@@ -1,0 +1,214 @@
+//! Go: `go test -json`, and the protocol of `go doc cmd/test2json`, with or without its framing.
+//!
+//! Subtests count as their parent, unless they are skipped. Go prints `t.Log` like `t.Error`, so the message of a test
+//! is the last that it logged.
+
+use super::Reader;
+use super::results::{LONGEST_MESSAGE, MOST_RUNNING, Results, brief, outcome};
+use crate::notes::TestOutcome::{Failed, Skipped};
+use serde::Deserialize;
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+/// With `-test.v=test2json` it precedes the lines of the package `testing`.
+const FRAME: char = '\x16';
+/// Recent versions also put these around an error.
+const ERROR: [char; 2] = ['\x0f', '\x0e'];
+
+/// A line as `go test -v` would print it.
+pub fn without_framing(line: &[u8]) -> Cow<'_, [u8]> {
+    let is_mark = |byte: &u8| char::from(*byte) == FRAME || ERROR.contains(&char::from(*byte));
+    match line.iter().any(is_mark) {
+        true if line.trim_ascii_end() == b"\x16=== NAME" => Cow::Borrowed(&[]),
+        true => line.iter().copied().filter(|it| !is_mark(it)).collect(),
+        false => line.into(),
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Go {
+    is_framed: bool,
+    is_verbose: bool,
+    /// The test that output belongs to.
+    current: String,
+    logged: BTreeMap<String, String>,
+    /// By top-level test, the innermost of its subtests that failed first.
+    blamed: BTreeMap<String, String>,
+    /// Whether a test ran before the present test program.
+    had_run: bool,
+    /// After a panic, the number of goroutines whose stacks have begun.
+    stacks: Option<usize>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Event {
+    action: String,
+    test: Option<String>,
+    #[serde(default)]
+    output: String,
+    #[serde(default)]
+    elapsed: f64,
+}
+
+fn top(name: &str) -> &str {
+    name.split_once('/').map_or(name, |it| it.0)
+}
+
+fn is_test(name: &str) -> bool {
+    ["Test", "Example", "Fuzz", "Benchmark"].iter().any(|it| name.starts_with(it))
+}
+
+impl Reader for Go {
+    fn line(&mut self, line: &str, results: &mut Results) -> Option<()> {
+        if !results.is_open && (line.starts_with("{\"Time\":") || line.starts_with("{\"Action\":"))
+        {
+            return self.json(line, results);
+        }
+        let control = match line.rsplit_once(FRAME) {
+            Some((_, control)) => {
+                self.is_framed |= control.starts_with("=== RUN");
+                self.control(control, results)
+            }
+            None if self.is_framed => None,
+            None => self.control(line, results),
+        };
+        control.or_else(|| self.output(line, results))
+    }
+}
+
+impl Go {
+    fn json(&mut self, line: &str, results: &mut Results) -> Option<()> {
+        let Event { action, test, output, elapsed } = serde_json::from_str(line).ok()?;
+        let Some(test) = test else { return package(output.trim_end(), false, results) };
+        (results.is_identified, self.is_verbose) = (true, true);
+        self.current.clone_from(&test);
+        match &*action.to_ascii_uppercase() {
+            "OUTPUT" => self.output(output.trim_end(), results),
+            word @ ("RUN" | "CONT" | "PAUSE") => self.switch(word, &test, results),
+            word => self.result(word, &test, &format!("{elapsed}s"), results),
+        }
+    }
+
+    fn control(&mut self, line: &str, results: &mut Results) -> Option<()> {
+        if let Some(rest) = line.strip_prefix("=== ") {
+            let (word, name) = rest.split_once(' ').filter(|it| is_test(it.1.trim()))?;
+            self.switch(word, name.trim(), results)?;
+            results.open();
+        } else if matches!(line, "PASS" | "FAIL") && results.is_open {
+            // Without framing, a child process of a test may have printed it.
+            if self.is_framed || results.running.is_empty() {
+                results.close(0, 0);
+                (self.is_framed, self.had_run) = (false, results.has_run);
+            }
+        } else {
+            // The output of a test may lack its last newline.
+            let (word, rest) = line.rsplit_once("--- ")?.1.split_once(": ")?;
+            let (name, time) = rest.strip_suffix(')')?.rsplit_once(" (")?;
+            let has_begun = name.contains('/') || results.running.iter().any(|it| it == name);
+            let is_first = !results.is_open && line.starts_with("--- ");
+            (is_test(name) && (self.is_framed || has_begun || is_first)).then_some(())?;
+            results.is_identified |= is_first;
+            self.result(word, name, time, results)?;
+        }
+        Some(())
+    }
+
+    fn switch(&mut self, word: &str, name: &str, results: &mut Results) -> Option<()> {
+        match word {
+            // A benchmark that passes prints no result.
+            "RUN" if name.starts_with("Benchmark") => results.has_run = true,
+            "RUN" | "CONT" => results.begin(top(name)),
+            "PAUSE" => results.pause(name),
+            "NAME" => {}
+            _ => return None,
+        }
+        (self.current, self.is_verbose, self.stacks) = (name.to_owned(), true, None);
+        Some(())
+    }
+
+    fn result(&mut self, word: &str, name: &str, time: &str, results: &mut Results) -> Option<()> {
+        let outcome = outcome(word, ["PASS", "FAIL", "SKIP"])?;
+        if name == top(name) || outcome == Skipped {
+            results.end(name, outcome, time.parse().ok());
+        }
+        name.clone_into(&mut self.current);
+        if outcome != Failed || self.blamed.len() == MOST_RUNNING {
+            self.logged.remove(name);
+            return Some(());
+        }
+        let blamed = self.blamed.entry(top(name).to_owned()).or_insert_with(|| name.to_owned());
+        if name.strip_prefix(&**blamed).is_some_and(|it| it.starts_with('/')) {
+            name.clone_into(blamed);
+        }
+        self.explain(results);
+        Some(())
+    }
+
+    fn explain(&self, results: &mut Results) -> Option<()> {
+        let test = top(&self.current);
+        let message = self.logged.get(self.blamed.get(test)?).or_else(|| self.logged.get(test))?;
+        results.case(test)?.message = Some(brief(message));
+        Some(())
+    }
+
+    fn output(&mut self, line: &str, results: &mut Results) -> Option<()> {
+        if line == "testing: warning: no tests to run" && results.running.is_empty() {
+            // A test passes although none of its subtests was selected.
+            results.close(0, 0);
+            (self.is_framed, results.has_run) = (false, self.had_run);
+        } else if !self.is_framed && package(line, !self.is_verbose, results).is_some() {
+            (self.is_verbose, self.had_run) = (false, results.has_run);
+        } else if line.starts_with("Benchmark") && line.contains(" ns/op") {
+            results.has_run = true;
+        }
+        results.is_identified.then_some(())?;
+        self.crash(line, results);
+        let line = line.replace(ERROR, "");
+        let text = line.strip_prefix("    ")?.trim_start();
+        let place = text.split(' ').next()?;
+        // With `-count`, a later pass has the name of the failure.
+        if self.is_verbose && self.blamed.get(top(&self.current)) == Some(&self.current) {
+            return None;
+        } else if place.contains(".go:") && place.ends_with(':') {
+            (self.logged.len() < 10 * MOST_RUNNING).then_some(())?;
+            self.logged.insert(self.current.clone(), brief(text));
+        } else if line.starts_with("        ") && !text.starts_with("Error Trace:") {
+            let message =
+                self.logged.get_mut(&self.current).filter(|it| it.len() < LONGEST_MESSAGE);
+            message?.extend([" ", &brief(text)]);
+        }
+        // Without `-v` the log follows the result.
+        (!self.is_verbose).then(|| self.explain(results))?
+    }
+
+    /// Of several tests that ran, the one in the first stack has crashed.
+    fn crash(&mut self, line: &str, results: &mut Results) -> Option<()> {
+        if line.starts_with("panic: test timed out") {
+            results.running.truncate(1);
+        } else if line.starts_with("panic: ") && line.contains(" [recovered") {
+            self.logged.insert(
+                self.blamed.get(top(&self.current)).unwrap_or(&self.current).clone(),
+                brief(line),
+            );
+            self.explain(results);
+        } else if line.starts_with("panic: ") || line.starts_with("fatal error: ") {
+            self.stacks = Some(0);
+        } else if line.starts_with("goroutine ") {
+            *self.stacks.as_mut()? += 1;
+        } else if self.stacks == Some(1) {
+            let mut words = line.split(['.', '(', ' ']);
+            let test = words.find(|word| results.running.iter().any(|it| it == word))?;
+            results.running = vec![test.to_owned()];
+        }
+        Some(())
+    }
+}
+
+/// The summary of a package. Without `-v` it is all that shows that tests passed.
+fn package(line: &str, is_quiet: bool, results: &mut Results) -> Option<()> {
+    let (word, rest) = line.split_once('\t')?;
+    (["ok  ", "?   ", "FAIL"].contains(&word) && rest.contains('\t')).then_some(())?;
+    results.close(usize::from(is_quiet && !rest.contains("[no test")), 0);
+    Some(())
+}

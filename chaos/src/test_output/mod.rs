@@ -1,0 +1,198 @@
+//! Reads the results of single tests from what a test command prints and writes.
+//!
+//! The exit code decides whether a command failed. This names and groups its failures, and notices if it ran no test.
+//!
+//! * Structured results, from the [events](TestScanner::event) of an added reporter or from
+//!   [JUnit XML](TestScanner::junit_xml), replace the text of the same runner.
+//! * Text counts only if its runner has identified itself, by a banner or a summary. From the one to the other no other
+//!   reader sees the output, because tests may print anything.
+
+mod events;
+mod go;
+mod jest;
+mod junit;
+mod junit_xml;
+mod libtest;
+mod mocha;
+mod nextest;
+mod node;
+mod pytest;
+mod results;
+mod tap;
+#[cfg(test)]
+mod tests;
+mod unittest;
+mod vitest;
+
+pub use go::without_framing;
+
+use crate::crash_reports::{CrashScanner, Report, without_colours};
+use crate::notes::TestResult;
+use crate::plan::LoggedCrashes;
+use chaos_node::Nanos;
+use results::{Case, Results, brief};
+use serde::Deserialize;
+use std::collections::BTreeMap;
+
+/// If this variable of a test command is 1, chaos adds its reporters to the command's runners.
+pub const REPORTERS: &str = "CHAOS_TEST_REPORTERS";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Runner {
+    Go,
+    Nextest,
+    Libtest,
+    Pytest,
+    Unittest,
+    Vitest,
+    Junit,
+    Tap,
+    Jest,
+    Mocha,
+    Node,
+}
+
+/// Reads the text of one runner.
+trait Reader: Send + Sync {
+    /// Returns early, with none, from a line that it does not know.
+    fn line(&mut self, line: &str, results: &mut Results) -> Option<()>;
+}
+
+struct Text {
+    runner: Runner,
+    reader: Box<dyn Reader>,
+    results: Results,
+}
+
+impl Text {
+    fn of<R: Reader + Default + 'static>(runner: Runner) -> Text {
+        Text { runner, reader: Box::<R>::default(), results: Results::default() }
+    }
+}
+
+/// Reads the output of one command, line by line.
+pub struct TestScanner {
+    texts: Vec<Text>,
+    structured: BTreeMap<Runner, Results>,
+    crashes: CrashScanner,
+}
+
+/// Why a command failed, as far as its output says.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Diagnosis {
+    pub test: Option<String>,
+    /// Whether that test never printed a result.
+    pub is_unfinished: bool,
+    pub message: Option<String>,
+}
+
+impl Default for TestScanner {
+    fn default() -> TestScanner {
+        let texts = vec![
+            Text::of::<go::Go>(Runner::Go),
+            Text::of::<nextest::Nextest>(Runner::Nextest),
+            Text::of::<libtest::Libtest>(Runner::Libtest),
+            Text::of::<pytest::Pytest>(Runner::Pytest),
+            Text::of::<unittest::Unittest>(Runner::Unittest),
+            Text::of::<vitest::Vitest>(Runner::Vitest),
+            Text::of::<junit::Junit>(Runner::Junit),
+            Text::of::<tap::Tap>(Runner::Tap),
+            Text::of::<jest::Jest>(Runner::Jest),
+            Text::of::<mocha::Mocha>(Runner::Mocha),
+            Text::of::<node::Node>(Runner::Node),
+        ];
+        let crashes = CrashScanner::new(&LoggedCrashes::default());
+        TestScanner { texts, structured: BTreeMap::new(), crashes }
+    }
+}
+
+impl TestScanner {
+    /// Returns a result that nothing later can change. [`TestScanner::remaining`] has the others.
+    pub fn line(&mut self, line: &str) -> Option<TestResult> {
+        // It follows pytest's progress in the same line.
+        let start = line.find("Fatal Python error: ").unwrap_or(0);
+        self.crashes.line(Nanos::ZERO, &line[start..], || false);
+        let line = &*without_colours(line);
+        let owner = self.texts.iter().position(|it| it.results.is_open);
+        for Text { runner, reader, results } in &mut self.texts[owner.unwrap_or(0)..] {
+            reader.line(line, results);
+            if owner.is_some() || results.is_open {
+                // These neither retry a test nor write a file.
+                return matches!(runner, Runner::Go | Runner::Libtest).then(|| results.take())?;
+            }
+        }
+        None
+    }
+
+    /// Reads a line that one of chaos's reporters wrote.
+    pub fn event(&mut self, line: &str) {
+        events::read(line, &mut self.structured);
+    }
+
+    /// Whether Maven or Gradle ran, which write JUnit XML.
+    pub fn expects_junit_xml(&self) -> bool {
+        self.texts.iter().any(|it| it.results.has_files)
+    }
+
+    /// Reads a report that the command wrote.
+    pub fn junit_xml(&mut self, xml: &str) {
+        junit_xml::read(xml, self.structured.entry(Runner::Junit).or_default());
+    }
+
+    /// Says that the command took too long. Unlike a crash, that is the fault of each test that still ran.
+    pub fn timed_out(&mut self) {
+        let texts = self.texts.iter_mut().map(|it| &mut it.results);
+        texts.chain(self.structured.values_mut()).for_each(|it| it.running.truncate(1));
+    }
+
+    fn sources(&self) -> impl Iterator<Item = &Results> {
+        let has = |runner| self.structured.get(&runner).is_some_and(|it| it.is_identified);
+        let is_replaced = move |runner| {
+            has(runner) || (runner == Runner::Tap && (has(Runner::Mocha) || has(Runner::Vitest)))
+        };
+        let texts = self.texts.iter().filter(move |it| !is_replaced(it.runner));
+        self.structured.values().chain(texts.map(|it| &it.results)).filter(|it| it.is_identified)
+    }
+
+    /// The results that [`TestScanner::line`] has not returned.
+    pub fn remaining(&self) -> Vec<TestResult> {
+        self.sources().flat_map(Results::remaining).collect()
+    }
+
+    fn failure(&self) -> Option<&Case> {
+        self.sources().find_map(Results::first_failure)
+    }
+
+    /// The first test that failed.
+    pub fn failed(&self) -> Option<&str> {
+        self.failure().map(|case| case.result.name.as_str())
+    }
+
+    /// Whether it is known that no test ran.
+    pub fn has_tested_nothing(&self) -> bool {
+        self.sources().any(|it| it.is_counted) && !self.sources().any(|it| it.has_run)
+    }
+
+    /// Whether no test ran, and a runner has given that as the reason for its exit code.
+    pub fn has_found_nothing(&self) -> bool {
+        self.has_tested_nothing() && self.texts.iter().any(|it| it.results.has_found_nothing)
+    }
+
+    /// Whether any test has begun.
+    pub fn has_begun(&self) -> bool {
+        self.sources().any(|it| it.has_run || !it.running.is_empty())
+    }
+
+    pub fn diagnosis(mut self) -> Diagnosis {
+        let crash = self.crashes.take();
+        let crash =
+            crash.and_then(|it| Some(brief(&Report::all(&it.last_words).next()?.headline())));
+        if let Some(Case { result, message }) = self.failure() {
+            let (test, message) = (Some(result.name.clone()), message.clone().or(crash));
+            return Diagnosis { test, is_unfinished: false, message };
+        }
+        let test = self.sources().find(|it| it.running.len() == 1).map(|it| it.running[0].clone());
+        Diagnosis { is_unfinished: test.is_some(), test, message: crash }
+    }
+}

@@ -1,0 +1,41 @@
+//! The summaries of `pytest -r`, for a pytest that has not loaded the reporter.
+
+use super::Reader;
+use super::results::{Results, count, number, outcome};
+use crate::notes::TestOutcome::Skipped;
+
+#[derive(Default)]
+pub(super) struct Pytest {
+    is_listing: bool,
+}
+
+impl Reader for Pytest {
+    fn line(&mut self, line: &str, results: &mut Results) -> Option<()> {
+        let title = line.trim_matches(['=', ' ']);
+        if matches!(title, "test session starts" | "short test summary info") {
+            self.is_listing = title.starts_with("short");
+            results.open();
+        } else if let Some((totals, time)) = title.rsplit_once(" in ")
+            && number(time).is_some()
+            && (number(totals).is_some() || totals.starts_with("no tests "))
+        {
+            let executed = count(totals, &["passed", "failed", "xfailed", "xpassed"]);
+            let is_idle = totals == "no tests ran" || count(totals, &["skipped", "deselected"]) > 0;
+            if results.is_open || executed > 0 || is_idle {
+                results.close(executed, count(totals, &["skipped"]));
+                self.is_listing = false;
+            }
+        }
+        let (word, rest) = line.split_once(' ').filter(|_| self.is_listing)?;
+        let word = if word == "ERROR" { "FAILED" } else { word };
+        let outcome = outcome(word, ["PASSED", "FAILED", "SKIPPED"])?;
+        let (name, message) = match outcome {
+            // `[1] test_a.py:8: reason`. Its location stands for its name.
+            Skipped => (rest.split_once("] ")?.1, ""),
+            _ => rest.split_once(" - ").unwrap_or((rest, "")),
+        };
+        results.end(name, outcome, None);
+        results.explain(name, message);
+        Some(())
+    }
+}

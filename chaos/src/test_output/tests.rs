@@ -1,0 +1,199 @@
+use super::{Diagnosis, TestScanner, without_framing};
+use crate::notes::TestOutcome;
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+
+/// In each, `a` passes, `b` fails with "got 3", and `c` is skipped.
+const RUNS: [(&str, &str); 16] = [
+    (
+        "=== RUN   TestA\n✖ no\n--- FAIL: TestFake (0.00s)\nx--- PASS: TestA (0.10s)\n=== RUN   TestB\n\
+         === RUN   TestB/x\n    b_test.go:7: got 3\n=== RUN   TestB/y\n    b_test.go:8: well\n\
+         --- FAIL: TestB (2.00s)\n    --- FAIL: TestB/x (2.00s)\n    --- PASS: TestB/y (0.00s)\nFAIL",
+        "TestA=Passed TestB=Failed",
+    ),
+    (
+        "\x16=== RUN   TestB\n\x16=== RUN   TestA\n\x16=== NAME  TestB\n    b_test.go:7:\n        got 3\n\
+         \x16=== NAME  TestA\n    a_test.go:1: well\n--- FAIL: TestA (0.00s)\n\
+         \x16--- FAIL: TestB (0.00s)\n\x16--- PASS: TestA (0.00s)\n\x16FAIL",
+        "TestB=Failed TestA=Passed",
+    ),
+    ("--- FAIL: TestB (0.00s)\n    b_test.go:7: got 3\nFAIL\nFAIL\tex\t0.1s", "TestB=Failed"),
+    (
+        r#"{"Action":"run","Test":"TestB"}
+{"Action":"output","Test":"TestB","Output":"    b_test.go:7: got 3\n"}
+{"Action":"fail","Test":"TestB","Elapsed":0.1}"#,
+        "TestB=Failed",
+    ),
+    (
+        "running 3 tests\nthread 'a' panicked at a.rs:1:1:\nexpected\ntest a - should panic ... ok\n\
+         test b ... hello\nFAILED\ntest c ... ignored, slow\n---- b stdout ----\n\
+         thread 'b' (7) panicked at a.rs:2:1:\ngot 3\nnote: run\ntest result: FAILED. 1 passed; 1 failed; 1 ignored",
+        "a=Passed b=Failed c=Skipped",
+    ),
+    (
+        r#"{ "type": "suite", "event": "started", "test_count": 1 }
+{ "type": "test", "name": "b", "event": "failed", "stdout": "thread 'b' panicked at a.rs:\ngot 3" }"#,
+        "b=Failed",
+    ),
+    (
+        "    Starting 2 tests across 1 binary\n  TRY 1 FAIL [   0.1s] r a\nrunning 1 test\ntest a ... FAILED
+  TRY 2 PASS [   0.1s] (1/2) r a\n        FAIL [   0.1s] (2/2) r b\n    thread 'b' panicked at a.rs:
+    got 3\n\n     Summary [   0.1s] 2 tests run: 1 passed, 1 failed, 0 skipped",
+        "r a=Passed r b=Failed",
+    ),
+    (
+        "== test session starts ==\nERROR t.py::x\n== short test summary info ==\nPASSED t.py::a\n\
+         \x1b[31mFAILED\x1b[0m t.py::b[1] - got 3\n== 1 failed, 1 passed in 0.1s ==",
+        "t.py::a=Passed t.py::b[1]=Failed",
+    ),
+    (
+        "test_a (T)\nDoc. ... ok\ntest_b (T) ... FAIL\ntest_c (T) ... skipped 'db'\n\n\
+         ======================================================================\nFAIL: test_b (T)\n\
+         Traceback (most recent call last):\n  File\nAssertionError: got 3\n\nRan 3 tests in 0.0s\n\n\
+         FAILED (failures=1, skipped=1)",
+        "test_a (T)=Passed test_c (T)=Skipped test_b (T)=Failed",
+    ),
+    ("ok 1 - a\nnot ok 2 - b\n  error: |-\n    got 3\nnot ok 3 c # TODO x\nok then\n1..3", "a=Passed b=Failed c=Skipped"),
+    ("FAIL ./t.js\n  ● Console\n  ● s › b\n\n    got 3\nTests:       1 failed, 1 total", "t.js > s > b=Failed"),
+    (" RUN  v3.2.4 /x\n⎯⎯ Failed Tests 1 ⎯⎯\n FAIL  t.js > b\nError: got 3\n      Tests  1 failed (1)", "t.js > b=Failed"),
+    (
+        "  1 passing (2ms)\n  1 pending\n  1 failing\n\n  1) s\n       b:\n     Error: got 3",
+        "s > b=Failed unnamed test 1=Skipped",
+    ),
+    ("✔ a (1.2ms)\n✖ b (3ms)\nℹ pass 1\nℹ fail 1\n✖ failing tests:\n✖ b (3ms)\n  Error: got 3", "a=Passed b=Failed"),
+    ("JUnit version 4.13.2\n.E.\nThere was 1 failure:\n1) b(T)\ngot 3\nTests run: 2,  Failures: 1", "b(T)=Failed"),
+    ("Failures (1):\n  JUnit Jupiter:T:b()\n    => got 3\n[         1 tests failed          ]", "T:b()=Failed"),
+];
+const NOISE: &str =
+    "✖ 1 problem (0 errors, 1 warning)\n✕ lint (3 ms)\nFAILED t.py::x\nFAIL lint\n  1) x:\n";
+
+fn scan(output: &str) -> (String, TestScanner) {
+    let mut scanner = TestScanner::default();
+    let mut results: Vec<_> = output.lines().filter_map(|line| scanner.line(line)).collect();
+    results.extend(scanner.remaining());
+    let results: Vec<_> =
+        results.iter().map(|it| format!("{}={:?}", it.name, it.outcome)).collect();
+    (results.join(" "), scanner)
+}
+
+#[test]
+fn each_runner_names_its_failure_with_its_message() {
+    for (output, results) in RUNS {
+        let (found, scanner) = scan(&format!("{NOISE}{output}"));
+        assert_eq!(found, results);
+        assert!(!scanner.has_tested_nothing(), "{output}");
+        let message = scanner.diagnosis().message.unwrap_or_default();
+        assert!(message.ends_with("got 3"), "{output}: {message}");
+    }
+}
+
+#[test]
+fn text_of_no_runner_has_no_tests() {
+    let (found, scanner) = scan(&format!("{NOISE}not ok 1 - x\ntest x ... FAILED\n✔ x (1ms)"));
+    assert!(found.is_empty() && scanner.failed().is_none() && !scanner.has_tested_nothing());
+}
+
+#[test]
+fn an_unfinished_test_is_blamed_only_if_it_is_known() {
+    let two = "=== RUN   TestA\n=== RUN   TestB\npanic: nil map\n";
+    assert_eq!(scan(two).1.diagnosis().test, None);
+    let (_, scanner) = scan(&format!("{two}\ngoroutine 7 [running]:\nex.TestB.func1()"));
+    let (test, message) = (Some("TestB".to_owned()), Some("panic: nil map".to_owned()));
+    assert_eq!(scanner.diagnosis(), Diagnosis { test, is_unfinished: true, message });
+
+    let (_, mut scanner) =
+        scan("=== RUN   TestA\n=== PAUSE TestA\n=== RUN   TestB\n=== RUN   TestC");
+    scanner.timed_out();
+    assert_eq!(scanner.diagnosis().test.as_deref(), Some("TestB"));
+}
+
+#[test]
+fn an_empty_selection_has_tested_nothing() {
+    for output in [
+        "testing: warning: no tests to run\nPASS",
+        "--- PASS: TestA (0.00s)\ntesting: warning: no tests to run\nPASS",
+        "ok  \tex\t0.1s [no tests to run]",
+        "running 0 tests",
+        "== 3 deselected in 0.01s ==",
+        "1..0",
+        "TAP version 13\n    ok 1 - a # SKIP\nok 1 - suite\n1..1",
+        "Ran 2 tests in 0.000s\n\nOK (skipped=2)",
+        "Tests:       2 skipped, 2 total",
+        " RUN  v3.2.4 /x\n      Tests  2 skipped (2)",
+        "  0 passing (1ms)",
+        "JUnit version 4.13.2\nI\nOK (0 tests)",
+        "[INFO] --- surefire:3.2.5:test (default-test) @ a ---",
+        "> Task :app:test UP-TO-DATE",
+    ] {
+        assert!(scan(output).1.has_tested_nothing(), "{output}");
+    }
+    for output in [
+        "running 0 tests\nrunning 1 test\ntest a ... ok",
+        "Ran 2 tests in 0.000s\n\nOK (skipped=1)",
+        "s.\nRan 1 test in 0.000s\n\nOK (skipped=1)",
+        "running 0 tests\ntest result: ok. 2 passed; 0 failed; finished in 0.00s",
+        "1 passed, 1 skipped in 0.02s",
+        "?   \tcmd\t[no test files]\nok  \tex\t0.1s",
+        "=== RUN   TestA\n--- PASS: TestA (0.00s)\nPASS\ntesting: warning: no tests to run\nPASS",
+    ] {
+        assert!(!scan(output).1.has_tested_nothing(), "{output}");
+    }
+    assert!(scan("No tests found, exiting with code 1").1.has_found_nothing());
+    assert!(!scan("Tests:       0 total").1.has_found_nothing());
+}
+
+#[test]
+fn events_replace_the_text_of_their_runner() {
+    let (_, mut scanner) = scan("FAIL t.js\n  ● printed\nTests:       1 failed, 1 total");
+    scanner.event(r#"{"runner":"jest"}"#);
+    assert!(scanner.has_tested_nothing() && scanner.failed().is_none());
+    scanner.event(r#"{"runner":"jest","name":"b","outcome":"failed","message":"got\n3"}"#);
+    scanner.event(r#"{"runner":"jest","na"#);
+    assert_eq!(scanner.diagnosis().message.as_deref(), Some("got 3"));
+}
+
+#[test]
+fn junit_xml_is_read_up_to_an_error() {
+    let mut scanner = TestScanner::default();
+    scanner.junit_xml(
+        r#"<testsuite><testcase name="a"><flakyFailure message="once"/></testcase>
+        <testcase classname="T" name="b"><failure message="got &lt;3&gt;"/></testcase>
+        <testcase name="c"><skipped/></testcase><testcase name="d"/><testcase na"#,
+    );
+    let outcomes: Vec<_> = scanner.remaining().iter().map(|it| it.outcome).collect();
+    assert_eq!(format!("{outcomes:?}"), "[Passed, Failed, Skipped, Passed]");
+    assert_eq!(scanner.failed(), Some("T.b"));
+    assert_eq!(scanner.diagnosis().message.as_deref(), Some("got <3>"));
+}
+
+#[test]
+fn the_log_has_no_framing() {
+    assert_eq!(&*without_framing(b"x\x16PASS\n"), b"xPASS\n");
+    assert!(without_framing(b"\x16=== NAME  \n").is_empty());
+}
+
+/// Lines of all runners, some of them cut off.
+fn lines() -> impl Strategy<Value = String> {
+    let all: Vec<_> = RUNS.iter().flat_map(|it| it.0.lines()).collect();
+    let line = (prop::sample::select(all), 0..200_usize)
+        .prop_map(|(line, end)| &line[..line.floor_char_boundary(end)]);
+    prop::collection::vec(line, 0..60).prop_map(|lines| lines.join("\n"))
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), cases: 2000, ..ProptestConfig::default() })]
+
+    #[test]
+    fn a_failure_is_blamed_if_the_table_has_one(output in lines()) {
+        let (results, scanner) = scan(&output);
+        let failed = format!("{}={:?}", scanner.failed().unwrap_or_default(), TestOutcome::Failed);
+        prop_assert_eq!(results.contains(&failed), scanner.failed().is_some());
+    }
+
+    #[test]
+    fn a_go_test_may_print_anything(output in lines()) {
+        let output = output.replace('\x16', "");
+        let (results, _) = scan(&format!("\x16=== RUN   TestA\n{output}\x16--- PASS: TestA (0.00s)\n\x16PASS"));
+        prop_assert_eq!(results, "TestA=Passed");
+    }
+}

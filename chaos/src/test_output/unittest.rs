@@ -1,0 +1,85 @@
+//! Python's unittest, which has only text. It names passes and skips with `-v`, and failures always.
+
+use super::Reader;
+use super::results::{Results, number};
+use crate::notes::TestOutcome::{Passed, Skipped};
+
+#[derive(Default)]
+pub(super) struct Unittest {
+    /// A docstring and output may come between a name and its result.
+    pending: Option<String>,
+    is_after_rule: bool,
+    /// The test whose traceback follows.
+    failed: Option<String>,
+    is_in_stack: bool,
+    /// The number in `Ran 3 tests`, which counts skipped ones.
+    ran: Option<usize>,
+    /// Whether a line of progress has shown a pass. A skipped class or subtest counts as a skip, but not as a test.
+    has_dots: bool,
+}
+
+/// Splits after `test_sum (tests.Cart.test_sum)`.
+fn named(line: &str) -> Option<(&str, &str)> {
+    let (method, class) = line.split_once(')')?.0.split_once(" (")?;
+    let is_path = |it: &str| it.chars().all(|c| c.is_alphanumeric() || "._<>".contains(c));
+    (is_path(method) && is_path(class)).then(|| line.split_at(method.len() + class.len() + 3))
+}
+
+impl Reader for Unittest {
+    fn line(&mut self, line: &str, results: &mut Results) -> Option<()> {
+        let is_rule = line.len() == 70 && line.bytes().all(|it| it == b'=');
+        self.has_dots |=
+            line.contains('.') && line.contains('s') && line.chars().all(|c| ".sx".contains(c));
+        if std::mem::replace(&mut self.is_after_rule, is_rule) {
+            let (word, rest) = line.split_once(": ")?;
+            ["FAIL", "ERROR", "UNEXPECTED SUCCESS"].contains(&word).then_some(())?;
+            (self.failed, self.is_in_stack) = (Some(results.fail(named(rest)?.0)), false);
+        } else if let Some(rest) = line.strip_prefix("Ran ")
+            && (rest.contains(" tests in ") || rest.contains(" test in "))
+        {
+            self.ran = number(rest);
+        } else if let Some(ran) =
+            self.ran.take_if(|_| ["OK", "FAILED", "NO TESTS"].iter().any(|it| line.starts_with(it)))
+        {
+            let skipped = line.split_once("skipped=").and_then(|it| number(it.1)).unwrap_or(0);
+            results.close(if self.has_dots { ran } else { ran.saturating_sub(skipped) }, skipped);
+            results.running.clear();
+            *self = Unittest::default();
+        } else if let Some(test) = &self.failed {
+            if std::mem::replace(&mut self.is_in_stack, line.starts_with("  ")) && !self.is_in_stack
+            {
+                results.explain(test, line);
+            }
+        } else {
+            self.progress(line, results)?;
+        }
+        Some(())
+    }
+}
+
+impl Unittest {
+    fn progress(&mut self, line: &str, results: &mut Results) -> Option<()> {
+        if let Some((name, rest)) = named(line)
+            && (name.starts_with("test") || name.starts_with("setUp"))
+            && (rest.is_empty() || rest.starts_with(" ..."))
+        {
+            results.running.clear();
+            results.begin(name);
+            self.pending = Some(name.to_owned());
+        }
+        let name = self.pending.as_ref()?;
+        let after = line.rsplit_once(" ...").map(|it| it.1.trim());
+        if after.is_some() {
+            results.open();
+        }
+        // A test may print `FAIL` or `ERROR`, so only its traceback makes it a failure.
+        let outcome = match after.unwrap_or(line) {
+            "ok" | "expected failure" => Passed,
+            word if word.starts_with("skipped ") && !line.starts_with(' ') => Skipped,
+            _ => return None,
+        };
+        results.end(name, outcome, None);
+        self.pending = None;
+        Some(())
+    }
+}
