@@ -14,7 +14,7 @@
 #include <linux/pid_namespace.h>
 #include <linux/reboot.h>
 #include <linux/sched.h>
-#include <linux/sched/signal.h>
+#include <linux/sched/cputime.h>
 #include <linux/time-internal.h>
 #include <linux/time_namespace.h>
 #include <linux/timekeeping.h>
@@ -24,6 +24,7 @@
 #include <kern_util.h>
 #include <os.h>
 #include <stub-data.h>
+#include "chaos_machine.h"
 
 /* The exit code of a run that was given up. */
 #define GAVE_UP 75
@@ -58,33 +59,29 @@ static int get_noise(char *text, const struct kernel_param *param)
 static const struct kernel_param_ops noise_ops = { .set = set_noise, .get = get_noise };
 module_param_cb(noise, &noise_ops, NULL, 0644);
 
-/* What is known of each thread, by its number. */
-static struct thread {
-	/* How many numbers it has drawn. */
-	u32 drawn;
-	/* How often it was found spinning since its last system call. */
-	u8 spins;
-	/* Until then it is not made to pause again. */
-	u64 busy_until;
-} threads[1024];
-
-static struct thread *this_thread(void)
+u64 chaos_seed(void)
 {
-	return &threads[task_pid_nr(current) % ARRAY_SIZE(threads)];
+	return noise.seed;
 }
 
-/*
- * The draws of a thread depend on the thread alone. So a run in which one does more or less than before keeps
- * the draws of all others, and a failure survives when its history is made smaller. The rest is splitmix64.
- */
-static u64 draw(void)
+/* The table is not in the physical memory, so only the entries in use cost anything. */
+struct thread *chaos_thread(struct task_struct *task)
 {
-	u64 count = ((u64)task_pid_nr(current) << 32) + ++this_thread()->drawn;
-	u64 number = noise.seed + count * 0x9e3779b97f4a7c15ULL;
+	static struct thread threads[PID_MAX_DEFAULT];
 
-	number = (number ^ (number >> 30)) * 0xbf58476d1ce4e5b9ULL;
-	number = (number ^ (number >> 27)) * 0x94d049bb133111ebULL;
-	return number ^ (number >> 31);
+	return &threads[task->pid % ARRAY_SIZE(threads)];
+}
+
+void chaos_cloned(struct task_struct *child)
+{
+	*chaos_thread(child) = (struct thread){ .excluded = this_thread()->excluded };
+}
+
+/* Advances the CPU clocks of this thread. Linux's own accounting sees only whole ticks. */
+void chaos_charge(u64 ns)
+{
+	current->se.sum_exec_runtime += ns;
+	account_group_exec_runtime(current, ns);
 }
 
 static void sleep_for(u64 ns, int state)
@@ -102,39 +99,70 @@ static void sleep_for(u64 ns, int state)
 static void maybe_pause(u64 number)
 {
 	struct thread *thread = this_thread();
-	u64 now = ktime_get_mono_fast_ns();
+	u64 start = ktime_get_mono_fast_ns();
 	u64 pause = noise.pause >> (number & 0xff) % 10;
 
-	if (!noise.change || (number >> 8) % noise.change || now < thread->busy_until)
+	if (!chaos_settings.pauses || !noise.change || (number >> 8) % noise.change || start < thread->busy_until ||
+	    (chaos_settings.pauses_are_events && !chaos_allow(number)))
 		return;
-	thread->busy_until = now + 4 * pause;
+	thread->busy_until = start + 4 * pause;
 	sleep_for(pause, TASK_UNINTERRUPTIBLE);
+	chaos_delayed(start);
+	if (chaos_settings.pauses_are_events)
+		chaos_describe("stall", pause, 0, NULL);
 }
 
-/* The tester is in the first PID namespace, and the nodes are in others. Noise is for them. */
 static bool is_noisy(void)
 {
-	return noise.cost && task_active_pid_ns(current) != &init_pid_ns;
+	return noise.cost && is_node(current);
+}
+
+/* Precedes a thread's first instruction. */
+void chaos_thread_starts(void)
+{
+	if (is_noisy())
+		chaos_preempt_call(-1);
+}
+
+/* Precedes each system call. Returns whether it has executed it. */
+int chaos_before_syscall(struct uml_pt_regs *regs)
+{
+	if (UPT_SYSCALL_NR(regs) == __NR_exit_group)
+		chaos_preempt_exit();
+	chaos_release_code(regs);
+	return chaos_emulate_cpus(regs);
 }
 
 /* Follows each system call. */
-void chaos_syscall(void)
+void chaos_syscall(struct uml_pt_regs *regs)
 {
-	u64 number;
+	u64 number, cost;
 
 	this_thread()->spins = 0;
 	if (!is_noisy())
 		return;
-	number = draw();
-	time_travel_ndelay((number >> 32) % noise.cost);
+	number = next_random(noise);
+	cost = (number >> 32) % noise.cost;
+	time_travel_ndelay(cost);
+	/* getrusage() counts microseconds. */
+	chaos_charge(max(cost, NSEC_PER_USEC));
 	maybe_pause(number);
+	chaos_vary_call(regs);
+	chaos_preempt_call(UPT_SYSCALL_NR(regs));
 }
 
-/* Follows each page fault of a program, so that threads also change places between system calls. */
-void chaos_fault(void)
+/* Follows each page fault of a program, so that there are also context switches between system calls. */
+void chaos_fault(unsigned long address, int writes)
 {
-	if (is_noisy())
-		maybe_pause(draw());
+	struct process *process = chaos_process(false);
+
+	if (!is_noisy())
+		return;
+	/* Linux maps up to 16 pages of a file at a time. */
+	if (process && process->state != IDLE && !writes && address > SZ_256K && address < TASK_SIZE)
+		chaos_scan(process, (address & PAGE_MASK) - SZ_128K, (address & PAGE_MASK) + SZ_128K);
+	maybe_pause(next_random(noise));
+	chaos_slow_down();
 }
 
 /*
@@ -143,7 +171,7 @@ void chaos_fault(void)
  */
 void chaos_spin(void)
 {
-	u8 *count = &this_thread()->spins;
+	u32 *count = &this_thread()->spins;
 
 	sleep_for(1000ULL << *count, TASK_INTERRUPTIBLE);
 	if (*count < 20)

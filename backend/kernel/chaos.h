@@ -8,12 +8,36 @@
 struct chaos_clock;
 struct chaos_stub;
 struct mm_id;
+struct mm_struct;
+struct seq_file;
+struct sock;
 struct stub_data;
+struct task_struct;
 struct vm_area_struct;
 
+#define CHAOS_MOST_EVENTS 65536
+#define CHAOS_MOST_LOOPS 32
+
+/* A busy loop: see loops.c. */
+struct chaos_loop {
+	unsigned long long slice, address, stack, code, time;
+};
+
+/* What varies in a run. backend/src/exact/settings.rs writes it, and explains it. */
+struct chaos_settings {
+	unsigned long long preempts, strategy;
+	unsigned long long pauses, pauses_are_events, slow_ns, stall_ns, directories, reads, ports;
+	unsigned long long patience, loop_patience, loop_count;
+	struct chaos_loop loops[CHAOS_MOST_LOOPS];
+	unsigned long long has_list, list_size, list[CHAOS_MOST_EVENTS];
+};
+
 /* chaos.c */
-void chaos_syscall(void);
-void chaos_fault(void);
+void chaos_cloned(struct task_struct *child);
+void chaos_thread_starts(void);
+int chaos_before_syscall(struct uml_pt_regs *regs);
+void chaos_syscall(struct uml_pt_regs *regs);
+void chaos_fault(unsigned long address, int writes);
 void chaos_spin(void);
 void chaos_give_up(unsigned long seconds);
 int chaos_answer_tsc(struct uml_pt_regs *regs);
@@ -24,7 +48,37 @@ void chaos_identify(struct chaos_stub *stub);
 
 /* pages.c */
 void chaos_fault_ahead(struct vm_area_struct *vma, unsigned long address);
+void chaos_place_memmap(void *start, unsigned long size);
 int chaos_refill(struct mm_id *mm, unsigned long address, int writes);
+
+/* events.c */
+extern struct chaos_settings chaos_settings;
+extern char chaos_log[];
+extern unsigned long chaos_log_size;
+
+/* cpus.c */
+extern int chaos_cpus;
+void chaos_show_affinity(struct seq_file *file, struct task_struct *task);
+
+/* vary.c */
+unsigned long chaos_read_size(struct sock *socket, unsigned long size, int flags);
+unsigned int chaos_port_offset(unsigned int offset, unsigned int range);
+
+/* preempt.c */
+void chaos_forget(struct mm_struct *mm);
+
+/* breakpoints.c */
+int chaos_trap(struct uml_pt_regs *regs, int code);
+int chaos_before_step(unsigned long ip);
+int chaos_after_step(int is_done);
+
+/* stores.c */
+void chaos_before_store(struct uml_pt_regs *regs, unsigned long address);
+
+/* loops.c */
+void chaos_before_slice(void);
+int chaos_is_looping(unsigned long long computed);
+void chaos_found_loop(unsigned long ip, unsigned long sp);
 
 /* hooks.diff */
 void chaos_each_mm(void (*each)(struct mm_id *mm));
@@ -39,10 +93,11 @@ void chaos_run(struct mm_id *mm, struct stub_data *data);
 /* snapshot.c */
 #define CHAOS_PROGRAM 5
 #define CHAOS_PROGRAM_PATH "/proc/self/fd/5"
-extern int chaos_is_fork;
+void chaos_make_private(void *start, unsigned long size);
 int chaos_is_program(const char *path);
 int chaos_memory(unsigned long long size);
 void chaos_send(const void *from, unsigned long size);
+void chaos_report_loop(const struct chaos_loop *loop);
 unsigned long chaos_await_input(void);
 void chaos_receive(void *to, unsigned long size);
 

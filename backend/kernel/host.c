@@ -7,7 +7,7 @@
  * depends on the real processor. But a loop that only waits passes through the same few states again and
  * again, and would in every run. So after some real time the thread goes on step by step. If its registers
  * repeat, it stops at the one state of the loop that has the smallest hash, whenever it was interrupted, and
- * others run. A loop that counts has no such state. It is left alone until it has used up its patience.
+ * others run. A loop that counts has no such state: see loops.c.
  */
 
 #include <errno.h>
@@ -157,12 +157,12 @@ static int code(struct stub_data *data)
 #define FAULT_PRESENT 1
 #define FAULT_WRITES 2
 
-/* Whether the process has stopped for a page that it had before the machine was forked. Then it gets it back. */
+/* Whether the process has stopped for a page that Linux believes it to have. Then it gets it. */
 static bool refill(struct mm_id *mm, struct stub_data *data)
 {
 	greg_t *fault = registers(data);
 
-	if (!chaos_is_fork || data->signal != SIGSEGV || code(data) != SEGV_MAPERR ||
+	if (data->signal != SIGSEGV || code(data) != SEGV_MAPERR ||
 	    !chaos_refill(mm, fault[REG_CR2], fault[REG_ERR] & FAULT_WRITES))
 		return false;
 	fault[REG_EFL] &= ~RESUME_FLAG;
@@ -261,12 +261,32 @@ static enum thread examine(struct mm_id *mm, struct stub_data *data, int longest
 	return SPINS;
 }
 
+/* Reports the first instruction in the outermost function of the loop. Returns only if the thread needs the kernel. */
+static void report_loop(struct mm_id *mm, struct stub_data *data)
+{
+	greg_t ip = 0, sp = 0;
+	int i;
+
+	for (i = 0; i < STEPS(LONG); i++) {
+		greg_t *now;
+
+		if (!step(mm, data))
+			return;
+		now = registers(data);
+		if (now[REG_RSP] > sp || (now[REG_RSP] == sp && now[REG_RIP] < ip))
+			ip = now[REG_RIP], sp = now[REG_RSP];
+	}
+	chaos_found_loop(ip, sp);
+}
+
 /* Lets the process run until it needs the kernel, or spins: then the signal is SIGALRM. */
 static void run(struct mm_id *mm, struct stub_data *data)
 {
-	unsigned long long start = 0;
+	unsigned long long start = 0, limit = chaos_settings.patience ?: patience;
 	enum thread thread;
 
+	if (chaos_before_step(registers(data)[REG_RIP]) && !chaos_after_step(step(mm, data)))
+		return;
 	resume(mm, data);
 	while (data->signal == SIGALRM) {
 		/* The stub has done its own calls. */
@@ -275,11 +295,16 @@ static void run(struct mm_id *mm, struct stub_data *data)
 
 		if (!start)
 			start = used_by(mm);
-		else if (patience && used_by(mm) - start > patience * 1000 * MS)
-			chaos_give_up(patience);
+		else if (limit && used_by(mm) - start > limit * 1000 * MS)
+			chaos_give_up(limit);
 
 		thread = examine(mm, data, SHORT);
-		if (thread == COMPUTES && wait > 100 * MS)
+		if (thread == COMPUTES && chaos_is_looping(used_by(mm) - start)) {
+			report_loop(mm, data);
+			break;
+		}
+		/* With a limit of its own, a run uses loops.c, which is deterministic for all loops. */
+		if (thread == COMPUTES && wait > 100 * MS && !chaos_settings.patience)
 			thread = examine(mm, data, LONG);
 		switch (thread) {
 		case SPINS:

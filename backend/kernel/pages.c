@@ -59,8 +59,8 @@ static int granted(pte_t pte)
 }
 
 /*
- * The stubs of a fork start without pages. If that is the reason for a fault, this queues the page and its
- * neighbours, and Linux never hears of it. Otherwise it returns false.
+ * The stubs of a fork start without pages, and Linux defers large batches, such as those of fork(). If that is the
+ * reason for a fault, this queues the page and its neighbours, and Linux never hears of it. Otherwise it returns false.
  */
 int chaos_refill(struct mm_id *mm, unsigned long address, int writes)
 {
@@ -80,4 +80,12 @@ int chaos_refill(struct mm_id *mm, unsigned long address, int writes)
 		map(mm, address + i * PAGE_SIZE, PAGE_SIZE, granted(pte[i]), fd, offset);
 	}
 	return true;
+}
+
+/* Linux's table of all pages is half of what a small machine uses, and a run changes little of it. */
+void chaos_place_memmap(void *start, unsigned long size)
+{
+	void *first = PTR_ALIGN(start, PAGE_SIZE);
+
+	chaos_make_private(first, PAGE_ALIGN_DOWN(start + size - first));
 }

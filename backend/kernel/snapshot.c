@@ -36,14 +36,15 @@
 
 /* The headers that are no length. */
 #define WAITING (~0UL)
+#define LOOP (~1UL)
 #define FORK (~0UL)
+#define SETTINGS (~1UL)
+#define LOG (~2UL)
 
 /* What comes with the header FORK. */
 struct descriptors {
 	int socket, memory, console;
 };
-
-int chaos_is_fork;
 
 /* The stubs belong to the machine from which this one was forked. */
 static bool lacks_stubs;
@@ -66,6 +67,12 @@ int chaos_memory(unsigned long long size)
 	syscall(SYS_setrlimit, RLIMIT_CORE, &none);
 	must(ftruncate(MEMORY, size), "use its memory");
 	return MEMORY;
+}
+
+/* Takes an unused range out of the file, so that forks share it until they write. Only this process may use it. */
+void chaos_make_private(void *start, unsigned long size)
+{
+	must((long)mmap(start, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0), "map memory");
 }
 
 /*
@@ -101,6 +108,13 @@ void chaos_send(const void *from, unsigned long size)
 {
 	send_header(size);
 	send_all(from, size);
+}
+
+void chaos_report_loop(const struct chaos_loop *loop)
+{
+	send_header(LOOP);
+	send_all(loop, sizeof(*loop));
+	_exit(0);
 }
 
 /* The machine exits if chaos has closed the socket. */
@@ -190,7 +204,7 @@ static void fork_machine(struct descriptors *new)
 		must(dup2(new->socket, SOCKET), "replace its socket");
 		send_header(getpid());
 		replace_memory(new->memory);
-		chaos_is_fork = lacks_stubs = true;
+		lacks_stubs = true;
 		send_header(WAITING);
 	}
 	close(new->socket);
@@ -214,9 +228,18 @@ static void await_input(void *result)
 		struct descriptors new = { -1, -1, -1 };
 
 		receive(&header, sizeof(header), &new);
-		if (header != FORK)
+		if (header == FORK) {
+			fork_machine(&new);
+		} else if (header == SETTINGS) {
+			receive(&header, sizeof(header), NULL);
+			must(header > sizeof(chaos_settings) ? -1 : 0, "hold its settings");
+			receive(&chaos_settings, header, NULL);
+		} else if (header == LOG) {
+			chaos_send(chaos_log, chaos_log_size);
+			send_header(WAITING);
+		} else {
 			break;
-		fork_machine(&new);
+		}
 	}
 	*(unsigned long *)result = header;
 	/* Stubs inherit the mask. */

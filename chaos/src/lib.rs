@@ -31,6 +31,8 @@ pub mod driver;
 #[doc(hidden)]
 pub mod faults;
 #[doc(hidden)]
+pub mod machine_log;
+#[doc(hidden)]
 pub mod nemesis;
 #[doc(hidden)]
 pub mod network;

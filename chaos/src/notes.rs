@@ -113,7 +113,9 @@ impl ServiceState {
 /// Whether an observation is too frequent for the log of its node.
 #[inline]
 pub fn is_hidden(observation: &Observation) -> bool {
-    observation.is_bookkeeping() || is_exchange(observation)
+    observation.is_bookkeeping()
+        || is_exchange(observation)
+        || matches!(observation, Observation::Note { topic, .. } if topic == crate::machine_log::TOPIC)
 }
 
 #[inline]

@@ -16,6 +16,7 @@ mod failure;
 pub mod folders;
 mod interrupt;
 mod logged_error;
+pub mod machine;
 mod merge;
 pub mod options;
 mod order;
@@ -383,6 +384,7 @@ impl Campaign {
     fn plan_of(&self, run: &RunRecord) -> Plan {
         let mut plan =
             self.plan(self.start.turn(&run.workload, run.seed)).with_saved_boot(run.boot);
+        plan.machine.clone_from(&run.machine);
         plan.baseline.observe = run.observed.unwrap_or_default();
         plan
     }
@@ -397,7 +399,9 @@ impl Campaign {
                 let plan = saved.and_then(|saved| draw::saved_plan(workload, seed, &saved.plan));
                 let plan = plan.unwrap_or_else(|| draw::plan(workload, seed));
                 match saved {
-                    Some(saved) => plan.with_saved_boot(saved.boot),
+                    Some(saved) => {
+                        Plan { machine: saved.machine.clone(), ..plan.with_saved_boot(saved.boot) }
+                    }
                     None => self.options.world.assign_boot(plan, turn.number),
                 }
             }

@@ -2,6 +2,7 @@
 //! can be resumed and its shards merged.
 
 use super::engine::EngineOptions;
+use super::machine::MachineOptions;
 use super::order::Shard;
 use super::replay_command::quoted;
 use crate::process::Isolation;
@@ -16,7 +17,11 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 /// The options that cannot be given with `--resume`: the campaign's folder has them.
-const FIXED: [&str; 19] = [
+const FIXED: [&str; 23] = [
+    "no_vary",
+    "vary_first",
+    "date",
+    "cpus",
     "on",
     "shards",
     "on_args",
@@ -148,6 +153,9 @@ pub struct WorldOptions {
     #[arg(long, value_name = "PATH", conflicts_with = "sim")]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub images: Vec<PathBuf>,
+    #[command(flatten)]
+    #[serde(default, skip_serializing_if = "MachineOptions::is_default")]
+    pub machine: MachineOptions,
 }
 
 impl WorldOptions {

@@ -57,7 +57,8 @@ fn again_in<'t>(
     };
     let world = needs.deterministic(targets).ok()??;
     let search = Deadline::after(limit, interrupt);
-    let plan = another_seed(plan, kind, &*world, targets, &search)?;
+    let plan = if options.exact { options.machine.assign(plan.clone(), 0) } else { plan.clone() };
+    let plan = another_seed(&plan, kind, &*world, targets, &search)?;
     let deadline = Deadline::for_shrinking(&*world, interrupt);
     let shrunk = shrink(&plan, kind, &*world, targets, &deadline, progress);
     shrunk.execution.is_some().then_some(Again { world, options, shrunk })

@@ -1,5 +1,6 @@
 //! The command that repeats a run, as it is printed for the user's shell.
 
+use super::machine::MachineOptions;
 use super::options::WorldOptions;
 use std::fmt;
 use std::path::Path;
@@ -14,6 +15,7 @@ pub struct ReplayCommand<'a> {
     pub seed: Option<u64>,
     /// Only if the run shared the boot of another seed.
     pub boot: Option<u64>,
+    pub machine: Option<&'a MachineOptions>,
     pub node_args: &'a [String],
     pub world: &'a WorldOptions,
 }
@@ -21,7 +23,15 @@ pub struct ReplayCommand<'a> {
 impl<'a> ReplayCommand<'a> {
     /// Repeats the run that is saved in a folder.
     pub fn of_folder(folder: &'a Path, world: &'a WorldOptions) -> ReplayCommand<'a> {
-        ReplayCommand { what: folder, mutant: None, seed: None, boot: None, node_args: &[], world }
+        ReplayCommand {
+            what: folder,
+            mutant: None,
+            seed: None,
+            boot: None,
+            machine: None,
+            node_args: &[],
+            world,
+        }
     }
 }
 
@@ -38,6 +48,7 @@ impl fmt::Display for ReplayCommand<'_> {
         if let Some(boot) = self.boot {
             write!(f, " --boot {boot}")?;
         }
+        self.machine.iter().try_for_each(|machine| machine.fmt(f))?;
         if !self.node_args.is_empty() {
             f.write_str(" --")?;
         }
@@ -75,6 +86,7 @@ mod tests {
             mutant: Some("no-dedupe"),
             seed: Some(7),
             boot: Some(6),
+            machine: None,
             node_args: &["--level".to_owned(), "very high".to_owned()],
             world: &world,
         };

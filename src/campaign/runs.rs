@@ -12,7 +12,7 @@ use crate::record::{
 };
 use crate::report;
 use chaos::check::{Costs, Outcome, Violation, check_timeline, foremost, noticed};
-use chaos::plan::Plan;
+use chaos::plan::{Machine, Plan};
 use chaos::shrink::Interrupt;
 use chaos::story::Run;
 use chaos::world::{Batch, World, WorldKind};
@@ -142,6 +142,12 @@ impl Campaign {
             workload: plan.workload.clone(),
             seed: plan.seed,
             boot: plan.boot.as_ref().map(|boot| boot.seed),
+            // A regression runs on later programs, which have other loops.
+            machine: plan
+                .machine
+                .as_deref()
+                .filter(|_| Status::of(&outcomes) != Status::Valid)
+                .map(|it| Box::new(Machine { loops: None, ..it.clone() })),
             status: Status::of(&outcomes),
             operations: operations(execution),
             refusals: refusals(&execution.history),
@@ -207,6 +213,7 @@ impl Campaign {
             mutant: self.options.mutant.as_deref(),
             seed,
             boot: boot.filter(|boot| *boot != plan.boot_in_campaign(0)),
+            machine: seed.map(|_| world.machine.of_replay(plan)).as_ref(),
             node_args: &self.options.node_args,
             world,
         }

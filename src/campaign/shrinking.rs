@@ -8,6 +8,7 @@ use crate::report::folder::{SHRUNK, link_shrunk};
 use chaos::check::{check, foremost};
 use chaos::plan::{Plan, Size};
 use chaos::shrink::{self, Deadline, Interrupt, Shrunk};
+use chaos::story::machine::explanation;
 use chaos::targets::Targets;
 use chaos::world::{World, WorldKind};
 use chaos_checker::Budget;
@@ -74,12 +75,19 @@ impl Campaign {
     ) -> (ShrunkRun, Option<io::Error>) {
         let RunRecord { workload, seed, kind, folder, replay, .. } = run;
         let size = Size::of(&found.plan);
-        let (summary, unshrunk) = (String::new(), found.plan == world.complete(plan.clone()));
+        let (summary, unshrunk) = (
+            String::new(),
+            !plan.target.is_test()
+                && Plan { machine: plan.machine.clone(), ..found.plan.clone() }
+                    == world.complete(plan.clone()),
+        );
         let shrunk = ShrunkRun {
             workload,
             seed,
             kind: kind.unwrap_or_default(),
             summary,
+            cause: Vec::new(),
+            is_test: plan.target.is_test(),
             unshrunk,
             unfinished: !found.minimal && found.execution.is_some(),
             size,
@@ -93,7 +101,11 @@ impl Campaign {
         let Some(execution) = found.execution else { return (shrunk, None) };
         let outcomes = check(&found.plan, &execution, &Budget::default());
         let summary = foremost(&outcomes).map(|violation| violation.summary.clone());
-        let shrunk = ShrunkRun { summary: summary.unwrap_or_default(), ..shrunk };
+        let shrunk = ShrunkRun {
+            cause: explanation(&found.plan, &execution),
+            summary: summary.unwrap_or_default(),
+            ..shrunk
+        };
         let execution = world.record(&found.plan, execution);
         let shrunk = ShrunkRun { exact: execution.exact.as_ref().map(is_alike), ..shrunk };
         let small = folder.as_ref().map(|folder| folder.join(SHRUNK));

@@ -134,7 +134,13 @@ pub fn plan(
             ))
             .usage();
         }
-        return saved_plan(&file, targets).with_context(|| file.display().to_string()).usage();
+        let plan =
+            saved_plan(&file, targets).with_context(|| file.display().to_string()).usage()?;
+        return Ok(match (world.exact, plan.boot.is_some() || plan.machine.is_some()) {
+            (false, _) => plan,
+            (true, false) => world.machine.assign(plan, 0),
+            (true, true) => world.machine.apply(plan),
+        });
     }
     if !what.exists() && shipped::text(what).is_none() {
         return Err(anyhow!("{place}: no such file or folder")).usage();
@@ -144,7 +150,7 @@ pub fn plan(
     complete(&mut workload, world, out)?;
     let plan = draw::plan(&workload, seed);
     Ok(match boot.filter(|_| world.exact) {
-        Some(boot) => plan.with_boot(boot),
+        Some(boot) => world.machine.assign(plan.with_boot(boot), 0),
         None => world.assign_boot(plan, 0),
     })
 }

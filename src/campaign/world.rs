@@ -34,10 +34,10 @@ pub struct WorldNeeds<'a> {
 }
 
 impl WorldOptions {
-    /// Gives the plan of an exact run the boot for its number in a campaign.
+    /// Gives the plan of an exact run the boot and the machine for its number in a campaign.
     pub fn assign_boot(&self, plan: Plan, number: u64) -> Plan {
         let boot = plan.boot_in_campaign(number);
-        if self.exact { plan.with_boot(boot) } else { plan }
+        if self.exact { self.machine.assign(plan.with_boot(boot), number) } else { plan }
     }
 
     /// A saved run is repeated in its own world, unless the options name one.
@@ -54,20 +54,27 @@ impl WorldOptions {
         workloads: &[Workload],
         targets: &Targets,
     ) -> Result<(), Failure> {
-        self.suit_disks(workloads, targets)?;
+        self.suit_kernel(workloads, targets)?;
         if workloads.iter().any(|own| own.target.has_containers()) {
             containers::suit_ids(self);
         }
+        if !self.exact && self.machine.needs_exact() {
+            return Err(anyhow!("--date, --cpus and --vary-first need exact runs")).usage();
+        }
+        let has_user_files = workloads.iter().any(|own| own.target.has_user_files());
+        self.machine.dates_from = self.exact.then(|| self.machine.first_date(has_user_files));
         Ok(())
     }
 
-    /// Workloads with power cuts or read errors for other software get exact runs without being asked.
-    fn suit_disks(&mut self, workloads: &[Workload], targets: &Targets) -> Result<(), Failure> {
+    /// Workloads with preemption, or with power cuts or read errors for other software, get exact runs without being asked.
+    fn suit_kernel(&mut self, workloads: &[Workload], targets: &Targets) -> Result<(), Failure> {
         if self.kind() != WorldKind::Processes || self.isolation != Isolation::Auto {
             return Ok(());
         }
-        let needs_exact =
-            |own: &&Workload| own.needs_exact() && storage(&own.target, targets) == Storage::Kernel;
+        let needs_exact = |own: &&Workload| {
+            own.preemption
+                || (own.needs_exact() && storage(&own.target, targets) == Storage::Kernel)
+        };
         let exact: Vec<_> = workloads.iter().filter(needs_exact).collect();
         match exact[..] {
             [] => Ok(()),

@@ -233,6 +233,7 @@ impl CampaignEnd {
                 mutant: mutant.map(str::to_owned),
                 seed: run.seed,
                 boot: run.boot,
+                machine: run.machine.clone(),
                 plan: run.plan.clone()?,
                 commit: commit.map(str::to_owned),
                 kind: run.kind.clone()?,

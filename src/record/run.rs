@@ -4,7 +4,7 @@ use super::cases::AssertionResult;
 use chaos::check::control::Diagnosis;
 use chaos::check::{Costs, Outcome, Property, Status, Verdict, Violation, ViolationKind, foremost};
 use chaos::notes::TestResult;
-use chaos::plan::Size;
+use chaos::plan::{Machine, Size};
 use chaos::shrink::Replays;
 use chaos_node::Nanos;
 use chaos_property::TraceHash;
@@ -21,6 +21,9 @@ pub struct RunRecord {
     /// The seed of an exact run's boot. Older files lack it, and mean [that of the seed](chaos::plan::Boot::of).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<u64>,
+    /// The machine of an exact run that is not valid.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub machine: Option<Box<Machine>>,
     pub status: Status,
     /// The verdict for each property.
     pub outcomes: Vec<Outcome>,
@@ -110,6 +113,12 @@ pub struct ShrunkRun {
     /// Its own violation: other times and clients than those of the original run.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub summary: String,
+    /// What it needs of its machine, in lines.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cause: Vec<String>,
+    /// Whether it is a run of `chaos test`, whose size says nothing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not", rename = "test")]
+    pub is_test: bool,
     /// Whether it is as large as the original run.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unshrunk: bool,

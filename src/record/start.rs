@@ -96,6 +96,9 @@ pub struct Regression {
     /// The seed of an exact run's boot. Older files lack it, and mean [that of the seed](chaos::plan::Boot::of).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<u64>,
+    /// The machine of an exact run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub machine: Option<Box<chaos::plan::Machine>>,
     /// The plan's fingerprint.
     pub plan: String,
     /// The commit in which it was found, if it is known.

@@ -20,6 +20,8 @@ fn shrunk() -> ShrunkRun {
         duration: Nanos::from_millis(412),
     };
     ShrunkRun {
+        cause: Vec::new(),
+        is_test: false,
         summary: String::new(),
         unshrunk: false,
         unfinished: false,
@@ -122,6 +124,7 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
     let kind = foremost(&outcomes).map(Violation::kind);
     let fingerprint = kind.as_ref().map(|_| plan().fingerprint());
     RunRecord {
+        machine: None,
         boot: None,
         observed: None,
         not_injected: None,

@@ -11,7 +11,10 @@ use crate::sys::random::reseed;
 use anyhow::Context;
 use chaos::plan::ClusterSpec;
 use chaos::targets::Targets;
-use std::{fs, io};
+use nix::sys::time::TimeSpec;
+use nix::time::{ClockId, clock_settime};
+use std::time::Duration;
+use std::{fs, io, thread};
 use tokio::runtime::Builder;
 use tokio::task::LocalSet;
 
@@ -29,6 +32,9 @@ pub fn main(targets: &Targets) {
 fn carry_out(targets: &Targets) -> anyhow::Result<()> {
     let mut channel = Channel::open().context("open the channel to the host")?;
     let order: Order = channel.receive().context("read the order")?;
+    // Until its first ticks Linux has no high-resolution timers, and rounds each sleep up to 10 ms.
+    thread::sleep(Duration::from_millis(20));
+    set_clock(order.date)?;
     let opened = settle(&order).context("prepare the machine")?;
     let report = match order.task {
         Task::Nothing => Report::Printed(Vec::new()),
@@ -59,9 +65,10 @@ async fn run(
     let mut guest = Guest::new(spec, chance.links(), arenas, launcher)?;
     if let Some(serves) = guest.boot(pause.0).await? {
         let booted = Report::Booted(Booted { serves, at: guest.now() });
-        let Run { head, pause } = channel.exchange(&booted).context("read the plan")?;
+        let Run { head, pause, date } = channel.exchange(&booted).context("read the plan")?;
         let chance = Chance::of(head.seed);
         follow(chance)?;
+        date.map_or(Ok(()), set_clock)?;
         let mut source = || {
             let Input { change, next } = channel.exchange(&Report::Checkpoint)?;
             if let Change::Branch { seed, .. } = change {
@@ -101,4 +108,9 @@ fn converse(channel: &mut Channel, guest: &Guest, question: &Question) -> io::Re
 fn follow(chance: Chance) -> io::Result<()> {
     fs::write(NOISE, chance.noise_parameter())?;
     reseed(chance.entropy)
+}
+
+fn set_clock(Time(date): Time) -> anyhow::Result<()> {
+    clock_settime(ClockId::CLOCK_REALTIME, TimeSpec::from_duration(date.into()))
+        .context("set the clock")
 }

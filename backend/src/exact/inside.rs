@@ -28,7 +28,12 @@ pub(super) fn settle(order: &Order) -> io::Result<Opened> {
     for folder in [&upper, &work, &root, &kept] {
         fs::create_dir(folder)?;
     }
-    let layers = format!("lowerdir=/,upperdir={},workdir={}", upper.display(), work.display());
+    // Without `redirect_dir`, renaming a directory of the host fails with EXDEV.
+    let layers = format!(
+        "redirect_dir=on,lowerdir=/,upperdir={},workdir={}",
+        upper.display(),
+        work.display()
+    );
     mount(Some("files"), &root, Some("overlay"), MsFlags::empty(), Some(layers.as_str()))?;
     if let Some(images) = &order.images {
         let inside = |path: &Path| root.join(path.strip_prefix("/").unwrap_or(path));

@@ -4,10 +4,13 @@
 //! times. `backend/kernel/README.md` has the protocol. All its files are anonymous, and it dies with this process, so
 //! `kill -9` leaves nothing behind.
 
-use super::chance::Chance;
 use super::kernel::Kernel;
 use super::memory::Memory;
+use super::protocol::Order;
+use super::settings::Settings;
 use crate::sys::process::{die_with_parent, pass_descriptors, pin_to_cpu, reap};
+use chaos::plan::{BusyLoop, Date};
+use chaos_node::Nanos;
 use nix::errno::Errno;
 use nix::sched::{CpuSet, sched_setaffinity};
 use nix::sys::memfd::{MFdFlags, memfd_create};
@@ -34,9 +37,6 @@ use std::{env, thread};
 /// The memory that the machine sees. Only what is used costs something.
 const MEMORY: &str = "2048M";
 
-/// The beginning of the year 2026, in nanoseconds: certificates are valid, and no run knows today's date.
-const START: u64 = 1_767_225_600_000_000_000;
-
 /// How often a waiting caller checks its [`Watch`].
 pub(super) const POLL: Duration = Duration::from_millis(10);
 
@@ -45,13 +45,18 @@ const GAVE_UP: i32 = 75;
 
 /// The headers that are no length: from the machine, and to it.
 const WAITING: u64 = u64::MAX;
+const LOOP: u64 = u64::MAX - 1;
 const FORK: u64 = u64::MAX;
+const SETTINGS: u64 = u64::MAX - 1;
+const LOG: u64 = u64::MAX - 2;
 
 /// Why a machine has no result.
 #[derive(Debug)]
 pub(super) enum Stop {
     Cancelled,
     TimedOut,
+    /// The run must start again, and let time pass in this loop.
+    Loop(BusyLoop),
     /// The text says why, as far as the machine printed it.
     Failed(String),
 }
@@ -92,7 +97,7 @@ impl Machine {
     /// Boots Linux on one CPU, with this program as its first process. Its files are those of `root`, or of the host.
     pub(super) fn boot(
         kernel: &Kernel,
-        chance: &Chance,
+        order: &Order,
         root: Option<&Path>,
         cpu: usize,
         watch: &Watch<'_>,
@@ -100,7 +105,7 @@ impl Machine {
         let (mut machine, socket) = Machine::without_processes(Memory::new()?)?;
         let program = File::open(env::current_exe()?)?;
         let mut command = Command::new(&kernel.path);
-        command.args(arguments(chance, root.is_some())).current_dir(root.unwrap_or(Path::new("/")));
+        command.args(arguments(order, root.is_some())).current_dir(root.unwrap_or(Path::new("/")));
         command.process_group(0).stdin(Stdio::null());
         // The kernel finds the top of its address space by the address of a variable.
         command.env_clear().env("HOME", "/");
@@ -152,12 +157,29 @@ impl Machine {
     ) -> Result<T, Stop> {
         watch.check()?;
         let input = serde_json::to_vec(input).map_err(io::Error::from)?;
-        match self.socket.write_all(&[&(input.len() as u64).to_ne_bytes()[..], &input].concat()) {
-            Err(error) if error.kind() == BrokenPipe => return Err(self.exited()),
-            written => written?,
-        }
+        self.send(&[input.len() as u64], &input)?;
         serde_json::from_slice(&self.output(watch)?)
             .map_err(|error| Stop::Failed(format!("cannot parse the guest's result: {error}")))
+    }
+
+    /// They hold from the next input on, also in forks.
+    pub(super) fn set(&mut self, Settings(bytes): &Settings) -> Result<(), Stop> {
+        self.send(&[SETTINGS, bytes.len() as u64], bytes)
+    }
+
+    /// The kernel's log of events.
+    pub(super) fn log(&mut self, watch: &Watch<'_>) -> Result<Vec<u8>, Stop> {
+        self.send(&[LOG], &[])?;
+        self.output(watch)
+    }
+
+    fn send(&mut self, headers: &[u64], bytes: &[u8]) -> Result<(), Stop> {
+        let mut message: Vec<u8> = headers.iter().flat_map(|it| it.to_ne_bytes()).collect();
+        message.extend_from_slice(bytes);
+        match self.socket.write_all(&message) {
+            Err(error) if error.kind() == BrokenPipe => Err(self.exited()),
+            written => Ok(written?),
+        }
     }
 
     pub(super) fn memory(&self) -> &Memory {
@@ -176,9 +198,19 @@ impl Machine {
             let (known, length) = (output.len(), self.header(watch)?);
             if length == WAITING {
                 return Ok(output);
+            } else if length == LOOP {
+                let mut word = || self.header(watch);
+                let (slice, address, stack, code) = (word()?, word()?, word()?, word()?);
+                return Err(Stop::Loop(BusyLoop {
+                    slice,
+                    address,
+                    stack,
+                    code,
+                    time: Nanos(word()?),
+                }));
             }
-            // The kernel writes short parts. One that has corrupted its memory may write anything.
-            output.resize(known + length.min(1 << 20) as usize, 0);
+            // The kernel writes no more than its log at a time. One that has corrupted its memory may write anything.
+            output.resize(known + length.min(8 << 20) as usize, 0);
             self.read(&mut output[known..], watch)?;
         }
     }
@@ -222,14 +254,15 @@ impl Machine {
 
 /// The kernel's command line. The kernel's random numbers depend on all of it, so it only holds what the seed
 /// decides.
-fn arguments(chance: &Chance, has_own_root: bool) -> Vec<String> {
+fn arguments(Order { chance, cpus, .. }: &Order, has_own_root: bool) -> Vec<String> {
     // The root's own path would be an input of the run.
     let root = if has_own_root { "/proc/self/cwd/." } else { "/" };
     let words = [
         format!("mem={MEMORY}"),
         format!("root=/dev/root rootfstype=hostfs rootflags={root} ro"),
         "time-travel=inf-cpu".to_owned(),
-        format!("time-travel-start={START}"),
+        format!("time-travel-start={}", Date::UNNAMED.since_1970().0),
+        format!("chaos_cpus.count={cpus}"),
         "con=null con0=fd:0,fd:1 panic=-1 noreboot quiet seccomp=on".to_owned(),
         format!("chaos.seed={}", chance.entropy),
         format!("chaos.noise={}", chance.noise_parameter()),

@@ -20,6 +20,7 @@ pub mod builds;
 mod chance;
 mod channel;
 mod environment;
+pub mod events;
 pub mod guest;
 mod hidden;
 mod host;
@@ -34,7 +35,9 @@ mod prefixes;
 mod protocol;
 mod root;
 mod schedule;
+mod settings;
 mod snapshots;
+mod symbols;
 mod world;
 
 pub use environment::Environment;

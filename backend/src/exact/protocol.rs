@@ -29,6 +29,9 @@ pub(super) struct Order {
     pub(super) task: Task,
     /// What the machine itself samples, until it gets a plan.
     pub(super) chance: Chance,
+    pub(super) cpus: u8,
+    /// Since 1970.
+    pub(super) date: Time,
     /// The variables of the environment that the run needs.
     pub(super) variables: Vec<(String, String)>,
     /// The folder in which chaos was started.
@@ -66,6 +69,15 @@ pub(super) struct Run {
     pub(super) head: Plan,
     /// The time of the run at which the guest pauses.
     pub(super) pause: Time,
+    /// The start of a test command, since 1970. So runs with different dates share a boot.
+    pub(super) date: Option<Time>,
+}
+
+impl Run {
+    pub(super) fn new(head: Plan, plan: &Plan, pause: Time) -> Run {
+        let machine = plan.machine.as_ref().filter(|_| plan.target.is_test());
+        Run { head, pause, date: machine.map(|it| Time(it.start.since_1970())) }
+    }
 }
 
 /// The input of a checkpoint.

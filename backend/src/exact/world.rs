@@ -1,7 +1,6 @@
 //! Exact runs as a [`World`].
 
 use super::chance::Chance;
-use super::environment;
 use super::hidden::Visible;
 use super::host::Host;
 use super::inventory::Inventory;
@@ -11,10 +10,14 @@ use super::prefixes::{Prefix, Prefixes};
 use super::protocol::{Booted, Order, Report, Run, Task, Time};
 use super::root::Root;
 use super::schedule::Schedule;
+use super::settings::Settings;
 use super::snapshots::{Cpu, Key, Snapshots};
+use super::symbols::Symbols;
+use super::{environment, events};
 use crate::image::Store;
 use crate::process::cluster::{Activity, Change, Keys, Question, Screen};
-use chaos::plan::{Boot, ClusterSpec, Plan, TargetPlan};
+use chaos::machine_log::MachineLog;
+use chaos::plan::{self, Boot, BusyLoop, ClusterSpec, Date, Plan, TargetPlan};
 use chaos::world::{Batch, World, WorldKind};
 use chaos_node::Nanos;
 use chaos_property::{Execution, Repeat, given_up};
@@ -32,6 +35,7 @@ pub struct Exact {
     kernel: Kernel,
     snapshots: Snapshots,
     prefixes: Prefixes,
+    symbols: Symbols,
     /// How many machines run at a time, each on a processor of its own.
     jobs: usize,
     /// The processors that no machine uses.
@@ -88,6 +92,7 @@ impl Exact {
             kernel,
             snapshots,
             prefixes,
+            symbols: Symbols::default(),
             jobs,
             free,
             run_timeout,
@@ -152,22 +157,27 @@ impl Exact {
         question: &Question,
         user: &mut dyn FnMut(&Screen) -> io::Result<Keys>,
     ) -> Result<(), String> {
-        let ((head, mut schedule), pause) = (Schedule::of(plan, None), Time(at));
-        let asked = self.on_cpu(&|| false, |cpu, watch| {
+        let asked = self.with_loops(plan, &|| false, |loops, cpu, watch| {
+            let ((head, mut schedule), pause) = (Schedule::of(plan, None), Time(at));
             let Started { mut machine, booted, spec } = self.cluster(plan, false, cpu, watch)?;
             let mut report = Report::Booted(booted);
             if at < booted.at {
                 drop(machine);
                 (machine, report) =
-                    self.start(&self.order(Task::Boot(Box::new(spec), pause)), cpu.number, watch)?;
+                    self.start(&self.boot_order(plan, spec, pause), cpu.number, watch)?;
             }
             loop {
                 report = match report {
                     Report::Booted(_) => {
-                        machine.exchange(&Run { head: head.clone(), pause }, watch)?
+                        machine.set(&Settings::of(plan, loops))?;
+                        machine.exchange(&Run::new(head.clone(), plan, pause), watch)?
                     }
                     Report::Checkpoint => machine.exchange(&schedule.next(), watch)?,
-                    Report::Paused => machine.exchange(question, watch)?,
+                    Report::Paused => {
+                        // Nothing is injected into the user's commands.
+                        machine.set(&Settings::of(&head, loops))?;
+                        machine.exchange(question, watch)?
+                    }
                     Report::Screen(screen) => {
                         let keys =
                             user(&screen).map_err(|error| Stop::Failed(error.to_string()))?;
@@ -195,7 +205,7 @@ impl Exact {
         change: Change,
         cancelled: &dyn Fn() -> bool,
     ) -> Option<Branched> {
-        self.first(plan, Some((at, change)), cancelled)
+        self.first(plan, Some(&(at, change)), cancelled)
     }
 
     /// The first execution of a plan, which resumes from a snapshot inside an earlier run if it can. None if it was
@@ -203,16 +213,17 @@ impl Exact {
     fn first(
         &self,
         plan: &Plan,
-        branch: Option<(Nanos, Change)>,
+        branch: Option<&(Nanos, Change)>,
         cancelled: &dyn Fn() -> bool,
     ) -> Option<Branched> {
-        let ended = self.on_cpu(cancelled, |cpu, watch| {
-            let (head, mut schedule) = Schedule::of(plan, branch);
-            let run = Run { head, pause: Time::NEVER };
+        let ended = self.with_loops(plan, cancelled, |loops, cpu, watch| {
+            let (head, mut schedule) = Schedule::of(plan, branch.cloned());
+            let (run, settings) = (Run::new(head, plan, Time::NEVER), Settings::of(plan, loops));
             // These two also decide whether another cluster boots instead.
-            let spec = Box::new(ClusterSpec::shared(plan, &Boot::of(plan)));
-            let start = serde_json::to_vec(&(self.order(Task::Boot(spec, Time::NEVER)), &run));
-            let mut prefix = Prefix::default().then(&start.map_err(io::Error::from)?);
+            let spec = ClusterSpec::shared(plan, &Boot::of(plan));
+            let start = serde_json::to_vec(&(self.boot_order(plan, spec, Time::NEVER), &run));
+            let mut prefix =
+                Prefix::default().then(&start.map_err(io::Error::from)?).then(&settings.0);
             let (mut prefixes, mut inputs) = (Vec::new(), Vec::new());
             while !schedule.is_exhausted() {
                 let time = schedule.time();
@@ -228,6 +239,7 @@ impl Exact {
                 (trail, report) = (self.prefixes.trail(shared), Ok(Report::Checkpoint));
             } else {
                 (machine, index) = (self.cluster(plan, false, cpu, watch)?.machine, 0);
+                machine.set(&settings)?;
                 (trail, report) = (self.prefixes.trail(shared), machine.exchange(&run, watch));
             }
             let resumed = inputs.get(index).map_or(Nanos::ZERO, |(time, _)| *time);
@@ -239,8 +251,10 @@ impl Exact {
                 };
                 index += 1;
             }
+            let execution =
+                report.and_then(|it| self.executed(it, (plan, loops), &mut machine, watch));
             cpu.recycle(machine);
-            Ok((executed(report?)?, resumed))
+            Ok((execution?, resumed))
         });
         let (execution, resumed) = self.explained(plan, ended)?;
         Some(Branched { execution, resumed })
@@ -252,19 +266,54 @@ impl Exact {
         plan: &Plan,
         cancelled: &dyn Fn() -> bool,
     ) -> Option<(Execution, BTreeSet<PathBuf>)> {
-        let ended = self.on_cpu(cancelled, |cpu, watch| {
+        let ended = self.with_loops(plan, cancelled, |loops, cpu, watch| {
             let (head, mut schedule) = Schedule::of(plan, None);
             let mut machine = self.cluster(plan, true, cpu, watch)?.machine;
-            let mut report = machine.exchange(&Run { head, pause: Time::NEVER }, watch);
+            machine.set(&Settings::of(plan, loops))?;
+            let mut report = machine.exchange(&Run::new(head, plan, Time::NEVER), watch);
             while let Ok(Report::Checkpoint) = report {
                 report = machine.exchange(&schedule.next(), watch);
             }
-            let ended =
-                report.and_then(executed).and_then(|it| Ok((it, machine.exchange(&(), watch)?)));
+            let ended = report
+                .and_then(|it| self.executed(it, (plan, loops), &mut machine, watch))
+                .and_then(|it| Ok((it, machine.exchange(&(), watch)?)));
             cpu.recycle(machine);
             ended
         });
         self.explained(plan, ended)
+    }
+
+    /// The execution in a guest's last report, with the log of its kernel.
+    fn executed(
+        &self,
+        report: Report,
+        (plan, loops): (&Plan, &[BusyLoop]),
+        machine: &mut Machine,
+        watch: &Watch<'_>,
+    ) -> Result<Execution, Stop> {
+        let Report::Executed(mut execution) = report else { return Err(out_of_turn()) };
+        let symbols = (!plan.target.has_containers()).then_some(&self.symbols);
+        MachineLog { loops: loops.to_vec(), ..events::read(&machine.log(watch)?, symbols) }
+            .add_to(&mut execution);
+        Ok(*execution)
+    }
+
+    /// Does the work of one run, and starts again for each busy loop that it finds.
+    fn with_loops<T>(
+        &self,
+        plan: &Plan,
+        is_cancelled: &dyn Fn() -> bool,
+        mut work: impl FnMut(&[BusyLoop], &mut Cpu, &Watch<'_>) -> Result<T, Stop>,
+    ) -> Result<Option<T>, String> {
+        let mut loops = plan::Machine::of(plan).loops.unwrap_or_default();
+        self.on_cpu(is_cancelled, |cpu, watch| {
+            loop {
+                match work(&loops, cpu, watch) {
+                    Err(Stop::Loop(found)) => loops.push(found),
+                    result => return result,
+                }
+            }
+        })
     }
 
     /// A run without a result is an execution that says why.
@@ -292,7 +341,7 @@ impl Exact {
         let mut boot = Boot::of(plan);
         loop {
             let spec = ClusterSpec::shared(plan, &boot);
-            let order = self.order(Task::Boot(Box::new(spec.clone()), Time::NEVER));
+            let order = self.boot_order(plan, spec.clone(), Time::NEVER);
             let bytes = serde_json::to_vec(&order).map_err(io::Error::from)?;
             let (key, number) =
                 (Key { workload: plan.workload.clone(), order: bytes, is_second }, cpu.number);
@@ -319,8 +368,7 @@ impl Exact {
     ) -> Result<(Machine, Report), Stop> {
         let root =
             order.task.target().filter(|it| it.is_self_contained()).and_then(|it| self.root(it));
-        let mut machine =
-            Machine::boot(&self.kernel, &order.chance, root.map(Root::path), cpu, watch)?;
+        let mut machine = Machine::boot(&self.kernel, order, root.map(Root::path), cpu, watch)?;
         let report = machine.exchange(order, watch)?;
         Ok((machine, report))
     }
@@ -343,8 +391,15 @@ impl Exact {
             Ok(result) => Ok(Some(result)),
             Err(Stop::Cancelled) => Ok(None),
             Err(Stop::TimedOut) => Err(given_up(self.run_timeout.unwrap_or_default().into())),
+            Err(Stop::Loop(_)) => Err("the guest reported a busy loop outside a run".to_owned()),
             Err(Stop::Failed(why)) => Err(why),
         }
+    }
+
+    fn boot_order(&self, plan: &Plan, spec: ClusterSpec, pause: Time) -> Order {
+        let plan::Machine { cpus, start, ordinary_start, .. } = plan::Machine::of(plan);
+        let date = Time(if plan.target.is_test() { ordinary_start } else { start }.since_1970());
+        Order { cpus, date, ..self.order(Task::Boot(Box::new(spec), pause)) }
     }
 
     fn order(&self, task: Task) -> Order {
@@ -353,6 +408,8 @@ impl Exact {
         let sees_host = !target.is_some_and(TargetPlan::is_self_contained);
         Order {
             chance: Chance::of(seed),
+            cpus: 1,
+            date: Time(Date::UNNAMED.since_1970()),
             variables: environment::variables(target),
             folder: env::current_dir().ok().filter(|_| sees_host).unwrap_or_else(|| "/".into()),
             visible: if sees_host { self.visible(target).into_paths() } else { Vec::new() },
@@ -395,15 +452,12 @@ impl Exact {
         let mut job = Some(first);
         while let Some((number, plan)) = job {
             if let Some(first) = self.first(&plan, None, &|| batch.is_cancelled(number)) {
+                let plan = plan.with_loops(MachineLog::of(&first.execution).loops);
                 batch.ended(number, plan, first.execution);
             }
             job = if self.breakdown.get().is_some() { None } else { batch.next() };
         }
     }
-}
-
-fn executed(report: Report) -> Result<Execution, Stop> {
-    if let Report::Executed(execution) = report { Ok(*execution) } else { Err(out_of_turn()) }
 }
 
 fn out_of_turn() -> Stop {

@@ -65,7 +65,7 @@ impl Plan {
     pub fn boot_in_campaign(&self, number: u64) -> u64 {
         // A test command starts after the boot, so another boot would test nothing new.
         if self.target.is_test() {
-            return Boot::of(self).seed;
+            return 0;
         }
         let shared = 1 << (number / BOOTS_PER_DOUBLING).clamp(1, MOST_SHARED).ilog2();
         self.seed.wrapping_sub(number % shared)

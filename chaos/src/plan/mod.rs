@@ -7,8 +7,10 @@
 mod baseline;
 mod boot;
 mod cluster;
+mod date;
 mod invariant;
 mod logged_crashes;
+mod machine;
 mod names;
 mod part;
 pub(crate) mod refusals;
@@ -29,8 +31,10 @@ pub use crate::properties::Property;
 pub use baseline::Baseline;
 pub use boot::{Boot, Disks};
 pub use cluster::ClusterSpec;
+pub use date::Date;
 pub use invariant::Invariant;
 pub use logged_crashes::LoggedCrashes;
+pub use machine::{BusyLoop, Dimension, Machine};
 pub use names::Names;
 pub use part::{Ending, OPEN_ENDED, Part, Parts};
 pub use refusals::{Claim, Refusals};
@@ -68,6 +72,15 @@ pub struct Plan {
     /// When an exact run changes to other noise, in order of time. Other worlds ignore it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub noise: Vec<Noise>,
+    /// The machine of an exact run. Other worlds ignore it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub machine: Option<Box<Machine>>,
+    /// The workload's key of this name.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub preemption: bool,
+    /// The test whose failure is reported, if several fail.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub focus: Option<String>,
     pub target: TargetPlan,
     /// The number of nodes: n1 to n`nodes`.
     pub nodes: u16,
@@ -249,7 +262,7 @@ pub enum Moment {
 }
 
 impl Plan {
-    /// Sixteen hexadecimal digits that identify the plan: a hash of its JSON. The first rules, the boot, the baseline and the
+    /// Sixteen hexadecimal digits that identify the plan: a hash of its JSON. The first rules, the boot, the machine, the baseline and the
     /// checks of promises, refusals and assertions have no part in it, because plans did not always name them. Nor have pinned images, because
     /// a saved failure is meant to be tried on later builds.
     pub fn fingerprint(&self) -> String {
@@ -257,6 +270,7 @@ impl Plan {
         let mut plan = Plan {
             rules,
             boot: None,
+            machine: None,
             baseline: Baseline::default(),
             refusals: Refusals::default(),
             ..self.clone()
@@ -348,6 +362,11 @@ impl TargetPlan {
     /// Whether any node runs in a container.
     pub fn has_containers(&self) -> bool {
         self.server.as_ref().is_some_and(ServerPlan::has_containers)
+    }
+
+    /// Whether it runs programs that the user has named.
+    pub fn has_user_files(&self) -> bool {
+        self.server.is_some() || self.program.is_some()
     }
 
     /// Whether a run needs no file of the host.

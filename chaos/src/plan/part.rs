@@ -44,10 +44,10 @@ pub struct Parts {
 }
 
 impl Plan {
-    /// Its head and the rest. Neither has its noise. A plan with a script is all head.
+    /// Its head and the rest. Neither has its noise or its machine. A plan with a script is all head.
     pub fn split(&self) -> (Plan, Parts) {
         use std::mem::{replace, take};
-        let mut head = Plan { noise: Vec::new(), ..self.clone() };
+        let mut head = Plan { noise: Vec::new(), machine: None, focus: None, ..self.clone() };
         if !head.script.is_empty() {
             return (head, Parts::default());
         }

@@ -27,6 +27,7 @@ mod ddmin;
 mod deadline;
 mod faults;
 mod guided;
+mod machine;
 mod operations;
 mod steps;
 mod time;
@@ -237,7 +238,7 @@ fn size(plan: &Plan) -> usize {
 
 /// Equal for plans whose executions are equal in a deterministic world.
 fn identity(plan: &Plan) -> String {
-    format!("{} {:?}", plan.fingerprint(), plan.boot)
+    format!("{} {:?} {:?}", plan.fingerprint(), plan.boot, plan.machine)
 }
 
 /// A different seed, short enough to be read aloud.

@@ -8,11 +8,14 @@
 
 use super::Deadline;
 use super::witness::Failed;
-use super::{Failure, Oracle, Shrinker, guided, identity, reseeded, time, witness};
+use super::{
+    Failure, Oracle, Shrinker, Smallest, guided, identity, machine, reseeded, time, witness,
+};
 use crate::check::{Verdict, ViolationKind, check};
 use crate::faults::disk::POSIX_ONLY;
 use crate::faults::power_cut::UNSYNCED;
-use crate::plan::{Boot, Plan, Property, Size};
+use crate::machine_log::MachineLog;
+use crate::plan::{Boot, Machine, Plan, Property, Size};
 use crate::targets::Targets;
 use crate::world::{Batch, World, WorldKind};
 use chaos_checker::Budget;
@@ -107,7 +110,7 @@ pub fn shrink_to(
     progress: &mut dyn FnMut(&Plan),
 ) -> Shrunk {
     let is_exact = world.kind() == WorldKind::Exact;
-    let (began, plan) = (Instant::now(), &world.complete(plan.clone()));
+    let (began, plan) = (Instant::now(), &changeable(world.complete(plan.clone())));
     let (replays, failing) = match known.filter(|_| world.kind().is_deterministic()) {
         Some(execution) => (Replays { failed: 1, of: 1 }, Some(execution)),
         None => replays(plan, goal, world, targets, deadline, ENOUGH),
@@ -146,24 +149,16 @@ pub fn shrink_to(
         passed: is_exact.then(Mutex::default),
         executed: AtomicU64::new(0),
     };
-    let promised = goal.kind.property() == Some(Property::SCRIPT);
-    let start = match is_exact && plan.script.is_empty() {
-        true => candidates.guided(plan, progress, &in_overtime),
-        false => candidates.witnessed(plan),
+    let mut found = match is_exact && plan.target.is_test() {
+        true => Smallest { plan: plan.clone(), trials: 0, minimal: true },
+        false => candidates.smallest(plan, progress, &in_overtime),
     };
-    progress(&start);
-    let seen = candidates.last().seen(&start);
-    let shrinker = Shrinker {
-        oracle: &candidates,
-        expired: &expired,
-        seen,
-        progress,
-        promised,
-        is_quick: world.kind().is_quick(),
-    };
-    let mut found = super::search(&start, shrinker);
     is_small.store(false, Ordering::Relaxed);
     found.plan = candidates.spare_files(found.plan);
+    if is_exact && plan.machine.is_some() {
+        found.plan = candidates.simplest_machine(found.plan);
+        found.minimal &= Machine::of(&found.plan).minimal;
+    }
     let replays = match (world.kind().is_deterministic(), found.plan == *plan) {
         (true, _) => None,
         (false, true) => Some(replays),
@@ -181,6 +176,14 @@ pub fn shrink_to(
     }
 }
 
+/// The plan without what is only known of exactly this plan.
+fn changeable(mut plan: Plan) -> Plan {
+    if let Some(machine) = &mut plan.machine {
+        (machine.loops, machine.minimal) = (None, false);
+    }
+    plan
+}
+
 /// The plan with another seed, so that it shows a violation of this kind. None if no seed does in time.
 pub fn another_seed(
     plan: &Plan,
@@ -191,7 +194,9 @@ pub fn another_seed(
 ) -> Option<Plan> {
     let stop = || deadline.is_over();
     let budget = Budget { expired: &stop, ..Budget::default() };
-    let plan = &world.complete(plan.clone());
+    let mut plan = changeable(world.complete(plan.clone()));
+    // Another seed has other events.
+    plan.machine.iter_mut().for_each(|machine| machine.events = None);
     let reseeded = |index: usize| {
         let seed = reseeded(plan.seed, 0, index - index % SEEDS_OF_BOOT);
         let boot = plan.boot.clone().map(|boot| Boot { seed, ..boot });
@@ -317,6 +322,42 @@ impl Oracle for Candidates<'_> {
 impl Candidates<'_> {
     fn last(&self) -> MutexGuard<'_, Failed> {
         self.last.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Shrinks the operations, the faults and the cluster.
+    fn smallest(
+        &self,
+        plan: &Plan,
+        progress: &mut dyn FnMut(&Plan),
+        in_overtime: &AtomicBool,
+    ) -> Smallest {
+        let kind = self.trials.world.kind();
+        let start = match kind == WorldKind::Exact && plan.script.is_empty() {
+            true => self.guided(plan, progress, in_overtime),
+            false => self.witnessed(plan),
+        };
+        progress(&start);
+        let seen = self.last().seen(&start);
+        let shrinker = Shrinker {
+            oracle: self,
+            expired: self.trials.stop,
+            seen,
+            progress,
+            promised: self.goal.kind.property() == Some(Property::SCRIPT),
+            is_quick: kind.is_quick(),
+        };
+        super::search(&start, shrinker)
+    }
+
+    fn simplest_machine(&self, plan: Plan) -> Plan {
+        let ids = || MachineLog::of(&self.last().execution).ids;
+        let plan = machine::search(plan, ids(), &|count, plan| {
+            Some((self.first(count, plan)?.index, ids()))
+        });
+        let machine = Machine::of(&plan);
+        let loops = MachineLog::of(&self.last().execution).loops;
+        let minimal = machine.is_ordinary() || !(self.trials.stop)();
+        plan.on(Machine { minimal, ..machine }).with_loops(loops)
     }
 
     /// The plan with only the operations around the evidence, if that fails, or else the plan itself.

@@ -1,6 +1,7 @@
 //! A run in words: what clients did, what each node was when, and why the run is wrong.
 
 pub mod columns;
+pub mod machine;
 pub mod text;
 pub mod words;
 

@@ -70,6 +70,9 @@ pub(super) struct File {
     /// default. The history has one operation, so a write that takes effect twice is a violation.
     #[schemars(with = "Option<u16>")]
     retries: Option<Spanned<String>>,
+    /// Whether nodes see four CPUs, and their threads are preempted between instructions, slowed and stalled, as in
+    /// `chaos test`: false by default. The workload then gets exact runs.
+    preemption: Option<bool>,
     /// The links between nodes when nothing is wrong: fast and without loss by default.
     #[serde(default)]
     network: LinksFile,
@@ -207,8 +210,7 @@ impl Loader<'_> {
         let operations = self.operations(raw.operations, &profile, &subject)?;
         let read = self.read(raw.read, &profile)?;
         let recovery = raw.recovery.map_or(self.defaults.recovery, |Time(nanos)| nanos);
-        let model = self.model(raw.model, &profile)?;
-        let tour = self.ending("tour", raw.tour, scripted, target.serving(nodes), read)?;
+        let (model, serving) = (self.model(raw.model, &profile)?, target.serving(nodes));
         Ok(Workload {
             name: raw.name.unwrap_or_else(|| stem(self.document.name)),
             about: raw.about.unwrap_or_default(),
@@ -223,6 +225,7 @@ impl Loader<'_> {
             hot_keys: self.hot_keys(raw.hot_keys, &keys)?,
             operations: operations[0].clone(),
             timeouts: self.timeouts(&raw.timeouts)?,
+            preemption: raw.preemption.unwrap_or_default(),
             retries: self.retries(raw.retries)?,
             templates: Vec::new(),
             network: raw.network.params(),
@@ -230,7 +233,7 @@ impl Loader<'_> {
             script: script::read(self.document, raw.steps, nodes, names, profile.write)?,
             swarm: raw.swarm.unwrap_or(true),
             drill: self.ending("drill", raw.drill, scripted, nodes, read)?,
-            tour: tour == Some(true),
+            tour: self.ending("tour", raw.tour, scripted, serving, read)? == Some(true),
             calm: self.calm(raw.calm, duration)?,
             read,
             recovery,

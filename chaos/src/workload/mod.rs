@@ -65,6 +65,8 @@ pub struct Workload {
     pub profile: Profile,
     pub timeouts: Timeouts,
     pub retries: u32,
+    /// Whether threads are preempted between instructions.
+    pub preemption: bool,
     /// The commands of its test templates. The caller finds them, because they may be in images.
     pub templates: Vec<TemplateFile>,
     /// The links between nodes when nothing is wrong.

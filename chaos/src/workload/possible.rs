@@ -42,6 +42,7 @@ impl Plan {
         check_size(&target, self.nodes)?;
         target.check(&self.target, self.nodes).map_err(|error| error.to_string())?;
         known_model(&self.model)?;
+        self.machine.iter().try_for_each(|machine| machine.check())?;
         self.logged_crashes.allowed().map_err(|error| format!("logged_crashes: {error}"))?;
         self.refusals.patterns(&self.model).map_err(|error| format!("refusals: {error}"))?;
         let times = [

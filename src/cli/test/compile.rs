@@ -173,6 +173,8 @@ fn go(chaos: &str, records: &str, _: &[String]) -> Result<Vec<String>, Failure> 
         |word: &str| if word.contains('\'') { format!("\"{word}\"") } else { format!("'{word}'") };
     Ok(vec![
         "-v".to_owned(),
+        // It keeps the source lines. The user's own `-ldflags` come later, and win.
+        "-ldflags=-s=false -w=false".to_owned(),
         format!("-exec={} capture --copy {} --", quote(chaos), quote(records)),
     ])
 }

@@ -8,6 +8,7 @@ pub(super) use compile::{CaptureArgs, capture};
 use super::exit::{Blame, ExitCode, Failure};
 use super::say::complain;
 use crate::campaign::engine::EngineOptions;
+use crate::campaign::machine::MachineOptions;
 use crate::campaign::options::{ReportOptions, WorldOptions, positive};
 use crate::campaign::{Campaign, CampaignOptions};
 use crate::exact::kernel;
@@ -97,11 +98,16 @@ pub(super) struct TestArgs {
     /// Save the output of passing runs too
     #[arg(long)]
     keep: bool,
+    /// Do not search for the cause of each failure
+    #[arg(long)]
+    no_shrink: bool,
     /// Folder for results; each campaign creates a new folder in it
     #[arg(long, default_value = "reports", value_name = "DIR")]
     out: PathBuf,
     #[command(flatten)]
     report: ReportOptions,
+    #[command(flatten)]
+    machine: MachineOptions,
     #[command(flatten)]
     engine: EngineOptions,
     /// The test command, such as `go test -run X`, `pytest`, `cargo test` or `npm test`
@@ -138,10 +144,10 @@ pub(super) fn test(args: TestArgs, targets: &Targets) -> Result<ExitCode, Failur
         fail_fast: args.fail_fast,
         keep: args.keep,
         no_regressions: true,
-        no_shrink: true,
+        no_shrink: args.no_shrink || !exact,
         out: args.out,
         report: args.report,
-        world: WorldOptions { exact, ..WorldOptions::default() },
+        world: WorldOptions { exact, machine: args.machine, ..WorldOptions::default() },
         engine: args.engine,
         ..CampaignOptions::default()
     };

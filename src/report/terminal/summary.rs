@@ -322,6 +322,7 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd, expected: bool, paint: Pain
     let summary = shrunk.map(|shrunk| &shrunk.summary).filter(|summary| !summary.is_empty());
     say(&text::one_line(summary.unwrap_or(&violation.summary)));
     let case = shrunk.map(words::shrunk);
+    shrunk.iter().flat_map(|it| &it.cause).for_each(|line| say(line));
     case.iter().for_each(|case| say(case));
     if let Some(control) = end.control(run) {
         say(&text::one_line(&words::control(control)));

@@ -14,7 +14,7 @@ const HOOKS: &str = include_str!("../../../kernel/hooks.diff");
 const CONFIG: &str = include_str!("../../../kernel/config");
 
 /// Our files, and their places in the tree of Linux.
-const FILES: [(&str, &str); 12] = [
+const FILES: [(&str, &str); 21] = [
     ("arch/um/include/shared/chaos.h", include_str!("../../../kernel/chaos.h")),
     ("arch/um/include/shared/chaos_clock.h", include_str!("../../../kernel/clock.h")),
     ("arch/um/include/shared/chaos_disk.h", include_str!("../../../kernel/disk.h")),
@@ -25,6 +25,15 @@ const FILES: [(&str, &str); 12] = [
     ("arch/um/kernel/chaos_files.c", include_str!("../../../kernel/files.c")),
     ("arch/um/kernel/chaos_pages.c", include_str!("../../../kernel/pages.c")),
     ("arch/um/kernel/chaos_switch.c", include_str!("../../../kernel/switch.c")),
+    ("arch/um/kernel/chaos_machine.h", include_str!("../../../kernel/machine.h")),
+    ("arch/um/kernel/chaos_breakpoints.c", include_str!("../../../kernel/breakpoints.c")),
+    ("arch/um/kernel/chaos_cpus.c", include_str!("../../../kernel/cpus.c")),
+    ("arch/um/kernel/chaos_events.c", include_str!("../../../kernel/events.c")),
+    ("arch/um/kernel/chaos_loops.c", include_str!("../../../kernel/loops.c")),
+    ("arch/um/kernel/chaos_preempt.c", include_str!("../../../kernel/preempt.c")),
+    ("arch/um/kernel/chaos_sites.c", include_str!("../../../kernel/sites.c")),
+    ("arch/um/kernel/chaos_stores.c", include_str!("../../../kernel/stores.c")),
+    ("arch/um/kernel/chaos_vary.c", include_str!("../../../kernel/vary.c")),
     ("arch/um/os-Linux/skas/chaos.c", include_str!("../../../kernel/host.c")),
     ("arch/um/os-Linux/skas/chaos_snapshot.c", include_str!("../../../kernel/snapshot.c")),
 ];

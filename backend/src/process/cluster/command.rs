@@ -1,6 +1,7 @@
 //! A test command that runs: its output, its time limit, and what its exit means.
 
 use super::reporters::Reporters;
+use super::time_limit::TimeLimit;
 use crate::container::runtime::NOT_STARTED;
 use crate::process::NodeProcess;
 use chaos::crash_reports::Report;
@@ -53,8 +54,7 @@ pub(super) struct Running {
     pub(super) is_closed: bool,
     pub(super) reporters: Option<Reporters>,
     process: Rc<NodeProcess>,
-    began: Nanos,
-    timeout: Nanos,
+    limit: TimeLimit,
     exited: Option<Nanos>,
     stop: Option<Stop>,
     tail: VecDeque<String>,
@@ -82,8 +82,7 @@ impl Running {
             is_closed: false,
             reporters: None,
             process,
-            began,
-            timeout,
+            limit: TimeLimit::new(began, timeout, is_test),
             exited: None,
             stop: None,
             tail: VecDeque::new(),
@@ -126,7 +125,7 @@ impl Running {
 
     /// Its status, once it has exited and its output is read.
     pub(super) fn poll(&mut self, now: Nanos) -> Option<ExitStatus> {
-        if now >= self.began + self.timeout {
+        if self.limit.is_over(now) {
             self.kill(Stop::Timeout);
         }
         let status = self.process.try_wait()?;
@@ -175,7 +174,7 @@ impl Running {
 
     /// Why its exit is neither a pass nor a failure.
     fn doubt(&self, status: ExitStatus) -> Option<String> {
-        let (name, limit) = (&self.command.name, self.timeout);
+        let (name, limit) = (&self.command.name, self.limit.length);
         let is_unstarted = status.code().is_some_and(|code| UNSTARTED.contains(&code));
         let unstarted =
             |what: &str| format!("{what} could not start a program ({status}){}", self.cause(None));
@@ -209,7 +208,7 @@ impl Running {
             Some(Stop::Timeout) if !has_result => {
                 let kind =
                     name.as_ref().map_or("timeout".to_owned(), |name| format!("timeout in {name}"));
-                (kind, format!("{subject} did not finish within {}", self.timeout))
+                (kind, format!("{subject} did not finish within {}", self.limit.length))
             }
             _ if has_result => {
                 let message = message.map(|it| format!(": {it}")).unwrap_or_default();

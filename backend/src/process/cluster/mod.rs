@@ -44,6 +44,7 @@ mod service;
 mod shutdown;
 mod startup;
 mod state;
+mod time_limit;
 mod timers;
 mod transport;
 

@@ -240,7 +240,10 @@ impl Cluster {
         self.lag = self.lag.max(self.now().saturating_sub(at));
         match timer {
             Timer::Tick => {
-                self.after(TICK, Timer::Tick);
+                // A test that hangs for minutes of virtual time must cost little.
+                let is_patient =
+                    self.site.spec.target.is_test() && self.site.world.is_deterministic();
+                self.after(if is_patient { TICK.max(at / 32) } else { TICK }, Timer::Tick);
                 self.measure();
                 // Mostly all are alive, which one system call can say.
                 let mut processes = self.nodes.iter().flat_map(|node| &node.processes);

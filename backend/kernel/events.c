@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Exact runs: the log of injected events, such as preemptions and short reads. README.md has its format.
+ *
+ * Each event has an id, and the settings may allow only some. That is how a failure is shrunk. Nothing here
+ * allocates, sleeps or takes time, so a run with a list of all its events equals the run without a list.
+ */
+
+#include <linux/bsearch.h>
+#include <linux/fs.h>
+#include <linux/moduleparam.h>
+#include <linux/sort.h>
+#include "chaos_machine.h"
+
+/* Events are described only if at most so many are allowed. */
+#define DESCRIBED 16
+#define MOST_THREADS 64
+#define STACK_BYTES SZ_16K
+
+struct chaos_settings chaos_settings = { .pauses = true };
+char chaos_log[SZ_8M];
+unsigned long chaos_log_size;
+
+#define print(...) (chaos_log_size += scnprintf(chaos_log + chaos_log_size, sizeof(chaos_log) - chaos_log_size, __VA_ARGS__))
+
+static void print_hex(const u8 *bytes, size_t size)
+{
+	size_t at;
+
+	for (at = 0; at < size; at += 64)
+		print("%*phN", (int)min(size - at, 64), bytes + at);
+}
+
+static void print_path(struct file *file)
+{
+	static char buffer[PATH_MAX];
+	char *path = d_path(file_user_path(file), buffer, sizeof(buffer));
+
+	if (!IS_ERR(path))
+		print_hex(path, strlen(path));
+}
+
+/* All that the host needs to unwind it. */
+static void print_stack(struct task_struct *task)
+{
+	struct pt_regs *regs = task_pt_regs(task);
+	unsigned long sp = PT_REGS_SP(regs), at;
+	VMA_ITERATOR(all, task->mm, 0);
+	struct vm_area_struct *vma;
+	struct page *page;
+
+	guard(rcu)();
+	for_each_vma(all, vma) {
+		if (!vma->vm_file || !(vma->vm_flags & VM_EXEC))
+			continue;
+		print("map %lx %lx %lx ", vma->vm_start, vma->vm_end, vma->vm_pgoff << PAGE_SHIFT);
+		print_path(vma->vm_file);
+		print("\n");
+	}
+	print("stack %lx %lx %lx ", PT_REGS_IP(regs), sp, PT_REGS_BP(regs));
+	for (at = sp; at < sp + STACK_BYTES && (page = page_at(task->mm, at)); at = PAGE_ALIGN(at + 1))
+		print_hex(page_address(page) + offset_in_page(at), PAGE_SIZE - offset_in_page(at));
+	print("\n");
+}
+
+static void describe(struct task_struct *task, const char *kind, u64 amount, pid_t other, struct file *file)
+{
+	struct pid_namespace *space = task_active_pid_ns(task);
+
+	print("event %s %llx %x %x %x ", kind, amount, task_tgid_nr_ns(task, space), task_pid_nr_ns(task, space), other);
+	print_hex(task->group_leader->comm, strlen(task->group_leader->comm));
+	print(" ");
+	if (file)
+		print_path(file);
+	print("\n");
+	print_stack(task);
+}
+
+static int compare(const void *left, const void *right)
+{
+	return cmp_int(*(const u64 *)left, *(const u64 *)right);
+}
+
+/* Whether the event with this random number happens. */
+bool chaos_allow(u64 number)
+{
+	static unsigned long count;
+	u64 id = number >> 32;
+
+	if (chaos_settings.has_list &&
+	    !bsearch(&id, chaos_settings.list, chaos_settings.list_size, sizeof(id), compare))
+		return false;
+	if (count++ < CHAOS_MOST_EVENTS)
+		print("id %llx\n", id);
+	return true;
+}
+
+/* Follows an event of this thread. `other` is a thread that ran meanwhile. */
+void chaos_describe(const char *kind, u64 amount, pid_t other, struct file *file)
+{
+	static unsigned long count;
+
+	/* A directory has the same id each time that it is listed. */
+	if (chaos_settings.has_list && chaos_settings.list_size <= DESCRIBED && current->mm && count++ < 4 * DESCRIBED)
+		describe(current, kind, amount, other, file);
+}
+
+/* The nanoseconds in which an injected delay held any thread. The tester adds them to a timeout. */
+static unsigned long delayed;
+module_param(delayed, ulong, 0444);
+
+void chaos_delayed(u64 since)
+{
+	static u64 counted_until;
+
+	delayed += now() - max(since, counted_until);
+	counted_until = now();
+}
+
+/* The tester writes to `hang` before it kills a command that has timed out. */
+static int describe_threads(const char *text, const struct kernel_param *param)
+{
+	struct task_struct *process, *task;
+	int count = 0;
+
+	guard(rcu)();
+	for_each_process_thread(process, task) {
+		long call = UPT_SYSCALL_NR(&task_pt_regs(task)->regs);
+
+		/* Neither the tester's watchdog nor a shell that waits for its child explains anything. */
+		if (task->mm && is_node(task) && !is_child_reaper(task_tgid(task)) && call != __NR_wait4 && count++ < MOST_THREADS)
+			describe(task, call < 0 ? "running" : "waiting", 0, 0, NULL);
+	}
+	return 0;
+}
+module_param_call(hang, describe_threads, NULL, NULL, 0200);

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Exact runs: lets time pass in a loop that works until another thread stops it.
+ *
+ * Such a loop never enters the kernel, and an interrupt in real time would make the run depend on the host. So when
+ * host.c sees a thread compute for long, the machine reports one instruction of the loop and exits. chaos executes the
+ * plan again with a breakpoint there, at which the thread sleeps. The loop may also be a long computation. So it gets
+ * only a few times as much virtual time as it took real time, and then runs at full speed. If it is reported again,
+ * both times are four times as long.
+ */
+
+#include "chaos_machine.h"
+
+/* The CPU time after which a loop is first reported, and the virtual time that it then gets. */
+#define FIRST_REPORT (400 * NSEC_PER_MSEC)
+#define FIRST_TIME (2ULL * NSEC_PER_SEC)
+/* Stacks are aligned to this, so threads in the same function agree in the lower bits of their stack pointers. */
+#define STACK_ALIGNMENT 2048
+/* In an interpreter other code hits the breakpoint too. After so many such hits in a row the loop is over. */
+#define OTHER_HITS 4096
+
+/* How often threads of nodes have left the kernel. */
+static u64 slices;
+
+static struct {
+	struct process *process;
+	u64 slept, until;
+} states[CHAOS_MOST_LOOPS];
+
+/* The bytes at an address, as far as its page has them. They show that a saved loop belongs to this program. */
+static u64 code_at(unsigned long address)
+{
+	struct page *page = page_at(current->mm, address);
+	u64 code = 0;
+
+	if (page)
+		memcpy(&code, page_address(page) + offset_in_page(address), min(sizeof(code), PAGE_SIZE - offset_in_page(address)));
+	return code;
+}
+
+/* Precedes each time that a program runs. */
+void chaos_before_slice(void)
+{
+	u64 i, slice = is_node(current) ? ++slices : 0;
+
+	for (i = 0; i < chaos_settings.loop_count; i++) {
+		struct chaos_loop *loop = &chaos_settings.loops[i];
+		struct site *site;
+
+		if (loop->slice != slice || code_at(loop->address) != loop->code || !(site = chaos_plant(loop->address, loop->code)))
+			continue;
+		site->kind = LOOP;
+		states[i].process = chaos_process(false);
+	}
+}
+
+/* The logarithm of the factor for both times. A process with one thread seldom waits in a loop. */
+static int level(void)
+{
+	struct process *process = chaos_process(false);
+
+	return 2 * (process ? process->long_loops : 0) + (thread_group_empty(current) ? 4 : 0);
+}
+
+/* Whether a thread that has computed for so many nanoseconds is reported. */
+int chaos_is_looping(unsigned long long computed)
+{
+	return chaos_settings.loop_patience && is_node(current) &&
+	       computed > chaos_settings.loop_patience * FIRST_REPORT << level();
+}
+
+void chaos_found_loop(unsigned long ip, unsigned long sp)
+{
+	struct chaos_loop loop = { slices, ip, sp % STACK_ALIGNMENT, code_at(ip), FIRST_TIME << level() };
+
+	chaos_report_loop(&loop);
+}
+
+void chaos_loop_hit(struct process *process, struct site *site)
+{
+	u64 i, start = now(), length;
+
+	for (i = chaos_settings.loop_count; i--;) {
+		struct chaos_loop *loop = &chaos_settings.loops[i];
+
+		if (states[i].process != process || loop->address != site->address ||
+		    loop->stack != PT_REGS_SP(current_pt_regs()) % STACK_ALIGNMENT)
+			continue;
+		if (states[i].slept > loop->time) {
+			process->long_loops++;
+			return chaos_disarm(site);
+		}
+		site->recent = 0;
+		length = min(10 * NSEC_PER_USEC + states[i].slept / 64, loop->time / 1024);
+		/* Threads that sleep side by side count once. */
+		states[i].slept += start + length - max(start, states[i].until);
+		states[i].until = start + length;
+		chaos_charge(length);
+		return sleep_until(start + length);
+	}
+	if (++site->recent > OTHER_HITS)
+		chaos_disarm(site);
+}

@@ -1,0 +1,115 @@
+//! Reads the kernel's log of events. `backend/kernel/README.md` has its format.
+
+use super::symbols::{Mapping, Symbols, Thread};
+use chaos::machine_log::{Event, EventKind, MachineLog};
+use chaos_node::Nanos;
+use std::collections::BTreeSet;
+
+/// The files of containers are not those of the host, so they get no symbols.
+pub fn read(text: &[u8], symbols: Option<&Symbols>) -> MachineLog {
+    let mut reader = Reader { log: MachineLog::default(), mappings: Vec::new(), symbols };
+    for line in String::from_utf8_lossy(text).lines() {
+        // The last line of a full log is incomplete.
+        let _ = reader.line(&line.split(' ').collect::<Vec<_>>());
+    }
+    let mut seen = BTreeSet::new();
+    reader.log.ids.retain(|id| seen.insert(*id));
+    reader.log
+}
+
+struct Reader<'a> {
+    log: MachineLog,
+    /// Those of the last event.
+    mappings: Vec<Mapping>,
+    symbols: Option<&'a Symbols>,
+}
+
+impl Reader<'_> {
+    fn line(&mut self, words: &[&str]) -> Option<()> {
+        match *words {
+            ["id", id] => self.log.ids.push(number(id)?.try_into().ok()?),
+            ["event", kind, amount, process, thread, other, program, path] => {
+                let amount = number(amount)?;
+                let counted = |id| number(id)?.checked_sub(number(process)?)?.checked_add(1);
+                let kind = match kind {
+                    "switch" => EventKind::Switch { length: Nanos(amount), to: counted(other) },
+                    "stall" => EventKind::Stall(Nanos(amount)),
+                    "directory" => EventKind::Directory(text(path)?),
+                    "read" => EventKind::Read(amount),
+                    "port" => EventKind::Port,
+                    "waiting" => EventKind::Waiting,
+                    "running" => EventKind::Running,
+                    _ => return None,
+                };
+                let thread = counted(thread).or(number(thread))?;
+                self.log.events.push(Event {
+                    kind,
+                    program: text(program)?,
+                    thread,
+                    stack: Vec::new(),
+                });
+            }
+            ["map", start, end, offset, path] => self.mappings.push(Mapping {
+                addresses: number(start)?..number(end)?,
+                offset: number(offset)?,
+                path: text(path)?.into(),
+            }),
+            ["stack", ip, sp, bp, stack] => {
+                let mappings = std::mem::take(&mut self.mappings);
+                let thread = Thread {
+                    mappings,
+                    ip: number(ip)?,
+                    sp: number(sp)?,
+                    bp: number(bp)?,
+                    stack: bytes(stack)?,
+                };
+                self.log.events.last_mut()?.stack = thread.frames(self.symbols);
+            }
+            _ => return None,
+        }
+        Some(())
+    }
+}
+
+fn number(hex: &str) -> Option<u64> {
+    u64::from_str_radix(hex, 16).ok()
+}
+
+fn bytes(hex: &str) -> Option<Vec<u8>> {
+    (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok()).collect()
+}
+
+fn text(hex: &str) -> Option<String> {
+    Some(String::from_utf8_lossy(&bytes(hex)?).into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{EventKind, Nanos, read};
+    use chaos_node::Rng;
+
+    const LOG: &str = "id a\nid 3\nid a\nevent switch 10 5 6 7 6162 \nmap 1000 2000 3000 2f782f6162\nstack 1010 8000 0 00\n";
+
+    #[test]
+    fn without_symbols_a_place_is_a_module_and_an_offset() {
+        let log = read(LOG.as_bytes(), None);
+        let event = &log.events[0];
+        assert_eq!((&log.ids[..], event.thread, &*event.program), (&[10, 3][..], 2, "ab"));
+        assert_eq!(event.kind, EventKind::Switch { length: Nanos(16), to: Some(3) });
+        assert_eq!(event.frame().unwrap().to_string(), "ab+0x3010");
+    }
+
+    #[test]
+    fn a_damaged_log_keeps_its_earlier_lines() {
+        let mut rng = Rng::new(1);
+        for _ in 0..2000 {
+            let at = 10 + rng.below(LOG.len() as u64 - 10) as usize;
+            let noise = rng.pick(&["ffffffffffff", " ", "\n", "é", "-"]).unwrap();
+            let rest = if rng.below(2) == 0 { &LOG[at..] } else { "" };
+            assert_eq!(
+                read(format!("{}{noise}{rest}", &LOG[..at]).as_bytes(), None).ids[..2],
+                [10, 3]
+            );
+        }
+    }
+}

@@ -1,0 +1,46 @@
+//! The machine of a plan as `struct chaos_settings` of `backend/kernel/chaos.h`.
+//!
+//! Linux does not see these bytes. So two runs that differ in one event are equal until that event.
+
+use chaos::plan::{BusyLoop, Machine, Plan};
+
+/// The seconds of CPU time for which a preempted server may compute without a system call.
+const SERVER_PATIENCE: u64 = 60;
+/// A plan that knows its loops waits so many times as long for another. It has one only if its program has changed.
+const KNOWN_LOOPS: u64 = 16;
+
+pub(super) struct Settings(pub(super) Vec<u8>);
+
+impl Settings {
+    /// `loops` are those found so far.
+    pub(super) fn of(plan: &Plan, loops: &[BusyLoop]) -> Settings {
+        let machine = Machine::of(plan);
+        let patience = match plan.target.is_test() {
+            true => plan.timeouts.operation.as_millis().div_ceil(1000).max(10),
+            false => SERVER_PATIENCE,
+        };
+        let loop_patience = if machine.loops.is_some() { KNOWN_LOOPS } else { 1 };
+        let mut words = vec![
+            machine.preemption.is_some().into(),
+            machine.preemption.unwrap_or_default(),
+            (machine.pauses || !plan.is_preemptive()).into(),
+            plan.is_preemptive().into(),
+            machine.slow.unwrap_or_default().0,
+            machine.stall.unwrap_or_default().0,
+            machine.directories.into(),
+            machine.reads.into(),
+            machine.ports.into(),
+            if plan.has_loops() { patience } else { 0 },
+            if plan.has_loops() && loops.len() < Machine::MOST_LOOPS { loop_patience } else { 0 },
+            loops.len() as u64,
+        ];
+        let fields = |it: &BusyLoop| [it.slice, it.address, it.stack, it.code, it.time.0];
+        words.extend(
+            (0..Machine::MOST_LOOPS).flat_map(|index| loops.get(index).map_or([0; 5], fields)),
+        );
+        let mut ids: Vec<u64> = machine.events.iter().flatten().map(|id| u64::from(*id)).collect();
+        ids.sort_unstable();
+        words.extend([machine.events.is_some().into(), ids.len() as u64].into_iter().chain(ids));
+        Settings(words.into_iter().flat_map(u64::to_ne_bytes).collect())
+    }
+}

@@ -1,0 +1,97 @@
+//! What the kernel of an exact run has injected, and where threads were when a command timed out.
+
+use crate::plan::BusyLoop;
+use chaos_node::{Nanos, NodeId, Observation};
+use chaos_property::{Execution, Traced};
+use serde::{Deserialize, Serialize};
+
+/// The topic of its note in the trace.
+pub(crate) const TOPIC: &str = "machine";
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MachineLog {
+    /// All injected events, in order of time.
+    pub ids: Vec<u32>,
+    /// Their details if the plan lists few, and the threads of a command that hangs.
+    pub events: Vec<Event>,
+    pub loops: Vec<BusyLoop>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Event {
+    pub kind: EventKind,
+    pub program: String,
+    /// Its id, counted from 1 for the main thread.
+    pub thread: u64,
+    /// The innermost first.
+    pub stack: Vec<Frame>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum EventKind {
+    /// With a thread that ran meanwhile.
+    Switch {
+        length: Nanos,
+        to: Option<u64>,
+    },
+    Stall(Nanos),
+    /// The directory was listed in another order.
+    Directory(String),
+    /// A read returned only so many bytes.
+    Read(u64),
+    Port,
+    /// At a timeout, the thread was in a system call.
+    Waiting,
+    /// At a timeout, it was not.
+    Running,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Frame {
+    /// `file:line`, or `module+offset`.
+    pub place: String,
+    pub function: Option<String>,
+    pub origin: Origin,
+}
+
+/// Whose code a frame is. Earlier ones say more about a failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Origin {
+    Project,
+    Dependency,
+    /// The standard library of a language.
+    Runtime,
+}
+
+impl MachineLog {
+    pub fn of(execution: &Execution) -> MachineLog {
+        let log = execution.trace.iter().rev().find_map(|traced| match &traced.observation {
+            Observation::Note { topic, text } if topic == TOPIC => serde_json::from_str(text).ok(),
+            _ => None,
+        });
+        log.unwrap_or_default()
+    }
+
+    pub fn add_to(&self, execution: &mut Execution) {
+        if *self == MachineLog::default() {
+            return;
+        }
+        let text = serde_json::to_string(self).expect("a log is plain data");
+        let observation = Observation::Note { topic: TOPIC.to_owned(), text };
+        let time = execution.trace.last().map_or(Nanos::ZERO, |it| it.time);
+        execution.trace.push(Traced { time, node: NodeId(1), clock: time, observation });
+    }
+}
+
+impl Event {
+    pub fn is_injected(&self) -> bool {
+        !matches!(self.kind, EventKind::Waiting | EventKind::Running)
+    }
+
+    /// The innermost frame of the project's own code, or the nearest to that.
+    pub fn frame(&self) -> Option<&Frame> {
+        self.stack.iter().min_by_key(|frame| frame.origin)
+    }
+}

@@ -1,0 +1,117 @@
+//! The options for the machines of exact runs.
+
+use chaos::plan::{Date, Dimension, Machine, Plan};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::{Args, value_parser};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+const DIMENSIONS: [(Dimension, &str, &str); 7] = [
+    (Dimension::Preemption, "preemption", "Context switches between instructions"),
+    (Dimension::Clock, "clock", "The date and time at the start"),
+    (Dimension::Slow, "slow", "A slow CPU"),
+    (Dimension::Stalls, "stalls", "Threads that stall for up to 450 ms"),
+    (Dimension::Directories, "directories", "The order of directory entries"),
+    (Dimension::Reads, "reads", "Short reads on TCP sockets"),
+    (Dimension::Ports, "ports", "Immediate reuse of a released port"),
+];
+
+const HEADING: &str = "Machine of exact runs";
+
+#[derive(Clone, Debug, Default, PartialEq, Args, Serialize, Deserialize)]
+#[serde(default)]
+pub struct MachineOptions {
+    /// Do not vary these, separated by commas
+    #[arg(long, value_name = "DIMENSION", value_delimiter = ',', value_parser = dimensions(), help_heading = HEADING)]
+    pub no_vary: Vec<Dimension>,
+    /// Vary the machine in the first run too
+    #[arg(long, help_heading = HEADING)]
+    pub vary_first: bool,
+    /// Start every run at this time, such as 2030-01-31 or 2030-01-31T23:59:58Z
+    #[arg(long, value_name = "DATE", help_heading = HEADING)]
+    pub date: Option<Date>,
+    /// Start the first run at this time, and the others later [default: the next noon]
+    #[arg(long, value_name = "DATE", env = "CHAOS_DATES_FROM", hide_env_values = true, help_heading = HEADING)]
+    pub dates_from: Option<Date>,
+    /// Number of CPUs that programs see [default: 4 with preemption, otherwise 1]
+    #[arg(long, value_name = "N", value_parser = value_parser!(u8).range(1..=i64::from(Machine::MOST_CPUS)), help_heading = HEADING)]
+    pub cpus: Option<u8>,
+}
+
+fn dimensions() -> impl TypedValueParser<Value = Dimension> {
+    let values = DIMENSIONS.map(|(_, name, help)| PossibleValue::new(name).help(help));
+    PossibleValuesParser::new(values).try_map(|name| serde_json::from_value(name.into()))
+}
+
+impl MachineOptions {
+    pub fn is_default(&self) -> bool {
+        *self == MachineOptions::default()
+    }
+
+    /// Whether the user has asked for something that only an exact run can do.
+    pub fn needs_exact(&self) -> bool {
+        self.vary_first || self.date.is_some() || self.cpus.is_some()
+    }
+
+    /// The start of an ordinary run. A user's files and certificates must not be from its future. Without those it
+    /// is fixed, so that a seed gives the same run on any day.
+    pub fn first_date(&self, has_user_files: bool) -> Date {
+        let now = || {
+            let now = jiff::Zoned::now();
+            Date { local: now.datetime(), offset: now.offset() }
+        };
+        self.date
+            .or(self.dates_from)
+            .unwrap_or_else(|| if has_user_files { now() } else { Date::UNNAMED }.next_noon())
+    }
+
+    /// Gives a plan the machine for its number in a campaign.
+    pub fn assign(&self, plan: Plan, number: u64) -> Plan {
+        let start = self.first_date(plan.target.has_user_files());
+        let machine = match number == 0 && !self.vary_first {
+            true => Machine::ordinary(&plan, start),
+            false => Machine::varied(&plan, start),
+        };
+        self.apply(plan.on(machine))
+    }
+
+    /// Changes the machine of a plan as far as the options say anything.
+    pub fn apply(&self, plan: Plan) -> Plan {
+        let saved = Machine::of(&plan);
+        let mut machine = saved.without(&self.no_vary);
+        machine.cpus = self.cpus.unwrap_or(machine.cpus);
+        if let Some(date) = self.date {
+            (machine.start, machine.ordinary_start) = (date, date);
+        }
+        if machine == saved {
+            plan
+        } else {
+            plan.on(Machine { loops: None, minimal: false, ..machine })
+        }
+    }
+
+    /// The options with which a workload and a seed get the machine of this plan.
+    pub fn of_replay(&self, plan: &Plan) -> MachineOptions {
+        let Some(machine) = &plan.machine else { return MachineOptions::default() };
+        let is_implied = self.date.is_some()
+            || (!plan.target.has_user_files()
+                && machine.ordinary_start == Date::UNNAMED.next_noon());
+        let dates_from = (!is_implied).then_some(machine.ordinary_start);
+        MachineOptions { vary_first: !machine.is_ordinary(), dates_from, ..self.clone() }
+    }
+}
+
+/// As words of a command line, each after a space.
+impl fmt::Display for MachineOptions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.vary_first {
+            f.write_str(" --vary-first")?;
+        }
+        for (_, name, _) in DIMENSIONS.iter().filter(|(it, ..)| self.no_vary.contains(it)) {
+            write!(f, " --no-vary {name}")?;
+        }
+        self.date.iter().try_for_each(|date| write!(f, " --date {date}"))?;
+        self.dates_from.iter().try_for_each(|date| write!(f, " --dates-from {date}"))?;
+        self.cpus.iter().try_for_each(|cpus| write!(f, " --cpus {cpus}"))
+    }
+}
