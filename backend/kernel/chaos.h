@@ -7,6 +7,7 @@
 
 struct chaos_clock;
 struct chaos_stub;
+struct hrtimer;
 struct mm_id;
 struct mm_struct;
 struct seq_file;
@@ -61,6 +62,7 @@ extern int chaos_cpus;
 void chaos_show_affinity(struct seq_file *file, struct task_struct *task);
 
 /* vary.c */
+void chaos_sleeps(struct hrtimer *timer, int mode);
 unsigned long chaos_read_size(struct sock *socket, unsigned long size, int flags);
 unsigned int chaos_port_offset(unsigned int offset, unsigned int range);
 

@@ -28,9 +28,13 @@ struct thread {
 	u32 spins, pauses;
 	/* Until then it is not made to pause again. */
 	u64 busy_until;
+	/* The timeout of its system call, or 0. */
+	u64 wakes_at;
 	struct budget slow, waits;
 	/* The CPUs that its affinity excludes. */
 	u64 excluded;
+	/* Its system calls that still count as following a message. */
+	u32 after_send;
 	u32 rank;
 	/* How many points it skips, because it may create more threads. */
 	u32 skips;
@@ -132,6 +136,8 @@ struct text {
 	unsigned long start, end, bias;
 	/* The addresses of .eh_frame_hdr, of .gopclntab and of Go's first function, or 0. */
 	unsigned long frames, go, go_start;
+	/* Null, or a bit for every four bytes: a function of a standard library or test runner starts there. */
+	unsigned long *library;
 	/* It is part of the C runtime. */
 	bool is_system;
 	/* The program has unmapped it, or may write to it. */
@@ -190,7 +196,7 @@ struct point {
 struct process *chaos_process(bool create);
 int chaos_function_rarity(struct text *text, unsigned long address);
 bool chaos_wants_site(struct text *text, enum site_kind kind, u64 number);
-bool chaos_is_alone(void);
+bool chaos_skips_libraries(void);
 void chaos_point(struct point point);
 void chaos_preempt_exit(void);
 void chaos_preempt_call(long call);

@@ -60,7 +60,7 @@ static const struct strategy *strategy(void)
 	return &strategies[chaos_settings.strategy % ARRAY_SIZE(strategies)];
 }
 
-enum choice { DENSITY = 1, SPREAD, FREQUENCY, GATHERING };
+enum choice { DENSITY = 1, SPREAD, FREQUENCY, GATHERING, LIBRARIES };
 
 /* A number below `count` that holds for the whole run. */
 static int chosen(enum choice choice, int count)
@@ -75,8 +75,6 @@ static struct node {
 	struct list_head waiting;
 	u64 active_at;
 	u32 turns;
-	/* The thread that has last passed a point. */
-	pid_t process, thread;
 } nodes[256];
 
 struct waiter {
@@ -85,6 +83,15 @@ struct waiter {
 	unsigned long operand;
 	u32 rank;
 };
+
+/* A preempted thread, and the other one that has since passed the nearest point. That is probably its rival. */
+struct preempted {
+	struct list_head link;
+	unsigned long ip, distance;
+	pid_t process, rival;
+};
+
+static LIST_HEAD(all_preempted);
 
 static struct node *this_node(void)
 {
@@ -128,9 +135,17 @@ void chaos_forget(struct mm_struct *mm)
 		return;
 	hash_for_each_safe(process->sites, i, next, site, link)
 		kfree(site);
-	list_for_each_entry_safe(text, next_text, &process->texts, link)
+	list_for_each_entry_safe(text, next_text, &process->texts, link) {
+		kvfree(text->library);
 		kfree(text);
+	}
 	kfree(process);
+}
+
+/* The calls into them are still sites. But an optimizer may have inlined the program's own code into them. */
+bool chaos_skips_libraries(void)
+{
+	return chaos_process(false)->runtime == NATIVE && chosen(LIBRARIES, 3);
 }
 
 /*
@@ -147,7 +162,7 @@ int chaos_function_rarity(struct text *text, unsigned long address)
 		return 1;
 	if (!chosen(SPREAD, 4))
 		distance = (text->end - text->start) / 2;
-	return fls(distance >> (text->go ? 20 : 17));
+	return fls(distance >> (text->go || text->library ? 20 : 17));
 }
 
 bool chaos_wants_site(struct text *text, enum site_kind kind, u64 number)
@@ -245,7 +260,7 @@ static bool is_contended(void)
 }
 
 /* Whether no other thread would run if this one waited. */
-bool chaos_is_alone(void)
+static bool is_alone(void)
 {
 	struct node *node = this_node();
 
@@ -254,6 +269,7 @@ bool chaos_is_alone(void)
 
 static void preempt(struct node *node, struct point *point)
 {
+	struct preempted me = { .ip = PT_REGS_IP(current_pt_regs()), .distance = ULONG_MAX, .process = current->tgid };
 	u64 start = now(), length = 0;
 	bool is_wanted;
 
@@ -264,35 +280,39 @@ static void preempt(struct node *node, struct point *point)
 		is_wanted = one_in(point->number, 1 + chosen(FREQUENCY, 5));
 		length = LONGEST >> mix(point->number, 2) % 12;
 	} else if (strategy()->order == BY_SITE) {
-		is_wanted = one_in(point->place, chosen(FREQUENCY, 3)) && !chaos_is_alone();
+		is_wanted = one_in(point->place, chosen(FREQUENCY, 3)) && !is_alone();
 	} else {
-		is_wanted = one_in(point->number, !chosen(FREQUENCY, 4)) && !chaos_is_alone();
+		is_wanted = one_in(point->number, !chosen(FREQUENCY, 4)) && !is_alone();
 	}
 	if (!is_wanted || !chaos_allow(point->number))
 		return;
-	node->thread = 0;
+	list_add(&me.link, &all_preempted);
 	if (length)
 		sleep_until(start + length);
 	else
 		await_turn(node, point, start + LONGEST);
+	list_del(&me.link);
 	spend(&this_thread()->waits, now() - start);
 	chaos_delayed(start);
-	chaos_describe("switch", now() - start, node->process == current->tgid ? node->thread : 0, NULL);
+	chaos_describe("switch", now() - start, me.rival, NULL);
 }
 
 void chaos_point(struct point point)
 {
 	struct thread *thread = this_thread();
-	struct node *node = this_node();
+	struct preempted *other;
 
 	if (thread->skips)
 		thread->skips--;
 	else if (chaos_settings.preempts && spent(&thread->waits) < BURST)
-		preempt(node, &point);
-	/* The main thread mostly waits for the one that matters, and runs last. */
-	if (!node->thread || !thread_group_leader(current)) {
-		node->process = current->tgid;
-		node->thread = task_pid_vnr(current);
+		preempt(this_node(), &point);
+	list_for_each_entry(other, &all_preempted, link) {
+		unsigned long distance = abs_diff(other->ip, PT_REGS_IP(current_pt_regs()));
+
+		if (other->process == current->tgid && distance < other->distance) {
+			other->distance = distance;
+			other->rival = task_pid_vnr(current);
+		}
 	}
 }
 

@@ -6,6 +6,7 @@
  * decodes only from the start of a function to its end. Stripped programs still list these, in order to unwind stacks.
  */
 
+#include <linux/ctype.h>
 #include <linux/elf.h>
 #include <linux/fs.h>
 #include "chaos_machine.h"
@@ -52,12 +53,54 @@ enum runtime chaos_runtime(void)
 	return NATIVE;
 }
 
+/* Whether a mangled name of Rust or C++ belongs to a standard library, a test runner or a scheduler. */
+static bool is_library(const char *name)
+{
+	const char *crate = strstarts(name, "_R") ? strstr(name, "Cs") : NULL;
+
+	if (is_among(name, "_ZSt _ZNS _ZNKS _ZN9__gnu_cxx _ZN7testing _ZNK7testing"))
+		return true;
+	crate = crate ? strchr(crate, '_') : strstarts(name, "_ZN") ? name + 2 : NULL;
+	if (!crate++)
+		return false;
+	if (is_among(crate, "3std 4core 5alloc 4test 7getopts 9hashbrown 5tokio 3mio"))
+		return true;
+	while (isdigit(*crate))
+		crate++;
+	/* `<Type as Trait>::method` */
+	return strstarts(crate, "_$LT$") && is_among(crate + 5, "std.. core.. alloc.. hashbrown.. tokio.. mio.. T$ I$ usize$");
+}
+
+/* With a zero after its end. */
+static void *read_section(struct file *file, Elf64_Shdr *section)
+{
+	void *bytes = section->sh_size < SZ_32M ? kvzalloc(section->sh_size + 1, GFP_KERNEL) : NULL;
+
+	if (bytes)
+		read_at(file, section->sh_offset, bytes, section->sh_size);
+	return bytes;
+}
+
+static void mark_libraries(struct text *text, struct file *file, Elf64_Shdr *table, Elf64_Shdr *strings)
+{
+	unsigned long size = text->end - text->start, at, i;
+	Elf64_Sym *symbols __free(kvfree) = read_section(file, table);
+	char *names __free(kvfree) = read_section(file, strings);
+
+	for (i = 0; symbols && names && i < table->sh_size / sizeof(*symbols); i++) {
+		at = text->bias + symbols[i].st_value - text->start;
+		if (at < size && symbols[i].st_name < strings->sh_size && is_library(names + symbols[i].st_name) &&
+		    (text->library || (text->library = kvzalloc(bitmap_size(size / 4), GFP_KERNEL))))
+			__set_bit(at / 4, text->library);
+	}
+}
+
 /* `offset` is that of text->start in the file. */
 void chaos_read_elf(struct text *text, struct file *file, unsigned long offset)
 {
 	const char *library = file->f_path.dentry->d_name.name;
 	unsigned long frames = 0, module = 0;
-	Elf64_Shdr names, section;
+	Elf64_Shdr names, section, strings;
 	Elf64_Phdr segment;
 	Elf64_Ehdr elf;
 	char name[24] = "";
@@ -68,7 +111,7 @@ void chaos_read_elf(struct text *text, struct file *file, unsigned long offset)
 	/* Some verify their own code, and sanitizers would use up the traps. */
 	if (is_among(library, "libcrypto. libgcrypt. fips.so libasan. libtsan. libubsan. libclang_rt."))
 		return;
-	text->is_system = is_among(library, "libc.so libc-2. libpthread ld- libgcc_s. libm.so");
+	text->is_system = is_among(library, "libc.so libc-2. libpthread ld- libgcc_s. libm.so libstdc++.");
 	for (i = 0; i < elf.e_phnum && read_at(file, elf.e_phoff + i * sizeof(segment), &segment, sizeof(segment)); i++) {
 		if (segment.p_type == PT_LOAD && segment.p_flags & PF_X && (segment.p_offset & PAGE_MASK) <= offset)
 			text->bias = text->start - offset + segment.p_offset - segment.p_vaddr;
@@ -88,6 +131,9 @@ void chaos_read_elf(struct text *text, struct file *file, unsigned long offset)
 			text->go = text->bias + section.sh_addr;
 		if (!strcmp(name, ".go.module"))
 			module = text->bias + section.sh_addr;
+		if (section.sh_type == SHT_SYMTAB && !text->go && !text->library && chaos_skips_libraries() &&
+		    read_at(file, elf.e_shoff + section.sh_link * sizeof(strings), &strings, sizeof(strings)))
+			mark_libraries(text, file, &section, &strings);
 	}
 	/* pcHeader.textStart, or from Go 1.26 on moduledata.text. */
 	if (text->go)
@@ -161,8 +207,9 @@ static void decode(struct text *text, unsigned long start, unsigned long size, f
 	struct insn insn;
 	u8 *code, *kinds;
 
-	if (!size || size > SZ_256K || start + size > text->end || !one_in(mix(~chaos_seed(), start - text->bias), rarity) ||
-	    !(code = kvzalloc(2 * size + 4, GFP_KERNEL)))
+	if (!size || size > SZ_256K || start < text->start || start + size > text->end ||
+	    (text->library && test_bit((start - text->start) / 4, text->library)) ||
+	    !one_in(mix(~chaos_seed(), start - text->bias), rarity) || !(code = kvzalloc(2 * size + 4, GFP_KERNEL)))
 		return;
 	kinds = code + size + 4;
 	if (!copy_from_user(code, (void __user *)start, size))

@@ -2,7 +2,7 @@
 /*
  * Exact runs: what differs between real machines, and between two days on one machine.
  *
- * A CPU may be slow, and a thread may stall, but neither adds more than about half a second to a short piece of work.
+ * A CPU may be slow, and a thread may stall, but only for half a second at a time: see struct budget.
  * Directories are in the order of a hash, as on ext4. TCP data arrives in the segments of an Ethernet, so a small
  * message is never split. A free port may be chosen twice in a row.
  */
@@ -40,39 +40,66 @@ void chaos_slow_down(void)
 	chaos_delayed(start);
 }
 
-/* Calls that another thread, another process or a later call can observe, or that end a wait. */
-static bool is_observable(long call)
+static bool is_send(struct uml_pt_regs *regs)
 {
-	static const u16 calls[] = { __NR_read, __NR_write, __NR_writev, __NR_openat, __NR_rename, __NR_unlink,
-		__NR_renameat, __NR_unlinkat, __NR_connect, __NR_accept, __NR_accept4, __NR_bind, __NR_socket, __NR_sendto,
-		__NR_sendmsg, __NR_recvfrom, __NR_recvmsg, __NR_futex, __NR_poll, __NR_ppoll, __NR_select, __NR_pselect6,
-		__NR_epoll_ctl, __NR_epoll_wait, __NR_epoll_pwait, __NR_nanosleep, __NR_clock_nanosleep, __NR_clone,
-		__NR_clone3, __NR_execve, __NR_set_robust_list, __NR_kill, __NR_flock };
-	int i;
+	long call = UPT_SYSCALL_NR(regs);
 
-	for (i = 0; i < ARRAY_SIZE(calls); i++)
-		if (calls[i] == call)
+	if (call != __NR_write && call != __NR_writev && call != __NR_sendto && call != __NR_sendmsg)
+		return false;
+	CLASS(fd, held)(UPT_SYSCALL_ARG1(regs));
+	return !fd_empty(held) && sock_from_file(fd_file(held));
+}
+
+/* Whether another thread of the node sleeps for about as long, and may then expect this one's work to be done. */
+static bool is_awaited(u64 length)
+{
+	struct task_struct *process, *task;
+	u64 start = now();
+
+	guard(rcu)();
+	for_each_process_thread(process, task) {
+		struct thread *thread = chaos_thread(task);
+
+		if (!task_is_running(task) && is_node(task) && thread->wakes_at > start + length / 16 && thread->wakes_at < start + length)
 			return true;
+	}
 	return false;
 }
 
-/* The first calls of a kind are the likeliest to stall. Otherwise the start of an interpreter would get all stalls. */
+/* Precedes each sleep with a timeout. */
+void chaos_sleeps(struct hrtimer *timer, int mode)
+{
+	u64 time = hrtimer_get_softexpires(timer);
+
+	/* Injected delays are not interruptible. */
+	if (!chaos_settings.stall_ns || !(get_current_state() & TASK_INTERRUPTIBLE))
+		return;
+	this_thread()->wakes_at = mode & HRTIMER_MODE_REL ? now() + time : time - timer->base->offset;
+}
+
+/*
+ * A stall matters if a timer expires in it. So it is likeliest while another thread sleeps, and after a message, which
+ * often starts a timer. Each case has its own budget, and the first calls of a kind are preferred. Otherwise the
+ * start of an interpreter would get all stalls.
+ */
 static void maybe_stall(struct uml_pt_regs *regs)
 {
-	static struct budget budget;
+	static struct budget budgets[3];
 	static u8 seen[4096];
-	u64 number, start = now(), length = chaos_settings.stall_ns;
-	u32 descriptor = min(UPT_SYSCALL_ARG1(regs), 1024UL);
-	u8 *count = &seen[jhash_3words(current->pid, UPT_SYSCALL_NR(regs), descriptor, 0) % sizeof(seen)];
+	struct thread *thread = this_thread();
+	u64 number = next_random(stalls), start = now(), length = chaos_settings.stall_ns;
+	enum { AFTER_SEND, AWAITED, OTHER } moment = thread->after_send ? AFTER_SEND : is_awaited(length) ? AWAITED : OTHER;
+	u8 *count = &seen[jhash_3words(current->pid, UPT_SYSCALL_NR(regs), moment, 0) % sizeof(seen)];
+	struct budget *budget = &budgets[moment];
 
-	spend(&budget, -STALL_REFILL);
-	if (!is_observable(UPT_SYSCALL_NR(regs)))
+	thread->wakes_at = 0;
+	thread->after_send = is_send(regs) ? 4 : max(thread->after_send, 1) - 1;
+	spend(budget, -STALL_REFILL);
+	*count += *count < 32;
+	if ((u32)number % (*count * (moment == OTHER ? 64 : moment == AWAITED ? 4 : 2)) ||
+	    spent(budget) + length > BURST || !chaos_allow(number))
 		return;
-	number = next_random(stalls);
-	*count += *count < 64;
-	if ((u32)number % (*count << (2 + mix(chaos_seed(), 1) % 3)) || spent(&budget) + length > BURST || !chaos_allow(number))
-		return;
-	spend(&budget, length + length / 4);
+	spend(budget, length + length / 4);
 	sleep_until(start + length);
 	chaos_delayed(start);
 	chaos_describe("stall", length, 0, NULL);
