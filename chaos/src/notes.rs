@@ -199,6 +199,9 @@ pub struct CommandFailure {
     pub summary: String,
     /// The end of its output.
     pub output: String,
+    /// The summaries of further tests that failed, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub others: BTreeMap<String, String>,
 }
 
 impl Note {
@@ -339,7 +342,7 @@ impl fmt::Display for Note {
 }
 
 /// A user's name as the [flaw](chaos_property::Evidence::flaw) of a violation.
-pub(crate) fn flaw(name: &str) -> String {
+pub fn flaw(name: &str) -> String {
     name.split_whitespace().collect::<Vec<_>>().join("-").chars().take(200).collect()
 }
 

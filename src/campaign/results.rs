@@ -134,6 +134,11 @@ impl Results {
         runs
     }
 
+    /// An example of each kind of failure, in the order of the summary.
+    pub(super) fn most_frequent_kinds(&self) -> Vec<RunRecord> {
+        self.end.runs.clusters().iter().map(|cluster| cluster.example().0.clone()).collect()
+    }
+
     pub(super) fn finish(mut self) -> Finished {
         self.end.elapsed = self.began.elapsed().into();
         self.end.tester_cpu += cpu_time().saturating_sub(self.earlier_cpu);

@@ -160,6 +160,8 @@ impl Campaign {
             observed: Some(plan.baseline.observe).filter(|time| *time > Nanos::ZERO),
             reached: reached(execution, self.start.marks.get(&plan.target.name)),
             tests: cases::tests(plan, execution),
+            also_failed: cases::also_failed(plan, execution),
+            focus: None,
             assertions: cases::assertions(execution),
             // Simulated systems are compared by other means.
             costs: (world.kind() != WorldKind::Sim).then(|| Costs::of(plan, execution)).flatten(),

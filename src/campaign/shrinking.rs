@@ -12,6 +12,7 @@ use chaos::story::machine::explanation;
 use chaos::targets::Targets;
 use chaos::world::{World, WorldKind};
 use chaos_checker::Budget;
+use chaos_node::fnv1a;
 use chaos_property::{Exactness, Repeat};
 use std::io;
 
@@ -25,8 +26,11 @@ impl Campaign {
         results: &mut Results,
     ) {
         // On real processes a trial takes as long as the run.
-        let kinds = if world.kind().is_quick() { 8 } else { 3 };
-        for run in results.first_of_each_kind().into_iter().take(kinds) {
+        let is_test = self.start.workloads.iter().all(|workload| workload.test);
+        let kinds = if world.kind().is_quick() || is_test { 8 } else { 3 };
+        let runs =
+            if is_test { results.most_frequent_kinds() } else { results.first_of_each_kind() };
+        for run in runs.into_iter().take(kinds) {
             let (workload, seed) = (run.workload.clone(), run.seed);
             let mut emit = |size| {
                 let workload = workload.clone();
@@ -52,7 +56,9 @@ impl Campaign {
         (deadline, interrupt): (&Deadline, &Interrupt),
         progress: &mut dyn FnMut(&Plan),
     ) -> (ShrunkRun, Option<io::Error>) {
-        let plan = self.plan_of(&run);
+        let mut plan = self.plan_of(&run);
+        // In a trial another test may fail before it.
+        plan.focus = run.violation().filter(|_| plan.target.is_test()).map(|it| it.flaw.clone());
         let kind = run.kind.clone().unwrap_or_default();
         if !world.kind().is_deterministic()
             && let Some(again) = races::again(&plan, &kind, targets, interrupt, progress)
@@ -73,7 +79,7 @@ impl Campaign {
         found: Shrunk,
         (world, options): (&dyn World, &WorldOptions),
     ) -> (ShrunkRun, Option<io::Error>) {
-        let RunRecord { workload, seed, kind, folder, replay, .. } = run;
+        let RunRecord { workload, seed, kind, folder, replay, focus, .. } = run;
         let size = Size::of(&found.plan);
         let (summary, unshrunk) = (
             String::new(),
@@ -108,11 +114,17 @@ impl Campaign {
         };
         let execution = world.record(&found.plan, execution);
         let shrunk = ShrunkRun { exact: execution.exact.as_ref().map(is_alike), ..shrunk };
-        let small = folder.as_ref().map(|folder| folder.join(SHRUNK));
+        let name = focus.as_ref().map_or(SHRUNK.to_owned(), |test| {
+            format!("{SHRUNK}-{:08x}", fnv1a(test.as_bytes()) as u32)
+        });
+        let small = folder.as_ref().map(|folder| folder.join(name));
         let (saved, unsaved) = self.save(&found.plan, &execution, outcomes, small, options);
         match (folder, saved.folder) {
             (Some(folder), Some(small)) => {
-                let linked = link_shrunk(&self.start.out.join(folder), &shrunk);
+                let linked = match focus {
+                    None => link_shrunk(&self.start.out.join(folder), &shrunk),
+                    Some(_) => Ok(()),
+                };
                 let shrunk = ShrunkRun { folder: Some(small), replay: saved.replay, ..shrunk };
                 (shrunk, linked.err().map(io::Error::from))
             }

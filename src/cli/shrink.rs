@@ -14,6 +14,8 @@ use chaos::check::{check, foremost};
 use chaos::plan::{Plan, Size};
 use chaos::shrink::{self, Deadline, Goal, Trials};
 use chaos::story::Run;
+use chaos::story::machine::explanation;
+use chaos::story::text::one_line;
 use chaos::targets::Targets;
 use chaos::world::{World, WorldKind};
 use chaos_checker::Budget;
@@ -158,7 +160,7 @@ fn progress() -> impl FnMut(&Plan) {
     }
 }
 
-/// Saves a run, and returns its violation in a sentence.
+/// Saves a run, and returns its violation with its cause.
 pub(super) fn save(
     plan: &Plan,
     execution: Execution,
@@ -170,5 +172,9 @@ pub(super) fn save(
     let outcomes = check(plan, execution, &Budget::default());
     let run = Run { plan, execution, outcomes: &outcomes, replay, world: world.name() };
     folder::write(folder, &run).unavailable()?;
-    Ok(foremost(&outcomes).map_or_else(String::new, |violation| violation.summary.clone()))
+    let summary =
+        foremost(&outcomes).map_or_else(String::new, |violation| violation.summary.clone());
+    Ok(explanation(plan, execution)
+        .iter()
+        .fold(summary, |text, line| text + "\n" + &one_line(line)))
 }

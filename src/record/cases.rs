@@ -1,6 +1,8 @@
 //! The user's own tests and assertions: their results in a run, and their sums in a campaign.
 
-use chaos::notes::{Assertion, AssertionKind, CommandResult, Note, TestOutcome, TestResult};
+use chaos::notes::{
+    Assertion, AssertionKind, CommandEnd, CommandResult, Note, TestOutcome, TestResult, flaw,
+};
 use chaos::plan::Plan;
 use chaos_node::Nanos;
 use chaos_property::Execution;
@@ -44,6 +46,18 @@ pub fn tests(plan: &Plan, execution: &Execution) -> Vec<TestResult> {
         }
     }
     worst.into_values().collect()
+}
+
+/// The summaries of the tests that failed after the first. A plan with a focus is about one test.
+pub fn also_failed(plan: &Plan, execution: &Execution) -> BTreeMap<String, String> {
+    let others = |(_, note)| match note {
+        Note::Command(CommandEnd { result: CommandResult::Failed(failure), .. }) => {
+            Some(failure.others)
+        }
+        _ => None,
+    };
+    let is_wanted = plan.target.is_test() && plan.focus.is_none();
+    is_wanted.then(|| Note::all(execution).find_map(others)).flatten().unwrap_or_default()
 }
 
 pub fn assertions(execution: &Execution) -> Vec<AssertionResult> {
@@ -137,6 +151,14 @@ impl Cases {
                 total.assertion.location.clone_from(&assertion.location);
             }
         }
+    }
+
+    /// The name of the test whose failures have this flaw.
+    pub fn failed_test(&self, of_violation: &str) -> Option<&str> {
+        self.tests
+            .values()
+            .find(|it| it.failed > 0 && flaw(&it.name) == of_violation)
+            .map(|it| it.name.as_str())
     }
 
     /// Those that failed most often come first.

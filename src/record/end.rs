@@ -240,7 +240,10 @@ impl CampaignEnd {
                 violation: run.violation()?.summary.clone(),
             })
         };
-        let first = self.runs.failures().filter_map(|mut kind| kind.find(|run| !self.expects(run)));
+        let first = self
+            .runs
+            .failures()
+            .filter_map(|mut kind| kind.find(|run| run.focus.is_none() && !self.expects(run)));
         first.filter_map(regression).collect()
     }
 

@@ -3,11 +3,11 @@
 use super::cases::AssertionResult;
 use chaos::check::control::Diagnosis;
 use chaos::check::{Costs, Outcome, Property, Status, Verdict, Violation, ViolationKind, foremost};
-use chaos::notes::TestResult;
+use chaos::notes::{TestResult, flaw};
 use chaos::plan::{Machine, Size};
 use chaos::shrink::Replays;
 use chaos_node::Nanos;
-use chaos_property::TraceHash;
+use chaos_property::{Evidence, TraceHash};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -55,6 +55,12 @@ pub struct RunRecord {
     /// The tests that the command of `chaos test` reported, or the commands of a template.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tests: Vec<TestResult>,
+    /// The summaries of tests that failed after the first, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub also_failed: BTreeMap<String, String>,
+    /// The test of a record from [`RunRecord::other_failures`].
+    #[serde(skip)]
+    pub focus: Option<String>,
     /// The assertions of SDKs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub assertions: Vec<AssertionResult>,
@@ -90,6 +96,28 @@ impl RunRecord {
     /// The first violation. Others are often its consequences.
     pub fn violation(&self) -> Option<&Violation> {
         foremost(&self.outcomes)
+    }
+
+    /// The run as if each further test had been the first to fail. So one that always fails hides no other.
+    pub fn other_failures(&self) -> impl Iterator<Item = RunRecord> {
+        self.also_failed.iter().map(|(test, summary)| {
+            let evidence =
+                Evidence { flaw: flaw(test), summary: summary.clone(), ..Evidence::default() };
+            let violation = Violation { property: Property::TESTS, evidence };
+            let (kind, focus) = (Some(violation.kind()), Some(test.clone()));
+            let outcome = Outcome {
+                property: Property::TESTS,
+                verdict: Verdict::Invalid(violation.into()),
+                checked: None,
+            };
+            RunRecord {
+                outcomes: vec![outcome],
+                kind,
+                focus,
+                also_failed: BTreeMap::new(),
+                ..self.clone()
+            }
+        })
     }
 
     /// Why the first undecided property could not be decided.

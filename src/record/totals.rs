@@ -290,6 +290,17 @@ impl Part {
             Status::Invalid => {
                 let kind = foremost(&run.outcomes).map(Violation::kind).unwrap_or_default();
                 count(&mut self.failures, kind, place, shared);
+                if !run.also_failed.is_empty() {
+                    for other in shared.get().other_failures() {
+                        let shared = Shared { run: &other, copy: Default::default() };
+                        count(
+                            &mut self.failures,
+                            other.kind.clone().unwrap_or_default(),
+                            place,
+                            &shared,
+                        );
+                    }
+                }
             }
             Status::Unknown => {
                 let reason = run.unknown().unwrap_or("no reason given");

@@ -170,6 +170,9 @@ struct FailureReport {
     replay: String,
     /// The command that reproduces the shrunk example, if it was shrunk.
     shrunk: Option<String>,
+    /// What the shrunk example of an exact run needs of its machine, such as a context switch at a source line.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    cause: Vec<String>,
     /// The first 100 seeds, with their workloads.
     seeds: Vec<SeedReport>,
 }
@@ -286,6 +289,7 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd) -> FailureReport {
         folder: run.folder.as_ref().map(|folder| folder.display().to_string()),
         replay: run.replay.clone(),
         shrunk: end.shrunk(&violation.kind()).map(|shrunk| shrunk.replay.clone()),
+        cause: end.shrunk(&violation.kind()).map(|shrunk| shrunk.cause.clone()).unwrap_or_default(),
         seeds: cluster.failures.iter().take(MOST).map(seed).collect(),
     }
 }

@@ -125,6 +125,8 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
     let fingerprint = kind.as_ref().map(|_| plan().fingerprint());
     RunRecord {
         machine: None,
+        also_failed: [].into(),
+        focus: None,
         boot: None,
         observed: None,
         not_injected: None,

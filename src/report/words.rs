@@ -71,7 +71,11 @@ pub(crate) fn shrunk(shrunk: &ShrunkRun) -> String {
         false if shrunk.unfinished => "smallest counterexample so far",
         false => "minimal counterexample",
     };
-    let case = format!("{case}: {}{place}{reproduces}", shrunk.size);
+    let case = match (shrunk.is_test, shrunk.unfinished) {
+        (true, true) => format!("there was no time to find its cause{reproduces}"),
+        (true, false) => format!("the minimized run{reproduces}"),
+        (false, _) => format!("{case}: {}{place}{reproduces}", shrunk.size),
+    };
     match shrunk.replays {
         None => case,
         Some(Replays { of: 0, .. }) if shrunk.is_from_elsewhere() => case,

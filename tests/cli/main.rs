@@ -33,6 +33,7 @@ mod init;
 mod invariants;
 mod kernel_source;
 mod leaves_nothing;
+mod machine;
 mod maelstrom;
 mod manual;
 mod mistakes;

@@ -6,16 +6,17 @@ use std::fs;
 /// The test about the order of a map fails in half of the runs. One of its failures is replayed ten times.
 fn reproduces(example: &str, command: &[&str], name: &str) {
     let home = Home::like(example);
-    let ended = home.uncached("test --seed 1 -n 24 --format json --", command).code(1);
+    let ended = home.uncached("test --seed 1 -n 12 --format json --", command).code(1);
     let report = ended.json();
     let test = report["tests"].as_array().unwrap().iter().find(|it| it["name"] == name);
     assert!(test.is_some_and(|it| it["passed"] != 0 && it["failed"] != 0), "{ended}");
     let failure = &report["failures"][0];
     assert_eq!(failure["kind"], format!("tests: {name}"), "{ended}");
+    assert_eq!(failure["cause"][0], "fails on an ordinary machine with 4 CPUs, too", "{ended}");
     let run =
         home.path().join(report["out"].as_str().unwrap()).join(failure["folder"].as_str().unwrap());
     let again = home.uncached("replay -n 10", &[run.to_str().unwrap()]).code(1);
-    assert!(again.out.contains("✗ failed in 10 of 10 runs"), "{again}");
+    assert!(again.out.contains(&format!("✗ {name} failed in 10 of 10 runs")), "{again}");
 }
 
 #[test(slow, needs(Kernel, Program("go")))]
@@ -40,14 +41,14 @@ fn pytest_names_its_tests_and_does_not_see_the_reports() {
     let rows = ["test failed runs time test_a.py::test_bad 1 1", "test_a.py::test_good 0 1"];
     assert!(
         rows.iter().all(|row| ended.words().contains(row))
-            && ended.out.contains("test_bad failed: assert 1 == 2"),
+            && ended.out.contains("test_bad failed in 1 of 1 run\n  assert 1 == 2"),
         "{ended}"
     );
     assert_eq!(names(home.path()), [".cache", "reports", "test_a.py"]);
 }
 
 fn shell(home: &Home, flags: &str, script: &str) -> Ended {
-    home.uncached(&format!("test -n 2 --seed 1 {flags} --"), &[script])
+    home.uncached(&format!("test -n 2 --seed 1 --no-shrink {flags} --"), &[script])
 }
 
 #[test(slow, needs(Kernel))]
@@ -122,5 +123,5 @@ fn only_junit_xml_of_the_run_is_read() {
     let failed =
         shell(&home, "--real-time", "echo ' T E S T S'; cp TEST-old.xml TEST-new.xml; false")
             .code(1);
-    assert!(failed.out.contains("b failed: got 3"), "{failed}");
+    assert!(failed.out.contains("b failed in 2 of 2 runs\n  got 3"), "{failed}");
 }

@@ -56,7 +56,7 @@ impl Home {
     /// The program with its arguments, not started yet.
     pub(crate) fn command(&self, args: &[&str]) -> Command {
         let mut command = Command::new(program());
-        command.args(args).current_dir(self.path()).env("NO_COLOR", "1").stdin(Stdio::null());
+        command.args(args).current_dir(self.path()).envs(ENVIRONMENT).stdin(Stdio::null());
         command
     }
 
@@ -91,7 +91,7 @@ impl Home {
         let line = line.strip_prefix("chaos ").expect("a command of chaos");
         let line = format!("exec '{}' {line}", program().display());
         let mut command = Command::new("sh");
-        command.args(["-c", &line]).current_dir(self.path()).env("NO_COLOR", "1");
+        command.args(["-c", &line]).current_dir(self.path()).envs(ENVIRONMENT);
         command.output().expect("a shell").into()
     }
 
@@ -109,6 +109,9 @@ impl Home {
         text.lines().map(|line| serde_json::from_str(line).expect("a whole line")).collect()
     }
 }
+
+/// With a fixed date, a seed gives the same exact run on any day.
+const ENVIRONMENT: [(&str, &str); 2] = [("NO_COLOR", "1"), ("CHAOS_DATES_FROM", "2036-01-02")];
 
 /// The sorted names of a folder's entries.
 pub(crate) fn names(folder: &Path) -> Vec<String> {

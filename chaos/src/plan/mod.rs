@@ -78,7 +78,7 @@ pub struct Plan {
     /// The workload's key of this name.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub preemption: bool,
-    /// The test whose failure is reported, if several fail.
+    /// The [flaw](crate::notes::flaw) of the test whose failure is reported, if several fail.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub focus: Option<String>,
     pub target: TargetPlan,

@@ -16,7 +16,7 @@ fn check(run: &Run<'_>) -> Verdict {
     let (mut has_passed, mut inconclusive) = (false, None);
     for (traced, note) in Note::all(run.execution) {
         let Note::Command(CommandEnd { client, is_setup, result, .. }) = note else { continue };
-        let failure = match result {
+        let mut failure = match result {
             CommandResult::Failed(failure) => failure,
             other => {
                 has_passed |= other == CommandResult::Passed && !is_setup;
@@ -26,6 +26,11 @@ fn check(run: &Run<'_>) -> Verdict {
                 continue;
             }
         };
+        if let Some(other) =
+            failure.others.into_iter().find(|(test, _)| Some(flaw(test)) == run.plan.focus)
+        {
+            (failure.kind, failure.summary) = other;
+        }
         let is_it =
             |it: &&Operation<'_>| Some(it.call.process) == client && it.call.time.0 < traced.time.0;
         let operation = run.timeline.operations.iter().rfind(is_it);
@@ -75,8 +80,11 @@ mod tests {
         let hung = Inconclusive("it hangs".to_owned());
         is_unknown(&check(&[Passed, Passed, hung.clone()]), "it hangs");
         let (kind, summary, output) = ("Test A".into(), "it failed".into(), "a\nb".into());
-        let violation =
-            invalid(check(&[Passed, hung, Failed(CommandFailure { kind, summary, output })]));
+        let violation = invalid(check(&[
+            Passed,
+            hung,
+            Failed(CommandFailure { kind, summary, output, others: [].into() }),
+        ]));
         assert_eq!((&*violation.flaw, violation.story.len()), ("Test-A", 2));
     }
 }

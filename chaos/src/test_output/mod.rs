@@ -161,7 +161,21 @@ impl TestScanner {
     }
 
     fn failure(&self) -> Option<&Case> {
-        self.sources().find_map(Results::first_failure)
+        self.sources().flat_map(Results::failures).next()
+    }
+
+    /// A sentence for each of the next tests that failed after the first, by name.
+    pub fn other_failures(&self) -> BTreeMap<String, String> {
+        const MOST: usize = 50;
+        let summary = |Case { result: TestResult { name, .. }, message }: &Case| {
+            let message = message.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
+            (name.clone(), format!("{name} failed{message}"))
+        };
+        let others = self
+            .sources()
+            .flat_map(Results::failures)
+            .filter(|it| Some(&*it.result.name) != self.failed());
+        others.take(MOST).map(summary).collect()
     }
 
     /// The first test that failed.

@@ -102,8 +102,8 @@ impl Results {
         name.to_owned()
     }
 
-    pub(super) fn first_failure(&self) -> Option<&Case> {
-        self.cases.iter().find(|it| it.result.outcome == Failed)
+    pub(super) fn failures(&self) -> impl Iterator<Item = &Case> {
+        self.cases.iter().filter(|it| it.result.outcome == Failed)
     }
 
     pub(super) fn take(&mut self) -> Option<TestResult> {

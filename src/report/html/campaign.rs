@@ -3,6 +3,7 @@
 
 use super::counterexample::percent;
 use super::coverage::{faults, marks, own_tests, properties};
+use super::machine::cause;
 use super::{Stage, exchanges, href, page, with_code};
 use crate::record::{
     CampaignEnd, Cluster, Expectation, RunRecord, Runs, ShrunkRun, Status, Tally, WorkloadStart,
@@ -237,6 +238,7 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd, expected: bool) -> Markup {
 
 fn shrunk_run(shrunk: &ShrunkRun) -> Markup {
     html! {
+        (cause(&shrunk.cause))
         p {
             @match &shrunk.folder {
                 Some(folder) => a href=(href(&folder.join(PAGE))) { (words::shrunk(shrunk)) },

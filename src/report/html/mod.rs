@@ -5,6 +5,7 @@ mod counterexample;
 mod coverage;
 mod cycle;
 mod data;
+mod machine;
 mod run;
 mod why;
 

@@ -3,7 +3,7 @@
 
 use super::counterexample::{counterexample, culprit};
 use super::data::Data;
-use super::{Stage, page};
+use super::{Stage, machine, page};
 use crate::record::Status;
 use crate::report::words;
 use chaos::check::{Fact, Outcome, Verdict, Violation};
@@ -59,6 +59,7 @@ pub fn run_page(run: &Run<'_>) -> String {
             (counterexample(run, violation, &operations))
             (facts(violation, &names))
         }
+        (machine::section(run))
         (timeline(run))
         (operation_table(&operations, &guilty, &window))
         (faults(run))
@@ -136,6 +137,7 @@ fn header(run: &Run<'_>, violation: Option<&Violation>) -> Markup {
             }
             h1 { (headline) }
             @if let Some(violation) = violation {
+                (machine::cause(&story::machine::explanation(run.plan, run.execution)))
                 p.demands { (violation.property.demands()) }
                 @let circumstances = circumstances(run, violation);
                 @if !circumstances.is_empty() { p { "At that moment: " (circumstances.join("; ")) "." } }

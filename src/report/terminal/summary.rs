@@ -302,6 +302,8 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd, expected: bool, paint: Pain
     let mut out = String::new();
     let (run, violation) = cluster.example();
     let is_test = end.start.workloads.iter().any(|own| own.test && own.name == run.workload);
+    let test = end.runs.cases.failed_test(&violation.flaw).filter(|_| is_test && !expected);
+    let failed = test.map_or("failed".to_owned(), |test| format!("{test} failed"));
     if !expected {
         let example = match end.start.workloads.len() {
             0 | 1 => String::new(),
@@ -309,7 +311,11 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd, expected: bool, paint: Pain
         };
         let (name, all) = (format!("✗ {}", violation.property), end.runs.tally.runs());
         let all = words::count(all, "run");
-        let name = if is_test { paint.bad("✗ failed") + " in" } else { paint.bad(&name) + "  " };
+        let name = if is_test {
+            paint.bad(&format!("✗ {}", text::one_line(&failed))) + " in"
+        } else {
+            paint.bad(&name) + "  "
+        };
         let _ = writeln!(out, "\n{name} {} of {all}{example}", cluster.runs);
     }
     let mut say = |text: &str| {
@@ -320,9 +326,14 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd, expected: bool, paint: Pain
     let shrunk = end.shrunk(&violation.kind());
     // The one that belongs to the commands below.
     let summary = shrunk.map(|shrunk| &shrunk.summary).filter(|summary| !summary.is_empty());
-    say(&text::one_line(summary.unwrap_or(&violation.summary)));
-    let case = shrunk.map(words::shrunk);
-    shrunk.iter().flat_map(|it| &it.cause).for_each(|line| say(line));
+    let summary = summary.unwrap_or(&violation.summary);
+    if *summary != failed {
+        say(&text::one_line(summary.strip_prefix(&format!("{failed}: ")).unwrap_or(summary)));
+    }
+    shrunk.iter().flat_map(|it| &it.cause).for_each(|line| say(&text::one_line(line)));
+    let case = shrunk
+        .filter(|it| !it.is_test || it.unfinished || it.exact != Some(true))
+        .map(words::shrunk);
     case.iter().for_each(|case| say(case));
     if let Some(control) = end.control(run) {
         say(&text::one_line(&words::control(control)));

@@ -1,4 +1,4 @@
-//! Whatever a test prints, and whatever an SDK writes, is read without a panic.
+//! Whatever a test prints, and whatever an SDK or the kernel writes, is read without a panic.
 
 #![no_main]
 
@@ -14,4 +14,5 @@ libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     }
     scanner.junit_xml(&String::from_utf8_lossy(bytes));
     scanner.diagnosis();
+    chaos_backend::exact::events::read(bytes, None);
 });

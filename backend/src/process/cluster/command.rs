@@ -109,24 +109,21 @@ impl Running {
             let logged = String::from_utf8_lossy(&logged);
             self.tail.push_back(shortened(logged.trim_end(), LONGEST_LINE).into_owned());
         }
-        self.scanner.as_mut()?.line(&String::from_utf8_lossy(line))
+        // What follows a timeout is its consequence.
+        self.scanner.as_mut().filter(|_| self.stop.is_none())?.line(&String::from_utf8_lossy(line))
     }
 
     pub(super) fn interrupt(&mut self) {
-        self.kill(Stop::Interrupt);
-    }
-
-    fn kill(&mut self, why: Stop) {
         if self.process.try_wait().is_none() {
-            self.stop.get_or_insert(why);
+            self.stop.get_or_insert(Stop::Interrupt);
             self.process.kill();
         }
     }
 
     /// Its status, once it has exited and its output is read.
     pub(super) fn poll(&mut self, now: Nanos) -> Option<ExitStatus> {
-        if self.limit.is_over(now) {
-            self.kill(Stop::Timeout);
+        if self.limit.enforce(now, &self.process) {
+            self.stop.get_or_insert(Stop::Timeout);
         }
         let status = self.process.try_wait()?;
         // A container that dies takes its commands with it, and its own exit shows a moment later.
@@ -157,6 +154,8 @@ impl Running {
             None if status.success() => CommandResult::Passed,
             None | Some(Stop::Timeout) => {
                 let is_test = self.scanner.is_some();
+                let others =
+                    self.scanner.as_ref().map(TestScanner::other_failures).unwrap_or_default();
                 let diagnosis = self.scanner.take().map(TestScanner::diagnosis).unwrap_or_default();
                 let test = diagnosis.test.clone().filter(|_| diagnosis.is_unfinished);
                 tests.extend(test.map(|name| TestResult {
@@ -164,7 +163,10 @@ impl Running {
                     outcome: TestOutcome::Failed,
                     time: None,
                 }));
-                CommandResult::Failed(self.failure(diagnosis, status, is_test))
+                CommandResult::Failed(CommandFailure {
+                    others,
+                    ..self.failure(diagnosis, status, is_test)
+                })
             }
         };
         let (client, is_setup) =
@@ -219,7 +221,7 @@ impl Running {
                 (kind, format!("{subject} failed ({status}){}", self.cause(message)))
             }
         };
-        CommandFailure { kind, summary, output: self.output() }
+        CommandFailure { kind, summary, output: self.output(), others: BTreeMap::new() }
     }
 
     fn output(&self) -> String {

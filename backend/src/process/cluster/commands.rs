@@ -4,7 +4,7 @@ use super::command::Running;
 use super::node::Node;
 use super::output::Source;
 use super::reporters::Reporters;
-use super::state::{Cluster, TICK};
+use super::state::{Cluster, TICK, Timer};
 use crate::antithesis::{self, Writer};
 use crate::process::Kind;
 use crate::process::launcher::on_host;
@@ -63,6 +63,10 @@ pub(super) fn start(
         cluster.node(node).adopt(&process);
     }
     let timeout = site.spec.sessions.timeouts.operation;
+    if site.spec.target.is_test() {
+        // Its ticks become rare.
+        cluster.after(timeout + Nanos::from_millis(1), Timer::Commands);
+    }
     let mut running = Running::new(
         command.clone(),
         process,
