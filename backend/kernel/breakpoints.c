@@ -12,6 +12,8 @@
 
 #define INT3 0xcc
 #define DIRECT_CALL 0xe8
+/* So many in a row outlast any preemption, and are a delay loop. */
+#define MOST_PAUSES 300
 
 /* Null unless the process has its own copy of the page. */
 static u8 *own_byte(unsigned long address)
@@ -44,6 +46,41 @@ static struct site *site_at(struct process *process, unsigned long address)
 			if (site->address == address)
 				return site;
 	return NULL;
+}
+
+/* The byte that the program has at an address, if the memory has `byte` there. */
+u8 chaos_original(unsigned long address, u8 byte)
+{
+	struct site *site = byte == INT3 ? site_at(chaos_process(false), address) : NULL;
+
+	return site ? site->byte : byte;
+}
+
+/* The child of a fork gets its own copies of the code, without breakpoints. So the parent's stay its own, too. */
+void chaos_clean_child(struct task_struct *child)
+{
+	struct process *process = chaos_process(false);
+	unsigned long address;
+	struct text *text;
+	struct page *page;
+	u8 first, *code;
+	int i;
+
+	if (!process)
+		return;
+	list_for_each_entry(text, &process->texts, link) {
+		for (address = text->start; address < text->end; address += PAGE_SIZE) {
+			page = page_at(child->mm, address);
+			if (!page || !PageAnon(page))
+				continue;
+			first = chaos_original(address, *(u8 *)page_address(page));
+			if (access_process_vm(child, address, &first, 1, FOLL_FORCE | FOLL_WRITE) != 1 ||
+			    !(page = page_at(child->mm, address)))
+				continue;
+			for (i = 0, code = page_address(page); i < PAGE_SIZE; i++)
+				code[i] = chaos_original(address + i, code[i]);
+		}
+	}
 }
 
 /* It depends neither on the address space's layout nor on other sites, so an event keeps its id when others go. */
@@ -103,6 +140,7 @@ static void found(struct text *text, unsigned long address, u8 byte, enum site_k
 struct code {
 	struct file *file;
 	unsigned long start, end, offset;
+	bool is_writable;
 };
 
 /* The first one that overlaps the range. The caller releases its file. */
@@ -113,9 +151,10 @@ static bool find_code(unsigned long from, unsigned long to, struct code *code)
 
 	guard(mmap_read_lock)(current->mm);
 	for_each_vma_range(all, vma, to) {
-		if (!vma->vm_file || (vma->vm_flags & (VM_EXEC | VM_WRITE | VM_MAYSHARE)) != VM_EXEC)
+		if (!vma->vm_file || (vma->vm_flags & (VM_EXEC | VM_MAYSHARE)) != VM_EXEC)
 			continue;
-		*code = (struct code){ get_file(vma->vm_file), vma->vm_start, vma->vm_end, vma->vm_pgoff << PAGE_SHIFT };
+		*code = (struct code){ get_file(vma->vm_file), vma->vm_start, vma->vm_end, vma->vm_pgoff << PAGE_SHIFT,
+				       vma->vm_flags & VM_WRITE };
 		return true;
 	}
 	return false;
@@ -134,7 +173,7 @@ static struct text *text_of(struct process *process, struct code *code)
 	*text = (struct text){ .start = code->start, .end = code->end };
 	list_add(&text->link, &process->texts);
 	chaos_read_elf(text, code->file, code->offset);
-	if (text->go && process->state == SCANNING) {
+	if (text->go && process->state == SCANNING && in_range(current->mm->start_code, code->start, code->end - code->start)) {
 		process->runtime = GO;
 		if (get_nr_threads(current) == 2 && (process->main = chaos_go_main(text)))
 			force_byte(process->main, INT3);
@@ -148,7 +187,7 @@ void chaos_scan(struct process *process, unsigned long from, unsigned long to)
 	struct code code;
 
 	for (; process->runtime != JIT && from < to && find_code(from, to, &code); from = code.end) {
-		struct text *text = text_of(process, &code);
+		struct text *text = code.is_writable ? NULL : text_of(process, &code);
 		unsigned long page;
 
 		fput(code.file);
@@ -159,6 +198,27 @@ void chaos_scan(struct process *process, unsigned long from, unsigned long to)
 			if (page_at(current->mm, page) && !test_and_set_bit((page - text->start) >> PAGE_SHIFT, text->scanned))
 				chaos_find_sites(text, page, found);
 	}
+}
+
+static void remove_site(struct site *site)
+{
+	chaos_disarm(site);
+	hash_del(&site->link);
+	list_del(&site->retired);
+	kfree(site);
+}
+
+/* A JIT may move or reuse the code of a loop that its thread has left. */
+static void leave_loop(unsigned long address)
+{
+	struct site *site;
+	struct code code;
+
+	if (find_code(address, address + 1, &code))
+		return fput(code.file);
+	site = site_at(chaos_process(false), address);
+	if (site)
+		remove_site(site);
 }
 
 /* Precedes each system call. Code that is unloaded, or that a mocking library patches, loses its breakpoints. */
@@ -173,19 +233,16 @@ void chaos_release_code(struct uml_pt_regs *regs)
 	struct site *site;
 	int i;
 
+	if (this_thread()->loop)
+		leave_loop(xchg(&this_thread()->loop, 0));
 	if (!(unmaps || (call == __NR_mprotect && UPT_SYSCALL_ARG3(regs) & PROT_WRITE)) || !(process = chaos_process(false)))
 		return;
 	list_for_each_entry(text, &process->texts, link) {
 		if (to <= text->start || from >= text->end)
 			continue;
-		hash_for_each_safe(process->sites, i, next, site, link) {
-			if (site->address < text->start || site->address >= text->end)
-				continue;
-			chaos_disarm(site);
-			hash_del(&site->link);
-			list_del(&site->retired);
-			kfree(site);
-		}
+		hash_for_each_safe(process->sites, i, next, site, link)
+			if (site->address >= text->start && site->address < text->end)
+				remove_site(site);
 		/* It stays in the list, because another thread may be scanning it. */
 		text->is_released = true;
 		if (unmaps)
@@ -195,7 +252,7 @@ void chaos_release_code(struct uml_pt_regs *regs)
 
 static void retire(struct process *process, struct site *site)
 {
-	if (!site || !site->is_armed || site->kind >= PAUSE)
+	if (!site || !site->is_armed || site->kind == LOOP)
 		return;
 	list_add_tail(&site->retired, &process->retired);
 	chaos_disarm(site);
@@ -223,8 +280,8 @@ void chaos_earn_traps(struct process *process, int count)
 	}
 }
 
-/* A child inherits breakpoints, but no table. An int3 is ours if the file has another byte there. */
-static bool remove_inherited(unsigned long address)
+/* An int3 without a site is ours if the file has another byte there: at main.main, or restored by a mocking library. */
+static bool remove_stray(unsigned long address)
 {
 	struct code code;
 	u8 byte = INT3;
@@ -285,7 +342,7 @@ int chaos_trap(struct uml_pt_regs *regs, int code)
 		chaos_protect(xchg(&thread->page, 0));
 		return true;
 	}
-	if (code != SI_KERNEL || !(site ? site->is_armed : remove_inherited(UPT_IP(regs) - 1)))
+	if (code != SI_KERNEL || !(site ? site->is_armed : remove_stray(UPT_IP(regs) - 1)))
 		return false;
 	UPT_IP(regs)--;
 	if (process && process->main == UPT_IP(regs)) {
@@ -298,7 +355,9 @@ int chaos_trap(struct uml_pt_regs *regs, int code)
 	if (site->kind == PAUSE) {
 		/* The thread waits for another, which may be preempted. */
 		UPT_IP(regs) += 2;
-		sleep_until(now() + (NSEC_PER_USEC << min(thread->pauses++ / 2, 7)));
+		if (++thread->pauses > MOST_PAUSES)
+			retire(process, site);
+		sleep_until(now() + (NSEC_PER_USEC << (chaos_has_preempted() ? min(thread->pauses / 2, 7) : 0)));
 		return true;
 	}
 	thread->pauses = 0;

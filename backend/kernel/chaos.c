@@ -75,6 +75,8 @@ struct thread *chaos_thread(struct task_struct *task)
 void chaos_cloned(struct task_struct *child)
 {
 	*chaos_thread(child) = (struct thread){ .excluded = this_thread()->excluded };
+	if (child->mm && child->mm != current->mm)
+		chaos_clean_child(child);
 }
 
 /* Advances the CPU clocks of this thread. Linux's own accounting sees only whole ticks. */
@@ -106,8 +108,9 @@ static void maybe_pause(u64 number)
 	    (chaos_settings.pauses_are_events && !chaos_allow(number)))
 		return;
 	thread->busy_until = start + 4 * pause;
+	chaos_delays(1);
 	sleep_for(pause, TASK_UNINTERRUPTIBLE);
-	chaos_delayed(start);
+	chaos_delays(-1);
 	if (chaos_settings.pauses_are_events)
 		chaos_describe("stall", pause, 0, NULL);
 }
@@ -138,7 +141,7 @@ void chaos_syscall(struct uml_pt_regs *regs)
 {
 	u64 number, cost;
 
-	this_thread()->spins = 0;
+	this_thread()->spins = this_thread()->pauses = 0;
 	if (!is_noisy())
 		return;
 	number = next_random(noise);

@@ -105,17 +105,31 @@ void chaos_describe(const char *kind, u64 amount, pid_t other, struct file *file
 		describe(current, kind, amount, other, file);
 }
 
+void chaos_log_expired(u64 loop)
+{
+	print("expired %llx\n", loop);
+}
+
 /* The nanoseconds in which an injected delay held any thread. The tester adds them to a timeout. */
 static unsigned long delayed;
-module_param(delayed, ulong, 0444);
 
-void chaos_delayed(u64 since)
+/* With 1 before a delay, and with -1 after it. */
+void chaos_delays(int more)
 {
-	static u64 counted_until;
+	static u64 since;
+	static int threads;
 
-	delayed += now() - max(since, counted_until);
-	counted_until = now();
+	delayed += threads ? now() - since : 0;
+	since = now();
+	threads += more;
 }
+
+static int get_delayed(char *text, const struct kernel_param *param)
+{
+	chaos_delays(0);
+	return sprintf(text, "%lu\n", delayed);
+}
+module_param_call(delayed, NULL, get_delayed, NULL, 0444);
 
 /* The tester writes to `hang` before it kills a command that has timed out. */
 static int describe_threads(const char *text, const struct kernel_param *param)

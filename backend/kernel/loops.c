@@ -6,7 +6,7 @@
  * host.c sees a thread compute for long, the machine reports one instruction of the loop and exits. chaos executes the
  * plan again with a breakpoint there, at which the thread sleeps. The loop may also be a long computation. So it gets
  * only a few times as much virtual time as it took real time, and then runs at full speed. If it is reported again,
- * both times are four times as long.
+ * both times are four times as long. If it ends instead, chaos executes the plan once more, with no time for it.
  */
 
 #include "chaos_machine.h"
@@ -21,6 +21,8 @@
 
 /* How often threads of nodes have left the kernel. */
 static u64 slices;
+/* A slice that is known to end. */
+static u64 computation;
 
 static struct {
 	struct process *process;
@@ -47,25 +49,29 @@ void chaos_before_slice(void)
 		struct chaos_loop *loop = &chaos_settings.loops[i];
 		struct site *site;
 
-		if (loop->slice != slice || code_at(loop->address) != loop->code || !(site = chaos_plant(loop->address, loop->code)))
+		if (loop->slice != slice || code_at(loop->address) != loop->code)
 			continue;
-		site->kind = LOOP;
-		states[i].process = chaos_process(false);
+		if (!loop->time) {
+			/* More will follow, and each would cost two executions. */
+			computation = slice;
+			this_leader()->long_loops++;
+		} else if ((site = chaos_plant(loop->address, loop->code))) {
+			site->kind = LOOP;
+			states[i].process = chaos_process(false);
+		}
 	}
 }
 
 /* The logarithm of the factor for both times. A process with one thread seldom waits in a loop. */
 static int level(void)
 {
-	struct process *process = chaos_process(false);
-
-	return 2 * (process ? process->long_loops : 0) + (thread_group_empty(current) ? 4 : 0);
+	return 2 * this_leader()->long_loops + (thread_group_empty(current) ? 4 : 0);
 }
 
 /* Whether a thread that has computed for so many nanoseconds is reported. */
 int chaos_is_looping(unsigned long long computed)
 {
-	return chaos_settings.loop_patience && is_node(current) &&
+	return chaos_settings.loop_patience && is_node(current) && slices != computation &&
 	       computed > chaos_settings.loop_patience * FIRST_REPORT << level();
 }
 
@@ -87,10 +93,12 @@ void chaos_loop_hit(struct process *process, struct site *site)
 		    loop->stack != PT_REGS_SP(current_pt_regs()) % STACK_ALIGNMENT)
 			continue;
 		if (states[i].slept > loop->time) {
-			process->long_loops++;
+			this_leader()->long_loops++;
+			chaos_log_expired(i);
 			return chaos_disarm(site);
 		}
 		site->recent = 0;
+		this_thread()->loop = site->address;
 		length = min(10 * NSEC_PER_USEC + states[i].slept / 64, loop->time / 1024);
 		/* Threads that sleep side by side count once. */
 		states[i].slept += start + length - max(start, states[i].until);

@@ -42,8 +42,12 @@ struct thread {
 	int stores;
 	/* The instruction that it executes in a single step, and the page that is protected after that. */
 	unsigned long step, page;
+	/* The breakpoint of the busy loop in which it has been since its last system call. */
+	unsigned long loop;
 	/* In a thread group leader: the process has asked how many bytes a socket holds. */
 	bool peeks;
+	/* There too: how many of its loops have used up their time. */
+	u8 long_loops;
 };
 
 /* chaos.c */
@@ -52,6 +56,7 @@ u64 chaos_seed(void);
 void chaos_charge(u64 ns);
 
 #define this_thread() chaos_thread(current)
+#define this_leader() chaos_thread(current->group_leader)
 
 /* The tester is in the first PID namespace, and the nodes are in others. */
 static inline bool is_node(struct task_struct *task)
@@ -115,7 +120,8 @@ static inline struct page *page_at(struct mm_struct *mm, unsigned long address)
 /* events.c */
 bool chaos_allow(u64 number);
 void chaos_describe(const char *kind, u64 amount, pid_t other, struct file *file);
-void chaos_delayed(u64 since);
+void chaos_log_expired(u64 loop);
+void chaos_delays(int more);
 
 /* cpus.c */
 bool chaos_emulate_cpus(struct uml_pt_regs *regs);
@@ -172,13 +178,11 @@ struct process {
 	u32 calls;
 	/* A new Go program gets its breakpoints at this address. Its packages would use them up while they start. */
 	unsigned long main;
-	/* How many of its loops have used up their time. */
-	u8 long_loops;
 	/* The trapped stores since the last thread started, by a hash of their page. */
 	u8 stores[1024];
 	/* An address in each mapping to which generated code has written. */
 	unsigned long heaps[16];
-	u32 heap_count;
+	u32 heap_count, protections;
 };
 
 /* A moment at which a thread may be preempted. */
@@ -197,6 +201,7 @@ struct process *chaos_process(bool create);
 int chaos_function_rarity(struct text *text, unsigned long address);
 bool chaos_wants_site(struct text *text, enum site_kind kind, u64 number);
 bool chaos_skips_libraries(void);
+bool chaos_has_preempted(void);
 void chaos_point(struct point point);
 void chaos_preempt_exit(void);
 void chaos_preempt_call(long call);
@@ -206,6 +211,8 @@ struct site *chaos_plant(unsigned long address, u8 byte);
 void chaos_disarm(struct site *site);
 void chaos_scan(struct process *process, unsigned long from, unsigned long to);
 void chaos_earn_traps(struct process *process, int count);
+u8 chaos_original(unsigned long address, u8 byte);
+void chaos_clean_child(struct task_struct *child);
 void chaos_release_code(struct uml_pt_regs *regs);
 
 /* sites.c */

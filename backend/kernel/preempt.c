@@ -93,6 +93,11 @@ struct preempted {
 
 static LIST_HEAD(all_preempted);
 
+bool chaos_has_preempted(void)
+{
+	return !list_empty(&all_preempted);
+}
+
 static struct node *this_node(void)
 {
 	struct node *node = &nodes[task_active_pid_ns(current)->ns.inum % ARRAY_SIZE(nodes)];
@@ -287,13 +292,14 @@ static void preempt(struct node *node, struct point *point)
 	if (!is_wanted || !chaos_allow(point->number))
 		return;
 	list_add(&me.link, &all_preempted);
+	chaos_delays(1);
 	if (length)
 		sleep_until(start + length);
 	else
 		await_turn(node, point, start + LONGEST);
 	list_del(&me.link);
 	spend(&this_thread()->waits, now() - start);
-	chaos_delayed(start);
+	chaos_delays(-1);
 	chaos_describe("switch", now() - start, me.rival, NULL);
 }
 

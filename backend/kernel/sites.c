@@ -196,10 +196,7 @@ unsigned long chaos_operand(struct uml_pt_regs *regs, u8 byte)
 	return address;
 }
 
-/*
- * Functions that start in a page belong to it. So no function is decoded after it got a breakpoint. One whose
- * instructions do not end where it ends contains data, and gets none.
- */
+/* A function whose instructions do not end where it ends contains data, and gets no sites. */
 static void decode(struct text *text, unsigned long start, unsigned long size, found_site *found)
 {
 	int rarity = chaos_function_rarity(text, start);
@@ -212,9 +209,14 @@ static void decode(struct text *text, unsigned long start, unsigned long size, f
 	    !one_in(mix(~chaos_seed(), start - text->bias), rarity) || !(code = kvzalloc(2 * size + 4, GFP_KERNEL)))
 		return;
 	kinds = code + size + 4;
-	if (!copy_from_user(code, (void __user *)start, size))
-		for (; at < size && !insn_decode(&insn, code + at, size - at, INSN_MODE_64); at += insn.length)
-			kinds[at] = kind_of(&insn);
+	if (copy_from_user(code, (void __user *)start, size))
+		size = 0;
+	for (; at < size; at += insn.length) {
+		code[at] = chaos_original(start + at, code[at]);
+		if (insn_decode(&insn, code + at, size - at, INSN_MODE_64))
+			break;
+		kinds[at] = kind_of(&insn);
+	}
 	if (at == size)
 		for (at = 0; at < size; at++)
 			if (kinds[at])

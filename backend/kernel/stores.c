@@ -37,18 +37,33 @@ static bool is_generated(unsigned long ip)
 	return vma && vma_is_anonymous(vma);
 }
 
-/* Protects the mappings to which generated code has written. The runtime's own data is mostly in others. */
+static bool is_heap(struct process *process, struct vm_area_struct *vma)
+{
+	int i;
+
+	for (i = 0; i < ARRAY_SIZE(process->heaps); i++)
+		if (in_range(process->heaps[i], vma->vm_start, vma->vm_end - vma->vm_start))
+			return true;
+	return false;
+}
+
+/*
+ * Protects the mappings to which generated code has written, because the runtime's own data is mostly in others. Ever
+ * more rarely it protects all, to find those.
+ */
 void chaos_protect_all(struct process *process)
 {
+	bool explores = is_power_of_2(++process->protections) && process->protections >= 8;
+	VMA_ITERATOR(all, current->mm, 0);
 	struct vm_area_struct *vma;
 	unsigned long page;
-	int i;
 
 	guard(mmap_read_lock)(current->mm);
 	memset(process->stores, 0, sizeof(process->stores));
-	for (i = 0; i < ARRAY_SIZE(process->heaps); i++) {
-		vma = vma_lookup(current->mm, process->heaps[i]);
-		for (page = vma ? vma->vm_start : 0; vma && page < vma->vm_end; page += PAGE_SIZE)
+	for_each_vma(all, vma) {
+		if (!vma->anon_vma || !(explores || is_heap(process, vma)))
+			continue;
+		for (page = vma->vm_start; page < vma->vm_end; page += PAGE_SIZE)
 			if (virt_to_pte(current->mm, page))
 				protect(page);
 			else
@@ -60,16 +75,13 @@ void chaos_protect_all(struct process *process)
 static bool is_shared_store(struct process *process, struct uml_pt_regs *regs, unsigned long address)
 {
 	struct vm_area_struct *vma;
-	int i;
 
 	guard(mmap_read_lock)(current->mm);
 	vma = vma_lookup(current->mm, address);
 	if (!vma || !(vma->vm_flags & VM_WRITE) || vma == vma_lookup(current->mm, UPT_SP(regs)) || !is_generated(UPT_IP(regs)))
 		return false;
-	for (i = 0; i < ARRAY_SIZE(process->heaps); i++)
-		if (in_range(process->heaps[i], vma->vm_start, vma->vm_end - vma->vm_start))
-			return true;
-	process->heaps[process->heap_count++ % ARRAY_SIZE(process->heaps)] = address;
+	if (!is_heap(process, vma))
+		process->heaps[process->heap_count++ % ARRAY_SIZE(process->heaps)] = address;
 	return true;
 }
 

@@ -34,10 +34,11 @@ void chaos_slow_down(void)
 	spend(budget, -SLOW_REFILL);
 	if (spent(budget) + cost > BURST)
 		return;
+	chaos_delays(1);
 	sleep_until(start + cost);
 	spend(budget, cost);
 	chaos_charge(cost);
-	chaos_delayed(start);
+	chaos_delays(-1);
 }
 
 static bool is_send(struct uml_pt_regs *regs)
@@ -100,8 +101,9 @@ static void maybe_stall(struct uml_pt_regs *regs)
 	    spent(budget) + length > BURST || !chaos_allow(number))
 		return;
 	spend(budget, length + length / 4);
+	chaos_delays(1);
 	sleep_until(start + length);
-	chaos_delayed(start);
+	chaos_delays(-1);
 	chaos_describe("stall", length, 0, NULL);
 }
 
@@ -156,7 +158,7 @@ void chaos_vary_call(struct uml_pt_regs *regs)
 	long call = UPT_SYSCALL_NR(regs), result = UPT_AX(regs);
 
 	if (call == __NR_ioctl && (u32)UPT_SYSCALL_ARG2(regs) == FIONREAD && !result)
-		chaos_thread(current->group_leader)->peeks = true;
+		this_leader()->peeks = true;
 	if (call == __NR_getdents64 && result > 0 && chaos_settings.directories)
 		reorder(UPT_SYSCALL_ARG1(regs), (void __user *)UPT_SYSCALL_ARG2(regs), result);
 	if (chaos_settings.stall_ns)
@@ -176,7 +178,7 @@ unsigned long chaos_read_size(struct sock *socket, unsigned long size, int flags
 
 	if (!chaos_settings.reads || !is_node(current))
 		return size;
-	peeks = &chaos_thread(current->group_leader)->peeks;
+	peeks = &this_leader()->peeks;
 	*peeks |= flags & MSG_PEEK;
 	if (*peeks || flags & MSG_WAITALL || socket->sk_rcvlowat > 1 || socket->sk_shutdown & RCV_SHUTDOWN)
 		return size;

@@ -75,6 +75,18 @@ impl MachineOptions {
         self.apply(plan.on(machine))
     }
 
+    /// Gives a regression its saved machine. A date that has passed is replaced by a later one of its kind.
+    pub fn restore(&self, plan: Plan, saved: Option<&Machine>) -> Plan {
+        let mut machine = saved.cloned().unwrap_or_else(|| Machine::of(&plan));
+        let first = self.first_date(true);
+        if plan.target.has_user_files() && machine.start.since_1970() < first.since_1970() {
+            let is_varied = machine.varies(Dimension::Clock);
+            machine.start = if is_varied { Machine::varied(&plan, first).start } else { first };
+            machine.ordinary_start = first;
+        }
+        self.apply(plan.on(machine))
+    }
+
     /// Changes the machine of a plan as far as the options say anything.
     pub fn apply(&self, plan: Plan) -> Plan {
         let saved = Machine::of(&plan);

@@ -1,6 +1,7 @@
 //! Merges the shards of a campaign into one.
 
 use super::failure::{Blame, Failure};
+use super::machine::MachineOptions;
 use super::options::ReportOptions;
 use super::regressions::RegressionSink;
 use super::{
@@ -122,12 +123,16 @@ fn parts(args: &MergeOptions) -> Result<Vec<Part>, Failure> {
 fn same(first: &Part, journal: &Journal, saved: &SavedOptions) -> bool {
     let (one, other) = (&first.saved.options, &saved.options);
     let of = |options: &CampaignOptions| options.shard.map(Shard::of);
+    // Shards may start on different days.
+    let machine =
+        |it: &CampaignOptions| MachineOptions { dates_from: None, ..it.world.machine.clone() };
     first.saved.workloads == saved.workloads
         && first.saved.sampling == saved.sampling
         && first.journal.start.world == journal.start.world
         && first.journal.start.regressions == journal.start.regressions
         && (one.seed, &one.mutant, one.runs) == (other.seed, &other.mutant, other.runs)
         && of(one) == of(other)
+        && machine(one) == machine(other)
 }
 
 /// The campaigns in a folder and below it, in order of name.

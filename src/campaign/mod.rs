@@ -399,9 +399,12 @@ impl Campaign {
                 let plan = saved.and_then(|saved| draw::saved_plan(workload, seed, &saved.plan));
                 let plan = plan.unwrap_or_else(|| draw::plan(workload, seed));
                 match saved {
-                    Some(saved) => {
-                        Plan { machine: saved.machine.clone(), ..plan.with_saved_boot(saved.boot) }
-                    }
+                    Some(saved) if self.options.world.exact => self
+                        .options
+                        .world
+                        .machine
+                        .restore(plan.with_saved_boot(saved.boot), saved.machine.as_deref()),
+                    Some(_) => plan,
                     None => self.options.world.assign_boot(plan, turn.number),
                 }
             }

@@ -111,7 +111,8 @@ impl Home {
 }
 
 /// With a fixed date, a seed gives the same exact run on any day.
-const ENVIRONMENT: [(&str, &str); 2] = [("NO_COLOR", "1"), ("CHAOS_DATES_FROM", "2036-01-02")];
+pub(crate) const ENVIRONMENT: [(&str, &str); 2] =
+    [("NO_COLOR", "1"), ("CHAOS_DATES_FROM", "2036-01-02")];
 
 /// The sorted names of a folder's entries.
 pub(crate) fn names(folder: &Path) -> Vec<String> {

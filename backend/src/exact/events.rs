@@ -5,20 +5,28 @@ use chaos::machine_log::{Event, EventKind, MachineLog};
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
 
+/// Also returns the numbers of the busy loops that used up their time.
+///
 /// The files of containers are not those of the host, so they get no symbols.
-pub fn read(text: &[u8], symbols: Option<&Symbols>) -> MachineLog {
-    let mut reader = Reader { log: MachineLog::default(), mappings: Vec::new(), symbols };
+pub fn read(text: &[u8], symbols: Option<&Symbols>) -> (MachineLog, BTreeSet<usize>) {
+    let mut reader = Reader {
+        log: MachineLog::default(),
+        expired: BTreeSet::new(),
+        mappings: Vec::new(),
+        symbols,
+    };
     for line in String::from_utf8_lossy(text).lines() {
         // The last line of a full log is incomplete.
         let _ = reader.line(&line.split(' ').collect::<Vec<_>>());
     }
     let mut seen = BTreeSet::new();
     reader.log.ids.retain(|id| seen.insert(*id));
-    reader.log
+    (reader.log, reader.expired)
 }
 
 struct Reader<'a> {
     log: MachineLog,
+    expired: BTreeSet<usize>,
     /// Those of the last event.
     mappings: Vec<Mapping>,
     symbols: Option<&'a Symbols>,
@@ -28,6 +36,7 @@ impl Reader<'_> {
     fn line(&mut self, words: &[&str]) -> Option<()> {
         match *words {
             ["id", id] => self.log.ids.push(number(id)?.try_into().ok()?),
+            ["expired", index] => _ = self.expired.insert(number(index)? as usize),
             ["event", kind, amount, process, thread, other, program, path] => {
                 let amount = number(amount)?;
                 let counted = |id| number(id)?.checked_sub(number(process)?)?.checked_add(1);
@@ -92,7 +101,7 @@ mod tests {
 
     #[test]
     fn without_symbols_a_place_is_a_module_and_an_offset() {
-        let log = read(LOG.as_bytes(), None);
+        let (log, _) = read(LOG.as_bytes(), None);
         let event = &log.events[0];
         assert_eq!((&log.ids[..], event.thread, &*event.program), (&[10, 3][..], 2, "ab"));
         assert_eq!(event.kind, EventKind::Switch { length: Nanos(16), to: Some(3) });
@@ -107,7 +116,7 @@ mod tests {
             let noise = rng.pick(&["ffffffffffff", " ", "\n", "é", "-"]).unwrap();
             let rest = if rng.below(2) == 0 { &LOG[at..] } else { "" };
             assert_eq!(
-                read(format!("{}{noise}{rest}", &LOG[..at]).as_bytes(), None).ids[..2],
+                read(format!("{}{noise}{rest}", &LOG[..at]).as_bytes(), None).0.ids[..2],
                 [10, 3]
             );
         }

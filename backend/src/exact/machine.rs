@@ -55,7 +55,7 @@ const LOG: u64 = u64::MAX - 2;
 pub(super) enum Stop {
     Cancelled,
     TimedOut,
-    /// The run must start again, and let time pass in this loop.
+    /// The run must start again, with this loop in its settings.
     Loop(BusyLoop),
     /// The text says why, as far as the machine printed it.
     Failed(String),

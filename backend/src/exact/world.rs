@@ -293,8 +293,12 @@ impl Exact {
     ) -> Result<Execution, Stop> {
         let Report::Executed(mut execution) = report else { return Err(out_of_turn()) };
         let symbols = (!plan.target.has_containers()).then_some(&self.symbols);
-        MachineLog { loops: loops.to_vec(), ..events::read(&machine.log(watch)?, symbols) }
-            .add_to(&mut execution);
+        let (log, expired) = events::read(&machine.log(watch)?, symbols);
+        // These have used up their time, and then ended by themselves.
+        if let Some(first) = (0..loops.len()).rev().take_while(|it| expired.contains(it)).last() {
+            return Err(Stop::Loop(BusyLoop { time: Nanos::ZERO, ..loops[first] }));
+        }
+        MachineLog { loops: loops.to_vec(), ..log }.add_to(&mut execution);
         Ok(*execution)
     }
 
@@ -309,7 +313,10 @@ impl Exact {
         self.on_cpu(is_cancelled, |cpu, watch| {
             loop {
                 match work(&loops, cpu, watch) {
-                    Err(Stop::Loop(found)) => loops.push(found),
+                    Err(Stop::Loop(found)) => {
+                        loops.retain(|known| found.time > Nanos::ZERO || known.slice < found.slice);
+                        loops.push(found);
+                    }
                     result => return result,
                 }
             }

@@ -159,6 +159,8 @@ fn judge(property: Property, plan: &Plan, run: &Run<'_>) -> Verdict {
         invariants::check(plan, run)
     } else if property == Property::REFUSALS && !plan.refusals.is_empty() {
         refusals::check(&plan.refusals, run)
+    } else if property == Property::TESTS {
+        crate::properties::test_commands::check(plan.focus.as_deref(), run)
     } else {
         check(run)
     };

@@ -84,6 +84,7 @@ pub struct BusyLoop {
     pub stack: u64,
     /// The bytes at its address.
     pub code: u64,
+    /// How much may pass. 0 if it turned out to be a computation, which ends by itself.
     pub time: Nanos,
 }
 

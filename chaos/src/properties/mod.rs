@@ -45,7 +45,7 @@ mod settled;
 mod stability;
 mod state_machine_safety;
 mod termination;
-mod test_commands;
+pub(crate) mod test_commands;
 mod validity;
 
 pub use property::Property;

@@ -9,10 +9,11 @@ pub(super) static PROPERTY: Definition = Definition {
     demands: "The command of `chaos test`, and each command of a test template, must exit with 0 unless chaos kills it.",
     source: "",
     timed: false,
-    check,
+    check: |run| check(None, run),
 };
 
-fn check(run: &Run<'_>) -> Verdict {
+/// Reports the test with the flaw `focus` if it has failed, and otherwise the first.
+pub(crate) fn check(focus: Option<&str>, run: &Run<'_>) -> Verdict {
     let (mut has_passed, mut inconclusive) = (false, None);
     for (traced, note) in Note::all(run.execution) {
         let Note::Command(CommandEnd { client, is_setup, result, .. }) = note else { continue };
@@ -27,7 +28,7 @@ fn check(run: &Run<'_>) -> Verdict {
             }
         };
         if let Some(other) =
-            failure.others.into_iter().find(|(test, _)| Some(flaw(test)) == run.plan.focus)
+            failure.others.into_iter().find(|(test, _)| Some(&*flaw(test)) == focus)
         {
             (failure.kind, failure.summary) = other;
         }

@@ -108,7 +108,9 @@ pub fn event(event: &Event, names_program: bool) -> String {
         }
         EventKind::Stall(length) => format!("{who} stalls for {}{at}", span(*length)),
         EventKind::Directory(path) => format!("{who} lists `{path}`"),
-        EventKind::Read(bytes) => format!("{who} receives only the first {bytes} bytes{at}"),
+        EventKind::Read(bytes) => {
+            format!("{who} receives only the first {bytes} bytes{at}, as on a real network")
+        }
         EventKind::Port => format!("{who} gets the port that was just released{at}"),
         EventKind::Waiting => format!("{who} waits{at}"),
         EventKind::Running => format!("{who} runs{at}"),

@@ -95,7 +95,7 @@ fn the_path_of_chaos_is_no_input_of_a_run() {
     ended(run(&home, "here", "1", "1").arg("--keep")).code(0);
     let mut there = Command::new(copy);
     there.args(run(&home, "there", "1", "1").get_args()).arg("--keep").current_dir(home.path());
-    ended(&mut there).code(0);
+    ended(there.envs(crate::cli_support::ENVIRONMENT)).code(0);
     assert!(recorded(&home, "here") == recorded(&home, "there"));
 }
 
@@ -175,7 +175,7 @@ fn early_runs_have_their_own_boots_and_a_later_one_is_replayed_on_the_one_that_i
     assert_eq!(runs.iter().map(|run| &run["boot"]).collect::<Vec<_>>(), [770, 777, 784, 790]);
     for (index, seed, end) in [(1, 777, "--seed 777"), (3, 791, "--seed 791 --boot 790")] {
         let (replay, out) = (runs[index]["replay"].as_str().unwrap(), seed.to_string());
-        assert!(replay.ends_with(end), "{replay}");
+        assert!(replay.contains(&format!("{end} --vary-first")), "{replay}");
         home.shell(&format!("{replay} --out {out}")).code(0);
         assert_eq!(outcomes(&home, &out)[&seed], outcomes(&home, "out")[&seed]);
     }
