@@ -106,7 +106,7 @@ static int __init add_cpus(void)
 	int i;
 
 	for (i = 1; i < chaos_cpus; i++) {
-		cpu = cpu_device_create(get_cpu_device(0)->parent, NULL, topology_groups, "cpu%d", i);
+		cpu = cpu_device_create(bus_get_dev_root(&cpu_subsys), NULL, topology_groups, "cpu%d", i);
 		if (IS_ERR(cpu))
 			return PTR_ERR(cpu);
 		cpu->id = i;
