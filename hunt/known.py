@@ -9,7 +9,9 @@ import argparse
 import hashlib
 import json
 import os
+import re
 import shutil
+import signal
 import subprocess
 import sys
 import time
@@ -17,6 +19,7 @@ import tomllib
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -27,6 +30,10 @@ HEAD = ["workload", "runs", "CPU minutes", "shrinking", "counterexample", "repro
 READABLE = {"operation": 10, "fault": 3}
 # The steps of a script that count as faults.
 FAULT_STEPS = {"cut", "split", "kill", "links"}
+# The keys of a workload that aim at its bug, each with its indented lines, and what --generic puts in their place.
+AIMING = re.compile(r"^(faults|default_faults|steps|swarm|variants|duration|calm|expect):.*\n?(?:[ #-].*\n?|\n)*", re.MULTILINE)
+GENERIC = "kill: {}, pause: {}, power-cut: {}, disk: { kinds: [full, broken] }"
+BETWEEN_NODES = ", partition: {}, links: {}"
 
 
 @dataclass
@@ -57,7 +64,7 @@ def search(bug: Bug, out: Path) -> tuple[int, Path | None]:
     """How many runs it took, and the one that shows the bug. Other violations do not count."""
     done = 0
     while done < bug.runs:
-        seeds = ["--seed", options.seed + done, "-n", bug.runs - done, "--fail-fast", "--no-regressions"]
+        seeds = ["--seed", options.seed + done, "-n", bug.runs - done, "--fail-fast", "--no-regressions", "--random"]
         # One job, so that the runs until a failure do not depend on the machine.
         ended = chaos(bug, "run", bug.workload, *seeds, "-j", 1, "--no-shrink", "--format", "json", "--out", out)
         if ended.returncode not in (0, 1, 2):
@@ -193,6 +200,59 @@ def tables(lists: list[tuple[Path, dict[str, Bug]]]) -> int:
     return code
 
 
+def search_generic(bug: Bug, out: Path, flags: list[str]) -> dict[str, Any]:
+    """Searches with one job until the bug shows or the time is over. Other violations do not count."""
+    if subprocess.run([ROOT / "hunt/with", bug.software, "env", "true"]).returncode:
+        raise NotTried(f"{bug.software} is not installed")
+    shutil.rmtree(out, ignore_errors=True)
+    out.mkdir(parents=True)
+    text, workload = AIMING.sub("", (ROOT / bug.workload).read_text()), out / "generic.yaml"
+    is_alone = re.search(r"^nodes: 1\b", text, re.MULTILINE)
+    workload.write_text(f"{text}\nfaults: [{GENERIC}{'' if is_alone else BETWEEN_NODES}]\n")
+    limits = ["--seed", options.seed, "--budget", f"{options.seconds}s", "-j", 1, "--no-shrink", "--out", out]
+    command = [ROOT / "hunt/with", bug.software, options.chaos, "run", workload, "--exact", *limits, *flags]
+    began, end = minutes(), time.monotonic() + options.seconds
+    runs: list[Any] = []
+    found, is_over = None, False
+    with (out / "output").open("w") as log, subprocess.Popen(list(map(str, command)), cwd=ROOT, stdout=log, stderr=log) as campaign:
+        while not found and not is_over:
+            time.sleep(0.2)
+            is_over = campaign.poll() is not None or time.monotonic() > end
+            for journal in out.glob("*/runs.jsonl"):
+                for line in journal.read_text().split("\n")[len(runs) : -1]:
+                    runs.append(run := json.loads(line))
+                    if run.get("kind", "").split(":")[0] == bug.violates and has_logged(bug, journal.parent / run["folder"]):
+                        found = str(journal.parent / run["folder"])
+                        break
+        campaign.send_signal(signal.SIGINT)
+    if campaign.returncode in (64, 69, 70) or (runs and not any(run["operations"]["ok"] for run in runs)):
+        raise NotTried((out / "output").read_text().strip())
+    return {"runs": len(runs), "minutes": minutes() - began, "folder": found}
+
+
+def generic_table(bugs: dict[str, Bug]) -> int:
+    modes: dict[str, list[str]] = {"default": [], "random": ["--random"]}
+    row("workload", "default search", "`--random`")
+    row(*["---"] * 3)
+    tried: list[tuple[bool, list[bool]]] = []
+    for name, bug in bugs.items():
+        by_design = bug.what.endswith("(by design)")
+        inputs = (bug, options.seed, options.seconds, digest(Path(options.chaos)), digest(ROOT / bug.workload))
+        try:
+            outs = {options.out / f"{mode}-{name}": flags for mode, flags in modes.items()}
+            results = [once(out / "found.json", inputs, partial(search_generic, bug, out, flags)) for out, flags in outs.items()]
+            cells = [f"{'run' if it['folder'] else '**missed** in'} {it['runs']}, {it['minutes'] * 60:.0f} s" for it in results]
+            tried.append((by_design, [bool(it["folder"]) for it in results]))
+        except NotTried as reason:
+            print(f"{name}: {reason}", file=sys.stderr)
+            cells = ["**not tried**"] * 2
+        row(name + " (by design)" * by_design, *cells)
+    for label, by_design in ("bugs", False), ("by design", True):
+        rows = [found for kind, found in tried if kind == by_design]
+        row(f"**{label}**", *(f"{sum(found[column] for found in rows)} of {len(rows)}" for column in range(2)))
+    return 0 if len(tried) == len(bugs) else 69
+
+
 def load(file: Path) -> dict[str, Bug]:
     try:
         return {name: Bug(**keys) for name, keys in tomllib.loads(file.read_text()).items()}
@@ -207,15 +267,19 @@ parser.add_argument("--chaos", default="chaos", help="the program")
 parser.add_argument("--seed", type=int, default=1, help="of the first run")
 parser.add_argument("--shrink", metavar="TIME", help="for each bug: by default 5m, or what its list says")
 parser.add_argument("--minimize", action="store_true", help="keep shrinking a case that has at most 10 operations and 3 faults")
+parser.add_argument("--generic", action="store_true", help="give all of known.toml the same faults, and compare with --random")
+parser.add_argument("--seconds", type=int, default=120, help="for each search of --generic, on one core: 120 by default")
 parser.add_argument("--out", type=lambda path: Path(path).absolute(), default="reports", help="the folder for results")
 options = parser.parse_args()
 options.chaos = os.path.abspath(shutil.which(options.chaos) or parser.error(f"`{options.chaos}` was not found: see --chaos"))
-known = [(file, load(file)) for file in options.bugs or LISTS]
+known = [(file, load(file)) for file in options.bugs or (LISTS[:1] if options.generic else LISTS)]
 names = [name for _, bugs in known for name in bugs]
 if unknown := [name for name in options.names if name not in names]:
     parser.error(f"`{unknown[0]}` is none of {', '.join(names)}")
 chosen = [(file, {name: bugs[name] for name in options.names or bugs if name in bugs}) for file, bugs in known]
 try:
+    if options.generic:
+        sys.exit(generic_table({name: bug for _, bugs in chosen for name, bug in bugs.items()}))
     sys.exit(tables([(file, bugs) for file, bugs in chosen if bugs]))
 except KeyboardInterrupt:
     sys.exit(130)

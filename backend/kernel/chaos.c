@@ -133,7 +133,7 @@ int chaos_before_syscall(struct uml_pt_regs *regs)
 	if (UPT_SYSCALL_NR(regs) == __NR_exit_group)
 		chaos_preempt_exit();
 	chaos_release_code(regs);
-	return chaos_emulate_cpus(regs);
+	return chaos_io_point(regs) || chaos_emulate_cpus(regs);
 }
 
 /* Follows each system call. */

@@ -105,6 +105,11 @@ void chaos_describe(const char *kind, u64 amount, pid_t other, struct file *file
 		describe(current, kind, amount, other, file);
 }
 
+void chaos_log_point(u32 node, u64 previous, u64 time, u32 count, const char *class)
+{
+	print("point %x %llx %llx %x %s\n", node, previous, time, count, class);
+}
+
 void chaos_log_expired(u64 loop)
 {
 	print("expired %llx\n", loop);

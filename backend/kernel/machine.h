@@ -21,7 +21,11 @@ struct budget {
 	u64 full_at;
 };
 
+#define OPERATION_SIZE 48
+
 struct thread {
+	/* That of its last I/O point. */
+	char operation[OPERATION_SIZE];
 	/* How many random numbers it has used, for each purpose. */
 	u32 noise, stalls, reads, points;
 	/* How often it was found spinning since its last system call, and has executed `pause`. */
@@ -121,7 +125,11 @@ static inline struct page *page_at(struct mm_struct *mm, unsigned long address)
 bool chaos_allow(u64 number);
 void chaos_describe(const char *kind, u64 amount, pid_t other, struct file *file);
 void chaos_log_expired(u64 loop);
+void chaos_log_point(u32 node, u64 previous, u64 time, u32 count, const char *class);
 void chaos_delays(int more);
+
+/* points.c */
+bool chaos_io_point(struct uml_pt_regs *regs);
 
 /* cpus.c */
 bool chaos_emulate_cpus(struct uml_pt_regs *regs);

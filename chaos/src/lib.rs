@@ -43,6 +43,8 @@ pub mod notes;
 #[doc(hidden)]
 pub mod plan;
 mod properties;
+#[doc(hidden)]
+pub mod search;
 #[allow(clippy::disallowed_methods, reason = "an edge: it keeps failing seeds in a file")]
 mod seeds;
 #[doc(hidden)]

@@ -1,6 +1,6 @@
-//! What the kernel of an exact run has injected, and where threads were when a command timed out.
+//! What the kernel of an exact run has injected and seen, and where threads were when a command timed out.
 
-use crate::plan::BusyLoop;
+use crate::plan::{BusyLoop, IoPoint};
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{Execution, Traced};
 use serde::{Deserialize, Serialize};
@@ -15,6 +15,31 @@ pub struct MachineLog {
     /// Their details if the plan lists few, and the threads of a command that hangs.
     pub events: Vec<Event>,
     pub loops: Vec<BusyLoop>,
+    /// The first, second, fourth and so on of each class of I/O points.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub points: Vec<Sighting>,
+}
+
+/// Something that a run can reach, and at which a fault may be worth a try.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Feature {
+    Point(IoPoint),
+    /// The message of a `sometimes` or `reachable` assertion.
+    Assertion(String),
+}
+
+/// Times are those of the plan.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sighting {
+    #[serde(flatten)]
+    pub feature: Feature,
+    pub node: NodeId,
+    /// When the node reached it the last time before, or 0.
+    pub previous: Nanos,
+    pub at: Nanos,
+    /// About how often the node reached it.
+    pub count: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

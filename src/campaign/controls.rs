@@ -25,7 +25,7 @@ impl Campaign {
 
     /// None if the control does not violate the same property.
     fn control(&self, run: &RunRecord, trials: Trials<'_>) -> Option<Control> {
-        let (failed, property) = (self.plan_of(run), run.violation()?.property);
+        let (failed, property) = (self.plan_of(run)?, run.violation()?.property);
         // Other clients are not the user's description.
         let client = &failed.target.server.as_ref()?.client;
         matches!(client, ClientRules::Http(_) | ClientRules::Program(_)).then_some(())?;

@@ -77,11 +77,11 @@ impl RunFolders {
             folder.push(file_name(&plan.workload));
         }
         let mut chosen = self.chosen.lock().unwrap_or_else(PoisonError::into_inner);
-        let times = chosen.entry(folder.join(plan.seed.to_string())).or_default();
+        let times = chosen.entry(folder.join(plan.id().to_string())).or_default();
         *times += 1;
         Some(match *times {
-            1 => folder.join(plan.seed.to_string()),
-            times => folder.join(format!("{}-{times}", plan.seed)),
+            1 => folder.join(plan.id().to_string()),
+            times => folder.join(format!("{}-{times}", plan.id())),
         })
     }
 }

@@ -131,6 +131,7 @@ fn same(first: &Part, journal: &Journal, saved: &SavedOptions) -> bool {
         && first.journal.start.world == journal.start.world
         && first.journal.start.regressions == journal.start.regressions
         && (one.seed, &one.mutant, one.runs) == (other.seed, &other.mutant, other.runs)
+        && one.random == other.random
         && of(one) == of(other)
         && machine(one) == machine(other)
 }

@@ -21,6 +21,7 @@ mod merge;
 pub mod options;
 mod order;
 pub mod origin;
+mod planner;
 mod races;
 mod refusals;
 mod regressions;
@@ -38,17 +39,20 @@ pub use interrupt::interrupt_on_signals;
 pub use merge::{MergeOptions, merge};
 pub use options::CampaignOptions;
 pub use order::{Order, Shard, Turn};
+use planner::Planner;
+pub use regressions::keep as keep_regression;
 pub use replay_command::{ReplayCommand, quoted};
 pub use results::Finished;
 pub use world::WorldNeeds;
 
 use crate::record::{CampaignStart, RunRecord, SavedFailure, Sink, WorkloadStart};
-use crate::report::folder::read_failure;
+use crate::report::folder::{read_failure, read_plan};
 use crate::report::{
     GitHub, IndexPage, Journal, Json, JunitFile, RunsFile, Terminal, begun, is_running,
 };
 use anyhow::{Context, anyhow};
 use chaos::plan::{Plan, TargetPlan};
+use chaos::search;
 use chaos::shrink::{Interrupt, Trials};
 use chaos::targets::Targets;
 use chaos::workload::{Sampling, Workload, draw};
@@ -60,7 +64,7 @@ use regressions::RegressionSink;
 use results::Results;
 use runs::Runs;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::fs;
 use std::io;
@@ -130,7 +134,7 @@ impl Campaign {
         saved.options.seed = Some(seed);
         let regressions = match saved.options.no_regressions {
             true => Vec::new(),
-            false => regressions::known(&saved, &loaded)?,
+            false => regressions::known(&saved, &loaded, targets)?,
         };
         let start = CampaignStart {
             workload: name(&saved.options, &loaded),
@@ -222,7 +226,7 @@ impl Campaign {
         let repeats = options.workloads.first().and_then(|folder| read_failure(folder, &plan));
         let repeats = repeats.map(|saved| Box::new(SavedFailure { changes, ..saved }));
         let start =
-            CampaignStart { workload, seed: plan.seed, repeats, ..CampaignStart::default() };
+            CampaignStart { workload, seed: plan.id(), repeats, ..CampaignStart::default() };
         let files = options.workloads.clone();
         Campaign::of(options, Source::Plan(Box::new(plan)), files, start, BTreeSet::new())
     }
@@ -234,7 +238,7 @@ impl Campaign {
         start: CampaignStart,
         done: BTreeSet<Turn>,
     ) -> Campaign {
-        let mut start = CampaignStart { workloads: source.workloads(), ..start };
+        let mut start = CampaignStart { workloads: source.workloads(&options), ..start };
         let order = start.order(&options, done);
         start.runs = order.total();
         let (keep, several) = (options.keep, start.workloads.len() > 1);
@@ -256,11 +260,24 @@ impl Campaign {
         let mut sinks = self.reports()?;
         sinks.extend(last);
         let mut results = Results::new(self.start.clone(), sinks);
+        let mut recalled = BTreeMap::new();
         if let Some((journal, _)) = self.resumed.take() {
-            journal.runs().unavailable()?.for_each(|run| results.recalled(run));
+            for run in journal.runs().unavailable()? {
+                if !run.feedback.is_empty() {
+                    recalled.insert(self.start.turn(&run.workload, run.seed), run.clone());
+                }
+                results.recalled(run);
+            }
         }
         match self.options.engine.engine(&self.start.out) {
-            None => results = self.execute(&*world, &interrupt, results),
+            None => {
+                results = self.execute(
+                    &*world,
+                    Planner::new(&self, recalled, world.jobs()),
+                    &interrupt,
+                    results,
+                );
+            }
             Some((engine, shards)) => {
                 if let Err(failure) = self.follow(&*engine, shards, &interrupt, &mut results) {
                     // The failure is the reason, not a Ctrl-C.
@@ -285,12 +302,18 @@ impl Campaign {
     }
 
     /// Executes the runs on this machine.
-    fn execute(&self, world: &dyn World, interrupt: &Interrupt, results: Results) -> Results {
+    fn execute<'a>(
+        &'a self,
+        world: &dyn World,
+        planner: Planner<'a>,
+        interrupt: &Interrupt,
+        results: Results,
+    ) -> Results {
         let budget = self.options.budget.map(Duration::from);
         let runs = Runs {
             campaign: self,
             world,
-            turns: Mutex::new(self.order.turns()),
+            planner: Mutex::new(planner),
             // An overflowing deadline means no deadline.
             budget: budget.and_then(|budget| Instant::now().checked_add(budget)),
             interrupt,
@@ -303,7 +326,7 @@ impl Campaign {
         match self.options.seed {
             Some(_) => slow_jobs::execute(world, &runs),
             // A saved plan is repeated as it is.
-            None => world.execute(&runs),
+            None => search::run(world, &runs),
         }
         runs.results.into_inner().unwrap_or_else(PoisonError::into_inner)
     }
@@ -380,13 +403,16 @@ impl Campaign {
         self.options.fail_fast || self.options.until_fail
     }
 
-    /// The plan that a run had. A resumed campaign may have runs of a release that chose other boots.
-    fn plan_of(&self, run: &RunRecord) -> Plan {
+    /// The plan that a run had, unless it could not be stored. A resumed campaign may have runs of a release that chose other boots.
+    fn plan_of(&self, run: &RunRecord) -> Option<Plan> {
+        if run.lineage.is_some() {
+            return read_plan(&self.start.out.join(run.folder.as_ref()?).join("plan.json")).ok();
+        }
         let mut plan =
             self.plan(self.start.turn(&run.workload, run.seed)).with_saved_boot(run.boot);
         plan.machine.clone_from(&run.machine);
         plan.baseline.observe = run.observed.unwrap_or_default();
-        plan
+        Some(plan)
     }
 
     fn plan(&self, turn: Turn) -> Plan {
@@ -396,7 +422,7 @@ impl Campaign {
                 let workload = &workloads[turn.workload];
                 let mut saved = self.start.regressions.iter().map(|tried| &tried.regression);
                 let saved = saved.find(|it| it.seed == seed && it.workload == workload.name);
-                let plan = saved.and_then(|saved| draw::saved_plan(workload, seed, &saved.plan));
+                let plan = saved.and_then(|saved| regressions::plan(saved, workload));
                 let plan = plan.unwrap_or_else(|| draw::plan(workload, seed));
                 match saved {
                     Some(saved) if self.options.world.exact => self
@@ -414,7 +440,7 @@ impl Campaign {
 }
 
 impl Source {
-    fn workloads(&self) -> Vec<WorkloadStart> {
+    fn workloads(&self, options: &CampaignOptions) -> Vec<WorkloadStart> {
         match self {
             Source::Workloads(workloads) => workloads
                 .iter()
@@ -428,6 +454,7 @@ impl Source {
                         && !own.target.is_test()
                         && own.templates.is_empty(),
                     test: own.target.is_test(),
+                    sweep: Some(search::sweep_length(own)).filter(|it| *it > 0 && !options.random),
                 })
                 .collect(),
             // A replay asks whether a violation comes back, expected or not.
@@ -439,6 +466,7 @@ impl Source {
                 faults: plan.faults.iter().map(|fault| fault.fault.kind().to_owned()).collect(),
                 clientless: plan.target.is_clientless() && plan.template.is_none(),
                 test: plan.target.is_test(),
+                sweep: None,
             }],
         }
     }

@@ -17,7 +17,8 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 /// The options that cannot be given with `--resume`: the campaign's folder has them.
-const FIXED: [&str; 23] = [
+const FIXED: [&str; 24] = [
+    "random",
     "no_vary",
     "vary_first",
     "date",
@@ -73,6 +74,10 @@ pub struct CampaignOptions {
     /// Seed of the first run; each following run adds 1 [default: random]
     #[arg(long)]
     pub seed: Option<u64>,
+    /// Run only random seeds, without the sweep of single faults and without faults at I/O points
+    #[arg(long)]
+    #[serde(default = "was_random", skip_serializing_if = "Clone::clone")]
+    pub random: bool,
     /// Finish all runs of a workload before the next workload starts, instead of alternating
     #[arg(long, requires = "runs")]
     pub sequential: bool,
@@ -167,6 +172,11 @@ impl WorldOptions {
             _ => WorldKind::Processes,
         }
     }
+}
+
+/// Campaigns that do not say it had no other runs.
+fn was_random() -> bool {
+    true
 }
 
 fn isolations() -> impl TypedValueParser<Value = Isolation> {

@@ -1,4 +1,4 @@
-//! The order of a campaign's runs. All shards together make the same runs as the whole campaign.
+//! The order of a campaign's runs. All shards together have the same turns as the whole campaign.
 
 use std::collections::BTreeSet;
 use std::fmt;

@@ -22,7 +22,9 @@ pub(super) fn refusals(history: &[Event]) -> BTreeMap<String, u64> {
 
 /// The faults that the world cannot make. Each of its [limits](chaos::faults::Limits) begins with "only".
 pub(super) fn left_out(faults: &[FaultRecord]) -> BTreeSet<String> {
-    let missed = faults.iter().filter(|it| refusal(it).is_some_and(|why| why.starts_with("only ")));
+    let missed = faults.iter().filter(|it| {
+        refusal(it).is_some_and(|why| why.split(": ").any(|part| part.starts_with("only ")))
+    });
     missed.map(|fault| fault.what.clone()).collect()
 }
 

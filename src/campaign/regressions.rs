@@ -5,7 +5,12 @@ use super::failure::{Blame, Failure};
 use super::options::CampaignOptions;
 use crate::output::print_error;
 use crate::record::{CampaignEvent, Regression, Sink, Tried};
+use crate::report::folder::read_plan;
 use crate::report::{REGRESSIONS, read_regressions, write_regressions};
+use anyhow::anyhow;
+use chaos::check::Violation;
+use chaos::plan::{Baseline, Machine, Plan, TargetPlan};
+use chaos::targets::Targets;
 use chaos::workload::{Workload, draw};
 use chaos::world::WorldKind;
 use std::collections::BTreeMap;
@@ -14,7 +19,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// The saved failures that a campaign can repeat: those of its workloads, world and mutant.
-pub(super) fn known(saved: &SavedOptions, workloads: &[Workload]) -> Result<Vec<Tried>, Failure> {
+pub(super) fn known(
+    saved: &SavedOptions,
+    workloads: &[Workload],
+    targets: &Targets,
+) -> Result<Vec<Tried>, Failure> {
     let (world, mutant) = (saved.options.world.kind(), saved.options.mutant.as_deref());
     let (mut files, mut known) = (BTreeMap::new(), Vec::new());
     for (own, workload) in saved.workloads.iter().zip(workloads) {
@@ -27,13 +36,102 @@ pub(super) fn known(saved: &SavedOptions, workloads: &[Workload]) -> Result<Vec<
                 && regression.world == world
                 && regression.mutant.as_deref() == mutant
         };
-        let tried = |regression: &Regression| Tried {
-            changed: draw::saved_plan(workload, regression.seed, &regression.plan).is_none(),
-            regression: regression.clone(),
+        let tried = |saved: &Regression| {
+            let changed = plan(saved, workload)
+                .is_none_or(|it| saved.stored.is_some() && it.check(targets).is_err());
+            Tried {
+                changed,
+                regression: Regression {
+                    stored: saved.stored.clone().filter(|_| !changed),
+                    ..saved.clone()
+                },
+            }
         };
         known.extend(files[&path].iter().filter(own).map(tried));
     }
     Ok(known)
+}
+
+/// None if the workload has changed too much. A stored plan gets the workload's present programs and checks.
+pub(super) fn plan(saved: &Regression, workload: &Workload) -> Option<Plan> {
+    let Some(stored) = &saved.stored else {
+        return draw::saved_plan(workload, saved.seed, &saved.plan);
+    };
+    let (old, mut new) = (Plan::clone(&stored.0), draw::plan(workload, stored.0.seed));
+    let has_roles = new.target.server.as_ref().is_some_and(|it| !it.roles.is_empty());
+    let fits = (&old.target.name, &old.model, old.id(), old.version)
+        == (&new.target.name, &new.model, saved.seed, new.version)
+        && (!has_roles || old.nodes == new.nodes);
+    // Shrinking changes the seed, which would sample other options and another variant.
+    let mut options = old.target.options.clone();
+    if workload.variants.is_empty() {
+        let is_sampled = |name: &String| {
+            workload.choices.options.iter().any(|(it, values)| it == name && values.len() > 1)
+        };
+        options.0.extend(
+            workload.target.options.0.clone().into_iter().filter(|(name, _)| !is_sampled(name)),
+        );
+    } else {
+        new.timeouts = old.timeouts;
+        new.checks = workload.checks.iter().copied().filter(|it| old.checks.contains(it)).collect();
+    }
+    fits.then_some(Plan {
+        workload: new.workload,
+        target: TargetPlan { options, ..new.target },
+        baseline: Baseline { startup: new.baseline.startup, ..old.baseline },
+        recovery: new.recovery,
+        settle: new.settle,
+        failover: new.failover,
+        timeouts: new.timeouts,
+        retries: new.retries,
+        leader_changes: new.leader_changes,
+        messages_per_operation: new.messages_per_operation,
+        checks: new.checks,
+        logged_crashes: new.logged_crashes,
+        invariants: new.invariants,
+        refusals: new.refusals,
+        ..old
+    })
+}
+
+/// Adds the failure of any plan to those of a workload. Returns their file.
+pub fn keep(
+    plan: &Plan,
+    violation: &Violation,
+    world: WorldKind,
+    (file, workload): (&Path, &Workload),
+) -> Result<PathBuf, Failure> {
+    let path = beside(file);
+    let regression = Regression {
+        workload: workload.name.clone(),
+        world,
+        mutant: plan.target.mutant.clone().filter(|_| plan.target.mutant != workload.target.mutant),
+        seed: plan.seed,
+        boot: plan.boot.as_ref().map(|boot| boot.seed),
+        machine: plan
+            .machine
+            .as_deref()
+            .map(|it| Box::new(Machine { loops: None, minimal: false, ..it.clone() })),
+        plan: plan.fingerprint(),
+        commit: commit(path.parent().unwrap_or(Path::new("."))),
+        kind: violation.kind(),
+        violation: violation.summary.clone(),
+        stored: None,
+    }
+    .storing(plan.clone());
+    if self::plan(&regression, workload).is_none() {
+        return Err(anyhow!(
+            "--keep-regression: `{}` has another target than the plan",
+            file.display()
+        ))
+        .usage();
+    }
+    let mut all = read_regressions(&path).usage()?;
+    all.retain(|it| (&it.workload, it.world, it.seed) != (&workload.name, world, regression.seed));
+    all.push(regression);
+    all.sort();
+    write_regressions(&path, &all).unavailable()?;
+    Ok(path)
 }
 
 /// The file for the failures of a workload. One that comes with the program has no folder.
@@ -64,7 +162,18 @@ impl Sink for RegressionSink {
     fn event(&mut self, event: &CampaignEvent) -> io::Result<()> {
         let CampaignEvent::Ended(end) = event else { return Ok(()) };
         let mut found: BTreeMap<&Path, Vec<Regression>> = BTreeMap::new();
-        for regression in end.failures(self.world, self.mutant.as_deref(), None) {
+        for mut regression in end.failures(self.world, self.mutant.as_deref(), None) {
+            let run = end
+                .runs
+                .failures()
+                .flatten()
+                .find(|it| (&it.workload, it.seed) == (&regression.workload, regression.seed));
+            if let Some(run) = run.filter(|run| run.lineage.is_some()) {
+                // That it has no folder was reported already.
+                let Some(folder) = &run.folder else { continue };
+                regression =
+                    regression.storing(read_plan(&end.start.out.join(folder).join("plan.json"))?);
+            }
             if let Some(path) = self.files.get(&regression.workload) {
                 found.entry(path).or_default().push(regression);
             }

@@ -3,7 +3,7 @@
 use super::coverage::{coverage, reached, services};
 use super::logged_error::logged_error;
 use super::options::WorldOptions;
-use super::order::Turn;
+use super::planner::Planner;
 use super::refusals::{left_out, not_injected, refusals};
 use super::results::Results;
 use super::{Campaign, ReplayCommand};
@@ -11,8 +11,10 @@ use crate::record::{
     CampaignEvent, Coverage, FaultCounts, OperationCounts, RunRecord, Status, cases,
 };
 use crate::report;
+use crate::sync::lock;
 use chaos::check::{Costs, Outcome, Violation, check_timeline, foremost, noticed};
 use chaos::plan::{Machine, Plan};
+use chaos::search::feedback;
 use chaos::shrink::Interrupt;
 use chaos::story::Run;
 use chaos::world::{Batch, World, WorldKind};
@@ -33,7 +35,7 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) struct Runs<'a> {
     pub(super) campaign: &'a Campaign,
     pub(super) world: &'a dyn World,
-    pub(super) turns: Mutex<Box<dyn Iterator<Item = Turn> + Send + 'a>>,
+    pub(super) planner: Mutex<Planner<'a>>,
     /// When no more runs are started.
     pub(super) budget: Option<Instant>,
     pub(super) interrupt: &'a Interrupt,
@@ -62,6 +64,11 @@ impl Runs<'_> {
         idle.is_some_and(|idle| idle >= enough)
     }
 
+    /// Whether no more runs start.
+    fn is_over(&self) -> bool {
+        self.is_stopped() || self.budget.is_some_and(|end| Instant::now() >= end)
+    }
+
     fn is_stopped(&self) -> bool {
         self.interrupt.is_set() || self.failed.load(Ordering::Relaxed)
     }
@@ -69,17 +76,21 @@ impl Runs<'_> {
 
 impl Batch for Runs<'_> {
     fn next(&self) -> Option<(usize, Plan)> {
-        if self.is_stopped() || self.budget.is_some_and(|end| Instant::now() >= end) {
+        if self.is_over() {
             return None;
         }
-        let turn = self.turns.lock().unwrap_or_else(PoisonError::into_inner).next()?;
-        let plan = self.world.complete(self.campaign.plan(turn));
+        let (turn, proposed) = lock(&self.planner).next()?;
+        let plan = self.world.complete(proposed.unwrap_or_else(|| self.campaign.plan(turn)));
         if !self.world.kind().is_quick() {
             // Simulated runs are over before anyone could read of their start.
-            let (workload, seed) = (plan.workload.clone(), plan.seed);
+            let (workload, seed) = (plan.workload.clone(), plan.id());
             self.results().emit(&CampaignEvent::RunStarted { workload, seed });
         }
         Some((0, plan))
+    }
+
+    fn continues(&self) -> bool {
+        !self.is_over() && lock(&self.planner).continues()
     }
 
     fn is_cancelled(&self, _: usize) -> bool {
@@ -109,11 +120,20 @@ impl Batch for Runs<'_> {
             if saves { self.world.record_unless(&plan, execution, &stop) } else { execution };
         let world = &self.campaign.options.world;
         let (run, unsaved) = self.campaign.save(&plan, &execution, outcomes, folder, world);
+        let turn = self.campaign.start.turn(&plan.workload, plan.id());
+        let is_parent = status == Status::Valid && lock(&self.planner).observes(turn);
+        let feedback = if is_parent { feedback(&plan, &execution) } else { Vec::new() };
         let mut results = self.results();
         // In a guest, that time is virtual.
         let node_cpu =
             if self.world.kind() == WorldKind::Exact { Nanos::ZERO } else { execution.node_cpu };
-        results.ended(RunRecord { logged_error, coverage, ..run }, node_cpu, unsaved);
+        results.ended(
+            RunRecord { logged_error, coverage, feedback: feedback.clone(), ..run },
+            node_cpu,
+            unsaved,
+        );
+        // Only now, so that no run in the journal depends on one that is not.
+        lock(&self.planner).observe(turn, &plan, feedback);
         let stops = useless
             || results.is_full()
             || (status == Status::Invalid && self.campaign.stops_at_violation());
@@ -136,11 +156,17 @@ impl Campaign {
         let saved = folder.as_ref().map(write);
         let (folder, unsaved) = match saved {
             Some(Err(error)) => (None, Some(error)),
-            Some(Ok(())) | None => (folder, None),
+            Some(Ok(())) => (folder, None),
+            None => (
+                None,
+                self.plan_file(plan).and_then(|file| report::folder::write_plan(&file, plan).err()),
+            ),
         };
         let run = RunRecord {
             workload: plan.workload.clone(),
-            seed: plan.seed,
+            seed: plan.id(),
+            lineage: plan.lineage.clone(),
+            feedback: Vec::new(),
             boot: plan.boot.as_ref().map(|boot| boot.seed),
             // A regression runs on later programs, which have other loops.
             machine: plan
@@ -202,10 +228,22 @@ impl Campaign {
         report::folder::write(&path, &run).map_err(io::Error::from)
     }
 
+    /// Where a plan is stored that no seed gives, if its run has no folder.
+    fn plan_file(&self, plan: &Plan) -> Option<PathBuf> {
+        let name = format!(
+            "{}-{}.json",
+            super::folders::file_name(&plan.workload),
+            plan.lineage.as_ref()?.id
+        );
+        Some(self.start.out.join("plans").join(name))
+    }
+
     /// The command that repeats a run, from its folder if it has one.
     fn replay_command(&self, plan: &Plan, folder: Option<&Path>, world: &WorldOptions) -> String {
-        if let Some(folder) = folder {
-            return ReplayCommand::of_folder(&self.start.out.join(folder), world).to_string();
+        if let Some(saved) =
+            folder.map(|it| self.start.out.join(it)).or_else(|| self.plan_file(plan))
+        {
+            return ReplayCommand::of_folder(&saved, world).to_string();
         }
         let file = self.files.get(self.start.position(&plan.workload));
         let seed = self.source.seed_of(plan, &self.options);

@@ -31,6 +31,7 @@ impl Campaign {
         let runs =
             if is_test { results.most_frequent_kinds() } else { results.first_of_each_kind() };
         for run in runs.into_iter().take(kinds) {
+            let Some(plan) = self.plan_of(&run) else { continue };
             let (workload, seed) = (run.workload.clone(), run.seed);
             let mut emit = |size| {
                 let workload = workload.clone();
@@ -40,7 +41,7 @@ impl Campaign {
             let deadline = Deadline::for_shrinking(world, interrupt);
             let mut progress = |plan: &Plan| emit(Some(Size::of(plan)));
             let (shrunk, unsaved) =
-                self.shrink(run, world, targets, (&deadline, interrupt), &mut progress);
+                self.shrink((run, plan), world, targets, (&deadline, interrupt), &mut progress);
             results.shrunk(shrunk, unsaved);
             if interrupt.is_set() {
                 return results.interrupted();
@@ -50,13 +51,12 @@ impl Campaign {
 
     fn shrink(
         &self,
-        run: RunRecord,
+        (run, mut plan): (RunRecord, Plan),
         world: &dyn World,
         targets: &Targets,
         (deadline, interrupt): (&Deadline, &Interrupt),
         progress: &mut dyn FnMut(&Plan),
     ) -> (ShrunkRun, Option<io::Error>) {
-        let mut plan = self.plan_of(&run);
         // In a trial another test may fail before it.
         plan.focus = run.violation().filter(|_| plan.target.is_test()).map(|it| it.flaw.clone());
         let kind = run.kind.clone().unwrap_or_default();

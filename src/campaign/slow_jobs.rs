@@ -8,6 +8,7 @@ use crate::sync::lock;
 use chaos::check::UNHEALTHY;
 use chaos::notes::ServiceState;
 use chaos::plan::Plan;
+use chaos::search;
 use chaos::world::{Batch, World};
 use chaos_node::{NodeId, Observation};
 use chaos_property::Execution;
@@ -15,21 +16,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Like [`World::execute`].
+/// Like [`search::run`].
 pub(super) fn execute(world: &dyn World, batch: &dyn Batch) {
     let lasting = (!world.kind().is_deterministic()).then(Mutex::default);
-    let first = First { batch, held: Mutex::default(), lasting };
-    loop {
-        world.execute(&first);
-        let held = std::mem::take(&mut *lock(&first.held));
-        if held.is_empty() {
-            return;
-        }
-        world.execute(&Second { first: &first, held, next: AtomicUsize::new(0) });
-    }
+    let first = First { world, batch, held: Mutex::default(), lasting };
+    search::run(world, &first);
 }
 
 struct First<'a> {
+    world: &'a dyn World,
     batch: &'a dyn Batch,
     held: Mutex<Vec<Held>>,
     /// By workload, the nodes in which nothing exits without faults. It saves minutes of real time, but depends on the
@@ -48,6 +43,15 @@ impl Batch for First<'_> {
     fn next(&self) -> Option<(usize, Plan)> {
         let is_free = lock(&self.held).is_empty();
         is_free.then(|| self.batch.next())?
+    }
+
+    fn continues(&self) -> bool {
+        let held = std::mem::take(&mut *lock(&self.held));
+        if held.is_empty() {
+            return self.batch.continues();
+        }
+        search::run(self.world, &Second { first: self, held, next: AtomicUsize::new(0) });
+        true
     }
 
     fn is_cancelled(&self, number: usize) -> bool {

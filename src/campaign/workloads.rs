@@ -112,6 +112,11 @@ pub(super) fn read(named: &[PathBuf]) -> Result<Vec<WorkloadText>, Failure> {
     files(named)?.into_iter().map(WorkloadText::read).collect()
 }
 
+/// The workload as it is written, perhaps without the command of its nodes.
+pub fn from_file(file: &Path, targets: &Targets) -> Result<Workload, Failure> {
+    load(&file.to_string_lossy(), &WorkloadText::read(file.to_owned())?.text, targets).usage()
+}
+
 /// Reads the plan that the command line names: by a run's folder, a plan, or a workload with a seed.
 pub fn plan(
     what: &Path,

@@ -276,6 +276,9 @@ pub(super) struct ShrinkArgs {
     /// Time limit [default: 30s; a large exact run gets 110s to 15m, by the cost of a trial]
     #[arg(long, value_name = "TIME")]
     pub(super) time: Option<chaos_node::Nanos>,
+    /// Save the result in regressions.jsonl next to this workload, whose campaigns then start with it
+    #[arg(long, value_name = "WORKLOAD")]
+    pub(super) keep_regression: Option<PathBuf>,
     /// Stop once the case has at most 10 operations and 3 faults
     #[arg(long)]
     pub(super) until_readable: bool,

@@ -38,7 +38,7 @@ pub(super) fn pack(args: &PackArgs) -> Result<ExitCode, Failure> {
     let build =
         Build::of(&exact).map_err(|part| anyhow!("{}: {advice}", missing(part))).unavailable()?;
     let name =
-        format!("{}-{}.{EXTENSION}", folders::file_name(&saved.plan.workload), saved.plan.seed);
+        format!("{}-{}.{EXTENSION}", folders::file_name(&saved.plan.workload), saved.plan.id());
     let output = args.output.clone().unwrap_or_else(|| name.into());
     if !is_pack(&output) {
         let found = output.display();

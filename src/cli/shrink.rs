@@ -5,7 +5,8 @@ use super::exit::{Blame, ExitCode, Failure};
 use super::replay::restore_environment;
 use super::say::{complain, say};
 use crate::campaign::{
-    ReplayCommand, WorldNeeds, containers, folders, interrupt_on_signals, quoted, workloads,
+    ReplayCommand, WorldNeeds, containers, folders, interrupt_on_signals, keep_regression, quoted,
+    workloads,
 };
 use crate::record::Replays;
 use crate::report::folder;
@@ -45,6 +46,11 @@ pub(super) fn shrink(args: &ShrinkArgs, targets: &Targets) -> Result<ExitCode, F
         targets,
     )?;
     containers::pin(&mut plan.target, &args.world, &args.out)?;
+    let keeper = args
+        .keep_regression
+        .as_deref()
+        .map(|file| Ok((file, workloads::from_file(file, targets)?)))
+        .transpose()?;
     let needs = WorldNeeds {
         options: &args.world,
         jobs: args.jobs,
@@ -70,7 +76,13 @@ pub(super) fn shrink(args: &ShrinkArgs, targets: &Targets) -> Result<ExitCode, F
         return nothing(args, world, &deadline);
     };
     let replay = ReplayCommand::of_folder(&out, &args.world).to_string();
+    let outcomes =
+        keeper.as_ref().map_or(Vec::new(), |_| check(&found.plan, &execution, &Budget::default()));
     let summary = save(&found.plan, execution, world, &out, &replay)?;
+    if let Some(((file, workload), violation)) = keeper.zip(foremost(&outcomes)) {
+        let path = keep_regression(&found.plan, violation, world.kind(), (file, &workload))?;
+        complain(&format!("saved it in {}", path.display()));
+    }
     let (size, trials) = (Size::of(&found.plan), found.trials);
     let end = match found.minimal {
         true => "nothing more can be removed",
@@ -81,13 +93,7 @@ pub(super) fn shrink(args: &ShrinkArgs, targets: &Targets) -> Result<ExitCode, F
     let end = match found.minimal {
         true => end,
         false => {
-            let (folder, world) = (quoted(&out.to_string_lossy()), &args.world);
-            let log = args
-                .log
-                .as_ref()
-                .map_or(String::new(), |it| format!(" {}", quoted(&format!("--log={it}"))));
-            let time = args.time.unwrap_or(took) * 2;
-            format!("{end}\n\ncontinue:\nchaos shrink {folder}{world}{log} --time {time}")
+            format!("{end}\n\ncontinue:\n{}", continuation(args, &out, took))
         }
     };
     let often = match found.replays {
@@ -98,6 +104,17 @@ pub(super) fn shrink(args: &ShrinkArgs, targets: &Targets) -> Result<ExitCode, F
         "{summary}\n\nshrunk to {size} in {trials} trials: {end}\n\nreplay{often}:\n{replay}\n"
     ))?;
     Ok(ExitCode::Violation)
+}
+
+/// The command that shrinks the result for twice as long.
+fn continuation(args: &ShrinkArgs, out: &Path, took: Nanos) -> String {
+    let (folder, world) = (quoted(&out.to_string_lossy()), &args.world);
+    let log = args
+        .log
+        .as_ref()
+        .map_or(String::new(), |it| format!(" {}", quoted(&format!("--log={it}"))));
+    let time = args.time.unwrap_or(took) * 2;
+    format!("chaos shrink {folder}{world}{log} --time {time}")
 }
 
 fn deadline(args: &ShrinkArgs, world: &dyn World) -> Result<Deadline, Failure> {

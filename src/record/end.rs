@@ -232,6 +232,7 @@ impl CampaignEnd {
                 world,
                 mutant: mutant.map(str::to_owned),
                 seed: run.seed,
+                stored: None,
                 boot: run.boot,
                 machine: run.machine.clone(),
                 plan: run.plan.clone()?,

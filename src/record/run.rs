@@ -3,8 +3,9 @@
 use super::cases::AssertionResult;
 use chaos::check::control::Diagnosis;
 use chaos::check::{Costs, Outcome, Property, Status, Verdict, Violation, ViolationKind, foremost};
+use chaos::machine_log::Sighting;
 use chaos::notes::{TestResult, flaw};
-use chaos::plan::{Machine, Size};
+use chaos::plan::{Lineage, Machine, Size};
 use chaos::shrink::Replays;
 use chaos_node::Nanos;
 use chaos_property::{Evidence, TraceHash};
@@ -17,7 +18,13 @@ use std::path::PathBuf;
 pub struct RunRecord {
     /// The workload's name.
     pub workload: String,
+    /// The [id](chaos::plan::Plan::id) of its plan.
     pub seed: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lineage: Option<Lineage>,
+    /// What it has reached, if later runs build on that.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub feedback: Vec<Sighting>,
     /// The seed of an exact run's boot. Older files lack it, and mean [that of the seed](chaos::plan::Boot::of).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<u64>,

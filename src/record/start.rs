@@ -1,9 +1,11 @@
 //! What a campaign sets out to run: workloads, and the failures of earlier campaigns.
 
 use chaos::check::{Property, ViolationKind};
+use chaos::plan::{Lineage, Plan};
 use chaos::world::WorldKind;
 use chaos_property::TraceHash;
 use serde::{Deserialize, Serialize};
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
@@ -77,6 +79,9 @@ pub struct WorkloadStart {
     /// Whether it is one test command.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub test: bool,
+    /// The number of runs in its sweep.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sweep: Option<u64>,
 }
 
 /// A saved failure, which later campaigns run first: a line of `regressions.jsonl`, which is sorted.
@@ -108,6 +113,47 @@ pub struct Regression {
     pub kind: ViolationKind,
     /// The first violation in a sentence.
     pub violation: String,
+    /// The whole plan, if no seed gives it. `seed` then only identifies it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stored: Option<StoredPlan>,
+}
+
+/// Regressions differ in their fingerprints already, so it has no part in their order.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct StoredPlan(pub Box<Plan>);
+
+impl Ord for StoredPlan {
+    fn cmp(&self, _: &StoredPlan) -> Ordering {
+        Ordering::Equal
+    }
+}
+
+impl PartialOrd for StoredPlan {
+    fn partial_cmp(&self, other: &StoredPlan) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for StoredPlan {
+    fn eq(&self, _: &StoredPlan) -> bool {
+        true
+    }
+}
+
+impl Eq for StoredPlan {}
+
+impl Regression {
+    /// With its whole plan, and an id above the seeds of campaigns.
+    #[must_use]
+    pub fn storing(self, mut plan: Plan) -> Regression {
+        const FIRST: u64 = 1_000_000_000_000;
+        let seed = FIRST + chaos_node::fnv1a(self.plan.as_bytes()) % FIRST;
+        // Commands may have secrets, and the file is committed.
+        (plan.target.server, plan.target.program) = (None, None);
+        plan.template.iter_mut().for_each(|template| template.env.clear());
+        let lineage = Some(Lineage { id: seed, strategy: "regression".to_owned(), parent: None });
+        Regression { seed, stored: Some(StoredPlan(Box::new(Plan { lineage, ..plan }))), ..self }
+    }
 }
 
 /// A saved failure that a campaign repeats.

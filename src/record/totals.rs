@@ -9,6 +9,8 @@ use super::start::CampaignStart;
 use chaos::check::{
     Costs, Property, Span, Status, UnknownCause, Verdict, Violation, ViolationKind, foremost,
 };
+use chaos::machine_log::Feature;
+use chaos::search::SWEEP;
 use chaos_node::{Nanos, fnv1a};
 use serde::Serialize;
 use std::cmp::Reverse;
@@ -18,6 +20,7 @@ use std::sync::Arc;
 /// A workload has at most this many kinds of failure, and as many reasons for unknown runs. Further
 /// ones are only counted.
 const MOST_KINDS: usize = 1_000;
+const MOST_FEATURES: usize = 100_000;
 /// Records of each kind of failure.
 const EACH_KIND: usize = 100;
 /// Records in the table of runs, by the reason why they are there.
@@ -68,6 +71,10 @@ pub struct Part {
     /// Whether any run injected a fault, and the runs that failed to.
     pub has_injected: bool,
     pub not_injected: Group<1>,
+    /// The runs of the sweep that have a verdict.
+    pub swept: u64,
+    /// The id of the first run that reached each I/O point and assertion.
+    pub features: BTreeMap<Feature, u64>,
     /// How many runs reached each mark.
     pub reached: BTreeMap<String, u64>,
     /// Failed runs by the [kind](Violation::kind) of their first violation.
@@ -138,7 +145,12 @@ struct Shared<'a> {
 impl Shared<'_> {
     fn get(&self) -> Arc<RunRecord> {
         // These may be thousands, and reports show only their sums.
-        let copy = || RunRecord { tests: Vec::new(), assertions: Vec::new(), ..self.run.clone() };
+        let copy = || RunRecord {
+            feedback: Vec::new(),
+            tests: Vec::new(),
+            assertions: Vec::new(),
+            ..self.run.clone()
+        };
         self.copy.get_or_init(|| Arc::new(copy())).clone()
     }
 }
@@ -253,6 +265,17 @@ impl Part {
     fn add(&mut self, place: Place, shared: &Shared<'_>) {
         let run = shared.run;
         self.tally.add(run);
+        self.swept += u64::from(
+            run.status != Status::Unknown
+                && run.lineage.as_ref().is_some_and(|it| it.strategy == SWEEP),
+        );
+        for sighting in &run.feedback {
+            let first = self.features.entry(sighting.feature.clone()).or_insert(run.seed);
+            *first = run.seed.min(*first);
+            if self.features.len() > MOST_FEATURES {
+                self.features.pop_last();
+            }
+        }
         self.noticed = self.noticed.max(run.noticed);
         match run.not_injected {
             Some(_) => self.not_injected.add(place, shared),

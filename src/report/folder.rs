@@ -183,6 +183,12 @@ pub fn link_shrunk(folder: &Path, shrunk: &ShrunkRun) -> Result<(), FolderError>
     link(folder.join(SHRUNK).join(PAGE), &format!("../{PAGE}"), "the run before it was shrunk")
 }
 
+/// Saves a plan alone. It creates its directory, but not that of a campaign that was deleted.
+pub(crate) fn write_plan(path: &Path, plan: &Plan) -> io::Result<()> {
+    let _ = path.parent().map(fs::create_dir);
+    file::write(path, |out| Ok(serde_json::to_writer(out, plan)?))
+}
+
 /// Saves what `chaos why` found, and adds it to the report.
 pub(crate) fn write_why(
     folder: &Path,

@@ -133,9 +133,9 @@ fn undecided(property: Property, findings: &Findings) -> TestCaseStatus {
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
     status.set_type("unknown").set_message(text::one_line(reason.unwrap_or_default()).as_ref());
     status.set_description(format!(
-        "unknown in {}, such as seed {}\nreproduce: {}",
+        "unknown in {}, such as {}\nreproduce: {}",
         words::count(findings.unknown.runs, "run"),
-        run.seed,
+        words::recorded(run, false),
         text::one_line(&run.replay),
     ));
     status
@@ -149,10 +149,10 @@ fn failure(property: Property, runs: u64, run: &RunRecord, end: &CampaignEnd) ->
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
     status.set_type(property.to_string()).set_message(text::one_line(sentence).as_ref());
     let mut words = format!(
-        "{}\n{}, such as seed {}\n",
+        "{}\n{}, such as {}\n",
         text::one_line(sentence),
         words::count(runs, "run"),
-        run.seed
+        words::recorded(run, false)
     );
     if let Some(folder) = &run.folder {
         let page = end.start.out.join(folder).join(super::folder::PAGE);

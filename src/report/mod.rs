@@ -18,6 +18,7 @@ mod junit;
 mod regressions;
 #[cfg(test)]
 pub(crate) mod sample;
+mod search;
 mod terminal;
 mod words;
 

@@ -8,8 +8,8 @@ use std::path::Path;
 
 pub const REGRESSIONS: &str = "regressions.jsonl";
 
-/// Some ten thousand lines.
-const LARGEST: u64 = 8 << 20;
+/// Some hundreds of stored plans.
+const LARGEST: u64 = 64 << 20;
 
 /// Reads the known failures; none if there is no file.
 ///

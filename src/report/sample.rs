@@ -51,6 +51,7 @@ pub(crate) fn campaign() -> CampaignEnd {
     let start = CampaignStart {
         workload: "raft-kv".to_owned(),
         workloads: vec![WorkloadStart {
+            sweep: None,
             name: "raft-kv".to_owned(),
             target: "raft".to_owned(),
             expect: None,
@@ -125,6 +126,8 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
     let fingerprint = kind.as_ref().map(|_| plan().fingerprint());
     RunRecord {
         machine: None,
+        lineage: None,
+        feedback: Vec::new(),
         also_failed: [].into(),
         focus: None,
         boot: None,

@@ -18,7 +18,16 @@ pub(crate) fn run(workload: &str, seed: u64, several: bool) -> String {
 }
 
 pub(crate) fn named(record: &RunRecord, end: &CampaignEnd) -> String {
-    run(&record.workload, record.seed, end.start.workloads.len() > 1)
+    recorded(record, end.start.workloads.len() > 1)
+}
+
+/// A run that a strategy has proposed is not called a seed, because that seed gives another plan.
+pub(crate) fn recorded(record: &RunRecord, several: bool) -> String {
+    match &record.lineage {
+        None => run(&record.workload, record.seed, several),
+        Some(it) if several => text::one_line(&format!("{} {it}", record.workload)).into_owned(),
+        Some(it) => text::one_line(&it.to_string()).into_owned(),
+    }
 }
 
 /// The mean and the standard deviation.

@@ -11,19 +11,20 @@ pub use curve::{Interval, Tally};
 pub use finding::{Finding, injected, of};
 
 use crate::exact::Exact;
-use crate::process::cluster::Change;
+use crate::sync::lock;
 use chaos::check::{Property, Verdict, Violation, ViolationKind, check};
 use chaos::driver::Keep;
-use chaos::plan::Plan;
+use chaos::plan::{Noise, Plan};
+use chaos::search;
 use chaos::shrink::{Deadline, Interrupt};
-use chaos::world::World;
+use chaos::world::Batch;
 use chaos_checker::Budget;
 use chaos_node::{Nanos, NodeId, Rng};
 use chaos_property::Execution;
 use curve::{Curve, Search};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
-use std::thread;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// A failing run, and the means to fork it.
 pub struct Why<'a> {
@@ -105,54 +106,72 @@ impl Why<'_> {
                 Rng::stream(self.plan.seed, &format!("future {} {number}", moment.0)).next_u64(),
             )
         });
-        let futures = Mutex::new(futures.collect::<Vec<_>>().into_iter());
-        let next = || futures.lock().unwrap_or_else(PoisonError::into_inner).next();
-        let curve = Mutex::new(curve);
-        let work = || {
-            while let Some((moment, seed)) = next().filter(|_| !self.deadline.is_over()) {
-                let Some((fails, resumed)) = self.future(moment, Change::Branch { seed, keep })
-                else {
-                    return;
-                };
-                let mut curve = curve.lock().unwrap_or_else(PoisonError::into_inner);
-                let tally = curve.0.entry(moment).or_default();
-                tally.resumed += u32::from(resumed);
-                match fails {
-                    Some(true) => tally.failed += 1,
-                    Some(false) => tally.passed += 1,
-                    None => tally.unknown += 1,
-                }
-            }
-        };
-        thread::scope(|scope| (0..self.world.jobs()).for_each(|_| drop(scope.spawn(work))));
-    }
-
-    /// Whether it fails, if that is known, and whether it resumed from a snapshot. None if the time ran out.
-    fn future(&self, moment: Nanos, change: Change) -> Option<(Option<bool>, bool)> {
-        let expired = || self.deadline.is_over();
-        let future = self.world.branch(self.plan, moment - self.ready(), change, &expired)?;
-        let plan = Plan { checks: vec![self.violation.property], ..self.plan.clone() };
-        let budget = Budget { expired: &expired, ..Budget::default() };
-        let fails = match check(&plan, &future.execution, &budget).pop()?.verdict {
-            Verdict::Invalid(violation) => Some(self.kind().matches(&violation.kind())),
-            Verdict::Valid => Some(false),
-            Verdict::Unknown(_) if expired() => return None,
-            Verdict::Unknown(_) => None,
-        };
-        Some((fails, future.resumed > Nanos::ZERO))
+        let (futures, next) = (futures.collect(), AtomicUsize::new(0));
+        search::run(
+            self.world,
+            &Round { why: self, futures, keep, next, curve: Mutex::new(curve) },
+        );
     }
 
     /// What nodes printed in an interval. Logs have no times, so the run is cut off at both ends.
     fn logs(&self, Interval { from, to }: Interval) -> Option<BTreeMap<NodeId, String>> {
         let until = |moment: Nanos| {
-            let cut = self
-                .world
-                .branch(self.plan, moment - self.ready(), Change::End, &|| self.interrupt.is_set());
-            cut.map(|cut| cut.execution.nodes).filter(|nodes| !nodes.is_empty())
+            let cut =
+                self.world.until(self.plan, moment - self.ready(), &|| self.interrupt.is_set());
+            cut.map(|cut| cut.nodes).filter(|nodes| !nodes.is_empty())
         };
         let logs = until(from)?.into_iter().zip(until(to)?);
         let logs = logs.map(|(before, after)| added(&before.stderr, &after.stderr).to_owned());
         Some((1..).map(NodeId).zip(logs).filter(|(_, log)| !log.is_empty()).collect())
+    }
+}
+
+struct Round<'a> {
+    why: &'a Why<'a>,
+    /// Their moments and seeds.
+    futures: Vec<(Nanos, u64)>,
+    keep: Keep,
+    next: AtomicUsize,
+    curve: Mutex<&'a mut Curve>,
+}
+
+impl Round<'_> {
+    fn count(&self, index: usize, counter: fn(&mut Tally) -> &mut u32) {
+        *counter(lock(&self.curve).0.entry(self.futures[index].0).or_default()) += 1;
+    }
+}
+
+impl Batch for Round<'_> {
+    fn next(&self) -> Option<(usize, Plan)> {
+        let index = self.next.fetch_add(1, Ordering::Relaxed);
+        let (moment, seed) = *self.futures.get(index).filter(|_| !self.is_cancelled(index))?;
+        let (mut plan, at) = (self.why.plan.clone(), moment - self.why.ready());
+        plan.noise.retain(|noise| noise.at <= at);
+        plan.noise.push(Noise { at, seed, keep: Some(self.keep) });
+        Some((index, plan))
+    }
+
+    fn is_cancelled(&self, _: usize) -> bool {
+        self.why.deadline.is_over()
+    }
+
+    fn resumed(&self, index: usize) {
+        self.count(index, |it| &mut it.resumed);
+    }
+
+    fn ended(&self, index: usize, plan: Plan, execution: Execution) {
+        let expired = || self.is_cancelled(index);
+        let plan = Plan { checks: vec![self.why.violation.property], ..plan };
+        for outcome in check(&plan, &execution, &Budget { expired: &expired, ..Budget::default() })
+        {
+            match outcome.verdict {
+                Verdict::Invalid(found) if self.why.kind().matches(&found.kind()) => {
+                    self.count(index, |it| &mut it.failed);
+                }
+                Verdict::Invalid(_) | Verdict::Valid => self.count(index, |it| &mut it.passed),
+                Verdict::Unknown(_) => self.count(index, |it| &mut it.unknown),
+            }
+        }
     }
 }
 

@@ -49,6 +49,7 @@ mod replays;
 mod reports;
 mod saved_builds;
 mod scenarios;
+mod search;
 mod serve;
 mod services;
 mod shrink;

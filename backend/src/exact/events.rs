@@ -1,8 +1,8 @@
 //! Reads the kernel's log of events. `backend/kernel/README.md` has its format.
 
 use super::symbols::{Mapping, Symbols, Thread};
-use chaos::machine_log::{Event, EventKind, MachineLog};
-use chaos_node::Nanos;
+use chaos::machine_log::{Event, EventKind, Feature, MachineLog, Sighting};
+use chaos_node::{Nanos, NodeId};
 use std::collections::BTreeSet;
 
 /// Also returns the numbers of the busy loops that used up their time.
@@ -36,6 +36,13 @@ impl Reader<'_> {
     fn line(&mut self, words: &[&str]) -> Option<()> {
         match *words {
             ["id", id] => self.log.ids.push(number(id)?.try_into().ok()?),
+            ["point", node, previous, at, count, class] => self.log.points.push(Sighting {
+                feature: Feature::Point(class.to_owned().try_into().ok()?),
+                node: NodeId(number(node)?.try_into().ok()?),
+                previous: Nanos(number(previous)?),
+                at: Nanos(number(at)?),
+                count: number(count)?,
+            }),
             ["expired", index] => _ = self.expired.insert(number(index)? as usize),
             ["event", kind, amount, process, thread, other, program, path] => {
                 let amount = number(amount)?;

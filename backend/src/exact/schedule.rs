@@ -26,14 +26,14 @@ pub(super) struct Schedule {
 }
 
 impl Schedule {
-    /// Also returns the head of the plan. A `branch` replaces the plan's noise from its time on.
-    pub(super) fn of(plan: &Plan, branch: Option<(Nanos, Change)>) -> (Plan, Schedule) {
+    /// Also returns the head of the plan. The run stops at `end`.
+    pub(super) fn of(plan: &Plan, end: Option<Nanos>) -> (Plan, Schedule) {
         let (head, parts) = plan.split();
-        let noise =
-            plan.noise.iter().filter(|it| branch.as_ref().is_none_or(|(at, _)| it.at <= *at));
-        let mut changes: VecDeque<_> =
-            noise.map(|it| (it.at, Change::Branch { seed: it.seed, keep: Keep::All })).collect();
-        changes.extend(branch);
+        let noise = plan.noise.iter().filter(|it| end.is_none_or(|end| it.at <= end));
+        let mut changes: VecDeque<_> = noise
+            .map(|it| (it.at, Change::Branch { seed: it.seed, keep: it.keep.unwrap_or(Keep::All) }))
+            .collect();
+        changes.extend(end.map(|end| (end, Change::End)));
         (head, Schedule { parts, checkpoint: Nanos::ZERO, changes })
     }
 
@@ -77,7 +77,8 @@ mod tests {
     fn other_noise_changes_only_digits_before_its_time() {
         let plain = Plan { duration: Nanos::from_secs(1), ..plan() };
         for at in [0, 300, 345].map(Nanos::from_millis) {
-            let noisy = inputs(&Plan { noise: vec![Noise { at, seed: 7 }], ..plain.clone() });
+            let noisy =
+                inputs(&Plan { noise: vec![Noise { at, seed: 7, keep: None }], ..plain.clone() });
             let (plain, place) = (inputs(&plain), at.as_millis() as usize / 100);
             assert_eq!(noisy[..place], plain[..place]);
             assert_eq!(noisy[place].1.len(), plain[place].1.len());

@@ -15,7 +15,7 @@ use super::snapshots::{Cpu, Key, Snapshots};
 use super::symbols::Symbols;
 use super::{environment, events};
 use crate::image::Store;
-use crate::process::cluster::{Activity, Change, Keys, Question, Screen};
+use crate::process::cluster::{Activity, Keys, Question, Screen};
 use chaos::machine_log::MachineLog;
 use chaos::plan::{self, Boot, BusyLoop, ClusterSpec, Date, Plan, TargetPlan};
 use chaos::world::{Batch, World, WorldKind};
@@ -58,11 +58,10 @@ struct Started {
     spec: ClusterSpec,
 }
 
-/// An execution that left its plan at some time.
-pub struct Branched {
-    pub execution: Execution,
+struct First {
+    execution: Execution,
     /// The plan's time of the snapshot from which it resumed, or 0.
-    pub resumed: Nanos,
+    resumed: Nanos,
 }
 
 impl Exact {
@@ -197,15 +196,14 @@ impl Exact {
         asked.map(drop)
     }
 
-    /// Executes a plan, with a change at a time of the plan. None if it was cancelled.
-    pub fn branch(
+    /// Executes a plan only up to this time of the plan. None if it was cancelled.
+    pub fn until(
         &self,
         plan: &Plan,
-        at: Nanos,
-        change: Change,
+        end: Nanos,
         cancelled: &dyn Fn() -> bool,
-    ) -> Option<Branched> {
-        self.first(plan, Some(&(at, change)), cancelled)
+    ) -> Option<Execution> {
+        Some(self.first(plan, Some(end), cancelled)?.execution)
     }
 
     /// The first execution of a plan, which resumes from a snapshot inside an earlier run if it can. None if it was
@@ -213,11 +211,11 @@ impl Exact {
     fn first(
         &self,
         plan: &Plan,
-        branch: Option<&(Nanos, Change)>,
+        end: Option<Nanos>,
         cancelled: &dyn Fn() -> bool,
-    ) -> Option<Branched> {
+    ) -> Option<First> {
         let ended = self.with_loops(plan, cancelled, |loops, cpu, watch| {
-            let (head, mut schedule) = Schedule::of(plan, branch.cloned());
+            let (head, mut schedule) = Schedule::of(plan, end);
             let (run, settings) = (Run::new(head, plan, Time::NEVER), Settings::of(plan, loops));
             // These two also decide whether another cluster boots instead.
             let spec = ClusterSpec::shared(plan, &Boot::of(plan));
@@ -257,7 +255,7 @@ impl Exact {
             Ok((execution?, resumed))
         });
         let (execution, resumed) = self.explained(plan, ended)?;
-        Some(Branched { execution, resumed })
+        Some(First { execution, resumed })
     }
 
     /// Executes a plan from its start, on a boot of its own. Also returns the host files that it opened.
@@ -460,6 +458,9 @@ impl Exact {
         while let Some((number, plan)) = job {
             if let Some(first) = self.first(&plan, None, &|| batch.is_cancelled(number)) {
                 let plan = plan.with_loops(MachineLog::of(&first.execution).loops);
+                if first.resumed > Nanos::ZERO {
+                    batch.resumed(number);
+                }
                 batch.ended(number, plan, first.execution);
             }
             job = if self.breakdown.get().is_some() { None } else { batch.next() };

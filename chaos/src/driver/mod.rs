@@ -19,6 +19,7 @@ use crate::client::{Attempt, Gate, Recorder, Sessions};
 use crate::faults::{Limits, Order};
 use crate::nemesis::{LogStep, Nemesis, Script};
 use crate::network::Sent;
+pub use crate::plan::Keep;
 use crate::plan::template::{CommandKind, Template};
 use crate::plan::{OPEN_ENDED, Part, Plan, PlannedFault, PlannedOperation, Property};
 use chaos_checker::EventType;
@@ -26,7 +27,6 @@ use chaos_node::behaviour::{Api, Workflow};
 use chaos_node::{Nanos, NodeId, Observation, Profile, Reply, Request};
 use chaos_property::{Execution, Phases};
 use clients::Client;
-use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::VecDeque;
 use survey::Survey;
@@ -49,6 +49,8 @@ pub enum Event<'a> {
     Down { node: NodeId, crashed: bool },
     /// An [`Order::Terminate`] or an [`Order::Run`] is over.
     Executed { fault: usize, node: NodeId },
+    /// A thread is held at the point of an [`Order::Arm`].
+    Held { fault: usize },
     /// Lets a script continue. It follows every other event, with the messages that nodes have sent, if the backend knows them.
     Poll(Option<Sent>),
 }
@@ -124,16 +126,6 @@ pub struct Booted<'a> {
     pub deduplicates: bool,
     /// Whether a read may take longer as the data grows. Then the reader's timeouts grow, too.
     pub has_slow_reads: bool,
-}
-
-/// What a run still does of the part of its plan that has not begun. Scripts and the final reads always stay.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Keep {
-    All,
-    /// No faults.
-    Operations,
-    Nothing,
 }
 
 /// The state of a run.
@@ -311,6 +303,11 @@ impl<'a> Driver<'a> {
                 let orders = self.nemesis.executed(fault, node, self.plan_time());
                 self.inject(orders);
                 self.end_healing();
+            }
+            Event::Held { fault } => {
+                let orders = self.nemesis.held(fault, self.plan_time(), &self.view());
+                self.inject(orders);
+                self.schedule_nemesis();
             }
             Event::Poll(sent) if self.script.is_some() => self.play(sent),
             Event::Poll(_) => {}

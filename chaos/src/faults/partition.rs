@@ -52,13 +52,16 @@ impl Keys for PartitionFile {
                 shapes.into_iter().map(|shape| shape.value).collect()
             }
         };
-        Ok(Draw::new(move |rng| Partition { shape: one_of(&shapes, rng) }))
+        Ok(Draw::new(move |rng| Partition { shape: one_of(&shapes, rng), node: None }))
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Partition {
     pub shape: Shape,
+    /// The node that the shape `one` isolates, if not any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node: Option<NodeId>,
 }
 
 /// The shape of a partition.
@@ -137,7 +140,10 @@ impl Strikes for Partition {
     fn strike(&self, strike: &mut Strike<'_>) -> Struck {
         let nodes = strike.nodes;
         let Split { words, victims, sides, links } =
-            split(self.shape, nodes, strike.leader, &mut strike.rng);
+            match self.node.filter(|node| self.shape == Shape::One && nodes.contains(node)) {
+                Some(node) => alone("isolate", node, nodes),
+                None => split(self.shape, nodes, strike.leader, &mut strike.rng),
+            };
         match self.shape {
             Shape::Flaky => {
                 strike.degrade(&links, LinkParams { loss: Ppm(500_000), ..LinkParams::default() });
@@ -155,7 +161,7 @@ impl Strikes for Partition {
     fn milder(&self) -> Vec<Fault> {
         match self.shape {
             Shape::One => Vec::new(),
-            _ => vec![Partition { shape: Shape::One }.into()],
+            _ => vec![Partition { shape: Shape::One, node: None }.into()],
         }
     }
 }

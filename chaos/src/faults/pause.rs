@@ -9,7 +9,7 @@ use super::{Kind, NodeSpec, Outage, Strikes};
 use crate::notation::Diagnostic;
 use serde::{Deserialize, Serialize};
 
-pub(super) const KIND: Kind = Kind {
+pub(crate) const KIND: Kind = Kind {
     name: "pause",
     about: "nodes stand still and continue later",
     by_default: true,

@@ -28,6 +28,8 @@ pub struct Source {
     pub(crate) lasts: Nanos,
     /// Whether the workload leaves `lasts` to chaos.
     pub(crate) has_default_length: bool,
+    /// The same for `every`.
+    pub(crate) has_default_interval: bool,
     /// `None` if each injection samples it.
     pub(crate) when: Option<When>,
 }
@@ -245,8 +247,9 @@ impl Reader<'_> {
 impl Source {
     pub(super) fn new(kind: &'static str, timing: Timing, pace: u64, draw: Draw) -> Source {
         let Timing { every, lasts, has_default_length, when } = timing;
+        let has_default_interval = every.is_none();
         let every = every.map_or(Nanos::from_millis(800) * pace, |time| time.value.0);
         let lasts = if has_default_length { lasts * pace } else { lasts };
-        Source { kind, draw, every, lasts, has_default_length, when }
+        Source { kind, draw, every, lasts, has_default_length, has_default_interval, when }
     }
 }

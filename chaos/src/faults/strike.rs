@@ -21,6 +21,10 @@ pub struct View {
 /// An order to a world. `fault` is the fault's place in the plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
+    /// Hold the next thread that reaches the I/O point of this fault, and report that.
+    Arm {
+        fault: usize,
+    },
     Kill(NodeId),
     /// Kill a node, and lose what it has not synced. Only if the world's [`Limits`] allow
     /// [`Trouble::PowerCut`].

@@ -161,6 +161,12 @@ impl Nemesis {
         while let Some(step) = self.agenda.pop_if(|step| step.at <= now) {
             match step.edge {
                 Edge::Due | Edge::Strike if self.is_cancelled => {}
+                Edge::Due if let Moment::Point { point, .. } = &self.faults[step.fault].when => {
+                    let kind = self.faults[step.fault].fault.kind();
+                    let what = crate::faults::refused(kind, &format!("no thread was {point}"));
+                    self.record(step.fault, now, Struck { what, ..Struck::default() });
+                    orders.push(Order::Arm { fault: step.fault });
+                }
                 Edge::Due => match self.awaited(step.fault) {
                     Some(event) => self.wait(step.fault, event, now),
                     None => self.strike(step.fault, now, view, &mut orders),
@@ -208,7 +214,7 @@ impl Nemesis {
         ready.sort_unstable();
         for &fault in &ready {
             let reflex = match self.faults[fault].when {
-                Moment::Anytime => Nanos::ZERO,
+                Moment::Anytime | Moment::Point { .. } => Nanos::ZERO,
                 Moment::Election { reflex } | Moment::Leadership { reflex } => reflex,
                 Moment::Event { reflex, .. } | Moment::AnyEvent { reflex } => {
                     self.reporters.insert(fault, node);
@@ -218,6 +224,15 @@ impl Nemesis {
             self.schedule(Step { at: now + reflex, edge: Edge::Strike, fault });
         }
         !ready.is_empty()
+    }
+
+    /// A thread is held at the point of an [`Order::Arm`].
+    pub fn held(&mut self, fault: usize, now: Nanos, view: &View) -> Vec<Order> {
+        let mut orders = Vec::new();
+        if !self.is_cancelled && self.records.get(&fault).is_some_and(|it| it.ended.is_none()) {
+            self.strike(fault, now, view, &mut orders);
+        }
+        orders
     }
 
     /// Ends all faults and drops those to come.
@@ -257,7 +272,7 @@ impl Nemesis {
     fn awaited(&self, fault: usize) -> Option<String> {
         let planned = &self.faults[fault];
         match &planned.when {
-            Moment::Anytime => None,
+            Moment::Anytime | Moment::Point { .. } => None,
             Moment::Election { .. } => Some(Observation::CANDIDATE.to_owned()),
             Moment::Leadership { .. } => Some(Observation::LEADER.to_owned()),
             Moment::Event { name, .. } => Some(name.clone()),
@@ -292,7 +307,7 @@ impl Nemesis {
             self.server.as_ref().is_none_or(|it| it.exposes(*node, planned.fault.kind()))
         };
         let exposed: Vec<NodeId> = self.nodes.iter().copied().filter(is_exposed).collect();
-        let struck = planned.fault.strike(&mut Strike {
+        let mut struck = planned.fault.strike(&mut Strike {
             nodes: &exposed,
             leader: view.leader.filter(is_exposed),
             reporter: self.reporters.get(&fault).copied().filter(is_exposed),
@@ -302,6 +317,11 @@ impl Nemesis {
             done: &mut self.done,
             orders,
         });
+        if let Moment::Point { node, point } = &planned.when {
+            let place =
+                if struck.victims == [*node] { String::new() } else { format!(" when {node} is") };
+            struck.what = format!("{}{place} {point}", struck.what);
+        }
         self.record(fault, now, struck);
         let cut = |order: &Order| match order {
             Order::Cut { from, to, .. } => Some((*from, *to)),
@@ -474,7 +494,7 @@ mod tests {
 
     #[test]
     fn healing_ends_all_faults_at_once() {
-        let halves = Partition { shape: Shape::Halves }.into();
+        let halves = Partition { shape: Shape::Halves, node: None }.into();
         let plan = plan(vec![(10, 100, kill(2)), (20, 100, halves), (90, 10, pause(3))]);
         let mut nemesis = Nemesis::new(&plan, no_limits);
         nemesis.act(Nanos(30), &View::default());

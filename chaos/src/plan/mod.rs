@@ -9,10 +9,12 @@ mod boot;
 mod cluster;
 mod date;
 mod invariant;
+mod lineage;
 mod logged_crashes;
 mod machine;
 mod names;
 mod part;
+mod point;
 pub(crate) mod refusals;
 pub mod script;
 pub mod server;
@@ -33,10 +35,12 @@ pub use boot::{Boot, Disks};
 pub use cluster::ClusterSpec;
 pub use date::Date;
 pub use invariant::Invariant;
+pub use lineage::Lineage;
 pub use logged_crashes::LoggedCrashes;
 pub use machine::{BusyLoop, Dimension, Machine};
 pub use names::Names;
 pub use part::{Ending, OPEN_ENDED, Part, Parts};
+pub use point::{Io, IoPoint};
 pub use refusals::{Claim, Refusals};
 
 /// The version of the plan's format.
@@ -66,6 +70,9 @@ pub struct Plan {
     pub workload: String,
     /// The seed that it was made from. The network and the nodes draw from it during the run.
     pub seed: u64,
+    /// Where it comes from, unless its workload and its seed say all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lineage: Option<Lineage>,
     /// How the cluster of an exact run boots. Other worlds ignore it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<Boot>,
@@ -175,6 +182,19 @@ fn is_zero(time: &Nanos) -> bool {
 pub struct Noise {
     pub at: Nanos,
     pub seed: u64,
+    /// What is left of the plan from then on, if not all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keep: Option<Keep>,
+}
+
+/// What a run still does of the part of its plan that has not begun. Scripts and the final reads always stay.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Keep {
+    All,
+    /// No faults.
+    Operations,
+    Nothing,
 }
 
 /// The system under test.
@@ -259,6 +279,8 @@ pub enum Moment {
     /// It strikes so long after an event of a kind that nodes have reported before. Each kind is equally
     /// likely, so that rare events are hit as often as frequent ones.
     AnyEvent { reflex: Nanos },
+    /// It is injected while a thread of this node is held at the next such point. Only exact runs have points.
+    Point { node: NodeId, point: IoPoint },
 }
 
 impl Plan {
@@ -271,6 +293,7 @@ impl Plan {
             rules,
             boot: None,
             machine: None,
+            lineage: None,
             baseline: Baseline::default(),
             refusals: Refusals::default(),
             ..self.clone()

@@ -47,7 +47,8 @@ impl Plan {
     /// Its head and the rest. Neither has its noise or its machine. A plan with a script is all head.
     pub fn split(&self) -> (Plan, Parts) {
         use std::mem::{replace, take};
-        let mut head = Plan { noise: Vec::new(), machine: None, focus: None, ..self.clone() };
+        let mut head =
+            Plan { noise: Vec::new(), machine: None, focus: None, lineage: None, ..self.clone() };
         if !head.script.is_empty() {
             return (head, Parts::default());
         }
@@ -158,7 +159,7 @@ mod tests {
         let (late, mut cut_short) = (STEP * 12, 0);
         for whole in (0..30).map(plan) {
             let mut less = Plan { duration: late, drill: vec![], tour: vec![], ..whole.clone() };
-            less.noise.push(Noise { at: late, seed: 1 });
+            less.noise.push(Noise { at: late, seed: 1, keep: None });
             less.clients.iter_mut().for_each(|it| it.operations.retain(|it| it.at < late));
             less.faults.retain(|fault| fault.at < late);
             for fault in less.faults.iter_mut().filter(|it| it.at + it.lasts > late) {

@@ -52,7 +52,8 @@ fn simpler(planned: &PlannedFault, nodes: u16) -> Vec<PlannedFault> {
         .into_iter()
         .map(|fault| PlannedFault { fault, ..planned.clone() })
         .collect();
-    if planned.when != Moment::Anytime {
+    // A point says more than the time that happens to hit it.
+    if !matches!(planned.when, Moment::Anytime | Moment::Point { .. }) {
         faults.push(PlannedFault { when: Moment::Anytime, ..planned.clone() });
     }
     if planned.lasts / 2 >= SHORT {

@@ -35,9 +35,10 @@ mod time;
 mod trials;
 mod witness;
 
+pub use crate::search::Trials;
 use ddmin::ddmin;
 pub use deadline::{Deadline, Interrupt};
-pub use trials::{Goal, Replays, Shrunk, Trials, another_seed, measure, shrink, shrink_to};
+pub use trials::{Goal, Replays, Shrunk, another_seed, measure, shrink, shrink_to};
 
 use crate::plan::{Plan, Size};
 use chaos_node::{Nanos, Rng};

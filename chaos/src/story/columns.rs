@@ -81,7 +81,7 @@ pub fn lines(run: &Run<'_>, look: &Look) -> Vec<String> {
     let topics: Vec<_> = topics.iter().map(|topic| text::shortened(topic, 30)).collect();
     let plan = run.plan;
     let mutant = plan.target.mutant.as_ref().map_or(String::new(), |m| format!(", mutant {m}"));
-    let what = format!("{}{mutant}, seed {}, in {}", plan.workload, plan.seed, run.world);
+    let what = format!("{}{mutant}, {}, in {}", plan.workload, plan.name(), run.world);
     let topics = format!("topics: {}", topics.join(", "));
     let mut lines: Vec<String> =
         [what, topics].iter().map(|line| text::one_line(line).into_owned()).collect();

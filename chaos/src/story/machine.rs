@@ -2,7 +2,7 @@
 
 use super::words::span;
 use crate::machine_log::{Event, EventKind, Frame, MachineLog};
-use crate::plan::{Date, Dimension, Machine, Plan};
+use crate::plan::{Date, Dimension, Machine, Moment, Plan, PlannedFault};
 use chaos_node::Nanos;
 use chaos_property::Execution;
 use jiff::SignedDuration;
@@ -13,7 +13,7 @@ use std::fmt;
 const LONG_SWITCH: Nanos = Nanos::from_millis(1);
 const MOST_LINES: usize = 12;
 
-/// The cause of a shrunk failure, and the threads of a command that hangs. Lines that belong to the one before are
+/// The cause of a shrunk failure, faults at I/O points, and the threads of a command that hangs. Lines that belong to the one before are
 /// indented.
 pub fn explanation(plan: &Plan, execution: &Execution) -> Vec<String> {
     let Some(machine) = plan.machine.as_deref() else { return Vec::new() };
@@ -35,6 +35,17 @@ pub fn explanation(plan: &Plan, execution: &Execution) -> Vec<String> {
         }
         _ => Vec::new(),
     };
+    let is_at_point = |index| {
+        plan.faults
+            .get(index)
+            .is_some_and(|it: &PlannedFault| matches!(it.when, Moment::Point { .. }))
+    };
+    for fault in execution.faults.iter().filter(|it| it.applied.is_some() && is_at_point(it.index))
+    {
+        let mut line = format!("fault: {}", fault.what);
+        plan.target.names().apply(&mut line);
+        lines.push(line);
+    }
     let threads = describe(false);
     if !threads.is_empty() {
         lines.extend(list("at the timeout", threads));
@@ -203,6 +214,7 @@ mod tests {
         MachineLog {
             ids: vec![7],
             loops: vec![],
+            points: vec![],
             events: vec![Event { kind, program: "bank".into(), thread: 2, stack }],
         }
         .add_to(&mut execution);

@@ -95,6 +95,7 @@ pub fn plan() -> Plan {
         machine: None,
         preemption: false,
         focus: None,
+        lineage: None,
         logged_crashes: Default::default(),
         refusals: crate::plan::Refusals::default(),
         invariants: Vec::new(),

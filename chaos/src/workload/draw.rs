@@ -4,7 +4,9 @@
 
 use super::{Sampling, Workload, baseline, commands, long_fault, script, strikes, variants};
 use crate::faults::NodeSpec;
-use crate::plan::{Baseline, ClientPlan, PLAN_VERSION, Plan, PlannedOperation, Property, RULES};
+use crate::plan::{
+    Baseline, ClientPlan, PLAN_VERSION, Plan, PlannedFault, PlannedOperation, Property, RULES,
+};
 use chaos_node::{Nanos, NodeId, Op, Rng, Value, Values};
 use std::sync::Arc;
 
@@ -28,7 +30,11 @@ pub fn plan(workload: &Workload, seed: u64) -> Plan {
     };
     let faults = faults.into_iter().map(|sampled| sampled.planned).collect();
     workload.duration += growth;
-    let workload = &workload;
+    with_faults(&workload, seed, faults)
+}
+
+/// The plan of a seed with other faults. The workload has [its choices](choose).
+pub(crate) fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFault>) -> Plan {
     let unmodelled = workload.profile.operations.iter().filter(|operation| !operation.modelled);
     let tour = tour(workload, &mut Rng::stream(seed, "tour"));
     let plan = Plan {
@@ -42,6 +48,7 @@ pub fn plan(workload: &Workload, seed: u64) -> Plan {
         machine: None,
         preemption: workload.preemption,
         focus: None,
+        lineage: None,
         target: workload.target.clone(),
         nodes: workload.nodes,
         duration: workload.duration,
@@ -107,7 +114,7 @@ fn checks(workload: &Workload) -> Vec<Property> {
 }
 
 /// The workload with one value of each list of choices.
-fn choose(workload: &Workload, seed: u64) -> Workload {
+pub(crate) fn choose(workload: &Workload, seed: u64) -> Workload {
     fn pick<T: Clone>(from: &[T], to: &mut T, rng: &mut Rng) {
         if let Some(picked) = rng.pick(from) {
             *to = picked.clone();

@@ -25,7 +25,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// The most operations that clients may start in a run.
-pub(super) const MOST_OPERATIONS: u64 = 1_000_000;
+pub(crate) const MOST_OPERATIONS: u64 = 1_000_000;
 
 /// How long nodes that answer with what they have themselves may differ after the last fault.
 const TIME_TO_AGREE: Nanos = Nanos::from_secs(2);

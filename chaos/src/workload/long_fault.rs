@@ -69,7 +69,7 @@ fn candidates(workload: &Workload, faults: &[Sampled<'_>]) -> Vec<usize> {
 }
 
 /// The longest timeout that the system may have, unless default faults outlast it.
-fn longest_timeout(workload: &Workload) -> Option<Nanos> {
+pub(crate) fn longest_timeout(workload: &Workload) -> Option<Nanos> {
     let time = |value: &Value| match value {
         Value::Text(text) => text.parse().ok(),
         _ => None,

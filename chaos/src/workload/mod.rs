@@ -23,7 +23,9 @@ mod variants;
 
 pub use crate::notation::did_you_mean;
 pub use commands::TemplateFile;
+pub(crate) use file::MOST_OPERATIONS;
 pub use file::{load, schema};
+pub(crate) use long_fault::longest_timeout;
 pub use variants::Variant;
 
 use crate::faults::Source;

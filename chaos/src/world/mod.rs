@@ -71,4 +71,12 @@ pub trait Batch: Sync {
 
     /// Receives an execution, unless it was cancelled. May take long: others go on meanwhile.
     fn ended(&self, number: usize, plan: Plan, execution: Execution);
+
+    /// Precedes [`Batch::ended`] if the execution resumed from a snapshot inside an earlier run.
+    fn resumed(&self, _number: usize) {}
+
+    /// Called when all runs have ended. Returns whether it has waited for their results, and now has more plans.
+    fn continues(&self) -> bool {
+        false
+    }
 }

@@ -40,6 +40,7 @@ pub fn index_page(end: &CampaignEnd) -> String {
         (regressions(end))
         (violations(end, true))
         (distribution(&end.runs))
+        (super::search::section(end))
         (marks(end))
         (slowest(end))
         (runs(end))

@@ -7,6 +7,7 @@ mod cycle;
 mod data;
 mod machine;
 mod run;
+mod search;
 mod why;
 
 pub use campaign::index_page;

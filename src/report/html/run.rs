@@ -76,7 +76,7 @@ pub fn run_page(run: &Run<'_>) -> String {
     };
     let what = violation.map_or(words::status(run.status()), |v| v.property.name());
     let workload = text::one_line(&run.plan.workload);
-    page(&format!("{what} · {workload} · seed {}", run.plan.seed), Stage::Ended, &content)
+    page(&format!("{what} · {workload} · {}", run.plan.name()), Stage::Ended, &content)
 }
 
 /// The part of a run to show first: around the violation, with its facts if they are near.
@@ -129,7 +129,8 @@ fn header(run: &Run<'_>, violation: Option<&Violation>) -> Markup {
         header {
             p.kicker {
                 span class={ "badge " (words::status(status)) } { (badge) }
-                (text::one_line(&run.plan.workload)) " · seed " (run.plan.seed) " · "
+                (text::one_line(&run.plan.workload)) " · "
+                (run.plan.name()) " · "
                 (words::count(u64::from(run.plan.nodes), "node"))
                 @if let Some(mutant) = &run.plan.target.mutant {
                     " · mutant " (text::one_line(mutant))

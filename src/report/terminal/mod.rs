@@ -233,7 +233,7 @@ fn over(run: &RunRecord, several: bool) -> String {
         (None, Some(reason)) => format!("unknown: {}", text::one_line(reason)),
         (None, None) => format!("valid, {}", words::span(run.cluster_time)),
     };
-    format!("{}: {what}", words::run(&run.workload, run.seed, several))
+    format!("{}: {what}", words::recorded(run, several))
 }
 
 #[derive(Clone, Debug, Default)]

@@ -6,7 +6,7 @@ use crate::record::{
     CampaignEnd, Cluster, Expectation, FaultCounts, Group, NotReproduced, OperationCounts,
     Recurrence, RunRecord, ShrunkRun, Spans, Status, Tally, TotalCosts, WorkloadStart,
 };
-use crate::report::{checks, words};
+use crate::report::{checks, search, words};
 use chaos::story::text;
 use chaos::story::text::Paint;
 use chaos_node::Nanos;
@@ -51,6 +51,9 @@ pub(super) fn summary(end: &CampaignEnd, verbose: bool, paint: Paint) -> String 
         }
     }
     checked(&mut out, end, verbose);
+    for (label, text) in [("sweep", search::sweep(end)), ("reached", search::reached(end))] {
+        out.extend(text.map(|text| format!("{label:<9}{text}\n")));
+    }
     costs(&mut out, &end.runs.costs);
     let _ = writeln!(out, "report   chaos open {}", shown(&end.start.out));
     if end.interrupted && end.start.recipe.is_some() {

@@ -14,7 +14,7 @@ const HOOKS: &str = include_str!("../../../kernel/hooks.diff");
 const CONFIG: &str = include_str!("../../../kernel/config");
 
 /// Our files, and their places in the tree of Linux.
-const FILES: [(&str, &str); 21] = [
+const FILES: [(&str, &str); 22] = [
     ("arch/um/include/shared/chaos.h", include_str!("../../../kernel/chaos.h")),
     ("arch/um/include/shared/chaos_clock.h", include_str!("../../../kernel/clock.h")),
     ("arch/um/include/shared/chaos_disk.h", include_str!("../../../kernel/disk.h")),
@@ -30,6 +30,7 @@ const FILES: [(&str, &str); 21] = [
     ("arch/um/kernel/chaos_cpus.c", include_str!("../../../kernel/cpus.c")),
     ("arch/um/kernel/chaos_events.c", include_str!("../../../kernel/events.c")),
     ("arch/um/kernel/chaos_loops.c", include_str!("../../../kernel/loops.c")),
+    ("arch/um/kernel/chaos_points.c", include_str!("../../../kernel/points.c")),
     ("arch/um/kernel/chaos_preempt.c", include_str!("../../../kernel/preempt.c")),
     ("arch/um/kernel/chaos_sites.c", include_str!("../../../kernel/sites.c")),
     ("arch/um/kernel/chaos_stores.c", include_str!("../../../kernel/stores.c")),

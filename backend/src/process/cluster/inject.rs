@@ -33,6 +33,7 @@ pub(super) fn inject(
 ) -> Result<(), String> {
     let site = cluster.site.clone();
     match order {
+        Order::Arm { fault } => super::points::arm(cluster, fault, &faults[fault])?,
         Order::Kill(node) => kill(cluster, node, decided),
         Order::CutPower { fault, node } => {
             let cut = cut_power(cluster, node, fault, &faults[fault]);

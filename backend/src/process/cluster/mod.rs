@@ -37,6 +37,7 @@ mod messages;
 mod node;
 mod ongoing;
 mod output;
+mod points;
 mod probe;
 mod reporters;
 mod run;

@@ -19,8 +19,13 @@ pub(super) enum Event {
 
 #[derive(Clone, Copy)]
 pub(super) enum Source {
-    Node { node: NodeId, start: u32 },
+    Node {
+        node: NodeId,
+        start: u32,
+    },
     Command(u64),
+    /// The kernel, which names the faults whose I/O points are reached.
+    Points,
 }
 
 /// Sends output in whole lines, and then its end.

@@ -148,6 +148,8 @@ impl Run<'_, '_> {
     async fn drive(mut self) -> Result<(), String> {
         self.record_baseline().await?;
         self.cluster.forget_lag();
+        super::points::start(self.cluster)
+            .map_err(|error| format!("cannot watch I/O points: {error}"))?;
         let ready = self.cluster.now();
         self.driver.start(ready);
         while self.checkpoint(ready)? && self.work().await? == Pause::Checkpoint {}
@@ -228,6 +230,7 @@ impl Run<'_, '_> {
                     });
                 }
                 News::Alarm(alarm) => self.pass(Event::Alarm(alarm))?,
+                News::Held { fault } => self.pass(Event::Held { fault })?,
                 News::Slept { client } => {
                     self.pass(Event::Attempt { client, attempt: Attempt::Elapsed })?;
                 }

@@ -27,6 +27,7 @@ use chaos_property::{Crash, Traced};
 use chaos_system::Passage;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
+use std::os::fd::OwnedFd;
 use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -122,6 +123,10 @@ pub(super) enum Timer {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum News {
     Alarm(Alarm),
+    /// A thread is held at the I/O point of this fault.
+    Held {
+        fault: usize,
+    },
     Slept {
         client: usize,
     },
@@ -461,10 +466,12 @@ impl Cluster {
 impl Cluster {
     /// Reads the output of a process from now on.
     pub(super) fn follow(&mut self, process: &mut NodeProcess, source: Source) -> io::Result<()> {
-        if let Some(output) = process.take_stdout() {
-            let output = pipe::Receiver::from_owned_fd(output)?;
-            self.tasks.spawn_local(read(output, source, self.events.0.clone()));
-        }
+        process.take_stdout().map_or(Ok(()), |output| self.read(output, source))
+    }
+
+    pub(super) fn read(&mut self, output: OwnedFd, source: Source) -> io::Result<()> {
+        let output = pipe::Receiver::from_owned_fd(output)?;
+        self.tasks.spawn_local(read(output, source, self.events.0.clone()));
         Ok(())
     }
 
@@ -474,6 +481,13 @@ impl Cluster {
             Event::Closed(Source::Node { node, start }) => {
                 return self.check_exit(node, start, Nanos::from_millis(1));
             }
+            Event::Lines(Source::Points, bytes) => {
+                let text = String::from_utf8_lossy(&bytes);
+                self.news
+                    .extend(text.lines().flat_map(str::parse).map(|fault| News::Held { fault }));
+                return Ok(());
+            }
+            Event::Closed(Source::Points) => return Ok(()),
             Event::Lines(Source::Command(id), bytes) => return self.command_printed(id, &bytes),
             Event::Closed(Source::Command(id)) => {
                 self.commands.running.entry(id).and_modify(|running| running.is_closed = true);

@@ -6,7 +6,8 @@
 
 use super::parts::{Case, Id, Part, What};
 use super::{races, uniform};
-use crate::faults::{NodeSpec, View, no_limits};
+use crate::faults::partition::Partition;
+use crate::faults::{Fault, NodeSpec, View, no_limits};
 use crate::nemesis::Nemesis;
 use crate::plan::{ClientPlan, Moment, Noise, Plan, PlannedFault, PlannedOperation, Size};
 use crate::shrink::{operations, time};
@@ -115,7 +116,7 @@ impl Candidate {
         let moments: Vec<Nanos> = time::moments(&self.plan).into_iter().collect();
         let at = rng.pick(&moments).copied().filter(|_| rng.below(2) == 0).unwrap_or_default();
         self.plan.noise.retain(|noise| noise.at < at);
-        self.plan.noise.push(Noise { at, seed: rng.below(1_000_000) });
+        self.plan.noise.push(Noise { at, seed: rng.below(1_000_000), keep: None });
     }
 }
 
@@ -289,7 +290,7 @@ impl Builder<'_> {
         let mut fault = self.case.plan.faults[place].clone();
         let Some(record) = record else { return (fault, part.end) };
         let mut end = part.end;
-        if self.variation.on_time && fault.when != Moment::Anytime {
+        if self.variation.on_time && !matches!(fault.when, Moment::Anytime | Moment::Point { .. }) {
             (fault.at, fault.when) = (part.start, Moment::Anytime);
         }
         if self.variation.merged && fault.when == Moment::Anytime {
@@ -319,6 +320,12 @@ impl Builder<'_> {
             }
         }
         if let Some(NodeSpec::Node(node)) = fault.fault.victims_mut() {
+            *node = self.swap.name(*node);
+        }
+        if let Moment::Point { node, .. } = &mut fault.when {
+            *node = self.swap.name(*node);
+        }
+        if let Fault::Partition(Partition { node: Some(node), .. }) = &mut fault.fault {
             *node = self.swap.name(*node);
         }
         fault.draw = self.draw(bare, &fault, part, record);

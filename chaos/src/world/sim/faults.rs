@@ -40,6 +40,8 @@ impl Run<'_> {
                 self.links.degrade(fault, Endpoint::of(from), Endpoint::of(to), params);
             }
             Order::Trouble { fault, node, trouble } => self.trouble(fault, node, trouble),
+            // The record of its fault says that no thread came.
+            Order::Arm { .. } => {}
             Order::Lift { fault } => {
                 self.links.lift(fault);
                 self.relieve(fault);

@@ -1,0 +1,36 @@
+//! Where a plan comes from that is not that of a seed.
+
+use super::Plan;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Lineage {
+    /// The seed whose place it takes in its campaign.
+    pub id: u64,
+    /// The name of the strategy that proposed it.
+    pub strategy: String,
+    /// The id of the run that it repeats at first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub parent: Option<u64>,
+}
+
+impl fmt::Display for Lineage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let parent = self.parent.map(|parent| format!(" of {parent}")).unwrap_or_default();
+        write!(f, "run {} ({}{parent})", self.id, self.strategy)
+    }
+}
+
+impl Plan {
+    /// `seed 7`, or `run 9 (child of 7)`.
+    pub fn name(&self) -> String {
+        self.lineage.as_ref().map_or(format!("seed {}", self.seed), Lineage::to_string)
+    }
+
+    /// What identifies its run in a campaign. A child has the seed of its parent.
+    pub fn id(&self) -> u64 {
+        self.lineage.as_ref().map_or(self.seed, |lineage| lineage.id)
+    }
+}

@@ -1,0 +1,127 @@
+//! A class of I/O points: the moments between two kinds of operations of one thread. See `backend/kernel/points.c`.
+
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// The kernel's limit for a name.
+const LONGEST: usize = 42;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Io {
+    Create,
+    Write,
+    Resize,
+    Sync,
+    Rename,
+    Remove,
+    Send,
+}
+
+/// In the order of [`Io`], with their names in plans and in sentences.
+const ALL: [(Io, &str, &str); 7] = [
+    (Io::Create, "create", "the creation of"),
+    (Io::Write, "write", "a write to"),
+    (Io::Resize, "resize", "a change of the size of"),
+    (Io::Sync, "sync", "an fsync of"),
+    (Io::Rename, "rename", "the rename of"),
+    (Io::Remove, "remove", "the removal of"),
+    (Io::Send, "send", "sending"),
+];
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct IoOperation {
+    pub io: Io,
+    /// A file's name with `#` for numbers, nothing for a directory, or the size of a message in a word.
+    object: String,
+}
+
+/// Written as `sync:log>rename:log`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub struct IoPoint {
+    /// None for a thread's first operation.
+    pub after: Option<IoOperation>,
+    pub before: IoOperation,
+}
+
+impl IoOperation {
+    fn parse(text: &str) -> Option<IoOperation> {
+        let (name, object) = text.split_once(':')?;
+        let is_plain = object.bytes().all(|it| it.is_ascii_alphabetic() || b"#._-".contains(&it));
+        let (io, ..) =
+            ALL.into_iter().find(|it| it.1 == name && is_plain && object.len() <= LONGEST)?;
+        Some(IoOperation { io, object: object.to_owned() })
+    }
+}
+
+impl TryFrom<String> for IoPoint {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<IoPoint, String> {
+        let parsed = text.split_once('>').and_then(|(after, before)| {
+            let after = if after.is_empty() { None } else { Some(IoOperation::parse(after)?) };
+            Some(IoPoint { after, before: IoOperation::parse(before)? })
+        });
+        parsed.ok_or_else(|| {
+            format!("expected an I/O point such as `sync:log.#>rename:log.#`, found `{text}`")
+        })
+    }
+}
+
+impl From<IoPoint> for String {
+    fn from(point: IoPoint) -> String {
+        let text = |it: IoOperation| format!("{}:{}", ALL[it.io as usize].1, it.object);
+        format!("{}>{}", point.after.map(text).unwrap_or_default(), text(point.before))
+    }
+}
+
+impl fmt::Display for IoOperation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let words = ALL[self.io as usize].2;
+        match (self.io, &*self.object) {
+            (Io::Send, size) => write!(f, "{words} a {size} message"),
+            (_, "") => write!(f, "{words} a directory"),
+            (_, file) => write!(f, "{words} `{file}`"),
+        }
+    }
+}
+
+impl fmt::Display for IoPoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.after {
+            Some(after) => write!(f, "between {after} and {}", self.before),
+            None => write!(f, "before {}", self.before),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::IoPoint;
+    use chaos_node::Rng;
+
+    #[test]
+    fn a_point_is_a_phrase() {
+        let phrase = |text: &str| IoPoint::try_from(text.to_owned()).unwrap().to_string();
+        assert_eq!(
+            phrase("rename:a.#>sync:"),
+            "between the rename of `a.#` and an fsync of a directory"
+        );
+        assert_eq!(phrase(">send:tiny"), "before sending a tiny message");
+    }
+
+    #[test]
+    fn what_is_accepted_is_written_back_as_one_word() {
+        let (mut rng, mut accepted) = (Rng::new(1), 0);
+        for _ in 0..5000 {
+            let text: String = (0..4)
+                .map(|_| *rng.pick(&["sync:", ">remove:", ">", "a.#", " ", "7", "é"]).unwrap())
+                .collect();
+            if let Ok(point) = IoPoint::try_from(text.clone()) {
+                assert!(String::from(point) == text && !text.contains(' '), "{text}");
+                accepted += 1;
+            }
+        }
+        assert!(accepted > 0);
+    }
+}

@@ -1,0 +1,96 @@
+use super::{Search, Slot, sweep_length};
+use crate::machine_log::{Feature, Sighting};
+use crate::plan::{Moment, Plan};
+use crate::targets::Targets;
+use crate::workload::{Workload, draw, load};
+use crate::world::WorldKind;
+use chaos_node::{Nanos, NodeId};
+
+fn workload(keys: &str) -> Workload {
+    let loaded = load("w", &format!("target: raft\nnodes: 3\n{keys}"), &Targets::own()).unwrap();
+    Workload { is_external: true, assumed_timeout: Some(Nanos::from_secs(3)), ..loaded }
+}
+
+fn slot(number: u64) -> Slot {
+    Slot { number, index: number, seed: 100 + number }
+}
+
+/// Each run reaches a frequent and a rare point. Results come as late as possible, or at once.
+fn plans(workload: &Workload, are_late: bool) -> Vec<Plan> {
+    let (mut search, mut plans, mut observed) =
+        (Search::new(workload, WorldKind::Exact), Vec::<Plan>::new(), 0);
+    for number in 0..60 {
+        while observed < number && !(are_late && search.is_ready(slot(number))) {
+            let reached =
+                [("write:a>sync:a", 500), ("rename:a>rename:b", 1)].map(|(class, count)| {
+                    Sighting {
+                        feature: Feature::Point(class.to_owned().try_into().unwrap()),
+                        node: NodeId(2),
+                        previous: Nanos::ZERO,
+                        at: Nanos::from_millis(400 + observed),
+                        count,
+                    }
+                });
+            search.observe(slot(observed), &plans[observed as usize], reached.into());
+            observed += 1;
+        }
+        plans.push(
+            search.propose(slot(number)).unwrap_or_else(|| draw::plan(workload, slot(number).seed)),
+        );
+    }
+    plans
+}
+
+#[test]
+fn the_plans_do_not_depend_on_when_results_come() {
+    assert!(plans(&workload(""), true) == plans(&workload(""), false));
+}
+
+#[test]
+fn the_sweep_follows_the_first_run_and_then_seeds_keep_every_second() {
+    let plans = plans(&workload(""), false);
+    let first = |plan: &Plan| {
+        (plan.faults[0].fault.kind(), plan.faults[0].lasts.as_millis(), plan.faults.len())
+    };
+    let expected = [
+        ("kill", 9000, 1),
+        ("kill", 300, 1),
+        ("partition", 9000, 1),
+        ("pause", 9000, 1),
+        ("kill", 9000, 2),
+    ];
+    assert_eq!(plans[1..=5].iter().map(first).collect::<Vec<_>>(), expected);
+    for (number, plan) in (0..).zip(&plans) {
+        assert_eq!(plan.lineage.is_none(), number == 0 || (number > 5 && number % 2 == 0));
+        assert_eq!((plan.id(), plan.check(&Targets::own())), (100 + number, Ok(())));
+    }
+}
+
+#[test]
+fn a_child_repeats_its_parent_and_prefers_the_rare_point() {
+    let (plans, mut rare) = (plans(&workload(""), false), 0);
+    for child in plans.iter().skip(7).step_by(2) {
+        let parent = &plans[child.lineage.as_ref().unwrap().parent.unwrap() as usize - 100];
+        let past = |plan: &Plan| plan.split().1.before(Nanos::from_millis(340));
+        assert_eq!((child.seed, past(child)), (parent.seed, past(parent)));
+        let last = child.faults.iter().rfind(|it| matches!(it.when, Moment::Point { .. })).unwrap();
+        rare += usize::from(serde_json::to_string(last).unwrap().contains("rename"));
+    }
+    assert!((15..27).contains(&rare), "{rare} of 27");
+}
+
+#[test]
+fn strategies_stay_within_the_faults_of_the_workload() {
+    for keys in ["swarm: false", "faults: []", "faults: [kill: { when: election }]"] {
+        assert!(plans(&workload(keys), false).iter().all(|plan| plan.lineage.is_none()), "{keys}");
+    }
+    assert_eq!(sweep_length(&workload("faults: [kill: { lasts: 10ms }]")), 0);
+    for plan in plans(&workload("faults: [kill: { victims: [n1] }]"), false) {
+        assert!(
+            plan.faults
+                .iter()
+                .all(|it| serde_json::to_string(&it.fault).unwrap()
+                    == r#"{"kill":{"victims":"n1"}}"#)
+        );
+    }
+}

@@ -1,0 +1,92 @@
+//! Tries a list of plans until one shows something. Shrinking, controls and the search for mutants are built on it.
+
+use crate::plan::Plan;
+use crate::targets::Targets;
+use crate::world::{Batch, World};
+use chaos_property::Execution;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, PoisonError};
+
+/// A world to try plans in, and a closure that ends the work.
+#[derive(Clone, Copy)]
+pub struct Trials<'a> {
+    pub world: &'a dyn World,
+    pub targets: &'a Targets,
+    pub stop: &'a (dyn Fn() -> bool + Sync),
+}
+
+/// The first execution in which something was found.
+pub struct Found<T> {
+    /// The number of its plan.
+    pub index: usize,
+    pub execution: Execution,
+    pub what: T,
+}
+
+/// What is looked for in an execution of a plan.
+type Judge<'a, T> = dyn Fn(&Plan, &Execution) -> Option<T> + Sync + 'a;
+
+impl Trials<'_> {
+    /// Executes `count` plans until `judge` finds something. Returns the first finding in the order of
+    /// the plans, not of time, so that the result does not depend on the number of threads.
+    pub fn first<T: Send>(
+        &self,
+        count: usize,
+        plan: &(dyn Fn(usize) -> Plan + Sync),
+        judge: &Judge<'_, T>,
+    ) -> Option<Found<T>> {
+        self.first_of_some(count, &|index| Some(plan(index)), judge)
+    }
+
+    /// The same, but skips the numbers without a plan.
+    pub(crate) fn first_of_some<T: Send>(
+        &self,
+        count: usize,
+        plan: &(dyn Fn(usize) -> Option<Plan> + Sync),
+        judge: &Judge<'_, T>,
+    ) -> Option<Found<T>> {
+        let (next, end, found) = (AtomicUsize::new(0), AtomicUsize::new(count), Mutex::new(None));
+        let batch = FirstOf { trials: self, plan, judge, next, end, found };
+        super::run(self.world, &batch);
+        batch.found.into_inner().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+struct FirstOf<'a, T> {
+    trials: &'a Trials<'a>,
+    plan: &'a (dyn Fn(usize) -> Option<Plan> + Sync),
+    judge: &'a Judge<'a, T>,
+    next: AtomicUsize,
+    /// Plans from here on are no longer of interest.
+    end: AtomicUsize,
+    found: Mutex<Option<Found<T>>>,
+}
+
+impl<T: Send> Batch for FirstOf<'_, T> {
+    fn next(&self) -> Option<(usize, Plan)> {
+        loop {
+            let index = self.next.fetch_add(1, Ordering::Relaxed);
+            if self.is_cancelled(index) {
+                return None;
+            }
+            // A target may refuse a smaller cluster.
+            if let Some(plan) =
+                (self.plan)(index).filter(|it| it.check(self.trials.targets).is_ok())
+            {
+                return Some((index, plan));
+            }
+        }
+    }
+
+    fn is_cancelled(&self, index: usize) -> bool {
+        index >= self.end.load(Ordering::Relaxed) || (self.trials.stop)()
+    }
+
+    fn ended(&self, index: usize, plan: Plan, execution: Execution) {
+        let Some(what) = (self.judge)(&plan, &execution) else { return };
+        let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
+        if self.end.fetch_min(index, Ordering::Relaxed) > index {
+            *found = Some(Found { index, execution, what });
+        }
+    }
+}

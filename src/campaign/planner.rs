@@ -1,0 +1,132 @@
+//! Hands out the plans of a campaign: saved failures, and what the [search](chaos::search) of each workload proposes.
+//!
+//! A run whose plan depends on results that are still missing waits, and later runs go first. A resumed campaign
+//! repeats its proposals with the stored results, and so continues as it would have.
+
+use super::order::{Order, Turn};
+use super::{Campaign, Source};
+use crate::record::RunRecord;
+use chaos::machine_log::Sighting;
+use chaos::plan::Plan;
+use chaos::search::{Search, Slot};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+pub(super) struct Planner<'a> {
+    campaign: &'a Campaign,
+    /// Also those that are done.
+    turns: Box<dyn Iterator<Item = Turn> + Send>,
+    /// By workload.
+    searches: Vec<Search>,
+    /// The runs that are done and have feedback.
+    recalled: BTreeMap<Turn, RunRecord>,
+    waiting: VecDeque<Turn>,
+    most_waiting: usize,
+    /// Nothing starts until all runs have ended.
+    is_blocked: bool,
+}
+
+impl<'a> Planner<'a> {
+    pub(super) fn new(
+        campaign: &'a Campaign,
+        recalled: BTreeMap<Turn, RunRecord>,
+        jobs: usize,
+    ) -> Planner<'a> {
+        let search = |index: usize| match &campaign.source {
+            Source::Workloads(all) if !campaign.options.random => {
+                Search::new(&all[index], campaign.options.world.kind())
+            }
+            _ => Search::default(),
+        };
+        Planner {
+            campaign,
+            turns: Order { done: BTreeSet::new(), ..campaign.order.clone() }.turns(),
+            searches: (0..campaign.order.workloads).map(search).collect(),
+            recalled,
+            waiting: VecDeque::new(),
+            most_waiting: 2 * jobs,
+            is_blocked: false,
+        }
+    }
+
+    /// The next run, with its plan unless that is [`Campaign::plan`].
+    pub(super) fn next(&mut self) -> Option<(Turn, Option<Plan>)> {
+        loop {
+            let turn = self.next_ready()?;
+            let proposed = self.propose(turn);
+            if !self.campaign.order.done.contains(&turn) {
+                return Some((turn, proposed));
+            } else if self.observes(turn) {
+                let (run, mut plan) = (
+                    self.recalled.remove(&turn),
+                    proposed.unwrap_or_else(|| self.campaign.plan(turn)),
+                );
+                plan.baseline.observe =
+                    run.as_ref().and_then(|run| run.observed).unwrap_or_default();
+                self.observe(turn, &plan, run.map(|run| run.feedback).unwrap_or_default());
+            }
+        }
+    }
+
+    fn next_ready(&mut self) -> Option<Turn> {
+        while !self.is_blocked {
+            if self.has_ready() {
+                return self.waiting.pop_front();
+            }
+            match (self.waiting.len() < self.most_waiting).then(|| self.turns.next()).flatten() {
+                Some(turn)
+                    if !self.is_saved(turn)
+                        && self.searches[turn.workload].depends(self.slot(turn)) =>
+                {
+                    self.waiting.push_back(turn);
+                }
+                Some(turn) => return Some(turn),
+                None => self.is_blocked = true,
+            }
+        }
+        None
+    }
+
+    fn has_ready(&self) -> bool {
+        self.waiting
+            .front()
+            .is_some_and(|turn| self.searches[turn.workload].is_ready(self.slot(*turn)))
+    }
+
+    fn propose(&mut self, turn: Turn) -> Option<Plan> {
+        let slot = (!self.is_saved(turn)).then(|| self.slot(turn))?;
+        let plan = self.searches[turn.workload].propose(slot)?;
+        // A child has the boot and the machine of its parent.
+        Some(if plan.boot.is_some() {
+            plan
+        } else {
+            self.campaign.options.world.assign_boot(plan, turn.number)
+        })
+    }
+
+    /// All runs have ended. Returns whether there are more.
+    pub(super) fn continues(&mut self) -> bool {
+        self.is_blocked = false;
+        self.has_ready()
+    }
+
+    pub(super) fn observes(&self, turn: Turn) -> bool {
+        self.searches[turn.workload].observes()
+    }
+
+    pub(super) fn observe(&mut self, turn: Turn, plan: &Plan, reached: Vec<Sighting>) {
+        let slot = self.slot(turn);
+        self.searches[turn.workload].observe(slot, plan, reached);
+    }
+
+    fn is_saved(&self, turn: Turn) -> bool {
+        self.campaign.order.first.contains(&turn)
+    }
+
+    fn slot(&self, Turn { number, .. }: Turn) -> Slot {
+        Slot {
+            number,
+            index: number / self.campaign.order.shard.of(),
+            seed: self.campaign.start.seed.wrapping_add(number),
+        }
+    }
+}

@@ -1,0 +1,38 @@
+//! How far the search has come: whether more runs are worthwhile.
+
+use super::words;
+use crate::record::CampaignEnd;
+
+/// How much of the sweeps was run, if there are any.
+pub(super) fn sweep(end: &CampaignEnd) -> Option<String> {
+    let lengths = || end.start.workloads.iter().filter_map(|it| it.sweep);
+    let parts = end.start.workloads.iter().filter_map(|it| end.runs.part(&it.name));
+    let (enough, all) = (lengths().max()? + 1, lengths().sum::<u64>());
+    let done: u64 = parts.clone().map(|part| part.swept).sum();
+    let needs_more = done < all && parts.clone().any(|part| part.tally.runs() < enough);
+    let advice = if needs_more { format!("; `-n {enough}` completes it") } else { String::new() };
+    Some(format!("{done} of {}{advice}", words::count(all, "single outage")))
+}
+
+/// For each feature the number of the run that reached it first, in order, and the number of the last run.
+pub(super) fn discoveries(end: &CampaignEnd) -> (Vec<u64>, u64) {
+    let parts = end.start.workloads.iter().filter_map(|it| end.runs.part(&it.name));
+    let is_saved = |id: u64| end.start.regressions.iter().any(|it| it.regression.seed == id);
+    let number = |id: &u64| {
+        if is_saved(*id) { 1 } else { id.wrapping_sub(end.start.seed).saturating_add(1) }
+    };
+    let mut all: Vec<u64> =
+        parts.clone().flat_map(|part| part.features.values().map(number)).collect();
+    all.sort_unstable();
+    let runs = parts.map(|part| part.tally.runs()).chain(all.last().copied()).max().unwrap_or(1);
+    (all, runs)
+}
+
+pub(super) fn reached(end: &CampaignEnd) -> Option<String> {
+    let (all, runs) = discoveries(end);
+    Some(format!(
+        "{} for faults, the newest in run {} of {runs}",
+        words::count(all.len() as u64, "point"),
+        all.last()?
+    ))
+}
