@@ -27,6 +27,9 @@ static u64 computation;
 static struct {
 	struct process *process;
 	u64 slept, until;
+	/* The thread in which it was found, and its count of system calls and page faults then. */
+	pid_t thread;
+	u32 entries;
 } states[CHAOS_MOST_LOOPS];
 
 /* The bytes at an address, as far as its page has them. They show that a saved loop belongs to this program. */
@@ -58,6 +61,8 @@ void chaos_before_slice(void)
 		} else if ((site = chaos_plant(loop->address, loop->code))) {
 			site->kind = LOOP;
 			states[i].process = chaos_process(false);
+			states[i].thread = current->pid;
+			states[i].entries = this_thread()->noise;
 		}
 	}
 }
@@ -94,7 +99,9 @@ void chaos_loop_hit(struct process *process, struct site *site)
 			continue;
 		if (states[i].slept > loop->time) {
 			this_leader()->long_loops++;
-			chaos_log_expired(i);
+			/* Otherwise it may have ended for another reason, and would not end without this time. */
+			if (states[i].thread == current->pid && states[i].entries == this_thread()->noise)
+				chaos_log_expired(i);
 			return chaos_disarm(site);
 		}
 		site->recent = 0;

@@ -58,6 +58,10 @@ static bool is_library(const char *name)
 {
 	const char *crate = strstarts(name, "_R") ? strstr(name, "Cs") : NULL;
 
+	/* An optimizer inlines the bodies of threads and tasks into these. */
+	if (strstr(name, "begin_short_backtrace") || strstr(name, "vtable.shim") || strstr(name, "_State_impl") ||
+	    (strstr(name, "7runtime4task") && strstr(name, "4poll")))
+		return false;
 	if (is_among(name, "_ZSt _ZNS _ZNKS _ZN9__gnu_cxx _ZN7testing _ZNK7testing"))
 		return true;
 	crate = crate ? strchr(crate, '_') : strstarts(name, "_ZN") ? name + 2 : NULL;

@@ -2,10 +2,14 @@
 
 use super::{ddmin, reseeded};
 use crate::plan::{Dimension, Machine, Plan};
+use std::time::Duration;
 
 /// Any change can hide a failure that depends on random numbers, and would then seem to be its cause. So an ordinary
 /// machine is first tried with so many seeds.
 const SEEDS: usize = 10;
+/// One dimension may only move the run to where another one matters. So each is tried alone, with so many seeds or
+/// fractions of a second.
+const ATTEMPTS: usize = 25;
 
 /// Returns the number of the first of so many plans that fails, and the ids of its events.
 pub(super) type Trial<'a> =
@@ -33,7 +37,9 @@ pub(super) fn search(plan: Plan, ids: Vec<u32>, trial: &Trial<'_>) -> Plan {
         return seeded(attempt);
     }
     let mut search = Search { plan, ids, trial };
-    search.single_dimension();
+    search.single_dimension(1);
+    search.dimensions();
+    search.single_dimension(ATTEMPTS);
     loop {
         let before = search.machine();
         search.dimensions();
@@ -67,13 +73,26 @@ impl Search<'_> {
     }
 
     /// Most failures need only one.
-    fn single_dimension(&mut self) {
-        let machine = self.machine();
+    fn single_dimension(&mut self, attempts: usize) {
+        let (plan, machine) = (&self.plan, self.machine());
         let varied: Vec<_> =
             Dimension::ALL.into_iter().rev().filter(|it| machine.varies(*it)).collect();
-        self.first(varied.len(), &|kept| {
-            machine.without(&varied[..kept]).without(&varied[kept + 1..])
-        });
+        let candidate = |index: usize| {
+            let (attempt, kept) = (index / varied.len(), index % varied.len());
+            let (mut plan, mut alone) =
+                (plan.clone(), machine.without(&varied[..kept]).without(&varied[kept + 1..]));
+            if varied[kept] == Dimension::Clock {
+                alone.start.local += Duration::from_secs(attempt as u64) / ATTEMPTS as u32;
+            } else if attempt > 0 {
+                (plan.seed, alone.events) = (reseeded(plan.seed, 1, attempt), None);
+            }
+            plan.on(alone)
+        };
+        if varied.len() > 1
+            && let Some((index, ids)) = (self.trial)(attempts * varied.len(), &candidate)
+        {
+            (self.plan, self.ids) = (candidate(index), ids);
+        }
     }
 
     fn dimensions(&mut self) {
@@ -128,6 +147,14 @@ mod tests {
         });
         assert_eq!(left.events, Some(vec![7, 61]));
         assert!(left.without(&[Dimension::Slow, Dimension::Preemption]).is_ordinary());
+    }
+
+    #[test]
+    fn a_dimension_that_only_this_seed_needs_is_removed() {
+        let left = shrunk(&|plan, ids| {
+            Machine::of(plan).stall.is_some() && (ids.len() == 100 || plan.seed % 4 == 0)
+        });
+        assert!(left.stall.is_some() && left.without(&[Dimension::Stalls]).is_ordinary());
     }
 
     #[test]

@@ -112,7 +112,7 @@ impl TestScanner {
     pub fn line(&mut self, line: &str) -> Option<TestResult> {
         // It follows pytest's progress in the same line.
         let start = line.find("Fatal Python error: ").unwrap_or(0);
-        self.crashes.line(Nanos::ZERO, &line[start..], || false);
+        self.crashes.line(Nanos::ZERO, line[start..].trim_end(), || false);
         let line = &*without_colours(line);
         let owner = self.texts.iter().position(|it| it.results.is_open);
         for Text { runner, reader, results } in &mut self.texts[owner.unwrap_or(0)..] {

@@ -322,8 +322,9 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd, expected: bool, paint: Pain
         let _ = writeln!(out, "\n{name} {} of {all}{example}", cluster.runs);
     }
     let mut say = |text: &str| {
-        for line in text::wrapped(text, WIDTH - 2) {
-            let _ = writeln!(out, "  {line}");
+        let indent = if text.starts_with("  ") { "    " } else { "  " };
+        for line in text::wrapped(text.trim_start(), WIDTH - indent.len()) {
+            let _ = writeln!(out, "{indent}{line}");
         }
     };
     let shrunk = end.shrunk(&violation.kind());
