@@ -62,7 +62,7 @@ extern int chaos_cpus;
 void chaos_show_affinity(struct seq_file *file, struct task_struct *task);
 
 /* vary.c */
-void chaos_sleeps(struct hrtimer *timer, int mode);
+void chaos_sleeps(struct hrtimer *timer, int mode, long long offset);
 unsigned long chaos_read_size(struct sock *socket, unsigned long size, int flags);
 unsigned int chaos_port_offset(unsigned int offset, unsigned int range);
 

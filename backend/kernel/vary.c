@@ -67,15 +67,15 @@ static bool is_awaited(u64 length)
 	return false;
 }
 
-/* Precedes each sleep with a timeout. */
-void chaos_sleeps(struct hrtimer *timer, int mode)
+/* Precedes each sleep with a timeout. `offset` is that of its clock from the monotonic one. */
+void chaos_sleeps(struct hrtimer *timer, int mode, long long offset)
 {
 	u64 time = hrtimer_get_softexpires(timer);
 
 	/* Injected delays are not interruptible. */
 	if (!chaos_settings.stall_ns || !(get_current_state() & TASK_INTERRUPTIBLE))
 		return;
-	this_thread()->wakes_at = mode & HRTIMER_MODE_REL ? now() + time : time - timer->base->offset;
+	this_thread()->wakes_at = mode & HRTIMER_MODE_REL ? now() + time : time - offset;
 }
 
 /*
