@@ -16,6 +16,7 @@ import subprocess
 import sys
 import time
 import tomllib
+from collections import defaultdict
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
@@ -200,8 +201,23 @@ def tables(lists: list[tuple[Path, dict[str, Bug]]]) -> int:
     return code
 
 
+def cpu_seconds(pid: int) -> float:
+    """The CPU time of a running process and all its descendants."""
+    children: defaultdict[int, list[int]] = defaultdict(list)
+    ticks: dict[int, int] = {}
+    for stat in Path("/proc").glob("[0-9]*/stat"):
+        with suppress(OSError):
+            fields = stat.read_text().rpartition(")")[2].split()
+            children[int(fields[1])].append(int(stat.parent.name))
+            ticks[int(stat.parent.name)] = sum(map(int, fields[11:15]))
+    family = [pid]
+    for member in family:
+        family += children[member]
+    return sum(ticks.get(member, 0) for member in family) / os.sysconf("SC_CLK_TCK")
+
+
 def search_generic(bug: Bug, out: Path, flags: list[str]) -> dict[str, Any]:
-    """Searches with one job until the bug shows or the time is over. Other violations do not count."""
+    """Searches with one job until the bug shows or the CPU time is used up. Other violations do not count."""
     if subprocess.run([ROOT / "hunt/with", bug.software, "env", "true"]).returncode:
         raise NotTried(f"{bug.software} is not installed")
     shutil.rmtree(out, ignore_errors=True)
@@ -209,15 +225,16 @@ def search_generic(bug: Bug, out: Path, flags: list[str]) -> dict[str, Any]:
     text, workload = AIMING.sub("", (ROOT / bug.workload).read_text()), out / "generic.yaml"
     is_alone = re.search(r"^nodes: 1\b", text, re.MULTILINE)
     workload.write_text(f"{text}\nfaults: [{GENERIC}{'' if is_alone else BETWEEN_NODES}]\n")
-    limits = ["--seed", options.seed, "--budget", f"{options.seconds}s", "-j", 1, "--no-shrink", "--out", out]
+    limits = ["--seed", options.seed, "-n", 100_000, "-j", 1, "--no-shrink", "--no-regressions", "--out", out]
     command = [ROOT / "hunt/with", bug.software, options.chaos, "run", workload, "--exact", *limits, *flags]
-    began, end = minutes(), time.monotonic() + options.seconds
+    used = 0.0
     runs: list[Any] = []
     found, is_over = None, False
     with (out / "output").open("w") as log, subprocess.Popen(list(map(str, command)), cwd=ROOT, stdout=log, stderr=log) as campaign:
         while not found and not is_over:
-            time.sleep(0.2)
-            is_over = campaign.poll() is not None or time.monotonic() > end
+            time.sleep(1)
+            used = max(used, cpu_seconds(campaign.pid))
+            is_over = campaign.poll() is not None or used > options.seconds
             for journal in out.glob("*/runs.jsonl"):
                 for line in journal.read_text().split("\n")[len(runs) : -1]:
                     runs.append(run := json.loads(line))
@@ -227,7 +244,7 @@ def search_generic(bug: Bug, out: Path, flags: list[str]) -> dict[str, Any]:
         campaign.send_signal(signal.SIGINT)
     if campaign.returncode in (64, 69, 70) or (runs and not any(run["operations"]["ok"] for run in runs)):
         raise NotTried((out / "output").read_text().strip())
-    return {"runs": len(runs), "minutes": minutes() - began, "folder": found}
+    return {"runs": len(runs), "minutes": used / 60, "folder": found}
 
 
 def generic_table(bugs: dict[str, Bug]) -> int:
@@ -268,7 +285,7 @@ parser.add_argument("--seed", type=int, default=1, help="of the first run")
 parser.add_argument("--shrink", metavar="TIME", help="for each bug: by default 5m, or what its list says")
 parser.add_argument("--minimize", action="store_true", help="keep shrinking a case that has at most 10 operations and 3 faults")
 parser.add_argument("--generic", action="store_true", help="give all of known.toml the same faults, and compare with --random")
-parser.add_argument("--seconds", type=int, default=120, help="for each search of --generic, on one core: 120 by default")
+parser.add_argument("--seconds", type=int, default=120, help="of CPU time for each search of --generic: 120 by default")
 parser.add_argument("--out", type=lambda path: Path(path).absolute(), default="reports", help="the folder for results")
 options = parser.parse_args()
 options.chaos = os.path.abspath(shutil.which(options.chaos) or parser.error(f"`{options.chaos}` was not found: see --chaos"))

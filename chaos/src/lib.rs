@@ -60,6 +60,8 @@ pub mod test_output;
 #[doc(hidden)]
 pub mod testing;
 #[doc(hidden)]
+pub mod text;
+#[doc(hidden)]
 pub mod workload;
 #[doc(hidden)]
 pub mod world;

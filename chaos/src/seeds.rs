@@ -1,6 +1,6 @@
 //! Seeds that failed before, which tests try first.
 
-use crate::story::text;
+use crate::text;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 

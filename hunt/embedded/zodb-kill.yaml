@@ -1,3 +1,7 @@
+# yaml-language-server: $schema=../../docs/workload.schema.json
+#
+#     hunt/with zodb-6.4 chaos run hunt/embedded/zodb-kill.yaml --exact --until-fail
+#
 about: a kill between the two renames of a pack leaves no database
 target:
   run: python3 -m hunt.embedded.node zodb

@@ -1,7 +1,7 @@
 //! The folder of a campaign, and in it the folders of its runs.
 
 use super::failure::{Blame, Failure};
-use crate::record::Status;
+use crate::record::{RunRecord, Status};
 use anyhow::Context;
 use chaos::plan::Plan;
 use std::collections::BTreeMap;
@@ -84,6 +84,17 @@ impl RunFolders {
             times => folder.join(format!("{}-{times}", plan.id())),
         })
     }
+}
+
+/// Where a campaign stores a plan that no seed gives, if its run has no folder.
+pub(super) fn plan_file(workload: &str, id: u64) -> PathBuf {
+    Path::new("plans").join(format!("{}-{id}.json", file_name(workload)))
+}
+
+/// That file of a run, if the campaign in this folder has it.
+pub(super) fn stored_plan(run: &RunRecord, campaign: &Path) -> Option<PathBuf> {
+    let file = plan_file(&run.workload, run.lineage.as_ref()?.id);
+    (run.folder.is_none() && campaign.join(&file).is_file()).then_some(file)
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 use chaos::check::EXITED;
 use chaos::crash_reports::Report;
 use chaos::plan::Plan;
-use chaos::story::text::shortened;
+use chaos::text::shortened;
 use chaos_node::{NodeId, Observation};
 use chaos_property::Execution;
 

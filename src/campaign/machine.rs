@@ -30,7 +30,7 @@ pub struct MachineOptions {
     /// Start every run at this time, such as 2030-01-31 or 2030-01-31T23:59:58Z
     #[arg(long, value_name = "DATE", help_heading = HEADING)]
     pub date: Option<Date>,
-    /// Start the first run at this time, and the others later [default: the next noon]
+    /// Start the first run at this time, and the others later; saved runs and resumed campaigns keep their dates [default: the next noon]
     #[arg(long, value_name = "DATE", env = "CHAOS_DATES_FROM", hide_env_values = true, help_heading = HEADING)]
     pub dates_from: Option<Date>,
     /// Number of CPUs that programs see [default: 4 with preemption, otherwise 1]

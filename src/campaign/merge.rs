@@ -172,13 +172,19 @@ fn missing(parts: &[Part]) -> Result<Option<String>, Failure> {
         .then(|| format!("{count} of {all} shards are missing: {}{more}", some.join(", "))))
 }
 
-/// The run of a shard as a run of the whole campaign. Copies its folder.
+/// The run of a shard as a run of the whole campaign. Copies its folder or its plan.
 fn adopted(mut run: RunRecord, part: &Part, out: &Path) -> Result<RunRecord, Failure> {
     if let Some(folder) = run.folder.as_deref().filter(|folder| folders::inside(folder)) {
         let to = out.join(folder);
         copy(&part.folder.join(folder), &to)
             .with_context(|| to.display().to_string())
             .unavailable()?;
+        run.replay = ReplayCommand::of_folder(&to, &part.saved.options.world).to_string();
+    } else if let Some(file) = folders::stored_plan(&run, &part.folder) {
+        let to = out.join(&file);
+        let copied = fs::create_dir_all(to.with_file_name(""))
+            .and_then(|()| fs::copy(part.folder.join(file), &to));
+        copied.with_context(|| to.display().to_string()).unavailable()?;
         run.replay = ReplayCommand::of_folder(&to, &part.saved.options.world).to_string();
     }
     Ok(run)

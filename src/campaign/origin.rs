@@ -23,7 +23,7 @@ pub(super) fn above(folder: &Path, out: &Path) -> Option<PathBuf> {
 }
 
 fn has_commands(target: &TargetPlan) -> bool {
-    target.server.is_some() || target.program.is_some()
+    target.has_user_files()
 }
 
 /// Goes to the origin of a saved run, if necessary. `run` and `out` keep their meaning.

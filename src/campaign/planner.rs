@@ -122,9 +122,11 @@ impl<'a> Planner<'a> {
         self.campaign.order.first.contains(&turn)
     }
 
-    fn slot(&self, Turn { number, .. }: Turn) -> Slot {
+    fn slot(&self, Turn { workload, number }: Turn) -> Slot {
+        // A saved failure with the seed of a step of the sweep delays that step.
+        let is_earlier = |it: &&Turn| it.workload == workload && (1..number).contains(&it.number);
         Slot {
-            number,
+            number: number - self.campaign.order.first.iter().filter(is_earlier).count() as u64,
             index: number / self.campaign.order.shard.of(),
             seed: self.campaign.start.seed.wrapping_add(number),
         }

@@ -230,12 +230,8 @@ impl Campaign {
 
     /// Where a plan is stored that no seed gives, if its run has no folder.
     fn plan_file(&self, plan: &Plan) -> Option<PathBuf> {
-        let name = format!(
-            "{}-{}.json",
-            super::folders::file_name(&plan.workload),
-            plan.lineage.as_ref()?.id
-        );
-        Some(self.start.out.join("plans").join(name))
+        let id = plan.lineage.as_ref()?.id;
+        Some(self.start.out.join(super::folders::plan_file(&plan.workload, id)))
     }
 
     /// The command that repeats a run, from its folder if it has one.

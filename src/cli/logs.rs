@@ -7,7 +7,7 @@ use crate::record::{CampaignEvent, Sink, Status};
 use crate::report::folder;
 use anyhow::{Context, anyhow};
 use chaos::story::columns::{self, Look};
-use chaos::story::text::Paint;
+use chaos::text::Paint;
 use chaos_node::Nanos;
 use std::io::{self, Write};
 use std::path::Path;

@@ -2,7 +2,7 @@
 
 use super::words;
 use crate::record::cases::{AssertionTotal, Cases, TestTotal};
-use chaos::story::text::one_line;
+use chaos::text::one_line;
 
 pub(super) struct Table {
     pub(super) title: &'static str,

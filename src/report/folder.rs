@@ -218,7 +218,7 @@ fn put(
 
 fn verdict(run: &Run<'_>) -> VerdictFile {
     let line = |node: &NodeRecord| NodeLine { starts: node.starts, crashed: node.crashed.clone() };
-    let is_own = run.plan.target.server.is_some() || run.plan.target.program.is_some();
+    let is_own = run.plan.target.has_user_files();
     // A guest mounts its working directory if that is in `/tmp`, which changes the run.
     let is_exact = WorldKind::named(run.world) == WorldKind::Exact;
     let origin = std::env::current_dir().ok().filter(|_| is_own || is_exact);

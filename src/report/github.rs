@@ -7,7 +7,7 @@
 use super::checks::untested;
 use super::words;
 use crate::record::{CampaignEnd, CampaignEvent, Cluster, Sink, Status};
-use chaos::story::text;
+use chaos::text;
 use maud::html;
 use std::fs::OpenOptions;
 use std::io::{self, Write};

@@ -10,7 +10,7 @@ use crate::record::{
 };
 use chaos::check::{Verdict, ViolationKind};
 use chaos::plan::Property;
-use chaos::story::text;
+use chaos::text;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use std::io;
 use std::path::PathBuf;

@@ -2,13 +2,20 @@
 
 use super::words;
 use crate::record::CampaignEnd;
+use std::collections::BTreeSet;
 
 /// How much of the sweeps was run, if there are any.
 pub(super) fn sweep(end: &CampaignEnd) -> Option<String> {
     let lengths = || end.start.workloads.iter().filter_map(|it| it.sweep);
     let parts = end.start.workloads.iter().filter_map(|it| end.runs.part(&it.name));
-    let (enough, all) = (lengths().max()? + 1, lengths().sum::<u64>());
-    let done: u64 = parts.clone().map(|part| part.swept).sum();
+    let (mut enough, all) = (lengths().max()? + 1, lengths().sum::<u64>());
+    // A saved failure with the seed of a step delays the rest.
+    let saved =
+        end.start.regressions.iter().map(|it| it.regression.seed.wrapping_sub(end.start.seed));
+    for number in saved.collect::<BTreeSet<_>>() {
+        enough += u64::from((1..enough).contains(&number));
+    }
+    let done = parts.clone().map(|part| part.swept).sum::<u64>().min(all);
     let needs_more = done < all && parts.clone().any(|part| part.tally.runs() < enough);
     let advice = if needs_more { format!("; `-n {enough}` completes it") } else { String::new() };
     Some(format!("{done} of {}{advice}", words::count(all, "single outage")))

@@ -5,8 +5,8 @@ use crate::record::{
     Tally, Tried, listed,
 };
 use chaos::check::{UNNOTICED, UnknownCause};
-use chaos::story::text;
 pub(crate) use chaos::story::words::{at, count, fault, grouped, note, role, span, status};
+use chaos::text;
 use chaos::world::WorldKind;
 
 /// A run's name: its seed, with the workload if there are several.

@@ -219,5 +219,5 @@ fn origin(path: &Path) -> Origin {
 fn short(function: &str) -> String {
     let path = function.split(['[', '(', '<', ':']).next().unwrap_or_default();
     let name = &function[path.rfind('/').map_or(0, |at| at + 1)..];
-    chaos::story::text::shortened(name.trim_end_matches("::{{closure}}"), 80).into_owned()
+    chaos::text::shortened(name.trim_end_matches("::{{closure}}"), 80).into_owned()
 }

@@ -5,8 +5,6 @@ mod costs;
 mod kind;
 mod noticed;
 mod posix_only;
-#[allow(clippy::disallowed_methods, reason = "an edge: it runs a program of the user's")]
-pub(crate) mod program;
 
 pub use crate::properties::Property;
 pub use crate::properties::health::{EXITED, HEALTHY, UNHEALTHY};
@@ -15,6 +13,7 @@ pub use costs::{Costs, Span};
 pub use kind::{UnknownCause, ViolationKind};
 pub use noticed::{UNNOTICED, noticed};
 
+use crate::client::by_session;
 use crate::plan::{Names, Plan};
 use crate::properties::{assertions, invariants, linearizable, refusals};
 use chaos_checker::{Budget, Retold};
@@ -156,7 +155,8 @@ pub fn retold(plan: &Plan, execution: &Execution) -> Option<(Vec<u64>, Retold)> 
 fn judge(property: Property, plan: &Plan, run: &Run<'_>) -> Verdict {
     let Definition { timed, check, .. } = property.definition();
     let found = if property == Property::INVARIANTS && !plan.invariants.is_empty() {
-        invariants::check(plan, run)
+        let history = || by_session(plan, &run.execution.history);
+        invariants::check(&plan.invariants, &history, plan.target.server.is_none(), run)
     } else if property == Property::REFUSALS && !plan.refusals.is_empty() {
         refusals::check(&plan.refusals, run)
     } else if property == Property::TESTS {

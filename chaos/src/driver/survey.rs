@@ -6,7 +6,7 @@
 
 use crate::client::Completion;
 use crate::notes::{Ability, Comparison, Loss};
-use crate::plan::server::HttpRules;
+use crate::plan::http::HttpRules;
 use crate::plan::{Plan, PlannedOperation};
 use chaos_checker::EventType;
 use chaos_node::behaviour::{Api, Probe};

@@ -8,7 +8,7 @@ use super::strike::{Strike, Struck, Trouble};
 use super::{Kind, NodeSpec, Strikes};
 use crate::notation::units::Time;
 use crate::notation::{Diagnostic, Spanned};
-use crate::story::text::{one_line, shortened};
+use crate::text::{one_line, shortened};
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 

@@ -31,6 +31,15 @@ impl Drill {
         }
     }
 
+    pub(super) fn none() -> Drill {
+        Drill {
+            victims: VecDeque::new(),
+            tour: VecDeque::new(),
+            alive: Vec::new(),
+            rng: Rng::new(0),
+        }
+    }
+
     pub(super) fn extend(&mut self, ending: &Ending) {
         self.victims.extend(&ending.drill);
         self.tour.extend(ending.tour.iter().cloned());

@@ -21,7 +21,7 @@ pub use script::{Script, Wish};
 
 use crate::faults::{Done, Fault, Limits, Order, Strike, Struck, View};
 use crate::plan::server::ServerPlan;
-use crate::plan::{Moment, OPEN_ENDED, Part, Plan, PlannedFault};
+use crate::plan::{ClusterSpec, Moment, OPEN_ENDED, Part, Plan, PlannedFault, TargetPlan};
 use chaos_node::{Nanos, NodeId, Observation, Rng};
 use chaos_property::FaultRecord;
 use drill::Drill;
@@ -98,30 +98,48 @@ enum Edge {
 impl Nemesis {
     /// Times count from the moment when the cluster first serves.
     pub fn new(plan: &Plan, limits: Limits) -> Nemesis {
+        let picks = |fault: &PlannedFault| matches!(fault.when, Moment::AnyEvent { .. });
+        Nemesis {
+            events: (plan.duration == OPEN_ENDED || plan.faults.iter().any(picks)).then(Vec::new),
+            drill: Drill::new(plan),
+            ..Nemesis::of(&plan.target, plan.nodes, plan.faults.clone(), limits)
+        }
+    }
+
+    /// For the faults of the boot. Times count from the moment when all nodes listen.
+    pub fn of_startup(spec: &ClusterSpec, limits: Limits) -> Nemesis {
+        let at_once =
+            |fault: &PlannedFault| PlannedFault { when: Moment::Anytime, ..fault.clone() };
+        let faults = spec.faults.iter().map(at_once).collect();
+        let mut nemesis = Nemesis::of(&spec.target, spec.nodes, faults, limits);
+        nemesis.agenda.retain(|step| spec.faults[step.fault].when == Moment::Startup);
+        nemesis
+    }
+
+    fn of(target: &TargetPlan, nodes: u16, faults: Vec<PlannedFault>, limits: Limits) -> Nemesis {
         let due = |(fault, planned): (usize, &PlannedFault)| Step {
             at: planned.at,
             edge: Edge::Due,
             fault,
         };
-        let mut agenda: Vec<Step> = plan.faults.iter().enumerate().map(due).collect();
+        let mut agenda: Vec<Step> = faults.iter().enumerate().map(due).collect();
         agenda.sort_by(|a, b| b.cmp(a));
-        let picks = |fault: &PlannedFault| matches!(fault.when, Moment::AnyEvent { .. });
         Nemesis {
-            nodes: (1..=plan.nodes).map(NodeId).collect(),
-            server: plan.target.server.clone(),
+            nodes: (1..=nodes).map(NodeId).collect(),
+            server: target.server.clone(),
             limits,
-            faults: plan.faults.clone(),
+            faults,
             agenda,
             waiting: Vec::new(),
             ignored: [false; 3],
             reporters: BTreeMap::new(),
-            events: (plan.duration == OPEN_ENDED || plan.faults.iter().any(picks)).then(Vec::new),
+            events: None,
             open_ended: BTreeMap::new(),
             overdue: BTreeSet::new(),
             is_cancelled: false,
             records: BTreeMap::new(),
             done: Done::default(),
-            drill: Drill::new(plan),
+            drill: Drill::none(),
         }
     }
 
@@ -166,6 +184,12 @@ impl Nemesis {
                     let what = crate::faults::refused(kind, &format!("no thread was {point}"));
                     self.record(step.fault, now, Struck { what, ..Struck::default() });
                     orders.push(Order::Arm { fault: step.fault });
+                }
+                // A backend that has injected it replaces this record.
+                Edge::Due if self.faults[step.fault].when == Moment::Startup => {
+                    let kind = self.faults[step.fault].fault.kind();
+                    let what = crate::faults::refused(kind, "only real processes have a startup");
+                    self.record(step.fault, now, Struck { what, ..Struck::default() });
                 }
                 Edge::Due => match self.awaited(step.fault) {
                     Some(event) => self.wait(step.fault, event, now),
@@ -214,7 +238,7 @@ impl Nemesis {
         ready.sort_unstable();
         for &fault in &ready {
             let reflex = match self.faults[fault].when {
-                Moment::Anytime | Moment::Point { .. } => Nanos::ZERO,
+                Moment::Anytime | Moment::Point { .. } | Moment::Startup => Nanos::ZERO,
                 Moment::Election { reflex } | Moment::Leadership { reflex } => reflex,
                 Moment::Event { reflex, .. } | Moment::AnyEvent { reflex } => {
                     self.reporters.insert(fault, node);
@@ -272,7 +296,7 @@ impl Nemesis {
     fn awaited(&self, fault: usize) -> Option<String> {
         let planned = &self.faults[fault];
         match &planned.when {
-            Moment::Anytime | Moment::Point { .. } => None,
+            Moment::Anytime | Moment::Point { .. } | Moment::Startup => None,
             Moment::Election { .. } => Some(Observation::CANDIDATE.to_owned()),
             Moment::Leadership { .. } => Some(Observation::LEADER.to_owned()),
             Moment::Event { name, .. } => Some(name.clone()),

@@ -1,7 +1,7 @@
-//! The part of a plan that boots a cluster. It has no operations of the history and no faults.
+//! The part of a plan that boots a cluster. It has no operations of the history.
 
 use super::script::Act;
-use super::{Boot, Disks, LoggedCrashes, Plan, PlannedOperation, TargetPlan};
+use super::{Boot, Disks, LoggedCrashes, Plan, PlannedFault, PlannedOperation, TargetPlan};
 use crate::client::{Clients, Sessions};
 use crate::network::{LinkParams, Links};
 use chaos_node::{Nanos, NodeConfig, NodeId};
@@ -31,6 +31,8 @@ pub struct ClusterSpec {
     pub is_scripted: bool,
     /// See [`Baseline::observe`](super::Baseline::observe).
     pub observe: Nanos,
+    /// The faults of the plan, if any of them is injected during the boot.
+    pub faults: Vec<PlannedFault>,
 }
 
 impl ClusterSpec {
@@ -49,12 +51,13 @@ impl ClusterSpec {
             reads: plan.final_reads.iter().map(|key| plan.read_of(key)).collect(),
             disks: Disks::of(plan),
             observe: plan.baseline.observe,
+            faults: if plan.has_startup_faults() { plan.faults.clone() } else { Vec::new() },
             is_scripted: !plan.script.is_empty(),
             counts_messages: plan.script.iter().any(|step| matches!(step.act, Act::Count)),
         }
     }
 
-    /// The cluster of a boot, which has nothing of the plan's seed, clients, keys and faults.
+    /// The cluster of a boot, which has nothing of the plan's seed, clients, keys and later faults.
     pub fn shared(plan: &Plan, boot: &Boot) -> ClusterSpec {
         let sessions = Sessions::of_boot(plan, boot.seed);
         ClusterSpec {

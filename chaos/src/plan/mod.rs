@@ -8,40 +8,40 @@ mod baseline;
 mod boot;
 mod cluster;
 mod date;
-mod invariant;
+pub mod http;
 mod lineage;
 mod logged_crashes;
 mod machine;
 mod names;
 mod part;
 mod point;
-pub(crate) mod refusals;
 pub mod script;
 pub mod server;
+mod target;
 pub mod template;
 
 use crate::faults::{Fault, NodeSpec};
 use crate::network::{LinkParams, Ppm};
-use chaos_node::{Nanos, NodeConfig, NodeId, Op, Options, Value, fnv1a};
+use chaos_node::{Nanos, NodeId, Op, Value, fnv1a};
 use script::{Act, ScriptStep};
 use serde::{Deserialize, Serialize};
-use server::ServerPlan;
 use std::fmt;
 use template::Template;
 
 pub use crate::properties::Property;
+pub use crate::properties::invariants::Invariant;
+pub use crate::properties::refusals::{Claim, Refusals};
 pub use baseline::Baseline;
 pub use boot::{Boot, Disks};
 pub use cluster::ClusterSpec;
 pub use date::Date;
-pub use invariant::Invariant;
 pub use lineage::Lineage;
 pub use logged_crashes::LoggedCrashes;
 pub use machine::{BusyLoop, Dimension, Machine};
 pub use names::Names;
 pub use part::{Ending, OPEN_ENDED, Part, Parts};
 pub use point::{Io, IoPoint};
-pub use refusals::{Claim, Refusals};
+pub use target::{TargetKind, TargetPlan};
 
 /// The version of the plan's format.
 pub const PLAN_VERSION: u32 = 1;
@@ -197,25 +197,6 @@ pub enum Keep {
     Nothing,
 }
 
-/// The system under test.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct TargetPlan {
-    pub name: String,
-    /// The user's own server.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub server: Option<ServerPlan>,
-    /// A program that runs a node instead of `chaos` itself.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub program: Option<Vec<String>>,
-    /// The bug that is switched on.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub mutant: Option<String>,
-    /// The target's own settings.
-    #[serde(default)]
-    pub options: Options,
-}
-
 /// The timeouts of clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -281,6 +262,8 @@ pub enum Moment {
     AnyEvent { reflex: Nanos },
     /// It is injected while a thread of this node is held at the next such point. Only exact runs have points.
     Point { node: NodeId, point: IoPoint },
+    /// It is injected during the boot. Its time counts from when all nodes listen on a port.
+    Startup,
 }
 
 impl Plan {
@@ -319,6 +302,10 @@ impl Plan {
     /// How many nodes clients talk to, from n1 on.
     pub fn serving(&self) -> u16 {
         self.target.serving(self.nodes)
+    }
+
+    pub fn has_startup_faults(&self) -> bool {
+        self.faults.iter().any(|fault| fault.when == Moment::Startup)
     }
 
     /// The draws of its faults, in order.
@@ -374,53 +361,6 @@ impl Timeouts {
     /// Those of a workload that names none.
     pub const DEFAULT: Timeouts =
         Timeouts { attempt: Nanos::from_millis(300), operation: Nanos::from_secs(1) };
-}
-
-impl TargetPlan {
-    /// How many of so many nodes clients talk to, from n1 on.
-    pub fn serving(&self, nodes: u16) -> u16 {
-        self.server.as_ref().and_then(ServerPlan::serving).unwrap_or(nodes)
-    }
-
-    /// Whether any node runs in a container.
-    pub fn has_containers(&self) -> bool {
-        self.server.as_ref().is_some_and(ServerPlan::has_containers)
-    }
-
-    /// Whether it runs programs that the user has named.
-    pub fn has_user_files(&self) -> bool {
-        self.server.is_some() || self.program.is_some()
-    }
-
-    /// Whether a run needs no file of the host.
-    pub fn is_self_contained(&self) -> bool {
-        self.server.as_ref().is_some_and(ServerPlan::is_self_contained)
-    }
-
-    /// Whether it is tested without clients.
-    pub fn is_clientless(&self) -> bool {
-        self.server.as_ref().is_some_and(|server| server.client.is_none())
-    }
-
-    /// Whether it is one test command, without a cluster.
-    pub fn is_test(&self) -> bool {
-        self.server.as_ref().is_some_and(|server| server.test.is_some())
-    }
-
-    /// Whether the same programs run its nodes. Settings and mutants do not matter.
-    pub fn runs_like(&self, other: &TargetPlan) -> bool {
-        self.name == other.name && self.program == other.program && self.server == other.server
-    }
-
-    /// The configuration of n1, to check the target's settings.
-    pub fn first_node(&self, nodes: u16) -> NodeConfig {
-        NodeConfig {
-            id: NodeId(1),
-            nodes: (1..=nodes).map(NodeId).collect(),
-            mutant: self.mutant.clone(),
-            options: self.options.clone(),
-        }
-    }
 }
 
 /// The size of a plan: what a reader has to understand.

@@ -1,7 +1,7 @@
 //! The assertions that the user's programs make with an Antithesis SDK.
 
 use crate::notes::{Note, flaw};
-use crate::story::text::shortened;
+use crate::text::shortened;
 use chaos_property::{Definition, Execution, Verdict};
 
 pub(super) static PROPERTY: Definition = Definition {

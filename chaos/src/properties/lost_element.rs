@@ -2,7 +2,7 @@
 
 use super::evidence::At;
 use crate::client::INITIAL_STATE;
-use crate::story::bare;
+use crate::text::bare;
 use chaos_checker::Value;
 use chaos_node::Nanos;
 use chaos_property::{Evidence, Operation, Run};

@@ -2,7 +2,7 @@
 //! that the tester kills do not count. A crash that a running node [logs](crate::crash_reports) does.
 
 use crate::crash_reports::{Report, STILL_RUNNING};
-use crate::story::text::shortened;
+use crate::text::shortened;
 use chaos_node::NodeId;
 use chaos_property::{Crash, Definition, Evidence, Fact, NodeRecord, Verdict};
 

@@ -5,7 +5,7 @@
 
 use super::evidence::{At, last_roles, named, role};
 use crate::notes::{Ability, Exchange, Loss, Note};
-use crate::story::text::shortened;
+use crate::text::shortened;
 use chaos_checker::EventType;
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{

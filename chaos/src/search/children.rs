@@ -65,9 +65,8 @@ impl Strategy for Children {
     }
 
     fn observe(&mut self, plan: &Plan, reached: &[Sighting]) {
-        if plan.faults.iter().filter(|it| matches!(it.when, Moment::Point { .. })).count()
-            >= DEEPEST
-        {
+        let depth = plan.faults.iter().filter(|it| matches!(it.when, Moment::Point { .. })).count();
+        if depth >= DEEPEST || plan.has_startup_faults() {
             return;
         }
         let plan = Arc::new(plan.clone());

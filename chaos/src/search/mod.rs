@@ -8,6 +8,7 @@ mod allowed;
 mod children;
 mod ending;
 mod feedback;
+mod startup;
 mod sweep;
 #[cfg(test)]
 mod tests;
@@ -24,7 +25,7 @@ use crate::world::{Batch, World, WorldKind};
 use std::collections::BTreeMap;
 
 /// Each returns None if it has nothing to try in a workload.
-const STRATEGIES: [Open; 2] = [sweep::open, children::open];
+const STRATEGIES: [Open; 3] = [sweep::open, startup::open, children::open];
 
 type Open = fn(&Workload, WorldKind) -> Option<Box<dyn Strategy>>;
 
@@ -39,7 +40,7 @@ pub fn run(world: &dyn World, batch: &dyn Batch) {
 /// The place of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct Slot {
-    /// In the whole campaign, from 0.
+    /// In the whole campaign, from 0. Saved failures after the first run do not count.
     pub number: u64,
     /// The same among the runs of this shard.
     pub index: u64,

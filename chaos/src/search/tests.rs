@@ -61,7 +61,11 @@ fn the_sweep_follows_the_first_run_and_then_seeds_keep_every_second() {
     ];
     assert_eq!(plans[1..=5].iter().map(first).collect::<Vec<_>>(), expected);
     for (number, plan) in (0..).zip(&plans) {
-        assert_eq!(plan.lineage.is_none(), number == 0 || (number > 5 && number % 2 == 0));
+        assert_eq!(
+            plan.lineage.is_none(),
+            number == 0 || (number > 5 && number % 2 == 0 && number % 10 != 8)
+        );
+        assert_eq!(plan.has_startup_faults(), number % 10 == 8);
         assert_eq!((plan.id(), plan.check(&Targets::own())), (100 + number, Ok(())));
     }
 }

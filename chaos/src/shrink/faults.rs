@@ -53,7 +53,7 @@ fn simpler(planned: &PlannedFault, nodes: u16) -> Vec<PlannedFault> {
         .map(|fault| PlannedFault { fault, ..planned.clone() })
         .collect();
     // A point says more than the time that happens to hit it.
-    if !matches!(planned.when, Moment::Anytime | Moment::Point { .. }) {
+    if !matches!(planned.when, Moment::Anytime | Moment::Point { .. } | Moment::Startup) {
         faults.push(PlannedFault { when: Moment::Anytime, ..planned.clone() });
     }
     if planned.lasts / 2 >= SHORT {

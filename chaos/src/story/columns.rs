@@ -4,11 +4,11 @@
 //! Everything that happened becomes an item; the wanted items are laid out in columns if there is room,
 //! else one below the other. Texts of nodes and clients are escaped and shortened.
 
-use super::text::{self, Paint};
 use super::{Operation, Run, words};
 use crate::check::{Fact, Verdict, Violation};
 use crate::notes::{Note, is_hidden};
 use crate::plan::Names;
+use crate::text::{self, Paint};
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation, Role};
 use chaos_property::{
     Drop, Execution, FaultRecord, Outage, OutageKind, Phases, RoleSpan, Timeline,

@@ -36,9 +36,9 @@ pub fn explanation(plan: &Plan, execution: &Execution) -> Vec<String> {
         _ => Vec::new(),
     };
     let is_at_point = |index| {
-        plan.faults
-            .get(index)
-            .is_some_and(|it: &PlannedFault| matches!(it.when, Moment::Point { .. }))
+        plan.faults.get(index).is_some_and(|it: &PlannedFault| {
+            matches!(it.when, Moment::Point { .. } | Moment::Startup)
+        })
     };
     for fault in execution.faults.iter().filter(|it| it.applied.is_some() && is_at_point(it.index))
     {

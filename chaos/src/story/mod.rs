@@ -2,11 +2,11 @@
 
 pub mod columns;
 pub mod machine;
-pub mod text;
 pub mod words;
 
 use crate::check::{Outcome as Judged, Status, Violation, foremost};
 use crate::plan::{Names, Plan};
+use crate::text::{self, bare};
 use chaos_checker::transactions::in_words;
 use chaos_checker::{Event, EventType, Value};
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation, Role, is_transaction};
@@ -155,14 +155,6 @@ impl Operation {
 
     pub fn overlaps(&self, window: &Range<Nanos>) -> bool {
         self.call <= window.end && self.ret.is_none_or(|ret| ret >= window.start)
-    }
-}
-
-/// A key without the quotes of a text.
-pub fn bare(key: &Value) -> String {
-    match key {
-        Value::Text(text) => text.to_string(),
-        Value::Nil | Value::Bool(_) | Value::Int(_) | Value::List(_) => key.to_string(),
     }
 }
 

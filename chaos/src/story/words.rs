@@ -1,8 +1,8 @@
 //! Phrases that reports share.
 
-use super::text;
 use crate::check::Status;
 use crate::notes::{Note, is_hidden};
+use crate::text;
 use chaos_node::{Nanos, Observation, Role};
 use chaos_property::{FaultRecord, Traced};
 

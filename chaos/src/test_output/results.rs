@@ -2,7 +2,7 @@
 
 use crate::notes::TestOutcome::{self, Failed, Passed, Skipped};
 use crate::notes::TestResult;
-use crate::story::text::shortened;
+use crate::text::shortened;
 use chaos_node::Nanos;
 use std::borrow::Cow;
 use std::collections::BTreeMap;

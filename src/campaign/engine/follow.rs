@@ -3,7 +3,7 @@
 use super::{Engine, pod};
 use crate::campaign::ReplayCommand;
 use crate::campaign::failure::{Blame, Failure};
-use crate::campaign::folders::inside;
+use crate::campaign::folders::{inside, stored_plan};
 use crate::campaign::options::WorldOptions;
 use crate::campaign::quoted;
 use crate::campaign::results::Results;
@@ -192,6 +192,7 @@ impl Shard {
 impl Shards<'_> {
     fn read(&mut self, results: &mut Results) {
         for shard in self.shards.values_mut() {
+            let place = self.campaign.join(&shard.folder);
             // Its job may not have begun.
             for mut run in shard.news().unwrap_or_default() {
                 if let Some(folder) = run.folder.take().filter(|folder| inside(folder)) {
@@ -199,6 +200,9 @@ impl Shards<'_> {
                     let place = self.campaign.join(&folder);
                     run.replay = ReplayCommand::of_folder(&place, self.world).to_string();
                     run.folder = Some(folder);
+                } else if let Some(file) = stored_plan(&run, &place) {
+                    run.replay =
+                        ReplayCommand::of_folder(&place.join(file), self.world).to_string();
                 }
                 results.ended(run, chaos_node::Nanos::ZERO, None);
             }

@@ -6,7 +6,7 @@
 
 use super::parcel::{Parcel, unpack};
 use crate::campaign::failure::{Blame, Failure};
-use crate::campaign::folders::inside;
+use crate::campaign::folders::{inside, stored_plan};
 use crate::record::RunRecord;
 use anyhow::{Context, anyhow};
 use chaos::shrink::Interrupt;
@@ -85,7 +85,7 @@ fn give(shard: u64, campaign: &Path) -> io::Result<()> {
     fs::rename(new, campaign.join(SHARD))
 }
 
-/// Sends the next lines of the journal behind the folders of their runs. `campaign.json`, which says
+/// Sends the next lines of the journal behind the folders and plans of their runs. `campaign.json`, which says
 /// whether the shard has ended, comes last, with the last line.
 fn take(shard: &Path, known: u64, to: impl Write) -> io::Result<()> {
     let mut parcel = Parcel::new(to);
@@ -97,7 +97,13 @@ fn take(shard: &Path, known: u64, to: impl Write) -> io::Result<()> {
         let (mut journal, mut line) = (BufReader::new(journal), Vec::new());
         while journal.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") && size < PIECE {
             let run = serde_json::from_slice::<RunRecord>(&line).ok();
-            if let Some(folder) = run.and_then(|run| run.folder).filter(|folder| inside(folder)) {
+            if let Some(file) = run.as_ref().and_then(|run| stored_plan(run, shard)) {
+                let plan = fs::read(shard.join(&file))?;
+                parcel.file(file, &plan)?;
+                size += plan.len() as u64;
+            } else if let Some(folder) =
+                run.and_then(|run| run.folder).filter(|folder| inside(folder))
+            {
                 parcel.folder(&folder, &shard.join(&folder))?;
                 size += size_of(&shard.join(folder))?;
             }

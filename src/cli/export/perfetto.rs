@@ -7,8 +7,9 @@ use super::Format;
 use crate::report::folder::{SavedMessages, SavedRun, messages, read_without_messages};
 use chaos::check::Verdict;
 use chaos::story::{
-    self, Operation, elections, leases, operations, outage_name, outages, roles, text, words,
+    self, Operation, elections, leases, operations, outage_name, outages, roles, words,
 };
+use chaos::text;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::{Execution, FaultRecord, Timeline};
 use serde_json::{Value, json};

@@ -9,7 +9,8 @@
 use super::Format;
 use crate::report::folder::{lines, messages};
 use anyhow::anyhow;
-use chaos::story::{text, words};
+use chaos::story::words;
+use chaos::text;
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{MessageRecord, Traced};
 use std::cmp::Reverse;

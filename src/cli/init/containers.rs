@@ -4,7 +4,7 @@ use super::client::{Client, EXAMPLE};
 use super::{read, scalar};
 use crate::compose::{Condition, Project, Service};
 use anyhow::anyhow;
-use chaos::story::text::one_line;
+use chaos::text::one_line;
 use std::cmp::Reverse;
 use std::path::Path;
 

@@ -11,7 +11,7 @@ use crate::record::{
 use crate::report::folder::PAGE;
 use crate::report::regressions::REGRESSIONS;
 use crate::report::{checks, words};
-use chaos::story::text;
+use chaos::text;
 use chaos_node::Nanos;
 use maud::{Markup, PreEscaped, html};
 use std::cmp::Reverse;

@@ -4,7 +4,7 @@ use crate::record::{CampaignEnd, Service, Status, VictimRoles};
 use crate::report::checks::{Checked, checks};
 use crate::report::{cases, words};
 use chaos::faults::Kind;
-use chaos::story::text;
+use chaos::text;
 use maud::{Markup, html};
 use std::collections::BTreeSet;
 

@@ -1,6 +1,7 @@
 //! Transactions that depend on each other in a circle: a box for each, and an arrow for each dependency.
 
-use chaos::story::{Operation, text};
+use chaos::story::Operation;
+use chaos::text;
 use chaos_property::Cycle;
 use maud::{Markup, html};
 

@@ -13,9 +13,11 @@ use base64::engine::general_purpose::STANDARD;
 use chaos::check::{self, Violation};
 use chaos::client::Clients;
 use chaos::story::{
-    Operation, Outcome, bare, elections, followed, leases, nodes, outage_name, outages, roles,
+    Operation, Outcome, elections, followed, leases, nodes, outage_name, outages, roles,
 };
-use chaos::story::{Run, columns, text};
+use chaos::story::{Run, columns};
+use chaos::text;
+use chaos::text::bare;
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation, OperationId, Role};
 use chaos_property::{Drop, Execution, FaultRecord, MessageRecord, OutageKind, Timeline, Traced};
 use flate2::Compression;

@@ -17,7 +17,7 @@ pub(super) use run::with_link;
 pub(super) use why::with_why;
 
 use chaos::notes::Exchange;
-use chaos::story::text;
+use chaos::text;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use std::path::Path;

@@ -4,7 +4,8 @@
 use super::with_code;
 use crate::report::words;
 use crate::why::{Finding, Interval, injected, of};
-use chaos::story::{self, Run, text};
+use chaos::story::{self, Run};
+use chaos::text;
 use chaos_node::Nanos;
 use chaos_property::Timeline;
 use maud::{Markup, html};

@@ -2,7 +2,7 @@
 
 use crate::record::CampaignEnd;
 use crate::report::cases;
-use chaos::story::text::{self, Paint};
+use chaos::text::{self, Paint};
 use std::fmt::Write;
 
 pub(super) fn own_tests(out: &mut String, end: &CampaignEnd, verbose: bool, paint: Paint) {

@@ -7,8 +7,8 @@ use crate::record::{
     Recurrence, RunRecord, ShrunkRun, Spans, Status, Tally, TotalCosts, WorkloadStart,
 };
 use crate::report::{checks, search, words};
-use chaos::story::text;
-use chaos::story::text::Paint;
+use chaos::text;
+use chaos::text::Paint;
 use chaos_node::Nanos;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -533,7 +533,7 @@ fn seeds(running: &BTreeSet<u64>) -> String {
 mod tests {
     use super::{CampaignEnd, Part, RunRecord, summary, table};
     use crate::report::sample;
-    use chaos::story::text::Paint;
+    use chaos::text::Paint;
 
     fn parts() -> Vec<Part> {
         let mut parts: Vec<Part> = ["calm", "doubtful", "broken", "new"].map(Part::new).into();

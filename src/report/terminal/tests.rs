@@ -1,7 +1,7 @@
 use super::{Face, Plain, Progress, Terminal};
 use crate::record::{CampaignEvent, Sink, Tried};
 use crate::report::sample;
-use chaos::story::text::Paint;
+use chaos::text::Paint;
 use chaos::world::WorldKind;
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex};

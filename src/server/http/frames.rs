@@ -6,7 +6,7 @@
 
 use super::request::{Template, filled};
 use super::rules::offers;
-use chaos::plan::server::HttpRules;
+use chaos::plan::http::HttpRules;
 use chaos_node::Value;
 use percent_encoding::percent_decode_str;
 use serde_json::Value as Json;

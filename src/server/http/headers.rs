@@ -2,7 +2,7 @@
 
 use super::request::{filled, part};
 use crate::server::variable;
-use chaos::plan::server::PLACEHOLDERS;
+use chaos::plan::http::PLACEHOLDERS;
 use chaos_node::{Op, Value};
 use hyper::header::{HeaderName, HeaderValue};
 use percent_encoding::{CONTROLS, utf8_percent_encode};

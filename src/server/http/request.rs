@@ -1,6 +1,6 @@
 //! A request with places for an operation's key and value: `PUT /kv/${key} {"v": "${value}"}`.
 
-use chaos::plan::server::PLACEHOLDERS;
+use chaos::plan::http::PLACEHOLDERS;
 use chaos_connection::http::Method;
 use chaos_node::{Op, Value};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};

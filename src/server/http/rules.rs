@@ -3,7 +3,7 @@
 use super::headers;
 use super::request::Template;
 use chaos::notation::unknown;
-use chaos::plan::server::{HttpRules, Rule};
+use chaos::plan::http::{HttpRules, Rule};
 use chaos_node::behaviour::Api;
 use chaos_node::{KEY_VALUE, Profile};
 

@@ -3,8 +3,9 @@
 use super::redirect::Url;
 use crate::secrets::{is_secret, redacted};
 use crate::server::variable;
-use chaos::plan::server::{HttpRules, ServerPlan};
-use chaos::story::text::shortened;
+use chaos::plan::http::HttpRules;
+use chaos::plan::server::ServerPlan;
+use chaos::text::shortened;
 use chaos_connection::http::{Answer, Method};
 use chaos_node::Op;
 

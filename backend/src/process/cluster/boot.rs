@@ -1,5 +1,6 @@
 //! Boots a cluster: starts its nodes, and waits until they serve or says why they do not.
 
+use super::boot_faults;
 use super::commands;
 use super::disk::Disk;
 use super::node::{Node, log_end};
@@ -8,7 +9,7 @@ use super::startup;
 use super::state::Cluster;
 use super::transport::Transport;
 use crate::process::Arena;
-use crate::process::launcher::{Launcher, Site, Symptoms};
+use crate::process::launcher::{Group, Launcher, Site, Symptoms};
 use crate::process::sockets::listeners;
 use chaos::crash_reports::{Report, STILL_RUNNING};
 use chaos::plan::ClusterSpec;
@@ -44,18 +45,39 @@ pub(super) async fn boot(cluster: &mut Cluster) -> Result<Option<Served>, String
     let disks = Disk::all(&site, limits, &*launcher)
         .map_err(|error| format!("cannot make the disks of nodes: {error}"))?;
     cluster.nodes.iter_mut().zip(disks).for_each(|(node, disk)| node.disk = disk);
-    for group in launcher.groups(&site.spec) {
-        start(cluster, &group.nodes, group.announces).await?;
+    let (mut groups, mut since) = (launcher.groups(&site.spec).into_iter().peekable(), Nanos::ZERO);
+    while let Some(group) = groups.next() {
+        start(cluster, &group.nodes).await?;
+        if groups.peek().is_none() && !site.spec.faults.is_empty() {
+            boot_faults::inject_all(cluster).await?;
+            since = cluster.startup_faults.iter().filter_map(|it| it.ended).max().unwrap_or(since);
+        }
+        match await_ready(cluster, &group, since).await {
+            Ok(()) => {}
+            Err(_) if is_disturbed(cluster) => return Ok(None),
+            Err(reason) => {
+                // Nothing was tested, so this is no crash. Nor is the exit of other nodes, which may follow.
+                if cluster.has_crashed() {
+                    cluster.end_nodes();
+                }
+                return Err(reason);
+            }
+        }
     }
     if cluster.nodes.iter().all(|node| node.service.is_none()) {
-        commands::await_setup(cluster, Nanos::ZERO).await?;
-        return probe(cluster, Nanos::ZERO, true).await;
+        commands::await_setup(cluster, since).await?;
+        return probe(cluster, since, true).await;
     }
     // Each step has its own time limit, because services state how long they take.
     startup::start(cluster).await?;
     commands::await_setup(cluster, cluster.now()).await?;
     startup::settle(cluster).await?;
     probe(cluster, cluster.now(), true).await
+}
+
+/// Whether a fault hit the boot. A cluster that does not serve then has failed to recover from it.
+fn is_disturbed(cluster: &Cluster) -> bool {
+    cluster.startup_faults.iter().any(|fault| fault.applied.is_some())
 }
 
 /// Waits until the cluster serves, with the result of [`boot`]. Its time limit counts from `since`.
@@ -72,12 +94,11 @@ pub(super) async fn probe(
         }
         prober.serves().await
     };
-    let probed = cluster
-        .until(probe, |cluster| cluster.nodes.iter().any(|node| node.crashed.is_some()))
-        .await?;
+    let probed = cluster.until(probe, Cluster::has_crashed).await?;
     transport.malformed.take().into_iter().for_each(|reason| cluster.inconclusive(reason));
     let served = match probed {
         Some(Ok(served)) => served,
+        _ if is_disturbed(cluster) => return Ok(None),
         failed => {
             return not_serving(cluster, &failed.and_then(Result::err).unwrap_or_default())
                 .map_or(Ok(None), Err);
@@ -96,27 +117,31 @@ pub(super) fn settle(cluster: &Cluster) -> Result<(), String> {
     Ok(())
 }
 
-/// Starts nodes and waits until they are ready.
-async fn start(cluster: &mut Cluster, nodes: &[NodeId], announces: bool) -> Result<(), String> {
+async fn start(cluster: &mut Cluster, nodes: &[NodeId]) -> Result<(), String> {
     for &node in nodes {
         let delay = cluster.start(node)?;
         if delay > Nanos::ZERO {
             cluster.until(sleep(delay.into()), |_| false).await?;
         }
     }
+    Ok(())
+}
+
+/// Waits until nodes that have started are ready. Its time limit counts from `since`.
+async fn await_ready(cluster: &mut Cluster, group: &Group, since: Nanos) -> Result<(), String> {
+    let Group { nodes, announces } = group;
     nodes.iter().for_each(|node| cluster.node(*node).ready |= !announces);
     let late = |cluster: &Cluster| {
         nodes.iter().copied().find(|id| !cluster.nodes[usize::from(id.0) - 1].ready)
     };
     let exited_early = |node: &Node| !node.ready && node.crashed.is_some();
-    let time = cluster.launcher.software().habits().boot_timeout.saturating_sub(cluster.now());
+    let time =
+        (since + cluster.launcher.software().habits().boot_timeout).saturating_sub(cluster.now());
     let is_decided =
         |cluster: &Cluster| late(cluster).is_none() || cluster.nodes.iter().any(exited_early);
     cluster.until(sleep(time.into()), is_decided).await?;
     let early = cluster.nodes.iter().find(|node| exited_early(node));
     if let Some((node, crash)) = early.and_then(|node| Some((node.id, node.crashed.clone()?))) {
-        // Nothing was tested, so this is no crash. Nor is the exit of other nodes, which may follow.
-        cluster.end_nodes();
         let words = crash.telling_line().unwrap_or("it printed nothing");
         return Err(format!("{node} ended before it was ready ({}): {words}", crash.status));
     }

@@ -1,10 +1,10 @@
 //! The commands of the fault `command`.
 
-use super::node::Node;
+use super::node::{Node, Phase};
 use crate::process::launcher::{Launcher, Site, on_host};
 use crate::process::{Kind, NodeProcess};
 use chaos::faults::command::{Command, Stage};
-use chaos::story::text::shortened;
+use chaos::text::shortened;
 use chaos_node::{Nanos, NodeId};
 use std::fs::File;
 use std::io::Read;
@@ -68,7 +68,7 @@ impl FaultCommand {
     ) -> Option<Outcome> {
         let (now, label) = (site.arena.now(), self.command.label(self.stage));
         // Another fault keeps the node down, which ends by itself.
-        if self.stage == Stage::Heal && node.is_killed {
+        if self.stage == Stage::Heal && matches!(node.phase, Phase::Killed) {
             self.deadline = now + self.command.timeout;
         }
         let failure = match self.status(node, now) {

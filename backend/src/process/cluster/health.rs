@@ -30,7 +30,7 @@ pub(super) async fn recover(cluster: &mut Cluster, deadline: Nanos) -> Result<()
         if health.iter().any(Result::is_err) {
             healthy_since = now;
         }
-        let has_crashed = cluster.nodes.iter().any(|node| node.crashed.is_some());
+        let has_crashed = cluster.has_crashed();
         if has_crashed || now >= healthy_since + STEADY || healthy_since > deadline {
             break (health, has_crashed);
         }

@@ -5,7 +5,7 @@
 
 use crate::container::Check;
 use crate::process::NodeProcess;
-use chaos::story::text::shortened;
+use chaos::text::shortened;
 use chaos_node::Nanos;
 use std::fs::File;
 use std::io::{self, Read};

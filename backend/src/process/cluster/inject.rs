@@ -3,7 +3,7 @@
 use super::disk::describe_power_cut;
 use super::dns::{self, NameServer};
 use super::fault_commands::FaultCommand;
-use super::node::Hold;
+use super::node::{Hold, Phase};
 use super::shutdown::Shutdown;
 use super::state::{Cluster, News, TICK, Timer};
 use crate::process::Signalled;
@@ -34,11 +34,11 @@ pub(super) fn inject(
     let site = cluster.site.clone();
     match order {
         Order::Arm { fault } => super::points::arm(cluster, fault, &faults[fault])?,
-        Order::Kill(node) => kill(cluster, node, decided),
+        Order::Kill(node) => kill(cluster, node, decided, false),
         Order::CutPower { fault, node } => {
             let cut = cut_power(cluster, node, fault, &faults[fault]);
-            cut.map_err(|error| format!("cannot cut the power of {node}: {error}"))?;
-            kill(cluster, node, decided);
+            let was_up = cut.map_err(|error| format!("cannot cut the power of {node}: {error}"))?;
+            kill(cluster, node, decided, was_up);
         }
         Order::Terminate { fault, node, stop } => terminate(cluster, fault, node, stop, decided),
         Order::Run { fault, node, stage } => {
@@ -93,8 +93,9 @@ pub(super) fn inject(
     Ok(())
 }
 
-fn kill(cluster: &mut Cluster, node: NodeId, decided: Nanos) {
-    let missed = cluster.kill_node(node, "was killed by another fault") == Signalled::Dead;
+fn kill(cluster: &mut Cluster, node: NodeId, decided: Nanos, has_lost_power: bool) {
+    let missed =
+        cluster.kill_node(node, "was killed by another fault", has_lost_power) == Signalled::Dead;
     cluster.misses.extend(missed.then_some((decided, node)));
 }
 
@@ -103,40 +104,41 @@ fn terminate(cluster: &mut Cluster, fault: usize, id: NodeId, stop: Stop, decide
     let node = cluster.node(id);
     let start = node.starts;
     if !node.runs(start) {
-        kill(cluster, id, decided);
+        kill(cluster, id, decided, false);
         cluster.news.push_back(News::Executed { fault, node: id });
         return;
     }
     let mut shutdown = Shutdown::new(fault, stop, node.service.as_ref(), now);
     node.processes.iter().for_each(|process| shutdown.begin(process, is_container));
-    let grace = node.shutdown.insert(shutdown).grace;
+    let grace = shutdown.grace;
+    node.phase = Phase::Stopping(shutdown);
     node.release(Hold::Pause);
     cluster.after(grace, Timer::Grace { node: id, start });
     cluster.after(TICK, Timer::Exit { node: id, start, pause: TICK });
 }
 
 /// A machine without power sends nothing, not even a FIN or an RST, and forgets its connections. For a node without
-/// a volume of its own, the kill is the power cut.
+/// a volume of its own, the kill is the power cut. Returns whether it cut the power of a node that ran.
 fn cut_power(
     cluster: &mut Cluster,
     id: NodeId,
     fault: usize,
     planned: &PlannedFault,
-) -> io::Result<()> {
+) -> io::Result<bool> {
     let site = cluster.site.clone();
     let node = cluster.node(id);
     if !node.disk.has_volume() {
-        return Ok(());
+        return Ok(false);
     }
     // It must see no error before its death.
     node.freeze();
     site.arena.with_links(|links, _| links.power_off(Endpoint::of(id)));
     node.processes().into_iter().try_for_each(abort_on_exit)?;
     // SIGSTOP reaches the other threads of a process late. One may still see its fsync fail, and exit.
-    node.has_lost_power = node.runs(node.starts);
+    let was_up = node.runs(node.starts);
     let spared = if let Fault::PowerCut(cut) = &planned.fault { cut.spared } else { Files::NONE };
     // The fault's own seed stays when other faults are shrunk away.
-    node.disk.cut_power(id, fault, planned.draw, spared)
+    node.disk.cut_power(id, fault, planned.draw, spared).map(|()| was_up)
 }
 
 fn begin(cluster: &mut Cluster, fault: usize, id: NodeId, trouble: Trouble) -> Result<(), String> {

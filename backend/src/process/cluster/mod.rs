@@ -10,7 +10,7 @@
 //! | --- | --- |
 //! | `guest` | boots and runs in two steps, for exact runs |
 //! | `console` | a command or a shell in a paused cluster |
-//! | `run`, `boot` | executes the driver's commands; starts nodes and probes them |
+//! | `run`, `boot`, `boot_faults` | executes the driver's commands; starts nodes and probes them; disturbs that |
 //! | `inject`, `probe`, `startup`, `health`, `commands` | executes the orders of faults; waits until the cluster serves, or is healthy; starts test commands |
 //! | `inspect` | the ports and processes of a service |
 //! | `state`, `ongoing`, `transport` | the cluster and its events; those of health checks and of faults that take time; the connections of one client |
@@ -19,6 +19,7 @@
 mod activity;
 mod assertions;
 mod boot;
+mod boot_faults;
 mod checkpoints;
 mod clocks;
 mod command;

@@ -25,6 +25,22 @@ pub(super) enum Hold {
     Slow(usize),
 }
 
+/// Where a node is in its lifecycle.
+#[derive(Debug)]
+pub(super) enum Phase {
+    /// It has not started, or has exited for good.
+    Down,
+    Up,
+    /// It was asked to exit.
+    Stopping(Shutdown),
+    /// A fault keeps it down.
+    Killed,
+    /// It has exited because of its disk or a failed lookup, and starts again when those work.
+    AwaitsRepair,
+    /// It has exited, and its restart policy starts it again.
+    AwaitsRestart,
+}
+
 /// A node and its processes. It has crashed if any of them ended by itself.
 pub(super) struct Node {
     pub(super) id: NodeId,
@@ -44,20 +60,11 @@ pub(super) struct Node {
     pub(super) service: Option<Service>,
     pub(super) health: HealthCheck,
     pub(super) disk: Disk,
-    /// It has exited because of its disk or a failed lookup, and starts again when those work.
-    pub(super) awaits_repair: bool,
-    /// A fault keeps it down.
-    pub(super) is_killed: bool,
+    pub(super) phase: Phase,
     /// The time of its last start.
     pub(super) started: Nanos,
-    /// It ran when its power was cut, and is about to be killed.
-    pub(super) has_lost_power: bool,
     /// Whether it had a name server of its own when the faults began.
     pub(super) serves_dns: bool,
-    /// It has exited, and its restart policy starts it again.
-    pub(super) awaits_restart: bool,
-    /// It was asked to exit.
-    pub(super) shutdown: Option<Shutdown>,
     /// Since its first fault of DNS.
     pub(super) name_server: Option<NameServer>,
     pub(super) output: Log,
@@ -89,13 +96,9 @@ impl Node {
             service,
             health: HealthCheck::default(),
             disk: Disk::default(),
-            awaits_repair: false,
-            is_killed: false,
+            phase: Phase::Down,
             started: Nanos::ZERO,
-            has_lost_power: false,
             serves_dns: false,
-            awaits_restart: false,
-            shutdown: None,
             name_server: None,
             output: Log::new(spec),
             scanner: CrashScanner::new(&spec.logged_crashes),
@@ -150,11 +153,16 @@ impl Node {
         if dead == 0 && !self.processes.is_empty() { Signalled::Alive } else { Signalled::Dead }
     }
 
-    pub(super) fn kill(&mut self, now: Nanos) -> Signalled {
+    /// Its shutdown, if one is under way.
+    pub(super) fn shutdown(&self) -> Option<&Shutdown> {
+        if let Phase::Stopping(shutdown) = &self.phase { Some(shutdown) } else { None }
+    }
+
+    /// `has_lost_power` says that it ran when its power was cut, so that no exit since then is its own.
+    pub(super) fn kill(&mut self, now: Nanos, has_lost_power: bool) -> Signalled {
         self.holds.clear();
-        let was_asked = self.shutdown.take().is_some();
-        let has_lost_power = std::mem::take(&mut self.has_lost_power);
-        (self.awaits_repair, self.awaits_restart, self.is_killed) = (false, false, true);
+        let was_asked = self.shutdown().is_some();
+        self.phase = Phase::Killed;
         let processes = std::mem::take(&mut self.processes);
         if processes.is_empty() {
             return Signalled::Dead;
@@ -181,7 +189,7 @@ impl Node {
     }
 
     pub(super) fn end(&mut self, now: Nanos) -> Ended {
-        self.kill(now);
+        self.kill(now, false);
         let record = NodeRecord {
             starts: self.starts,
             crashed: self.crashed.take().or(self.scanner.take()),
@@ -213,10 +221,8 @@ impl Node {
         }
         let ended = |process: &NodeProcess| process.try_wait().is_some();
         // In a shutdown each process takes its own time. To see the exit of a leader would kill its group.
-        if self
-            .shutdown
-            .as_mut()
-            .is_some_and(|it| it.goes_on() || !self.processes.iter().all(ended))
+        if let Phase::Stopping(shutdown) = &mut self.phase
+            && (shutdown.goes_on() || !self.processes.iter().all(ended))
         {
             return true;
         }
@@ -245,6 +251,9 @@ impl Node {
             return None;
         }
         let processes = std::mem::take(&mut self.processes);
+        if !processes.is_empty() {
+            self.phase = Phase::Down;
+        }
         processes.iter().for_each(|process| self.keep(process, now));
         let culprit = self.culprit.take().unwrap_or(0);
         processes.get(culprit).map(|process| {

@@ -2,6 +2,7 @@
 
 use super::dns::NameServer;
 use super::fault_commands::Outcome;
+use super::node::Phase;
 use super::state::{Cluster, News, Timer};
 use crate::process::Signalled;
 use chaos::faults::command::Stage;
@@ -12,10 +13,18 @@ const POLL: Nanos = Nanos::from_millis(10);
 
 impl Cluster {
     /// Kills a node, or what is left of it. If it was asked to exit, `outcome` says what became of that.
-    pub(super) fn kill_node(&mut self, id: NodeId, outcome: &str) -> Signalled {
+    pub(super) fn kill_node(
+        &mut self,
+        id: NodeId,
+        outcome: &str,
+        has_lost_power: bool,
+    ) -> Signalled {
         let (now, node) = (self.now(), self.node(id));
-        let (fault, signalled, crashed) =
-            (node.shutdown.as_ref().map(|it| it.fault), node.kill(now), node.crashed.is_some());
+        let (fault, signalled, crashed) = (
+            node.shutdown().map(|it| it.fault),
+            node.kill(now, has_lost_power),
+            node.crashed.is_some(),
+        );
         self.news.push_back(News::Down { node: id, crashed });
         if let Some(fault) = fault {
             self.outcomes.entry(fault).or_default().push(Ok(format!("{id} {outcome}")));
@@ -35,7 +44,7 @@ impl Cluster {
             let Cluster { site, launcher, nodes, awaits_health, .. } = self;
             let node = &mut nodes[usize::from(id.0) - 1];
             let check = node.service.as_ref().and_then(|it| it.lifecycle.check.as_ref());
-            let runs = !node.processes.is_empty() && !node.is_held() && node.shutdown.is_none();
+            let runs = matches!(node.phase, Phase::Up) && !node.is_held();
             let Some(check) = check.filter(|_| runs) else { continue };
             let now = site.arena.now();
             if node.health.poll(check, now) {

@@ -1,5 +1,6 @@
 //! Runs a plan on a booted cluster: passes events to the driver, and executes its commands.
 
+use super::boot_faults;
 use super::checkpoints::{self, Change, Source};
 use super::commands;
 use super::disk::affects_syncs;
@@ -338,7 +339,7 @@ pub(super) fn finish(mut cluster: Cluster, driver: Option<Driver<'_>>) -> Execut
     let end = cluster.now();
     let unserved =
         Execution { phases: Phases { end, ..Phases::default() }, ..Execution::default() };
-    let planned = driver.as_ref().map_or(Vec::new(), |driver| driver.faults().to_vec());
+    let planned = driver.as_ref().map_or(&*cluster.site.spec.faults, Driver::faults).to_vec();
     let driven = driver.map_or(unserved, |driver| driver.finish(end));
     let mut nodes = cluster.end_nodes();
     if cluster.site.world.is_deterministic()
@@ -350,7 +351,8 @@ pub(super) fn finish(mut cluster: Cluster, driver: Option<Driver<'_>>) -> Execut
             "the containers need more than the 2 GiB of an exact run: run them in real time";
         cluster.trouble = Some(reason.to_owned());
     }
-    let faults = effects(&mut cluster, &planned, driven.faults);
+    let records = boot_faults::merge(&cluster, driven.faults);
+    let faults = effects(&mut cluster, &planned, records);
     for node in &mut cluster.nodes {
         cluster.trace.extend(node.output.matches.drain(..).map(|(time, text)| {
             let observation = Observation::Note { topic: LOGGED.to_owned(), text };

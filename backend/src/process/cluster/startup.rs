@@ -7,7 +7,7 @@ use super::state::Cluster;
 use crate::container::{Check, Condition};
 use chaos::crash_reports::first_error;
 use chaos::notes::Note;
-use chaos::story::text::shortened;
+use chaos::text::shortened;
 use chaos_node::{Nanos, NodeId};
 use tokio::time::sleep;
 
@@ -26,8 +26,7 @@ pub(super) async fn start(cluster: &mut Cluster) -> Result<(), String> {
 
 /// Waits until the nodes no longer change, and records their baseline.
 pub(super) async fn settle(cluster: &mut Cluster) -> Result<(), String> {
-    let has_crashed = |cluster: &Cluster| cluster.nodes.iter().any(|node| node.crashed.is_some());
-    cluster.until(sleep(cluster.site.spec.observe.into()), has_crashed).await?;
+    cluster.until(sleep(cluster.site.spec.observe.into()), Cluster::has_crashed).await?;
     // A port that comes and goes must not delay the run for ever.
     let deadline = cluster.now() + cluster.launcher.software().habits().boot_timeout;
     // Since when all are healthy, and their processes then.

@@ -8,7 +8,7 @@ use super::dns::NameServer;
 use super::fault_commands::FaultCommand;
 use super::healthcheck::HealthCheck;
 use super::messages::MessageLog;
-use super::node::{Ended, Hold, Node};
+use super::node::{Ended, Hold, Node, Phase};
 use super::output::{BACKLOG, Event, Source, read};
 use super::service::{Exit, Service};
 use super::timers::Timers;
@@ -23,7 +23,7 @@ use chaos::notes::{CommandResult, Note};
 
 use chaos::world::troubles::Harm;
 use chaos_node::{Nanos, NodeId, Observation};
-use chaos_property::{Crash, Traced};
+use chaos_property::{Crash, FaultRecord, Traced};
 use chaos_system::Passage;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
@@ -67,6 +67,8 @@ pub(super) struct Cluster {
     pub(super) outcomes: BTreeMap<usize, Vec<Result<String, String>>>,
     /// Nodes that had already exited when a fault hit them, and when that was.
     pub(super) misses: Vec<(Nanos, NodeId)>,
+    /// The faults that were injected during the boot.
+    pub(super) startup_faults: Vec<FaultRecord>,
     /// Whether chaos waits for health checks to pass.
     pub(super) awaits_health: bool,
     /// The first reason why the run cannot be checked.
@@ -182,6 +184,7 @@ impl Cluster {
             fault_commands: Vec::new(),
             outcomes: BTreeMap::new(),
             misses: Vec::new(),
+            startup_faults: Vec::new(),
             awaits_health: true,
             trouble: None,
             lag: Nanos::ZERO,
@@ -203,6 +206,10 @@ impl Cluster {
     pub(super) fn after(&mut self, time: Nanos, timer: Timer) {
         let now = self.now();
         self.timers.set(now, now + time, timer);
+    }
+
+    pub(super) fn has_crashed(&self) -> bool {
+        self.nodes.iter().any(|node| node.crashed.is_some())
     }
 
     pub(super) fn inconclusive(&mut self, reason: String) {
@@ -261,16 +268,17 @@ impl Cluster {
                 self.check_health();
             }
             Timer::Grace { node, start } => {
-                let grace = self.node(node).shutdown.as_ref().map(|it| it.grace);
+                let grace = self.node(node).shutdown().map(|it| it.grace);
                 if let Some(grace) = grace.filter(|_| self.node(node).runs(start)) {
-                    self.kill_node(node, &format!("was killed after its grace period of {grace}"));
+                    let outcome = format!("was killed after its grace period of {grace}");
+                    self.kill_node(node, &outcome, false);
                 }
             }
             Timer::Poll => self.poll_faults(),
             Timer::Commands => self.poll_commands(),
             Timer::Exit { node, start, pause } => return self.check_exit(node, start, pause),
             Timer::Restart { node, start } => match self.node(node) {
-                own if own.starts != start || !own.awaits_restart => {}
+                own if own.starts != start || !matches!(own.phase, Phase::AwaitsRestart) => {}
                 own if own.is_held() => self.after(TICK, timer),
                 _ => _ = self.start(node)?,
             },
@@ -348,7 +356,7 @@ impl Cluster {
         let site = self.site.clone();
         let node = self.node(id);
         node.starts += 1;
-        (node.awaits_restart, node.is_killed, node.started) = (false, false, site.arena.now());
+        (node.phase, node.started) = (Phase::Up, site.arena.now());
         node.name_server.iter_mut().for_each(|server| server.has_failed = false);
         node.service.iter_mut().for_each(|service| service.start(node.starts == 1, node.started));
         node.health = HealthCheck::new(node.started);
@@ -388,20 +396,20 @@ impl Cluster {
         }
         let now = self.now();
         let node = self.node(id);
-        if let Some(since) = node.shutdown.as_ref().map(|it| it.since).filter(|_| node.is_at(start))
-        {
+        if let Some(since) = node.shutdown().map(|it| it.since).filter(|_| node.is_at(start)) {
             let status =
                 node.processes[0].try_wait().map(|it| format!(" ({it})")).unwrap_or_default();
-            self.kill_node(id, &format!("exited after {} ms{status}", (now - since).as_millis()));
+            let outcome = format!("exited after {} ms{status}", (now - since).as_millis());
+            self.kill_node(id, &outcome, false);
             return Ok(());
         }
         let Some((exit, crash, lacks_names)) = node.own_end(start, now) else { return Ok(()) };
         // Most programs exit when an fsync fails. That is no crash.
         let culprit = node.disk.culprit().filter(|_| exit != Exit::Done);
         match (culprit, exit) {
-            (Some(_), _) => node.awaits_repair = true,
+            (Some(_), _) => node.phase = Phase::AwaitsRepair,
             (None, Exit::Crash) if lacks_names => {
-                node.awaits_repair = true;
+                node.phase = Phase::AwaitsRepair;
                 self.note_exit(
                     id,
                     format!("exited after a failed lookup, and was restarted ({})", crash.status),
@@ -426,7 +434,7 @@ impl Cluster {
         let node = self.node(id);
         let delay = node.service.as_mut().map_or(Nanos::ZERO, |it| it.restart(exit, now));
         let timer = Timer::Restart { node: id, start: node.starts };
-        node.awaits_restart = true;
+        node.phase = Phase::AwaitsRestart;
         self.after(delay, timer);
     }
 
@@ -438,7 +446,7 @@ impl Cluster {
     pub(super) fn restart_after_repair(&mut self, id: NodeId) -> Result<(), String> {
         let node = self.node(id);
         let resolves = !node.name_server.as_ref().is_some_and(NameServer::is_faulty);
-        if node.disk.works() && resolves && std::mem::take(&mut node.awaits_repair) {
+        if node.disk.works() && resolves && matches!(node.phase, Phase::AwaitsRepair) {
             self.start(id)?;
         }
         Ok(())

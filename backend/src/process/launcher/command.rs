@@ -4,7 +4,8 @@ use super::contract::{Group, Launcher, Probing, Site, Software, Start, Symptoms}
 use super::system::Installed;
 use crate::process::NodeCommand;
 use chaos::plan::ClusterSpec;
-use chaos::plan::server::{ClientRules, HttpRules, ServerPlan};
+use chaos::plan::http::HttpRules;
+use chaos::plan::server::{ClientRules, ServerPlan};
 use chaos_node::{Nanos, NodeId};
 use std::io;
 use std::net::SocketAddr;

@@ -17,13 +17,13 @@ mod program;
 mod system;
 mod test;
 
+pub(super) use contract::{Group, Output, Site, Software, Start, Symptoms};
 pub use contract::{Habits, Launcher};
-pub(super) use contract::{Output, Site, Software, Start, Symptoms};
 pub use hosted::Hosted;
 pub(super) use link::Link;
 
 use super::{Kind, NodeCommand, find_program};
-use chaos::plan::TargetPlan;
+use chaos::plan::{TargetKind, TargetPlan};
 use chaos::targets::Targets;
 use chaos::world::Storage;
 use chaos_system::{Place, System};
@@ -87,34 +87,38 @@ pub(super) fn on_host(
 /// # Errors
 /// If a program is missing.
 pub fn launcher(plan: &TargetPlan, targets: &Targets) -> Result<Arc<dyn Launcher>, LaunchError> {
-    if let Some(system) = system(plan, targets) {
-        let system = system::Installed::find(system).map_err(LaunchError::Missing)?;
-        let Some(server) = plan.server.clone() else { return Ok(Arc::new(system)) };
-        if let Some(plan) = server.test {
-            return Ok(Arc::new(test::Test { system, plan }));
+    let Some(system) = system(plan, targets) else { return Ok(Arc::new(hosted(plan, targets)?)) };
+    let system = system::Installed::find(system).map_err(LaunchError::Missing)?;
+    Ok(match plan.kind() {
+        TargetKind::Known | TargetKind::Program(_) => Arc::new(system),
+        TargetKind::Test(plan) => Arc::new(test::Test { system, plan: plan.clone() }),
+        TargetKind::Commands(server) => {
+            Arc::new(command::Commands { system, server: server.clone() })
         }
-        let commands = command::Commands { system, server };
-        if !plan.has_containers() {
-            return Ok(Arc::new(commands));
+        TargetKind::Containers(server) => {
+            let missing =
+                |error| LaunchError::Missing(format!("the images are not in the cache: {error}"));
+            let commands = command::Commands { system, server: server.clone() };
+            Arc::new(container::Containers::new(commands).map_err(missing)?)
         }
-        let missing =
-            |error| LaunchError::Missing(format!("the images are not in the cache: {error}"));
-        return Ok(Arc::new(container::Containers::new(commands).map_err(missing)?));
-    }
+    })
+}
+
+fn hosted(plan: &TargetPlan, targets: &Targets) -> Result<Hosted, LaunchError> {
     let target = targets.find(&plan.name).and_then(|target| target.hosted());
     let target =
         target.ok_or_else(|| LaunchError::Missing(format!("unknown target `{}`", plan.name)))?;
-    let (path, args) = match plan.program.as_deref() {
-        Some([]) => return Err(LaunchError::Empty),
-        Some([word, args @ ..]) => (
+    let (path, args) = match plan.kind() {
+        TargetKind::Program([]) => return Err(LaunchError::Empty),
+        TargetKind::Program([word, args @ ..]) => (
             find_program(word).map_err(|error| LaunchError::Program(word.clone(), error))?,
             args.to_vec(),
         ),
-        None => {
+        _ => {
             let missing =
                 |error| LaunchError::Missing(format!("the path of chaos itself: {error}"));
             (std::env::current_exe().map_err(missing)?, Vec::new())
         }
     };
-    Ok(Arc::new(Hosted { profile: target.profile(), path, args }))
+    Ok(Hosted { profile: target.profile(), path, args })
 }

@@ -290,7 +290,9 @@ impl Builder<'_> {
         let mut fault = self.case.plan.faults[place].clone();
         let Some(record) = record else { return (fault, part.end) };
         let mut end = part.end;
-        if self.variation.on_time && !matches!(fault.when, Moment::Anytime | Moment::Point { .. }) {
+        if self.variation.on_time
+            && !matches!(fault.when, Moment::Anytime | Moment::Point { .. } | Moment::Startup)
+        {
             (fault.at, fault.when) = (part.start, Moment::Anytime);
         }
         if self.variation.merged && fault.when == Moment::Anytime {

@@ -3,6 +3,7 @@
 //! Whatever comes from a node, a client, a file or the command line is escaped before it is shown.
 
 use anstyle::{AnsiColor, Style};
+use chaos_checker::Value;
 use std::borrow::Cow;
 use std::env;
 use std::fmt::Write;
@@ -38,13 +39,21 @@ pub fn shortened(text: &str, most: usize) -> Cow<'_, str> {
     }
 }
 
+/// A key without the quotes of a text.
+pub fn bare(key: &Value) -> String {
+    match key {
+        Value::Text(text) => text.to_string(),
+        Value::Nil | Value::Bool(_) | Value::Int(_) | Value::List(_) => key.to_string(),
+    }
+}
+
 /// Breaks a text between words, so that its lines have at most so many columns if possible.
 pub fn wrapped(text: &str, width: usize) -> Vec<Cow<'_, str>> {
     textwrap::wrap(text, wrapping(width).break_words(false))
 }
 
 /// Paths and names stay whole at their hyphens.
-pub(super) fn wrapping(width: usize) -> textwrap::Options<'static> {
+pub(crate) fn wrapping(width: usize) -> textwrap::Options<'static> {
     textwrap::Options::new(width).word_splitter(textwrap::WordSplitter::NoHyphenation)
 }
 

@@ -4,13 +4,17 @@
 //! `linearizable` knows one such reason for each model. A workload's `refusals` list all reasons, each with its
 //! [`Claim`], and then any other reason is a violation.
 
+mod reasons;
+
+pub use reasons::{Claim, Refusals};
+
 use super::linearizable::check_events;
 use crate::client::Completion;
-use crate::plan::refusals::{Claim, Refusals, read_of};
-use crate::story::text::shortened;
+use crate::text::shortened;
 use chaos_checker::{Event, EventType, Value};
 use chaos_node::{Nanos, is_compare_and_set};
 use chaos_property::{Definition, Evidence, Operation, Run, Verdict};
+use reasons::read_of;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 

@@ -26,6 +26,7 @@ pub enum Claim {
 pub struct Refusals(BTreeMap<String, Claim>);
 
 impl Refusals {
+    /// Whether the workload lists none.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -51,7 +52,7 @@ impl Refusals {
 }
 
 /// The read of a model that returns nil for an absent key, and the reason that always claims that.
-pub(crate) fn read_of(model: &str) -> Option<(&'static str, &'static str)> {
+pub(super) fn read_of(model: &str) -> Option<(&'static str, &'static str)> {
     match model {
         "kv" => Some(("get", "no such key")),
         "namespace" => Some(("stat", "no such file")),

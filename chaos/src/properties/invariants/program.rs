@@ -1,9 +1,7 @@
 //! Runs the `check` program of an invariant on the host, after a run in any world.
 
-use crate::client::by_session;
 use crate::crash_reports::Report;
-use crate::plan::Plan;
-use crate::story::text::shortened;
+use crate::text::shortened;
 use chaos_checker::Event;
 use chaos_property::Run;
 use std::collections::BTreeSet;
@@ -22,23 +20,23 @@ const MOST_LINES: usize = 50;
 const MOST_EVENTS: usize = 100;
 
 /// Why a program rejects a history.
-pub(crate) struct Objection {
+pub(super) struct Objection {
     /// At least one line.
-    pub(crate) message: Vec<String>,
+    pub(super) message: Vec<String>,
     /// The indexes of the events that it names.
-    pub(crate) events: BTreeSet<u64>,
+    pub(super) events: BTreeSet<u64>,
 }
 
 /// The error says what the program did instead of deciding.
-pub(crate) type Result = std::result::Result<Option<Objection>, String>;
+pub(super) type Result = std::result::Result<Option<Objection>, String>;
 
-pub(crate) fn run(command: &str, plan: &Plan, run: &Run<'_>) -> Result {
+pub(super) fn run(command: &str, history: &[Event], run: &Run<'_>) -> Result {
     let on = |history: &[Event]| {
         let executed =
             execute(command, history, run).map_err(|error| format!("could not run: {error}"))?;
         executed.ok_or_else(|| "did not finish in time".to_owned())
     };
-    let (status, [out, errors]) = on(&by_session(plan, &run.execution.history))?;
+    let (status, [out, errors]) = on(history)?;
     if status.success() {
         return Ok(None);
     }

@@ -1,10 +1,15 @@
 //! The user's own rules. They are part of the plan.
 
-use crate::check::program;
+#[allow(clippy::disallowed_methods, reason = "an edge: it runs a program of the user's")]
+mod program;
+mod rule;
+
+pub use rule::Invariant;
+
 use crate::client::Completion;
 use crate::notes::{BASELINE, LOGGED, Note, flaw};
-use crate::plan::{Invariant, Plan};
-use crate::story::text::shortened;
+use crate::text::shortened;
+use chaos_checker::Event;
 use chaos_node::Observation;
 use chaos_property::{Definition, Evidence, Operation, Run, Verdict};
 use regex_lite::Regex;
@@ -18,15 +23,20 @@ pub(super) static PROPERTY: Definition = Definition {
     check: |_| Verdict::Unknown("the workload has no `invariants`".to_owned()),
 };
 
-/// The first invariant of the plan that is violated, or else the first that is unknown.
-pub(crate) fn check(plan: &Plan, run: &Run<'_>) -> Verdict {
+/// The first invariant that is violated, or else the first that is unknown. Programs get the history as it is saved.
+pub(crate) fn check(
+    invariants: &[Invariant],
+    saved_history: &dyn Fn() -> Vec<Event>,
+    are_notes_logged: bool,
+    run: &Run<'_>,
+) -> Verdict {
     let mut worst = Verdict::Valid;
-    for Invariant { name, never_logged, check } in &plan.invariants {
+    for Invariant { name, never_logged, check } in invariants {
         let verdict = match (never_logged, check) {
-            (Some(pattern), _) => logged(name, pattern, plan, run),
+            (Some(pattern), _) => logged(name, pattern, are_notes_logged, run),
             // A program could take a history that was cut short for one with lost work.
             (None, Some(command)) if run.execution.trouble.is_none() => {
-                checked(name, program::run(command, plan, run), run)
+                checked(name, program::run(command, &saved_history(), run), run)
             }
             (None, _) => Verdict::Unknown(format!("`{name}` was not checked")),
         };
@@ -40,15 +50,13 @@ pub(crate) fn check(plan: &Plan, run: &Run<'_>) -> Verdict {
 }
 
 /// Backends note the lines that match. The log of a node that chaos hosts also has the node's own notes.
-fn logged(name: &str, pattern: &str, plan: &Plan, run: &Run<'_>) -> Verdict {
+fn logged(name: &str, pattern: &str, are_notes_logged: bool, run: &Run<'_>) -> Verdict {
     let Ok(pattern) = Regex::new(pattern) else {
         return Verdict::Unknown(format!("the pattern of `{name}` is not a regular expression"));
     };
     let is_log = |topic: &str| {
         topic == LOGGED
-            || (plan.target.server.is_none()
-                && !Completion::TOPICS.contains(&topic)
-                && topic != BASELINE)
+            || (are_notes_logged && !Completion::TOPICS.contains(&topic) && topic != BASELINE)
     };
     let found = run.execution.trace.iter().find_map(|traced| match &traced.observation {
         observation if observation.is_bookkeeping() || Note::of(observation).is_some() => None,

@@ -1,0 +1,105 @@
+//! The system under test of a plan, and its kind.
+
+use super::server::ServerPlan;
+use super::template::TestPlan;
+use chaos_node::{NodeConfig, NodeId, Options};
+use serde::{Deserialize, Serialize};
+
+/// The system under test.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TargetPlan {
+    pub name: String,
+    /// The user's own server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub server: Option<ServerPlan>,
+    /// A program that runs a node instead of `chaos` itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub program: Option<Vec<String>>,
+    /// The bug that is switched on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mutant: Option<String>,
+    /// The target's own settings.
+    #[serde(default)]
+    pub options: Options,
+}
+
+/// What runs in a cluster. Stored plans say that by optional keys, from which [`TargetPlan::kind`] derives it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TargetKind<'a> {
+    /// A protocol or a system that chaos knows by its name.
+    Known,
+    /// The user's program, which behaves like a node of a known protocol.
+    Program(&'a [String]),
+    /// The user's server, started by commands on the host.
+    Commands(&'a ServerPlan),
+    /// The same, if any node runs in a container.
+    Containers(&'a ServerPlan),
+    /// One test command, without a cluster.
+    Test(&'a TestPlan),
+}
+
+impl ServerPlan {
+    fn kind(&self) -> TargetKind<'_> {
+        match &self.test {
+            Some(test) => TargetKind::Test(test),
+            None if self.has_containers() => TargetKind::Containers(self),
+            None => TargetKind::Commands(self),
+        }
+    }
+}
+
+impl TargetPlan {
+    pub fn kind(&self) -> TargetKind<'_> {
+        match (&self.server, &self.program) {
+            (Some(server), _) => server.kind(),
+            (None, Some(words)) => TargetKind::Program(words),
+            (None, None) => TargetKind::Known,
+        }
+    }
+
+    /// How many of so many nodes clients talk to, from n1 on.
+    pub fn serving(&self, nodes: u16) -> u16 {
+        self.server.as_ref().and_then(ServerPlan::serving).unwrap_or(nodes)
+    }
+
+    /// Whether any node runs in a container.
+    pub fn has_containers(&self) -> bool {
+        matches!(self.kind(), TargetKind::Containers(_))
+    }
+
+    /// Whether it runs programs that the user has named.
+    pub fn has_user_files(&self) -> bool {
+        self.kind() != TargetKind::Known
+    }
+
+    /// Whether a run needs no file of the host.
+    pub fn is_self_contained(&self) -> bool {
+        self.server.as_ref().is_some_and(ServerPlan::is_self_contained)
+    }
+
+    /// Whether it is tested without clients.
+    pub fn is_clientless(&self) -> bool {
+        self.server.as_ref().is_some_and(|server| server.client.is_none())
+    }
+
+    /// Whether it is one test command, without a cluster.
+    pub fn is_test(&self) -> bool {
+        matches!(self.kind(), TargetKind::Test(_))
+    }
+
+    /// Whether the same programs run its nodes. Settings and mutants do not matter.
+    pub fn runs_like(&self, other: &TargetPlan) -> bool {
+        self.name == other.name && self.program == other.program && self.server == other.server
+    }
+
+    /// The configuration of n1, to check the target's settings.
+    pub fn first_node(&self, nodes: u16) -> NodeConfig {
+        NodeConfig {
+            id: NodeId(1),
+            nodes: (1..=nodes).map(NodeId).collect(),
+            mutant: self.mutant.clone(),
+            options: self.options.clone(),
+        }
+    }
+}
