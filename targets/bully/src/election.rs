@@ -280,6 +280,7 @@ impl BullyNode {
     fn takes(&self, from: NodeId, table: &Table) -> bool {
         match self.settings.variant {
             Variant::Plain if self.leader != Some(from) => *table != self.saved.table,
+            _ if self.settings.has(Mutant::LateTable) => *table != self.saved.table,
             _ => !self.saved.table.is_at_least(table),
         }
     }

@@ -15,4 +15,6 @@ chaos_node::mutants! {
         "variant quorum: a promise is sent just before the fsync that makes it durable"
     KeptBeforeSync "bully-kept-before-sync"
         "variant quorum: a table is confirmed just before the fsync that makes it durable"
+    LateTable "bully-late-table"
+        "variant quorum: a follower stores every table of its leader, even one that a later one overtook"
 }

@@ -49,4 +49,12 @@ chaos_node::mutants! {
         "a chunkserver stores a new version only with the next mutation"
     OrderedBeforeSync "ordered-before-sync"
         "a secondary confirms a mutation just before the fsync that makes it durable"
+    GrantOutlivesRestart "grant-outlives-restart"
+        "a chunkserver accepts a lease that was granted before its restart"
+    AnswerOutlivesRestart "answer-outlives-restart"
+        "a restarted client takes responses to its earlier requests for those to its new ones"
+    LateOrdered "late-ordered"
+        "a primary counts confirmations of mutations under earlier leases"
+    MasterForgetsLeases "master-forgets-leases"
+        "a restarted master does not wait until its earlier leases have ended"
 }

@@ -56,12 +56,15 @@ impl Acceptor {
         ctx: &mut Context<'_>,
         ballot: u64,
         from: u64,
+        durable: bool,
     ) -> Option<Vec<(u64, Proposal)>> {
         if ballot < self.promised {
             return None;
         }
         self.promised = ballot;
-        self.journal.append(ctx, &[encode(&Record::Promised(ballot))]);
+        if durable {
+            self.journal.append(ctx, &[encode(&Record::Promised(ballot))]);
+        }
         self.promise(ctx, ballot);
         let accepted = self.accepted.range(from..);
         Some(accepted.map(|(instance, proposal)| (*instance, proposal.clone())).collect())

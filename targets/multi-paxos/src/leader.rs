@@ -57,13 +57,14 @@ impl MultiPaxosNode {
         accepted: Vec<(u64, Proposal)>,
     ) {
         let Standing::Candidate { ballot, promises } = &mut self.standing else { return };
-        if *ballot != of {
+        let ballot = *ballot;
+        if ballot != of && !self.settings.has(Mutant::LatePromise) {
             return;
         }
         promises.insert(from, accepted);
         if promises.len() as u64 > self.nodes / 2 {
             let promises = std::mem::take(promises);
-            self.lead(ctx, of, promises.into_values().flatten());
+            self.lead(ctx, ballot, promises.into_values().flatten());
         }
     }
 

@@ -15,4 +15,8 @@ chaos_node::mutants! {
         "a leader sends commands to as many acceptors as it needs, dead or alive"
     LocalRead "multi-paxos-local-read"
         "a leader answers reads from its own store, even if it was deposed"
+    LatePromise "multi-paxos-late-promise"
+        "a proposer counts promises for its earlier ballots"
+    OwnPromiseVolatile "multi-paxos-own-promise-volatile"
+        "a proposer does not store its promise to itself, and may use a ballot again after a restart"
 }

@@ -91,7 +91,8 @@ impl MultiPaxosNode {
     fn handle(&mut self, ctx: &mut Context<'_>, from: NodeId, message: Message) {
         match message {
             Message::Prepare { ballot, from: first } => {
-                let Some(accepted) = self.acceptor.prepare(ctx, ballot, first) else {
+                let durable = from != self.id || !self.settings.has(Mutant::OwnPromiseVolatile);
+                let Some(accepted) = self.acceptor.prepare(ctx, ballot, first, durable) else {
                     return self.reject(ctx, from);
                 };
                 if from != self.id {

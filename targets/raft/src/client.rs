@@ -127,7 +127,8 @@ impl RaftNode {
             return;
         }
         let Some((leadership, view, quorum)) = self.leading() else { return };
-        for read in leadership.confirmed_reads(ctx, view, quorum) {
+        let new = view.settings.has(Mutant::JointReadNewOnly).then(|| quorum.next()).flatten();
+        for read in leadership.confirmed_reads(ctx, view, new.as_ref().unwrap_or(quorum)) {
             ctx.reply(read.ticket, Reply::Ok(self.machine.get(&read.key)));
         }
     }

@@ -107,14 +107,16 @@ impl RaftNode {
 
     /// Enters the next role if a majority has voted for this node.
     fn count(&mut self, ctx: &mut Context<'_>) {
+        let new = self.has(Mutant::JointVoteNewOnly).then(|| self.quorum().next()).flatten();
+        let quorum = new.as_ref().unwrap_or(self.quorum());
         match &self.role {
-            Role::PreCandidate(votes) if votes.won(self.quorum()) => {
+            Role::PreCandidate(votes) if votes.won(quorum) => {
                 self.become_candidate(ctx);
                 self.wait_for_leader(ctx);
                 self.ask(ctx);
                 self.count(ctx);
             }
-            Role::Candidate(votes) if votes.won(self.quorum()) => self.become_leader(ctx),
+            Role::Candidate(votes) if votes.won(quorum) => self.become_leader(ctx),
             Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) | Role::Leader(_) => {}
         }
     }

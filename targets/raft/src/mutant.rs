@@ -153,4 +153,8 @@ chaos_node::mutants! {
         "a leader with sixteen waiting reads serves further ones without confirming that it still leads"
     SessionEvicted "session-evicted"
         "only sixteen client sessions are kept, and a retry of an evicted one is applied again"
+    JointReadNewOnly "joint-read-new-only"
+        "during a membership change, a majority of the new members confirms reads"
+    JointVoteNewOnly "joint-vote-new-only"
+        "during a membership change, a majority of the new members elects a leader"
 }

@@ -37,7 +37,8 @@ impl Chunkserver {
     pub(super) fn on_grant(&mut self, out: &mut Out<'_, '_>, stamp: Stamp, grant: Grant) {
         let until = stamp.clock + self.settings.held();
         let Some(kept) = self.chunks.get_mut(&grant.chunk) else { return };
-        let old = stamp.boot != out.boot || until <= out.now();
+        let restarted = stamp.boot != out.boot && !self.settings.has(Mutant::GrantOutlivesRestart);
+        let old = restarted || until <= out.now();
         if old || kept.replica.version != grant.version || kept.released {
             return;
         }
@@ -155,7 +156,8 @@ impl Chunkserver {
         serial: Serial,
         applied: bool,
     ) {
-        if self.chunks.get(&chunk).is_none_or(|kept| kept.replica.version != version) {
+        let late = self.settings.has(Mutant::LateOrdered);
+        if self.chunks.get(&chunk).is_none_or(|kept| kept.replica.version != version && !late) {
             return;
         }
         let Some(primary) = self.primary(chunk) else { return };

@@ -9,6 +9,7 @@ mod course;
 mod wish;
 
 use crate::message::{Answer, AsOf, Ask, Chunk, Job, Lead, Message, Outcome, Place};
+use crate::mutant::Mutant;
 use crate::node::{MASTER, Out};
 use crate::settings::Settings;
 use chaos_node::{Nanos, NodeId, Reply, Request, Ticket, Value};
@@ -160,7 +161,8 @@ impl Clients {
             return;
         };
         let (number, part) = (job.number, job.part);
-        if job.boot != out.boot || job.node != out.ctx.id() {
+        let restarted = job.boot != out.boot && !self.settings.has(Mutant::AnswerOutlivesRestart);
+        if restarted || job.node != out.ctx.id() {
             return;
         }
         let Some(pending) = self.pending.get_mut(&number) else { return };

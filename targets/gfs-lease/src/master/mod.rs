@@ -60,7 +60,7 @@ impl Master {
 
     pub(crate) fn start(&mut self, out: &mut Out<'_, '_>) {
         self.log.recover(out.ctx);
-        if out.boot > 1 {
+        if out.boot > 1 && !self.settings.has(Mutant::MasterForgetsLeases) {
             self.quiet = out.now() + self.settings.granted();
         }
     }
