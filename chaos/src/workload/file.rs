@@ -44,7 +44,7 @@ pub(super) struct File {
     pub(super) target: Option<Spanned<TargetFile>>,
     /// The number of nodes: 1 to 25, 5 by default, and 1 for an `image`. Wherever a list can replace a number, each seed samples one value.
     #[schemars(with = "Option<OneOf<u16>>")]
-    nodes: Option<Spanned<OneOf<String>>>,
+    pub(super) nodes: Option<Spanned<OneOf<String>>>,
     /// The number of clients that work at once: 1 to 100, 5 by default.
     #[schemars(with = "Option<OneOf<u16>>")]
     pub(super) clients: Option<Spanned<OneOf<String>>>,
@@ -55,7 +55,7 @@ pub(super) struct File {
     pub(super) rate: Option<Spanned<OneOf<String>>>,
     /// The number of keys that clients share: 1 to 10000, 3 by default.
     #[schemars(with = "Option<OneOf<u16>>")]
-    keys: Option<Spanned<OneOf<String>>>,
+    pub(super) keys: Option<Spanned<OneOf<String>>>,
     /// How many of the keys clients use at a time: all by default. With fewer, they move from the first keys to the
     /// last during the run. So they compete for keys that are new, and old keys keep their values until the end.
     #[schemars(with = "Option<u16>")]
@@ -635,7 +635,8 @@ mod tests {
         ("refusals: { x: gone }", "expected one of: transient, absent"),
         ("model: none\nrefusals: { x: absent }", "`absent` needs the model"),
         ("variants: [{ weight: 0 }]", "above 0"),
-        ("variants: [{ nodes: 3 }]", "unknown key `nodes`"),
+        ("variants: [{ model: none }]", "unknown key `model`"),
+        ("variants: [{ nodes: 1, faults: [partition: {}] }]", "a partition needs 2 nodes"),
         ("variants: [{ options: { member: 3 } }]", "`member`"),
         ("variants: [{}, { clients: 0 }]", "expected 1 to 100 clients"),
         ("nodes: []", "at least one value"),

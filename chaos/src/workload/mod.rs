@@ -185,6 +185,10 @@ impl Workload {
 
     /// All numbers of nodes that its runs may have.
     pub fn sizes(&self) -> Vec<u16> {
+        if !self.variants.is_empty() {
+            let sizes: BTreeSet<u16> = self.variants.iter().flat_map(Variant::sizes).collect();
+            return sizes.into_iter().collect();
+        }
         match self.choices.nodes.is_empty() {
             true => vec![self.nodes],
             false => self.choices.nodes.clone(),

@@ -26,12 +26,18 @@ pub(super) struct VariantFile {
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, serde_json::Value>")]
     options: BTreeMap<String, Spanned<Value>>,
+    /// Replaces the workload's `nodes`.
+    #[schemars(with = "Option<OneOf<u16>>")]
+    nodes: Option<Spanned<OneOf<String>>>,
     /// Replaces the workload's `clients`.
     #[schemars(with = "Option<OneOf<u16>>")]
     clients: Option<Spanned<OneOf<String>>>,
     /// Replaces the workload's `rate`.
     #[schemars(with = "Option<OneOf<Rate>>")]
     rate: Option<Spanned<OneOf<String>>>,
+    /// Replaces the workload's `keys`.
+    #[schemars(with = "Option<OneOf<u16>>")]
+    keys: Option<Spanned<OneOf<String>>>,
     /// Replaces the workload's `duration`.
     duration: Option<Spanned<Time>>,
     /// Replaces the workload's `operations`.
@@ -40,6 +46,9 @@ pub(super) struct VariantFile {
     timeouts: Option<TimeoutsFile>,
     /// Replaces the workload's `faults`.
     faults: Option<Vec<Spanned<FaultFile>>>,
+    /// Replaces the workload's `tour`.
+    #[schemars(with = "Option<bool>")]
+    tour: Option<Spanned<bool>>,
     /// Properties that do not apply to this variant.
     #[serde(default)]
     skip_checks: Vec<Property>,
@@ -56,6 +65,10 @@ pub struct Variant {
 impl Variant {
     pub(super) fn faults(&self) -> &[Source] {
         &self.workload.faults
+    }
+
+    pub(super) fn sizes(&self) -> Vec<u16> {
+        self.workload.sizes()
     }
 }
 
@@ -74,6 +87,9 @@ impl VariantFile {
         if let Some(target) = file.target.as_mut().filter(|_| !self.options.is_empty()) {
             target.value.add_options(self.options, target.place);
         }
+        file.nodes = self.nodes.or(file.nodes);
+        file.keys = self.keys.or(file.keys);
+        file.tour = self.tour.or(file.tour);
         file.clients = self.clients.or(file.clients);
         file.rate = self.rate.or(file.rate);
         file.duration = self.duration.or(file.duration);
@@ -95,6 +111,8 @@ pub(super) fn sample(workload: &Workload, rng: &mut Rng) -> Workload {
     }
     let Variant { skip_checks, workload: own, .. } = weighted(&variants, rng);
     sampled.checks.retain(|check| !skip_checks.contains(check));
+    // A tour turns it off.
+    sampled.checks.retain(|check| *check != Property::HEALTH || own.checks.contains(check));
     sampled.target.options.clone_from(&own.target.options);
     Workload {
         choices: own.choices.clone(),
@@ -103,6 +121,8 @@ pub(super) fn sample(workload: &Workload, rng: &mut Rng) -> Workload {
         has_default_duration: own.has_default_duration,
         timeouts: own.timeouts,
         faults: own.faults.clone(),
+        script: own.script.clone(),
+        tour: own.tour,
         ..sampled
     }
 }
@@ -113,11 +133,22 @@ mod tests {
     use crate::targets::Targets;
     use crate::workload::{draw, load};
     use chaos_node::{Nanos, Value};
+    use std::collections::BTreeSet;
 
     const BASE: &str = "target: raft\nfaults: [kill: {}]\n";
     const VARIANTS: &str = "variants:
   - weight: 3
   - { options: { members: 3 }, duration: 1s, faults: [pause: {}], skip_checks: [availability] }";
+
+    #[test]
+    fn a_variant_has_its_own_nodes_keys_and_ending() {
+        let text = "swarm: false\nvariants: [{}, { nodes: 3, keys: 1, tour: true }]";
+        let workload = load("w.yaml", &format!("{BASE}{text}"), &Targets::own()).unwrap();
+        assert_eq!(workload.sizes(), [3, 5]);
+        let plans = (0..20).map(|seed| draw::plan(&workload, seed));
+        let shapes = plans.map(|it| (it.nodes, it.final_reads.len(), it.tour.is_empty()));
+        assert_eq!(shapes.collect::<BTreeSet<_>>(), [(3, 1, false), (5, 3, true)].into());
+    }
 
     #[test]
     fn a_seed_gets_all_settings_of_one_variant() {
