@@ -20,3 +20,13 @@ faults:
   - kill: { victims: [one], every: 3s, lasts: 500ms }
 recovery: 3s
 failover: 1s        # how soon a connected majority must have a leader
+
+variants:   # each seed samples one; its keys replace those above
+  - weight: 1
+  # Outages last many election timeouts, and a node that returns needs a snapshot.
+  - options: { election_timeout: 90ms, heartbeat: 30ms, snapshot_every: 5, keep_entries: 0 }
+    faults:
+      - partition: { every: 2s, lasts: 2s }
+      - partition: { shapes: [leader, deaf-leader, only-leader], every: 2500ms, lasts: 2s }
+      - kill: { victims: [one], every: 4s, lasts: 2s }
+      - kill: { victims: [one], when: { event: snapshot }, every: 1s, lasts: 10ms }

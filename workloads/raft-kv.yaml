@@ -34,7 +34,20 @@ refusals:           # any other reason is a violation
   the new nodes did not get the log in time: transient
 
 variants:           # each seed samples one; its keys replace those above
-  - weight: 4
+  - weight: 3
+  # A leader in a minority begins a change of members and serves reads, while the others elect another one.
+  # Without `check_quorum` it does not step down. `pre_vote` keeps removed nodes from deposing leaders.
+  - options: { members: 3, pre_vote: true, check_quorum: false, election_timeout: 90ms }
+    clients: 12
+    rate: 300/s
+    operations: { get: 55, put: 25, reconfigure: 20 }
+    timeouts: { attempt: 150ms, operation: 600ms }
+    faults:
+      - partition: { shapes: [halves], every: 500ms, lasts: 450ms }
+      - partition: { shapes: [halves, bridge, leader], when: { event: members }, every: 600ms, lasts: 400ms }
+      - kill: { victims: [leader], when: { event: members }, every: 700ms, lasts: 20ms }
+      - links: { delay: 2ms, loss: 20%, reorder: 20%, hold: 200ms, every: 900ms, lasts: 500ms }
+    skip_checks: [availability, leadership]
   # Clients change the members. Without `check_quorum`, a removed node may depose every leader (thesis §4.2.3).
   - weight: 2
     options: { members: [3, 4], snapshot_every: [5, 20, 200], check_quorum: true }

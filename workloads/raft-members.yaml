@@ -24,3 +24,17 @@ faults:
 
 # Not `availability` and `leadership`: they count all five nodes, but only members elect a leader.
 checks: [linearizable, election-safety, leader-append-only, log-matching, leader-completeness, state-machine-safety, commit-rule, no-crash, recovery, promises, log-durability]
+
+variants:   # each seed samples one; its keys replace those above
+  - weight: 1
+  # A leader in a minority begins a change and serves reads. Without `check_quorum` it does not step down.
+  - options: { pre_vote: true, check_quorum: false, election_timeout: 90ms }
+    clients: 12
+    rate: 300/s
+    operations: { get: 55, put: 25, reconfigure: 20 }
+    timeouts: { attempt: 150ms, operation: 600ms }
+    faults:
+      - partition: { shapes: [halves], every: 500ms, lasts: 450ms }
+      - partition: { shapes: [halves, bridge, leader], when: { event: members }, every: 600ms, lasts: 400ms }
+      - kill: { victims: [leader], when: { event: members }, every: 700ms, lasts: 20ms }
+      - links: { delay: 2ms, loss: 20%, reorder: 20%, hold: 200ms, every: 900ms, lasts: 500ms }

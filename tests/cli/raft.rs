@@ -108,7 +108,7 @@ fn subtle_bugs_are_found_at_their_seeds() {
         ("raft-kv", "append-postpones-quorum-check", "116", "still led at"),
         ("raft-kv", "vote-sent-before-sync", "52", "sent a message that promises"),
         ("bully", "bully-kept-before-sync", "18", "`table of epoch"),
-        ("gfs-lease", "ordered-before-sync", "38", "mutations in version"),
+        ("gfs-lease", "ordered-before-sync", "4", "mutations in version"),
     ] {
         let args = ["run", workload, "--sim", "--seed", seed, "--no-shrink"];
         Home::new().chaos(&args).code(0);

@@ -15,9 +15,10 @@ use std::sync::OnceLock;
 fn campaign() -> &'static (Home, PathBuf, PathBuf) {
     static CAMPAIGN: OnceLock<(Home, PathBuf, PathBuf)> = OnceLock::new();
     CAMPAIGN.get_or_init(|| {
-        let workload = fs::read_to_string(repository("workloads/raft-kv.yaml"));
+        let main = fs::read_to_string(repository("workloads/raft-kv.yaml")).expect("a workload");
+        let (plain, _) = main.split_once("\nvariants:").expect("it has variants");
         // Filters need several keys.
-        let home = Home::with(&workload.expect("a workload").replace("keys: [3, 1]", "keys: 3"));
+        let home = Home::with(&plain.replace("keys: [3, 1]", "keys: 3"));
         let mutant = ["--mutant", "deposed-leader-read", "--until-fail", "--no-shrink"];
         let run = ["run", "w.yaml", "--sim", "--seed", "22", "-j", "1"];
         home.chaos(&[&run[..], &mutant].concat()).code(1);
