@@ -4,7 +4,7 @@
 //! *doubtful* while it lasts. A node that lost some messages or had a slow disk may have worked, but
 //! nothing can be demanded of it.
 
-use chaos_node::{Nanos, NodeId};
+use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{Execution, FaultRecord, NodeRecord, Run};
 
 /// A time from its start to its end.
@@ -78,10 +78,21 @@ impl<'a> Connections<'a> {
         let stopped = |other: NodeId| {
             let outages = self.doubts(other).filter(|fault| crate::faults::outage(fault).is_some());
             let outages = outages.filter(|fault| !crate::faults::is_gradual(fault));
+            // The simulator lets a victim live until it next replaces a file.
+            let outages = outages.filter(|fault| lasts(fault) && !self.has_appended(other, span));
             outages.chain(self.cuts(node, other)).any(lasts)
         };
         let left = self.nodes.iter().filter(|other| **other == node || !stopped(**other)).count();
         !self.is_majority(left)
+    }
+
+    fn has_appended(&self, node: NodeId, (from, to): Span) -> bool {
+        let mut own = self.execution.trace.iter().filter(|traced| traced.node == node);
+        own.any(|traced| {
+            from < traced.time
+                && traced.time < to
+                && matches!(traced.observation, Observation::Appended { .. })
+        })
     }
 
     /// Whether one of these nodes was started again.
