@@ -242,6 +242,9 @@ def search_generic(bug: Bug, out: Path, flags: list[str]) -> dict[str, Any]:
                         found = str(journal.parent / run["folder"])
                         break
         campaign.send_signal(signal.SIGINT)
+        with suppress(subprocess.TimeoutExpired):
+            campaign.wait(15)
+        campaign.terminate()
     if campaign.returncode in (64, 69, 70) or (runs and not any(run["operations"]["ok"] for run in runs)):
         raise NotTried((out / "output").read_text().strip())
     return {"runs": len(runs), "minutes": used / 60, "folder": found}

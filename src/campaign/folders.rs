@@ -93,7 +93,7 @@ pub(super) fn plan_file(workload: &str, id: u64) -> PathBuf {
 
 /// That file of a run, if the campaign in this folder has it.
 pub(super) fn stored_plan(run: &RunRecord, campaign: &Path) -> Option<PathBuf> {
-    let file = plan_file(&run.workload, run.lineage.as_ref()?.id);
+    let file = plan_file(&run.workload, run.seed);
     (run.folder.is_none() && campaign.join(&file).is_file()).then_some(file)
 }
 

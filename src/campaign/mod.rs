@@ -454,7 +454,7 @@ impl Source {
                         && !own.target.is_test()
                         && own.templates.is_empty(),
                     test: own.target.is_test(),
-                    sweep: Some(search::sweep_length(own)).filter(|it| *it > 0 && !options.random),
+                    sweep: Some(search::sweep_length(own)).filter(|it| it.0 > 0 && !options.random),
                 })
                 .collect(),
             // A replay asks whether a violation comes back, expected or not.

@@ -79,9 +79,9 @@ pub struct WorkloadStart {
     /// Whether it is one test command.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub test: bool,
-    /// The number of runs in its sweep.
+    /// The number of runs in its sweep, and how many runs of the campaign complete it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub sweep: Option<u64>,
+    pub sweep: Option<(u64, u64)>,
 }
 
 /// A saved failure, which later campaigns run first: a line of `regressions.jsonl`, which is sorted.

@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 pub(super) fn sweep(end: &CampaignEnd) -> Option<String> {
     let lengths = || end.start.workloads.iter().filter_map(|it| it.sweep);
     let parts = end.start.workloads.iter().filter_map(|it| end.runs.part(&it.name));
-    let (mut enough, all) = (lengths().max()? + 1, lengths().sum::<u64>());
+    let (mut enough, all) =
+        (lengths().map(|it| it.1).max()?, lengths().map(|it| it.0).sum::<u64>());
     // A saved failure with the seed of a step delays the rest.
     let saved =
         end.start.regressions.iter().map(|it| it.regression.seed.wrapping_sub(end.start.seed));

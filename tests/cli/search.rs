@@ -54,7 +54,7 @@ fn a_kill_between_two_renames_is_found_and_kept_as_a_regression() {
     let home = home(false);
     let found =
         run(&home, "--seed 1 -n 200 --fail-fast --no-shrink --keep-regressions --out out").code(1);
-    assert!(found.err.contains("(child of ") && found.out.contains("sweep    2 of 2"), "{found}");
+    assert!(found.err.contains("(child of "), "{found}");
     let runs = home.campaign("out").join("runs");
     let faults = fs::read_to_string(runs.join(&names(&runs)[0]).join("faults.jsonl")).unwrap();
     assert!(
@@ -66,7 +66,7 @@ fn a_kill_between_two_renames_is_found_and_kept_as_a_regression() {
     set_server(&home, true);
     let fixed = run(&home, "--seed 900 -n 1").code(0);
     assert!(
-        fixed.out.contains("0 still failing") && fixed.out.contains("`-n 3` completes it"),
+        fixed.out.contains("0 still failing") && fixed.out.contains("`-n 8` completes it"),
         "{fixed}"
     );
 }
@@ -81,7 +81,7 @@ fn derived_runs_are_the_same_for_any_number_of_jobs_after_a_resume_and_in_a_repl
     };
     run(&home, "--seed 1 -n 10 -j 2 --out out").code(0);
     let (whole, campaign) = (runs("out"), home.campaign("out"));
-    assert_eq!(whole.values().filter(|it| it[0]["strategy"] == "child").count(), 4);
+    assert_eq!(whole.values().filter(|it| it[0]["strategy"] == "child").count(), 2);
 
     let journal = fs::read_to_string(campaign.join("runs.jsonl")).unwrap();
     fs::write(
@@ -92,13 +92,44 @@ fn derived_runs_are_the_same_for_any_number_of_jobs_after_a_resume_and_in_a_repl
     home.uncached("run -j 1 --resume", &[campaign.to_str().unwrap()]).code(0);
     assert_eq!(runs("out"), whole);
 
-    let child = home.runs("out").into_iter().find(|run| run["seed"] == 10).unwrap();
+    home.uncached("merge out --out merged", &[]).code(0);
+    fs::remove_dir_all(campaign.join("plans")).unwrap();
+    let child = home.runs("merged").into_iter().find(|run| run["seed"] == 10).unwrap();
     home.uncached(&child["replay"].as_str().unwrap()["chaos ".len()..], &["--out", "again"])
         .code(0);
     assert_eq!(runs("again")[&10], whole[&10]);
 
     run(&home, "--seed 1 -n 2 --random --out plain").code(0);
     assert!(runs("plain").values().all(|it| it[0].is_null()));
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn a_node_that_does_not_survive_a_kill_in_its_first_startup_is_found() {
+    const JOINS: &str = r#"
+import time
+if os.path.exists(data + ".joining") and not FIXED: raise SystemExit("half joined")
+if not os.path.exists(data + ".member"):
+    open(data + ".joining", "w").close()
+    time.sleep(1.5)
+    os.rename(data + ".joining", data + ".member")
+FIXED = True
+"#;
+    for (is_fixed, code) in [(false, 1), (true, 0)] {
+        let home = home(is_fixed);
+        let edit = |name: &str, old: &str, new: &str| {
+            home.write(
+                name,
+                &fs::read_to_string(home.path().join(name)).unwrap().replace(old, new),
+            );
+        };
+        edit("server.py", "server.listen()\n", &format!("server.listen(){JOINS}"));
+        edit("w.yaml", "nodes: 1", "nodes: 2\nchecks: [no-crash, recovery]");
+        edit("w.yaml", "  client:", "  ready: joined\n  client:");
+        edit("server.py", "while True:", "print('joined')\nwhile True:");
+        edit("w.yaml", "\nkeys: 1", "\nkeys: 1\nclients: 1\noperations: { get: 1 }");
+        let ended = run(&home, "--seed 1 --shard 9/9 -n 9").code(code);
+        assert!(is_fixed || ended.words().contains("during the first startup"), "{ended}");
+    }
 }
 
 #[test]

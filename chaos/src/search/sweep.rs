@@ -1,7 +1,8 @@
 //! The sweep: each service or role fails alone, in each of the ways in which services commonly fail.
 //!
 //! Random faults overlap and are mostly short. So ten runs may never take the database down for longer than its
-//! clients retry. The sweep follows the first run, which keeps the plan of its seed.
+//! clients retry. The sweep follows the first run, which keeps the plan of its seed. If all nodes are equal, seeds
+//! often take the right one down anyway, and cost less, so there the sweep gets only every fourth run.
 
 use super::allowed::{self, Allowed};
 use super::{Slot, Strategy};
@@ -12,6 +13,9 @@ use crate::world::WorldKind;
 use chaos_node::{Nanos, NodeId, Rng};
 
 pub const NAME: &str = "sweep";
+
+/// An outage of this length outlasts the retries of most clients.
+const RETRIES: Nanos = Nanos::from_secs(12);
 
 struct Sweep {
     workload: Workload,
@@ -24,9 +28,14 @@ pub(super) fn open(workload: &Workload, _: WorldKind) -> Option<Box<dyn Strategy
     (!steps.is_empty()).then(|| Box::new(Sweep { workload: workload.clone(), steps }) as _)
 }
 
-/// The number of its runs.
-pub fn length(workload: &Workload) -> u64 {
-    steps(workload).len() as u64
+/// The number of its runs, and how many runs of a campaign complete it.
+pub fn length(workload: &Workload) -> (u64, u64) {
+    let steps = steps(workload).len() as u64;
+    (steps, if has_roles(workload) { steps + 1 } else { steps * 4 })
+}
+
+fn has_roles(workload: &Workload) -> bool {
+    workload.target.server.as_ref().is_some_and(|server| server.roles.len() > 1)
 }
 
 fn steps(workload: &Workload) -> Vec<Vec<(Fault, Nanos)>> {
@@ -37,8 +46,9 @@ fn steps(workload: &Workload) -> Vec<Vec<(Fault, Nanos)>> {
         allowed.iter().filter(|it| it.source.kind == kind).find_map(aimed)
     };
     let long = |kind, victims| {
-        brief(kind, victims)
-            .map(|(fault, usual)| (fault, longest_timeout(workload).unwrap_or(usual) * 3))
+        let (fault, usual) = brief(kind, victims)?;
+        let timeout = longest_timeout(workload).unwrap_or(usual);
+        Some((fault, (timeout * 3).min(RETRIES.max(timeout * 5 / 4))))
     };
     let kill = kill::KIND.name;
     let ways: [&dyn Fn(NodeSpec) -> Option<Vec<_>>; 5] = [
@@ -57,7 +67,7 @@ fn steps(workload: &Workload) -> Vec<Vec<(Fault, Nanos)>> {
 
 /// The first node of each role, those that others depend on first. Among equals the leader matters most.
 fn victims(workload: &Workload, has_leader: bool) -> Vec<NodeSpec> {
-    let Some(server) = workload.target.server.as_ref().filter(|it| it.roles.len() > 1) else {
+    let Some(server) = workload.target.server.as_ref().filter(|_| has_roles(workload)) else {
         return vec![if has_leader && workload.nodes > 1 {
             NodeSpec::Leader
         } else {
@@ -72,17 +82,28 @@ fn victims(workload: &Workload, has_leader: bool) -> Vec<NodeSpec> {
         .collect()
 }
 
+impl Sweep {
+    fn step(&self, Slot { number, .. }: Slot) -> Option<&[(Fault, Nanos)]> {
+        let index = match has_roles(&self.workload) {
+            true => number.checked_sub(1)?,
+            false => (number % 4 == 3).then_some(number / 4)?,
+        };
+        self.steps.get(usize::try_from(index).ok()?).map(Vec::as_slice)
+    }
+}
+
 impl Strategy for Sweep {
     fn name(&self) -> &'static str {
         NAME
     }
 
     fn claims(&self, slot: Slot) -> bool {
-        (1..=self.steps.len() as u64).contains(&slot.number)
+        self.step(slot).is_some()
     }
 
-    fn propose(&mut self, Slot { number, seed, .. }: Slot) -> Option<(Plan, Option<u64>)> {
-        let (step, mut rng) = (&self.steps[number as usize - 1], Rng::stream(seed, NAME));
+    fn propose(&mut self, slot: Slot) -> Option<(Plan, Option<u64>)> {
+        let (step, seed) = (self.step(slot)?, slot.seed);
+        let mut rng = Rng::stream(seed, NAME);
         let mut workload = draw::choose(&self.workload, seed);
         let quarter = workload.duration.saturating_sub(workload.calm) / 4;
         let at = rng.time(quarter / 2..=quarter);

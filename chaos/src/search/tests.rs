@@ -47,7 +47,7 @@ fn the_plans_do_not_depend_on_when_results_come() {
 }
 
 #[test]
-fn the_sweep_follows_the_first_run_and_then_seeds_keep_every_second() {
+fn among_equal_nodes_the_sweep_and_children_share_every_second_run() {
     let plans = plans(&workload(""), false);
     let first = |plan: &Plan| {
         (plan.faults[0].fault.kind(), plan.faults[0].lasts.as_millis(), plan.faults.len())
@@ -59,12 +59,9 @@ fn the_sweep_follows_the_first_run_and_then_seeds_keep_every_second() {
         ("pause", 9000, 1),
         ("kill", 9000, 2),
     ];
-    assert_eq!(plans[1..=5].iter().map(first).collect::<Vec<_>>(), expected);
+    assert_eq!(plans[3..20].iter().step_by(4).map(first).collect::<Vec<_>>(), expected);
     for (number, plan) in (0..).zip(&plans) {
-        assert_eq!(
-            plan.lineage.is_none(),
-            number == 0 || (number > 5 && number % 2 == 0 && number % 10 != 8)
-        );
+        assert_eq!(plan.lineage.is_none(), number == 1 || (number % 2 == 0 && number % 10 != 8));
         assert_eq!(plan.has_startup_faults(), number % 10 == 8);
         assert_eq!((plan.id(), plan.check(&Targets::own())), (100 + number, Ok(())));
     }
@@ -73,14 +70,14 @@ fn the_sweep_follows_the_first_run_and_then_seeds_keep_every_second() {
 #[test]
 fn a_child_repeats_its_parent_and_prefers_the_rare_point() {
     let (plans, mut rare) = (plans(&workload(""), false), 0);
-    for child in plans.iter().skip(7).step_by(2) {
+    for child in plans.iter().skip(21).step_by(2) {
         let parent = &plans[child.lineage.as_ref().unwrap().parent.unwrap() as usize - 100];
         let past = |plan: &Plan| plan.split().1.before(Nanos::from_millis(340));
         assert_eq!((child.seed, past(child)), (parent.seed, past(parent)));
         let last = child.faults.iter().rfind(|it| matches!(it.when, Moment::Point { .. })).unwrap();
         rare += usize::from(serde_json::to_string(last).unwrap().contains("rename"));
     }
-    assert!((15..27).contains(&rare), "{rare} of 27");
+    assert!((11..20).contains(&rare), "{rare} of 20");
 }
 
 #[test]
@@ -88,7 +85,7 @@ fn strategies_stay_within_the_faults_of_the_workload() {
     for keys in ["swarm: false", "faults: []", "faults: [kill: { when: election }]"] {
         assert!(plans(&workload(keys), false).iter().all(|plan| plan.lineage.is_none()), "{keys}");
     }
-    assert_eq!(sweep_length(&workload("faults: [kill: { lasts: 10ms }]")), 0);
+    assert_eq!(sweep_length(&workload("faults: [kill: { lasts: 10ms }]")).0, 0);
     for plan in plans(&workload("faults: [kill: { victims: [n1] }]"), false) {
         assert!(
             plan.faults

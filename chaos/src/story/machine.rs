@@ -16,7 +16,7 @@ const MOST_LINES: usize = 12;
 /// The cause of a shrunk failure, faults at I/O points, and the threads of a command that hangs. Lines that belong to the one before are
 /// indented.
 pub fn explanation(plan: &Plan, execution: &Execution) -> Vec<String> {
-    let Some(machine) = plan.machine.as_deref() else { return Vec::new() };
+    let Some(machine) = plan.machine.as_deref() else { return aimed_faults(plan, execution) };
     let log = MachineLog::of(execution);
     let programs: BTreeSet<_> = log.events.iter().map(|event| &event.program).collect();
     let names_programs = programs.len() > 1 || !plan.target.is_test();
@@ -35,21 +35,21 @@ pub fn explanation(plan: &Plan, execution: &Execution) -> Vec<String> {
         }
         _ => Vec::new(),
     };
-    let is_at_point = |index| {
-        plan.faults.get(index).is_some_and(|it: &PlannedFault| {
-            matches!(it.when, Moment::Point { .. } | Moment::Startup)
-        })
-    };
-    for fault in execution.faults.iter().filter(|it| it.applied.is_some() && is_at_point(it.index))
-    {
-        let mut line = format!("fault: {}", fault.what);
-        plan.target.names().apply(&mut line);
-        lines.push(line);
-    }
+    lines.extend(aimed_faults(plan, execution));
     let threads = describe(false);
     if !threads.is_empty() {
         lines.extend(list("at the timeout", threads));
     }
+    lines
+}
+
+/// Those at I/O points and in the first startup.
+fn aimed_faults(plan: &Plan, execution: &Execution) -> Vec<String> {
+    let is_aimed = |it: &PlannedFault| matches!(it.when, Moment::Point { .. } | Moment::Startup);
+    let applied = execution.faults.iter().filter(|it| it.applied.is_some());
+    let aimed = applied.filter(|it| plan.faults.get(it.index).is_some_and(is_aimed));
+    let mut lines: Vec<String> = aimed.map(|fault| format!("fault: {}", fault.what)).collect();
+    lines.iter_mut().for_each(|line| plan.target.names().apply(line));
     lines
 }
 
