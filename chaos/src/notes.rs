@@ -15,6 +15,13 @@ pub const LOGGED: &str = "log";
 /// The topic of a sentence about the operations that work at a node before the faults.
 pub const BASELINE: &str = "baseline";
 
+/// The topic of a step of `setup`.
+pub const SETUP: &str = "setup";
+
+/// The topic of a reason why no boot of this workload can succeed, such as a step of `setup` that failed.
+pub const UNPREPARED: &str = "unprepared";
+
+const SUITE: &str = "suite";
 const COMPARISON: &str = "compared";
 const EXCHANGE: &str = "exchange";
 const SERVICE: &str = "service";
@@ -31,6 +38,36 @@ pub enum Note {
     Comparison(Comparison),
     Exchange(Exchange),
     Service(ServiceState),
+    Suite(SuiteResult),
+}
+
+/// The project's suite was run again after the faults.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SuiteResult {
+    /// How many tests had to pass. A command that names none counts as one.
+    pub required: u64,
+    /// Those that did not pass twice before the faults.
+    pub excluded: BTreeSet<String>,
+    pub failure: Option<SuiteFailure>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SuiteFailure {
+    /// None if the command names no test that failed.
+    pub test: Option<String>,
+    /// Why, or nothing.
+    pub message: String,
+    /// The end of the command's output.
+    pub output: String,
+}
+
+impl SuiteResult {
+    pub fn of(execution: &Execution) -> Option<(&Traced, SuiteResult)> {
+        Note::all(execution).find_map(|(traced, note)| match note {
+            Note::Suite(result) => Some((traced, result)),
+            _ => None,
+        })
+    }
 }
 
 /// What worked before the faults was tried again.
@@ -204,6 +241,15 @@ pub struct CommandFailure {
     pub others: BTreeMap<String, String>,
 }
 
+impl CommandFailure {
+    /// What the summary of a test that failed says after its name, or nothing.
+    pub fn reason_of(&self, test: &str) -> &str {
+        let summary = self.others.get(test).unwrap_or(&self.summary);
+        let rest = summary.strip_prefix(test).unwrap_or_default();
+        rest.strip_prefix(" failed").unwrap_or(rest).trim_start_matches([':', ' '])
+    }
+}
+
 impl Note {
     #[inline]
     pub fn of(observation: &Observation) -> Option<Note> {
@@ -215,6 +261,7 @@ impl Note {
             COMPARISON => serde_json::from_str(text).map(Note::Comparison).ok(),
             EXCHANGE => serde_json::from_str(text).map(Note::Exchange).ok(),
             SERVICE => serde_json::from_str(text).map(Note::Service).ok(),
+            SUITE => serde_json::from_str(text).map(Note::Suite).ok(),
             _ => None,
         }
     }
@@ -233,6 +280,7 @@ impl Note {
             Note::Comparison(_) => COMPARISON,
             Note::Exchange(_) => EXCHANGE,
             Note::Service(_) => SERVICE,
+            Note::Suite(_) => SUITE,
         };
         let text = serde_json::to_string(self).expect("a note is plain data");
         Observation::Note { topic: topic.to_owned(), text }
@@ -244,6 +292,7 @@ impl Note {
             Note::Test(test) => test.outcome == TestOutcome::Failed,
             Note::Command(end) => matches!(end.result, CommandResult::Failed(_)),
             Note::Comparison(comparison) => comparison.loss.is_some(),
+            Note::Suite(result) => result.failure.is_some(),
             Note::Exchange(_) | Note::Service(_) => false,
         }
     }
@@ -312,6 +361,8 @@ impl fmt::Display for Note {
             Note::Comparison(Comparison { loss: Some(loss), .. }) => write!(f, "{}", loss.reason),
             Note::Comparison(_) => f.write_str("all that worked before the faults works again"),
             Note::Exchange(exchange) => exchange.fmt(f),
+            Note::Suite(SuiteResult { failure: None, .. }) => f.write_str("the suite passes again"),
+            Note::Suite(_) => f.write_str("the suite no longer passes"),
             Note::Service(ServiceState { is_job: true, .. }) => f.write_str("it is a finished job"),
             Note::Service(ServiceState { ports, programs, polls, .. }) => {
                 let programs: Vec<&str> = programs.keys().map(String::as_str).collect();

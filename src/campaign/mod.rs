@@ -51,7 +51,7 @@ use crate::report::{
     GitHub, IndexPage, Journal, Json, JunitFile, RunsFile, Terminal, begun, is_running,
 };
 use anyhow::{Context, anyhow};
-use chaos::plan::{Plan, TargetPlan};
+use chaos::plan::{Plan, Property, TargetPlan};
 use chaos::search;
 use chaos::shrink::{Interrupt, Trials};
 use chaos::targets::Targets;
@@ -115,7 +115,12 @@ pub struct SavedOptions {
 impl Campaign {
     /// A new campaign.
     pub fn new(options: &CampaignOptions, targets: &Targets) -> Result<Campaign, Failure> {
-        let workloads = workloads::read(&options.workloads)?;
+        let mut workloads = workloads::read(&options.workloads)?;
+        if let Some(run) = &options.tests {
+            workloads
+                .iter_mut()
+                .try_for_each(|it| it.set_tests(run, options.tests_in.as_deref()))?;
+        }
         let mut saved = SavedOptions {
             options: options.clone(),
             workloads,
@@ -452,7 +457,8 @@ impl Source {
                     faults: own.fault_names(),
                     clientless: own.target.is_clientless()
                         && !own.target.is_test()
-                        && own.templates.is_empty(),
+                        && own.templates.is_empty()
+                        && !own.checks.contains(&Property::SUITE),
                     test: own.target.is_test(),
                     sweep: Some(search::sweep_length(own)).filter(|it| it.0 > 0 && !options.random),
                 })

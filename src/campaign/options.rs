@@ -17,7 +17,9 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 /// The options that cannot be given with `--resume`: the campaign's folder has them.
-const FIXED: [&str; 24] = [
+const FIXED: [&str; 26] = [
+    "tests",
+    "tests_in",
     "random",
     "no_vary",
     "vary_first",
@@ -52,6 +54,14 @@ pub struct CampaignOptions {
     /// Number of runs per workload [default: 1, or unlimited with --budget or --until-fail]
     #[arg(short = 'n', long, value_name = "N", value_parser = positive::<NonZeroU64>)]
     pub runs: Option<NonZeroU64>,
+    /// The project's own tests, such as 'pytest tests/e2e': they are the load, and must pass again after the faults
+    #[arg(long, value_name = "COMMAND")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tests: Option<String>,
+    /// Run those tests inside this service, instead of on this machine
+    #[arg(long, value_name = "SERVICE", requires = "tests")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tests_in: Option<String>,
     /// Start new runs for this long, such as 30m
     #[arg(long, value_name = "TIME")]
     pub budget: Option<Nanos>,

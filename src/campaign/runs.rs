@@ -13,14 +13,15 @@ use crate::record::{
 use crate::report;
 use crate::sync::lock;
 use chaos::check::{Costs, Outcome, Violation, check_timeline, foremost, noticed};
+use chaos::notes::{SuiteResult, UNPREPARED};
 use chaos::plan::{Machine, Plan};
 use chaos::search::feedback;
 use chaos::shrink::Interrupt;
 use chaos::story::Run;
 use chaos::world::{Batch, World, WorldKind};
 use chaos_checker::{Budget, EventType};
-use chaos_node::Nanos;
-use chaos_property::{Execution, FaultRecord, Timeline};
+use chaos_node::{Nanos, Observation};
+use chaos_property::{Execution, FaultRecord, Timeline, Traced};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -51,7 +52,7 @@ impl Runs<'_> {
         self.results.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether more runs would be in vain: no cluster has ever served, in several runs.
+    /// Whether more runs would be in vain: no cluster has ever served, in several runs or because its setup fails.
     fn is_useless(&self, plan: &Plan, execution: &Execution) -> bool {
         // Containers get a minute for each boot.
         let enough = if plan.target.has_containers() { 2 } else { 5 };
@@ -61,7 +62,8 @@ impl Runs<'_> {
         let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
         let never_served = execution.phases.ready.is_none() && execution.trouble.is_some();
         *idle = idle.filter(|_| never_served).map(|idle| idle + 1);
-        idle.is_some_and(|idle| idle >= enough)
+        let is_hopeless = |it: &Traced| matches!(&it.observation, Observation::Note { topic, .. } if topic == UNPREPARED);
+        idle.is_some_and(|idle| idle >= enough || execution.trace.iter().any(is_hopeless))
     }
 
     /// Whether no more runs start.
@@ -187,6 +189,12 @@ impl Campaign {
             reached: reached(execution, self.start.marks.get(&plan.target.name)),
             tests: cases::tests(plan, execution),
             also_failed: cases::also_failed(plan, execution),
+            excluded_tests: plan
+                .template
+                .as_ref()
+                .and_then(|_| SuiteResult::of(execution))
+                .map(|(_, it)| it.excluded)
+                .unwrap_or_default(),
             focus: None,
             assertions: cases::assertions(execution),
             // Simulated systems are compared by other means.
@@ -228,10 +236,10 @@ impl Campaign {
         report::folder::write(&path, &run).map_err(io::Error::from)
     }
 
-    /// Where a plan is stored that no seed gives, if its run has no folder.
+    /// Where a plan is stored that its file and its seed do not give, if its run has no folder.
     fn plan_file(&self, plan: &Plan) -> Option<PathBuf> {
-        let id = plan.lineage.as_ref()?.id;
-        Some(self.start.out.join(super::folders::plan_file(&plan.workload, id)))
+        let file = || self.start.out.join(super::folders::plan_file(&plan.workload, plan.id()));
+        (plan.lineage.is_some() || self.options.tests.is_some()).then(file)
     }
 
     /// The command that repeats a run, from its folder if it has one.

@@ -16,6 +16,7 @@ use chaos::plan::{PLAN_VERSION, Plan};
 use chaos::targets::Targets;
 use chaos::workload::{Workload, did_you_mean, draw, load};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, Read as _};
@@ -50,6 +51,24 @@ impl WorkloadText {
         Ok(WorkloadText { text, file, pinned: None })
     }
 
+    /// Gives its target the key `tests`.
+    pub(super) fn set_tests(&mut self, run: &str, node: Option<&str>) -> Result<(), Failure> {
+        let place = self.file.display();
+        let parsed = serde_saphyr::from_str::<serde_json::Value>(&self.text);
+        let mut workload = parsed.with_context(|| place.to_string()).usage()?;
+        let target = workload.get_mut("target").and_then(serde_json::Value::as_object_mut);
+        let unfit = || anyhow!("{place}: --tests needs a Compose project or a server of your own");
+        let suite = node.map_or(json!(run), |node| json!({ "run": run, "in": node }));
+        target.ok_or_else(unfit).usage()?.insert("tests".to_owned(), suite);
+        self.text = format!("{workload}\n");
+        Ok(())
+    }
+
+    /// Whether chaos wrote the text, so that the user never saw it.
+    fn is_generated(&self) -> bool {
+        self.text.starts_with("{\"") && text(&self.file).ok().is_none_or(|own| own != self.text)
+    }
+
     /// Parses the workload, and changes its target as the command line says.
     pub fn load(
         &self,
@@ -59,8 +78,7 @@ impl WorkloadText {
     ) -> Result<Workload, Failure> {
         let place = self.file.display();
         let mut workload = match load(&place.to_string(), &self.text, targets) {
-            // The user never saw that text.
-            Err(error) if self.text == workload_of(&self.file) => {
+            Err(error) if self.is_generated() => {
                 return Err(anyhow!(error.message.clone())).usage();
             }
             loaded => loaded.usage()?,

@@ -85,6 +85,9 @@ pub(super) enum Command {
     /// Run a shard of a campaign in a pod of Kubernetes
     #[command(hide = true)]
     Pod(PodArgs),
+    /// Save the OpenAPI description that a project serves
+    #[command(hide = true)]
+    Describe { file: PathBuf },
     /// Record how a build tool starts a test program
     #[command(hide = true)]
     Capture(CaptureArgs),
@@ -117,9 +120,18 @@ pub(super) struct InitArgs {
     /// The command that starts a node [default: asked, or taken from the folder]
     #[arg(long, value_name = "COMMAND")]
     pub(super) run: Option<String>,
-    /// What clients do: kv, notes, cart, counter, queue, lock or redis [default: asked, or kv]
+    /// What clients do: kv, notes, cart, counter, queue, lock, orders or redis [default: from OpenAPI, asked, or kv]
     #[arg(long, value_name = "KIND")]
     pub(super) client: Option<String>,
+    /// The Compose file [default: the usual one, or the only one]
+    #[arg(long, value_name = "FILE", conflicts_with = "run")]
+    pub(super) compose: Option<PathBuf>,
+    /// Start the project, read the OpenAPI description that it serves, and run the workload once without faults
+    #[arg(long = "try")]
+    pub(super) tries: bool,
+    /// Take container images from this OCI layout or archive, or from a directory of them; can be repeated
+    #[arg(long, value_name = "PATH")]
+    pub(super) images: Vec<PathBuf>,
 }
 
 #[derive(Debug, Args)]

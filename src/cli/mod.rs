@@ -105,6 +105,7 @@ fn usage(error: &clap::Error) -> process::ExitCode {
 fn command(command: Command, targets: &Targets) -> Result<ExitCode, Failure> {
     match command {
         Command::Init(args) => init::init(&args, targets),
+        Command::Describe { file } => init::describe(&file),
         Command::Run(args) => run::run(&args, targets),
         Command::Test(args) => test::test(*args, targets),
         Command::Capture(args) => test::capture(args),

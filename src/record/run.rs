@@ -45,6 +45,9 @@ pub struct RunRecord {
     /// The faults that its world cannot make, each with the world that can.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub left_out: BTreeSet<String>,
+    /// The tests of its suite that did not pass twice before the faults.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub excluded_tests: BTreeSet<String>,
     /// Its first fault that failed, with the error, if none was injected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_injected: Option<String>,

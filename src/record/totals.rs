@@ -38,6 +38,7 @@ pub struct Runs {
     pub refusals: BTreeMap<String, u64>,
     /// The faults that the world cannot make.
     pub left_out: BTreeSet<String>,
+    pub excluded_tests: BTreeSet<String>,
     pub cases: Cases,
     pub times: Times,
     pub costs: TotalCosts,
@@ -185,6 +186,7 @@ impl Runs {
             }
         }
         self.left_out.extend(run.left_out.iter().cloned());
+        self.excluded_tests.extend(run.excluded_tests.iter().cloned());
         self.parts[position].add(place, shared);
         if run.status == Status::Unknown {
             self.unknown_causes.extend(run.unknown().map(UnknownCause::of));

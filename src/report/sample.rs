@@ -142,6 +142,7 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
         faults: FaultCounts { attempted: 9, applied: 8, effective: 7 },
         noticed: None,
         left_out: Default::default(),
+        excluded_tests: Default::default(),
         refusals: Default::default(),
         coverage: [(
             "kill".to_owned(),

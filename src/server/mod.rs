@@ -29,6 +29,7 @@ use promises::Promises;
 use regex_lite::Regex;
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Arc;
 
 /// The port between nodes.
 const PEERS: u16 = 1;
@@ -38,7 +39,7 @@ const FIXED_PEER_PORT: u16 = 9_901;
 /// The user's server.
 #[derive(Debug)]
 pub struct Server {
-    plan: ServerPlan,
+    plan: Arc<ServerPlan>,
     api: &'static Profile,
     leader: Option<Regex>,
     ready: Option<Regex>,
@@ -66,7 +67,10 @@ impl Server {
         };
         let client = match &plan.client {
             ClientRules::None
-                if !plan.has_containers() && plan.test.is_none() && plan.templates.is_none() =>
+                if !plan.has_containers()
+                    && plan.test.is_none()
+                    && plan.templates.is_none()
+                    && plan.tests.is_none() =>
             {
                 Err("it is missing".to_owned())
             }
@@ -74,15 +78,18 @@ impl Server {
                 Err("nodes for Maelstrom cannot run in containers".to_owned())
             }
             ClientRules::None | ClientRules::Program(_) => Ok(()),
-            ClientRules::Http(rules) => http::check(rules, api),
+            ClientRules::Http(rules) => http::check(plan, rules, api),
             ClientRules::Redis => redis::check(api),
             ClientRules::Maelstrom => maelstrom::check(api),
         };
         client.map_err(|message| Mistake { key: "client", message })?;
         let (leader, ready) = (pattern("leader", &plan.leader)?, pattern("ready", &plan.ready)?);
+        http::setup::check(plan).map_err(|message| Mistake { key: "setup", message })?;
+        check_suite(plan).map_err(|message| Mistake { key: "tests", message })?;
         if let Some(name) = plan.variables().find(|name| variable(name).is_none()) {
-            let message =
-                format!("the variable `{name}` is not set: export it before you start chaos");
+            let message = format!(
+                "the variable `{name}` is not set: export it before you start chaos, or capture it in `setup`"
+            );
             return Err(Mistake { key: "env", message });
         }
         check_tests(plan)
@@ -91,7 +98,7 @@ impl Server {
         check_containers(plan).map_err(|message| Mistake { key: "image", message })?;
         let ready_of = roles::read(plan).map_err(|message| Mistake { key: "roles", message })?;
         Ok(Server {
-            plan: plan.clone(),
+            plan: Arc::new(plan.clone()),
             api,
             leader,
             ready,
@@ -100,6 +107,10 @@ impl Server {
                 .map_err(|message| Mistake { key: "promises", message })?,
             ids: http::Clusters::default(),
         })
+    }
+
+    fn setup(&self, at: &Place) -> http::setup::Setup {
+        http::setup::Setup { plan: self.plan.clone(), learned: self.ids.of(at) }
     }
 
     fn node(&self, run: &str, at: &Place) -> Launch {
@@ -182,6 +193,19 @@ fn check_tests(plan: &ServerPlan) -> Result<(), &'static str> {
         }
         _ => Ok(()),
     }
+}
+
+fn check_suite(plan: &ServerPlan) -> Result<(), String> {
+    let Some(suite) = &plan.tests else { return Ok(()) };
+    if !plan.client.is_none() || plan.test.is_some() || plan.templates.is_some() {
+        return Err(
+            "`tests` are the load, so they exclude `client`, `test` and `templates`: remove one"
+                .to_owned(),
+        );
+    } else if suite.run().trim().is_empty() {
+        return Err("the command of `tests` is empty".to_owned());
+    }
+    suite.node().map_or(Ok(()), |name| roles::check_name(plan, name))
 }
 
 fn check_ports(plan: &ServerPlan) -> Result<(), String> {
@@ -300,19 +324,25 @@ impl System for Server {
     ) -> io::Result<Option<Promise<'static, ()>>> {
         match self.plan.client {
             ClientRules::Maelstrom => maelstrom::open(cluster, seed, witness),
-            ClientRules::Http(_) => {
+            _ => {
                 self.ids.begin(&cluster[0]);
                 Ok(None)
             }
-            _ => Ok(None),
         }
+    }
+
+    fn set_up<'a>(
+        &'a self,
+        step: usize,
+        output: &'a str,
+        cluster: &'a [Place],
+    ) -> Promise<'a, io::Result<String>> {
+        Box::pin(async move { self.setup(&cluster[0]).step(step, output, cluster).await })
     }
 
     fn connect<'a>(&'a self, to: &'a Place) -> Promise<'a, io::Result<Box<dyn Client>>> {
         match &self.plan.client {
-            ClientRules::Http(rules) => {
-                http::connect(&self.plan, rules, self.api, self.ids.of(to), to)
-            }
+            ClientRules::Http(rules) => http::connect(self.setup(to), rules, self.api, to),
             ClientRules::Redis => redis::connect(to),
             ClientRules::Maelstrom => maelstrom::connect(self.api, to),
             ClientRules::None | ClientRules::Program(_) => {

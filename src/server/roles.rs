@@ -55,6 +55,13 @@ pub(super) fn read(plan: &ServerPlan) -> Result<BTreeMap<String, Regex>, String>
     Ok(ready)
 }
 
+/// Checks the name in a key `in`.
+pub(super) fn check_name(plan: &ServerPlan, name: &str) -> Result<(), String> {
+    let roles = plan.roles.iter().map(|role| role.name.as_str());
+    let known: Vec<&str> = roles.chain(plan.roles.is_empty().then_some("n1")).collect();
+    plan.node_named(name).map(drop).ok_or_else(|| unknown("service", name, &known).message)
+}
+
 /// The variables with the addresses of a node's own role, and of each role.
 pub(super) fn addresses(plan: &ServerPlan, at: &Place) -> Vec<(String, String)> {
     let of = |role: Option<&RolePlan>| {

@@ -435,3 +435,21 @@ fn containers_get_their_stop_signal_dns_faults_and_commands() {
         assert!(faults.contains(effect), "{effect}: {faults}");
     }
 }
+
+#[test(slow, needs(Kernel, Program(BUSYBOX), Program("curl")))]
+fn a_suite_finds_published_ports_on_localhost_or_runs_in_a_service() {
+    let project = Project::new(
+        "services: { web: { image: box, command: httpd -f -p 80 -h /dev/shm, ports: ['127.0.0.1:8080:80'] } }",
+    );
+    let run = |tests: &str, steps: &str| {
+        let setup = "[{ in: web, run: echo hello > /dev/shm/page }]";
+        let target = format!("{{ compose: compose.yaml, setup: {setup}, tests: {tests} }}");
+        project.home.write("w.yaml", &format!("target: {target}\nrecovery: 5s\nsteps: [{steps}]"));
+        project.chaos("run w.yaml --images images --exact --seed 1 --no-shrink")
+    };
+    let restart = "kill: { nodes: [web] }, wait: 2s, start: { nodes: [web] }";
+    run("'curl -fsS localhost:8080/page'", "wait: 1s").code(0);
+    let ended = run("{ in: web, run: cat /dev/shm/page }", restart).code(1);
+    let said = "the suite passes before the faults, and fails after web was down for 2 s";
+    assert!(ended.words().contains(said), "{ended}");
+}

@@ -127,3 +127,24 @@ fn a_malformed_project_is_refused_with_the_place_and_nothing_is_written() {
         assert!(ended.err.contains(said) && !home.path().join("workload.yaml").exists(), "{ended}");
     }
 }
+
+#[test]
+fn a_compose_file_of_any_name_is_found_with_its_proxy_and_its_suite() {
+    let compose = "
+services:
+  web1: { image: shop, ports: ['8001:3000'] }
+  nginx: { image: nginx, ports: ['80:80'], depends_on: [web1] }";
+    let home = project(&[("store.yml", compose), ("tests/e2e/test_api.py", "")]);
+    home.chaos(&["init"]).code(0);
+    let target = json!({ "compose": "store.yml", "service": "nginx", "tests": "pytest tests/e2e" });
+    assert_eq!(workload(&home)["target"], target);
+
+    let home = project(&[("a.yml", compose), ("b.yml", compose)]);
+    assert!(home.chaos(&["init"]).code(64).err.contains("--compose"));
+    home.chaos(&["init", "--compose", "b.yml"]).code(0);
+    assert_eq!(workload(&home)["target"]["compose"], "b.yml");
+
+    let home = project(&[("docker/compose.yaml", compose)]);
+    assert!(!home.chaos(&["init"]).code(0).out.contains("note"));
+    assert_eq!(workload(&home)["target"]["compose"], "docker/compose.yaml");
+}

@@ -42,6 +42,7 @@ mod ordinary_user;
 mod outputs;
 mod pages;
 mod parts;
+mod portal;
 mod promises;
 mod raft;
 mod regressions;

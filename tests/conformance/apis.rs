@@ -51,6 +51,7 @@ fn case(api: &str) -> Option<Case> {
         "broadcast" => &[("broadcast", NIL), ("read", INTS)],
         "g-set" => &[("add", NIL), ("read", INTS)],
         "kafka" => &[("send", INT), ("poll", POLLED), ("commit", NIL), ("read", POLLED)],
+        "submit" => &[("submit", NIL), ("confirm", BOOL)],
         _ => return None,
     };
     let follow_ups = match api {

@@ -121,9 +121,10 @@ impl Store {
             ("kv", "append") => self.set(key, Value::Text(held.plain() + &value.plain())),
             ("kv", "cas") => self.swap(key, &items(value)[0], items(value)[1].clone()),
             ("kv", "delete") => self.set(key, Value::Nil),
-            ("set" | "g-set", "add") | (_, "append" | "broadcast" | "enqueue") => {
+            ("set" | "g-set", "add") | (_, "append" | "broadcast" | "enqueue" | "submit") => {
                 self.push(key, value)
             }
+            ("submit", "confirm") => Value::Bool(items(&held).contains(value)),
             ("set", "remove") => Value::Bool(self.remove(key, value)),
             ("set" | "g-set" | "log" | "broadcast", "read") => Value::List(items(&held)),
             ("counter" | "g-counter" | "pn-counter", "add") => {

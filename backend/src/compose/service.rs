@@ -101,6 +101,8 @@ pub struct Port {
     pub number: u16,
     pub is_tcp: bool,
     pub is_published: bool,
+    /// The port of the host, if the file states it.
+    pub host: Option<u16>,
 }
 
 /// What a service waits for in one that it depends on.
@@ -418,7 +420,10 @@ fn ports(service: &Node) -> Result<Vec<Port>, String> {
             let number = first.and_then(|first| first.parse::<u16>().ok()).filter(|it| *it > 0);
             let number = number.ok_or_else(|| format!("{key}: `{text}` is not a port"))?;
             let is_tcp = protocol.is_empty() || protocol.eq_ignore_ascii_case("tcp");
-            let port = Port { number, is_tcp, is_published: key == "ports" };
+            let host = port.string("published").or_else(|| text.rsplit(':').nth(1));
+            let host =
+                host.and_then(|range| range.split('-').next()?.parse().ok()).filter(|it| *it > 0);
+            let port = Port { number, is_tcp, is_published: key == "ports", host };
             all.entry((number, is_tcp)).or_insert(port);
         }
     }

@@ -3,7 +3,7 @@
 use crate::compose::{self, Condition, Project, Service};
 use chaos::notation::did_you_mean;
 use chaos::plan::MOST_NODES;
-use chaos::plan::server::{ComposePlan, Mistake, RolePlan};
+use chaos::plan::server::{ComposePlan, Mistake, PublishedPort, RolePlan};
 use chaos::targets;
 use chaos_node::Nanos;
 use std::fs::File;
@@ -54,6 +54,14 @@ pub fn read(workload: &str, mut plan: ComposePlan) -> Result<targets::Project, M
         faults: is_job(service, &project).then(Vec::new),
         ..RolePlan::default()
     };
+    for service in &services {
+        let ports = service.ports.iter().filter(|port| port.is_published && port.is_tcp);
+        plan.published.extend(ports.map(|port| PublishedPort {
+            host: port.host.unwrap_or(port.number),
+            service: service.name.clone(),
+            port: port.number,
+        }));
+    }
     let periods = services.iter().filter_map(|service| service.health.as_ref()?.start_period);
     let start_period = periods.max().map_or(Nanos::ZERO, Nanos::from);
     Ok(targets::Project { roles: services.iter().map(role).collect(), plan, start_period })

@@ -8,7 +8,7 @@ use super::addresses::{
     Addresses, Fixed, MOST_NODES, MOST_SLOTS, Ports, collides, on_loopback, on_wire,
 };
 use super::fork_server::Forking;
-use super::namespaces::{NamespaceThread, Netns};
+use super::namespaces::{NamespaceThread, Netns, own_network};
 use super::node::{Base, Body, NodeCommand, NodeProcess, start};
 use super::relay::{RelayThread, Relays};
 use super::stderr::{StderrThread, lock};
@@ -400,12 +400,37 @@ impl Arena {
     /// # Errors
     /// If the program cannot be started.
     pub fn spawn_client(&self, command: &NodeCommand) -> io::Result<NodeProcess> {
+        self.spawn_in(None, command)
+    }
+
+    /// Makes a network with only a loopback device, and does some work in it.
+    pub(super) fn new_network<R: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> io::Result<R> + Send + 'static,
+    ) -> io::Result<(Arc<Netns>, R)> {
+        let home = self.pool.base.home.clone().ok_or(io::ErrorKind::Unsupported)?;
+        self.pool.launcher.run(move || {
+            let made = own_network().and_then(|network| Ok((Arc::new(network), work()?)));
+            home.enter()?;
+            made
+        })
+    }
+
+    /// Starts a client in such a network, or else in that of all clients.
+    pub(super) fn spawn_in(
+        &self,
+        network: Option<Arc<Netns>>,
+        command: &NodeCommand,
+    ) -> io::Result<NodeProcess> {
         let (command, pool) = (command.clone(), self.pool.clone());
         let folder = command.folder.clone().unwrap_or_else(|| self.files().to_owned());
         let hosts = self.hosts.get().cloned();
         let process = self.pool.launcher.run(move || {
-            let home = pool.base.home.clone().map(|home| (&pool.base, home));
-            start(&command, &folder, hosts.as_deref(), &pool.stderr, home)
+            network.iter().try_for_each(|network| network.enter())?;
+            let own = network.clone().or(pool.base.home.clone()).map(|own| (&pool.base, own));
+            let process = start(&command, &folder, hosts.as_deref(), &pool.stderr, own);
+            network.and(pool.base.home.as_ref()).map_or(Ok(()), |home| home.enter())?;
+            process
         })?;
         self.bodies().push(process.body());
         Ok(process)

@@ -49,6 +49,7 @@ pub mod fork_server;
 mod ids;
 pub mod launcher;
 mod load;
+mod localhost;
 mod namespaces;
 mod node;
 mod offload;

@@ -80,7 +80,7 @@ pub(super) fn enter(ids: Option<&Mapping>) -> Result<&'static Path, Refusal> {
     }
     at(Step::MountNamespace, own_mounts())?;
     let memory = at(Step::Tmpfs, mount_memory())?;
-    at(Step::NetworkNamespace, own_network())?;
+    at(Step::NetworkNamespace, own_network().map(drop))?;
     Ok(memory)
 }
 
@@ -148,12 +148,12 @@ fn mount_memory() -> io::Result<&'static Path> {
     Ok(place)
 }
 
-/// The clients' network, which has no device yet but loopback.
-fn own_network() -> io::Result<()> {
-    Netns::create()?;
+/// Moves the calling thread into a new network, which has no device but loopback.
+pub(super) fn own_network() -> io::Result<Netns> {
+    let network = Netns::create()?;
     let mut rtnl = Rtnl::open()?;
     rtnl.up(LOOPBACK);
-    rtnl.commit()
+    rtnl.commit().map(|()| network)
 }
 
 fn try_link() -> io::Result<()> {

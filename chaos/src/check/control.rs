@@ -122,10 +122,10 @@ impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Cause::ErrorInBody => f.write_str(
-                "the server reports an error in the body of a 2xx response, which counts as success. A client \
-                 program can read the body",
+                "the server reports an error in the body of a 2xx response, which counts as success. Add a \
+                 condition beside `http`, such as `ok: { /errors: null }`",
             ),
-            Cause::Pages(size) => write!(f, "the list has pages of {size}, and only the first is read. Ask for a larger page in the request"),
+            Cause::Pages(size) => write!(f, "the list has pages of {size}, and only the first is read. Add `next` to the rule, such as `next: /next`"),
             Cause::SharedObject => f.write_str("all keys are the same object. Put `${key}` into the requests, or set `keys: 1`"),
             Cause::DefaultValue(value) => write!(f, "the server returns the default value {value} instead of none. Check `value` and `missing`"),
             Cause::Unclear => f.write_str("the write and the read name different objects, or the server applies writes later"),

@@ -15,7 +15,7 @@ pub use noticed::{UNNOTICED, noticed};
 
 use crate::client::by_session;
 use crate::plan::{Names, Plan};
-use crate::properties::{assertions, invariants, linearizable, refusals};
+use crate::properties::{assertions, consistency, invariants, linearizable, refusals};
 use chaos_checker::{Budget, Retold};
 use chaos_node::Nanos;
 use chaos_property::{Definition, Execution, Run, Terms, Timeline};
@@ -168,7 +168,11 @@ fn judge(property: Property, plan: &Plan, run: &Run<'_>) -> Verdict {
         chaos_property::Verdict::Valid => Verdict::Valid,
         chaos_property::Verdict::Unknown(reason) => Verdict::Unknown(reason),
         chaos_property::Verdict::Invalid(evidence) => {
-            let evidence = posix_only::label(*evidence, run.execution);
+            let mut evidence = posix_only::label(*evidence, run.execution);
+            if property == Property::LINEARIZABLE && plan.target.server.is_some() {
+                let hint = consistency::hint(run, &evidence);
+                evidence.summary.extend(hint);
+            }
             Verdict::Invalid(Box::new(Violation { property, evidence }))
         }
     };

@@ -112,6 +112,8 @@ pub enum Task {
     AwaitHealth(Nanos),
     /// Run the test command of this kind, if the plan has one.
     Run(CommandKind),
+    /// Run the suite, if the target has one, until it passes or this time is over.
+    Suite(Nanos),
 }
 
 /// What the driver must know of a booted cluster.
@@ -343,12 +345,13 @@ impl<'a> Driver<'a> {
         let Some(healed) = self.phases.healed else { return Vec::new() };
         let needs_health = self.plan.checks.contains(&Property::HEALTH)
             || self.plan.template.as_ref().is_some_and(Template::has_ending);
-        let health = Task::AwaitHealth(healed + self.plan.settle + self.plan.time_to_recover());
+        let deadline = healed + self.plan.settle + self.plan.time_to_recover();
         let commands = [CommandKind::Eventually, CommandKind::Finally].map(Task::Run);
         [Task::Interrupt]
             .into_iter()
-            .chain(needs_health.then_some(health))
+            .chain(needs_health.then_some(Task::AwaitHealth(deadline)))
             .chain(commands)
+            .chain([Task::Suite(deadline)])
             .collect()
     }
 

@@ -17,6 +17,7 @@ mod part;
 mod point;
 pub mod script;
 pub mod server;
+pub mod setup;
 mod target;
 pub mod template;
 

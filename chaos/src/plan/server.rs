@@ -1,7 +1,8 @@
 //! What a workload says about the user's own server.
 
-use super::http::{HttpRules, PLACEHOLDERS, Rule};
-use super::template::{Templates, TestPlan};
+use super::http::{HttpRules, PLACEHOLDERS, Rule, names};
+use super::setup::SetupStep;
+use super::template::{CommandKind, Suite, Templates, TestCommand, TestPlan};
 use crate::faults::upgrade;
 use chaos_node::{Nanos, NodeId, is_transaction};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -75,6 +76,10 @@ pub struct ServerPlan {
     pub test: Option<TestPlan>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub templates: Option<Templates>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub setup: Vec<SetupStep>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tests: Option<Suite>,
 }
 
 /// A Compose project.
@@ -88,6 +93,18 @@ pub struct ComposePlan {
     /// The services that clients talk to. They are the first roles.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub serving: Vec<String>,
+    /// Only if a command on the host needs them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub published: Vec<PublishedPort>,
+}
+
+/// A TCP port of `localhost` that leads to a service.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PublishedPort {
+    pub host: u16,
+    pub service: String,
+    pub port: u16,
 }
 
 /// Nodes that run the same command.
@@ -148,6 +165,39 @@ impl ServerPlan {
             && !matches!(self.client, ClientRules::Program(_))
             && self.version.is_none()
             && self.template_directory().is_none()
+            && self.host_commands().next().is_none()
+    }
+
+    /// Its suite and the commands of its setup, unless they run in containers.
+    fn host_commands(&self) -> impl Iterator<Item = &String> {
+        let steps = self.setup.iter().filter_map(SetupStep::details);
+        let steps = steps.filter_map(|step| Some((step.run.as_ref()?, step.node.as_deref())));
+        let all = steps.chain(self.tests.iter().map(|suite| (suite.run(), suite.node())));
+        all.filter(|(_, node)| node.is_none() || !self.has_containers()).map(|(run, _)| run)
+    }
+
+    /// The node of this name, or the first one of this service or role.
+    pub fn node_named(&self, name: &str) -> Option<NodeId> {
+        let is_it = |node: &NodeId| {
+            node.to_string() == name
+                || self.role_of(*node).is_some_and(|role| role.name == name)
+                || self.service_name(*node).is_some_and(|own| own == name)
+        };
+        (1..=self.nodes().unwrap_or(1)).map(NodeId).find(is_it)
+    }
+
+    /// The command of its suite.
+    pub fn suite(&self) -> Option<TestCommand> {
+        let suite = self.tests.as_ref()?;
+        let node = suite.node().and_then(|name| self.node_named(name));
+        Some(TestCommand::shell("tests", CommandKind::Suite, node, suite.run()))
+    }
+
+    /// The names of the values that its setup and its rules capture.
+    pub fn captured(&self) -> impl Iterator<Item = &str> {
+        let of_setup = self.setup.iter().filter_map(SetupStep::details).map(|step| &step.capture);
+        let of_rules = self.http().into_iter().flat_map(HttpRules::details).map(|it| &it.capture);
+        of_setup.chain(of_rules).flat_map(BTreeMap::keys).map(String::as_str)
     }
 
     /// The directory of the host that has its test templates.
@@ -229,14 +279,17 @@ impl ServerPlan {
         };
         let roles = self.roles.iter().flat_map(|role| role.upgrade.iter().chain([&role.run]));
         let test = self.test.iter().flat_map(|test| test.variables.values().chain([&test.run]));
-        let tests = test.chain(self.template_directory());
+        let tests = test.chain(self.template_directory()).chain(self.host_commands());
         self.run.iter().chain(&self.upgrade).chain(roles).chain(client).chain(tests)
     }
 
     /// The variables of the environment that it needs.
     pub fn variables(&self) -> impl Iterator<Item = &str> {
-        let of_rules = self.http().into_iter().flat_map(HttpRules::variables);
-        self.env.iter().map(String::as_str).chain(of_rules)
+        let of_rules = self.http().into_iter().flat_map(HttpRules::names_in_headers);
+        let of_setup = self.setup.iter().flat_map(SetupStep::texts).flat_map(|text| names(text));
+        let is_variable =
+            |name: &&str| !PLACEHOLDERS.contains(name) && self.captured().all(|it| it != *name);
+        self.env.iter().map(String::as_str).chain(of_rules.chain(of_setup).filter(is_variable))
     }
 
     pub fn http(&self) -> Option<&HttpRules> {
@@ -249,9 +302,8 @@ impl ServerPlan {
     /// Whether all keys would be the same object, because no rule names one. Transactions name their keys
     /// in their value.
     pub fn has_one_key(&self) -> bool {
-        let names_key = |(f, rule): (&String, &Rule)| {
-            f == "create" || is_transaction(f) || rule.request().contains("${key}")
-        };
+        let names_key =
+            |(f, rule): (&String, &Rule)| f == "create" || is_transaction(f) || rule.has("key");
         // A header that reads do not get, such as an idempotency key, cannot select the object.
         let selects = |header: &String| {
             PLACEHOLDERS.iter().all(|it| header.contains(&format!("${{{it}}}")) == (*it == "key"))

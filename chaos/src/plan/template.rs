@@ -1,4 +1,4 @@
-//! The user's test commands: the one of `chaos test`, or those of a test template in the convention of Antithesis.
+//! The user's test commands: the one of `chaos test`, a project's suite, or those of a test template in the convention of Antithesis.
 //!
 //! Drivers are operations of the plan's clients, named after their files. So they are sampled, recorded and shrunk as other
 //! operations are. The backend runs the first and the last command itself, before and after the faults.
@@ -25,6 +25,36 @@ pub struct TestPlan {
 
 fn reports() -> Vec<String> {
     vec!["reports".to_owned()]
+}
+
+/// The project's own tests: a command, or a map with `run` and `in`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(
+    untagged,
+    deny_unknown_fields,
+    expecting = "expected a command, or a map with `run` and `in`"
+)]
+pub enum Suite {
+    /// It runs on this machine, and finds the published ports on `localhost`.
+    OnHost(String),
+    Inside {
+        /// The command.
+        run: String,
+        /// The service, role or node in whose container it runs.
+        #[serde(rename = "in")]
+        node: String,
+    },
+}
+
+impl Suite {
+    pub fn run(&self) -> &String {
+        let (Suite::OnHost(run) | Suite::Inside { run, .. }) = self;
+        run
+    }
+
+    pub fn node(&self) -> Option<&str> {
+        if let Suite::Inside { node, .. } = self { Some(node) } else { None }
+    }
 }
 
 /// Where test templates come from.
@@ -68,6 +98,21 @@ pub enum CommandKind {
     Anytime,
     Eventually,
     Finally,
+    /// A [`Suite`], which runs before, during and after the faults.
+    Suite,
+    /// A step of `setup`. No template has one.
+    Setup,
+}
+
+impl TestCommand {
+    pub fn shell(name: &str, kind: CommandKind, node: Option<NodeId>, run: &str) -> TestCommand {
+        TestCommand {
+            name: name.to_owned(),
+            kind,
+            node,
+            argv: ["sh", "-c", run].map(Into::into).into(),
+        }
+    }
 }
 
 impl CommandKind {
@@ -97,7 +142,8 @@ impl Template {
     }
 
     pub fn has_ending(&self) -> bool {
-        self.of_kind(CommandKind::Eventually).or(self.of_kind(CommandKind::Finally)).is_some()
+        let kinds = [CommandKind::Eventually, CommandKind::Finally, CommandKind::Suite];
+        kinds.into_iter().any(|kind| self.of_kind(kind).is_some())
     }
 
     /// Whether drivers are killed when the faults end. A singleton is the whole test, so it may finish.

@@ -2,7 +2,7 @@
 
 use super::health::{HEALTHY, UNHEALTHY};
 use crate::client::INITIAL_STATE;
-use crate::notes::{CommandResult, Note};
+use crate::notes::{CommandResult, Note, SuiteResult};
 use chaos_checker::{Event, EventType};
 use chaos_node::{Observation, Role};
 use chaos_property::Run;
@@ -29,6 +29,8 @@ pub(crate) enum Measure {
     Containers,
     Assertions,
     Commands,
+    /// Those of a suite that had to pass again.
+    Tests,
     Scripts,
     /// All of the history and the trace, and each line of a log, for properties that may read anything.
     Events,
@@ -52,6 +54,7 @@ impl Measure {
             Measure::Containers => "container",
             Measure::Assertions => "assertion",
             Measure::Commands => "command",
+            Measure::Tests => "test",
             Measure::Scripts => "script",
             Measure::Events => "event",
         }
@@ -85,6 +88,7 @@ impl Measure {
             Measure::Containers => observed().filter(|it| is_health(it)).count(),
             Measure::Assertions => notes().filter(|it| matches!(it, Note::Assertion(_))).count(),
             Measure::Commands => notes().filter(is_finished_command).count(),
+            Measure::Tests => return SuiteResult::of(execution).map_or(0, |(_, it)| it.required),
             Measure::Scripts => usize::from(execution.script.is_some()),
             Measure::Events => {
                 let lines: usize = execution.nodes.iter().map(|it| it.stderr.lines().count()).sum();

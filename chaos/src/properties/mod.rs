@@ -9,7 +9,9 @@ mod agreement;
 pub(crate) mod assertions;
 mod availability;
 mod commit_rule;
+mod confirmation;
 mod connections;
+pub(crate) mod consistency;
 mod efficiency;
 mod election_safety;
 mod evidence;
@@ -44,6 +46,7 @@ mod script;
 mod settled;
 mod stability;
 mod state_machine_safety;
+mod suite;
 mod termination;
 pub(crate) mod test_commands;
 mod validity;
@@ -90,4 +93,9 @@ const GENERAL: &[(&Definition, Measure)] = &[
     (&assertions::PROPERTY, Measure::Assertions),
     (&test_commands::PROPERTY, Measure::Commands),
     (&refusals::PROPERTY, Measure::Operations),
+    (&confirmation::PROPERTY, Measure::Operations),
+    (&consistency::EVENTUAL, Measure::Operations),
+    (&consistency::READ_YOUR_WRITES, Measure::Operations),
+    (&consistency::MONOTONIC_READS, Measure::Operations),
+    (&suite::PROPERTY, Measure::Tests),
 ];

@@ -39,11 +39,24 @@ impl Property {
     /// The cluster serves again once faults are over.
     pub const RECOVERY: Property = Property(&super::recovery::PROPERTY);
     /// Those that compare what was read with what was written.
-    pub(crate) const OF_DATA: [Property; 3] = [
+    pub(crate) const OF_DATA: [Property; 6] = [
         Property::LINEARIZABLE,
+        Property::WEAKER[0],
+        Property::WEAKER[1],
+        Property::WEAKER[2],
         Property(&super::same_set::PROPERTY),
         Property(&super::same_sum::PROPERTY),
     ];
+    /// Reads are right once the cluster has settled.
+    pub const EVENTUAL: Property = Property(&super::consistency::EVENTUAL);
+    /// The guarantees that the key `consistency` can put in the place of linearizability.
+    pub const WEAKER: [Property; 3] = [
+        Property::EVENTUAL,
+        Property(&super::consistency::READ_YOUR_WRITES),
+        Property(&super::consistency::MONOTONIC_READS),
+    ];
+    /// The project's tests pass again after the faults.
+    pub const SUITE: Property = Property(&super::suite::PROPERTY);
     /// The invariants of the workload hold.
     pub const INVARIANTS: Property = Property(&super::invariants::PROPERTY);
     /// Each refusal has a reason that the workload lists, and that holds.

@@ -1,13 +1,19 @@
 //! The keys of a workload file that say what is checked.
 
 use super::file::File;
-use crate::notation::{Diagnostic, Document, Spanned};
+use crate::notation::units::OneOf;
+use crate::notation::{Diagnostic, Document, Spanned, unknown};
 use crate::plan::{Invariant, LoggedCrashes, Property, Refusals, TargetPlan};
 use crate::targets::Subject;
 use chaos_node::Profile;
 
 /// The properties to check: those of the file, or those of the target.
-pub(super) fn properties(file: &File, profile: &Profile, target: &TargetPlan) -> Vec<Property> {
+pub(super) fn properties(
+    document: Document<'_>,
+    file: &File,
+    profile: &Profile,
+    target: &TargetPlan,
+) -> Result<Vec<Property>, Diagnostic> {
     let mut checks = file.checks.clone().unwrap_or_else(|| {
         let own = profile.checks.iter().map(|name| known(name));
         let own = own.filter(|it| target.program.is_none() || !Property::OF_PROMISES.contains(it));
@@ -23,10 +29,40 @@ pub(super) fn properties(file: &File, profile: &Profile, target: &TargetPlan) ->
     let invariants = (!file.invariants.is_empty()).then_some(Property::INVARIANTS);
     let refusals =
         file.refusals.as_ref().filter(|it| !it.value.is_empty()).map(|_| Property::REFUSALS);
-    for implied in efficiency.into_iter().chain(invariants).chain(refusals) {
+    let suite = target.server.as_ref().and_then(|it| it.tests.as_ref()).map(|_| Property::SUITE);
+    for implied in efficiency.into_iter().chain(invariants).chain(refusals).chain(suite) {
         checks.extend(Some(implied).filter(|it| !checks.contains(it)));
     }
-    checks
+    weaken(document, file.consistency.as_ref(), checks)
+}
+
+/// Puts the guarantees of the key `consistency` in the place of linearizability.
+fn weaken(
+    document: Document<'_>,
+    written: Option<&Spanned<OneOf<String>>>,
+    mut checks: Vec<Property>,
+) -> Result<Vec<Property>, Diagnostic> {
+    let Some(Spanned { value: OneOf(names), place }) = written else { return Ok(checks) };
+    let mistake = |message| document.mistake(*place, message);
+    let Some(at) = checks.iter().position(|it| *it == Property::LINEARIZABLE) else {
+        return Err(mistake(
+            "this key replaces `linearizable`, which is not checked: remove it".into(),
+        ));
+    };
+    let levels: Vec<Property> =
+        [Property::LINEARIZABLE].into_iter().chain(Property::WEAKER).collect();
+    let known: Vec<&str> = levels.iter().map(|level| level.name()).collect();
+    if let Some(name) = names.iter().find(|name| !known.contains(&name.as_str())) {
+        return Err(mistake(unknown("consistency", name, &known).message));
+    }
+    let is_named = |level: &Property| names.iter().any(|name| name == level.name());
+    // Without it, a cache that never expires would pass.
+    let is_implied = |level: &Property| *level == Property::EVENTUAL && !is_named(&levels[0]);
+    checks.remove(at);
+    let new = levels.iter().filter(|it| (is_named(it) || is_implied(it)) && !checks.contains(it));
+    let new: Vec<Property> = new.copied().collect();
+    checks.splice(at..at, new);
+    Ok(checks)
 }
 
 /// The properties that a run leaves out if an option is off. Those that the file names stay.

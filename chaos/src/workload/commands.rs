@@ -23,28 +23,25 @@ pub struct TemplateFile {
 /// Adds the workload's test commands to a plan, if it has any.
 pub(super) fn add(mut plan: Plan, workload: &Workload) -> Plan {
     let rng = &mut Rng::stream(plan.seed, "commands");
-    let Some(template) = of_test(workload).or_else(|| sample(workload, rng)) else { return plan };
+    let Some(template) = only(workload).or_else(|| sample(workload, rng)) else { return plan };
+    let is_suite = template.of_kind(CommandKind::Suite).is_some();
     plan.clients = schedule(workload, &template, rng);
     plan.template = Some(template);
     let is_default = plan.timeouts == Timeouts::DEFAULT;
     let timeout = if is_default { TIMEOUT } else { plan.timeouts.operation };
     plan.timeouts = Timeouts { attempt: timeout, operation: timeout };
-    if !plan.checks.contains(&Property::TESTS) {
+    if !is_suite && !plan.checks.contains(&Property::TESTS) {
         plan.checks.push(Property::TESTS);
     }
     plan
 }
 
-fn of_test(workload: &Workload) -> Option<Template> {
-    let test = workload.target.server.as_ref()?.test.as_ref()?;
-    let (name, argv) = ("test".to_owned(), ["sh", "-c", &test.run].map(str::to_owned).into());
-    let command = TestCommand {
-        name: name.clone(),
-        kind: CommandKind::Singleton,
-        node: Some(NodeId(1)),
-        argv,
-    };
-    Some(Template { name, commands: vec![command], env: BTreeMap::new() })
+/// The template of a target with `test` or `tests`.
+fn only(workload: &Workload) -> Option<Template> {
+    let server = workload.target.server.as_ref()?;
+    let test = |run| TestCommand::shell("test", CommandKind::Singleton, Some(NodeId(1)), run);
+    let command = server.test.as_ref().map(|it| test(&it.run)).or_else(|| server.suite())?;
+    Some(Template { name: command.name.clone(), commands: vec![command], env: BTreeMap::new() })
 }
 
 fn sample(workload: &Workload, rng: &mut Rng) -> Option<Template> {
@@ -83,15 +80,22 @@ fn command(workload: &Workload, files: &[&TemplateFile], rng: &mut Rng) -> Optio
 
 /// A singleton has a client of its own. The other commands start at random times, and are dealt to the clients in turn.
 fn schedule(workload: &Workload, template: &Template, rng: &mut Rng) -> Vec<ClientPlan> {
-    use CommandKind::{Anytime, Parallel, Serial, Singleton};
+    use CommandKind::{Anytime, Parallel, Serial, Singleton, Suite};
     let planned = |at, command: &TestCommand| {
         let op = Op { f: command.name.clone(), key: Value::Nil, value: Value::Nil };
         PlannedOperation { at, op, first: None, stays: false, once: true }
     };
-    let repeated =
-        template.commands.iter().filter(|it| matches!(it.kind, Parallel | Serial | Anytime));
+    let repeated = template
+        .commands
+        .iter()
+        .filter(|it| matches!(it.kind, Parallel | Serial | Anytime | Suite));
     let repeated: Vec<&TestCommand> = repeated.collect();
-    let count = if repeated.is_empty() { 0 } else { usize::from(workload.clients) };
+    let count = match repeated[..] {
+        [] => 0,
+        // Few suites can share their database with themselves.
+        [TestCommand { kind: Suite, .. }] => 1,
+        _ => usize::from(workload.clients),
+    };
     let (mut clients, mut at) = (vec![ClientPlan { operations: Vec::new() }; count], Nanos::ZERO);
     for client in (0..count).cycle() {
         let Some(command) = rng.pick(&repeated).filter(|_| at < workload.duration) else { break };

@@ -107,6 +107,7 @@ pub(super) struct File {
     pub(super) tour: Option<Spanned<bool>>,
     /// How long after the last fault elections may go on, and nodes may differ. The final reads begin
     /// then. 0s by default, and 2s if each node answers with what it has itself, as in `broadcast`.
+    /// With a weaker `consistency` it is a sixth of `recovery`, and at least 2s.
     settle: Option<Time>,
     /// How soon a majority of nodes that is healthy and connected must have a leader while other faults
     /// last, for the properties `availability` and `leadership`: a third of `recovery` by default.
@@ -116,6 +117,10 @@ pub(super) struct File {
     expect: Option<Spanned<Property>>,
     /// The sequential specification of the history: the target's own by default.
     model: Option<Spanned<String>>,
+    /// What reads must return: `linearizable` by default. For caches and read replicas: `eventual`, `read-your-writes`,
+    /// `monotonic-reads`, or a list of those. The last two include `eventual`.
+    #[schemars(with = "Option<OneOf<String>>")]
+    pub(super) consistency: Option<Spanned<OneOf<String>>>,
     /// The properties to check: the target's own by default.
     pub(super) checks: Option<Vec<Property>>,
     /// Whether a crash in the log of a node that keeps running violates `no-crash`, such as a panic of one
@@ -197,7 +202,7 @@ impl Loader<'_> {
         let place = raw.duration.as_ref().map_or(Location::UNKNOWN, |time| time.place);
         let duration = self.duration(raw.duration.clone(), scripted)?;
         let conditions = checks::conditions(&raw, &subject);
-        let checks = checks::properties(&raw, &profile, &target);
+        let checks = checks::properties(self.document, &raw, &profile, &target)?;
         let leaders = subject.system().is_none_or(|system| system.tells_leaders());
         let (document, pace, names) = (self.document, self.defaults.pace, &target.names());
         let mut reader = faults::Reader { document, nodes, names, duration, leaders, pace, place };
@@ -240,7 +245,7 @@ impl Loader<'_> {
             startup: raw.recovery.is_none().then_some(Nanos::ZERO),
             is_external: subject.system().is_some(),
             requested: raw.checks.unwrap_or_default(),
-            settle: raw.settle.map_or(default_settle(read), |Time(nanos)| nanos),
+            settle: raw.settle.map_or(default_settle(read, &checks, recovery), |Time(nanos)| nanos),
             failover: raw.failover.map(|Time(nanos)| nanos),
             leader_changes: raw.leader_changes,
             messages_per_operation: raw.messages_per_operation,
@@ -605,8 +610,12 @@ fn variety(subject: &Subject, target: &TargetPlan) -> OptionValues {
     variety
 }
 
-fn default_settle(read: &Operation) -> Nanos {
-    if read.own_state { TIME_TO_AGREE } else { Nanos::ZERO }
+fn default_settle(read: &Operation, checks: &[Property], recovery: Nanos) -> Nanos {
+    match read.own_state {
+        _ if checks.contains(&Property::EVENTUAL) => TIME_TO_AGREE.max(recovery / 6),
+        true => TIME_TO_AGREE,
+        false => Nanos::ZERO,
+    }
 }
 
 fn stem(file: &str) -> String {

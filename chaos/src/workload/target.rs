@@ -6,9 +6,10 @@ use crate::notation::units::{OneOf, Time};
 use crate::notation::{Diagnostic, Document, Location, Spanned, did_you_mean};
 use crate::plan::TargetPlan;
 use crate::plan::server::{self, ClientRules, ComposePlan, Mistake, RolePlan, ServerPlan, User};
-use crate::plan::template::{Templates, TestPlan};
+use crate::plan::setup::SetupStep;
+use crate::plan::template::{Suite, Templates, TestPlan};
 use crate::targets::{OptionValues, Subject, Targets};
-use chaos_node::{ConfigError, KEY_VALUE, Nanos, Options, Value};
+use chaos_node::{ConfigError, KEY_VALUE, Nanos, Options, SUBMIT, Value};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 use serde::de::value::MapAccessDeserializer;
@@ -56,7 +57,13 @@ pub(super) struct TargetSettings {
     /// How clients talk to your server: a command that starts a client, `redis`, `maelstrom`, or rules
     /// for HTTP. Without it, containers are only checked for crashes and health.
     client: Option<Spanned<ClientRules>>,
-    /// The client API of your server: `kv` by default. `chaos list` prints all of them.
+    /// Commands and requests that run once for each boot, when all nodes have started: migrations, a new user, a login.
+    /// Clients get the cookies and the captured values.
+    setup: Option<Spanned<Vec<SetupStep>>>,
+    /// Instead of `client`: the project's own tests, such as `pytest tests/e2e`. What passes twice before the faults
+    /// must pass again after them. During the faults the command is the load.
+    tests: Option<Spanned<Suite>>,
+    /// The client API of your server: `kv` by default, and `submit` if a rule has that name. `chaos list` prints all of them.
     api: Option<Spanned<String>>,
     /// A regular expression that matches the log line of a node of yours that becomes leader. Its
     /// first group is the term.
@@ -103,7 +110,10 @@ pub(super) struct TargetSettings {
 
 impl TargetSettings {
     fn needs_no_client(&self) -> bool {
-        self.has_containers() || self.test.is_some() || self.templates.is_some()
+        self.has_containers()
+            || self.test.is_some()
+            || self.templates.is_some()
+            || self.tests.is_some()
     }
 
     fn has_containers(&self) -> bool {
@@ -222,6 +232,7 @@ impl TargetReader<'_> {
             files,
             profiles: raw.profiles.clone().map(|it| it.value).unwrap_or_default(),
             serving: raw.service.clone().map(|it| it.value.0).unwrap_or_default(),
+            published: Vec::new(),
         };
         let mistake = |Mistake { key, message }| {
             self.document.mistake(service.filter(|_| key == "service").unwrap_or(place), message)
@@ -233,6 +244,10 @@ impl TargetReader<'_> {
             let message =
                 format!("which service do clients talk to? Add `service:` with one of: {names}");
             return Err(self.document.mistake(place, message));
+        }
+        if raw.setup.is_none() && raw.tests.is_none() {
+            // Saved failures name the fingerprints of plans without them.
+            project.plan.published.clear();
         }
         // The target's `ready` is for the services that clients talk to.
         let ready = raw.ready.take().map(|ready| ready.value);
@@ -305,6 +320,7 @@ impl TargetReader<'_> {
         let is_own = raw.roles.is_some()
             || raw.needs_no_client()
             || raw.port.is_some()
+            || raw.setup.is_some()
             || raw.upgrade.is_some()
             || raw.version.is_some()
             || !raw.env.is_empty()
@@ -320,14 +336,17 @@ impl TargetReader<'_> {
         let start_period = raw.project.as_ref().map_or(Nanos::ZERO, |(_, period)| *period);
         let boot = if raw.has_containers() { BOOT_OF_CONTAINERS + start_period } else { BOOT };
         let text = |text: &Option<Spanned<String>>| text.as_ref().map(|text| text.value.clone());
+        let client = raw.client.as_ref().map(|client| client.value.clone()).unwrap_or_default();
+        let submits = matches!(&client, ClientRules::Http(it) if it.http.contains_key(SUBMIT.name));
+        let api = if submits { SUBMIT.name } else { KEY_VALUE.name };
         let described = ServerPlan {
             run: text(&raw.run),
             image: raw.image.clone(),
             build: raw.build.clone(),
             compose: raw.project.as_ref().map(|(plan, _)| plan.clone()),
             pinned: None,
-            client: raw.client.as_ref().map(|client| client.value.clone()).unwrap_or_default(),
-            api: text(&raw.api).unwrap_or_else(|| KEY_VALUE.name.to_owned()),
+            client,
+            api: text(&raw.api).unwrap_or_else(|| api.to_owned()),
             leader: text(&raw.leader),
             ready: text(&raw.ready),
             port: raw.port.as_ref().map(|port| port.value),
@@ -340,6 +359,8 @@ impl TargetReader<'_> {
             roles: raw.roles.as_ref().map(|roles| roles.value.clone()).unwrap_or_default(),
             test: raw.test.clone().map(|test| test.value),
             templates: raw.templates.clone().map(|templates| templates.value),
+            setup: raw.setup.clone().map(|setup| setup.value).unwrap_or_default(),
+            tests: raw.tests.clone().map(|tests| tests.value),
         };
         let place_of = |key| match key {
             "api" => raw.api.as_ref().map(|api| api.place),
@@ -349,6 +370,8 @@ impl TargetReader<'_> {
             "roles" => raw.roles.as_ref().map(|roles| roles.place),
             "client" => raw.client.as_ref().map(|client| client.place),
             "templates" => raw.templates.as_ref().map(|templates| templates.place),
+            "setup" => raw.setup.as_ref().map(|setup| setup.place),
+            "tests" => raw.tests.as_ref().map(|tests| tests.place),
             _ => None,
         };
         match self.targets.server(&described) {

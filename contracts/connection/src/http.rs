@@ -1,6 +1,6 @@
 //! One HTTP/1.1 connection, for systems with an HTTP interface.
 
-pub use hyper::Method;
+pub use hyper::{HeaderMap, Method};
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
@@ -94,6 +94,20 @@ impl Connection {
         headers: &[(String, String)],
         body: Vec<u8>,
     ) -> io::Result<Answer> {
+        Ok(self.request(method, path, headers, body).await?.0)
+    }
+
+    /// Like [`send_with`](Connection::send_with), and also returns the headers of the response.
+    ///
+    /// # Errors
+    /// As for [`send`](Connection::send).
+    pub async fn request(
+        &mut self,
+        method: Method,
+        path: &str,
+        headers: &[(String, String)],
+        body: Vec<u8>,
+    ) -> io::Result<(Answer, HeaderMap)> {
         // A server must reject a request with two `Host` lines (RFC 9112, section 3.2).
         let (hosts, others): (Vec<_>, Vec<_>) =
             headers.iter().partition(|(name, _)| name.eq_ignore_ascii_case(HOST.as_str()));
@@ -110,11 +124,12 @@ impl Connection {
         let (head, body) = self.sender.send_request(request).await.map_err(failed)?.into_parts();
         let body = Limited::new(body, LONGEST).collect().await.map_err(io::Error::other)?;
         let location = head.headers.get(LOCATION);
-        Ok(Answer {
+        let answer = Answer {
             status: head.status.as_u16(),
             location: location.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned()),
             body: body.to_bytes(),
-        })
+        };
+        Ok((answer, head.headers))
     }
 }
 

@@ -48,8 +48,8 @@ pub use action::{Action, Ticket, Timer};
 pub use api::{
     ACCOUNTS, APIS, Argument, BALANCES, BANK, BROADCAST, CONSENSUS, COUNTER, ECHO, FENCED_LOCK,
     GROW_COUNTER, GROW_SET, KAFKA, KEY_VALUE, LOCK, LOG, Operation, Profile, QUEUE,
-    REGISTER_TRANSACTION, REGISTER_TRANSACTIONS, SET, Spare, TRANSACTION, TRANSACTIONS, TRANSFER,
-    UNIQUE_IDS, UP_DOWN_COUNTER, Values, is_transaction, minority,
+    REGISTER_TRANSACTION, REGISTER_TRANSACTIONS, SET, SUBMIT, Spare, TRANSACTION, TRANSACTIONS,
+    TRANSFER, UNIQUE_IDS, UP_DOWN_COUNTER, Values, is_transaction, minority,
 };
 #[doc(hidden)]
 pub use api::{KEY_VALUE_AND_WHO, behaviour, is_compare_and_set};

@@ -78,6 +78,20 @@ pub trait System: Send + Sync {
         Box::pin(async { Ok(true) })
     }
 
+    /// Executes the step with this index of a workload's `setup`, and describes what it did. If the step is a
+    /// command, chaos has run it, and passes its output.
+    ///
+    /// # Errors
+    /// [`Refused`] if the step has failed. After any other error it is tried again.
+    fn set_up<'a>(
+        &'a self,
+        _step: usize,
+        _output: &'a str,
+        _cluster: &'a [Place],
+    ) -> Promise<'a, io::Result<String>> {
+        Box::pin(async { Ok(String::new()) })
+    }
+
     /// Exercises a cluster that serves, before exact runs fork from it, so that they share work such as JIT compilation.
     /// It must not use the keys of runs. Runs in real time and scripts have no warm-up.
     ///

@@ -3,7 +3,7 @@
 use chaos::notation::unknown;
 
 /// Kinds of service, each with its client API and its rules for HTTP.
-const KINDS: [(&str, &str, &[&str]); 7] = [
+const KINDS: [(&str, &str, &[&str]); 8] = [
     ("kv", "kv", &["get: GET /kv/${key}", "put: PUT /kv/${key}"]),
     (
         "notes",
@@ -42,6 +42,14 @@ const KINDS: [(&str, &str, &[&str]); 7] = [
             "holder: GET /locks/${key}",
         ],
     ),
+    (
+        "orders",
+        "submit",
+        &[
+            r#"submit: 'POST /orders {"note": "${value}"}'"#,
+            "confirm: { request: 'GET /orders/${id}', until: { /status: paid } }",
+        ],
+    ),
     ("redis", "kv", &[]),
 ];
 
@@ -49,17 +57,29 @@ pub(super) struct Client {
     pub(super) api: &'static str,
     /// Lines of YAML. None for the protocol of Redis.
     pub(super) rules: Vec<String>,
+    pub(super) login: Option<Login>,
 }
 
-pub(super) fn kinds() -> [&'static str; 7] {
+/// As YAML.
+#[derive(Clone)]
+pub(super) struct Login {
+    pub(super) steps: Vec<String>,
+    pub(super) header: String,
+}
+
+pub(super) fn kinds() -> [&'static str; 8] {
     KINDS.map(|(kind, ..)| kind)
 }
 
 impl Client {
+    pub(super) fn new(api: &'static str, rules: Vec<String>) -> Client {
+        Client { api, rules, login: None }
+    }
+
     pub(super) fn of_kind(kind: &str) -> anyhow::Result<Client> {
         let found = KINDS.iter().find(|(known, ..)| *known == kind);
         let (_, api, rules) = found.ok_or_else(|| unknown("kind", kind, &kinds()))?;
-        Ok(Client { api, rules: rules.iter().map(|rule| (*rule).to_owned()).collect() })
+        Ok(Client::new(api, rules.iter().map(|rule| (*rule).to_owned()).collect()))
     }
 
     pub(super) fn is_redis(&self) -> bool {
@@ -68,16 +88,28 @@ impl Client {
 
     /// Its lines in `target`.
     pub(super) fn keys(&self) -> String {
-        let api = if self.api == "kv" { String::new() } else { format!("  api: {}\n", self.api) };
+        let api = if ["kv", "submit"].contains(&self.api) {
+            String::new()
+        } else {
+            format!("  api: {}\n", self.api)
+        };
         if self.is_redis() {
             return api + "  client: redis\n";
         }
         let rules: String = self.rules.iter().map(|rule| format!("      {rule}\n")).collect();
+        let steps = self.login.iter().flat_map(|login| &login.steps);
+        let steps: String = steps.map(|step| format!("    - {step}\n")).collect();
+        let (setup, headers) = match &self.login {
+            Some(login) => {
+                (format!("  setup:\n{steps}"), format!("headers: {{ {} }}", login.header))
+            }
+            None => (String::new(), "# headers: { Authorization: 'Bearer ${TOKEN}' }".to_owned()),
+        };
         format!(
-            "{api}  client:
+            "{setup}{api}  client:
     # One request for each operation. `value` is the JSON Pointer to the result in a response.
     http:
-{rules}    # headers: {{ Authorization: 'Bearer ${{TOKEN}}' }}
+{rules}    {headers}
 "
         )
     }
@@ -85,9 +117,9 @@ impl Client {
 
 /// Stands in for the keys of a client.
 pub(super) const EXAMPLE: &str = r#"  # Without a client, chaos checks only that no service crashes and that all become healthy again.
-  # To check your data too, describe a write and a read:
+  # To check your data too, name your end-to-end tests in `tests`, or describe what must not get lost:
   # client:
   #   http:
-  #     put: 'PUT /notes/${key} {"text": "${value}"}'
-  #     get: { request: 'GET /notes/${key}', value: /text }
+  #     submit: 'POST /orders {"note": "${value}"}'
+  #     confirm: { request: 'GET /orders/${id}', until: { /status: paid } }
 "#;

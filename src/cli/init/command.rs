@@ -1,6 +1,5 @@
 //! The workload of a project that runs as programs of this machine.
 
-use super::client::Client;
 use super::{is_special, read, scalar};
 use crate::campaign::quoted;
 use anyhow::Context;
@@ -30,7 +29,8 @@ impl Commands {
         Commands { server: server.to_owned(), others }
     }
 
-    pub(super) fn workload(&self, client: &Client) -> String {
+    /// `keys` are the lines that say what to check.
+    pub(super) fn workload(&self, keys: &str) -> String {
         let (start, nodes) = if self.others.is_empty() {
             (run(&self.server, "  "), "# If nodes share their data, try 3.\nnodes: 1\n")
         } else {
@@ -49,15 +49,14 @@ impl Commands {
   patience: 30s
   # Variables of your environment that nodes need.
   # env: [TOKEN]
-{}{nodes}rate: 50/s
+{keys}{nodes}rate: 50/s
 duration: 5s
 # How soon after the last fault it must serve again.
 recovery: 10s
 default_faults: extended
 # When it is valid without faults, remove this line: then nodes are killed, terminated, paused and cut off.
 faults: []
-",
-            client.keys()
+"
         )
     }
 }

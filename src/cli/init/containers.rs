@@ -1,16 +1,18 @@
 //! The workload of a Compose project or a Dockerfile, which names them and leaves the rest to chaos.
 
-use super::client::{Client, EXAMPLE};
 use super::{read, scalar};
-use crate::compose::{Condition, Project, Service};
+use crate::compose::{Condition, Project, Service, is_compose_file};
 use anyhow::anyhow;
 use chaos::text::one_line;
 use std::cmp::Reverse;
 use std::path::Path;
+use std::{fs, io};
 
 /// Words in the names of services that clients talk to, the likeliest first.
 const FRONT: [&str; 6] = ["api", "backend", "server", "app", "web", "gateway"];
-/// Words in the names of those that they do not.
+/// Words in the names and images of reverse proxies.
+const PROXIES: [&str; 7] = ["nginx", "proxy", "caddy", "haproxy", "envoy", "traefik", "kong"];
+/// Words in the names of services that clients do not talk to.
 const AUXILIARY: [&str; 14] = [
     "admin",
     "adminer",
@@ -38,20 +40,53 @@ pub(super) enum Containers {
 }
 
 impl Containers {
-    pub(super) fn of(folder: &Path) -> anyhow::Result<Option<Containers>> {
-        let environment = crate::environment::variables();
-        let absolute = folder.canonicalize()?;
-        let name = absolute.file_name().unwrap_or_default().to_string_lossy();
-        let project =
-            Project::load(&|path| read(&folder.join(path)), &environment.collect(), &name);
-        let Some(project) = project.map_err(|why| anyhow!("{}", one_line(&why)))? else {
-            return Ok(folder.join("Dockerfile").is_file().then_some(Containers::Dockerfile));
+    /// `named` is the Compose file that the user chose.
+    pub(super) fn of(
+        folder: &Path,
+        named: Option<&Path>,
+        notes: &mut Vec<String>,
+    ) -> anyhow::Result<Option<Containers>> {
+        let environment = crate::environment::variables().collect();
+        let error = |why: String| anyhow!("{}", one_line(&why));
+        let name = |folder: &Path| -> io::Result<String> {
+            Ok(folder
+                .canonicalize()?
+                .file_name()
+                .unwrap_or_default()
+                .to_string_lossy()
+                .into_owned())
         };
-        Ok(Some(Containers::Compose(project)))
+        let load = |file: &Path| {
+            let (parent, own) = (file.with_file_name(""), file.file_name().unwrap_or_default());
+            let directory = folder.join(&parent);
+            let (files, name) =
+                (|path: &Path| read(&directory.join(path)), name(&directory).unwrap_or_default());
+            let mut project = Project::load_files(&files, &environment, &[own.into()], &[], &name)
+                .map_err(error)?;
+            project.files.iter_mut().for_each(|file| *file = parent.join(&file));
+            Ok(Some(Containers::Compose(project)))
+        };
+        let files = |path: &Path| read(&folder.join(path));
+        if let Some(file) = named {
+            return load(file);
+        } else if let Some(project) =
+            Project::load(&files, &environment, &name(folder)?).map_err(error)?
+        {
+            return Ok(Some(Containers::Compose(project)));
+        }
+        match &compose_files(folder)[..] {
+            [] => {}
+            [only] => return load(Path::new(only)),
+            several => {
+                notes
+                    .push(format!("to test one of {}, name it with --compose", several.join(", ")));
+            }
+        }
+        Ok(folder.join("Dockerfile").is_file().then_some(Containers::Dockerfile))
     }
 
-    pub(super) fn workload(&self, client: Option<&Client>) -> String {
-        let keys = client.map_or(EXAMPLE.to_owned(), Client::keys);
+    /// `keys` are the lines that say what to check.
+    pub(super) fn workload(&self, keys: &str, is_redis: bool) -> String {
         let Containers::Compose(project) = self else {
             return format!("target:\n  build: .\n{keys}nodes: 1\n");
         };
@@ -65,7 +100,6 @@ impl Containers {
             all => format!("[{}]", all.join(", ")),
         };
         let mut text = format!("target:\n  compose: {files}\n");
-        let is_redis = client.is_some_and(Client::is_redis);
         if let Some(service) = front(project, is_redis) {
             let peers = project.services.iter().filter(|other| are_peers(service, other));
             let names = Vec::from_iter(peers.map(|peer| scalar(&peer.name)));
@@ -81,8 +115,28 @@ impl Containers {
                 text += &format!("  port: {port}\n");
             }
         }
-        text + &keys
+        text + keys
     }
+}
+
+/// The YAML files that describe services, in a folder or else in a usual place below it.
+fn compose_files(folder: &Path) -> Vec<String> {
+    let is_it = |path: &String| {
+        let file = folder.join(path);
+        (path.ends_with(".yaml") || path.ends_with(".yml"))
+            && file.is_file()
+            && read(&file).is_ok_and(|text| is_compose_file(&text))
+    };
+    let below = |place: &str| {
+        let entries = fs::read_dir(folder.join(place)).into_iter().flatten().flatten();
+        let names = entries.filter_map(|it| it.file_name().into_string().ok());
+        let paths =
+            names.filter(|name| !name.starts_with('.')).map(|name| format!("{place}{name}"));
+        let mut found: Vec<String> = paths.filter(is_it).collect();
+        found.sort();
+        Some(found).filter(|found| !found.is_empty())
+    };
+    ["", "docker/", "deploy/", "compose/"].into_iter().find_map(below).unwrap_or_default()
 }
 
 /// Whether two services are nodes of one cluster, such as `etcd1` and `etcd2`.
@@ -124,9 +178,15 @@ fn front(project: &Project, is_redis: bool) -> Option<&Service> {
     all.min_by_key(|service| {
         let has_port = ports(service, is_redis).next().is_some();
         let word = FRONT.iter().position(|word| has(&service.name, word));
+        let is_auxiliary = AUXILIARY.iter().any(|word| has(&service.name, word));
+        let mut names = service.image.iter().chain([&service.name]);
+        let is_proxy = names.any(|name| PROXIES.iter().any(|word| has(name, word)))
+            && !service.depends_on.is_empty()
+            && service.ports.iter().any(|port| port.is_published);
         Reverse((
+            is_proxy && has_port && !is_auxiliary,
             has_port || word.is_some() || service.build.is_some(),
-            !AUXILIARY.iter().any(|word| has(&service.name, word)),
+            !is_auxiliary,
             has_port,
             service.build.is_some(),
             Reverse(word.unwrap_or(FRONT.len())),

@@ -4,6 +4,10 @@ mod client;
 mod command;
 mod containers;
 mod openapi;
+mod suite;
+mod trial;
+
+pub(super) use openapi::served::describe;
 
 use super::args::InitArgs;
 use super::exit::{Blame, ExitCode, Failure};
@@ -13,82 +17,185 @@ use anyhow::{Context, anyhow};
 use chaos::targets::Targets;
 use chaos::text::one_line;
 use chaos::workload::load;
-use client::Client;
+use client::{Client, EXAMPLE};
 use command::Commands;
 use containers::Containers;
 use std::fs::File;
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
+use trial::Trials;
 
 const FILE: &str = "workload.yaml";
 
-pub(super) fn init(args: &InitArgs, targets: &Targets) -> Result<ExitCode, Failure> {
-    if Path::new(FILE).exists() {
-        return Err(anyhow!("{FILE} exists already: run it with `chaos run {FILE}`, or remove it"))
-            .usage();
-    }
-    let (folder, mut notes) = (Path::new("."), Vec::new());
-    let containers = match args.run.as_deref().is_some_and(|run| !run.trim().is_empty()) {
-        true => None,
-        false => Containers::of(folder).usage()?,
-    };
-    let client = match args.client.as_deref().map(str::trim).filter(|kind| !kind.is_empty()) {
-        Some(kind) => Some(Client::of_kind(kind).usage()?),
-        None => openapi::propose(folder, &mut notes),
-    };
-    let next = match containers.is_some() && client.is_none() {
-        true => "add a `client` to check your data too",
-        false => "compare its `client` with your server",
-    };
-    let text = match containers {
-        Some(containers) => {
-            let text = containers.workload(client.as_ref());
-            // The workload stays right when the user has set a variable or changed the project.
-            if let Err(error) = load(FILE, &text, targets) {
-                notes.extend(error.message.lines().map(|why| format!("it cannot run yet: {why}")));
-            }
-            text
-        }
-        None => {
-            let text = of_commands(args, client, &mut notes)?;
-            load(FILE, &text, targets).usage()?;
-            text
-        }
-    };
-    write(&format!("# chaos run {FILE} -n 10\n{text}")).context(FILE).unavailable()?;
-    let notes: String = notes.iter().map(|note| format!("note     {}\n", one_line(note))).collect();
-    say(&format!("wrote {FILE}: {next}\n{notes}next     chaos run {FILE} -n 10\n"))?;
-    Ok(ExitCode::Valid)
+/// How the nodes of a project start.
+enum Start {
+    Containers(Containers),
+    Commands(Commands),
 }
 
-/// The workload of a server that runs without a container.
-fn of_commands(
-    args: &InitArgs,
-    client: Option<Client>,
-    notes: &mut Vec<String>,
-) -> Result<String, Failure> {
-    let folder = Path::new(".");
-    let run = match args.run.as_deref() {
-        Some(run) if !run.trim().is_empty() => run.trim().to_owned(),
-        given => {
-            let guess = command::guess(folder, notes).usage()?.unwrap_or_default();
-            answer(given, "Which command starts your server?", &guess)?
-        }
-    };
-    if run.is_empty() {
-        return Err(anyhow!(
-            "nothing in this folder says how your server starts: add --run COMMAND"
-        ))
-        .usage();
+/// What a workload checks, besides crashes and health.
+enum Check {
+    Client(Client),
+    Suite(String),
+    Nothing,
+}
+
+pub(super) fn init(args: &InitArgs, targets: &Targets) -> Result<ExitCode, Failure> {
+    let (trials, folder, mut notes) = (Trials { images: &args.images }, Path::new("."), Vec::new());
+    if Path::new(FILE).exists() {
+        let exists =
+            || anyhow!("{FILE} exists already: run it with `chaos run {FILE}`, or remove it");
+        let text = args
+            .tries
+            .then(|| read(Path::new(FILE)))
+            .ok_or_else(exists)
+            .usage()?
+            .context(FILE)
+            .usage()?;
+        load(FILE, &text, targets).usage()?;
+        return report("", Some(trials.works(&text).unavailable()?), &[]);
     }
-    let client = match client {
-        Some(client) => client,
-        None => {
-            let question = format!("What is it most like: {}?", client::kinds().join(", "));
-            Client::of_kind(&answer(args.client.as_deref(), &question, "kv")?).usage()?
-        }
+    let start = Start::of(args, &mut notes)?;
+    let tries =
+        args.tries || is_confirmed("Start the project, to read its API and try the workload?")?;
+    let mut clients = match args.client.as_deref().map(str::trim).filter(|kind| !kind.is_empty()) {
+        Some(kind) => vec![Client::of_kind(kind).usage()?],
+        None => openapi::propose(folder, &mut notes),
     };
-    Ok(Commands::of(folder, &run, notes).workload(&client))
+    if clients.is_empty() && tries {
+        let any = Check::Client(Client::of_kind("kv").usage()?);
+        match trials
+            .description(&start.workload(&any))
+            .unwrap_or_else(|error| Err(error.to_string()))
+        {
+            Ok((path, root)) => {
+                clients = openapi::clients(&root, &format!("GET {path}"), &mut notes);
+            }
+            Err(why) => notes.push(why),
+        }
+    }
+    let suite = suite::propose(folder);
+    let mut checks: Vec<Check> = clients.into_iter().map(Check::Client).collect();
+    match start {
+        Start::Containers(_) => checks.extend(suite.clone().map(Check::Suite)),
+        Start::Commands(_) if checks.is_empty() => checks.push(Check::Client(ask_client(args)?)),
+        Start::Commands(_) => {}
+    }
+    let (check, tried) = choose(checks, |check| {
+        let works =
+            || trials.works(&start.workload(check)).unwrap_or_else(|error| Err(error.to_string()));
+        tries.then(works)
+    });
+    let text = start.workload(&check);
+    match (load(FILE, &text, targets), &start) {
+        // The workload stays right when the user has set a variable or changed the project.
+        (Err(error), Start::Containers(_)) => {
+            notes.extend(error.message.lines().map(|why| format!("it cannot run yet: {why}")));
+        }
+        (loaded, _) => drop(loaded.usage()?),
+    }
+    write(&format!("# chaos run {FILE} -n 10\n{text}")).context(FILE).unavailable()?;
+    let advice = match &check {
+        Check::Client(_) => "compare its `client` with your server",
+        Check::Suite(_) => "it runs your tests before, during and after the faults",
+        Check::Nothing => "add a `client` to check your data too",
+    };
+    let unused = suite.filter(|_| !matches!(check, Check::Suite(_)));
+    notes.extend(unused.map(|run| {
+        format!("instead of `client`, your suite can be the check: `tests: {}`", scalar(&run))
+    }));
+    report(&format!("wrote {FILE}: {advice}\n"), tried, &notes)
+}
+
+/// The first check that works, or else the first, with the result of its trial if there was one.
+fn choose(
+    checks: Vec<Check>,
+    trial: impl Fn(&Check) -> Option<Result<String, String>>,
+) -> (Check, Option<Result<String, String>>) {
+    let mut first = None;
+    for check in checks {
+        match trial(&check) {
+            Some(Err(why)) => _ = first.get_or_insert((check, Some(Err(why)))),
+            result => return (check, result),
+        }
+    }
+    first.unwrap_or_else(|| (Check::Nothing, trial(&Check::Nothing)))
+}
+
+/// A workload that does not work gives the exit code of an unknown verdict.
+fn report(
+    head: &str,
+    tried: Option<Result<String, String>>,
+    notes: &[String],
+) -> Result<ExitCode, Failure> {
+    let notes: String = notes.iter().map(|note| format!("note     {}\n", one_line(note))).collect();
+    let (result, next, code) = match tried {
+        None => (String::new(), format!("chaos run {FILE} -n 10"), ExitCode::Valid),
+        Some(Ok(parts)) => (
+            format!("works    {parts}, without faults\n"),
+            format!("chaos run {FILE} -n 10"),
+            ExitCode::Valid,
+        ),
+        Some(Err(why)) => (
+            format!("fails    {}\n", one_line(&why)),
+            format!("edit {FILE}, then chaos init --try"),
+            ExitCode::Unknown,
+        ),
+    };
+    say(&format!("{head}{notes}{result}next     {next}\n"))?;
+    Ok(code)
+}
+
+impl Start {
+    fn of(args: &InitArgs, notes: &mut Vec<String>) -> Result<Start, Failure> {
+        let folder = Path::new(".");
+        let run = match args.run.as_deref() {
+            Some(run) if !run.trim().is_empty() => run.trim().to_owned(),
+            _ if let Some(found) =
+                Containers::of(folder, args.compose.as_deref(), notes).usage()? =>
+            {
+                return Ok(Start::Containers(found));
+            }
+            given => {
+                let guess = command::guess(folder, notes).usage()?.unwrap_or_default();
+                answer(given, "Which command starts your server?", &guess)?
+            }
+        };
+        if run.is_empty() {
+            let more: String = notes.iter().map(|note| format!("; {note}")).collect();
+            return Err(anyhow!(
+                "nothing in this folder says how your server starts: add --run COMMAND{more}"
+            ))
+            .usage();
+        }
+        Ok(Start::Commands(Commands::of(folder, &run, notes)))
+    }
+
+    fn workload(&self, check: &Check) -> String {
+        let keys = match check {
+            Check::Client(client) => client.keys(),
+            Check::Suite(run) => format!(
+                "  # It finds the published ports on localhost.\n  tests: {}\n",
+                scalar(run)
+            ),
+            Check::Nothing => EXAMPLE.to_owned(),
+        };
+        let is_redis = matches!(check, Check::Client(client) if client.is_redis());
+        match self {
+            Start::Containers(containers) => containers.workload(&keys, is_redis),
+            Start::Commands(commands) => commands.workload(&keys),
+        }
+    }
+}
+
+fn ask_client(args: &InitArgs) -> Result<Client, Failure> {
+    let question = format!("What is it most like: {}?", client::kinds().join(", "));
+    Client::of_kind(&answer(args.client.as_deref(), &question, "kv")?).usage()
+}
+
+/// False without a terminal, because a start may build and pull images.
+fn is_confirmed(question: &str) -> Result<bool, Failure> {
+    Ok(io::stdin().is_terminal() && answer(None, question, "yes")?.starts_with(['y', 'Y']))
 }
 
 /// What the command line says, or else the user at a terminal, or else the guess.

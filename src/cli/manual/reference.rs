@@ -11,7 +11,18 @@ All keys of a workload file. [Workloads and campaigns](WORKLOADS.md) is the intr
 ";
 
 /// The kinds of values that need an explanation.
-const VALUES: [&str; 6] = ["Time", "Rate", "Percent", "NodeSpec", "NodeRef", "Shape"];
+const VALUES: [&str; 10] = [
+    "Time",
+    "Rate",
+    "Percent",
+    "NodeSpec",
+    "NodeRef",
+    "Shape",
+    "Condition",
+    "Locator",
+    "SetupStep",
+    "Suite",
+];
 
 struct Schema {
     definitions: Map<String, Value>,
@@ -26,6 +37,8 @@ pub(super) fn reference(schema: &str) -> serde_json::Result<String> {
     page.section("Keys", &schema);
     page.definition("`target`", "TargetSettings");
     page.definition("Rules for HTTP", "HttpRules");
+    page.definition("One rule", "DetailedRule");
+    page.definition("A step of `setup`", "DetailedStep");
     page.variants("Faults", "FaultFile");
     page.variants("Steps", "StepFile");
     page.values();
@@ -154,6 +167,7 @@ fn spoken(name: &str) -> String {
     match name {
         "NodeSpec" | "NodeRef" => "nodes".to_owned(),
         "Percent" => "share".to_owned(),
+        "SetupStep" => "setup step".to_owned(),
         "When" => "event".to_owned(),
         other => other.trim_end_matches("File").to_lowercase(),
     }

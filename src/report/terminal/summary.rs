@@ -237,6 +237,9 @@ fn refusals(out: &mut String, end: &CampaignEnd, verbose: bool) {
     for fault in end.runs.left_out.iter().take(SHOWN) {
         let _ = writeln!(out, "left out {}", text::one_line(fault));
     }
+    for test in &end.runs.excluded_tests {
+        let _ = writeln!(out, "left out {}, which fails without any fault", text::one_line(test));
+    }
 }
 
 /// The jobs, and how much each property checked. The many properties of a protocol need `verbose`.
@@ -247,7 +250,9 @@ fn checked(out: &mut String, end: &CampaignEnd, verbose: bool) {
         && !end.start.workloads.iter().all(|workload| workload.test);
     let amounts =
         all.iter().filter(|_| is_shown).map(|(name, it)| format!("{name} ({})", it.amount(*name)));
-    for (label, items) in [("jobs", end.jobs()), ("checked", amounts.collect())] {
+    let mut jobs = end.jobs();
+    jobs.last_mut().into_iter().for_each(|last| *last += " (exited with 0 before any fault)");
+    for (label, items) in [("jobs", jobs), ("checked", amounts.collect())] {
         let joined = text::one_line(&items.join(", ")).into_owned();
         let lines = text::wrapped(&joined, WIDTH - 9);
         for (number, line) in lines.iter().filter(|line| !line.is_empty()).enumerate() {

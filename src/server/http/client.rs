@@ -1,29 +1,34 @@
-//! A client that sends the request of an operation, follows its redirects, and interprets the response.
+//! A client that sends the requests of an operation, and follows the redirects of the last one.
 
 use super::frames::Frames;
 use super::redirect::{self, Hosts, Route, Url};
-use super::request::Template;
+use super::request::{Arguments, Template};
+use super::response::Response;
 use super::result::{self, returns};
-use super::rules::{CREATE, handles, needs_handle, offers, rule};
+use super::rules::{CREATE, NEXT, needs_handle, offers, rule};
+use super::session::Session;
+use super::setup::Setup;
+use super::step::{Step, needs_login};
+use super::submit::CONFIRM;
 use super::transcript::Transcript;
-use super::{Learned, headers};
+use super::{Learned, headers, pages};
 use crate::secrets::redacted;
 use crate::sync::lock;
 use chaos::client::request_id;
-use chaos::plan::http::{HttpRules, Rule};
-use chaos::plan::server::ServerPlan;
+use chaos::plan::http::{HttpRules, Locator, Rule};
 use chaos_connection::http::{Answer, Connection, Method};
-use chaos_node::behaviour::{Api, Probe, Returns};
+use chaos_node::behaviour::{Probe, Returns};
 use chaos_node::{Op, OperationId, Profile, Reply, Request, Value};
 use chaos_system::{Client, Place, Promise, Refused};
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::io;
 use std::net::SocketAddr;
+use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// The value of a new object, which reads as nil. Many servers refuse an empty text.
-const EMPTY: &str = "-1";
+pub(super) const EMPTY: &str = "-1";
 /// A value that no key ever has.
 const NEVER_WRITTEN: &str = "-2";
 const MOST_REDIRECTS: usize = 10;
@@ -31,10 +36,9 @@ const MOST_REDIRECTS: usize = 10;
 const HANDSHAKE: Duration = Duration::from_secs(1);
 
 pub(in crate::server) fn connect<'a>(
-    plan: &'a ServerPlan,
+    setup: Setup,
     rules: &'a HttpRules,
     api: &'static Profile,
-    learned: Arc<Mutex<Learned>>,
     to: &'a Place,
 ) -> Promise<'a, io::Result<Box<dyn Client>>> {
     Box::pin(async move {
@@ -44,7 +48,7 @@ pub(in crate::server) fn connect<'a>(
             is_tls: rules.https,
             target: String::new(),
         };
-        let connection = open(&root, rules).await.map_err(|error| match error.kind() {
+        let connection = open(&root, Some(rules)).await.map_err(|error| match error.kind() {
             io::ErrorKind::InvalidData => io::Error::other(format!(
                 "{error} on port {}: remove `https: true`, or name its HTTPS port in `port`",
                 root.address.port()
@@ -55,44 +59,44 @@ pub(in crate::server) fn connect<'a>(
             connections: BTreeMap::from([((root.address, root.is_tls), connection)]),
             root,
             frames: Frames::of(rules),
-            hosts: Hosts::of(plan, to),
-            has_trial: !plan.has_one_key() && offers(rules, "put"),
-            rules: rules.clone(),
+            hosts: Hosts::of(&setup.plan, to),
+            has_trial: !setup.plan.has_one_key() && offers(rules, "put"),
+            rules: Rc::new(rules.clone()),
             api,
-            learned,
+            learned: setup.learned.clone(),
             request: None,
-            transcript: Transcript::new(plan, rules),
+            transcript: Transcript::new(&setup.plan),
+            session: Session::default(),
+            setup,
         }) as Box<dyn Client>)
     })
 }
 
-async fn open(to: &Url, rules: &HttpRules) -> io::Result<Connection> {
+pub(super) async fn open(to: &Url, rules: Option<&HttpRules>) -> io::Result<Connection> {
+    let name = || rules.and_then(|rules| headers::host_name(&rules.headers)).unwrap_or_default();
     match to.is_tls {
-        true => {
-            Connection::open_tls(
-                to.address,
-                &headers::host_name(&rules.headers).unwrap_or_default(),
-            )
-            .await
-        }
+        true => Connection::open_tls(to.address, &name()).await,
         false => Connection::open(to.address).await,
     }
 }
 
-struct HttpClient {
+pub(super) struct HttpClient {
     /// To its own node, and to those that redirects named, by their address and whether they have TLS.
     connections: BTreeMap<(SocketAddr, bool), Connection>,
-    root: Url,
-    frames: Frames,
+    pub(super) root: Url,
+    pub(super) frames: Frames,
     hosts: Hosts,
     /// Whether a `put` to [`Probe::KEY`] precedes the run.
     has_trial: bool,
-    rules: HttpRules,
-    api: &'static Profile,
-    learned: Arc<Mutex<Learned>>,
+    pub(super) rules: Rc<HttpRules>,
+    pub(super) api: &'static Profile,
+    pub(super) learned: Arc<Mutex<Learned>>,
     /// The request under way, and the name of its operation.
     request: Option<(OperationId, String)>,
-    transcript: Transcript,
+    pub(super) transcript: Transcript,
+    /// That of the operation under way.
+    pub(super) session: Session,
+    setup: Setup,
 }
 
 /// An operation on its way through redirects.
@@ -110,12 +114,14 @@ struct Exchange<'a> {
     executed: bool,
     /// The route that it took, if that alone does not show that the response is about the operation.
     route: Option<Route>,
+    /// Whether its rule checks the body, so that an HTML page may be the result.
+    expects_page: bool,
 }
 
 /// How an exchange ended.
 enum Outcome {
     /// With a response to interpret.
-    Response(Answer, Option<Route>),
+    Response(Response, Option<Route>),
     Reply(Reply),
 }
 
@@ -130,15 +136,7 @@ impl Client for HttpClient {
                 // HTTP has no word for a missing key.
                 return Ok(Reply::Fail("`http` cannot compare with a missing key".to_owned()));
             }
-            if offers(&self.rules, CREATE) && self.id(op, &Value::Nil).is_none() {
-                let create =
-                    Op { f: CREATE.to_owned(), key: op.key.clone(), value: Value::from(EMPTY) };
-                match self.execute(&create).await? {
-                    Reply::Ok(_) => {}
-                    other => return Ok(other),
-                }
-            }
-            let reply = self.execute(op).await?;
+            let reply = self.operation(op).await?;
             if matches!(reply, Reply::Ok(_)) {
                 self.calibrate(op).await?;
             }
@@ -152,11 +150,11 @@ impl Client for HttpClient {
 }
 
 impl HttpClient {
-    fn id(&self, op: &Op, element: &Value) -> Option<String> {
+    pub(super) fn id(&self, op: &Op, element: &Value) -> Option<String> {
         lock(&self.learned).ids.get(&(op.key.clone(), element.clone())).cloned()
     }
 
-    fn reads(&self, op: &Op) -> bool {
+    pub(super) fn reads(&self, op: &Op) -> bool {
         self.api.operation(&op.f).is_some_and(|known| known.reads)
     }
 
@@ -170,68 +168,163 @@ impl HttpClient {
         let to = if self.has_trial { after.value.clone() } else { NEVER_WRITTEN.into() };
         let value = Value::List(vec![NEVER_WRITTEN.into(), to]);
         let cas = Op { f: "cas".to_owned(), key: after.key.clone(), value };
-        let answer = match self.exchange(&cas).await? {
-            Outcome::Response(answer, _) => Some(answer),
-            Outcome::Reply(_) => None,
+        let answer = match self.prepare(&cas).await? {
+            Some(_) => None,
+            None => match self.exchange(&cas, None).await? {
+                Outcome::Response(response, _) => Some(response.answer),
+                Outcome::Reply(_) => None,
+            },
         };
         lock(&self.learned).conflicts.end_calibration(answer.as_ref());
         Ok(())
     }
 
+    /// Executes an operation, after it has created the object of its key if that is missing.
+    pub(super) async fn operation(&mut self, op: &Op) -> io::Result<Reply> {
+        if offers(&self.rules, CREATE) && self.id(op, &Value::Nil).is_none() {
+            let create =
+                Op { f: CREATE.to_owned(), key: op.key.clone(), value: Value::from(EMPTY) };
+            match self.execute(&create).await? {
+                Reply::Ok(_) => {}
+                other => return Ok(other),
+            }
+        }
+        self.execute(op).await
+    }
+
     async fn execute(&mut self, op: &Op) -> io::Result<Reply> {
-        let (answer, route) = match self.exchange(op).await? {
-            Outcome::Response(answer, route) => (answer, route),
-            Outcome::Reply(reply) => return Ok(reply),
+        let is_trial = op.f == CONFIRM && op.value == Value::Nil;
+        if !is_trial && let Some(failure) = self.prepare(op).await? {
+            return Ok(failure);
+        }
+        match returns(self.api, &op.f) {
+            _ if op.f == CONFIRM => self.confirm(op).await,
+            Returns::Texts | Returns::Numbers if self.reads(op) => self.read_list(op).await,
+            _ => Ok(self.send_last(op, None).await?.0),
+        }
+    }
+
+    /// Begins the session of an operation, and sends the requests before its last. Returns a reply if one fails.
+    async fn prepare(&mut self, op: &Op) -> io::Result<Option<Reply>> {
+        {
+            let learned = lock(&self.learned);
+            self.session = learned.session.clone();
+            let submission = learned.submissions.get(&op.value).filter(|_| op.f == CONFIRM);
+            submission.into_iter().for_each(|it| self.session.complete(it));
+            self.transcript.hide(&learned.session);
+        }
+        let rules = self.rules.clone();
+        let steps = rule(&rules, &op.f).map(Rule::steps).and_then(<[Rule]>::split_last);
+        for step in steps.into_iter().flat_map(|(_, earlier)| earlier) {
+            let (sent, id) = match self.identified(op) {
+                Ok(identified) => identified,
+                Err(why) => return Ok(Some(Reply::Fail(why))),
+            };
+            let (rule, request_id) = (step.detailed(), self.request_id(op));
+            let step = Step {
+                rule: &rule,
+                rules: Some(&rules),
+                op: &sent,
+                id: id.as_deref(),
+                request_id: &request_id,
+            };
+            let connection = self.connections.get_mut(&(self.root.address, self.root.is_tls));
+            let connection = connection.expect("it was opened");
+            if let Err(failure) =
+                step.send(connection, &mut self.session, &mut self.transcript).await?
+            {
+                if failure.needs_login {
+                    self.setup.log_in_again();
+                }
+                return Ok(Some(Reply::Info(format!("{}: {}", self.root.node, failure.reason))));
+            }
+            self.reconnect().await?;
+        }
+        Ok(None)
+    }
+
+    /// For a request that follows a response at once. Some servers, such as uWSGI, close the connection after each
+    /// response without `Connection: close`, and the request would race with that.
+    pub(super) async fn reconnect(&mut self) -> io::Result<()> {
+        let connection = open(&self.root, Some(&self.rules)).await?;
+        self.connections.insert((self.root.address, self.root.is_tls), connection);
+        Ok(())
+    }
+
+    /// Sends the last request of an operation, perhaps for a later page. Returns the response too, if it decided.
+    pub(super) async fn send_last(
+        &mut self,
+        op: &Op,
+        page: Option<&str>,
+    ) -> io::Result<(Reply, Option<Response>)> {
+        let (response, route) = match self.exchange(op, page).await? {
+            Outcome::Response(response, route) => (response, route),
+            Outcome::Reply(reply) => return Ok((reply, None)),
         };
+        let answer = &response.answer;
         if !self.reads(op) && self.rules.refused.contains(&answer.status) {
-            let why = HttpRules::refusal(
-                self.root.node,
-                answer.status,
-                &self.transcript.excerpt(&answer),
-            );
+            let why =
+                HttpRules::refusal(self.root.node, answer.status, &self.transcript.excerpt(answer));
             return Err(io::Error::other(Refused(why)));
         }
-        let reply = self.reply(op, &answer);
+        let reply = self.reply(op, &response);
         if matches!(reply, Reply::Ok(_)) {
             lock(&self.learned).routes.record(&op.f, route, is_trial(op));
         }
-        Ok(reply)
+        Ok((reply, Some(response)))
     }
 
-    /// The first request of an operation. The error says why none is sent.
-    fn request<'a>(&self, op: &'a Op) -> Result<Exchange<'a>, String> {
-        let rule = rule(&self.rules, &op.f).ok_or(format!("`http` has no rule for `{}`", op.f))?;
+    /// The operation with the id of its key in the place of that, and the id that its rule means.
+    fn identified(&self, op: &Op) -> Result<(Op, Option<String>), String> {
         let of_key = self.id(op, &Value::Nil);
         let chosen = match needs_handle(&self.rules, &op.f) {
             true => Some(self.id(op, &op.value).ok_or("not sent: no id is known for its value")?),
             false => of_key.clone(),
         };
-        let sent = Op { key: of_key.map_or_else(|| op.key.clone(), Value::Text), ..op.clone() };
-        let id = chosen.clone().unwrap_or_else(|| sent.key.plain());
+        Ok((Op { key: of_key.map_or_else(|| op.key.clone(), Value::Text), ..op.clone() }, chosen))
+    }
+
+    /// Creating an object and calibrating are requests of their own.
+    fn request_id(&self, op: &Op) -> String {
         let (own, f) = self.request.as_ref().expect("an operation is under way");
-        // Creating an object and calibrating are requests of their own.
-        let request_id =
-            request_id(*own, if op.f == *f { 0 } else { 1 + u16::from(op.f == CREATE) });
-        let identified = |text: &str| text.replace("${request_id}", &request_id);
-        let own_headers =
-            self.rules.headers.iter().map(|(name, it)| (name.clone(), identified(it))).collect();
-        let text = identified(rule.request());
-        let template = Template::read(&text)?;
+        request_id(*own, if op.f == *f { 0 } else { 1 + u16::from(op.f == CREATE) })
+    }
+
+    pub(super) fn arguments<'a>(&'a self, op: &'a Op, id: Option<&'a str>) -> Arguments<'a> {
+        Arguments { op, id, request_id: "", captured: &self.session.values }
+    }
+
+    /// The last request of an operation, before any redirect. The error says why none is sent.
+    fn request<'a>(&mut self, op: &'a Op, page: Option<&str>) -> Result<Exchange<'a>, String> {
+        let rule =
+            rule(&self.rules, &op.f).ok_or_else(|| format!("`http` has no rule for `{}`", op.f))?;
+        let has_cursor = rule.has(NEXT);
+        if has_cursor {
+            self.session.values.insert(NEXT.to_owned(), page.unwrap_or_default().to_owned());
+        }
+        let ((sent, id), request_id, rule) =
+            (self.identified(op)?, self.request_id(op), rule.detailed());
+        let arguments =
+            Arguments { request_id: &request_id, ..self.arguments(&sent, id.as_deref()) };
+        let template = Template::read(&rule.request)?;
+        let first = template.path(&arguments);
+        let target = page.filter(|_| !has_cursor).map(|url| pages::target(url, &first));
         Ok(Exchange {
             op,
-            url: Url { target: template.path(&sent, &id), ..self.root.clone() },
-            headers: headers::of(&own_headers, &sent, chosen.as_deref(), template.is_json(op)),
-            body: template.body(&sent, &id),
+            url: Url { target: target.unwrap_or(first), ..self.root.clone() },
+            headers: headers::of(Some(&self.rules), &rule, &arguments, template.content_type(op)),
+            body: template.body(&arguments),
             method: template.method,
-            names: [sent.key.plain(), id],
+            names: [sent.key.plain(), arguments.text("id")],
             visited: Vec::new(),
             executed: false,
             route: None,
+            expects_page: rule.ok.is_some() || rule.until.is_some() || !rule.capture.is_empty(),
         })
     }
 
-    async fn exchange(&mut self, op: &Op) -> io::Result<Outcome> {
-        let mut exchange = match self.request(op) {
+    async fn exchange(&mut self, op: &Op, page: Option<&str>) -> io::Result<Outcome> {
+        let mut exchange = match self.request(op, page) {
             Ok(exchange) => exchange,
             Err(why) => return Ok(Outcome::Reply(Reply::Fail(why))),
         };
@@ -242,15 +335,23 @@ impl HttpClient {
             let connection =
                 self.connections.get_mut(&(url.address, url.is_tls)).expect("it was opened");
             self.transcript.sent(method, &url.target, body);
-            let body = body.clone().into();
-            let sent = connection.send_with(method.clone(), &url.target, headers, body).await;
-            let answer = self.with_tls_hint(sent).await?;
-            self.transcript.received(&answer);
-            let mut listed = self.rules.missing.iter().chain(&self.rules.refused);
-            if !redirect::is_redirect(answer.status) || listed.any(|it| *it == answer.status) {
-                return Ok(exchange.end(answer, &self.transcript));
+            let (headers, body) =
+                (self.session.with_cookies(headers, &url.target), body.clone().into());
+            let sent = connection.request(method.clone(), &url.target, &headers, body).await;
+            let response = self
+                .with_tls_hint(sent.map(|(answer, headers)| Response { answer, headers }))
+                .await?;
+            let status = response.answer.status;
+            self.transcript.received(&response.answer);
+            self.session.keep_cookies(&response);
+            if needs_login(&url.target, &response.answer) {
+                self.setup.log_in_again();
             }
-            if let Some(outcome) = self.follow(&mut exchange, answer).await? {
+            let mut listed = self.rules.missing.iter().chain(&self.rules.refused);
+            if !redirect::is_redirect(status) || listed.any(|it| *it == status) {
+                return Ok(exchange.end(response, &self.transcript));
+            }
+            if let Some(outcome) = self.follow(&mut exchange, response).await? {
                 return Ok(outcome);
             }
         }
@@ -258,14 +359,14 @@ impl HttpClient {
 
     /// A TLS server responds to plain HTTP with 400, or drops the connection. If the cluster's first request ends
     /// so, a handshake shows whether that is the cause.
-    async fn with_tls_hint(&self, sent: io::Result<Answer>) -> io::Result<Answer> {
-        if self.root.is_tls || sent.as_ref().is_ok_and(|answer| answer.status != 400) {
+    async fn with_tls_hint(&self, sent: io::Result<Response>) -> io::Result<Response> {
+        if self.root.is_tls || sent.as_ref().is_ok_and(|it| it.answer.status != 400) {
             lock(&self.learned).needs_tls = Some(false);
             return sent;
         }
         if lock(&self.learned).needs_tls.is_none() {
             let handshake =
-                async { open(&Url { is_tls: true, ..self.root.clone() }, &self.rules).await };
+                async { open(&Url { is_tls: true, ..self.root.clone() }, Some(&self.rules)).await };
             let found = tokio::time::timeout(HANDSHAKE, handshake).await.is_ok_and(|it| it.is_ok());
             lock(&self.learned).needs_tls.get_or_insert(found);
         }
@@ -282,7 +383,7 @@ impl HttpClient {
     async fn follow(
         &mut self,
         exchange: &mut Exchange<'_>,
-        answer: Answer,
+        Response { answer, headers }: Response,
     ) -> io::Result<Option<Outcome>> {
         let (op, from, status) = (exchange.op, exchange.url.clone(), answer.status);
         let described = self.transcript.described(&from, op, &answer);
@@ -307,7 +408,7 @@ impl HttpClient {
             return handover;
         }
         if redirect::is_rejection(&first, &to.target) {
-            return unknown("that looks like a login or error page: check `headers`");
+            return unknown("that looks like a login or error page: check `headers` and `setup`");
         }
         let is_related = redirect::is_related(&first, &to.target, &exchange.names);
         if !is_related || (acknowledges && status == 302) {
@@ -321,14 +422,17 @@ impl HttpClient {
         }
         if acknowledges && self.needs_no_body(op) {
             let done = Answer { status: 200, location: answer.location.clone(), body: "".into() };
-            return Ok(Some(Outcome::Response(done, exchange.route.take())));
+            return Ok(Some(Outcome::Response(
+                Response { answer: done, headers },
+                exchange.route.take(),
+            )));
         }
         if let Err(why) = exchange.advance(to.clone(), acknowledges || status == 303) {
             return unknown(why);
         }
         exchange.executed |= acknowledges;
         if let Entry::Vacant(entry) = self.connections.entry((to.address, to.is_tls)) {
-            match open(&to, &self.rules).await {
+            match open(&to, Some(&self.rules)).await {
                 Ok(connection) => entry.insert(connection),
                 Err(_) if is_handover => return handover,
                 Err(error) => {
@@ -341,91 +445,11 @@ impl HttpClient {
 
     fn needs_no_body(&self, op: &Op) -> bool {
         let own = rule(&self.rules, &op.f).and_then(Rule::details);
-        result::needs_no_body(returns(self.api, &op.f)) && own.is_none_or(|own| own.value.is_none())
-    }
-
-    fn reply(&self, op: &Op, answer: &Answer) -> Reply {
-        let (shape, status, node) = (returns(self.api, &op.f), answer.status, self.root.node);
-        let missing = result::missing(shape).filter(|_| {
-            self.rules.missing.contains(&status)
-                && !Api::of(self.api).creating.contains(&op.f.as_str())
+        let is_in_body = |it: &Locator| matches!(it, Locator::Pointer(_) | Locator::Pattern { .. });
+        let reads_body = own.is_some_and(|own| {
+            own.value.is_some() || own.ok.is_some() || own.capture.values().any(is_in_body)
         });
-        let reply = match status {
-            // 204 is also the usual answer to a write that happened.
-            _ if missing.is_some() && (self.reads(op) || !answer.is_success()) => missing,
-            202 if !self.rules.accepted || self.reads(op) => {
-                Some(Reply::Info(format!("{node} answered 202: accepted, but not done yet")))
-            }
-            200..=299 => Some(match self.result(op, answer) {
-                Ok(result) => Reply::Ok(result),
-                Err(mistake) => Reply::Info(format!(
-                    "`{}`: {mistake}: {}",
-                    op.f,
-                    self.transcript.excerpt(answer)
-                )),
-            }),
-            _ if self.rules.refused.contains(&status) => Some(Reply::Redirect(None)),
-            // A conflict, a condition that does not hold, or a lock.
-            409 | 412 | 423 => result::conflict(shape).map(|reply| {
-                let conflicts = &mut lock(&self.learned).conflicts;
-                match matches!(reply, Reply::Ok(_)) && !conflicts.shows_state(&op.f, answer) {
-                    true => Reply::Fail(self.transcript.described(&self.root, op, answer)),
-                    false => reply,
-                }
-            }),
-            403 | 404 | 410 if shape == Returns::Returned => result::conflict(shape),
-            _ => None,
-        };
-        reply.unwrap_or_else(|| Reply::Info(self.transcript.described(&self.root, op, answer)))
-    }
-
-    /// Reads the result of an answer, and keeps the id that a later request needs.
-    fn result(&self, op: &Op, answer: &Answer) -> Result<Value, String> {
-        let (shape, body) = (returns(self.api, &op.f), String::from_utf8_lossy(&answer.body));
-        let own = rule(&self.rules, &op.f).and_then(Rule::details);
-        let general = self
-            .rules
-            .value
-            .as_deref()
-            .filter(|_| ![Returns::Whether, Returns::Leader].contains(&shape));
-        let place = own.and_then(|own| own.value.as_deref()).or(general);
-        let gives_handle =
-            handles().any(|(gives, needs)| gives == op.f && needs_handle(&self.rules, needs));
-        let result =
-            match result::read(shape, &body, place, own.and_then(|own| own.each.as_deref())) {
-                // The id shows that it happened.
-                Err(_) if gives_handle && shape == Returns::Whether && place.is_none() => {
-                    Value::Bool(true)
-                }
-                result => result?,
-            };
-        let result = match shape {
-            Returns::Text | Returns::Texts | Returns::Message => {
-                let names = [op.key.plain()].into_iter().chain(self.id(op, &Value::Nil));
-                self.frames.remove(result, &Vec::from_iter(names))
-            }
-            _ => result,
-        };
-        let element = match (shape, &result) {
-            _ if op.f == CREATE => &Value::Nil,
-            (_, Value::Text(text)) if text == EMPTY && offers(&self.rules, CREATE) => {
-                return Ok(Value::Nil);
-            }
-            (Returns::Message, Value::Nil) | (_, Value::Bool(false)) => return Ok(result),
-            (Returns::Message, message) if gives_handle => message,
-            _ if gives_handle => &op.value,
-            _ => return Ok(result),
-        };
-        let id = id(answer, own.and_then(|own| own.id.as_deref()).unwrap_or("/id"))?;
-        let ids = &mut lock(&self.learned).ids;
-        // All objects are created with the same value, so an idempotency key may make them one object.
-        if op.f == CREATE && self.rules.has_in_header("value") && ids.values().any(|it| *it == id) {
-            return Err(format!(
-                "two keys got the id `{id}`; add `${{key}}` to the header with `${{value}}`"
-            ));
-        }
-        ids.insert((op.key.clone(), element.clone()), id);
-        Ok(result)
+        result::needs_no_body(returns(self.api, &op.f)) && !reads_body
     }
 }
 
@@ -451,28 +475,21 @@ impl Exchange<'_> {
     }
 
     /// The outcome for a response that is not a redirect.
-    fn end(self, answer: Answer, transcript: &Transcript) -> Outcome {
-        let is_html = self.route.is_some() && answer.body.trim_ascii_start().starts_with(b"<");
+    fn end(self, response: Response, transcript: &Transcript) -> Outcome {
+        let answer = &response.answer;
+        let is_html = self.route.is_some()
+            && !self.expects_page
+            && answer.body.trim_ascii_start().starts_with(b"<");
         // After an acknowledgement, no error means that the write did not happen.
         if is_html || (self.executed && !answer.is_success()) {
-            let (last, target) = (
-                transcript.described(&self.url, self.op, &answer),
-                redacted(&self.url.target, &[]),
-            );
+            let (last, target) =
+                (transcript.described(&self.url, self.op, answer), redacted(&self.url.target, &[]));
             return Outcome::Reply(Reply::Info(format!("after a redirect to `{target}`, {last}")));
         }
-        Outcome::Response(answer, self.route)
+        Outcome::Response(response, self.route)
     }
 }
 
 fn is_trial(op: &Op) -> bool {
     matches!(&op.key, Value::Text(key) if key == Probe::KEY)
-}
-
-/// The id at a place of an answer, or else at the end of its `Location`.
-fn id(answer: &Answer, place: &str) -> Result<String, String> {
-    let json = serde_json::from_slice::<serde_json::Value>(&answer.body).ok();
-    let found = json.and_then(|json| Some(result::text(json.pointer(place)?)?.plain()));
-    let located = || redirect::segments(answer.location.as_deref()?).pop();
-    found.or_else(located).ok_or_else(|| format!("no id at `{place}` in the answer"))
 }

@@ -6,7 +6,7 @@
 
 use super::request::{Template, filled};
 use super::rules::offers;
-use chaos::plan::http::HttpRules;
+use chaos::plan::http::{HttpRules, Rule};
 use chaos_node::Value;
 use percent_encoding::percent_decode_str;
 use serde_json::Value as Json;
@@ -29,7 +29,8 @@ pub(super) struct Frames {
 
 impl Frames {
     pub(super) fn of(rules: &HttpRules) -> Frames {
-        let templates = rules.http.values().filter_map(|rule| Template::read(rule.request()).ok());
+        let steps = rules.http.values().flat_map(Rule::steps);
+        let templates = steps.filter_map(|rule| Template::read(rule.request()).ok());
         let texts = templates.flat_map(|template| texts(&template));
         let texts =
             BTreeSet::from_iter(texts.filter(|it| it.contains(VALUE) && !it.contains(OTHER)));

@@ -1,8 +1,8 @@
 //! The user's headers, with an operation's arguments and environment variables filled in.
 
-use super::request::{filled, part};
+use super::request::{Arguments, filled};
 use crate::server::variable;
-use chaos::plan::http::PLACEHOLDERS;
+use chaos::plan::http::{DetailedRule, HttpRules, PLACEHOLDERS};
 use chaos_node::{Op, Value};
 use hyper::header::{HeaderName, HeaderValue};
 use percent_encoding::{CONTROLS, utf8_percent_encode};
@@ -27,20 +27,23 @@ pub(super) fn check(headers: &BTreeMap<String, String>) -> Result<(), String> {
     Ok(())
 }
 
-/// The headers that apply to an operation. `id` is the id that the server chose, if any.
+/// The headers of the client and of a rule that apply to a request. Those of the rule win.
 pub(super) fn of(
-    headers: &BTreeMap<String, String>,
-    op: &Op,
-    id: Option<&str>,
-    is_json: bool,
+    rules: Option<&HttpRules>,
+    rule: &DetailedRule,
+    arguments: &Arguments<'_>,
+    content_type: Option<&str>,
 ) -> Vec<(String, String)> {
-    const TYPE: &str = "Content-Type";
-    let header =
-        |(name, template): (&String, &String)| Some((name.clone(), value(template, op, id)?));
-    let mut headers: Vec<_> = headers.iter().filter_map(header).collect();
-    // Most frameworks read JSON only if it is called JSON.
-    if is_json && !headers.iter().any(|(name, _)| name.eq_ignore_ascii_case(TYPE)) {
-        headers.push((TYPE.to_owned(), "application/json".to_owned()));
+    let templates = rule.headers.iter().chain(rules.into_iter().flat_map(|it| &it.headers));
+    let own =
+        templates.filter_map(|(name, template)| Some((name.clone(), value(template, arguments)?)));
+    let mut headers: Vec<(String, String)> = Vec::new();
+    for (name, value) in
+        own.chain(content_type.map(|it| ("Content-Type".to_owned(), it.to_owned())))
+    {
+        if !headers.iter().any(|(earlier, _)| earlier.eq_ignore_ascii_case(&name)) {
+            headers.push((name, value));
+        }
     }
     headers
 }
@@ -48,24 +51,26 @@ pub(super) fn of(
 /// The name in the header `Host`, without its port.
 pub(super) fn host_name(headers: &BTreeMap<String, String>) -> Option<String> {
     let (_, template) = headers.iter().find(|(name, _)| name.eq_ignore_ascii_case("host"))?;
-    let host = value(template, &Op { f: String::new(), key: Value::Nil, value: Value::Nil }, None)?;
+    let op = Op { f: String::new(), key: Value::Nil, value: Value::Nil };
+    let host = value(
+        template,
+        &Arguments { op: &op, id: None, request_id: "", captured: &BTreeMap::new() },
+    )?;
     host.split(':').next().map(str::to_owned)
 }
 
-/// `None` if the template names something that the operation does not have.
-fn value(template: &str, op: &Op, id: Option<&str>) -> Option<String> {
+/// `None` if the template names something that the request does not have.
+fn value(template: &str, arguments: &Arguments<'_>) -> Option<String> {
     let mut applies = true;
     let value = filled(template, |name| {
-        applies &= match name {
-            "key" => op.key != Value::Nil,
-            "value" => op.value != Value::Nil,
-            "from" | "to" => op.f == "cas" || op.f == "transfer",
-            "amount" => op.f == "transfer",
-            "id" => id.is_some(),
-            _ => return variable(name).unwrap_or_default(),
-        };
-        let text =
-            utf8_percent_encode(&part(name, op, id.unwrap_or_default()), CONTROLS).to_string();
+        let text = arguments.get(name);
+        applies &= text.is_some();
+        let text = text.unwrap_or_default();
+        if !PLACEHOLDERS.contains(&name) && !arguments.captured.contains_key(name) {
+            // A variable, which the user has written as it is meant to be sent.
+            return text;
+        }
+        let text = utf8_percent_encode(&text, CONTROLS).to_string();
         // Inside a quoted string (RFC 9110, section 5.6.4).
         match template.contains('"') {
             true => text.replace('\\', r"\\").replace('"', "\\\""),
@@ -77,9 +82,13 @@ fn value(template: &str, op: &Op, id: Option<&str>) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{HeaderValue, Op, Value, value};
+    use super::{Arguments, HeaderValue, Op, Value};
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
+
+    fn value(template: &str, op: &Op, id: Option<&str>) -> Option<String> {
+        super::value(template, &Arguments { op, id, request_id: "", captured: &[].into() })
+    }
 
     fn op(f: &str, value: Value) -> Op {
         Op { f: f.to_owned(), key: "k1".into(), value }

@@ -4,21 +4,30 @@ mod client;
 mod conflict;
 mod frames;
 mod headers;
+mod pages;
 mod redirect;
+mod reply;
 mod request;
+mod response;
 mod result;
 mod rules;
+mod session;
+pub(super) mod setup;
+mod step;
+mod submit;
 mod transcript;
 
 pub(super) use client::connect;
 pub(super) use rules::{check, offers};
 
 use crate::sync::lock;
+use chaos::plan::setup::DetailedStep;
 use chaos_node::Value;
 use chaos_system::Place;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex};
+use tokio::task::AbortHandle;
 
 /// What the clients of one cluster have learned about it.
 #[derive(Debug, Default)]
@@ -29,6 +38,15 @@ pub(super) struct Learned {
     routes: redirect::Routes,
     /// Whether it serves TLS although the rules do not say so. `None` until a request has succeeded or failed.
     needs_tls: Option<bool>,
+    /// That of the setup.
+    session: session::Session,
+    /// The steps that renew it, each with its node, and the task that last did.
+    logins: Vec<(DetailedStep, redirect::Url)>,
+    login: Option<AbortHandle>,
+    /// The session of each acknowledged `submit`, by its value.
+    submissions: BTreeMap<Value, session::Session>,
+    /// Whether the submission of the trial was ever confirmed.
+    has_confirmed: bool,
 }
 
 /// The running clusters, by the address of their first nodes.
@@ -38,7 +56,8 @@ pub(super) struct Clusters(Mutex<BTreeMap<Ipv4Addr, Arc<Mutex<Learned>>>>);
 impl Clusters {
     /// Forgets the cluster that had these addresses before.
     pub(super) fn begin(&self, at: &Place) {
-        lock(&self.0).remove(&at.addresses[0]);
+        let old = lock(&self.0).remove(&at.addresses[0]);
+        old.and_then(|it| lock(&it).login.take()).iter().for_each(AbortHandle::abort);
     }
 
     pub(super) fn of(&self, at: &Place) -> Arc<Mutex<Learned>> {

@@ -1,9 +1,13 @@
 //! A request with places for an operation's key and value: `PUT /kv/${key} {"v": "${value}"}`.
 
-use chaos::plan::http::PLACEHOLDERS;
+use super::rules::NEXT;
+use crate::server::variable;
 use chaos_connection::http::Method;
 use chaos_node::{Op, Value};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use std::collections::BTreeMap;
+
+const JSON: &str = "application/json";
 
 /// All but the unreserved characters of RFC 3986.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
@@ -25,35 +29,51 @@ impl Template<'_> {
         let (path, body) = rest.trim().split_once(char::is_whitespace).unwrap_or((rest.trim(), ""));
         let writes = [Method::PUT, Method::POST, Method::PATCH].contains(&method);
         let body = if body.is_empty() && writes { "${value}" } else { body.trim_start() };
-        let mut names = text.split("${").skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
-        match names.find(|name| !PLACEHOLDERS.contains(name)) {
-            _ if path.to_ascii_lowercase().starts_with("https://") => Err(HTTPS.to_owned()),
-            _ if path.to_ascii_lowercase().starts_with("http://") => Err(ABSOLUTE.to_owned()),
-            _ if !path.starts_with('/') => Err(FORM.to_owned()),
-            Some(name) => Err(format!(
-                "unknown place `${{{name}}}`, expected one of: {}",
-                PLACEHOLDERS.join(", ")
-            )),
-            None => Ok(Template { method, path, body }),
+        match path.to_ascii_lowercase() {
+            url if url.starts_with("https://") => Err(HTTPS.to_owned()),
+            url if url.starts_with("http://") => Err(ABSOLUTE.to_owned()),
+            url if !url.starts_with('/') => Err(FORM.to_owned()),
+            _ => Ok(Template { method, path, body }),
         }
     }
 
-    pub(super) fn path(&self, op: &Op, id: &str) -> String {
-        filled(self.path, |name| utf8_percent_encode(&part(name, op, id), RESERVED).to_string())
+    pub(super) fn path(&self, arguments: &Arguments<'_>) -> String {
+        filled(self.path, |name| encoded(&arguments.text(name)))
     }
 
-    pub(super) fn body(&self, op: &Op, id: &str) -> String {
+    pub(super) fn body(&self, arguments: &Arguments<'_>) -> String {
         filled(self.body, |name| {
-            let text = part(name, op, id);
-            let is_list = name == "value" && matches!(op.value, Value::List(_));
-            if self.is_json(op) && !is_list { escaped(&text) } else { text }
+            let text = arguments.text(name);
+            match self.content_type(arguments.op) {
+                Some(JSON) if name == "value" && matches!(arguments.op.value, Value::List(_)) => {
+                    text
+                }
+                Some(JSON) => escaped(&text),
+                Some(_) => encoded(&text),
+                None => text,
+            }
         })
     }
 
-    pub(super) fn is_json(&self, op: &Op) -> bool {
-        self.body.starts_with(['{', '['])
-            || (self.body == "${value}" && matches!(op.value, Value::List(_)))
+    /// Most frameworks read JSON and forms only if they are declared.
+    pub(super) fn content_type(&self, op: &Op) -> Option<&'static str> {
+        let is_name = |name: &str| {
+            !name.is_empty()
+                && name.chars().all(|c| c.is_ascii_alphanumeric() || "_-.%[]".contains(c))
+        };
+        let is_list = self.body == "${value}" && matches!(op.value, Value::List(_));
+        if self.body.starts_with(['{', '[']) || is_list {
+            return Some(JSON);
+        }
+        self.body
+            .split_once('=')
+            .filter(|(name, _)| is_name(name))
+            .map(|_| "application/x-www-form-urlencoded")
     }
+}
+
+fn encoded(text: &str) -> String {
+    utf8_percent_encode(text, RESERVED).to_string()
 }
 
 /// Replaces each `${name}`. What is put in is not searched again.
@@ -66,23 +86,52 @@ pub(super) fn filled(template: &str, mut value: impl FnMut(&str) -> String) -> S
     })
 }
 
-pub(super) fn part(name: &str, op: &Op, id: &str) -> String {
-    let nth = |at: usize| match &op.value {
-        Value::List(parts) => match parts.get(at) {
-            // A transfer names its parts: `["from", 1]`.
-            Some(Value::List(pair)) => pair.last().map(Value::plain),
-            other => other.map(Value::plain),
-        },
-        _ => None,
-    };
-    match (name, &op.value) {
-        ("key", _) => op.key.plain(),
-        ("id", _) => id.to_owned(),
-        ("from", _) => nth(0).unwrap_or_default(),
-        ("to", _) => nth(1).unwrap_or_default(),
-        ("amount", _) => nth(2).unwrap_or_default(),
-        (_, Value::List(_)) => serde_json::to_string(&op.value).expect("a value is plain data"),
-        (_, value) => value.plain(),
+/// What the placeholders of a request stand for.
+pub(super) struct Arguments<'a> {
+    pub(super) op: &'a Op,
+    /// The id that the server chose, if any.
+    pub(super) id: Option<&'a str>,
+    pub(super) request_id: &'a str,
+    pub(super) captured: &'a BTreeMap<String, String>,
+}
+
+impl Arguments<'_> {
+    /// None if the operation has no such part, or the value is not captured yet.
+    pub(super) fn get(&self, name: &str) -> Option<String> {
+        let Op { f, key, value } = self.op;
+        let nth = |at: usize| match value {
+            Value::List(parts) => match parts.get(at) {
+                // A transfer names its parts: `["from", 1]`.
+                Some(Value::List(pair)) => pair.last().map(Value::plain),
+                other => other.map(Value::plain),
+            },
+            _ => None,
+        };
+        match (name, value) {
+            _ if let Some(captured) = self.captured.get(name) => Some(captured.clone()),
+            ("key", _) => Some(key).filter(|key| **key != Value::Nil).map(Value::plain),
+            ("id", _) => self.id.map(str::to_owned),
+            ("request_id", _) => Some(self.request_id.to_owned()).filter(|it| !it.is_empty()),
+            ("from" | "to" | "amount", _) if f != "cas" && f != "transfer" => None,
+            ("from", _) => nth(0),
+            ("to", _) => nth(1),
+            ("amount", _) => nth(2),
+            ("value", Value::Nil) => None,
+            ("value", Value::List(_)) => serde_json::to_string(value).ok(),
+            ("value", _) => Some(value.plain()),
+            (NEXT, _) => None,
+            _ => variable(name),
+        }
+    }
+
+    /// The same for a place that needs some text.
+    pub(super) fn text(&self, name: &str) -> String {
+        self.get(name).unwrap_or_else(|| match name {
+            _ if self.op.f.is_empty() => String::new(),
+            "key" | "id" => self.op.key.plain(),
+            "value" => self.op.value.plain(),
+            _ => String::new(),
+        })
     }
 }
 
@@ -94,7 +143,7 @@ fn escaped(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::Template;
+    use super::{Arguments, Template};
     use chaos_node::Op;
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
@@ -106,15 +155,19 @@ mod tests {
         fn what_a_server_chose_stays_text(id in r#"(\$\{key\}|[ -~\né]){0,9}"#) {
             let rule = Template::read(r#"PUT /a/${id} {"id": "${id}"}"#).unwrap();
             let op = Op { f: "put".to_owned(), key: "k1".into(), value: "1".into() };
-            let body: serde_json::Value = serde_json::from_str(&rule.body(&op, &id)).unwrap();
+            let arguments = Arguments { op: &op, id: Some(&id), request_id: "", captured: &[].into() };
+            let form = Template::read("POST /a id=${id}&n=1").unwrap().body(&arguments);
+            prop_assert_eq!(form.matches(['&', '=', ' ', '+']).count(), 3);
+            let body: serde_json::Value = serde_json::from_str(&rule.body(&arguments)).unwrap();
             prop_assert_eq!(body["id"].as_str(), Some(&*id));
-            prop_assert!(!rule.path(&op, &id)[3..].contains(['/', '?', '#', ' ', '\n']));
+            prop_assert!(!rule.path(&arguments)[3..].contains(['/', '?', '#', ' ', '\n']));
         }
 
         #[test]
         fn a_rule_that_is_accepted_has_a_path(text in r"(GET|PUT|\$\{|key|[ /{}é]){0,9}") {
             let op = Op { f: "put".to_owned(), key: "k1".into(), value: "1".into() };
-            prop_assert!(Template::read(&text).ok().is_none_or(|rule| rule.path(&op, "").starts_with('/')));
+            let arguments = Arguments { op: &op, id: None, request_id: "", captured: &[].into() };
+            prop_assert!(Template::read(&text).ok().is_none_or(|rule| rule.path(&arguments).starts_with('/')));
         }
     }
 }

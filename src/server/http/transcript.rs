@@ -1,9 +1,10 @@
 //! The last request of a client and its response, for reports. Headers are left out.
 
 use super::redirect::Url;
+use super::session::Session;
 use crate::secrets::{is_secret, redacted};
 use crate::server::variable;
-use chaos::plan::http::HttpRules;
+use chaos::notes::Exchange;
 use chaos::plan::server::ServerPlan;
 use chaos::text::shortened;
 use chaos_connection::http::{Answer, Method};
@@ -21,13 +22,37 @@ pub(super) struct Transcript {
 }
 
 impl Transcript {
-    pub(super) fn new(plan: &ServerPlan, rules: &HttpRules) -> Transcript {
-        let headers = rules.headers.iter().filter(|(name, _)| is_secret(name));
+    pub(super) fn new(plan: &ServerPlan) -> Transcript {
+        let headers = plan
+            .http()
+            .into_iter()
+            .flat_map(|rules| &rules.headers)
+            .filter(|(name, _)| is_secret(name));
         let literal = headers.filter_map(|(_, value)| value.rsplit(' ').next().map(str::to_owned));
         Transcript {
             secrets: plan.variables().filter_map(variable).chain(literal).collect(),
             last: None,
         }
+    }
+
+    /// Also hides the captured values whose names look like those of secrets.
+    pub(super) fn hide(&mut self, session: &Session) {
+        for (name, value) in &session.values {
+            if (is_secret(name) || name == "csrf" || name.ends_with("key"))
+                && !self.secrets.contains(value)
+            {
+                self.secrets.push(value.clone());
+            }
+        }
+    }
+
+    pub(super) fn redacted(&self, text: &str) -> String {
+        self.shown(text, MOST / 2)
+    }
+
+    pub(super) fn last_exchange(&self) -> String {
+        let (request, response) = self.last.clone().unwrap_or_default();
+        Exchange { event: 0, request, response }.to_string()
     }
 
     pub(super) fn sent(&mut self, method: &Method, target: &str, body: &str) {

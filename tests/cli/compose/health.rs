@@ -22,7 +22,7 @@ fn an_exit_with_0_is_that_of_a_job_only_if_it_needs_no_fault() {
     // The second would still run when the outage begins.
     for job in ["true", "sleep 5; wget -q db/seed"] {
         let ended = beside_db(job, "").run(OUTAGE, "--exact").code(0);
-        assert!(ended.out.contains("jobs     app\n"), "{ended}");
+        assert!(ended.out.contains("jobs     app (exited"), "{ended}");
     }
 }
 

@@ -5,8 +5,10 @@ use super::commands;
 use super::disk::Disk;
 use super::node::{Node, log_end};
 use super::probe::{Prober, Served};
+use super::setup;
 use super::startup;
-use super::state::Cluster;
+use super::state::{Cluster, TICK};
+use super::suite;
 use super::transport::Transport;
 use crate::process::Arena;
 use crate::process::launcher::{Group, Launcher, Site, Symptoms};
@@ -66,13 +68,43 @@ pub(super) async fn boot(cluster: &mut Cluster) -> Result<Option<Served>, String
     }
     if cluster.nodes.iter().all(|node| node.service.is_none()) {
         commands::await_setup(cluster, since).await?;
-        return probe(cluster, since, true).await;
+        return match set_up(cluster).await {
+            Ok(took) => probe(cluster, since + took, true).await,
+            Err(_) if is_disturbed(cluster) => Ok(None),
+            Err(reason) => Err(reason),
+        };
     }
     // Each step has its own time limit, because services state how long they take.
     startup::start(cluster).await?;
+    set_up(cluster).await?;
     commands::await_setup(cluster, cluster.now()).await?;
     startup::settle(cluster).await?;
     probe(cluster, cluster.now(), true).await
+}
+
+/// Runs the user's setup, and then the suite without faults. Returns how long that took.
+async fn set_up(cluster: &mut Cluster) -> Result<Nanos, String> {
+    let (site, began) = (cluster.site.clone(), cluster.now());
+    let server = site.spec.target.server.as_ref();
+    let Some(server) = server.filter(|it| !it.setup.is_empty() || it.tests.is_some()) else {
+        return Ok(Nanos::ZERO);
+    };
+    // Without a lifecycle, only its port shows that a node has started.
+    let deadline = began + cluster.launcher.software().habits().boot_timeout;
+    let is_silent = |node: &Node| {
+        node.service.is_none()
+            && node.leaders().first().is_none_or(|pid| listeners(*pid).is_empty())
+    };
+    let serving = usize::from(site.spec.sessions.nodes);
+    while cluster.nodes.iter().take(serving).any(is_silent) && cluster.now() < deadline {
+        commands::exited_early(cluster).map_or(Ok(()), Err)?;
+        cluster.until(sleep(TICK.into()), |_| false).await?;
+    }
+    setup::run(cluster, server).await?;
+    if let Some(command) = server.suite() {
+        suite::record(cluster, &command).await?;
+    }
+    Ok(cluster.now() - began)
 }
 
 /// Whether a fault hit the boot. A cluster that does not serve then has failed to recover from it.

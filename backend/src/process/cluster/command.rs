@@ -4,6 +4,7 @@ use super::reporters::Reporters;
 use super::time_limit::TimeLimit;
 use crate::container::runtime::NOT_STARTED;
 use crate::process::NodeProcess;
+use crate::process::localhost::Localhost;
 use chaos::crash_reports::Report;
 use chaos::notes::{CommandEnd, CommandFailure, CommandResult, TestOutcome, TestResult};
 use chaos::plan::template::{CommandKind, TestCommand};
@@ -11,7 +12,7 @@ use chaos::test_output::{Diagnosis, TestScanner, without_framing};
 use chaos::text::shortened;
 use chaos_node::Nanos;
 use std::borrow::Cow;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::rc::Rc;
@@ -19,6 +20,8 @@ use std::rc::Rc;
 /// The end of the output that a failure shows.
 const LAST_LINES: usize = 40;
 const LONGEST_LINE: usize = 300;
+/// A step of `setup` may capture a token from a line.
+const LONGEST_LINE_OF_SETUP: usize = 16 << 10;
 /// How long a daemon that it started may keep its output open.
 const LINGER: Nanos = Nanos::from_secs(1);
 /// The exit codes of a shell that cannot start a program.
@@ -32,9 +35,38 @@ pub(super) struct Commands {
     pub(super) running: BTreeMap<u64, Running>,
     /// Whether any was killed.
     pub(super) has_unfinished: bool,
-    /// The result of the one that ended last.
-    pub(super) last: Option<CommandResult>,
+    /// The one that ended last.
+    pub(super) last: Option<Finished>,
+    /// From the first command on that needs it.
+    pub(super) localhost: Option<Localhost>,
+    /// What the suite did before the faults.
+    pub(super) baseline: Option<SuiteBaseline>,
     count: u64,
+}
+
+/// A command that is over.
+pub(super) struct Finished {
+    pub(super) end: CommandEnd,
+    /// The results of tests that [`Running::printed`] has not returned.
+    pub(super) tests: Vec<TestResult>,
+    /// The end of its output.
+    pub(super) output: String,
+}
+
+pub(super) struct SuiteBaseline {
+    /// The tests that passed twice, as far as the runner names those.
+    pub(super) passed: BTreeSet<String>,
+    /// Those that failed at least once.
+    pub(super) excluded: BTreeSet<String>,
+    /// The longer of the two executions.
+    pub(super) took: Nanos,
+}
+
+impl SuiteBaseline {
+    /// How long a later execution may take.
+    pub(super) fn limit(&self) -> Nanos {
+        self.took * 3 + Nanos::from_secs(30)
+    }
 }
 
 impl Commands {
@@ -58,8 +90,10 @@ pub(super) struct Running {
     exited: Option<Nanos>,
     stop: Option<Stop>,
     tail: VecDeque<String>,
-    /// For `chaos test`.
+    /// For `chaos test` and suites.
     scanner: Option<TestScanner>,
+    /// Those of a suite are compared at its end.
+    results: Vec<TestResult>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,6 +109,7 @@ impl Running {
         (began, timeout): (Nanos, Nanos),
         is_test: bool,
     ) -> Running {
+        let names_tests = is_test || command.kind == CommandKind::Suite;
         Running {
             command,
             client: None,
@@ -86,13 +121,15 @@ impl Running {
             exited: None,
             stop: None,
             tail: VecDeque::new(),
-            scanner: is_test.then(TestScanner::default),
+            scanner: names_tests.then(TestScanner::default),
+            results: Vec::new(),
         }
     }
 
     /// What its lines begin with in the log of its node.
     pub(super) fn prefix(&self) -> String {
-        if self.scanner.is_some() { String::new() } else { format!("[{}] ", self.command.name) }
+        let is_alone = self.scanner.is_some() && self.command.kind != CommandKind::Suite;
+        if is_alone { String::new() } else { format!("[{}] ", self.command.name) }
     }
 
     /// A line of its output as people read it.
@@ -107,10 +144,18 @@ impl Running {
                 self.tail.pop_front();
             }
             let logged = String::from_utf8_lossy(&logged);
-            self.tail.push_back(shortened(logged.trim_end(), LONGEST_LINE).into_owned());
+            let is_setup = self.command.kind == CommandKind::Setup;
+            let longest = if is_setup { LONGEST_LINE_OF_SETUP } else { LONGEST_LINE };
+            self.tail.push_back(shortened(logged.trim_end(), longest).into_owned());
         }
         // What follows a timeout is its consequence.
-        self.scanner.as_mut().filter(|_| self.stop.is_none())?.line(&String::from_utf8_lossy(line))
+        let scanner = self.scanner.as_mut().filter(|_| self.stop.is_none())?;
+        let result = scanner.line(&String::from_utf8_lossy(line))?;
+        if self.command.kind != CommandKind::Suite {
+            return Some(result);
+        }
+        self.results.push(result);
+        None
     }
 
     pub(super) fn interrupt(&mut self) {
@@ -133,19 +178,14 @@ impl Running {
             .then_some(status)
     }
 
-    /// What to note of its end, and the results of tests that `printed` has not returned.
-    pub(super) fn end(
-        mut self,
-        status: ExitStatus,
-        has_lost_container: bool,
-    ) -> (CommandEnd, Vec<TestResult>) {
-        let (name, mut tests) = (self.command.name.clone(), Vec::new());
+    pub(super) fn end(mut self, status: ExitStatus, has_lost_container: bool) -> Finished {
+        let (name, mut tests) = (self.command.name.clone(), std::mem::take(&mut self.results));
         if let Some(scanner) = &mut self.scanner {
             self.reporters.iter().for_each(|it| it.read(scanner));
             if self.stop == Some(Stop::Timeout) {
                 scanner.timed_out();
             }
-            tests = scanner.remaining();
+            tests.extend(scanner.remaining());
         }
         let result = match self.stop {
             Some(Stop::Interrupt) => CommandResult::Interrupted,
@@ -171,7 +211,8 @@ impl Running {
         };
         let (client, is_setup) =
             (self.client.map(|it| it as u64), self.command.kind == CommandKind::First);
-        (CommandEnd { command: name, client, is_setup, result }, tests)
+        let end = CommandEnd { command: name, client, is_setup, result };
+        Finished { end, tests, output: self.output() }
     }
 
     /// Why its exit is neither a pass nor a failure.
@@ -182,9 +223,9 @@ impl Running {
             |what: &str| format!("{what} could not start a program ({status}){}", self.cause(None));
         let Some(scanner) = &self.scanner else {
             let late = || {
-                format!(
-                    "`{name}` did not finish within {limit}: if it needs longer, raise `timeouts.operation`"
-                )
+                let is_setup = self.command.kind == CommandKind::Setup;
+                let key = if is_setup { "patience" } else { "timeouts.operation" };
+                format!("`{name}` did not finish within {limit}: if it needs longer, raise `{key}`")
             };
             return self
                 .stop
@@ -233,6 +274,11 @@ impl Running {
         let output = self.output();
         let reported = message.or_else(|| Some(Report::all(&output).last()?.headline()));
         let last = || self.tail.iter().rfind(|line| !line.is_empty()).cloned();
-        reported.or_else(last).map(|it| format!(": {it}")).unwrap_or_default()
+        // A usage message or a summary often follows the error.
+        let is_sought = matches!(self.command.kind, CommandKind::Suite | CommandKind::Setup);
+        let error = || {
+            self.tail.iter().rfind(|it| is_sought && it.to_lowercase().contains("error:")).cloned()
+        };
+        reported.or_else(error).or_else(last).map(|it| format!(": {it}")).unwrap_or_default()
     }
 }

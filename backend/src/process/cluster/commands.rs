@@ -1,19 +1,24 @@
 //! Starts the test commands of a plan, and runs those that come before and after the faults.
 
-use super::command::Running;
+use super::command::{Finished, Running};
 use super::node::Node;
 use super::output::Source;
 use super::reporters::Reporters;
 use super::state::{Cluster, TICK, Timer};
 use crate::antithesis::{self, Writer};
-use crate::process::Kind;
-use crate::process::launcher::on_host;
+use crate::process::launcher::{Site, on_host};
+use crate::process::localhost::Localhost;
 use crate::process::sockets::listeners;
+use crate::process::{Kind, NodeCommand, NodeProcess};
 use chaos::notes::{CommandEnd, CommandResult, Note};
 use chaos::plan::Plan;
-use chaos::plan::template::{CommandKind, Template, TestCommand};
+use chaos::plan::template::{CommandKind, TestCommand};
+use chaos::test_output::REPORTERS;
 use chaos_node::{Nanos, NodeId};
+use std::collections::BTreeMap;
 use std::future::pending;
+use std::io;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::rc::Rc;
 use tokio::time::sleep;
@@ -24,10 +29,16 @@ const OPTIONAL_SETUP: Nanos = Nanos::from_secs(15);
 /// The error says why the command does not run.
 pub(super) fn start(
     cluster: &mut Cluster,
-    template: &Template,
     command: &TestCommand,
+    env: &BTreeMap<String, String>,
     client: Option<usize>,
 ) -> Result<(), String> {
+    // A suite that began before the faults becomes the client's first operation.
+    let mut running = cluster.commands.running.values_mut();
+    if let Some(early) = running.find(|it| it.command.kind == CommandKind::Suite) {
+        early.client = client;
+        return Ok(());
+    }
     let (site, launcher) = (cluster.site.clone(), cluster.launcher.clone());
     let node = command.node.unwrap_or(NodeId(1));
     let is_contained = command.node.is_some_and(|node| launcher.is_container(node));
@@ -37,20 +48,25 @@ pub(super) fn start(
     }
     let inside = command.node.and_then(|node| launcher.exec(&site, node, &command.argv));
     let mut process = inside.unwrap_or_else(|| {
-        on_host(launcher.software(), &site.places[0], &command.argv, Kind::Driver)
+        on_host(launcher.software(), site.place(node), &command.argv, Kind::Driver)
     });
     let id = cluster.commands.count();
     let output = match is_contained {
         true => PathBuf::from(antithesis::IN_CONTAINER),
         false => antithesis::directory(site.place(node)),
     };
-    let env =
-        antithesis::environment(&output, Writer::Command).into_iter().chain(template.env.clone());
+    let env = antithesis::environment(&output, Writer::Command).into_iter().chain(env.clone());
+    // Reporters are files of the host, so pytest in a container names its tests in its text.
+    let names_tests = if is_contained { ("PYTEST_ADDOPTS", "-rfEps") } else { (REPORTERS, "1") };
+    process.env.extend(
+        (command.kind == CommandKind::Suite).then(|| (names_tests.0.into(), names_tests.1.into())),
+    );
     process.env.extend(env.map(|(name, value)| (name.into(), value.into())));
     let failed = |error| format!("cannot start `{}`: {error}", command.argv[0]);
     let directory = site.place(node).data.with_extension("reporters");
     let reporters = Reporters::add(&mut process, directory).map_err(failed)?;
     let spawned = match process.kind {
+        Kind::Driver if needs_localhost(&site, command) => spawn_on_localhost(cluster, &process),
         Kind::Driver => site.arena.spawn_client(&process),
         _ => site.arena.spawn(node, &process),
     };
@@ -62,7 +78,11 @@ pub(super) fn start(
     if is_contained {
         cluster.node(node).adopt(&process);
     }
-    let timeout = site.spec.sessions.timeouts.operation;
+    let timeout = match (command.kind, &cluster.commands.baseline) {
+        (CommandKind::Setup, _) => launcher.software().habits().boot_timeout,
+        (CommandKind::Suite, Some(baseline)) => baseline.limit(),
+        _ => site.spec.sessions.timeouts.operation,
+    };
     if site.spec.target.is_test() {
         // Its ticks become rare.
         cluster.after(timeout + Nanos::from_millis(1), Timer::Commands);
@@ -79,11 +99,43 @@ pub(super) fn start(
     Ok(())
 }
 
+/// Other commands are in the network of the clients, where they reach all nodes by their addresses.
+fn needs_localhost(site: &Site, command: &TestCommand) -> bool {
+    let is_compose = site.spec.target.server.as_ref().is_some_and(|it| it.compose.is_some());
+    command.kind == CommandKind::Suite || (command.kind == CommandKind::Setup && is_compose)
+}
+
+fn spawn_on_localhost(cluster: &mut Cluster, command: &NodeCommand) -> io::Result<NodeProcess> {
+    let site = &cluster.site;
+    let localhost = match cluster.commands.localhost.take() {
+        Some(localhost) => localhost,
+        None => Localhost::new(&site.arena, published(site))?,
+    };
+    cluster.commands.localhost.insert(localhost).spawn(&site.arena, command)
+}
+
+/// The ports that a Compose project publishes. A server without those has the port of each role.
+fn published(site: &Site) -> BTreeMap<u16, SocketAddr> {
+    let server = site.spec.target.server.as_ref();
+    let compose = server.and_then(|it| it.compose.as_ref());
+    let own = site.places.iter().take(if compose.is_some() { 1 } else { usize::MAX });
+    let mut ports: BTreeMap<_, _> = own.rev().map(|it| (it.port(0), it.socket(0))).collect();
+    for port in compose.into_iter().flat_map(|it| &it.published) {
+        let node = server.and_then(|it| it.node_named(&port.service));
+        ports.extend(node.map(|node| (port.host, (site.place(node).ip(), port.port).into())));
+    }
+    ports
+}
+
 /// Waits until a cluster without clients says that it is ready for tests.
 pub(super) async fn await_setup(cluster: &mut Cluster, since: Nanos) -> Result<(), String> {
     let site = cluster.site.clone();
-    let Some(server) =
-        site.spec.target.server.as_ref().filter(|it| it.client.is_none() && it.test.is_none())
+    let Some(server) = site
+        .spec
+        .target
+        .server
+        .as_ref()
+        .filter(|it| it.client.is_none() && it.test.is_none() && it.tests.is_none())
     else {
         return Ok(());
     };
@@ -101,11 +153,7 @@ pub(super) async fn await_setup(cluster: &mut Cluster, since: Nanos) -> Result<(
     let deadline = if is_required { since + timeout } else { cluster.now() + OPTIONAL_SETUP };
     while !(cluster.assertions.is_set_up || (is_local && listening(cluster) == cluster.nodes.len()))
     {
-        if let Some(node) = cluster.nodes.iter().find(|node| node.crashed.is_some()) {
-            let reason =
-                format!("{} exited before the setup was complete{}", node.id, node.log_end());
-            // Nothing was tested, so this is no crash.
-            cluster.end_nodes();
+        if let Some(reason) = exited_early(cluster) {
             return Err(reason);
         } else if cluster.now() > deadline && is_required {
             return Err(format!(
@@ -117,6 +165,14 @@ pub(super) async fn await_setup(cluster: &mut Cluster, since: Nanos) -> Result<(
         cluster.until(sleep(TICK.into()), |_| false).await?;
     }
     Ok(())
+}
+
+/// Ends the boot if a node has exited. Nothing was tested, so that is no crash.
+pub(super) fn exited_early(cluster: &mut Cluster) -> Option<String> {
+    let node = cluster.nodes.iter().find(|node| node.crashed.is_some())?;
+    let reason = format!("{} exited before the setup was complete{}", node.id, node.log_end());
+    cluster.end_nodes();
+    Some(reason)
 }
 
 /// The number of nodes that listen on a port.
@@ -157,14 +213,23 @@ pub(super) async fn run(
     }
 
     let name = &command.name;
-    start(cluster, template, command, None)
-        .map_err(|why| format!("`{name}` did not run: {why}"))?;
-    finish(cluster).await?;
-    match cluster.commands.last.take() {
-        Some(CommandResult::Inconclusive(reason)) => Err(reason),
-        Some(CommandResult::Interrupted) => Err(format!("`{name}` was killed with its container")),
+    match execute(cluster, command, &template.env).await?.end.result {
+        CommandResult::Inconclusive(reason) => Err(reason),
+        CommandResult::Interrupted => Err(format!("`{name}` was killed with its container")),
         _ => Ok(()),
     }
+}
+
+/// Runs a command while no other one does.
+pub(super) async fn execute(
+    cluster: &mut Cluster,
+    command: &TestCommand,
+    env: &BTreeMap<String, String>,
+) -> Result<Finished, String> {
+    start(cluster, command, env, None)
+        .map_err(|why| format!("`{}` did not run: {why}", command.name))?;
+    finish(cluster).await?;
+    Ok(cluster.commands.last.take().expect("it has ended"))
 }
 
 /// Kills the commands that still run.

@@ -11,6 +11,7 @@
 //! | `guest` | boots and runs in two steps, for exact runs |
 //! | `console` | a command or a shell in a paused cluster |
 //! | `run`, `boot`, `boot_faults` | executes the driver's commands; starts nodes and probes them; disturbs that |
+//! | `setup`, `suite` | runs the steps of `setup`; runs the project's tests before and after the faults |
 //! | `inject`, `probe`, `startup`, `health`, `commands` | executes the orders of faults; waits until the cluster serves, or is healthy; starts test commands |
 //! | `inspect` | the ports and processes of a service |
 //! | `state`, `ongoing`, `transport` | the cluster and its events; those of health checks and of faults that take time; the connections of one client |
@@ -43,9 +44,11 @@ mod probe;
 mod reporters;
 mod run;
 mod service;
+mod setup;
 mod shutdown;
 mod startup;
 mod state;
+mod suite;
 mod time_limit;
 mod timers;
 mod transport;

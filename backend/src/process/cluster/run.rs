@@ -9,6 +9,7 @@ use super::health;
 use super::inject::{effects, inject};
 use super::probe::{Prober, Served};
 use super::state::{Cluster, News, Timer};
+use super::suite;
 use super::transport::Transport;
 use crate::process::sockets::has_udp_port;
 use chaos::client::Attempt;
@@ -68,6 +69,7 @@ pub(super) async fn run<'p>(
     let listening =
         if has_ending && !plan.target.has_containers() { commands::listening(cluster) } else { 0 };
     commands::run(cluster, plan, CommandKind::First).await?;
+    suite::start_early(cluster, plan).await?;
     for node in cluster.nodes.iter_mut().filter(|_| plan.target.server.is_some()) {
         node.serves_dns =
             node.leaders().first().is_some_and(|pid| has_udp_port(*pid, dns::SERVER.port()));
@@ -102,6 +104,7 @@ pub(super) async fn run<'p>(
                 commands::await_listeners(cluster, listening, deadline).await?;
             }
             Task::Run(kind) => commands::run(cluster, plan, kind).await?,
+            Task::Suite(deadline) => suite::repeat(cluster, plan, deadline).await?,
         }
     }
     Ok(())
@@ -272,7 +275,8 @@ impl Run<'_, '_> {
                     let command = template.named(&request.op.f);
                     let command = command
                         .ok_or_else(|| format!("the template has no command `{}`", request.op.f))?;
-                    if let Err(why) = commands::start(self.cluster, template, command, Some(client))
+                    if let Err(why) =
+                        commands::start(self.cluster, command, &template.env, Some(client))
                     {
                         self.driver
                             .on(now, Event::Attempt { client, attempt: Attempt::Refused(why) });

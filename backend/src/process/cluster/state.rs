@@ -19,8 +19,8 @@ use crate::process::{NodeProcess, Signalled, Waits};
 use chaos::check::EXITED;
 use chaos::driver::Alarm;
 use chaos::network::{Endpoint, Sent};
-use chaos::notes::{CommandResult, Note};
-
+use chaos::notes::{CommandResult, Note, UNPREPARED};
+use chaos::plan::template::CommandKind;
 use chaos::world::troubles::Harm;
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{Crash, FaultRecord, Traced};
@@ -214,6 +214,13 @@ impl Cluster {
 
     pub(super) fn inconclusive(&mut self, reason: String) {
         self.trouble.get_or_insert(reason);
+    }
+
+    /// Notes that every boot would fail for this reason, and returns it.
+    pub(super) fn unprepared(&mut self, reason: String) -> String {
+        let (topic, text) = (UNPREPARED.to_owned(), reason.clone());
+        self.note(NodeId(1), Observation::Note { topic, text });
+        reason
     }
 
     /// The messages of all nodes so far, if they print them.
@@ -597,18 +604,20 @@ impl Cluster {
             let (node, client) = (running.command.node.unwrap_or(NodeId(1)), running.client);
             let has_lost_container =
                 running.start.is_some_and(|start| !self.node(node).runs(start));
-            let (end, tests) = running.end(status, has_lost_container);
+            let is_noted = !matches!(running.command.kind, CommandKind::Suite | CommandKind::Setup);
+            let finished = running.end(status, has_lost_container);
             self.read_assertions();
             self.assertions.forget_commands(node);
             let has_finished =
-                matches!(end.result, CommandResult::Passed | CommandResult::Failed(_));
+                matches!(finished.end.result, CommandResult::Passed | CommandResult::Failed(_));
             let code = status.code().filter(|_| has_finished);
             self.news.extend(client.map(|client| News::Exited { client, code }));
             self.commands.has_unfinished |= !has_finished;
-            self.commands.last = Some(end.result.clone());
-            for note in tests.into_iter().map(Note::Test).chain([Note::Command(end)]) {
+            let tests = finished.tests.iter().cloned().map(Note::Test);
+            for note in tests.chain([Note::Command(finished.end.clone())]).filter(|_| is_noted) {
                 self.note(node, note.observation());
             }
+            self.commands.last = Some(finished);
         }
     }
 }

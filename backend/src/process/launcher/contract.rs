@@ -137,6 +137,16 @@ pub trait Software {
         Box::pin(async { Ok(true) })
     }
 
+    /// See [`chaos_system::System::set_up`].
+    fn set_up<'a>(
+        &'a self,
+        _step: usize,
+        _output: &'a str,
+        _site: &'a Site,
+    ) -> Promise<'a, io::Result<String>> {
+        Box::pin(async { Ok(String::new()) })
+    }
+
     /// See [`chaos_system::System::warm_up`].
     fn warm_up<'a>(&'a self, _site: &'a Site) -> Promise<'a, io::Result<()>> {
         Box::pin(async { Ok(()) })

@@ -211,6 +211,15 @@ impl Software for Installed {
         self.system.complete(&site.places)
     }
 
+    fn set_up<'a>(
+        &'a self,
+        step: usize,
+        output: &'a str,
+        site: &'a Site,
+    ) -> Promise<'a, io::Result<String>> {
+        self.system.set_up(step, output, &site.places)
+    }
+
     fn warm_up<'a>(&'a self, site: &'a Site) -> Promise<'a, io::Result<()>> {
         self.system.warm_up(&site.places)
     }

@@ -32,6 +32,7 @@ apis! {
     grow_set,
     counters,
     kafka,
+    submit,
 }
 
 pub use bank::{ACCOUNTS, BALANCES, BANK, TRANSFER};
@@ -48,6 +49,7 @@ pub use lock::LOCK;
 pub use log::LOG;
 pub use queue::QUEUE;
 pub use set::SET;
+pub use submit::SUBMIT;
 pub use transactions::{
     REGISTER_TRANSACTION, REGISTER_TRANSACTIONS, TRANSACTION, TRANSACTIONS, is_transaction,
 };

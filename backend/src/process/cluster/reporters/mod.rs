@@ -39,6 +39,8 @@ impl Reporters {
         }
         let package = directory.join(PACKAGE);
         fs::create_dir_all(&package)?;
+        // A suite runs more than once.
+        let _ = fs::remove_file(directory.join(EVENTS));
         fs::write(package.join("entry_points.txt"), ENTRY_POINTS)?;
         fs::write(package.join("METADATA"), METADATA)?;
         fs::write(directory.join("chaos_reporter.py"), include_str!("chaos_reporter.py"))?;

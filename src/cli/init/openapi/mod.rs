@@ -4,7 +4,11 @@
 //!
 //! 1. `GET` and `PUT` or `PATCH` of `/notes/{id}`, with `POST /notes` to create it;
 //! 2. `GET` and `PUT` of `/notes/{name}`, where the client chooses the name;
-//! 3. `POST` and `GET` of `/notes`, if that lists all of them.
+//! 3. `POST` and `GET` of `/notes`, if that lists all of them;
+//! 4. `POST /orders` and `GET /orders/{id}`, as `submit` and `confirm`.
+
+mod login;
+pub(super) mod served;
 
 use super::client::Client;
 use super::{read, scalar};
@@ -25,37 +29,40 @@ const FREE_TEXT: [&str; 8] =
 /// Stands for `${id}` without quotes.
 const NUMERIC_ID: &str = "${numeric id}";
 
-/// The rules for the first description in which a resource fits.
-pub(super) fn propose(folder: &Path, notes: &mut Vec<String>) -> Option<Client> {
+/// The clients that the first fitting description in a folder suggests, the best first.
+pub(super) fn propose(folder: &Path, notes: &mut Vec<String>) -> Vec<Client> {
     let mut failures = Vec::new();
     for path in descriptions(folder) {
-        let name = path.strip_prefix(folder).unwrap_or(&path).display();
-        let root = match read(&path).map_err(|it| it.to_string()).and_then(|text| parse(&text)) {
-            Ok(root) if root["paths"].is_object() => root,
-            Ok(_) => continue,
-            Err(why) => {
-                failures.push(format!("cannot read {name}: {why}"));
-                continue;
+        let name = path.strip_prefix(folder).unwrap_or(&path).display().to_string();
+        match read(&path).map_err(|it| it.to_string()).and_then(|text| parse(&text)) {
+            Ok(root) if root["paths"].is_object() => {
+                let mut own = Vec::new();
+                let found = clients(&root, &name, &mut own);
+                if !found.is_empty() {
+                    notes.append(&mut own);
+                    return found;
+                }
+                failures.append(&mut own);
             }
-        };
-        let Some(client) = Description(&root).client() else {
-            failures
-                .push(format!("{name} has no resource whose text can be written and read back"));
-            continue;
-        };
-        notes.push(format!("the rules for HTTP come from {name}"));
-        if [&root["components"]["securitySchemes"], &root["securityDefinitions"]]
-            .iter()
-            .any(|it| it.is_object())
-        {
-            notes.push(
-                "the API has authentication: if these requests need it, add `headers`".into(),
-            );
+            Ok(_) => {}
+            Err(why) => failures.push(format!("cannot read {name}: {why}")),
         }
-        return Some(client);
     }
     notes.append(&mut failures);
-    None
+    Vec::new()
+}
+
+/// The same for one description.
+pub(super) fn clients(root: &Value, name: &str, notes: &mut Vec<String>) -> Vec<Client> {
+    let description = Description(root);
+    let clients = description.clients();
+    if clients.is_empty() {
+        notes.push(format!("{name} has no resource whose text can be written and read back"));
+        return clients;
+    }
+    notes.push(format!("the rules for HTTP come from {name}"));
+    let login = description.login(notes);
+    clients.into_iter().map(|client| Client { login: login.clone(), ..client }).collect()
 }
 
 /// Files such as `docs/openapi.yaml` and `openapi/v1.json`, the nearest first.
@@ -86,7 +93,7 @@ fn descriptions(folder: &Path) -> Vec<PathBuf> {
     found
 }
 
-fn parse(text: &str) -> Result<Value, String> {
+pub(super) fn parse(text: &str) -> Result<Value, String> {
     if let Ok(json) = serde_json::from_str(text) {
         return Ok(json);
     }
@@ -124,46 +131,79 @@ struct Operation<'a> {
 }
 
 impl<'a> Description<'a> {
-    fn client(self) -> Option<Client> {
-        let paths = self.0["paths"].as_object()?.keys().map(String::as_str);
+    fn paths(self) -> impl Iterator<Item = &'a str> {
         let is_sendable = |path: &&str| {
             path.starts_with('/') && path.chars().all(|c| c.is_ascii_graphic() && c != '$')
         };
-        let mut paths: Vec<&str> = paths.filter(is_sendable).collect();
+        self.0["paths"]
+            .as_object()
+            .into_iter()
+            .flat_map(Map::keys)
+            .map(String::as_str)
+            .filter(is_sendable)
+    }
+
+    /// The first resource of each shape.
+    fn clients(self) -> Vec<Client> {
+        let mut paths: Vec<&str> = self.paths().collect();
         // Accounts have passwords and unique names, and short paths are the main resources.
         paths.sort_by_key(|path| {
             (path.contains("user") || path.contains("admin"), path.matches('/').count())
         });
-        let first =
-            |fits: fn(Self, &str) -> Option<Client>| paths.iter().find_map(|path| fits(self, path));
-        first(Self::created).or_else(|| first(Self::named)).or_else(|| first(Self::listed))
+        let shapes = [Self::created, Self::named, Self::listed, Self::submitted];
+        shapes.iter().filter_map(|fits| paths.iter().find_map(|path| fits(self, path))).collect()
     }
 
-    fn created(self, path: &str) -> Option<Client> {
-        let (before, parameter, after) = split(path).filter(|it| ["", "/"].contains(&it.2))?;
+    /// The path and the `POST` that creates the objects of a path such as `/notes/{id}`, and the pointer to their id.
+    fn creation<'p>(self, path: &'p str) -> Option<(&'p str, Operation<'a>, String)> {
+        let (before, parameter, _) = split(path).filter(|it| ["", "/"].contains(&it.2))?;
         let mut parents = [before.trim_end_matches('/'), before].into_iter();
         let (parent, post) = parents.find_map(|it| Some((it, self.operation(it, "post")?)))?;
-        let (method, put) =
-            ["put", "patch"].into_iter().find_map(|it| Some((it, self.operation(path, it)?)))?;
-        let get = self.operation(path, "get")?;
-        let (field, pointer) =
-            self.shared_field(&[post.body?, put.body?], get.response?, parameter)?;
         let id = post.response.and_then(|created| {
             let (prefix, object) = self.unwrapped(created);
             let name =
                 [parameter, "id", "_id", "uuid"].into_iter().find(|it| object.field(it).is_some());
             Some(format!("{prefix}/{}", escaped(name?)))
         });
+        let undescribed =
+            if parameter == "task_id" || parameter == "job_id" { parameter } else { "id" };
+        Some((parent, post, id.unwrap_or_else(|| format!("/{}", escaped(undescribed)))))
+    }
+
+    fn submitted(self, path: &str) -> Option<Client> {
+        let ((before, parameter, after), get) = (split(path)?, self.operation(path, "get")?);
+        let (parent, post, id) = self.creation(path)?;
+        let shared =
+            self.shared_field(&[post.body?], get.response.unwrap_or(post.body?), parameter);
+        let body = self.body(post.body?, shared.as_ref().map_or("", |(field, _)| field), None)?;
+        let (base, shown) = (self.base(), shared.filter(|_| get.response.is_some()));
+        let until =
+            shown.map(|(_, pointer)| format!(", until: {{ {}: '${{value}}' }}", scalar(&pointer)));
+        let confirm = scalar(&format!("GET {base}{before}${{id}}{after}"));
+        let rules = vec![
+            rule("submit", &format!("POST {base}{parent} {body}"), &[("id", &id)]),
+            format!("confirm: {{ request: {confirm}{} }}", until.unwrap_or_default()),
+        ];
+        Some(Client::new("submit", rules))
+    }
+
+    fn created(self, path: &str) -> Option<Client> {
+        let ((before, parameter, after), (parent, post, id)) = (split(path)?, self.creation(path)?);
+        let (method, put) =
+            ["put", "patch"].into_iter().find_map(|it| Some((it, self.operation(path, it)?)))?;
+        let get = self.operation(path, "get")?;
+        let (field, pointer) =
+            self.shared_field(&[post.body?, put.body?], get.response?, parameter)?;
         let (base, item) = (self.base(), format!("{}{before}${{id}}{after}", self.base()));
         let create = self.body(post.body?, field, Some((parameter, "${key}")))?;
         let create = format!("POST {base}{parent} {create}");
         let body = self.body(put.body?, field, Some((parameter, "${id}")))?;
         let rules = vec![
-            rule("create", &create, &[("id", id.as_deref().unwrap_or("/id"))]),
+            rule("create", &create, &[("id", &id)]),
             rule("get", &format!("GET {item}"), &[("value", &pointer)]),
             rule("put", &format!("{} {item} {body}", method.to_uppercase()), &[]),
         ];
-        Some(Client { api: "kv", rules })
+        Some(Client::new("kv", rules))
     }
 
     fn named(self, path: &str) -> Option<Client> {
@@ -180,18 +220,18 @@ impl<'a> Description<'a> {
         let item = format!("{}{before}${{key}}{after}", self.base());
         let (read, write) = (format!("GET {item}"), format!("PUT {item}"));
         if put.takes_text && get.returns_text {
-            return Some(Client {
-                api: "kv",
-                rules: vec![rule("get", &read, &[]), rule("put", &write, &[])],
-            });
+            return Some(Client::new(
+                "kv",
+                vec![rule("get", &read, &[]), rule("put", &write, &[])],
+            ));
         }
         let (field, pointer) = self.shared_field(&[put.body?], get.response?, parameter)?;
         let write =
             format!("{write} {}", self.body(put.body?, field, Some((parameter, "${key}")))?);
-        Some(Client {
-            api: "kv",
-            rules: vec![rule("get", &read, &[("value", &pointer)]), rule("put", &write, &[])],
-        })
+        Some(Client::new(
+            "kv",
+            vec![rule("get", &read, &[("value", &pointer)]), rule("put", &write, &[])],
+        ))
     }
 
     fn listed(self, path: &str) -> Option<Client> {
@@ -208,7 +248,7 @@ impl<'a> Description<'a> {
             rule("add", &add, &[]),
             rule("list", &format!("GET {path}"), &[("each", &pointer)]),
         ];
-        Some(Client { api: "set", rules })
+        Some(Client::new("set", rules))
     }
 
     /// What all paths start with.
@@ -237,7 +277,7 @@ impl<'a> Description<'a> {
             let target =
                 value["$ref"].as_str().and_then(|it| self.0.pointer(it.strip_prefix('#')?));
             let nullable = match value["anyOf"].as_array().map(Vec::as_slice) {
-                Some([one, other]) if other["type"] == "null" => Some(one),
+                Some([one, other] | [other, one]) if other["type"] == "null" => Some(one),
                 _ => None,
             };
             let Some(next) = target.or(nullable) else { break };
@@ -263,8 +303,7 @@ impl<'a> Description<'a> {
             .into_iter()
             .find_map(|it| operation["responses"].get(it));
         let response = self.resolved(response.unwrap_or(&Value::Null));
-        let json =
-            |it: &'a Value| it["content"]["application/json"].get("schema").or(it.get("schema"));
+        let json = |it: &'a Value| content(it, is_json).or(it.get("schema"));
         let is_text = |it: &Value| {
             ["text/plain", "application/octet-stream"]
                 .iter()
@@ -336,11 +375,12 @@ impl<'a> Description<'a> {
         Some((name, format!("{prefix}/{}", escaped(name))))
     }
 
-    /// A body with `${value}` in `field`, and a valid value in each required one. `key` is the name of the path's
+    /// A body with `${value}` in `field` unless that is empty, and a valid value in each required one. `key` is the name of the path's
     /// parameter with its placeholder.
     fn body(self, schema: &'a Value, field: &str, key: Option<(&str, &str)>) -> Option<String> {
         let object = self.object(schema);
-        let mut body = Map::from_iter([(field.to_owned(), json!("${value}"))]);
+        let mut body =
+            Map::from_iter((!field.is_empty()).then(|| (field.to_owned(), json!("${value}"))));
         // Descriptions often forget to require the name that the client chooses.
         let is_chosen = |name: &&str| {
             *name != "id" && object.field(name).is_some_and(|it| self.is_free_text(it))
@@ -397,7 +437,19 @@ impl<'a> Description<'a> {
 
 /// In OpenAPI 3.1 a nullable type is a list.
 fn type_of(schema: &Value) -> Option<&str> {
-    schema["type"].as_str().or(schema["type"][0].as_str())
+    let mut listed = schema["type"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    schema["type"].as_str().or_else(|| listed.find(|it| *it != "null"))
+}
+
+/// The schema of a request or a response for the first media type that fits, whatever its parameters are.
+fn content(message: &Value, fits: fn(&str) -> bool) -> Option<&Value> {
+    let mut all = message["content"].as_object()?.iter();
+    all.find(|(kind, _)| fits(kind.split(';').next().unwrap_or_default().trim()))?.1.get("schema")
+}
+
+/// Springdoc describes JSON as `*/*`.
+fn is_json(kind: &str) -> bool {
+    ["application/json", "*/*"].contains(&kind) || kind.ends_with("+json")
 }
 
 /// A path with one parameter: the text before it, its name, and the text after it.
@@ -450,7 +502,7 @@ Note:
     text: { anyOf: [{ type: string }, { type: 'null' }] }";
 
     fn rules(text: &str) -> Option<Vec<String>> {
-        Description(&parse(text).ok()?).client().map(|client| client.rules)
+        Description(&parse(text).ok()?).clients().into_iter().next().map(|client| client.rules)
     }
 
     #[test]
@@ -472,6 +524,25 @@ Note:
     }
 
     #[test]
+    fn an_object_that_cannot_be_changed_or_listed_is_submitted_and_confirmed() {
+        let fixed = NOTES.replace("put:", "delete:").replacen("get:", "x-get:", 1);
+        let until = "confirm: { request: 'GET /v1/notes/${id}', until: { /text: '${value}' } }";
+        assert_eq!(rules(&fixed).unwrap()[1], until);
+    }
+
+    #[test]
+    fn json_may_be_declared_in_other_ways() {
+        for (old, new) in [
+            ("application/json", "'*/*'"),
+            ("application/json", "'application/json; charset=utf-8'"),
+            ("application/json", "application/hal+json"),
+            ("anyOf: [{ type: string }, { type: 'null' }]", "type: ['null', string]"),
+        ] {
+            assert_eq!(rules(&NOTES.replace(old, new)), rules(NOTES), "{new}");
+        }
+    }
+
+    #[test]
     fn the_name_of_an_object_is_not_its_value() {
         let found = rules(&NOTES.replace("{note}", "{text}")).unwrap();
         assert!(
@@ -485,9 +556,13 @@ Note:
     fn what_would_not_work_is_not_proposed() {
         let paged = "get: { parameters: [{ name: page, in: query }], responses: { 200: { content";
         for changes in [
-            &[("put:", "delete:"), ("get: { responses: { 200: { content", paged)][..],
+            &[
+                ("put:", "delete:"),
+                ("/{note}", "/{a}/b"),
+                ("get: { responses: { 200: { content", paged),
+            ][..],
             &[("post:", "x-post:"), ("schema: { type: string }", "schema: { type: integer }")],
-            &[("{ type: string }", "{ type: string, format: uuid }")],
+            &[("post:", "x-post:"), ("{ type: string }", "{ type: string, format: uuid }")],
             &[("done", "owner_id")],
             &[("it's", "'${key}'")],
         ] {

@@ -1,0 +1,82 @@
+//! The key `setup`: commands and requests that prepare a cluster once for each boot.
+
+use super::http::{Condition, DetailedRule, Locator};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+/// A request such as `POST /users {"name": "test"}`, or a map with `request` or `run`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(
+    untagged,
+    expecting = "expected a request such as `POST /users`, or a map with `request` or `run`, and any of `in`, `capture`, `ok`, `headers` and `login`"
+)]
+pub enum SetupStep {
+    Request(String),
+    Detailed(DetailedStep),
+}
+
+/// A request or a command.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct DetailedStep {
+    /// The method, the path, and perhaps a body. A status from 400 on fails the step.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub request: Option<String>,
+    /// A shell command that must exit with 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub run: Option<String>,
+    /// The service, role or node. By default a request goes where clients do, and a command runs on this machine.
+    #[serde(rename = "in", skip_serializing_if = "Option::is_none")]
+    pub node: Option<String>,
+    /// Values of the response or the output that later steps, rules and headers use as `${name}`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub capture: BTreeMap<String, Locator>,
+    /// What the response or the output must have.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ok: Option<Condition>,
+    /// More headers for this request.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub headers: BTreeMap<String, String>,
+    /// Whether the request is repeated when the session expires. By default those are whose captures `headers` use.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub login: Option<bool>,
+}
+
+impl SetupStep {
+    pub fn detailed(&self) -> Cow<'_, DetailedStep> {
+        match self {
+            SetupStep::Request(request) => Cow::Owned(DetailedStep {
+                request: Some(request.clone()),
+                ..DetailedStep::default()
+            }),
+            SetupStep::Detailed(step) => Cow::Borrowed(step),
+        }
+    }
+
+    pub fn details(&self) -> Option<&DetailedStep> {
+        if let SetupStep::Detailed(step) = self { Some(step) } else { None }
+    }
+
+    /// Its request and its headers, which may have placeholders.
+    pub fn texts(&self) -> Vec<&String> {
+        match self {
+            SetupStep::Request(request) => vec![request],
+            SetupStep::Detailed(step) => step.request.iter().chain(step.headers.values()).collect(),
+        }
+    }
+}
+
+impl DetailedStep {
+    /// As a rule. That of a command has an empty request.
+    pub fn rule(&self) -> DetailedRule {
+        DetailedRule {
+            request: self.request.clone().unwrap_or_default(),
+            capture: self.capture.clone(),
+            ok: self.ok.clone(),
+            headers: self.headers.clone(),
+            ..DetailedRule::default()
+        }
+    }
+}

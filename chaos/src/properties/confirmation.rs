@@ -1,0 +1,161 @@
+//! No lost order: each acknowledged `submit` is confirmed at the end, and none that was confirmed goes back.
+//!
+//! A store that loses its last rows gives their ids to the next submissions. Those would be confirmed in their place, so
+//! an id that is returned twice is a loss too.
+
+use super::evidence::At;
+use crate::notes::Exchange;
+use chaos_checker::Value;
+use chaos_node::Nanos;
+use chaos_property::{Definition, OVERLOADED, Operation, Run, Verdict, is_late};
+use std::collections::BTreeMap;
+
+pub(super) static PROPERTY: Definition = Definition {
+    name: "confirmation",
+    about: "each acknowledged submission is done eventually, and stays done",
+    demands: "After the faults, `confirm` must find each acknowledged `submit` done. Once it has, it must never \
+        find it undone or missing. No two submissions may get the same id.",
+    source: "",
+    timed: true,
+    check,
+};
+
+struct Submission<'a> {
+    submit: &'a Operation<'a>,
+    /// In the order of their calls.
+    confirms: Vec<&'a Operation<'a>>,
+}
+
+fn check(run: &Run<'_>) -> Verdict {
+    let all = submissions(&run.timeline.operations);
+    if all.is_empty() {
+        return Verdict::Unknown("no `submit` was acknowledged".to_owned());
+    }
+    let undone = || all.iter().find_map(|it| it.undone(run));
+    reused_id(&all).or_else(undone).unwrap_or_else(|| unconfirmed(&all, run))
+}
+
+/// The acknowledged ones, in the order of their calls.
+fn submissions<'a>(operations: &'a [Operation<'a>]) -> Vec<Submission<'a>> {
+    let (mut all, mut places) = (Vec::new(), BTreeMap::new());
+    for operation in operations {
+        if operation.call.f == "submit" && operation.ok().is_some() {
+            places.insert(&operation.call.value, all.len());
+            all.push(Submission { submit: operation, confirms: Vec::new() });
+        } else if let Some(place) = places.get(&operation.call.value) {
+            all[*place].confirms.push(operation);
+        }
+    }
+    all
+}
+
+fn is(result: bool, confirm: &Operation<'_>) -> bool {
+    confirm.ok().is_some_and(|end| end.value == Value::Bool(result))
+}
+
+fn ended(operation: &Operation<'_>) -> Nanos {
+    Nanos(operation.end.unwrap_or(operation.call).time.0)
+}
+
+/// The request and the response, or else the error, as the end of a sentence.
+fn response(confirm: &Operation<'_>, run: &Run<'_>) -> String {
+    let exchange = confirm.end.and_then(|end| Exchange::all(run.execution).remove(&end.index));
+    let text = exchange.map(|it| it.to_string()).or_else(|| confirm.end?.error.clone());
+    text.map(|text| format!(": {text}")).unwrap_or_default()
+}
+
+fn reused_id(all: &[Submission<'_>]) -> Option<Verdict> {
+    let mut owners = BTreeMap::new();
+    all.iter().find_map(|Submission { submit, .. }| {
+        let id =
+            Some(&submit.ok()?.value).filter(|id| matches!(id, Value::Text(_) | Value::Int(_)))?;
+        let first = owners.insert((submit.key(), id), *submit)?;
+        let (lost, at) = (&first.call.value, At(ended(first)));
+        let summary = format!(
+            "{lost} was acknowledged with the id {id} at {at}, and {} got the same id at {}",
+            submit.call.value,
+            At(ended(submit))
+        );
+        Some(Verdict::contradicted("id-reused", summary, &[first, submit]))
+    })
+}
+
+impl Submission<'_> {
+    fn undone(&self, run: &Run<'_>) -> Option<Verdict> {
+        let done = self.confirms.iter().filter(|it| is(true, it)).min_by_key(|it| ended(it))?;
+        let later = self.confirms.iter().find(|it| is(false, it) && done.is_before(it))?;
+        let (value, first, then) = (&self.submit.call.value, At(ended(done)), At(ended(later)));
+        let summary = format!(
+            "{value} was confirmed at {first}, and no longer at {then}{}",
+            response(later, run)
+        );
+        Some(Verdict::contradicted("confirmed-then-undone", summary, &[self.submit, done, later]))
+    }
+}
+
+fn unconfirmed(all: &[Submission<'_>], run: &Run<'_>) -> Verdict {
+    let phases = run.execution.phases;
+    let Some(healed) = phases.healed.filter(|_| phases.recovered.is_some()) else {
+        return Verdict::Unknown(
+            "the cluster did not serve again, so nothing was confirmed".to_owned(),
+        );
+    };
+    let is_final = |confirm: &&Operation<'_>| is(true, confirm) && confirm.call.time.0 >= healed.0;
+    let lost: Vec<_> = all.iter().filter(|it| !it.confirms.iter().any(is_final)).collect();
+    let Some(Submission { submit, confirms }) = lost.first() else { return Verdict::Valid };
+    let Some(last) = confirms.last().filter(|last| last.call.time.0 >= healed.0) else {
+        return Verdict::Unknown("the run ended before all submissions were confirmed".to_owned());
+    };
+    if is_late(run.execution, run.terms.recovery) {
+        return Verdict::Unknown(format!("a submission was not done in time, but {OVERLOADED}"));
+    }
+    let summary = format!(
+        "{} was acknowledged at {}, and still not confirmed {} after the last fault ({} of {} were not){}",
+        submit.call.value,
+        At(ended(submit)),
+        At(ended(last).saturating_sub(healed)),
+        lost.len(),
+        all.len(),
+        response(last, run)
+    );
+    Verdict::contradicted("never-confirmed", summary, &[submit, last])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::PROPERTY;
+    use crate::testing::{Clients, invalid, is_unknown, is_valid, judge, plan};
+    use chaos_checker::Value;
+    use chaos_node::Nanos;
+    use chaos_property::Verdict;
+
+    /// Submits "a" and "b" with these ids, and confirms "a" so. The faults end before the second confirm.
+    fn check(ids: [&str; 2], results: &[bool]) -> Verdict {
+        let mut execution = Clients::execution(|clients| {
+            clients.did(0, (1, 2), ("submit", "k", "a".into()), Ok(ids[0].into()));
+            clients.did(0, (3, 4), ("submit", "k", "b".into()), Ok(ids[1].into()));
+            for (at, result) in (10..).step_by(10).zip(results) {
+                clients.did(
+                    1,
+                    (at, at + 1),
+                    ("confirm", "k", "a".into()),
+                    Ok(Value::Bool(*result)),
+                );
+            }
+            clients.did(1, (90, 91), ("confirm", "k", "b".into()), Ok(Value::Bool(true)));
+        });
+        let second = execution.history.get(6).map(|event| Nanos(event.time.0));
+        (execution.phases.healed, execution.phases.recovered) = (second, second);
+        judge(&PROPERTY, &plan(), &execution)
+    }
+
+    #[test]
+    fn a_submission_is_done_at_the_end_stays_done_and_keeps_its_id() {
+        is_valid(&check(["1", "2"], &[false, false, true]));
+        assert_eq!(invalid(check(["1", "2"], &[false, false])).flaw, "never-confirmed");
+        assert_eq!(invalid(check(["1", "2"], &[true, false, true])).flaw, "confirmed-then-undone");
+        assert_eq!(invalid(check(["1", "1"], &[true, true])).flaw, "id-reused");
+        let unknown = "the cluster did not serve again, so nothing was confirmed";
+        is_unknown(&check(["1", "2"], &[]), unknown);
+    }
+}

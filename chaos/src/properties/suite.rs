@@ -1,0 +1,81 @@
+//! What passed of the project's own suite before the faults passes again after them. The backend runs and compares it.
+
+use crate::faults::{Outage, outage, was_injected};
+use crate::notes::{SuiteFailure, SuiteResult, flaw};
+use chaos_node::Nanos;
+use chaos_property::{Definition, Evidence, FaultRecord, OVERLOADED, Run, Verdict, is_late};
+
+pub(super) static PROPERTY: Definition = Definition {
+    name: "suite",
+    about: "the project's tests pass again once faults are over",
+    demands: "Each test of `tests` that passes twice before the faults must pass again within the time to recover. \
+        During the faults it may fail.",
+    source: "",
+    timed: true,
+    check,
+};
+
+fn check(run: &Run<'_>) -> Verdict {
+    let Some((traced, result)) = SuiteResult::of(run.execution) else {
+        return Verdict::Unknown("the suite did not run after the faults".to_owned());
+    };
+    let Some(SuiteFailure { test, message, output }) = result.failure else {
+        return Verdict::Valid;
+    };
+    let name = test.as_deref().unwrap_or("the suite");
+    if is_late(run.execution, run.terms.recovery) {
+        return Verdict::Unknown(format!("{name} did not pass in time, but {OVERLOADED}"));
+    }
+    let injected: Vec<_> = run.execution.faults.iter().filter(|it| was_injected(it)).collect();
+    let when = match injected[..] {
+        [] => "later, without any fault".to_owned(),
+        [fault] => format!("after {}", described(fault)),
+        _ => format!("after {} faults", injected.len()),
+    };
+    let why = if message.is_empty() { message } else { format!(": {message}") };
+    Verdict::Invalid(Box::new(Evidence {
+        flaw: flaw(name),
+        summary: format!("{name} passes before the faults, and fails {when}{why}"),
+        time: Some(traced.time),
+        facts: vec![traced.fact(format!("{name} still failed{why}"))],
+        story: output.lines().map(str::to_owned).collect(),
+        ..Evidence::default()
+    }))
+}
+
+fn described(fault: &FaultRecord) -> String {
+    let time = fault.ended.zip(fault.applied).map(|(end, start)| end.saturating_sub(start));
+    let time = match time.unwrap_or_default() {
+        short if short < Nanos::from_secs(2) => format!("{} ms", short.as_millis()),
+        long => format!("{:.0} s", long.as_secs_f64()),
+    };
+    match (outage(fault), &fault.victims[..]) {
+        (Some(Outage::Killed), [node]) => format!("{node} was down for {time}"),
+        (Some(Outage::Paused), [node]) => format!("{node} was paused for {time}"),
+        _ => format!("one fault of {time} ({})", fault.what),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::PROPERTY;
+    use crate::notes::{Note, SuiteFailure, SuiteResult, execution};
+    use crate::testing::{invalid, is_unknown, is_valid, judge, plan};
+
+    #[test]
+    fn the_suite_must_have_passed_again() {
+        let check = |failure| {
+            let result = SuiteResult { required: 2, excluded: [].into(), failure };
+            judge(&PROPERTY, &plan(), &execution(&[Note::Suite(result)]))
+        };
+        is_valid(&check(None));
+        let (test, message) = (Some("test_a".to_owned()), "500".to_owned());
+        let violation = invalid(check(Some(SuiteFailure { test, message, output: String::new() })));
+        assert_eq!(
+            violation.summary,
+            "test_a passes before the faults, and fails later, without any fault: 500"
+        );
+        let never = judge(&PROPERTY, &plan(), &execution(&[]));
+        is_unknown(&never, "the suite did not run after the faults");
+    }
+}

@@ -1,0 +1,24 @@
+# yaml-language-server: $schema=../../docs/workload.schema.json
+#
+# Needs `apt install postgresql python3-psycopg2`.
+#
+#     chaos run examples/orders/lost.yaml -n 10 --fail-fast
+#
+about: a shop loses the order that its worker has claimed when a fault hits
+target:
+  roles:
+    - { name: web, run: /usr/bin/python3 examples/orders/web.py }
+    - { name: worker, run: /usr/bin/python3 examples/orders/worker.py }
+    - { name: db, run: sh examples/orders/db.sh, ready: ready to accept connections, user: ordinary }
+  setup:
+    - run: psql -h db -U postgres -v ON_ERROR_STOP=1 -f examples/orders/schema.sql
+    - 'POST /users {"name": "test", "password": "test"}'
+    - { request: 'POST /login {"name": "test", "password": "test"}', capture: { token: /access_token } }
+  client:
+    headers: { Authorization: 'Bearer ${token}' }
+    http:
+      submit: 'POST /orders {"note": "${value}"}'
+      confirm: { request: 'GET /orders/${id}', until: { /status: paid } }
+  patience: 30s
+rate: 15/s
+recovery: 10s

@@ -1,0 +1,162 @@
+//! Proposes the steps that create a user and log in, and the header that carries the token.
+
+use super::super::client::Login;
+use super::super::scalar;
+use super::{Description, Object, content, escaped, is_json};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::{Map, Value, json};
+
+/// Words in paths, the likeliest first.
+const LOGIN: [&str; 6] = ["login", "signin", "sign-in", "token", "session", "authenticate"];
+const SIGNUP: [&str; 5] = ["signup", "sign-up", "register", "registration", "users"];
+const OTHER: [&str; 5] = ["reset", "recover", "refresh", "change", "private"];
+const TOKENS: [&str; 6] = ["access_token", "accessToken", "token", "access", "auth_token", "jwt"];
+
+const IN_FORM: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'@');
+
+const NAME: &str = "chaos";
+const EMAIL: &str = "chaos@example.com";
+const PASSWORD: &str = "Chaos-test-2030";
+
+/// A `POST` whose body has a password.
+struct Form<'a> {
+    path: &'a str,
+    operation: &'a Value,
+    is_json: bool,
+    /// The only field of the body, if the others are inside it, as in `{"user": {…}}`.
+    envelope: Option<&'a str>,
+    object: Object<'a>,
+}
+
+impl<'a> Description<'a> {
+    pub(super) fn login(self, notes: &mut Vec<String>) -> Option<Login> {
+        let schemes = [&self.0["components"]["securitySchemes"], &self.0["securityDefinitions"]];
+        let schemes = schemes.into_iter().find_map(Value::as_object)?;
+        let Some(login) = self.form(&LOGIN, "") else {
+            notes.push(
+                "the API has authentication: if these requests need it, add `headers`".into(),
+            );
+            return None;
+        };
+        let is_open =
+            |form: &Form<'_>| form.operation["security"].as_array().is_none_or(Vec::is_empty);
+        let signup = self.form(&SIGNUP, login.path).filter(is_open);
+        if signup.is_none() {
+            notes.push("the API has no registration: write an existing user into `setup`".into());
+        }
+        // OAuth calls it `username` even if accounts have only an address.
+        let name = if signup.as_ref().is_some_and(|it| it.object.field("username").is_none()) {
+            EMAIL
+        } else {
+            NAME
+        };
+        let mut steps = Vec::from_iter(signup.map(|it| scalar(&self.request(&it, name))));
+        let (request, token) = (scalar(&self.request(&login, name)), scalar(&self.token(&login)));
+        steps.push(format!("{{ request: {request}, capture: {{ token: {token} }} }}"));
+        let is_bearer =
+            schemes.values().any(|it| it["type"] == "oauth2" || it["scheme"] == "bearer");
+        let own =
+            schemes.values().find(|it| it["in"] == "header").and_then(|it| it["name"].as_str());
+        let header = match own.filter(|_| !is_bearer) {
+            None => "Authorization: 'Bearer ${token}'".to_owned(),
+            Some("Authorization") => "Authorization: 'Token ${token}'".to_owned(),
+            Some(name) => format!("{}: '${{token}}'", scalar(name)),
+        };
+        Some(Login { steps, header })
+    }
+
+    fn form(self, words: &[&str], except: &str) -> Option<Form<'a>> {
+        let fits = |path: &&str, word: &str| {
+            let lower = path.to_lowercase();
+            *path != except
+                && !path.contains('{')
+                && lower.contains(word)
+                && !OTHER.iter().any(|it| lower.contains(it))
+        };
+        let mut paths =
+            words.iter().flat_map(|word| self.paths().filter(move |path| fits(path, word)));
+        paths.find_map(|path| {
+            let operation = self.resolved(&self.0["paths"][path]).get("post")?;
+            let request = self.resolved(&operation["requestBody"]);
+            let json = content(request, is_json).or_else(|| self.operation(path, "post")?.body);
+            let schema = json.or_else(|| content(request, |it| it.ends_with("form-urlencoded")))?;
+            let (envelope, object) = self.inner(schema);
+            object.field("password")?;
+            Some(Form { path, operation, is_json: json.is_some(), envelope, object })
+        })
+    }
+
+    /// An object, or the one in its only field.
+    fn inner(self, schema: &'a Value) -> (Option<&'a str>, Object<'a>) {
+        let outer = self.object(schema);
+        match outer.fields[..] {
+            [(name, inner)] if !self.object(inner).fields.is_empty() => {
+                (Some(name), self.object(inner))
+            }
+            _ => (None, outer),
+        }
+    }
+
+    fn request(self, form: &Form<'a>, user: &str) -> String {
+        let value = |&(name, schema): &(&str, &'a Value)| {
+            let value = match name {
+                "email" => json!(EMAIL),
+                "username" | "login" | "user" => json!(user),
+                "grant_type" => json!("password"),
+                _ if name.to_lowercase().contains("password") => json!(PASSWORD),
+                _ if form.object.required.contains(&name) => self.example(name, schema)?,
+                _ => return None,
+            };
+            Some((name.to_owned(), value))
+        };
+        let fields: Map<String, Value> = form.object.fields.iter().filter_map(value).collect();
+        let encoded = |(name, value): (&String, &Value)| {
+            let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            format!("{name}={}", utf8_percent_encode(&text, IN_FORM))
+        };
+        let body = match form.envelope {
+            _ if !form.is_json => Vec::from_iter(fields.iter().map(encoded)).join("&"),
+            Some(name) => json!({ name: fields }).to_string(),
+            None => Value::from(fields).to_string(),
+        };
+        // The description must not name a variable of the environment.
+        format!("POST {}{} {body}", self.base(), form.path).replace("${", "$ {")
+    }
+
+    /// The pointer to the token in the response.
+    fn token(self, login: &Form<'a>) -> String {
+        let found = self.operation(login.path, "post").and_then(|post| {
+            let (envelope, object) = self.inner(post.response?);
+            let name = TOKENS.into_iter().find(|name| object.field(name).is_some())?;
+            Some(envelope.into_iter().chain([name]).map(|it| format!("/{}", escaped(it))).collect())
+        });
+        found.unwrap_or_else(|| format!("/{}", TOKENS[0]))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{Description, parse};
+
+    #[test]
+    fn a_user_registers_with_json_and_logs_in_with_a_form() {
+        let text = "
+components: { securitySchemes: { a: { type: oauth2 } } }
+paths:
+  /users/: { post: { security: [a: []], requestBody: &new { content: { application/json: { schema: { properties: { email: {}, password: {} } } } } } } }
+  /users/signup: { post: { requestBody: *new } }
+  /login/token:
+    post:
+      requestBody: { content: { application/x-www-form-urlencoded: { schema: { properties: { username: {}, password: {} } } } } }
+      responses: { 200: { content: { application/json: { schema: { properties: { data: { properties: { jwt: {} } } } } } } } }";
+        let login = Description(&parse(text).unwrap()).login(&mut Vec::new()).unwrap();
+        let steps = [
+            r#"'POST /users/signup {"email":"chaos@example.com","password":"Chaos-test-2030"}'"#,
+            "{ request: 'POST /login/token password=Chaos-test-2030&username=chaos@example.com', capture: { token: /data/jwt } }",
+        ];
+        assert_eq!(
+            (login.steps, &*login.header),
+            (steps.map(str::to_owned).into(), "Authorization: 'Bearer ${token}'")
+        );
+    }
+}

@@ -1,0 +1,151 @@
+//! The steps of `setup`, and their repetition when a session has expired.
+
+use super::Learned;
+use super::client::open;
+use super::headers;
+use super::redirect::Url;
+use super::request::Template;
+use super::response::Response;
+use super::rules::check_details;
+use super::step::Step;
+use super::transcript::Transcript;
+use crate::sync::lock;
+use chaos::plan::http::{PLACEHOLDERS, names};
+use chaos::plan::server::ServerPlan;
+use chaos::plan::setup::{DetailedStep, SetupStep};
+use chaos_node::{NodeId, Op, Value};
+use chaos_system::{Place, Refused};
+use std::io;
+use std::sync::{Arc, Mutex};
+
+/// A proxy responds so while the service behind it starts.
+const UNAVAILABLE: std::ops::RangeInclusive<u16> = 502..=504;
+
+/// The setup of one cluster.
+#[derive(Clone)]
+pub(in crate::server) struct Setup {
+    pub(in crate::server) plan: Arc<ServerPlan>,
+    pub(in crate::server) learned: Arc<Mutex<Learned>>,
+}
+
+impl Setup {
+    /// See [`chaos_system::System::set_up`].
+    pub(in crate::server) async fn step(
+        &self,
+        index: usize,
+        output: &str,
+        cluster: &[Place],
+    ) -> io::Result<String> {
+        let step = self.plan.setup[index].detailed();
+        let node = step.node.as_deref().and_then(|name| self.plan.node_named(name));
+        let place = &cluster[usize::from(node.unwrap_or(NodeId(1)).0) - 1];
+        let is_tls = self.plan.http().is_some_and(|rules| rules.https);
+        let root =
+            Url { node: place.node, address: place.socket(0), is_tls, target: String::new() };
+        let mut session = lock(&self.learned).session.clone();
+        let did = self.execute(&step, &root, output, &mut session).await?;
+        let learned = &mut *lock(&self.learned);
+        learned.session = session;
+        if self.is_login(&step) {
+            learned.logins.push((step.into_owned(), root));
+        }
+        Ok(did)
+    }
+
+    async fn execute(
+        &self,
+        step: &DetailedStep,
+        root: &Url,
+        output: &str,
+        session: &mut super::session::Session,
+    ) -> io::Result<String> {
+        let op = Op { f: String::new(), key: Value::Nil, value: Value::Nil };
+        let (rule, rules) = (step.rule(), self.plan.http());
+        let request = Step { rule: &rule, rules, op: &op, id: None, request_id: "" };
+        let mut transcript = Transcript::new(&self.plan);
+        let failed = |why| io::Error::other(Refused(why));
+        if let Some(run) = &step.run {
+            let read = request.read(&Response::of_output(output), session);
+            read.map_err(|why| {
+                failed(format!("{why}: it printed `{}`", transcript.redacted(output)))
+            })?;
+            return Ok(format!("`{}` succeeded", transcript.redacted(run)));
+        }
+        let unreached = |error| io::Error::other(format!("{}: {error}", root.address));
+        let mut connection = open(root, rules).await.map_err(unreached)?;
+        match request.send(&mut connection, session, &mut transcript).await? {
+            Ok(()) => Ok(transcript.last_exchange()),
+            Err(failure) if UNAVAILABLE.contains(&failure.status) => {
+                Err(io::Error::other(failure.reason))
+            }
+            Err(failure) => Err(failed(failure.reason)),
+        }
+    }
+
+    fn is_login(&self, step: &DetailedStep) -> bool {
+        let is_in_header =
+            |name: &String| self.plan.http().is_some_and(|it| it.has_in_header(name));
+        let is_any_marked = self.plan.setup.iter().any(|it| it.detailed().login == Some(true));
+        let is_likely = !is_any_marked && step.capture.keys().any(is_in_header);
+        step.request.is_some() && step.login.unwrap_or(is_likely)
+    }
+
+    /// Repeats the steps of the login, unless that is under way. It is a task of its own, because hashing a password
+    /// may take longer than a client waits.
+    pub(super) fn log_in_again(&self) {
+        let learned = &mut *lock(&self.learned);
+        if learned.logins.is_empty() || learned.login.as_ref().is_some_and(|it| !it.is_finished()) {
+            return;
+        }
+        let (setup, steps, mut session) =
+            (self.clone(), learned.logins.clone(), learned.session.clone());
+        let patience = self.plan.patience.min(chaos_node::Nanos::from_secs(5));
+        let login = async move {
+            for (step, root) in &steps {
+                setup.execute(step, root, "", &mut session).await.ok()?;
+            }
+            lock(&setup.learned).session = session;
+            Some(())
+        };
+        learned.login = Some(
+            tokio::task::spawn_local(tokio::time::timeout(patience.into(), login)).abort_handle(),
+        );
+    }
+}
+
+pub(in crate::server) fn check(plan: &ServerPlan) -> Result<(), String> {
+    for (index, step) in plan.setup.iter().enumerate() {
+        let is_captured = |steps: &[SetupStep], name: &str| {
+            steps.iter().filter_map(SetupStep::details).any(|it| it.capture.contains_key(name))
+        };
+        let is_early = |name: &&str| {
+            let is_known = PLACEHOLDERS.contains(name) || plan.captured().any(|it| it == *name);
+            is_known && !is_captured(&plan.setup[..index], name)
+        };
+        let checked = match step.texts().into_iter().flat_map(|text| names(text)).find(is_early) {
+            Some(name) => Err(format!("no earlier step captures `${{{name}}}`")),
+            None => check_step(plan, &step.detailed()),
+        };
+        checked.map_err(|why| format!("step {} of `setup`: {why}", index + 1))?;
+    }
+    Ok(())
+}
+
+fn check_step(plan: &ServerPlan, step: &DetailedStep) -> Result<(), String> {
+    match (&step.request, &step.run) {
+        (Some(request), None) => Template::read(request)
+            .map(drop)
+            .map_err(|why| format!("{why}; a command is written as `{{ run: COMMAND }}`"))?,
+        (None, Some(_)) if step.login == Some(true) || !step.headers.is_empty() => {
+            return Err("`login` and `headers` belong to a `request`".to_owned());
+        }
+        (None, Some(_)) => {}
+        _ => return Err("expected either `request` or `run`".to_owned()),
+    }
+    if step.capture.contains_key("id") {
+        return Err("`id` is a placeholder of operations: capture it under another name".to_owned());
+    }
+    step.node.iter().try_for_each(|name| crate::server::roles::check_name(plan, name))?;
+    headers::check(&step.headers)?;
+    check_details(&step.rule())
+}
