@@ -90,6 +90,13 @@ fn the_only_fault_hits_a_role_that_allows_it() {
     assert!(runs.len() == 4 && runs.iter().all(|run| run["faults"]["applied"] != 0), "{runs:#?}");
 }
 
+#[test]
+fn a_role_names_its_nodes_unless_the_word_has_a_meaning() {
+    let roles = "roles: [{ name: app, run: x }, { name: leader, run: x }]";
+    let ended = run(&home(roles, "faults: [kill: { victims: [db] }]"), &[]).code(64);
+    assert!(ended.err.contains("The services are: app, n2"), "{ended}");
+}
+
 #[test(needs(Namespaces, Python))]
 fn nodes_have_names_a_fixed_port_and_ipv6_loopback() {
     let roles = "patience: 60s, roles: [{ name: app, port: 9001, run: python3 quirks.py names fixed-port }, \
@@ -118,7 +125,7 @@ fn a_machine_without_power_closes_no_connection() {
     let is_closed_by = |fault: &str| {
         let roles = "roles: [{ name: app, run: python3 quirks.py watch }, \
                      { name: peer, run: python3 quirks.py peer, ready: listening }]";
-        let faults = format!("faults: [{fault}: {{ victims: [n2], every: 1s }}]");
+        let faults = format!("faults: [{fault}: {{ victims: [peer], every: 1s }}]");
         let home = home(roles, &format!("swarm: false\nrate: 5/s\nduration: 4s\n{faults}"));
         run(&home, &["--exact", "--keep"]).code(0);
         let log = home.campaign("o").join("runs/1/nodes/n1/stderr.log");

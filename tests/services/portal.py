@@ -4,7 +4,12 @@ expires: tokens last a second. forgets: a restart loses the orders. lags: reads 
 refreshed every 300 ms. stuck: after a restart, that cache is never refreshed. broken: after a restart, /b fails.
 closes: each connection is closed soon after its first response, without a header that says so.
 """
-import itertools, json, os, sys, threading, time
+import itertools
+import json
+import os
+import sys
+import threading
+import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs
 

@@ -3,6 +3,7 @@
 //! Plans, histories and other data always have the numbers.
 
 use super::TargetPlan;
+use crate::faults::NodeSpec;
 use chaos_node::NodeId;
 
 /// Those of services, n1 first.
@@ -12,6 +13,20 @@ pub struct Names(Vec<String>);
 impl TargetPlan {
     pub fn names(&self) -> Names {
         let name = |node| self.server.as_ref()?.service_name(NodeId(node));
+        Names((1..=u16::MAX).map_while(name).collect())
+    }
+
+    /// The names that a workload may use, which include those of roles. A role such as `leader` does not hide the
+    /// usual meaning of that word.
+    pub(crate) fn names_in_workloads(&self) -> Names {
+        let name = |node| {
+            let (server, node) = (self.server.as_ref()?, NodeId(node));
+            let is_reserved = server.role_of(node)?.name.parse::<NodeSpec>().is_ok();
+            match is_reserved && server.compose.is_none() {
+                true => Some(node.to_string()),
+                false => server.role_name(node),
+            }
+        };
         Names((1..=u16::MAX).map_while(name).collect())
     }
 }

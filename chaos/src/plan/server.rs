@@ -222,7 +222,12 @@ impl ServerPlan {
 
     /// The name of a node that is a service of a Compose project: `db`, or `web-2` for a replica.
     pub fn service_name(&self, node: NodeId) -> Option<String> {
-        let role = self.role_of(node).filter(|_| self.compose.is_some())?;
+        self.role_name(node).filter(|_| self.compose.is_some())
+    }
+
+    /// The same for any role.
+    pub(super) fn role_name(&self, node: NodeId) -> Option<String> {
+        let role = self.role_of(node)?;
         Some(match role.nodes {
             1 => role.name.clone(),
             _ => format!("{}-{}", role.name, self.replica_of(node)),

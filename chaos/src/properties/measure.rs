@@ -16,6 +16,8 @@ pub(crate) enum Measure {
     OperationsWithFailover,
     /// Those that had to succeed after the faults.
     RecoveryOperations,
+    /// Those that were acknowledged.
+    Submissions,
     Elections,
     ElectionsWithFailover,
     /// That nodes appended, restored or installed.
@@ -43,6 +45,7 @@ impl Measure {
             Measure::Operations | Measure::OperationsWithFailover | Measure::RecoveryOperations => {
                 "operation"
             }
+            Measure::Submissions => "submission",
             Measure::Elections | Measure::ElectionsWithFailover => "election",
             Measure::LogEntries => "log update",
             Measure::Commits => "commit",
@@ -73,6 +76,7 @@ impl Measure {
             }
             Measure::Operations | Measure::OperationsWithFailover => succeeded(run).count(),
             Measure::RecoveryOperations => return recovery_operations(run),
+            Measure::Submissions => succeeded(run).filter(|it| it.f == "submit").count(),
             Measure::Elections | Measure::ElectionsWithFailover => {
                 run.timeline.roles.iter().filter(|span| span.role == Role::Leader).count()
             }

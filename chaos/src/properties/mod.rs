@@ -93,7 +93,7 @@ const GENERAL: &[(&Definition, Measure)] = &[
     (&assertions::PROPERTY, Measure::Assertions),
     (&test_commands::PROPERTY, Measure::Commands),
     (&refusals::PROPERTY, Measure::Operations),
-    (&confirmation::PROPERTY, Measure::Operations),
+    (&confirmation::PROPERTY, Measure::Submissions),
     (&consistency::EVENTUAL, Measure::Operations),
     (&consistency::READ_YOUR_WRITES, Measure::Operations),
     (&consistency::MONOTONIC_READS, Measure::Operations),
