@@ -18,7 +18,7 @@ impl TargetPlan {
 
     /// The names that a workload may use, which include those of roles. A role such as `leader` does not hide the
     /// usual meaning of that word.
-    pub(crate) fn names_in_workloads(&self) -> Names {
+    pub(crate) fn aliases(&self) -> Names {
         let name = |node| {
             let (server, node) = (self.server.as_ref()?, NodeId(node));
             let is_reserved = server.role_of(node)?.name.parse::<NodeSpec>().is_ok();

@@ -204,8 +204,7 @@ impl Loader<'_> {
         let conditions = checks::conditions(&raw, &subject);
         let checks = checks::properties(self.document, &raw, &profile, &target)?;
         let leaders = subject.system().is_none_or(|system| system.tells_leaders());
-        let (document, pace) = (self.document, self.defaults.pace);
-        let names = &target.names_in_workloads();
+        let (document, pace, names) = (self.document, self.defaults.pace, &target.aliases());
         let mut reader = faults::Reader { document, nodes, names, duration, leaders, pace, place };
         let written = (scripted || target.is_test()).then(Vec::new).or(raw.faults);
         let faults = reader.faults(written, raw.default_faults.unwrap_or(self.defaults.faults))?;
