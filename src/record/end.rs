@@ -170,8 +170,9 @@ impl CampaignEnd {
                 "none of {attempted} faults found a victim: check their `victims`, and the events that they wait for"
             ));
         }
+        // A property is missing if the variants of all runs skip it.
         let is_idle = |property: &&Property| {
-            part.properties.get(property).is_none_or(|it| it.vacuous == it.runs)
+            part.properties.get(property).is_some_and(|it| it.vacuous == it.runs)
         };
         let idle = workload.requested.iter().find(is_idle)?;
         Some(format!("`{idle}` is in `checks`, but had nothing to check in any run"))
