@@ -60,7 +60,8 @@ impl Submissions {
     fn next_to_confirm(&mut self) -> Option<Op> {
         self.confirms += 1;
         let newest = self.acknowledged.len().checked_sub(1)?;
-        let age = if self.confirms.is_multiple_of(2) { self.confirms / 2 } else { self.confirms % 7 };
+        let age =
+            if self.confirms.is_multiple_of(2) { self.confirms / 2 } else { self.confirms % 7 };
         self.acknowledged.get(newest - age * 5 % (newest + 1)).cloned()
     }
 }
