@@ -125,13 +125,16 @@ fn lists_follow_links_and_cursors() {
 #[test(slow, needs(Kernel, Python))]
 fn a_cache_may_lag_if_the_workload_says_so_but_must_catch_up() {
     says(&run(&home("lags", NOTES, CALM), &[]).code(1), "If reads may lag, add `consistency:");
-    let weaker = |level: &str| format!("consistency: {level}\n{RESTART}");
+    let weaker = |level: &str| format!("consistency: {level}\nkeys: 3\n{RESTART}");
     run(&home("lags", NOTES, &weaker("monotonic-reads")), &[]).code(0);
     says(
         &run(&home("lags", NOTES, &weaker("read-your-writes")), &[]).code(1),
         "✗ read-your-writes",
     );
-    says(&run(&home("lags stuck", NOTES, &weaker("eventual")), &[]).code(1), "✗ eventual");
+    let stuck = home("lags stuck", NOTES, &format!("consistency: eventual\n{RESTART}"));
+    says(&run(&stuck, &[]).code(1), "✗ eventual");
+    let plan = fs::read_to_string(stuck.campaign("reports").join("runs/1/plan.json")).unwrap();
+    assert!(plan.contains("k20"), "the keys do not move on");
 }
 
 const SUITE: &str = "

@@ -211,7 +211,7 @@ impl Loader<'_> {
         self.check_upgrade(&faults, &target, nodes)?;
         let clients = self.clients(raw.clients, scripted && !target.is_clientless())?;
         let every = self.every(raw.rate, duration * u64::from(clients != [0]), place)?;
-        let keys = self.keys(raw.keys, &target)?;
+        let (keys, hot_keys) = self.keys(raw.keys, raw.hot_keys, &target, &checks)?;
         let operations = self.operations(raw.operations, &profile, &subject)?;
         let read = self.read(raw.read, &profile)?;
         let recovery = raw.recovery.map_or(self.defaults.recovery, |Time(nanos)| nanos);
@@ -227,7 +227,7 @@ impl Loader<'_> {
             sampling: Sampling::CURRENT,
             every: every[0],
             keys: keys[0],
-            hot_keys: self.hot_keys(raw.hot_keys, &keys)?,
+            hot_keys,
             operations: operations[0].clone(),
             timeouts: self.timeouts(&raw.timeouts)?,
             preemption: raw.preemption.unwrap_or_default(),
@@ -326,22 +326,30 @@ impl Loader<'_> {
         }
     }
 
+    /// The numbers of keys, and that of hot keys.
     fn keys(
         &self,
         written: Option<Spanned<OneOf<String>>>,
+        hot: Option<Spanned<String>>,
         target: &TargetPlan,
-    ) -> Result<Vec<u16>, Diagnostic> {
+        checks: &[Property],
+    ) -> Result<(Vec<u16>, Option<u16>), Diagnostic> {
         if target.is_clientless() {
-            return Ok(vec![0]);
+            return Ok((vec![0], self.hot_keys(hot, &[0])?));
         }
         let has_one = target.server.as_ref().is_some_and(|server| server.has_one_key());
+        // The next write repairs a cache that missed one, so some keys must get their last write during a fault.
+        if checks.contains(&Property::EVENTUAL) && !has_one && written.is_none() && hot.is_none() {
+            return Ok((vec![30], Some(3)));
+        }
         let place = written.as_ref().map_or(Location::UNKNOWN, |keys| keys.place);
         let keys = self.bounded(written, if has_one { 1 } else { 3 }, 1..=10_000, "keys")?;
         if has_one && keys != [1] {
             let message = "no rule of `http` has `${key}`, so there is one key: remove `keys`";
             return Err(self.mistake(place, message.to_owned()));
         }
-        Ok(keys)
+        let hot = self.hot_keys(hot, &keys)?;
+        Ok((keys, hot))
     }
 
     fn hot_keys(
