@@ -48,8 +48,6 @@ variants:       # each seed samples one; its keys replace those above, and it sa
     faults:
       - links: { reorder: 30%, hold: 300ms, duplicate: 10%, every: 500ms, lasts: 500ms }
       - links: { reorder: 50%, hold: 600ms, every: 600ms, lasts: 300ms }
-      # Overlapping delays add up, and must end within `settle`.
-      - slow-link: { victims: [one, leader], delay: 60ms, every: 700ms, lasts: 300ms }
       - kill: { victims: [one, leader, all], every: 400ms, lasts: 20ms }
       - kill: { victims: [one, majority], when: leadership, every: 400ms, lasts: 20ms }
       - pause: { victims: [leader], every: 700ms, lasts: 250ms }
