@@ -6,7 +6,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "an edge: it reads the project's files")]
 
-use chaos_cli::compose::{Mount, Project, Service, Source, read_text};
+use chaos_cli::compose::{Mount, Project, Selection, Service, Source, read_text};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -20,7 +20,13 @@ fn main() -> Result<(), Box<dyn Error>> {
     let files = |path: &Path| read_text(File::open(directory.join(path))?);
     let name = directory.file_name().unwrap_or_default().to_string_lossy();
     let named = Vec::from_iter(arguments);
-    let project = Project::load_files(&files, &std::env::vars().collect(), &named, &[], &name)?;
+    let project = Project::load_files(
+        &files,
+        &std::env::vars().collect(),
+        &named,
+        Selection::default(),
+        &name,
+    )?;
     let services: Map<_, _> =
         project.services.iter().map(|it| (it.name.clone(), service(it))).collect();
     let (errors, warnings) = (project.problems.errors, project.problems.warnings);

@@ -141,7 +141,7 @@ static struct sk_buff *rst(struct sk_buff *like, unsigned int to, const struct i
 	return frame;
 }
 
-/* If it is a TCP segment with data, sends an RST to both ends. The same as backend/src/process/reset.rs. */
+/* If it is a TCP segment with data, sends an RST to both ends. The same as backend/src/process/middlebox/reset.rs. */
 static bool reset(struct link *link, struct sk_buff *frame, u64 at)
 {
 	struct iphdr ip;

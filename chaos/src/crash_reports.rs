@@ -12,6 +12,8 @@ use std::borrow::Cow;
 
 /// The [status](Crash::status) of a crash that was only seen in the log.
 pub const STILL_RUNNING: &str = "still running";
+/// That of a container that exceeded its limit of memory. Its last line says by how much.
+pub const OOM_KILLED: &str = "OOM kill";
 
 /// Bytes of the log that are kept from the first line of a crash report.
 const EXCERPT: usize = 4 << 10;

@@ -116,11 +116,7 @@ impl Campaign {
     /// A new campaign.
     pub fn new(options: &CampaignOptions, targets: &Targets) -> Result<Campaign, Failure> {
         let mut workloads = workloads::read(&options.workloads)?;
-        if let Some(run) = &options.tests {
-            workloads
-                .iter_mut()
-                .try_for_each(|it| it.set_tests(run, options.tests_in.as_deref()))?;
-        }
+        workloads.iter_mut().try_for_each(|it| it.apply(options))?;
         let mut saved = SavedOptions {
             options: options.clone(),
             workloads,

@@ -17,7 +17,8 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 /// The options that cannot be given with `--resume`: the campaign's folder has them.
-const FIXED: [&str; 26] = [
+const FIXED: [&str; 27] = [
+    "without",
     "tests",
     "tests_in",
     "random",
@@ -62,6 +63,10 @@ pub struct CampaignOptions {
     #[arg(long, value_name = "SERVICE", requires = "tests")]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tests_in: Option<String>,
+    /// Leave these services of a Compose project out
+    #[arg(long, value_name = "SERVICE", value_delimiter = ',')]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub without: Vec<String>,
     /// Start new runs for this long, such as 30m
     #[arg(long, value_name = "TIME")]
     pub budget: Option<Nanos>,

@@ -3,7 +3,7 @@
 use super::containers;
 use super::failure::{Blame, Failure};
 use super::folders::file_name;
-use super::options::WorldOptions;
+use super::options::{CampaignOptions, WorldOptions};
 use super::replay_command::quoted;
 use super::shipped;
 use crate::antithesis::templates;
@@ -51,15 +51,33 @@ impl WorkloadText {
         Ok(WorkloadText { text, file, pinned: None })
     }
 
-    /// Gives its target the key `tests`.
-    pub(super) fn set_tests(&mut self, run: &str, node: Option<&str>) -> Result<(), Failure> {
+    /// Gives its target the keys that flags stand for. Those of `--without` add to its own.
+    pub(super) fn apply(&mut self, options: &CampaignOptions) -> Result<(), Failure> {
+        if options.tests.is_none() && options.without.is_empty() {
+            return Ok(());
+        }
         let place = self.file.display();
         let parsed = serde_saphyr::from_str::<serde_json::Value>(&self.text);
         let mut workload = parsed.with_context(|| place.to_string()).usage()?;
-        let target = workload.get_mut("target").and_then(serde_json::Value::as_object_mut);
-        let unfit = || anyhow!("{place}: --tests needs a Compose project or a server of your own");
-        let suite = node.map_or(json!(run), |node| json!({ "run": run, "in": node }));
-        target.ok_or_else(unfit).usage()?.insert("tests".to_owned(), suite);
+        let mut target = workload.get_mut("target").and_then(serde_json::Value::as_object_mut);
+        if let Some(run) = &options.tests {
+            let unfit =
+                || anyhow!("{place}: --tests needs a Compose project or a server of your own");
+            let suite = options
+                .tests_in
+                .as_ref()
+                .map_or(json!(run), |node| json!({ "run": run, "in": node }));
+            target.as_mut().ok_or_else(unfit).usage()?.insert("tests".to_owned(), suite);
+        }
+        if !options.without.is_empty() {
+            let unfit = || anyhow!("{place}: --without needs a Compose project");
+            let target =
+                target.filter(|it| it.contains_key("compose")).ok_or_else(unfit).usage()?;
+            let without = target.entry("without").or_insert(json!([])).as_array_mut();
+            without
+                .into_iter()
+                .for_each(|all| all.extend(options.without.iter().map(|it| json!(it))));
+        }
         self.text = format!("{workload}\n");
         Ok(())
     }

@@ -3,7 +3,7 @@
 use super::containers;
 use super::failure::{Blame, Failure};
 use super::options::WorldOptions;
-use crate::container::Manifest;
+use crate::container::{Manifest, beyond_reach};
 use crate::exact::{Exact, Host, kernel};
 use crate::process::launcher::{Habits, LaunchError, launcher, storage, unsimulated};
 use crate::process::{
@@ -185,7 +185,12 @@ impl WorldNeeds<'_> {
 
     /// What chaos does differently from what the targets' files say.
     pub fn warnings(&self, targets: &Targets) -> Vec<String> {
-        self.manifests(targets).into_iter().flat_map(|manifest| manifest.warnings).collect()
+        let is_real_time = self.options.kind() == WorldKind::Processes;
+        let of = |manifest: Manifest| {
+            let limits = if is_real_time { beyond_reach(&manifest) } else { Vec::new() };
+            manifest.warnings.into_iter().chain(limits)
+        };
+        self.manifests(targets).into_iter().flat_map(of).collect()
     }
 
     fn manifests(&self, targets: &Targets) -> Vec<Manifest> {

@@ -1,5 +1,7 @@
 //! Compose projects and roles with images, in real time and in exact runs.
 
+mod docker;
+mod faults;
 mod health;
 
 use crate::cli_support::images::{BUSYBOX, Layer, Layout, busybox_layer};
@@ -117,6 +119,7 @@ services:
     read_only: true
     stdin_open: true
     cpus: 2
+    cap_add: [SYS_NICE]
     env_file: app.env
     secrets: [token]
     working_dir: /project
@@ -145,7 +148,7 @@ fn behaves_as_in_docker(project: &Project, flags: &str) {
     home.write(".env", "FROM_DOTENV=dotenv");
     let ended = project.run(RESTART, flags).code(0);
     assert!(ended.words().contains("only crashes and health were checked"), "{ended}");
-    assert!(ended.err.contains("`cpus` (app)"), "{ended}");
+    assert!(ended.err.contains("`cap_add` (app)"), "{ended}");
     assert!(ended.err.contains("the volume `shared` is shared"), "{ended}");
 
     let db = project.log(1);

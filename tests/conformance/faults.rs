@@ -25,7 +25,7 @@ struct Case {
     nodes: u16,
     /// A random effect, which one of the first [`SEEDS`] must have. All other checks hold for each seed.
     sometimes: fn(&Observed) -> bool,
-    /// The witness as a command uses neither TCP nor host names. `tests/cli/faults.rs` has servers that do.
+    /// The witness as a command uses neither TCP nor host names. `tests/cli` has servers that do.
     misses_command: bool,
     effect: Box<dyn Fn(&Observed) -> Check>,
 }
@@ -102,7 +102,9 @@ fn workload(kind: &str, case: &Case, setup: Setup) -> Value {
     // A run has at least one fault, which begins in its first half. However long it is, it ends with the run.
     let every = if case.helper.is_some() { "400ms" } else { "600m" };
     let mut keys = case.keys.clone();
-    (keys["every"], keys["lasts"]) = (json!(every), json!("600m"));
+    if kind != "idle" {
+        (keys["every"], keys["lasts"]) = (json!(every), json!("600m"));
+    }
     let faults: Vec<Value> =
         [json!({ kind: keys })].into_iter().chain(case.helper.clone()).collect();
     json!({
@@ -123,6 +125,11 @@ fn judge(run: &Run, kind: &str, case: &Case, setup: Setup) -> Result<Option<Obse
     let ended = &run.ended;
     if kind == "upgrade" && setup.launcher == Launcher::Hosted {
         ensure!(ended.err.contains("`upgrade` needs the new command"), "no reason: {ended}");
+        return run.exited_with(64).map(|()| None);
+    }
+    if kind == "recreate" {
+        // `tests/cli/compose/faults.rs` has containers.
+        ensure!(ended.err.contains("needs a Compose project"), "no reason: {ended}");
         return run.exited_with(64).map(|()| None);
     }
     run.exited_with(2).or_else(|_| run.exited_with(0))?;

@@ -14,12 +14,12 @@ type Positions = BTreeMap<String, usize>;
 pub(super) fn resolve(
     services: &mut [Service],
     nodes: &[&Node],
-    disabled: &[String],
+    [disabled, without]: [&[String]; 2],
     with: &mut Interpolator,
 ) -> Result<(), String> {
     let positions: Positions = services.iter().map(|it| it.name.clone()).zip(0..).collect();
     for (service, node) in services.iter_mut().zip(nodes) {
-        let found = dependencies(node, &positions, disabled);
+        let found = dependencies(node, &positions, [disabled, without]);
         service.depends_on = found.map_err(|why| format!("services: {}: {why}", service.name))?;
     }
     let mut order = Order { services, positions: &positions, path: Vec::new(), done: Vec::new() };
@@ -28,6 +28,9 @@ pub(super) fn resolve(
         let mut inherited = Vec::new();
         for entry in nodes[at].strings("volumes_from") {
             let (name, mode) = entry.split_once(':').unwrap_or((entry, ""));
+            if without.iter().any(|it| it == name) {
+                continue;
+            }
             let Some(&other) = positions.get(name).filter(|_| name != "container") else {
                 services[at].refuse(&format!(
                     "mounts the volumes of `{entry}`, which is outside the project"
@@ -62,7 +65,7 @@ fn shared(service: &mut Service) -> Vec<Mount> {
 fn dependencies(
     node: &Node,
     active: &Positions,
-    disabled: &[String],
+    [disabled, without]: [&[String]; 2],
 ) -> Result<IndexMap<String, Condition>, String> {
     let mut all = IndexMap::new();
     let lenders = node.strings("volumes_from").filter(|entry| !entry.starts_with("container:"));
@@ -82,6 +85,7 @@ fn dependencies(
             all.insert(name.clone(), condition.map_err(within)?.unwrap_or(Condition::Started));
         }
     }
+    all.retain(|name, _| !without.contains(name));
     match all.keys().find(|name| !active.contains_key(*name)) {
         Some(name) if disabled.contains(name) => {
             Err(format!("it depends on `{name}`, whose profile is not active: activate it"))

@@ -10,6 +10,7 @@ mod dependencies;
 mod dotenv;
 mod loader;
 mod mounts;
+mod resources;
 mod service;
 mod support;
 mod syntax;
@@ -21,7 +22,7 @@ mod words;
 mod yaml;
 
 pub use mounts::{Mount, Source};
-pub use service::{Build, Condition, HealthCheck, Port, Restart, Service};
+pub use service::{Build, Condition, HealthCheck, Hook, Port, Restart, Service};
 
 use loader::Loader;
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,9 +46,18 @@ pub struct Project {
     /// The services that `docker compose up` starts, in the order of the files. Their dependencies are among
     /// them, and have no cycle.
     pub services: Vec<Service>,
-    /// The names of those whose profiles are not active.
+    /// The names of those whose profiles are not active, or that are left out.
     pub disabled: Vec<String>,
     pub problems: Problems,
+}
+
+/// Which services of a project run.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Selection<'a> {
+    /// Active besides those of `COMPOSE_PROFILES`.
+    pub profiles: &'a [String],
+    /// Services to leave out. Others lose their dependencies on them.
+    pub without: &'a [String],
 }
 
 /// What did not keep the project from being read.
@@ -71,13 +81,13 @@ impl Project {
     ) -> Result<Option<Project>, String> {
         let loader = Loader::new(files, environment)?;
         let Some(main) = loader.main_file()? else { return Ok(None) };
-        Project::load_files(files, environment, &[main], &[], directory_name).map(Some)
+        Project::load_files(files, environment, &[main], Selection::default(), directory_name)
+            .map(Some)
     }
 
     /// Reads the files `named`, of which later ones override earlier ones. Their paths, and those in them, start at
     /// the project's directory. A single file stands for the project that `docker compose` finds by it: one with a
     /// default name is followed by its override file, and the first of `COMPOSE_FILE` by the others.
-    /// `profiles` are active besides those of `COMPOSE_PROFILES`.
     ///
     /// # Errors
     /// If a file is missing, is malformed or exceeds a limit. The message names the file and the key or line.
@@ -85,7 +95,7 @@ impl Project {
         files: Files<'_>,
         environment: &BTreeMap<String, String>,
         named: &[PathBuf],
-        profiles: &[String],
+        selection: Selection<'_>,
         directory_name: &str,
     ) -> Result<Project, String> {
         let mut loader = Loader::new(files, environment)?;
@@ -97,7 +107,7 @@ impl Project {
         let own_name = directory.file_name().and_then(|name| name.to_str());
         let name = loader.name_project(&paths, own_name.unwrap_or(directory_name))?;
         let read = loader.model(&paths, directory).and_then(|model| {
-            services(&mut loader, &model, profiles).map_err(|why| format!("{main}: {why}"))
+            services(&mut loader, &model, selection).map_err(|why| format!("{main}: {why}"))
         });
         let problems = loader.with.problems;
         // A variable that is not set is often the cause of a malformed value.
@@ -114,11 +124,15 @@ impl Project {
 fn services(
     loader: &mut Loader<'_>,
     model: &Node,
-    given: &[String],
+    Selection { profiles: given, without }: Selection<'_>,
 ) -> Result<(Vec<Service>, Vec<String>), String> {
     let defined: Vec<_> = model.entries_of("services").collect();
     if defined.len() > MOST_SERVICES {
         return Err(format!("the project has more than {MOST_SERVICES} services"));
+    }
+    if let Some(unknown) = without.iter().find(|name| defined.iter().all(|it| it.0 != *name)) {
+        let names: Vec<&str> = defined.iter().map(|it| &**it.0).collect();
+        return Err(format!("cannot leave out `{unknown}`, expected one of: {}", names.join(", ")));
     }
     let known: BTreeSet<&str> = defined.iter().flat_map(|(_, it)| it.strings("profiles")).collect();
     if let Some(unknown) = given.iter().find(|it| *it != "*" && !known.contains(it.as_str())) {
@@ -133,19 +147,21 @@ fn services(
             || node.strings("profiles").any(|profile| active.contains(profile))
     };
     let (enabled, disabled): (Vec<_>, Vec<_>) =
-        defined.into_iter().partition(|(_, node)| is_active(node));
+        defined.into_iter().partition(|(name, node)| is_active(node) && !without.contains(name));
     let disabled: Vec<String> = disabled.into_iter().map(|(name, _)| name.clone()).collect();
     let mut services = Vec::new();
     for (name, node) in &enabled {
         let service = Service::read(name, node, model, loader);
         services.push(service.map_err(|why| format!("services: {name}: {why}"))?);
     }
-    if services.is_empty() {
+    if services.is_empty() && !without.is_empty() {
+        return Err("all its services are left out".to_owned());
+    } else if services.is_empty() {
         let why = if disabled.is_empty() { "" } else { " without a profile: activate one" };
         loader.with.problems.errors.insert(format!("the project has no services{why}"));
     }
     let nodes: Vec<&Node> = enabled.iter().map(|(_, node)| *node).collect();
-    dependencies::resolve(&mut services, &nodes, &disabled, &mut loader.with)?;
+    dependencies::resolve(&mut services, &nodes, [&disabled, without], &mut loader.with)?;
     Ok((services, disabled))
 }
 

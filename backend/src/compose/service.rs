@@ -2,6 +2,7 @@
 
 use super::loader::Loader;
 use super::mounts::{self, Mount};
+use super::resources::{Resources, resources, ulimits};
 use super::syntax::is_remote;
 use super::variables::Variables;
 use super::yaml::{Node, Value};
@@ -30,6 +31,10 @@ pub struct Service {
     pub read_only: bool,
     pub shm_size: Option<u64>,
     pub sysctls: Vec<(String, String)>,
+    pub resources: Resources,
+    /// The soft and the hard limit by name. `u64::MAX` is unlimited.
+    pub ulimits: Vec<(String, [u64; 2])>,
+    pub post_start: Vec<Hook>,
     /// From `volumes_from`, `volumes`, `tmpfs`, `configs` and `secrets`, each target once, and each after those
     /// that contain it.
     pub mounts: Vec<Mount>,
@@ -57,7 +62,7 @@ pub struct Service {
     pub stop_grace_period: Option<Duration>,
     pub replicas: u64,
     pub profiles: Vec<String>,
-    /// Its keys that chaos does not apply, such as `deploy.resources`, sorted.
+    /// Its keys that chaos does not apply, such as `cap_add`, sorted.
     pub ignored: Vec<String>,
     /// Why chaos cannot run it as Compose would: whole sentences, which name the service.
     pub refused: Vec<String>,
@@ -72,6 +77,15 @@ pub struct Build {
     pub inline: Option<String>,
     pub args: Vec<(String, String)>,
     pub target: Option<String>,
+}
+
+/// A command in a container. What is `None` is as for the service.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Hook {
+    pub command: Vec<String>,
+    pub user: Option<String>,
+    pub working_dir: Option<String>,
+    pub environment: Vec<(String, String)>,
 }
 
 /// What is `None` comes from the image, or else is Docker's default.
@@ -141,6 +155,9 @@ impl Service {
             is_job: node.is_on("x-chaos-job")?,
             shm_size: node.bytes("shm_size")?.filter(|size| *size > 0),
             sysctls: assignments(node, "sysctls")?,
+            resources: resources(node)?,
+            ulimits: ulimits(node).map_err(within("ulimits"))?,
+            post_start: hooks(name, node, problems).map_err(within("post_start"))?,
             hostname: node.owned("hostname")?,
             container_name: node.owned("container_name")?,
             ports: ports(node)?,
@@ -345,6 +362,22 @@ fn command(
         )
     }));
     Ok(Some(words))
+}
+
+fn hooks(name: &str, service: &Node, problems: &mut Problems) -> Result<Vec<Hook>, String> {
+    let hook = |node: &Node| {
+        let command = command(name, node, "command", problems)?.filter(|words| !words.is_empty());
+        Ok(Hook {
+            command: command.ok_or("expected a list of maps, each with a `command`")?,
+            user: node.owned("user")?,
+            working_dir: node.owned("working_dir")?,
+            environment: assignments(node, "environment")?,
+        })
+    };
+    match service.get("post_start") {
+        Some(Node { value: Value::List(all), .. }) => all.iter().map(hook).collect(),
+        one => one.into_iter().map(hook).collect(),
+    }
 }
 
 fn health(node: &Node) -> Result<HealthCheck, String> {

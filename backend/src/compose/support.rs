@@ -9,19 +9,18 @@ use super::yaml::{Node, Value};
 
 /// The keys that chaos applies. `*` is any name, and a key covers all below it.
 const APPLIED: &str = "
-    build.args build.context build.dockerfile build.dockerfile_inline build.target command configs container_name
-    depends_on deploy.replicas deploy.restart_policy.condition deploy.restart_policy.max_attempts entrypoint env_file
-    environment expose extra_hosts group_add healthcheck.disable healthcheck.interval healthcheck.retries
-    healthcheck.start_period healthcheck.test healthcheck.timeout hostname image init links networks.*.aliases
-    networks.*.ipv4_address ports profiles pull_policy read_only restart scale secrets shm_size
-    stop_grace_period stop_signal sysctls tmpfs user volumes volumes_from working_dir";
+    build.args build.context build.dockerfile build.dockerfile_inline build.target command configs container_name cpus
+    depends_on deploy.replicas deploy.resources.limits.cpus deploy.resources.limits.memory
+    deploy.resources.reservations.memory deploy.restart_policy.condition deploy.restart_policy.max_attempts entrypoint
+    env_file environment expose extra_hosts group_add healthcheck.disable healthcheck.interval healthcheck.retries
+    healthcheck.start_period healthcheck.test healthcheck.timeout hostname image init links mem_limit mem_reservation
+    networks.*.aliases networks.*.ipv4_address ports post_start profiles pull_policy read_only restart scale secrets
+    shm_size stop_grace_period stop_signal sysctls tmpfs ulimits user volumes volumes_from working_dir";
 
 const NO_DEVICES: &str = "a node has none of the host's devices";
-const NO_HOOKS: &str =
-    "chaos runs no hooks, so move the command into a service that others depend on";
 
 /// Keys that are refused whatever their value, with the reason.
-const REFUSED: [(&str, &str); 11] = [
+const REFUSED: [(&str, &str); 10] = [
     (
         "build.additional_contexts",
         "chaos builds from one context, so build the image first and remove `build`",
@@ -31,8 +30,7 @@ const REFUSED: [(&str, &str); 11] = [
     ("devices", NO_DEVICES),
     ("gpus", NO_DEVICES),
     ("models", "chaos has no model runner"),
-    ("post_start", NO_HOOKS),
-    ("pre_start", NO_HOOKS),
+    ("pre_start", "move its command into a service that this one depends on"),
     ("privileged", "a node has no privileges on the host"),
     ("provider", "it is not a container, and chaos cannot inject faults into it"),
     ("use_api_socket", "chaos runs no container engine, and the host's is outside the test"),

@@ -74,6 +74,9 @@ impl Origin<'_> {
         }
         replaces(service.get_mut("healthcheck").and_then(|check| check.get_mut("test")));
         elements(service.get_mut("tmpfs"));
+        for hook in elements(service.get_mut("post_start")) {
+            self.variables(hook.get_mut("environment"))?;
+        }
         if let Some(extends) = service.get_mut("extends") {
             as_long(extends, "service");
             self.rebase(extends.get_mut("file"))?;

@@ -20,7 +20,13 @@ fn load_files(
     let environment = [("SET", "s"), ("EMPTY", ""), ("HOME", "/home/u")];
     let environment = environment.map(|(name, value)| (name.into(), value.into()));
     let named = Vec::from_iter(named.iter().map(PathBuf::from));
-    Project::load_files(&read, &environment.into(), &named, profiles, "_My.Shop")
+    Project::load_files(
+        &read,
+        &environment.into(),
+        &named,
+        super::Selection { profiles, without: &[] },
+        "_My.Shop",
+    )
 }
 
 fn load(files: &[(&str, &str)]) -> Result<Project, String> {
@@ -48,6 +54,33 @@ configs: {{ conf: {{ content: 'a=$SET' }} }}"
 
 fn service(keys: &str) -> Service {
     with_keys(keys).unwrap().services.remove(0)
+}
+
+#[test]
+fn limits_and_hooks_are_read() {
+    let limits = |keys| {
+        let it = service(keys).resources;
+        [it.memory, it.reserved, it.millicpus]
+    };
+    let expected = [Some(48 << 20), Some(1 << 20), Some(500)];
+    assert_eq!(limits("mem_limit: 48m, mem_reservation: 1m, cpus: 0.5"), expected);
+    assert_eq!(limits("deploy: { resources: { limits: { memory: 48M, cpus: '0.50' }, reservations: { memory: 1M } } }"), expected);
+    assert_eq!(limits("mem_limit: -1, cpus: 0"), [None; 3]);
+    let a = service("ulimits: { memlock: -1, nofile: { soft: 5, hard: '7' } }, post_start: [{ command: a b, user: u, environment: [X=1] }]");
+    assert_eq!(a.ulimits, [("memlock".to_owned(), [u64::MAX; 2]), ("nofile".to_owned(), [5, 7])]);
+    let [hook] = &a.post_start[..] else { panic!("{a:?}") };
+    assert_eq!((hook.command.join(","), hook.user.as_deref(), hook.environment.len()), ("a,b".to_owned(), Some("u"), 1));
+    for (keys, said) in [
+        ("mem_limit: 48", "at least `6m`"),
+        ("cpus: many", "a number of CPUs"),
+        ("ulimits: { nofile: { soft: 2 } }", "`hard` has no value"),
+        ("ulimits: { nofile: { soft: 2, hard: 1 } }", "`soft` exceeds `hard`"),
+        ("ulimits: [nofile]", "a map of limits"),
+        ("post_start: [{ user: u }]", "each with a `command`"),
+    ] {
+        let error = with_keys(keys).unwrap_err();
+        assert!(error.contains(said), "{keys}: {error}");
+    }
 }
 
 fn variable<'a>(service: &'a Service, name: &str) -> Option<&'a str> {
@@ -305,10 +338,10 @@ fn every_kind_of_mount_is_read() {
 fn a_key_is_applied_or_named_or_refused() {
     let a = service(
         "privileged: false, x-note: 1, labels: [a=b], enviroment: [A], network_mode: bridge, cap_add: [],
-    deploy: { replicas: 2, resources: { limits: { memory: 1g } } }, healthcheck: { start_interval: 1s }",
+    deploy: { replicas: 2, resources: { limits: { memory: 1g, pids: 9 } } }, healthcheck: { start_interval: 1s }",
     );
     let ignored =
-        ["deploy.resources", "enviroment", "healthcheck.start_interval", "labels", "network_mode"];
+        ["deploy.resources.limits.pids", "enviroment", "healthcheck.start_interval", "labels", "network_mode"];
     assert_eq!((a.ignored, a.refused), (ignored.map(String::from).to_vec(), Vec::new()));
     for (keys, said) in [
         ("volumes: ['/var/run/docker.sock:/s']", "socket of a container engine"),
@@ -325,7 +358,7 @@ fn a_key_is_applied_or_named_or_refused() {
         ("devices: [/dev/fuse]", "`devices`"),
         ("secrets: [swarm]", "external secret `swarm`"),
         ("build: 'https://git.example/a.git#main'", "only local directories"),
-        ("post_start: [{ command: a }]", "`post_start`"),
+        ("pre_start: [{ command: a }]", "`pre_start`"),
     ] {
         let Service { refused, ignored, .. } = service(keys);
         assert!(

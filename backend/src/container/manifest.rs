@@ -37,8 +37,42 @@ pub struct Container {
     /// In bytes.
     pub shm_size: u64,
     pub sysctls: Vec<(String, String)>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ulimits: Vec<Ulimit>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub post_start: Vec<Hook>,
     pub network: Network,
     pub lifecycle: Lifecycle,
+}
+
+/// `u64::MAX` is unlimited.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ulimit {
+    pub name: String,
+    pub soft: u64,
+    pub hard: u64,
+}
+
+/// A command that runs in the container after each start.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Hook {
+    pub argv: Vec<String>,
+    /// Besides those of the container.
+    pub env: BTreeMap<String, String>,
+    pub directory: String,
+    pub user: User,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Limits {
+    /// In bytes.
+    pub memory: Option<u64>,
+    pub reserved: Option<u64>,
+    pub millicpus: Option<u64>,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,6 +98,9 @@ pub struct Network {
     pub extra_hosts: Vec<(String, String)>,
     /// The port for clients, unless the workload states one.
     pub port: Option<u16>,
+    /// Whether it declares port 53, which the name server would keep it from binding.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub serves_dns: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -119,6 +156,8 @@ pub struct Lifecycle {
     pub stop_signal: Option<i32>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stop_grace: Option<Nanos>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub limits: Limits,
     /// Whether it logs a line when it is ready.
     #[serde(skip)]
     pub announces: bool,
@@ -157,6 +196,12 @@ impl Check {
     /// The time between two checks, with Docker's default.
     pub fn interval(&self) -> Nanos {
         self.interval.unwrap_or(Nanos::from_secs(30))
+    }
+
+    /// How long after the start Docker runs it first.
+    pub fn first_delay(&self) -> Nanos {
+        const START_INTERVAL: Nanos = Nanos::from_secs(5);
+        if self.start_period.is_some() { START_INTERVAL } else { self.interval() }
     }
 
     /// How many failures in a row make a container unhealthy, with Docker's default.

@@ -8,6 +8,7 @@
 //! the images and a snapshot of the bind mounts. So a saved run contains no secret of the project, and still names
 //! exactly what ran.
 
+pub mod cgroup;
 mod manifest;
 mod mounts;
 mod pin;
@@ -16,8 +17,15 @@ mod root;
 pub mod runtime;
 mod support;
 mod trees;
+mod ulimits;
 mod users;
 
-pub use manifest::{Check, Condition, Container, Lifecycle, Manifest, Mount, Restart, Source};
+pub use manifest::{
+    Check, Condition, Container, Lifecycle, Limits, Manifest, Mount, Restart, Source,
+};
 pub use pin::{PinError, Sources, pin};
 pub use trees::{GUEST_FILES, Mounted, Trees};
+pub use ulimits::beyond_reach;
+
+/// Where each container finds its name server, as under Docker.
+pub const NAME_SERVER: std::net::Ipv4Addr = std::net::Ipv4Addr::new(127, 0, 0, 11);

@@ -1,8 +1,10 @@
 //! Gets the images and the files of a target's containers into the store, and describes them in a [`Manifest`].
 
-use super::manifest::{Check, Condition, Container, Lifecycle, Manifest, Network, Restart};
+use super::manifest::{
+    Check, Condition, Container, Hook, Lifecycle, Limits, Manifest, Network, Restart, Ulimit,
+};
 use super::mounts::Mounts;
-use super::{project, support, users};
+use super::{project, support, ulimits, users};
 use crate::compose::{self, Project, Service};
 use crate::image::{self, Image, ImageError, Pull, Request, Store};
 use chaos::plan::server::ServerPlan;
@@ -135,20 +137,26 @@ impl Pinner<'_> {
             Ok(String::from_utf8_lossy(&self.store.read(&image.tree, path)?.unwrap_or_default())
                 .into_owned())
         };
-        let user = service.user.as_ref().unwrap_or(&config.user);
-        let (user, home) =
-            users::resolve(user, &service.group_add, &text("/etc/passwd")?, &text("/etc/group")?)
-                .map_err(invalid)?;
-        let mut env =
-            BTreeMap::from([("PATH".to_owned(), PATH.to_owned()), ("HOME".to_owned(), home)]);
-        env.extend(config.env.iter().cloned());
-        for (name, value) in &service.environment {
-            match value {
-                Some(value) => env.insert(name.clone(), value.clone()),
-                None => env.remove(name),
-            };
-        }
-        let directory = service.working_dir.as_ref().unwrap_or(&config.working_dir);
+        let (passwd, groups) = (text("/etc/passwd")?, text("/etc/group")?);
+        let user = |own: Option<&String>| {
+            let name = own.or(service.user.as_ref()).unwrap_or(&config.user);
+            users::resolve(name, &service.group_add, &passwd, &groups).map_err(invalid)
+        };
+        let directory = |own: Option<&String>| {
+            let path = own.or(service.working_dir.as_ref()).unwrap_or(&config.working_dir);
+            compose::joined(Path::new("/"), path).to_string_lossy().into_owned()
+        };
+        let hook = |hook: &compose::Hook| {
+            let (argv, env) = (hook.command.clone(), hook.environment.iter().cloned().collect());
+            Ok(Hook {
+                argv,
+                env,
+                directory: directory(hook.working_dir.as_ref()),
+                user: user(hook.user.as_ref())?.0,
+            })
+        };
+        let post_start = service.post_start.iter().map(hook).collect::<Result<_, PinError>>()?;
+        let (user, home) = user(None)?;
         let argv = service.argv(&config.entrypoint, &config.command);
         if argv.is_empty() {
             return Err(invalid(format!("neither it nor the image `{name}` has a command")));
@@ -156,24 +164,30 @@ impl Pinner<'_> {
         let lifecycle = self.lifecycle(service, config);
         Ok(Container {
             argv,
-            env,
-            directory: compose::joined(Path::new("/"), directory).to_string_lossy().into_owned(),
+            env: environment(service, config, home),
+            directory: directory(None),
+            ulimits: service
+                .ulimits
+                .iter()
+                .map(ulimit)
+                .collect::<Result<_, _>>()
+                .map_err(invalid)?,
+            post_start,
             mounts: self.mounts.of(service, config, &user),
             user,
             read_only: service.read_only,
             init: service.init,
             shm_size: service.shm_size.unwrap_or(SHM_SIZE),
-            sysctls: service
-                .sysctls
-                .iter()
-                .filter(|(name, _)| self.is_own_sysctl(name))
-                .cloned()
-                .collect(),
+            sysctls: self.sysctls(service),
             network: self.network(service, config),
             lifecycle,
             image: (name, image.id),
             tree: image.tree,
         })
+    }
+
+    fn sysctls(&mut self, service: &Service) -> Vec<(String, String)> {
+        service.sysctls.iter().filter(|(name, _)| self.is_own_sysctl(name)).cloned().collect()
     }
 
     /// Others would change the machine. Docker refuses them.
@@ -276,6 +290,11 @@ impl Pinner<'_> {
             ports,
             stop_signal: self.stop_signal(service, config),
             stop_grace: service.stop_grace_period.map(Nanos::from),
+            limits: Limits {
+                memory: service.resources.memory,
+                reserved: service.resources.reserved,
+                millicpus: service.resources.millicpus,
+            },
             announces: false,
         }
     }
@@ -291,6 +310,8 @@ impl Pinner<'_> {
             links: service.links.clone(),
             extra_hosts: service.extra_hosts.clone(),
             port: tcp_ports(service).iter().chain(&config.ports).next().copied(),
+            serves_dns: service.ports.iter().any(|port| port.number == 53)
+                || config.ports.contains(&53),
         }
     }
 
@@ -308,6 +329,27 @@ impl Pinner<'_> {
             self.warnings.insert(format!("these keys are ignored: {}", each.join(", ")));
         }
     }
+}
+
+fn environment(
+    service: &Service,
+    config: &image::Config,
+    home: String,
+) -> BTreeMap<String, String> {
+    let mut env = BTreeMap::from([("PATH".to_owned(), PATH.to_owned()), ("HOME".to_owned(), home)]);
+    env.extend(config.env.iter().cloned());
+    for (name, value) in &service.environment {
+        match value {
+            Some(value) => env.insert(name.clone(), value.clone()),
+            None => env.remove(name),
+        };
+    }
+    env
+}
+
+fn ulimit((name, [soft, hard]): &(String, [u64; 2])) -> Result<Ulimit, String> {
+    ulimits::resource(name).ok_or_else(|| format!("ulimits: unknown limit `{name}`"))?;
+    Ok(Ulimit { name: name.clone(), soft: *soft, hard: *hard })
 }
 
 /// The service's settings take the place of its image's, one by one.

@@ -1,6 +1,6 @@
 //! Reads the Compose project of a workload from the disk, and makes a role of each service.
 
-use crate::compose::{self, Condition, Project, Service};
+use crate::compose::{self, Condition, Project, Selection, Service};
 use chaos::notation::did_you_mean;
 use chaos::plan::MOST_NODES;
 use chaos::plan::server::{ComposePlan, Mistake, PublishedPort, RolePlan};
@@ -73,7 +73,9 @@ fn check_serving(serving: &[String], project: &Project) -> Result<(), String> {
         if serving[..index].contains(name) {
             return Err(format!("`{name}` is named twice"));
         } else if project.disabled.contains(name) {
-            return Err(format!("`{name}` is not enabled: name its profile in `profiles`"));
+            return Err(format!(
+                "`{name}` is not enabled: name its profile in `profiles`, and not it in `without`"
+            ));
         } else if !names.contains(&name.as_str()) {
             let help = did_you_mean(name, names.iter().copied()).unwrap_or_default();
             let message =
@@ -107,23 +109,51 @@ pub(super) fn load(plan: &ComposePlan) -> Result<(Project, PathBuf), String> {
         compose::read_text(File::open(directory.join(path))?)
     };
     let name = directory.file_name().unwrap_or_default().to_string_lossy();
-    let mut project = Project::load_files(&read, &environment, &named, &plan.profiles, &name)?;
+    let selection = Selection { profiles: &plan.profiles, without: &plan.without };
+    let mut project = Project::load_files(&read, &environment, &named, selection, &name)?;
     project.services.retain(|service| service.replicas > 0);
-    check(&project)?;
+    check(&project, plan)?;
     Ok((project, directory))
 }
 
-fn check(project: &Project) -> Result<(), String> {
-    let refused = project.services.iter().flat_map(|service| &service.refused);
-    let errors: Vec<&str> =
-        project.problems.errors.iter().chain(refused).map(String::as_str).collect();
-    let containers = project.services.iter().fold(0, |sum, it| it.replicas.saturating_add(sum));
-    match (&errors[..], containers) {
-        ([_, ..], _) => Err(errors.join("\n")),
-        (_, 0) => Err("the project has no service that is enabled: add `profiles`".to_owned()),
-        (_, count) if count > MOST_NODES.into() => {
-            Err(format!("the project has {count} containers, and a cluster at most {MOST_NODES}"))
-        }
-        _ => Ok(()),
+fn check(project: &Project, plan: &ComposePlan) -> Result<(), String> {
+    let (refused, mut kept): (Vec<&Service>, Vec<_>) =
+        project.services.iter().partition(|it| !it.refused.is_empty());
+    let mut errors: Vec<String> = project.problems.errors.iter().cloned().collect();
+    errors.extend(refused.iter().flat_map(|service| service.refused.iter().cloned()));
+    let mut without: Vec<&str> = refused.iter().map(|service| &*service.name).collect();
+    let count =
+        |services: &[&Service]| services.iter().fold(0, |sum, it| it.replicas.saturating_add(sum));
+    if count(&kept) > MOST_NODES.into() {
+        errors.push(format!(
+            "the project has {} containers, and a cluster at most {MOST_NODES}",
+            count(&kept)
+        ));
     }
+    // The last ones that nothing needs. There always is one, since dependencies have no cycle.
+    while count(&kept) > MOST_NODES.into() {
+        let is_needed =
+            |it: &Service| kept.iter().any(|other| other.depends_on.contains_key(&it.name));
+        let rank =
+            |it: &Service| (!plan.serving.contains(&it.name), !is_needed(it), it.ports.is_empty());
+        let last =
+            (0..kept.len()).max_by_key(|index| rank(kept[*index])).expect("there are containers");
+        without.push(&kept.remove(last).name);
+    }
+    if !without.is_empty() && kept.is_empty() {
+        errors.push(
+            "no other service is left to test: change those keys in a second file of `compose`"
+                .to_owned(),
+        );
+    } else if !without.is_empty() {
+        let all = plan.without.iter().map(String::as_str).chain(without).collect::<Vec<_>>();
+        errors.push(format!(
+            "to test the rest, add `--without {}`, or `without: [{}]` to the target",
+            all.join(","),
+            all.join(", ")
+        ));
+    } else if errors.is_empty() && kept.is_empty() {
+        errors.push("the project has no service that is enabled: add `profiles`".to_owned());
+    }
+    if errors.is_empty() { Ok(()) } else { Err(errors.join("\n")) }
 }

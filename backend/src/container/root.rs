@@ -3,9 +3,10 @@
 //! Targets are resolved after a `chroot`, so a symbolic link in an image cannot lead to the host. The directories of the
 //! host are then reached through descriptors that were opened before.
 
-use super::manifest::{Mount, Source};
+use super::manifest::{Limits, Mount, Source};
 use super::runtime::Start;
 use super::trees::overlay;
+use super::{NAME_SERVER, cgroup};
 use crate::antithesis::{IN_CONTAINER, LIBRARY, LIBRARY_PATH};
 use crate::process::Ids;
 use anyhow::{Context, bail};
@@ -59,7 +60,8 @@ pub(super) fn enter(start: &Start, state: &Path) -> anyhow::Result<()> {
         state: Outside::open(state)?,
         files: start.files.as_deref().map(Outside::open).transpose()?,
     };
-    builder.overlay(&start.image, &start.disk.join("root"), &root).context("mount the image")?;
+    let layer = if start.layer == 0 { "root".to_owned() } else { format!("root-{}", start.layer) };
+    builder.overlay(&start.image, &start.disk.join(layer), &root).context("mount the image")?;
     mount_kernel(&root)?;
     chroot(&root)?;
     chdir("/")?;
@@ -138,7 +140,11 @@ impl Builder<'_> {
         }
         let hostname = format!("{}\n", self.start.hostname);
         fs::write(self.state.join("hostname"), hostname)?;
-        fs::write(self.state.join("resolv.conf"), "")?;
+        let resolver = format!("nameserver {NAME_SERVER}\noptions ndots:0\n");
+        fs::write(
+            self.state.join("resolv.conf"),
+            if container.network.serves_dns { "" } else { &resolver },
+        )?;
         for name in ["hosts", "hostname", "resolv.conf"] {
             let target = Path::new("/etc").join(name);
             bind(&self.state.join(name), &target).with_context(|| format!("mount /etc/{name}"))?;
@@ -152,6 +158,12 @@ impl Builder<'_> {
         let _ = fs::write(&library, LIBRARY).and_then(|()| bind(&library, Path::new(LIBRARY_PATH)));
         fs::create_dir_all(&container.directory).context("make the working directory")?;
         self.configure_kernel();
+        let limits = container.lifecycle.limits;
+        if limits != Limits::default() {
+            cgroup::mount_files(&self.state.join(""), limits)
+                .context("show the limits in /sys/fs/cgroup")?;
+            protect("/sys/fs/cgroup")?;
+        }
         protect("/sys").context("make /sys read-only")?;
         let targets = container.mounts.iter().filter(|it| it.read_only).map(|it| &*it.target);
         for target in targets.chain(container.read_only.then_some("/")) {

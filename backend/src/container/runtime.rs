@@ -7,10 +7,11 @@
 //! start.json   a Start
 //! hosts        its /etc/hosts
 //! pid          of the first process, as soon as that runs the container's program
+//! hooks-ran    empty, as soon as its `post_start` is over
 //! ```
 
-use super::manifest::{Container, User};
-use super::root;
+use super::manifest::{Container, Hook, User};
+use super::{root, ulimits};
 use crate::sys::container::{limit_capabilities, reset_signal};
 use crate::sys::process::{PidFd, exit_now, fork};
 use anyhow::{Context, anyhow};
@@ -18,7 +19,7 @@ use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::resource::{Resource, setrlimit};
 use nix::sys::signal::{SigSet, Signal, kill, raise};
 use nix::sys::stat::{Mode, umask};
-use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
+use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid, waitpid};
 use nix::unistd::{Gid, Pid, Uid, dup2_stdin, setgid, setgroups, sethostname, setuid};
 use serde::{Deserialize, Serialize};
 use std::convert::Infallible;
@@ -31,8 +32,7 @@ use std::{env, fs, io};
 /// The exit code if the program could not be started. Docker has the same.
 pub const NOT_STARTED: u8 = 125;
 
-/// The same on every machine.
-const OPEN_FILES: u64 = 1 << 16;
+pub const HOOKS_RAN: &str = "hooks-ran";
 
 const NAMESPACES: CloneFlags =
     CloneFlags::CLONE_NEWNS.union(CloneFlags::CLONE_NEWUTS).union(CloneFlags::CLONE_NEWIPC);
@@ -46,6 +46,9 @@ pub struct Start {
     pub files: Option<PathBuf>,
     pub disk: PathBuf,
     pub drive: PathBuf,
+    /// How many writable layers it has had before.
+    pub layer: u32,
+    pub is_first: bool,
     /// Where [SDKs](crate::antithesis) write.
     pub output: PathBuf,
     pub may_lose_power: bool,
@@ -77,7 +80,10 @@ impl Start {
 
 /// Starts the container, or runs the words in it.
 pub fn main(state: &Path, words: &[String]) -> ! {
-    let Err(error) = if words.is_empty() { supervise(state) } else { join(state, words) };
+    let Err(error) = Start::read(state).map_err(Into::into).and_then(|start| match words {
+        [] => supervise(&start, state),
+        words => join(&start.container, state, words),
+    });
     fail(&error)
 }
 
@@ -86,21 +92,21 @@ fn fail(error: &anyhow::Error) -> ! {
     exit_now(NOT_STARTED)
 }
 
-fn supervise(state: &Path) -> anyhow::Result<Infallible> {
-    let start = Start::read(state)?;
+fn supervise(start: &Start, state: &Path) -> anyhow::Result<Infallible> {
     // It closes when the program is executed.
     let (mut executed, executing) = io::pipe()?;
     if let Some(first) = fork(true)? {
         drop(executing);
         io::copy(&mut executed, &mut io::sink())?;
         fs::write(state.join("pid"), first.to_string())?;
+        run_hooks(start, state, first)?;
         return exit_like(first);
     }
     let prepare = || {
         unshare(NAMESPACES)?;
         sethostname(&start.hostname)?;
         umask(Mode::from_bits_truncate(0o022));
-        root::enter(&start, state)?;
+        root::enter(start, state)?;
         // The inherited one is a file of the host.
         anyhow::Ok(dup2_stdin(fs::File::open("/dev/null")?)?)
     };
@@ -115,8 +121,33 @@ fn supervise(state: &Path) -> anyhow::Result<Infallible> {
     execute(&start.container, &start.container.argv)
 }
 
-fn join(state: &Path, words: &[String]) -> anyhow::Result<Infallible> {
-    let start = Start::read(state)?;
+/// A failure ends only the first start, as it ends `docker compose up`. Later a fault may be its cause.
+fn run_hooks(start: &Start, state: &Path, first: Pid) -> anyhow::Result<()> {
+    for Hook { argv, env, directory, user } in &start.container.post_start {
+        let Some(child) = fork(false)? else {
+            let mut own = Container {
+                directory: directory.clone(),
+                user: user.clone(),
+                ..start.container.clone()
+            };
+            own.env.extend(env.clone());
+            let Err(error) = join(&own, state, argv);
+            fail(&error)
+        };
+        let has_failed = waitpid(child, None)? != WaitStatus::Exited(child, 0);
+        let peek = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+        if has_failed && waitid(Id::Pid(first), peek)? == WaitStatus::StillAlive {
+            let error = anyhow!("error: the `post_start` command `{}` failed", argv.join(" "));
+            if start.is_first {
+                return Err(error);
+            }
+            eprintln!("chaos: {error}");
+        }
+    }
+    Ok(fs::write(state.join(HOOKS_RAN), "")?)
+}
+
+fn join(container: &Container, state: &Path, words: &[String]) -> anyhow::Result<Infallible> {
     let pid = fs::read_to_string(state.join("pid")).ok().and_then(|pid| pid.parse().ok());
     let first = pid.and_then(|pid| PidFd::open(pid).ok());
     let first = first.ok_or_else(|| anyhow!("the container does not run"))?;
@@ -125,7 +156,11 @@ fn join(state: &Path, words: &[String]) -> anyhow::Result<Infallible> {
         return exit_like(child);
     }
     setns(&first, NAMESPACES).context("the container does not run")?;
-    execute(&start.container, words)
+    // Only a container with limits has one of its own.
+    if container.lifecycle.limits != super::Limits::default() {
+        let _ = setns(&first, CloneFlags::CLONE_NEWCGROUP);
+    }
+    execute(container, words)
 }
 
 fn exit_like(child: Pid) -> anyhow::Result<Infallible> {
@@ -164,8 +199,7 @@ fn init(program: Pid) -> anyhow::Result<Infallible> {
 /// The environment of this process adds to that of the container.
 fn execute(container: &Container, argv: &[String]) -> anyhow::Result<Infallible> {
     let (program, args) = argv.split_first().context("the container has no command")?;
-    let _ = setrlimit(Resource::RLIMIT_NOFILE, OPEN_FILES, OPEN_FILES);
-    setrlimit(Resource::RLIMIT_CORE, 0, 0)?;
+    ulimits::apply(&container.ulimits).context("cannot set the `ulimits`")?;
     // Programs open `/dev/stdout`.
     let _ = fchown(io::stdout(), Some(container.user.uid), None);
     env::set_current_dir(&container.directory)?;

@@ -2,7 +2,7 @@
 
 use super::chance::Chance;
 use super::channel::Channel;
-use super::inside::{settle, switch_off};
+use super::inside::{settle, switch_off, tune_memory};
 use super::protocol::{Booted, Input, Order, Report, Run, Task, Time};
 use crate::process::cluster::{Activity, Change, Guest, Keys, Outcome, Question, Screen};
 use crate::process::launcher::launcher;
@@ -44,6 +44,9 @@ fn carry_out(targets: &Targets) -> anyhow::Result<()> {
         }
         Task::Boot(spec, pause) => {
             let arenas = enter(Isolation::Namespaces, None)?;
+            if spec.target.server.is_some() && !spec.target.is_test() {
+                tune_memory(arenas.files()).context("configure the memory")?;
+            }
             let runtime = Builder::new_current_thread().enable_all().build()?;
             let run = run(&mut channel, &arenas, targets, *spec, order.chance, pause);
             LocalSet::new().block_on(&runtime, run)?

@@ -65,6 +65,15 @@ pub(super) fn settle(order: &Order) -> io::Result<Opened> {
     Ok(opened)
 }
 
+/// Makes the memory the only limit of the user's servers, and its end that of the run. `files` is their tmpfs.
+pub(super) fn tune_memory(files: &Path) -> io::Result<()> {
+    // After an OOM kill this kernel spins for ever, and no time passes.
+    fs::write("/proc/sys/vm/panic_on_oom", "1")?;
+    // As in Docker Desktop. Elasticsearch refuses to start with less.
+    fs::write("/proc/sys/vm/max_map_count", "262144")?;
+    Ok(mount(None::<&str>, files, None::<&str>, MsFlags::MS_REMOUNT, Some("size=100%"))?)
+}
+
 /// Switches the machine off.
 pub(super) fn switch_off() {
     let _ = reboot(RebootMode::RB_POWER_OFF);

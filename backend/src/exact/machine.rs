@@ -34,9 +34,6 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
-/// The memory that the machine sees. Only what is used costs something.
-const MEMORY: &str = "2048M";
-
 /// How often a waiting caller checks its [`Watch`].
 pub(super) const POLL: Duration = Duration::from_millis(10);
 
@@ -57,6 +54,8 @@ pub(super) enum Stop {
     TimedOut,
     /// The run must start again, with this loop in its settings.
     Loop(BusyLoop),
+    /// The guest has used up its memory.
+    OutOfMemory,
     /// The text says why, as far as the machine printed it.
     Failed(String),
 }
@@ -240,6 +239,9 @@ impl Machine {
         let mut console = Vec::new();
         let _ = self.console.rewind().and_then(|()| self.console.read_to_end(&mut console));
         let said = last_words(&String::from_utf8_lossy(&console));
+        if said.contains("panic_on_oom") {
+            return Stop::OutOfMemory;
+        }
         Stop::Failed(match (status.code(), status.signal()) {
             (Some(GAVE_UP), _) => {
                 format!("{said}, and time stands still in an exact run while one computes")
@@ -254,11 +256,11 @@ impl Machine {
 
 /// The kernel's command line. The kernel's random numbers depend on all of it, so it only holds what the seed
 /// decides.
-fn arguments(Order { chance, cpus, .. }: &Order, has_own_root: bool) -> Vec<String> {
+fn arguments(Order { chance, cpus, memory, .. }: &Order, has_own_root: bool) -> Vec<String> {
     // The root's own path would be an input of the run.
     let root = if has_own_root { "/proc/self/cwd/." } else { "/" };
     let words = [
-        format!("mem={MEMORY}"),
+        format!("mem={}M", memory >> 20),
         format!("root=/dev/root rootfstype=hostfs rootflags={root} ro"),
         "time-travel=inf-cpu".to_owned(),
         format!("time-travel-start={}", Date::UNNAMED.since_1970().0),

@@ -30,6 +30,8 @@ pub(super) struct Order {
     /// What the machine itself samples, until it gets a plan.
     pub(super) chance: Chance,
     pub(super) cpus: u8,
+    /// In bytes.
+    pub(super) memory: u64,
     /// Since 1970.
     pub(super) date: Time,
     /// The variables of the environment that the run needs.

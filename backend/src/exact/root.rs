@@ -18,6 +18,7 @@ const DIRECTORIES: [&str; 7] = ["dev", "etc", "proc", "run", "sys", "tmp", "var/
 
 #[derive(Debug)]
 pub(super) struct Root {
+    pub(super) manifest: Manifest,
     directory: TempDir,
     /// Shows that its process lives.
     _lock: Flock<File>,
@@ -35,17 +36,18 @@ impl Root {
                 .and_then(|_| fs::remove_dir_all(&path));
         }
         let directory = tempfile::tempdir_in(&all)?;
-        let root = Root { _lock: lock(directory.path(), FlockArg::LockExclusive)?, directory };
+        let root =
+            Root { _lock: lock(directory.path(), FlockArg::LockExclusive)?, manifest, directory };
         drop(turn);
         DIRECTORIES.iter().try_for_each(|name| fs::create_dir_all(root.path().join(name)))?;
         let images = root.images();
         fs::create_dir(&images)?;
         fs::write(images.join(pinned), store.blob(&Manifest::digest(pinned)?)?)?;
-        for tree in manifest.trees() {
+        for tree in root.manifest.trees() {
             let (from, to) = (store.squashfs(tree)?, images.join(tree.to_string()));
             fs::hard_link(&from, &to).or_else(|_| fs::copy(&from, &to).map(drop))?;
         }
-        for (path, blob) in &manifest.support {
+        for (path, blob) in &root.manifest.support {
             let names =
                 Path::new(path).components().filter(|it| matches!(it, Component::Normal(_)));
             let path = root.path().join(names.collect::<PathBuf>());

@@ -15,6 +15,7 @@ use super::snapshots::{Cpu, Key, Snapshots};
 use super::symbols::Symbols;
 use super::{environment, events};
 use crate::image::Store;
+use crate::process::Sizes;
 use crate::process::cluster::{Activity, Keys, Question, Screen};
 use chaos::machine_log::MachineLog;
 use chaos::plan::{self, Boot, BusyLoop, ClusterSpec, Date, Plan, TargetPlan};
@@ -115,6 +116,10 @@ impl Exact {
 
     fn root(&self, target: &TargetPlan) -> Option<&Root> {
         self.roots.get(target.server.as_ref()?.pinned.as_ref()?)
+    }
+
+    fn sizes(&self, target: &TargetPlan) -> Sizes {
+        Sizes::of(target, self.root(target).map(|root| &root.manifest))
     }
 
     /// Starts a machine without a plan.
@@ -315,6 +320,9 @@ impl Exact {
                         loops.retain(|known| found.time > Nanos::ZERO || known.slice < found.slice);
                         loops.push(found);
                     }
+                    Err(Stop::OutOfMemory) => {
+                        return Err(Stop::Failed(self.sizes(&plan.target).out_of_memory()));
+                    }
                     result => return result,
                 }
             }
@@ -397,6 +405,7 @@ impl Exact {
             Err(Stop::Cancelled) => Ok(None),
             Err(Stop::TimedOut) => Err(given_up(self.run_timeout.unwrap_or_default().into())),
             Err(Stop::Loop(_)) => Err("the guest reported a busy loop outside a run".to_owned()),
+            Err(Stop::OutOfMemory) => Err("the guest ran out of memory".to_owned()),
             Err(Stop::Failed(why)) => Err(why),
         }
     }
@@ -414,6 +423,7 @@ impl Exact {
         Order {
             chance: Chance::of(seed),
             cpus: 1,
+            memory: target.map_or(Sizes::USUAL, |it| self.sizes(it)).memory,
             date: Time(Date::UNNAMED.since_1970()),
             variables: environment::variables(target),
             folder: env::current_dir().ok().filter(|_| sees_host).unwrap_or_else(|| "/".into()),

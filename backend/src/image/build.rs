@@ -118,6 +118,10 @@ impl<'a> Job<'a> {
         self.pass_files(brand, scratch, &mut command)?;
         command.arg(&self.context);
         engine::run(command, progress).map_err(|error| ImageError::usage(error.message))?;
+        // With the containerd store, buildx before 0.36 writes an id that Docker cannot resolve.
+        if let Some(id) = (brand == Brand::Docker).then(|| engine.inspect(tag)).flatten() {
+            return Ok(id);
+        }
         let id = fs::read_to_string(id_file).and_then(|id| id.trim().parse());
         id.map_err(|error| ImageError::unavailable(format!("`{brand}` reported no image: {error}")))
     }

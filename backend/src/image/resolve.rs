@@ -5,7 +5,7 @@ use super::archive::{Archive, Listed, Parts, discover};
 use super::build::{Build, Job};
 use super::config::{Config, Document};
 use super::digest::Digest;
-use super::engine::{self, Engine};
+use super::engine::{self, Brand, Engine};
 use super::layer::Layers;
 use super::reference::Reference;
 use super::snapshot::stamp;
@@ -17,6 +17,8 @@ use std::fs::File;
 use std::io::{self, BufWriter};
 use std::path::{Path, PathBuf};
 
+const OMITTED_LAYERS: &str = "`docker save` may omit layers with the containerd image store: update Docker, \
+    install skopeo, or pass the image with `--images PATH`";
 const ARCHIVE: &str = "image.tar";
 
 /// An image that a service or role needs.
@@ -208,16 +210,27 @@ impl Resolver<'_> {
 
     fn fetch(&self, key: &str) -> Result<Image, ImageError> {
         let Request { name, pull, .. } = self.request;
-        let (mut broken, mut engines) = (Vec::new(), Vec::new());
+        let (mut broken, mut engines, mut damaged) = (Vec::new(), Vec::new(), None);
         for engine in self.working(&mut broken) {
             if let Some(id) =
                 (*pull != Pull::Always).then(|| engine.find(&self.reference)).flatten()
             {
-                return self
-                    .export(&engine, &id)
-                    .map_err(|it| it.context(format!("cannot unpack `{name}`")));
+                match self.export(&engine, &id) {
+                    Ok(image) => return Ok(image),
+                    Err(error) => {
+                        (self.progress)(&format!(
+                            "{engine} cannot export {name}: {}",
+                            error.message
+                        ));
+                        damaged.get_or_insert(error.context(format!("cannot unpack `{name}`")));
+                        continue;
+                    }
+                }
             }
             engines.push(engine);
+        }
+        if let Some(error) = damaged.filter(|_| engines.is_empty() || *pull == Pull::Never) {
+            return Err(error);
         }
         let cannot_pull = |error: ImageError| error.context(format!("cannot pull `{name}`"));
         let Some(engine) = engines.first() else {
@@ -259,7 +272,15 @@ impl Resolver<'_> {
         let scratch = self.scratch()?;
         let path = scratch.path.join(ARCHIVE);
         engine::run(engine.save(id, &path), self.progress)?;
-        self.convert_only(&path).inspect(|image| self.store.remember(&key, image))
+        let advise = |error: ImageError| match engine.brand {
+            Brand::Docker => {
+                ImageError { message: format!("{}. {OMITTED_LAYERS}", error.message), ..error }
+            }
+            _ => error,
+        };
+        let image = self.convert_only(&path).map_err(advise)?;
+        self.store.remember(&key, &image);
+        Ok(image)
     }
 
     /// Converts the image in an archive that an engine wrote.

@@ -2,7 +2,8 @@
 //!
 //! Cluster *k* has the network 10.*k*.0.0/24: its node *i* is 10.*k*.0.*i*, and all its clients are
 //! 10.*k*.0.254. So the last byte of a frame's destination names the endpoint, and the switch needs
-//! no table, except for [`Fixed`] addresses.
+//! no table, except for [`Fixed`] addresses. In a cluster of up to 25 nodes, *i* + 25, *i* + 50 and so on also
+//! lead to node *i*, which takes the next of them when it is recreated.
 //!
 //! Ports change from run to run. The kernel goes on retransmitting for a dead node for a while, and
 //! that must not reach the next run of the same slot.
@@ -27,6 +28,8 @@ pub(super) const LONGEST_FRAME: usize = VNET_HEADER + ETHERNET + 65_536;
 /// The offset of the destination's address in a frame.
 const DESTINATION: usize = VNET_HEADER + ETHERNET + 16;
 const CLIENTS: u8 = 254;
+/// The distance between two addresses of one node.
+const STRIDE: u16 = chaos::plan::MOST_NODES;
 
 /// Addresses that nodes have besides their own, because their configuration names them. Clients do not reach them.
 pub(super) type Fixed = Vec<(NodeId, Ipv4Addr)>;
@@ -81,6 +84,22 @@ pub(super) fn of_endpoint(slot: u8, endpoint: Endpoint, nodes: u16) -> Ipv4Addr 
     Ipv4Addr::new(10, slot, 0, last)
 }
 
+/// All addresses that a node may have, its first one first.
+pub(super) fn of_node(
+    slot: u8,
+    node: Endpoint,
+    nodes: u16,
+) -> impl Iterator<Item = Ipv4Addr> + Clone {
+    let stride = if nodes <= STRIDE { STRIDE } else { MOST_NODES };
+    (node.0 + 1..=MOST_NODES)
+        .step_by(stride.into())
+        .map(move |last| Ipv4Addr::new(10, slot, 0, last as u8))
+}
+
+pub(super) fn is_of_clients(address: Ipv4Addr) -> bool {
+    matches!(address.octets(), [10, _, 0, CLIENTS])
+}
+
 /// The endpoint that has the destination of a frame as a fixed address.
 pub(super) fn fixed_destination(frame: &[u8], fixed: &Fixed) -> Option<Endpoint> {
     let bytes = frame.get(DESTINATION..DESTINATION + 4)?;
@@ -100,13 +119,16 @@ pub(super) fn destination(frame: &[u8], slot: u8, nodes: u16) -> Option<Endpoint
         _ if network != slot => None,
         CLIENTS => Some(Endpoint(nodes)),
         1.. if u16::from(last) <= nodes => Some(Endpoint(u16::from(last) - 1)),
+        1.. if nodes <= STRIDE && u16::from(last) <= MOST_NODES => {
+            Some(Endpoint((u16::from(last) - 1) % STRIDE)).filter(|node| node.0 < nodes)
+        }
         _ => None,
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{DESTINATION, Ports, destination, of_endpoint};
+    use super::{DESTINATION, Ports, destination, of_endpoint, of_node};
     use chaos::network::Endpoint;
     use chaos_system::Place;
 
@@ -121,6 +143,17 @@ mod tests {
         for endpoint in (0..=5).map(Endpoint) {
             let frame = frame_to(of_endpoint(7, endpoint, 5).octets());
             assert_eq!(destination(&frame, 7, 5), Some(endpoint));
+        }
+    }
+
+    #[test]
+    fn each_later_address_of_a_node_leads_to_it() {
+        for (nodes, count) in [(5, 10), (25, 10), (26, 1)] {
+            for node in (0..nodes).map(Endpoint) {
+                let found =
+                    of_node(7, node, nodes).map(|it| destination(&frame_to(it.octets()), 7, nodes));
+                assert_eq!(found.collect::<Vec<_>>(), vec![Some(node); count]);
+            }
         }
     }
 

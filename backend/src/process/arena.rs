@@ -8,20 +8,23 @@ use super::addresses::{
     Addresses, Fixed, MOST_NODES, MOST_SLOTS, Ports, collides, on_loopback, on_wire,
 };
 use super::fork_server::Forking;
+use super::middlebox::Middlebox;
 use super::namespaces::{NamespaceThread, Netns, own_network};
 use super::node::{Base, Body, NodeCommand, NodeProcess, start};
 use super::relay::{RelayThread, Relays};
+use super::rewiring::Rewiring;
+use super::rtnl::Rtnl;
 use super::stderr::{StderrThread, lock};
 use super::switch::{Port, SharedLinks, Switch};
 use super::wire;
 use crate::host::true_time;
-use chaos::network::Links;
+use chaos::network::{Endpoint, Links};
 use chaos_node::{Nanos, NodeId, Options};
 use chaos_system::Place;
 use socket2::{Domain, Protocol, Socket, Type};
 use std::fs;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, TcpStream, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -43,6 +46,7 @@ pub struct Arena {
     ports: Ports,
     relays: Option<Relays>,
     bodies: Mutex<Vec<Arc<Body>>>,
+    rewiring: Mutex<Rewiring>,
     /// The file that clients see as `/etc/hosts`. Each node has a copy.
     hosts: OnceLock<PathBuf>,
 }
@@ -125,6 +129,11 @@ impl Arenas {
         self
     }
 
+    /// The folder of all nodes' files.
+    pub fn files(&self) -> &Path {
+        &self.pool.base.files
+    }
+
     /// Why nodes share the loopback device, if they do.
     pub fn loopback(&self) -> Option<&str> {
         match &self.pool.network {
@@ -151,8 +160,10 @@ impl Arenas {
         let prepared = pool.make_folders(&slot);
         let epoch = slot.links.open(links);
         let (bodies, hosts) = (Mutex::default(), OnceLock::new());
+        let rewiring = Mutex::new(Rewiring::new(slot.number, slot.nodes, slot.fixed.clone()));
         // From here on, whatever fails: the drop gives the slot back.
-        let mut arena = Arena { pool, slot: Some(slot), epoch, ports, relays: None, bodies, hosts };
+        let mut arena =
+            Arena { pool, slot: Some(slot), epoch, ports, relays: None, bodies, rewiring, hosts };
         prepared.map_err(ArenaError::system("make the nodes' folders"))?;
         arena.relays = arena.relay().map_err(ArenaError::system("relay between nodes"))?;
         Ok(arena)
@@ -191,7 +202,7 @@ impl Pool {
                 slot: number,
                 nodes,
                 fixed: fixed.clone(),
-                tap: wires.tap,
+                tap: Arc::new(wires.tap),
                 links: links.clone(),
             })?;
             homes = wires.nodes;
@@ -252,6 +263,11 @@ impl Arena {
     /// whole cluster waits for it.
     pub fn with_links<R>(&self, work: impl FnOnce(&mut Links, Nanos) -> R) -> R {
         self.slot().links.with(work)
+    }
+
+    /// The same for what changes frames.
+    pub(super) fn with_middlebox<R>(&self, work: impl FnOnce(&mut Middlebox) -> R) -> R {
+        self.slot().links.with_middlebox(work)
     }
 
     /// Frames of this run that the tester lost against the rules of the links, because a queue was
@@ -344,16 +360,41 @@ impl Arena {
         self.hosts.get().map(|path| path.with_extension(node.to_string()))
     }
 
-    /// Binds a socket in the network of a node.
-    pub(super) fn bind_udp(&self, node: NodeId, address: SocketAddr) -> io::Result<UdpSocket> {
-        let ends = self.slot().homes.get(index(node)).cloned().zip(self.pool.base.home.clone());
+    /// Does some work in the network of a node. Sockets that it opens stay there.
+    pub(super) fn in_network<R: Send + 'static>(
+        &self,
+        node: Endpoint,
+        work: impl FnOnce() -> io::Result<R> + Send + 'static,
+    ) -> io::Result<R> {
+        let ends =
+            self.slot().homes.get(usize::from(node.0)).cloned().zip(self.pool.base.home.clone());
         let (own, home) = ends.ok_or(io::ErrorKind::Unsupported)?;
         self.pool.launcher.run(move || {
             own.enter()?;
-            let socket = UdpSocket::bind(address);
+            let result = work();
             home.enter()?;
-            socket
+            result
         })
+    }
+
+    /// Gives a node a default route, which leads nowhere.
+    pub(super) fn add_default_route(&self, node: NodeId) -> io::Result<()> {
+        lock(&self.rewiring)
+            .add_default_route(Endpoint::of(node), &|it| self.in_network(it, Rtnl::open))
+    }
+
+    /// Gives a node without a fixed address another one. Clients still reach it at its first.
+    pub(super) fn renumber(&self, node: NodeId) -> io::Result<Ipv4Addr> {
+        let (end, first) = (Endpoint::of(node), self.address(node));
+        let new = lock(&self.rewiring).renumber(end, &|it| self.in_network(it, Rtnl::open))?;
+        self.with_middlebox(|middlebox| middlebox.forward(end, first, new));
+        Ok(new)
+    }
+
+    /// The address at which other nodes reach it now.
+    pub(super) fn present_address(&self, node: NodeId) -> Ipv4Addr {
+        let fixed = self.slot().fixed.iter().find(|it| it.0 == node);
+        fixed.map_or_else(|| lock(&self.rewiring).address(Endpoint::of(node)), |it| it.1)
     }
 
     /// Starts a node: in its network, with its data folder as working directory, as the leader of a
@@ -479,6 +520,7 @@ fn index(node: NodeId) -> usize {
 
 impl Drop for Arena {
     fn drop(&mut self) {
+        let is_restored = lock(&self.rewiring).undo(&|it| self.in_network(it, Rtnl::open)).is_ok();
         let Some(slot) = self.slot.take() else { return };
         slot.links.close();
         self.relays = None;
@@ -490,7 +532,7 @@ impl Drop for Arena {
         }
         // If this fails, the next run of the slot tries again, and reports the error.
         let _ = self.pool.wipe(slot.number);
-        self.pool.slots().free.push(slot);
+        self.pool.slots().free.extend(is_restored.then_some(slot));
     }
 }
 

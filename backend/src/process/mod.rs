@@ -21,8 +21,8 @@
 //! Nothing in the switch's namespace forwards frames. Each frame waits in the packet socket until
 //! the switch's only thread reads it, asks the cluster's [`Links`](chaos::network::Links) about it,
 //! and sends it on, delays it or drops it. So a cut can be one-way, works for any program, and
-//! needs no firewall. All nodes have the same hardware address and need no ARP, so no frame is ever
-//! rewritten. Frames are carried with their offload header: a node's write of 64 KiB crosses as one
+//! needs no firewall. All nodes have the same hardware address and need no ARP, so only the `middlebox`
+//! rewrites frames. Frames are carried with their offload header: a node's write of 64 KiB crosses as one
 //! frame, which is also the unit that is lost or delayed. In an exact run the kernel does the carrying: see `offload`.
 //!
 //! Namespaces have no names: only descriptors hold them, so the kernel removes them when the tester
@@ -50,13 +50,15 @@ mod ids;
 pub mod launcher;
 mod load;
 mod localhost;
+mod middlebox;
 mod namespaces;
 mod node;
 mod offload;
 mod processes;
 mod relay;
-mod reset;
+mod rewiring;
 mod rtnl;
+mod sizes;
 mod sockets;
 mod stat;
 mod stderr;
@@ -78,8 +80,10 @@ pub use family::{children, family};
 pub use ids::Ids;
 pub(crate) use ids::with_subordinate_ids;
 pub use load::Load;
+pub(crate) use namespaces::may_raise_limits;
 pub use node::{Kind, NodeCommand, NodeProcess, Signalled};
 pub use processes::{Launchers, Processes, find_program};
+pub use sizes::Sizes;
 pub use syncs::{Sync, Syncs};
 pub use throttle::Throttle;
 pub use usage::{children_cpu_time, cpu_time};

@@ -101,11 +101,20 @@ pub(super) fn rehearse() -> io::Result<Result<(), Refusal>> {
 /// Whether this process needs no user namespace: it has CAP_NET_ADMIN, CAP_NET_RAW and
 /// CAP_SYS_ADMIN, bits 12, 13 and 21.
 pub(super) fn is_privileged() -> bool {
-    const NEEDED: u64 = 1 << 12 | 1 << 13 | 1 << 21;
+    has_capabilities(1 << 12 | 1 << 13 | 1 << 21)
+}
+
+/// Whether nodes may exceed the hard limits of this process, which needs CAP_SYS_RESOURCE outside a user namespace.
+pub(crate) fn may_raise_limits() -> bool {
+    let map = fs::read_to_string("/proc/self/uid_map").unwrap_or_default();
+    is_privileged() && has_capabilities(1 << 24) && map.trim_end().ends_with(&u32::MAX.to_string())
+}
+
+fn has_capabilities(needed: u64) -> bool {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let effective = status.lines().find_map(|line| line.strip_prefix("CapEff:"));
     let effective = effective.and_then(|hex| u64::from_str_radix(hex.trim(), 16).ok());
-    effective.is_some_and(|effective| effective & NEEDED == NEEDED)
+    effective.is_some_and(|effective| effective & needed == needed)
 }
 
 fn try_all() -> Result<(), Refusal> {
@@ -234,7 +243,9 @@ impl AsFd for Netns {
 
 /// Settings of each network namespace. A kernel that lacks one, or a container that forbids it,
 /// works with its default.
-const SETTINGS: [(&str, &str); 6] = [
+const SETTINGS: [(&str, &str); 7] = [
+    // The host may forward, and a node would then send on the frames for its earlier addresses.
+    ("ipv4/ip_forward", "0"),
     // Its chatter would only cost time.
     ("ipv6/conf/all/disable_ipv6", "1"),
     ("ipv6/conf/default/disable_ipv6", "1"),

@@ -2,10 +2,14 @@
 //!
 //! The [`Links`] still decide. What happens to the next frames of a link depends only on its rules, so it is forecast in
 //! batches. The links learn how many frames have passed before anybody looks at them or changes them.
+//!
+//! The kernel drops the frames that the [`Middlebox`] wants, and the tester's own switch carries copies of them.
 
+use super::middlebox::Middlebox;
+use crate::sys::packet::PacketSocket;
 use crate::sys::switch::Device;
 use chaos::network::{Endpoint, Links};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The lengths of forecasts. They double while the rules stay the same.
 const SHORTEST: usize = 32;
@@ -16,14 +20,20 @@ const SAME_MACHINE: &str = "the kernel's switch works as long as its machine";
 #[derive(Debug)]
 pub(super) struct Offload {
     device: Device,
+    tap: Arc<PacketSocket>,
     endpoints: usize,
     /// The length of each link's forecast.
     forecasts: Mutex<Vec<usize>>,
 }
 
 impl Offload {
-    pub(super) fn new(device: Device, endpoints: usize) -> Offload {
-        Offload { device, endpoints, forecasts: Mutex::new(vec![0; endpoints.pow(2)]) }
+    pub(super) fn new(device: Device, tap: Arc<PacketSocket>, endpoints: usize) -> Offload {
+        Offload { device, tap, endpoints, forecasts: Mutex::new(vec![0; endpoints.pow(2)]) }
+    }
+
+    /// Whether the tester's switch gets copies of all frames.
+    pub(super) fn copy_frames(&self, is_on: bool) {
+        self.tap.eavesdrop(is_on).expect(SAME_MACHINE);
     }
 
     /// Waits for a link that needs a forecast.
@@ -32,11 +42,11 @@ impl Offload {
     }
 
     /// Replaces the forecast of a [starved](Offload::starved) link. Without links its frames are dropped.
-    pub(super) fn forecast(&self, link: usize, links: Option<&mut Links>) {
+    pub(super) fn forecast(&self, link: usize, run: Option<(&mut Links, &Middlebox)>) {
         let ((from, to), length) = (self.ends(link), &mut self.forecasts()[link]);
         let used = std::mem::replace(length, (*length * 2).clamp(SHORTEST, LONGEST));
-        let passages = match links {
-            Some(links) => {
+        let passages = match run.filter(|(_, middlebox)| !middlebox.intercepts((from, to))) {
+            Some((links, _)) => {
                 links.advance(from, to, used);
                 links.forecast(from, to, *length)
             }
@@ -46,13 +56,15 @@ impl Offload {
     }
 
     /// Brings the links up to date. Frames wait until the next forecast. Returns the number of lost frames.
-    pub(super) fn recall(&self, links: &mut Links) -> u64 {
+    pub(super) fn recall(&self, links: &mut Links, middlebox: &Middlebox) -> u64 {
         let (used, lost) = self.device.recall().expect(SAME_MACHINE);
         self.forecasts().fill(0);
         for (link, used) in used.into_iter().enumerate() {
             let (from, to) = self.ends(link);
-            links.advance(from, to, used.frames as usize);
-            links.count_resets(from, to, used.resets.into());
+            if !middlebox.intercepts((from, to)) {
+                links.advance(from, to, used.frames as usize);
+                links.count_resets(from, to, used.resets.into());
+            }
         }
         lost
     }

@@ -1,5 +1,5 @@
-//! The few requests that we make of the kernel's rtnetlink: add a pair of devices, an address or a route,
-//! bring a device up.
+//! The few requests that we make of the kernel's rtnetlink: add a pair of devices, add or delete an address
+//! or a route, bring a device up.
 //!
 //! A request is a header, a fixed structure and attributes, all in the machine's byte order; see
 //! `rtnetlink(7)` and the kernel's `linux/if_link.h`. Each part is padded to a multiple of 4 bytes.
@@ -42,6 +42,37 @@ pub(super) struct End {
     pub(super) mtu: u32,
 }
 
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Change {
+    Add,
+    Delete,
+}
+
+impl Change {
+    /// The type and the flags of its request.
+    fn of(self, add: u16, delete: u16) -> (u16, libc::c_int) {
+        match self {
+            Change::Add => (add, libc::NLM_F_CREATE | libc::NLM_F_EXCL),
+            Change::Delete => (delete, 0),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Route {
+    /// Sends what is for one address out of a device, from a preferred address of that device.
+    Direct {
+        device: u32,
+        to: Ipv4Addr,
+        from: Ipv4Addr,
+    },
+    Default {
+        gateway: Ipv4Addr,
+    },
+    /// Connections to the address fail with EHOSTUNREACH.
+    Unreachable(Ipv4Addr),
+}
+
 /// Requests about the network namespace that the calling thread was in when this was opened.
 pub(super) struct Rtnl<'a> {
     socket: Socket,
@@ -79,9 +110,10 @@ impl<'a> Rtnl<'a> {
         });
     }
 
-    /// Gives a device an address.
-    pub(super) fn address(&mut self, device: u32, address: Ipv4Addr, prefix: u8) {
-        self.request(libc::RTM_NEWADDR, libc::NLM_F_CREATE | libc::NLM_F_EXCL, |out| {
+    /// Gives a device an address, or takes it away with all routes that use it.
+    pub(super) fn address(&mut self, change: Change, device: u32, address: Ipv4Addr, prefix: u8) {
+        let (kind, flags) = change.of(libc::RTM_NEWADDR, libc::RTM_DELADDR);
+        self.request(kind, flags, |out| {
             out.extend([libc::AF_INET as u8, prefix, 0, 0]);
             out.extend(device.to_ne_bytes());
             attribute(out, libc::IFA_LOCAL, |out| out.extend(address.octets()));
@@ -89,14 +121,26 @@ impl<'a> Rtnl<'a> {
         });
     }
 
-    /// Sends what is for one address out of a device, from a preferred address of that device.
-    pub(super) fn route(&mut self, device: u32, to: Ipv4Addr, from: Ipv4Addr) {
-        self.request(libc::RTM_NEWROUTE, libc::NLM_F_CREATE | libc::NLM_F_EXCL, |out| {
-            out.extend([libc::AF_INET as u8, 32, 0, 0, libc::RT_TABLE_MAIN, libc::RTPROT_BOOT]);
-            out.extend([libc::RT_SCOPE_LINK, libc::RTN_UNICAST, 0, 0, 0, 0]);
-            attribute(out, libc::RTA_DST, |out| out.extend(to.octets()));
-            attribute(out, libc::RTA_PREFSRC, |out| out.extend(from.octets()));
-            attribute(out, libc::RTA_OIF, |out| out.extend(device.to_ne_bytes()));
+    pub(super) fn route(&mut self, change: Change, route: Route) {
+        let (kind, flags) = change.of(libc::RTM_NEWROUTE, libc::RTM_DELROUTE);
+        let (prefix, scope, form) = match route {
+            Route::Direct { .. } => (32, libc::RT_SCOPE_LINK, libc::RTN_UNICAST),
+            Route::Default { .. } => (0, libc::RT_SCOPE_UNIVERSE, libc::RTN_UNICAST),
+            Route::Unreachable(_) => (32, libc::RT_SCOPE_UNIVERSE, libc::RTN_UNREACHABLE),
+        };
+        self.request(kind, flags, |out| {
+            out.extend([libc::AF_INET as u8, prefix, 0, 0, libc::RT_TABLE_MAIN, libc::RTPROT_BOOT]);
+            out.extend([scope, form, 0, 0, 0, 0]);
+            let mut add = |kind, value: [u8; 4]| attribute(out, kind, |out| out.extend(value));
+            match route {
+                Route::Direct { device, to, from } => {
+                    add(libc::RTA_DST, to.octets());
+                    add(libc::RTA_PREFSRC, from.octets());
+                    add(libc::RTA_OIF, device.to_ne_bytes());
+                }
+                Route::Default { gateway } => add(libc::RTA_GATEWAY, gateway.octets()),
+                Route::Unreachable(to) => add(libc::RTA_DST, to.octets()),
+            }
         });
     }
 

@@ -1,9 +1,11 @@
-//! What `/proc/PID/stat` tells of a living process.
+//! What `/proc` reports of a living process.
 
 use chaos_node::Nanos;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use std::fs;
+
+const TICK: Nanos = Nanos::from_millis(10);
 
 pub(super) fn parent(pid: i32) -> Option<i32> {
     let [parent] = fields(pid, 4)?;
@@ -12,9 +14,36 @@ pub(super) fn parent(pid: i32) -> Option<i32> {
 
 /// Its user and system time.
 pub(super) fn cpu_of(pid: Pid) -> Option<Nanos> {
-    const TICK: Nanos = Nanos::from_millis(10);
     let [user, system] = fields(pid.as_raw(), 14)?;
     Some(TICK * (user + system))
+}
+
+/// The same with that of the children that it has waited for.
+pub(super) fn cpu_with_children(pid: i32) -> Option<Nanos> {
+    fields::<4>(pid, 14).map(|times| TICK * times.into_iter().sum::<u64>())
+}
+
+/// The bytes of its anonymous and shared memory.
+pub(super) fn resident_memory(pid: i32) -> Option<u64> {
+    memory(pid, "status", ["RssAnon:", "RssShmem:"])
+}
+
+/// The same, but it only has its share of pages that several processes map.
+pub(super) fn proportional_memory(pid: i32) -> Option<u64> {
+    memory(pid, "smaps_rollup", ["Pss_Anon:", "Pss_Shmem:"])
+}
+
+fn memory(pid: i32, file: &str, keys: [&str; 2]) -> Option<u64> {
+    let text = String::from_utf8_lossy(&fs::read(format!("/proc/{pid}/{file}")).ok()?).into_owned();
+    let kibibytes = |key| {
+        text.lines()
+            .find_map(|line| line.strip_prefix(key))?
+            .split_whitespace()
+            .next()?
+            .parse::<u64>()
+            .ok()
+    };
+    keys.into_iter().map(|key| Some(kibibytes(key)? << 10)).sum()
 }
 
 /// False for a zombie, which has no memory.

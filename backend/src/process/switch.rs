@@ -7,10 +7,10 @@
 //! are judged by the same clock, so each link keeps its order.
 
 use super::addresses::{
-    Fixed, LONGEST_FRAME, VNET_HEADER, destination, fixed_destination, of_endpoint,
+    Fixed, LONGEST_FRAME, VNET_HEADER, destination, fixed_destination, of_endpoint, of_node,
 };
+use super::middlebox::{Delivery, Middlebox, reset};
 use super::offload::Offload;
-use super::reset;
 use super::wire::{device, endpoint};
 use crate::host::true_time;
 use crate::sys::packet::{BATCH, Batch, Outgoing, PacketSocket};
@@ -57,6 +57,7 @@ pub(super) struct SharedLinks {
 #[derive(Debug)]
 struct Run {
     links: Links,
+    middlebox: Middlebox,
     epoch: Nanos,
 }
 
@@ -65,7 +66,7 @@ impl SharedLinks {
     pub(super) fn open(&self, links: Links) -> Nanos {
         let epoch = true_time();
         self.lost.store(0, Ordering::Relaxed);
-        *self.lock() = Some(Run { links, epoch });
+        *self.lock() = Some(Run { middlebox: Middlebox::new(links.clients()), links, epoch });
         epoch
     }
 
@@ -85,13 +86,29 @@ impl SharedLinks {
     /// # Panics
     /// If no cluster runs.
     pub(super) fn with<R>(&self, work: impl FnOnce(&mut Links, Nanos) -> R) -> R {
+        self.change(|run| work(&mut run.links, true_time().saturating_sub(run.epoch)))
+    }
+
+    /// The same for the middlebox.
+    pub(super) fn with_middlebox<R>(&self, work: impl FnOnce(&mut Middlebox) -> R) -> R {
+        self.change(|run| {
+            let (was_idle, result) = (run.middlebox.is_idle(), work(&mut run.middlebox));
+            if let Some(offload) =
+                self.offload.get().filter(|_| was_idle != run.middlebox.is_idle())
+            {
+                offload.copy_frames(was_idle);
+            }
+            result
+        })
+    }
+
+    fn change<R>(&self, work: impl FnOnce(&mut Run) -> R) -> R {
         let mut run = self.lock();
         let run = run.as_mut().expect("an arena's links are open");
         if let Some(offload) = self.offload.get() {
-            self.lose(offload.recall(&mut run.links));
+            self.lose(offload.recall(&mut run.links, &run.middlebox));
         }
-        let now = true_time().saturating_sub(run.epoch);
-        work(&mut run.links, now)
+        work(run)
     }
 
     /// Decides about one message. If no cluster runs, it is dropped.
@@ -148,7 +165,7 @@ pub(super) struct Port {
     pub(super) slot: u8,
     pub(super) nodes: u16,
     pub(super) fixed: Fixed,
-    pub(super) tap: PacketSocket,
+    pub(super) tap: Arc<PacketSocket>,
     pub(super) links: Arc<SharedLinks>,
 }
 
@@ -169,9 +186,13 @@ impl Switch {
         let end = |end| (device(end), of_endpoint(port.slot, end, port.nodes));
         let ends: Vec<_> = (0..=port.nodes).map(Endpoint).map(end).collect();
         let alias = |(node, address): &(_, _)| (Endpoint::of(*node).0.into(), *address);
-        let aliases: Vec<_> = port.fixed.iter().map(alias).collect();
+        let later = |node: u16| {
+            of_node(port.slot, Endpoint(node), port.nodes).skip(1).map(move |it| (node.into(), it))
+        };
+        let aliases: Vec<_> =
+            port.fixed.iter().map(alias).chain((0..port.nodes).flat_map(later)).collect();
         if let Some(device) = Device::plug(port.tap.as_fd(), &ends, &aliases)? {
-            return offload(Offload::new(device, ends.len()), port.links);
+            offload(Offload::new(device, port.tap.clone(), ends.len()), port.links.clone())?;
         }
         let gone = |_| io::Error::other("the switch is gone");
         self.ports.as_ref().map_or(Ok(()), |ports| ports.send(port)).map_err(gone)?;
@@ -187,7 +208,8 @@ fn offload(offload: Offload, shared: Arc<SharedLinks>) -> io::Result<()> {
         prefer_this_thread();
         while let Some(offload) = shared.offload.get() {
             let link = offload.starved();
-            offload.forecast(link, shared.lock().as_mut().map(|run| &mut run.links));
+            offload
+                .forecast(link, shared.lock().as_mut().map(|run| (&mut run.links, &run.middlebox)));
         }
     })?;
     Ok(())
@@ -263,7 +285,7 @@ impl Machine {
 
     fn add(&mut self, port: Port) {
         let event = EpollEvent::new(EpollFlags::EPOLLIN, u64::from(port.slot));
-        self.epoll.add(&port.tap, event).expect("a new socket can be watched");
+        self.epoll.add(&*port.tap, event).expect("a new socket can be watched");
         self.ports.insert(port.slot, port);
     }
 
@@ -346,27 +368,36 @@ impl Port {
         (came_by, frame): (u32, &'a [u8]),
         now: Nanos,
     ) {
-        let Some((from, to)) = self.ends(came_by, frame) else { return };
+        let Some(link @ (from, to)) = self.ends(came_by, frame) else { return };
+        let is_intercepted = run.middlebox.intercepts(link);
+        if !is_intercepted && self.links.offload.get().is_some() {
+            return;
+        }
         let (Fate::Deliver { at, copy }, resets) =
             run.judge(from, to, now, frame.len() - VNET_HEADER)
         else {
             return;
         };
+        let mut hold = |at, end, frame: &[u8]| {
+            let kept = held.push(at, (self.slot, self.links.number()), device(end), frame);
+            self.links.lose(u64::from(!kept));
+        };
         if let Some(rsts) = resets.then(|| reset::both_ends(frame)).flatten() {
             run.links.count_resets(from, to, 1);
-            for (end, rst) in [to, from].into_iter().zip(rsts) {
-                let kept = held.push(at, (self.slot, self.links.number()), device(end), &rst);
-                self.links.lose(u64::from(!kept));
+            for (end, mut rst) in [to, from].into_iter().zip(rsts) {
+                run.middlebox.translate(&mut rst);
+                hold(at, end, &rst);
             }
             return;
         }
         for at in [Some(at), copy].into_iter().flatten() {
-            if at <= now && out.push(device(to), frame) {
-                continue;
+            if is_intercepted {
+                for Delivery { to, at, frame } in run.middlebox.carry(link, at, frame) {
+                    hold(at, to, &frame);
+                }
+            } else if at > now || !out.push(device(to), frame) {
+                hold(at, to, frame);
             }
-            let number = self.links.number();
-            let kept = held.push(at, (self.slot, number), device(to), frame);
-            self.links.lose(u64::from(!kept));
         }
     }
 

@@ -39,9 +39,6 @@ use std::sync::Arc;
 use std::thread::sleep;
 use std::time::Duration;
 
-/// The size of a disk. Only what is written takes memory.
-const SIZE: usize = 1 << 30;
-
 /// The unsynced pages whose fate is reported: 16 MiB.
 const MOST_UNSYNCED: usize = 4096;
 
@@ -82,10 +79,10 @@ pub struct Volume {
 }
 
 impl Volume {
-    /// Makes an empty disk for the folder `place`, and mounts it beside that folder.
-    pub fn create(place: &Path) -> io::Result<Volume> {
+    /// Makes an empty disk for the folder `place`, and mounts it beside that folder. Only what is written takes memory.
+    pub fn create(place: &Path, size: u64) -> io::Result<Volume> {
         let whole = place.with_extension("volume");
-        let device = Arc::new(Device::create(SIZE)?);
+        let device = Arc::new(Device::create(size as usize)?);
         make_file_system(&device.path)?;
         fs::create_dir_all(&whole)?;
         let volume = Volume { device, whole, place: place.to_owned(), power: Power::On };
@@ -253,6 +250,13 @@ impl Volume {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
             _ => Ok(()),
         }
+    }
+
+    /// Whether the node's files leave less than a mebibyte.
+    pub(crate) fn is_full(&self) -> bool {
+        matches!(self.power, Power::On)
+            && self.room().is_ok_and(|room| room < 1 << 20)
+            && !self.filler().exists()
     }
 
     fn room(&self) -> io::Result<u64> {

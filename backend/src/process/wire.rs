@@ -2,10 +2,11 @@
 
 use super::addresses::{Fixed, MOST_NODES, of_endpoint};
 use super::namespaces::Netns;
-use super::rtnl::{End, FIRST_DEVICE, LOOPBACK, Rtnl};
+use super::rtnl::{Change, End, FIRST_DEVICE, LOOPBACK, Route, Rtnl};
 use crate::sys::packet::PacketSocket;
 use chaos::network::Endpoint;
 use std::io;
+use std::net::Ipv4Addr;
 use std::os::fd::AsFd;
 use std::sync::Arc;
 
@@ -69,7 +70,7 @@ fn lay_clients(slot: u8, nodes: u16, switch: &Netns) -> io::Result<()> {
     let here = End { name: format!("c{slot}"), ..node_end(FIRST_DEVICE + u32::from(slot)) };
     let mut rtnl = Rtnl::open()?;
     rtnl.veth(&here, &switch_end(clients), switch.as_fd());
-    rtnl.address(here.index, of_endpoint(slot, clients, nodes), PREFIX);
+    rtnl.address(Change::Add, here.index, of_endpoint(slot, clients, nodes), PREFIX);
     rtnl.commit()
 }
 
@@ -84,14 +85,30 @@ fn lay_node(
     let mut rtnl = Rtnl::open()?;
     rtnl.up(LOOPBACK);
     rtnl.veth(&node_end(NODE_DEVICE), &switch_end(node), switch.as_fd());
-    let usual = of_endpoint(slot, node, nodes);
-    let (own, others): (Fixed, _) = fixed.iter().partition(|it| Endpoint::of(it.0) == node);
-    own.iter().for_each(|(_, address)| rtnl.address(NODE_DEVICE, *address, 32));
-    rtnl.address(NODE_DEVICE, usual, PREFIX);
-    let source = own.first().map_or(usual, |(_, address)| *address);
-    others.iter().for_each(|(_, address)| rtnl.route(NODE_DEVICE, *address, source));
+    add_addresses(&mut rtnl, node, of_endpoint(slot, node, nodes), fixed);
     rtnl.commit()?;
     Ok(namespace)
+}
+
+fn add_addresses(rtnl: &mut Rtnl<'_>, node: Endpoint, usual: Ipv4Addr, fixed: &Fixed) {
+    let (own, others): (Fixed, _) = fixed.iter().partition(|it| Endpoint::of(it.0) == node);
+    own.iter().for_each(|(_, address)| rtnl.address(Change::Add, NODE_DEVICE, *address, 32));
+    rtnl.address(Change::Add, NODE_DEVICE, usual, PREFIX);
+    let from = own.first().map_or(usual, |(_, address)| *address);
+    for (_, to) in others {
+        rtnl.route(Change::Add, Route::Direct { device: NODE_DEVICE, to, from });
+    }
+}
+
+/// Replaces the address of a node that has no fixed one. It loses its default route.
+pub(super) fn replace_address(
+    rtnl: &mut Rtnl<'_>,
+    node: Endpoint,
+    [old, new]: [Ipv4Addr; 2],
+    fixed: &Fixed,
+) {
+    rtnl.address(Change::Delete, NODE_DEVICE, old, PREFIX);
+    add_addresses(rtnl, node, new, fixed);
 }
 
 fn node_end(index: u32) -> End {

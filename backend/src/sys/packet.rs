@@ -56,23 +56,31 @@ impl PacketSocket {
         // Protocol 0 receives nothing yet. Otherwise the first frames would lack the header.
         let socket = Socket::new(Domain::PACKET, Type::RAW, None)?;
         socket.set_nonblocking(true)?;
-        let (fd, on): (_, libc::c_int) = (socket.as_raw_fd(), 1);
-        let (value, length) = ((&raw const on).cast(), size_of_val(&on) as libc::socklen_t);
-        // SAFETY: the option's value is an int, and that is its length.
-        Errno::result(unsafe {
-            libc::setsockopt(fd, libc::SOL_PACKET, libc::PACKET_VNET_HDR, value, length)
-        })?;
+        enable(&socket, libc::PACKET_VNET_HDR)?;
         setsockopt(&socket, sockopt::ReceiveTimestampns, &true)?;
         // Only real root may force the size.
         setsockopt(&socket, sockopt::RcvBufForce, &BUFFER)
             .or_else(|_| socket.set_recv_buffer_size(BUFFER))?;
         setsockopt(&socket, sockopt::SndBufForce, &BUFFER)
             .or_else(|_| socket.set_send_buffer_size(BUFFER))?;
-        let address = link_address(0);
+        let socket = PacketSocket(socket);
+        socket.bind(IPV4).map(|()| socket)
+    }
+
+    /// Whether it gets a copy of each frame before the switch of an exact run takes it.
+    pub fn eavesdrop(&self, is_on: bool) -> io::Result<()> {
+        enable(&self.0, libc::PACKET_IGNORE_OUTGOING)?;
+        self.bind(if is_on { (libc::ETH_P_ALL as u16).to_be() } else { IPV4 })
+    }
+
+    fn bind(&self, protocol: u16) -> io::Result<()> {
+        let address = libc::sockaddr_ll { sll_protocol: protocol, ..link_address(0) };
         let length = size_of_val(&address) as libc::socklen_t;
         // SAFETY: the address is a sockaddr_ll of that length.
-        Errno::result(unsafe { libc::bind(fd, (&raw const address).cast(), length) })?;
-        Ok(PacketSocket(socket))
+        Errno::result(unsafe {
+            libc::bind(self.0.as_raw_fd(), (&raw const address).cast(), length)
+        })?;
+        Ok(())
     }
 
     /// Receives what there is, up to a batch. True if there may be more.
@@ -198,6 +206,16 @@ impl Batch {
         };
         self.frames.iter().zip(self.room.chunks_exact(self.longest_frame)).map(frame)
     }
+}
+
+fn enable(socket: &Socket, option: libc::c_int) -> io::Result<()> {
+    let on: libc::c_int = 1;
+    let (value, length) = ((&raw const on).cast(), size_of_val(&on) as libc::socklen_t);
+    // SAFETY: the option's value is an int, and that is its length.
+    Errno::result(unsafe {
+        libc::setsockopt(socket.as_raw_fd(), libc::SOL_PACKET, option, value, length)
+    })?;
+    Ok(())
 }
 
 /// How long ago the kernel received a frame. Zero if it does not say.

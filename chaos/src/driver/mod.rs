@@ -47,7 +47,7 @@ pub enum Event<'a> {
     Observed { node: NodeId, observation: &'a Observation, is_current: bool },
     /// A node no longer runs. This causes no command.
     Down { node: NodeId, crashed: bool },
-    /// An [`Order::Terminate`] or an [`Order::Run`] is over.
+    /// An [`Order::Terminate`], an [`Order::Run`] or an [`Order::Idle`] is over.
     Executed { fault: usize, node: NodeId },
     /// A thread is held at the point of an [`Order::Arm`].
     Held { fault: usize },

@@ -16,6 +16,8 @@ pub(crate) struct Done {
     pub(super) lifted: BTreeSet<usize>,
     /// Nodes in their grace period, each with its fault.
     pub(super) stopping: BTreeMap<NodeId, usize>,
+    /// The faults whose [`Order::Idle`] is not over.
+    pub(super) idling: BTreeSet<usize>,
     pub(super) upgraded: Vec<NodeId>,
     /// In this round of a rolling restart.
     pub(super) restarted: Vec<NodeId>,
@@ -57,8 +59,9 @@ impl Done {
         true
     }
 
-    /// The world has finished an [`Order::Terminate`] or an [`Order::Run`].
+    /// The world has finished an order that takes time.
     pub(crate) fn executed(&mut self, fault: usize, node: NodeId) {
+        self.idling.remove(&fault);
         self.stopping.retain(|other, its| (*other, *its) != (node, fault));
         if let Some(command) = self.command.as_mut().filter(|it| it.fault == fault) {
             command.running.retain(|other| *other != node);
@@ -68,7 +71,7 @@ impl Done {
     /// A fault's time is over: takes back what it did, unless another fault does the same. False if it has to wait
     /// for the world.
     pub(crate) fn end(&mut self, fault: usize, orders: &mut Vec<Order>) -> bool {
-        let Done { killers, pausers, lifted, stopping, command, .. } = self;
+        let Done { killers, pausers, lifted, stopping, idling, command, .. } = self;
         if let Some(own) = command.as_mut().filter(|it| it.fault == fault && it.running.is_empty())
         {
             own.running = std::mem::take(&mut own.unhealed);
@@ -81,6 +84,7 @@ impl Done {
         command.take_if(|it| it.fault == fault && it.running.is_empty());
         if command.as_ref().is_some_and(|it| it.fault == fault)
             || stopping.values().any(|its| *its == fault)
+            || idling.contains(&fault)
         {
             return false;
         }

@@ -1,11 +1,11 @@
-//! All links between nodes get worse.
+//! Links between nodes get worse: all, or those between two services.
 //!
 //! A message **may** be delayed, lost, duplicated or reordered, or wait for a limited bandwidth. It is **never**
 //! corrupted or delivered to another node, and the links of clients stay as they are.
 
 use super::source::{Draw, Keys, Reader, keys};
 use super::strike::{Link, Strike, Struck};
-use super::{Fault, Kind, Strikes};
+use super::{Between, Fault, Kind, Strikes};
 use crate::network::{LinkParams, Ppm};
 use crate::notation::units::{Bandwidth, Percent, Time};
 use crate::notation::{Diagnostic, LinksFile};
@@ -23,7 +23,7 @@ pub(crate) const KIND: Kind = Kind {
 keys! {
     /// Makes all links between nodes worse. Without any of the keys up to `bandwidth`, it does a bit of
     /// all but that.
-    pub struct LinksFaultFile, lasts 500 ms {
+    pub struct LinksFaultFile, lasts 500 ms, on links {
         /// The delay that every message gets on top.
         delay: Option<Time>,
         /// The most that a message is delayed beyond `delay`. Messages stay in order.
@@ -54,7 +54,8 @@ impl LinksFaultFile {
 }
 
 impl Keys for LinksFaultFile {
-    fn read(self, _: &Reader<'_>) -> Result<Draw, Diagnostic> {
+    fn read(self, reader: &Reader<'_>) -> Result<Draw, Diagnostic> {
+        let between = self.between(reader)?;
         let LinksFaultFile { delay, jitter, loss, duplicate, reorder, hold, bandwidth, .. } = self;
         let bandwidth = bandwidth.map(|it| it.0);
         let times = [delay, jitter].iter().any(Option::is_some);
@@ -67,7 +68,7 @@ impl Keys for LinksFaultFile {
             },
             false => A_BIT_OF_EVERYTHING,
         };
-        Ok(Draw::new(move |_| Links { params }))
+        Ok(Draw::new(move |_| Links { params, between: between.clone() }))
     }
 }
 
@@ -86,16 +87,27 @@ const A_BIT_OF_EVERYTHING: LinkParams = LinkParams {
 pub struct Links {
     /// Added to what each link does anyway.
     pub params: LinkParams,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub between: Option<Between>,
 }
 
 impl Strikes for Links {
     fn strike(&self, strike: &mut Strike<'_>) -> Struck {
+        if let Some(between) = &self.between {
+            let links = between.links(strike.nodes);
+            strike.degrade(&links, self.params);
+            return between.record(&format!("links: {},", self.params), &links);
+        }
         strike.degrade(&Link::between(strike.nodes), self.params);
         Struck {
             what: format!("all links: {}", self.params),
             victims: strike.nodes.to_vec(),
             sides: Vec::new(),
         }
+    }
+
+    fn between_mut(&mut self) -> Option<&mut Between> {
+        self.between.as_mut()
     }
 
     fn delay(&mut self, times: u64, most: Nanos) {
@@ -113,7 +125,10 @@ impl Strikes for Links {
     }
 
     fn milder(&self) -> Vec<Fault> {
-        plainer(self.params).into_iter().map(|params| Links { params }.into()).collect()
+        plainer(self.params)
+            .into_iter()
+            .map(|params| Links { params, ..self.clone() }.into())
+            .collect()
     }
 }
 

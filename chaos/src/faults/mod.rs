@@ -16,31 +16,38 @@
 //!
 //! A workload with `steps` has a [`Script`](crate::nemesis::Script) instead of a nemesis.
 
+mod between;
 pub mod clock;
 pub mod command;
+pub mod date_jump;
 pub mod disk;
 pub mod dns;
 mod held;
+pub mod http;
+pub mod idle;
 pub mod kill;
 pub mod links;
 pub mod partition;
 pub mod pause;
 pub mod power_cut;
+pub mod recreate;
 pub mod reset;
 pub mod slow;
 pub mod slow_link;
 mod source;
+pub mod split;
 mod strike;
 pub mod terminate;
 pub mod upgrade;
 mod victims;
 pub mod wipe;
 
+pub use between::Between;
 pub(crate) use held::Done;
 pub use source::Reader;
 pub(crate) use source::SHORTEST;
 pub use source::{Source, When};
-pub use strike::{Limits, Link, Order, Trouble, View, no_limits};
+pub use strike::{Limits, Link, Order, Tampering, Trouble, View, no_limits};
 pub(crate) use strike::{Strike, Struck};
 pub use victims::NodeSpec;
 pub(crate) use victims::names;
@@ -70,6 +77,11 @@ faults! {
     reset::{Reset, ResetFile},
     dns::{Dns, DnsFile},
     command::{Command, CommandFile},
+    recreate::{Recreate, RecreateFile},
+    http::{Http, HttpFile},
+    split::{Split, SplitFile},
+    date_jump::{DateJump, DateJumpFile},
+    idle::{Idle, IdleFile},
 }
 
 /// The faults of a workload without `faults`.
@@ -79,6 +91,7 @@ pub enum DefaultFaults {
     /// `kill`, `pause`, `links` and `partition`.
     Basic,
     /// Those, `terminate`, `reset` and a `clock` that jumps back. With several nodes also `dns`, and `links` of 1MB/s.
+    /// A Compose project also gets `recreate`, `http` and `split`.
     Extended,
 }
 
@@ -98,6 +111,18 @@ impl DefaultFaults {
             faults.extend(between_nodes.into_iter().filter(|_| nodes > 1));
         }
         faults
+    }
+
+    /// What a Compose project gets besides those.
+    fn of_compose(self) -> Vec<FaultFile> {
+        match self {
+            DefaultFaults::Basic => Vec::new(),
+            DefaultFaults::Extended => vec![
+                FaultFile::Recreate(recreate::RecreateFile::rare()),
+                FaultFile::Http(http::HttpFile::default()),
+                FaultFile::Split(split::SplitFile::default()),
+            ],
+        }
     }
 }
 
@@ -128,6 +153,11 @@ trait Strikes {
 
     /// The rule that chooses its victims, if it has one.
     fn victims_mut(&mut self) -> Option<&mut NodeSpec> {
+        None
+    }
+
+    /// The links that it is aimed at, if it has no victims.
+    fn between_mut(&mut self) -> Option<&mut Between> {
         None
     }
 
@@ -173,6 +203,11 @@ impl Fault {
         self.strikes_mut().victims_mut()
     }
 
+    /// The links that it is aimed at, if it has no victims.
+    pub fn between_mut(&mut self) -> Option<&mut Between> {
+        self.strikes_mut().between_mut()
+    }
+
     /// What it makes go wrong inside machines, if it does.
     pub fn trouble(&self) -> Option<Trouble> {
         self.strikes().trouble()
@@ -186,7 +221,10 @@ impl Fault {
     /// Whether it can strike a cluster of so many nodes.
     pub fn is_possible(&self, nodes: u16) -> bool {
         let victims = self.clone().victims_mut().copied();
-        victims.is_none_or(|victims| victims.count(nodes) > 0) && self.strikes().is_possible(nodes)
+        let exists = |node: &mut NodeId| (1..=nodes).contains(&node.0);
+        victims.is_none_or(|victims| victims.count(nodes) > 0)
+            && self.clone().between_mut().is_none_or(|between| between.nodes_mut().all(exists))
+            && self.strikes().is_possible(nodes)
     }
 
     /// Whether it finds victims if only these nodes allow it.
@@ -196,7 +234,7 @@ impl Fault {
         let has_victims = match self.clone().victims_mut() {
             Some(NodeSpec::Node(node)) => eligible.contains(node),
             Some(victims) => victims.count(count) > 0,
-            None => true,
+            None => self.clone().between_mut().is_none_or(|it| !it.links(eligible).is_empty()),
         };
         count > u16::from(needs_a_link) && has_victims && self.strikes().is_possible(count)
     }
@@ -215,6 +253,11 @@ impl Fault {
             fault.victims_mut().into_iter().for_each(|victims| *victims = fewer);
             milder.push(fault);
         }
+        for one_way in self.clone().between_mut().map(|it| it.directions()).unwrap_or_default() {
+            let mut fault = self.clone();
+            fault.between_mut().into_iter().for_each(|between| between.clone_from(&one_way));
+            milder.push(fault);
+        }
         milder
     }
 }
@@ -226,7 +269,12 @@ pub fn outage(fault: &FaultRecord) -> Option<Outage> {
 
 /// Whether the victims of a recorded outage may have run for a part of it, because they had a grace period.
 pub fn is_gradual(fault: &FaultRecord) -> bool {
-    [terminate::KIND.name, upgrade::KIND.name].contains(&fault.kind.as_str())
+    [terminate::KIND.name, upgrade::KIND.name, recreate::KIND.name].contains(&fault.kind.as_str())
+}
+
+/// Whether a flawed system may have lost a write for good because of a recorded fault.
+pub(crate) fn may_lose_writes(fault: &FaultRecord) -> bool {
+    outage(fault) == Some(Outage::Killed) || (fault.kind == http::KIND.name && fault.effect.is_some())
 }
 
 /// Whether a recorded fault found a victim, and succeeded if it is a command.
@@ -246,7 +294,7 @@ pub fn refusal(fault: &FaultRecord) -> Option<&str> {
 
 /// Whether a recorded fault may have ended after the time of the faults, when clients send nothing.
 pub fn may_overrun(fault: &FaultRecord) -> bool {
-    is_gradual(fault) || fault.kind == command::KIND.name
+    is_gradual(fault) || [command::KIND.name, idle::KIND.name].contains(&fault.kind.as_str())
 }
 
 impl Outage {
@@ -335,8 +383,8 @@ mod tests {
             let keys = if kind.name == "command" { "run: x" } else { "" };
             format!("target: raft\nfaults: [{}: {{{keys}}}]\nswarm: false", kind.name)
         };
-        // Only a server of the user's can be upgraded.
-        for kind in Kind::ALL.iter().filter(|kind| kind.name != "upgrade") {
+        // These need a server of the user's.
+        for kind in Kind::ALL.iter().filter(|kind| !["upgrade", "recreate"].contains(&kind.name)) {
             let targets = crate::targets::Targets::own();
             let workload = crate::workload::load("w.yaml", &text(kind), &targets)
                 .unwrap_or_else(|mistake| panic!("rename it to match its type: {mistake}"));

@@ -6,7 +6,7 @@
 use super::source::{Draw, Keys, Reader, keys, one_of};
 use super::strike::{Link, Strike, Struck};
 use super::victims::{names, some};
-use super::{Fault, Kind, Strikes};
+use super::{Between, Fault, Kind, Strikes};
 use crate::network::{LinkParams, Ppm};
 use crate::notation::Diagnostic;
 use crate::notation::Spanned;
@@ -24,7 +24,7 @@ pub(crate) const KIND: Kind = Kind {
 
 keys! {
     /// Partitions the network.
-    pub struct PartitionFile, lasts 500 ms {
+    pub struct PartitionFile, lasts 500 ms, on links {
         /// The shapes of partitions. Each injection samples one: by default every shape that the number of
         /// nodes allows.
         shapes: Option<Spanned<Vec<Spanned<Shape>>>>,
@@ -33,6 +33,14 @@ keys! {
 
 impl Keys for PartitionFile {
     fn read(self, reader: &Reader<'_>) -> Result<Draw, Diagnostic> {
+        if let Some(between) = self.between(reader)? {
+            if let Some(shapes) = self.shapes {
+                let message = "the named links are the shape: remove `shapes`".to_owned();
+                return Err(reader.mistake(shapes.place, message));
+            }
+            let partition = Partition { between: Some(between), ..Partition::of(Shape::Halves) };
+            return Ok(Draw::new(move |_| partition.clone()));
+        }
         let possible = |shape: &Shape| shape.least_nodes() <= reader.nodes;
         let usual: Vec<Shape> = Shape::ALL.into_iter().filter(possible).collect();
         let shapes = match self.shapes {
@@ -52,7 +60,7 @@ impl Keys for PartitionFile {
                 shapes.into_iter().map(|shape| shape.value).collect()
             }
         };
-        Ok(Draw::new(move |rng| Partition { shape: one_of(&shapes, rng), node: None }))
+        Ok(Draw::new(move |rng| Partition::of(one_of(&shapes, rng))))
     }
 }
 
@@ -62,6 +70,15 @@ pub struct Partition {
     /// The node that the shape `one` isolates, if not any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<NodeId>,
+    /// The links to cut, in the place of a shape.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub between: Option<Between>,
+}
+
+impl Partition {
+    pub fn of(shape: Shape) -> Partition {
+        Partition { shape, node: None, between: None }
+    }
 }
 
 /// The shape of a partition.
@@ -139,6 +156,11 @@ impl Shape {
 impl Strikes for Partition {
     fn strike(&self, strike: &mut Strike<'_>) -> Struck {
         let nodes = strike.nodes;
+        if let Some(between) = &self.between {
+            let links = between.links(nodes);
+            strike.cut(&links);
+            return between.record("no messages", &links);
+        }
         let Split { words, victims, sides, links } =
             match self.node.filter(|node| self.shape == Shape::One && nodes.contains(node)) {
                 Some(node) => alone("isolate", node, nodes),
@@ -154,6 +176,10 @@ impl Strikes for Partition {
         Struck { what: format!("{words}: {}", all.join(" | ")), victims, sides }
     }
 
+    fn between_mut(&mut self) -> Option<&mut Between> {
+        self.between.as_mut()
+    }
+
     fn is_possible(&self, nodes: u16) -> bool {
         self.shape.least_nodes() <= nodes
     }
@@ -161,7 +187,8 @@ impl Strikes for Partition {
     fn milder(&self) -> Vec<Fault> {
         match self.shape {
             Shape::One => Vec::new(),
-            _ => vec![Partition { shape: Shape::One, node: None }.into()],
+            _ if self.between.is_some() => Vec::new(),
+            _ => vec![Partition::of(Shape::One).into()],
         }
     }
 }

@@ -6,7 +6,7 @@
 
 use super::source::{Draw, Keys, Reader, Victims, keys, one_of};
 use super::strike::{Strike, Struck, Trouble};
-use super::{Kind, NodeSpec, Strikes};
+use super::{Between, Kind, NodeSpec, Strikes};
 use crate::network::Ppm;
 use crate::notation::Diagnostic;
 use crate::notation::units::Percent;
@@ -21,7 +21,7 @@ pub(super) const KIND: Kind = Kind {
 
 keys! {
     /// Resets TCP connections of nodes, to other nodes and to clients.
-    pub struct ResetFile, lasts 300 ms {
+    pub struct ResetFile, lasts 300 ms, on links {
         /// The nodes whose connections are reset. Each injection samples a rule: by default `one`, `minority` or
         /// `leader`.
         victims: Option<Victims>,
@@ -32,9 +32,18 @@ keys! {
 
 impl Keys for ResetFile {
     fn read(self, reader: &Reader<'_>) -> Result<Draw, Diagnostic> {
+        let between = self.between(reader)?;
+        if let Some(victims) = self.victims.as_ref().filter(|_| between.is_some()) {
+            let message = "the named links decide whose connections are reset: remove `victims`";
+            return Err(reader.mistake(victims.place, message.to_owned()));
+        }
         let victims = reader.victims(self.victims, &NodeSpec::FEW)?;
         let share = self.share.map_or(Ppm(100_000), |share| share.0);
-        Ok(Draw::new(move |rng| Reset { victims: one_of(&victims, rng), share }))
+        Ok(Draw::new(move |rng| Reset {
+            victims: one_of(&victims, rng),
+            share,
+            between: between.clone(),
+        }))
     }
 }
 
@@ -42,11 +51,20 @@ impl Keys for ResetFile {
 pub struct Reset {
     pub victims: NodeSpec,
     pub share: Ppm,
+    /// The links whose segments cause resets, in the place of the victims'.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub between: Option<Between>,
 }
 
 impl Strikes for Reset {
     fn strike(&self, strike: &mut Strike<'_>) -> Struck {
-        strike.trouble(self.victims, Trouble::Reset(self.share), "reset connections of")
+        let trouble = Trouble::Reset(self.share);
+        let Some(between) = &self.between else {
+            return strike.trouble(self.victims, trouble, "reset connections of");
+        };
+        strike.on_links(trouble, "reset connections at data", between, |strike, links| {
+            strike.reset(links, self.share);
+        })
     }
 
     fn trouble(&self) -> Option<Trouble> {
@@ -54,6 +72,10 @@ impl Strikes for Reset {
     }
 
     fn victims_mut(&mut self) -> Option<&mut NodeSpec> {
-        Some(&mut self.victims)
+        self.between.is_none().then_some(&mut self.victims)
+    }
+
+    fn between_mut(&mut self) -> Option<&mut Between> {
+        self.between.as_mut()
     }
 }

@@ -32,6 +32,8 @@ pub struct Source {
     pub(crate) has_default_interval: bool,
     /// `None` if each injection samples it.
     pub(crate) when: Option<When>,
+    /// Whether it is a default of Compose projects, which plans of earlier releases lack.
+    pub(crate) is_compose_default: bool,
 }
 
 /// Delays a scheduled fault until this event.
@@ -97,6 +99,33 @@ pub(super) trait Keys {
 macro_rules! keys {
     (
         $(#[$about:meta])*
+        pub struct $name:ident, lasts $lasts:literal ms, on links { $($keys:tt)* }
+    ) => {
+        keys! {
+            $(#[$about])*
+            pub struct $name, lasts $lasts ms {
+                $($keys)*
+                /// Two services, roles or nodes, such as `[web, db]`: only their links are hit, in both directions.
+                between: Option<$crate::faults::source::Victims>,
+                /// Only the links from this service, role or node are hit.
+                from: Option<$crate::notation::Spanned<$crate::faults::source::Victim>>,
+                /// Only the links to this one are hit.
+                to: Option<$crate::notation::Spanned<$crate::faults::source::Victim>>,
+            }
+        }
+
+        impl $name {
+            fn between(
+                &self,
+                reader: &$crate::faults::Reader<'_>,
+            ) -> Result<Option<$crate::faults::Between>, $crate::notation::Diagnostic> {
+                let ends = [self.from.as_ref(), self.to.as_ref()];
+                $crate::faults::Between::read(reader, self.between.as_ref().map(|it| &it.value[..]), ends)
+            }
+        }
+    };
+    (
+        $(#[$about:meta])*
         pub struct $name:ident, lasts $lasts:literal ms { $($keys:tt)* }
     ) => {
         $(#[$about])*
@@ -139,7 +168,7 @@ pub(super) type Victims = Spanned<Vec<Spanned<Victim>>>;
 /// Which nodes: one, minority, majority, all, leader, a name such as n2, or a service of the Compose project.
 #[derive(Debug, serde::Deserialize, schemars::JsonSchema)]
 #[serde(transparent)]
-pub(super) struct Victim(String);
+pub(super) struct Victim(pub(super) String);
 
 /// Reads the faults of a workload file.
 pub struct Reader<'a> {
@@ -166,9 +195,19 @@ impl Reader<'_> {
     ) -> Result<Vec<Source>, Diagnostic> {
         let Some(written) = written else {
             // Some faults need more nodes than a small cluster has.
-            let defaults = defaults.faults(self.nodes).into_iter();
-            let sources = defaults.filter_map(|fault| fault.source(self).ok());
-            return Ok(sources.map(|source| self.possible(source)).collect());
+            let read = |fault: FaultFile| fault.source(self).ok().map(|it| self.possible(it));
+            let more = defaults
+                .of_compose()
+                .into_iter()
+                .filter(|_| self.names.are_services())
+                .filter_map(read);
+            let more = more.map(|source| Source { is_compose_default: true, ..source });
+            return Ok(defaults
+                .faults(self.nodes)
+                .into_iter()
+                .filter_map(read)
+                .chain(more)
+                .collect());
         };
         let (mut sources, mut strikes) = (Vec::new(), 0);
         for fault in written {
@@ -213,6 +252,21 @@ impl Reader<'_> {
         }
     }
 
+    /// The time of a key, or the default one if it is missing.
+    pub(super) fn time_up_to(
+        &self,
+        written: Option<Spanned<Time>>,
+        default: Nanos,
+        most: Nanos,
+    ) -> Result<Nanos, Diagnostic> {
+        match written {
+            Some(Spanned { value: Time(time), place }) if time > most => {
+                Err(self.mistake(place, format!("expected at most {most}, found {time}")))
+            }
+            written => Ok(written.map_or(default, |time| time.value.0)),
+        }
+    }
+
     /// The rules that choose victims. Defaults that choose no node of a small cluster are left out.
     pub(super) fn victims(
         &self,
@@ -233,7 +287,7 @@ impl Reader<'_> {
     }
 
     /// A service stands for any one of its replicas.
-    fn named(&self, name: &str) -> Result<Vec<NodeSpec>, String> {
+    pub(super) fn named(&self, name: &str) -> Result<Vec<NodeSpec>, String> {
         let (replicas, services) = (self.names.find(name), self.names.services());
         match name.parse::<NodeSpec>() {
             _ if !replicas.is_empty() => Ok(replicas.into_iter().map(NodeSpec::Node).collect()),
@@ -250,6 +304,15 @@ impl Source {
         let has_default_interval = every.is_none();
         let every = every.map_or(Nanos::from_millis(800) * pace, |time| time.value.0);
         let lasts = if has_default_length { lasts * pace } else { lasts };
-        Source { kind, draw, every, lasts, has_default_length, has_default_interval, when }
+        Source {
+            kind,
+            draw,
+            every,
+            lasts,
+            has_default_length,
+            has_default_interval,
+            when,
+            is_compose_default: false,
+        }
     }
 }

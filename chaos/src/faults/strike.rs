@@ -1,13 +1,14 @@
 //! A strike: what a fault sees of the cluster, and the orders that it gives.
 
-use super::NodeSpec;
 use super::clock::Skew;
 use super::command::Stage;
 use super::disk::DiskTrouble;
 use super::dns::DnsFailure;
 use super::held::{Done, held, hold};
+use super::http;
 use super::terminate::Stop;
 use super::victims::names;
+use super::{Between, NodeSpec};
 use crate::network::{LinkParams, Ppm};
 use chaos_node::{Nanos, NodeId, Rng};
 
@@ -48,6 +49,11 @@ pub enum Order {
     Wipe(NodeId),
     /// A killed node starts with its new command from now on.
     Upgrade(NodeId),
+    /// A node that is being shut down starts as a new container.
+    Recreate {
+        fault: usize,
+        node: NodeId,
+    },
     /// Start a killed node on its disk.
     Start(NodeId),
     Pause(NodeId),
@@ -64,6 +70,31 @@ pub enum Order {
         from: NodeId,
         to: NodeId,
         params: LinkParams,
+    },
+    /// Reset connections at this share of the segments of a link.
+    Reset {
+        fault: usize,
+        from: NodeId,
+        to: NodeId,
+        share: Ppm,
+    },
+    /// Change the TCP streams of a link. None stands for the clients.
+    Tamper {
+        fault: usize,
+        from: Option<NodeId>,
+        to: Option<NodeId>,
+        tampering: Tampering,
+    },
+    /// Set the date of all machines ahead for good.
+    AdvanceDate {
+        fault: usize,
+        by: Nanos,
+    },
+    /// Report for this node when so much time has passed.
+    Idle {
+        fault: usize,
+        node: NodeId,
+        time: Nanos,
     },
     /// Make something go wrong inside a node's machine. Only if the world's [`Limits`] allow it.
     Trouble {
@@ -89,9 +120,20 @@ pub enum Trouble {
     /// Its connections are reset at this share of segments.
     Reset(Ppm),
     Dns(DnsFailure),
-    /// These two have orders of their own.
+    /// The rest have orders of their own.
     Terminate,
     Command,
+    Split,
+    Http,
+    /// Hours pass.
+    Time,
+}
+
+/// What happens to a share of the segments or requests of a link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Tampering {
+    Split(Ppm),
+    Http(http::Failure, Ppm),
 }
 
 /// Says why a world cannot cause a trouble, if so.
@@ -173,6 +215,51 @@ impl Strike<'_> {
             Some(reason) => Struck::nodes(&super::refused(what, reason), Vec::new()),
             None => Struck::nodes(what, inject(self)),
         }
+    }
+
+    /// Does something to the links that a fault is aimed at, unless the world cannot.
+    pub(super) fn on_links(
+        &mut self,
+        trouble: Trouble,
+        what: &str,
+        between: &Between,
+        inject: impl FnOnce(&mut Self, &[Link]),
+    ) -> Struck {
+        let links = between.links(self.nodes);
+        let struck = between.record(what, &links);
+        if let Some(reason) = (self.limits)(trouble) {
+            return Struck::nodes(&super::refused(&struck.what, reason), Vec::new());
+        }
+        inject(self, &links);
+        struck
+    }
+
+    /// Changes the TCP streams of a link until the fault ends.
+    pub(super) fn tamper(
+        &mut self,
+        from: Option<NodeId>,
+        to: Option<NodeId>,
+        tampering: Tampering,
+    ) {
+        let fault = self.lifted();
+        self.orders.push(Order::Tamper { fault, from, to, tampering });
+    }
+
+    /// Resets connections on links until the fault ends.
+    pub(super) fn reset(&mut self, links: &[Link], share: Ppm) {
+        let fault = self.lifted();
+        self.orders.extend(links.iter().map(|&Link { from, to }| Order::Reset {
+            fault,
+            from,
+            to,
+            share,
+        }));
+    }
+
+    /// Makes the fault last for this time, even beyond the time of the faults.
+    pub(super) fn idle(&mut self, time: Nanos) {
+        self.done.idling.insert(self.fault);
+        self.orders.push(Order::Idle { fault: self.fault, node: self.nodes[0], time });
     }
 
     /// Kills nodes until the fault ends. Returns those that were up.

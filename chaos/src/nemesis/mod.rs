@@ -272,7 +272,7 @@ impl Nemesis {
         orders
     }
 
-    /// The world has finished an [`Order::Terminate`] or an [`Order::Run`].
+    /// The world has finished an [`Order::Terminate`], an [`Order::Run`] or an [`Order::Idle`].
     pub fn executed(&mut self, fault: usize, node: NodeId, now: Nanos) -> Vec<Order> {
         let mut orders = Vec::new();
         self.done.executed(fault, node);
@@ -518,7 +518,7 @@ mod tests {
 
     #[test]
     fn healing_ends_all_faults_at_once() {
-        let halves = Partition { shape: Shape::Halves, node: None }.into();
+        let halves = Partition::of(Shape::Halves).into();
         let plan = plan(vec![(10, 100, kill(2)), (20, 100, halves), (90, 10, pause(3))]);
         let mut nemesis = Nemesis::new(&plan, no_limits);
         nemesis.act(Nanos(30), &View::default());

@@ -120,17 +120,21 @@ impl Links {
 
     /// Resets connections from and to a node at this share of segments, until the fault is lifted.
     pub fn reset(&mut self, fault: usize, node: Endpoint, share: Ppm) {
+        for other in (0..self.endpoints).map(Endpoint).filter(|other| *other != node) {
+            self.reset_link(fault, node, other, share);
+            self.reset_link(fault, other, node, share);
+        }
+    }
+
+    /// The same for the segments of one link.
+    pub fn reset_link(&mut self, fault: usize, from: Endpoint, to: Endpoint, share: Ppm) {
         let cause = Cause::Fault(fault);
         self.count_effects_of(fault);
-        for other in (0..self.endpoints).map(Endpoint).filter(|other| *other != node) {
-            for (from, to) in [(node, other), (other, node)] {
-                let action = Action::Reset { share, rng: self.rng(cause, from, to) };
-                let rules = &mut self.link_mut(from, to).rules;
-                // Both ends may be victims.
-                if rules.iter().all(|rule| rule.cause != cause) {
-                    rules.push(Rule { cause, action });
-                }
-            }
+        let action = Action::Reset { share, rng: self.rng(cause, from, to) };
+        let rules = &mut self.link_mut(from, to).rules;
+        // Both ends may be victims.
+        if rules.iter().all(|rule| rule.cause != cause) {
+            rules.push(Rule { cause, action });
         }
     }
 

@@ -67,6 +67,34 @@ impl<'de> Deserialize<'de> for Bandwidth {
     }
 }
 
+/// The size of a memory or a disk, such as `4GiB`.
+#[derive(Clone, Copy, Debug)]
+pub struct Bytes(pub u64);
+
+impl<'de> Deserialize<'de> for Bytes {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Bytes, D::Error> {
+        let text = String::deserialize(deserializer)?;
+        let expected = "expected a whole number of MiB or GiB, from 256MiB to 64GiB";
+        parse_bytes(&text).ok_or_else(|| D::Error::custom(format!("{expected}, found `{text}`")))
+    }
+}
+
+impl fmt::Display for Bytes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0.is_multiple_of(1 << 30) {
+            true => write!(f, "{}GiB", self.0 >> 30),
+            false => write!(f, "{}MiB", self.0.div_ceil(1 << 20)),
+        }
+    }
+}
+
+fn parse_bytes(text: &str) -> Option<Bytes> {
+    let mut units = [("MiB", 20), ("GiB", 30)].into_iter();
+    let (count, shift) = units.find_map(|(unit, shift)| Some((text.strip_suffix(unit)?, shift)))?;
+    let bytes = u64::from(count.trim().parse::<u32>().ok()?) << shift;
+    (256 << 20..=64 << 30).contains(&bytes).then_some(Bytes(bytes))
+}
+
 fn parse_bandwidth(text: &str) -> Option<Bandwidth> {
     let units = [("kB/s", 1_000), ("MB/s", 1_000_000), ("kbit/s", 125), ("Mbit/s", 125_000)];
     let (count, bytes) =
@@ -111,6 +139,7 @@ pub(crate) use string_schema;
 string_schema!(Time, r"^[0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h)$", "a span of time: 200ms, 1.5s, 2m");
 string_schema!(Rate, r"^[0-9]+/(ms|s|m|h)$", "a rate: 50/s, 3000/m");
 string_schema!(Bandwidth, r"^[0-9]+ ?(kB|MB|kbit|Mbit)/s$", "a bandwidth: 100kB/s, 10Mbit/s");
+string_schema!(Bytes, r"^[0-9]+ ?(MiB|GiB)$", "a size: 512MiB, 4GiB");
 string_schema!(Percent, r"^[0-9]{1,3}(\.[0-9]{1,4})?%$", "a share: 0.1%, 50%");
 
 /// A value, or a list of values from which each seed draws one.
@@ -198,6 +227,15 @@ mod tests {
         assert_eq!(["2kB/s", "8 Mbit/s"].map(bytes), [Some(2_000), Some(1_000_000)]);
         for text in ["", "5", "0kB/s", "1kb/s", "-1MB/s", "1.5MB/s", "99999999999MB/s"] {
             assert_eq!(bytes(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn sizes() {
+        let shown = |text| super::parse_bytes(text).map(|it| it.to_string());
+        assert_eq!(["4096MiB", "300 MiB"].map(|it| shown(it).unwrap()), ["4GiB", "300MiB"]);
+        for text in ["", "4", "4g", "1.5GiB", "-1GiB", "1MiB", "65GiB", "99999999999GiB"] {
+            assert_eq!(shown(text), None, "{text}");
         }
     }
 

@@ -8,12 +8,15 @@ use chaos_node::NodeId;
 
 /// Those of services, n1 first.
 #[derive(Clone, Debug, Default)]
-pub struct Names(Vec<String>);
+pub struct Names {
+    all: Vec<String>,
+    are_services: bool,
+}
 
 impl TargetPlan {
     pub fn names(&self) -> Names {
         let name = |node| self.server.as_ref()?.service_name(NodeId(node));
-        Names((1..=u16::MAX).map_while(name).collect())
+        self.named(name)
     }
 
     /// The names that a workload may use, which include those of roles. A role such as `leader` does not hide the
@@ -27,18 +30,28 @@ impl TargetPlan {
                 false => server.role_name(node),
             }
         };
-        Names((1..=u16::MAX).map_while(name).collect())
+        self.named(name)
+    }
+
+    fn named(&self, name: impl Fn(u16) -> Option<String>) -> Names {
+        let are_services = self.server.as_ref().is_some_and(|it| it.compose.is_some());
+        Names { all: (1..=u16::MAX).map_while(name).collect(), are_services }
     }
 }
 
 impl Names {
+    /// Whether they are those of a Compose project.
+    pub(crate) fn are_services(&self) -> bool {
+        self.are_services
+    }
+
     pub fn of(&self, node: NodeId) -> String {
-        let service = usize::from(node.0).checked_sub(1).and_then(|index| self.0.get(index));
+        let service = usize::from(node.0).checked_sub(1).and_then(|index| self.all.get(index));
         service.cloned().unwrap_or_else(|| node.to_string())
     }
 
     pub fn services(&self) -> &[String] {
-        &self.0
+        &self.all
     }
 
     /// The node of this name, or else the replicas of this service.
@@ -48,7 +61,12 @@ impl Names {
                 .is_some_and(|(it, number)| it == name && number.parse::<u16>().is_ok())
         };
         let matching = |matches: &dyn Fn(&str) -> bool| -> Vec<NodeId> {
-            (1..).map(NodeId).zip(&self.0).filter(|(_, own)| matches(own)).map(|it| it.0).collect()
+            (1..)
+                .map(NodeId)
+                .zip(&self.all)
+                .filter(|(_, own)| matches(own))
+                .map(|it| it.0)
+                .collect()
         };
         Some(matching(&|own| own == name))
             .filter(|it| !it.is_empty())
@@ -57,7 +75,7 @@ impl Names {
 
     /// Replaces the numbers in a sentence. Quoted values and paths stay.
     pub fn apply(&self, text: &mut String) {
-        if self.0.is_empty() {
+        if self.all.is_empty() {
             return;
         }
         let is_part = |c: char| c.is_alphanumeric() || "_-/=\"'`".contains(c);
@@ -77,7 +95,7 @@ mod tests {
     use super::{Names, NodeId};
 
     fn names() -> Names {
-        Names(["web-1", "web-2", "db"].map(str::to_owned).into())
+        Names { all: ["web-1", "web-2", "db"].map(str::to_owned).into(), are_services: true }
     }
 
     #[test]

@@ -80,6 +80,11 @@ pub struct ServerPlan {
     pub setup: Vec<SetupStep>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tests: Option<Suite>,
+    /// The memory of an exact run and the size of each disk, in bytes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub memory: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disk: Option<u64>,
 }
 
 /// A Compose project.
@@ -90,6 +95,9 @@ pub struct ComposePlan {
     pub files: Vec<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub profiles: Vec<String>,
+    /// The services that are left out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub without: Vec<String>,
     /// The services that clients talk to. They are the first roles.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub serving: Vec<String>,

@@ -7,7 +7,7 @@
 use super::evidence::At;
 use super::linearizable::check_events;
 use super::refusals::as_reads;
-use crate::faults::{Outage, outage};
+use crate::faults::may_lose_writes;
 use chaos_checker::{Event, Value};
 use chaos_node::{Nanos, is_compare_and_set};
 use chaos_property::{Definition, Evidence, Operation, Run, Verdict};
@@ -80,10 +80,10 @@ fn with_reads(run: &Run<'_>, keeps: impl Fn(&Operation<'_>) -> bool) -> Verdict 
     check_events(run, &kept)
 }
 
-/// The end of a sentence about a history that is not linearizable, if only its reads lag. After a kill, a stale
+/// The end of a sentence about a history that is not linearizable, if only its reads lag. After a kill or an injected error, a stale
 /// read may as well be a lost write that a later one has covered, and a weaker level would hide that.
 pub(crate) fn hint(run: &Run<'_>, violation: &Evidence) -> Option<String> {
-    let mut kills = run.execution.faults.iter().filter(|it| outage(it) == Some(Outage::Killed));
+    let mut kills = run.execution.faults.iter().filter(|it| may_lose_writes(it));
     if kills.any(|kill| kill.applied.is_some() && kill.applied <= violation.time) {
         return None;
     }

@@ -1,7 +1,7 @@
 //! No node crashes. A node that panics because it finds its own state broken is a finding. Nodes
 //! that the tester kills do not count. A crash that a running node [logs](crate::crash_reports) does.
 
-use crate::crash_reports::{Report, STILL_RUNNING};
+use crate::crash_reports::{OOM_KILLED, Report, STILL_RUNNING};
 use crate::text::shortened;
 use chaos_node::NodeId;
 use chaos_property::{Crash, Definition, Evidence, Fact, NodeRecord, Verdict};
@@ -25,6 +25,10 @@ fn check(nodes: &[NodeRecord]) -> Verdict {
             let (noun, headline) = (report.form.noun, report.headline());
             format!("{node} logged {noun} and kept running: {}", shortened(&headline, 300))
         }
+        None if first.status == OOM_KILLED => {
+            let line = first.last_words.lines().last().unwrap_or_default();
+            format!("{node} was OOM-killed: {}", line.trim_start_matches("chaos: "))
+        }
         None => {
             let place = first.place().map_or(String::new(), |place| format!(" at {place}"));
             let line =
@@ -33,7 +37,10 @@ fn check(nodes: &[NodeRecord]) -> Verdict {
         }
     };
     let fact = |(node, crash): &(NodeId, Crash)| {
-        let exited = || format!("stopped by itself: {}", crash.status);
+        let exited = || match &*crash.status {
+            OOM_KILLED => "was OOM-killed".to_owned(),
+            status => format!("stopped by itself: {status}"),
+        };
         Fact::of(
             *node,
             crash.time,

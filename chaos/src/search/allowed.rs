@@ -47,8 +47,13 @@ impl Allowed {
         aimed.filter(|fault| fault.can_hit(&self.exposed)).collect()
     }
 
+    /// Its first form of this kind.
+    pub(super) fn form(&self, is_it: &dyn Fn(&Fault) -> bool) -> Option<Fault> {
+        self.forms.iter().find(|form| is_it(form) && form.can_hit(&self.exposed)).cloned()
+    }
+
     fn aim(&self, mut fault: Fault, victims: NodeSpec) -> Option<Fault> {
-        if let Fault::Partition(Partition { shape, node }) = &mut fault {
+        if let Fault::Partition(Partition { shape, node, .. }) = &mut fault {
             match (*shape, victims) {
                 (Shape::One, NodeSpec::Node(one)) if self.exposed.contains(&one) => {
                     *node = Some(one);

@@ -6,7 +6,8 @@
 
 use super::allowed::{self, Allowed};
 use super::{Slot, Strategy};
-use crate::faults::{Fault, NodeSpec, kill, partition, pause};
+use crate::faults::http::Outcome;
+use crate::faults::{Fault, NodeSpec, kill, partition, pause, recreate};
 use crate::plan::{Moment, Plan, PlannedFault};
 use crate::workload::{MOST_OPERATIONS, Workload, draw, longest_timeout};
 use crate::world::WorldKind;
@@ -51,9 +52,10 @@ fn steps(workload: &Workload) -> Vec<Vec<(Fault, Nanos)>> {
         Some((fault, (timeout * 3).min(RETRIES.max(timeout * 5 / 4))))
     };
     let kill = kill::KIND.name;
-    let ways: [&dyn Fn(NodeSpec) -> Option<Vec<_>>; 5] = [
+    let ways: [&dyn Fn(NodeSpec) -> Option<Vec<_>>; 6] = [
         &|it| Some(vec![long(kill, it)?]),
         &|it| Some(vec![brief(kill, it)?]),
+        &|it| Some(vec![brief(recreate::KIND.name, it)?]),
         &|it| Some(vec![long(partition::KIND.name, it)?]),
         &|it| Some(vec![long(pause::KIND.name, it)?]),
         // All restart, and it starts late.
@@ -62,7 +64,23 @@ fn steps(workload: &Workload) -> Vec<Vec<(Fault, Nanos)>> {
         },
     ];
     let victims = victims(workload, brief(kill, NodeSpec::Leader).is_some());
-    ways.into_iter().flat_map(|way| victims.iter().copied().filter_map(way)).collect()
+    let mut steps: Vec<_> = ways.into_iter().flat_map(|way| victims.iter().copied().filter_map(way)).collect();
+    // After the long kills.
+    let place = victims.len().min(steps.len());
+    steps.splice(place..place, streams(&allowed));
+    steps
+}
+
+/// One run in which TCP data arrives in pieces, and requests get errors before and after they took effect.
+fn streams(allowed: &[Allowed]) -> Option<Vec<(Fault, Nanos)>> {
+    let is_error = |fault: &Fault, is_after| match fault {
+        Fault::Http(it) => it.failure.is_after == is_after && matches!(it.failure.outcome, Outcome::Status(_)),
+        _ => false,
+    };
+    let wanted: [&dyn Fn(&Fault) -> bool; 3] =
+        [&|it| matches!(it, Fault::Split(_)), &|it| is_error(it, false), &|it| is_error(it, true)];
+    let find = |is_it| allowed.iter().find_map(|it| Some((it.form(is_it)?, it.source.lasts * 2)));
+    Some(wanted.into_iter().filter_map(find).collect::<Vec<_>>()).filter(|all| !all.is_empty())
 }
 
 /// The first node of each role, those that others depend on first. Among equals the leader matters most.

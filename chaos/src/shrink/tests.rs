@@ -152,7 +152,7 @@ fn faults_become_milder_and_nodes_fewer() {
     let fails = |plan: &Plan| count(plan, "links") > 0 && plan.nodes >= 3;
     let least = shrunk(&plan, &OneByOne(fails)).plan;
     assert_eq!(least.nodes, 3);
-    let Fault::Links(Links { params }) = &least.faults[0].fault else { panic!("{least:?}") };
+    let Fault::Links(Links { params, .. }) = &least.faults[0].fault else { panic!("{least:?}") };
     assert_eq!(params.to_string(), "perfect");
 }
 

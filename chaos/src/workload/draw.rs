@@ -26,7 +26,7 @@ pub fn plan(workload: &Workload, seed: u64) -> Plan {
     let mut faults = strikes::plan(&workload, seed);
     let growth = match workload.sampling {
         Sampling::V1 => Nanos::ZERO,
-        Sampling::V2 => long_fault::lengthen(&workload, seed, &mut faults),
+        Sampling::V2 | Sampling::V3 => long_fault::lengthen(&workload, seed, &mut faults),
     };
     let faults = faults.into_iter().map(|sampled| sampled.planned).collect();
     workload.duration += growth;
@@ -86,11 +86,6 @@ pub(crate) fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFau
     commands::add(Plan { baseline: baseline::of(&plan, workload), ..plan }, workload)
 }
 
-/// The plan that the first releases made of a seed.
-pub fn first_plan(workload: &Workload, seed: u64) -> Plan {
-    plan(&Workload { sampling: Sampling::V1, ..workload.clone() }, seed)
-}
-
 /// The plan of a seed that was saved with this fingerprint. None if the workload has changed.
 pub fn saved_plan(workload: &Workload, seed: u64, fingerprint: &str) -> Option<Plan> {
     possible_plans(workload, seed).find(|plan| plan.fingerprint() == fingerprint)
@@ -100,7 +95,11 @@ pub fn saved_plan(workload: &Workload, seed: u64, fingerprint: &str) -> Option<P
 pub(crate) fn possible_plans(workload: &Workload, seed: u64) -> impl Iterator<Item = Plan> {
     let plain = Workload { variants: Arc::default(), ..workload.clone() };
     let both = [workload.clone(), plain].into_iter();
-    both.flat_map(move |workload| [plan, first_plan].map(|sample| sample(&workload, seed)))
+    let rules = |workload: Workload| {
+        [workload.sampling, Sampling::V2, Sampling::V1]
+            .map(|sampling| Workload { sampling, ..workload.clone() })
+    };
+    both.flat_map(rules).map(move |workload| plan(&workload, seed))
 }
 
 /// The checks without those that need an option of the target that is off.
@@ -122,6 +121,7 @@ pub(crate) fn choose(workload: &Workload, seed: u64) -> Workload {
     }
     let rng = &mut Rng::stream(seed, "configuration");
     let mut chosen = variants::sample(workload, &mut Rng::stream(seed, "variant"));
+    chosen.faults.retain(|source| !source.is_compose_default || workload.sampling == Sampling::V3);
     let choices = std::mem::take(&mut chosen.choices);
     pick(&choices.nodes, &mut chosen.nodes, rng);
     pick(&choices.clients, &mut chosen.clients, rng);
@@ -218,7 +218,7 @@ pub(super) fn weighted<'a, T>(mix: &[(&'a T, u32)], rng: &mut Rng) -> &'a T {
 
 #[cfg(test)]
 mod tests {
-    use super::{first_plan, plan, saved_plan};
+    use super::{Sampling, plan, saved_plan};
     use crate::plan::Plan;
     use crate::targets::Targets;
     use crate::workload::{Workload, load};
@@ -227,6 +227,10 @@ mod tests {
 
     fn workload(text: &str) -> Workload {
         load("w.yaml", text, &Targets::own()).unwrap_or_else(|mistake| panic!("{mistake}"))
+    }
+
+    fn first_plan(workload: &Workload, seed: u64) -> Plan {
+        plan(&Workload { sampling: Sampling::V1, ..workload.clone() }, seed)
     }
 
     #[test]

@@ -191,13 +191,12 @@ struct Loader<'a> {
 
 impl Loader<'_> {
     fn workload(&self, mut raw: File) -> Result<Workload, Diagnostic> {
-        self.check_script(&raw)?;
         let sizes = self.sizes(raw.nodes.clone(), raw.target.as_ref())?;
         // The smallest cluster limits what is possible.
         let nodes = sizes.iter().copied().min().unwrap_or(1);
         let reader = TargetReader { document: self.document, targets: self.targets };
         let (target, subject, options) = reader.target(raw.target.take(), &sizes)?;
-        self.check_clientless(&raw, &target)?;
+        self.check_script(&raw).and_then(|()| self.check_clientless(&raw, &target))?;
         let (profile, scripted) = (profile(&subject), raw.steps.is_some());
         let place = raw.duration.as_ref().map_or(Location::UNKNOWN, |time| time.place);
         let duration = self.duration(raw.duration.clone(), scripted)?;
@@ -676,6 +675,16 @@ mod tests {
         ("faults: [terminate: { signal: TERM }]", "SIGTERM"),
         ("faults: [links: { bandwidth: 5 }]", "such as 100kB/s"),
         ("faults: [clock: { kinds: [back], jump: 999999h }]", "20 years"),
+        ("faults: [partition: { between: [n1] }]", "takes two names"),
+        ("faults: [partition: { between: [n1, n2], to: n3 }]", "remove either"),
+        ("faults: [partition: { from: n1, shapes: [one] }]", "remove `shapes`"),
+        ("faults: [links: { from: n1, to: n1 }]", "two different nodes"),
+        ("faults: [links: { from: leader }]", "found `leader`"),
+        ("faults: [reset: { from: n1, victims: [one] }]", "remove `victims`"),
+        ("faults: [http: { statuses: [200] }]", "from 400 to 599"),
+        ("faults: [http: { statuses: [429], kinds: [error-after] }]", "add a 5xx"),
+        ("faults: [recreate: {}]", "needs a Compose project"),
+        ("faults: [idle: { lasts: 25h }]", "expected at most"),
         ("steps: []", "`steps` is empty"),
         ("steps: [heal]\nfaults: []", "`steps` and `faults` exclude each other"),
         (

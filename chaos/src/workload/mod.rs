@@ -128,10 +128,12 @@ pub enum Sampling {
     V1,
     /// As `V1`, but victims are eligible, at most one run in ten is fault-free, and some faults are long.
     V2,
+    /// Compose projects have more default faults.
+    V3,
 }
 
 impl Sampling {
-    pub const CURRENT: Sampling = Sampling::V2;
+    pub const CURRENT: Sampling = Sampling::V3;
 
     /// For stored data that names none.
     pub fn first() -> Sampling {

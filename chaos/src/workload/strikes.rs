@@ -5,7 +5,7 @@
 //! never do.
 
 use super::{Sampling, Workload};
-use crate::faults::{Fault, SHORTEST, Source, When, upgrade};
+use crate::faults::{Fault, SHORTEST, Source, When, idle, upgrade};
 use crate::plan::{Moment, PlannedFault};
 use chaos_node::{Nanos, NodeId, Rng};
 
@@ -153,6 +153,8 @@ fn scale(time: Nanos, percent: u64) -> Nanos {
 /// All strikes of one source. All are over at the end, because recovery is checked then.
 fn strikes(workload: &Workload, source: &Source, first: Nanos, rng: &mut Rng) -> Vec<PlannedFault> {
     let (end, eligible) = (end(workload), eligible(workload, source));
+    // The idle time begins with the end.
+    let first = if source.kind == idle::KIND.name { end.saturating_sub(SHORTEST) } else { first };
     let (mut faults, mut at) = (Vec::new(), first);
     while at < end {
         let lasts = scale(source.lasts, rng.within(50..=150));

@@ -2,7 +2,7 @@
 
 use super::defaults::Defaults;
 use super::possible::check_size;
-use crate::notation::units::{OneOf, Time};
+use crate::notation::units::{Bytes, OneOf, Time};
 use crate::notation::{Diagnostic, Document, Location, Spanned, did_you_mean};
 use crate::plan::TargetPlan;
 use crate::plan::server::{self, ClientRules, ComposePlan, Mistake, RolePlan, ServerPlan, User};
@@ -47,6 +47,12 @@ pub(super) struct TargetSettings {
     service: Option<Spanned<OneOf<String>>>,
     /// The profiles of the Compose project to enable.
     profiles: Option<Spanned<Vec<String>>>,
+    /// Services of the Compose project to leave out. Others do not wait for them, and cannot resolve their names.
+    without: Option<Spanned<Vec<String>>>,
+    /// The memory that all nodes and their files share in an exact run: 2GiB by default, or more for containers with limits.
+    memory: Option<Bytes>,
+    /// The size of a node's disk in an exact run with disk faults: 1GiB by default, and `memory` for containers.
+    disk: Option<Bytes>,
     /// The container image in which nodes run. Then `run` is optional, and replaces the image's entrypoint.
     image: Option<String>,
     /// The directory with the Dockerfile of that image, such as `.`.
@@ -212,7 +218,8 @@ impl TargetReader<'_> {
         let TargetFile::Settings(raw) = target else { return Ok(()) };
         let service = raw.service.as_ref().map(|service| service.place);
         let Some(Spanned { value: OneOf(files), place }) = raw.compose.clone() else {
-            let stray = service.or(raw.profiles.as_ref().map(|profiles| profiles.place));
+            let stray =
+                service.or(raw.profiles.as_ref().or(raw.without.as_ref()).map(|it| it.place));
             let message = "this key belongs to a Compose project: add `compose: compose.yaml`";
             return stray.map_or(Ok(()), |it| Err(self.document.mistake(it, message.to_owned())));
         };
@@ -232,6 +239,7 @@ impl TargetReader<'_> {
             files,
             profiles: raw.profiles.clone().map(|it| it.value).unwrap_or_default(),
             serving: raw.service.clone().map(|it| it.value.0).unwrap_or_default(),
+            without: raw.without.clone().map(|it| it.value).unwrap_or_default(),
             published: Vec::new(),
         };
         let mistake = |Mistake { key, message }| {
@@ -321,6 +329,7 @@ impl TargetReader<'_> {
             || raw.needs_no_client()
             || raw.port.is_some()
             || raw.setup.is_some()
+            || raw.memory.or(raw.disk).is_some()
             || raw.upgrade.is_some()
             || raw.version.is_some()
             || !raw.env.is_empty()
@@ -360,6 +369,8 @@ impl TargetReader<'_> {
             test: raw.test.clone().map(|test| test.value),
             templates: raw.templates.clone().map(|templates| templates.value),
             setup: raw.setup.clone().map(|setup| setup.value).unwrap_or_default(),
+            memory: raw.memory.map(|it| it.0),
+            disk: raw.disk.map(|it| it.0),
             tests: raw.tests.clone().map(|tests| tests.value),
         };
         let place_of = |key| match key {

@@ -56,14 +56,14 @@ impl WorldKind {
         match (self, storage) {
             (WorldKind::Exact, Storage::Kernel) => no_limits,
             (WorldKind::Processes, Storage::Kernel) => |trouble| match trouble {
-                Trouble::PowerCut | Trouble::Disk(Full | BitFlip | Unreadable) => {
+                Trouble::PowerCut | Trouble::Time | Trouble::Disk(Full | BitFlip | Unreadable) => {
                     Some("only in exact runs")
                 }
                 Trouble::Clock(_) if NO_CLOCKS => Some("only on x86-64"),
                 _ => None,
             },
             (WorldKind::Sim, _) => |trouble| match trouble {
-                Trouble::Reset(_) => Some("only on real processes"),
+                Trouble::Reset(_) | Trouble::Split => Some("only on real processes"),
                 _ => of_hosted_nodes(trouble),
             },
             (_, Storage::Hosted) => |trouble| match trouble {
@@ -75,12 +75,12 @@ impl WorldKind {
     }
 }
 
-/// The contract of a node has no signals, host names, dates or read errors.
+/// The contract of a node has no signals, host names, HTTP, dates or read errors.
 fn of_hosted_nodes(trouble: Trouble) -> Option<&'static str> {
-    use Trouble::{Clock, Command, Disk, Dns, Terminate};
+    use Trouble::{Clock, Command, Disk, Dns, Http, Terminate, Time};
     let is_lacking = matches!(
         trouble,
-        Terminate | Command | Dns(_) | Clock(Skew::Back { .. }) | Disk(Unreadable)
+        Terminate | Command | Http | Time | Dns(_) | Clock(Skew::Back { .. }) | Disk(Unreadable)
     );
     is_lacking.then_some("only for unmodified programs")
 }

@@ -17,7 +17,9 @@ static CONNECTOR: LazyLock<TlsConnector> = LazyLock::new(|| {
         reason = "ring lacks post-quantum key exchange, which protects nothing here"
     )]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let schemes = provider.signature_verification_algorithms.supported_schemes();
+    let mut schemes = provider.signature_verification_algorithms.supported_schemes();
+    // No signature is verified, so those that ring lacks will do, too.
+    schemes.extend([SignatureScheme::ECDSA_NISTP521_SHA512, SignatureScheme::ED448]);
     let mut config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("ring has the default versions")

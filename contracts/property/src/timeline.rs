@@ -156,7 +156,9 @@ pub enum OutageKind {
 fn outages(execution: &Execution) -> Vec<Outage> {
     let struck = |fault: &FaultRecord| {
         let kind = match fault.kind.as_str() {
-            "kill" | "power-cut" | "wipe" | "upgrade" | "terminate" => OutageKind::Killed,
+            "kill" | "power-cut" | "wipe" | "upgrade" | "terminate" | "recreate" => {
+                OutageKind::Killed
+            }
             "pause" => OutageKind::Paused,
             _ => return Vec::new(),
         };

@@ -61,8 +61,14 @@ impl Containers {
             let directory = folder.join(&parent);
             let (files, name) =
                 (|path: &Path| read(&directory.join(path)), name(&directory).unwrap_or_default());
-            let mut project = Project::load_files(&files, &environment, &[own.into()], &[], &name)
-                .map_err(error)?;
+            let mut project = Project::load_files(
+                &files,
+                &environment,
+                &[own.into()],
+                crate::compose::Selection::default(),
+                &name,
+            )
+            .map_err(error)?;
             project.files.iter_mut().for_each(|file| *file = parent.join(&file));
             Ok(Some(Containers::Compose(project)))
         };

@@ -29,6 +29,9 @@ pub(super) fn case(kind: &str, variant: &str) -> Option<Case> {
             |it| works(it, it.victim(), &it.during),
         ),
         ("wipe", "") => Case::new(plain, wiped),
+        ("recreate", "") => Case::new(plain, killed),
+        ("date-jump", "") => Case::new(json!({ "by": JUMP.to_string() }), stays_ahead),
+        ("idle", "") => Case::new(json!({ "lasts": "3s" }), idled),
         ("upgrade", "") => Case::new(json!({}), upgraded),
         ("pause", "") => Case::new(plain, paused),
         ("slow", "") => Case::new(json!({ "victims": victims, "step": DELAY.to_string() }), slowed),
@@ -214,4 +217,21 @@ fn jumped(observed: &Observed, seconds: f64) -> Check {
         ensure!(holds, "expected the clock {expected} s ahead in {span:?}, found {ahead:?} s");
     }
     Ok(())
+}
+
+fn stays_ahead(observed: &Observed) -> Check {
+    let offset = |note: &Note| note.clock.as_secs_f64() - note.time.as_secs_f64();
+    for node in observed.nodes() {
+        let notes = observed.all(node);
+        let ahead = offset(notes.last().unwrap()) - offset(&notes[0]);
+        ensure!((ahead - JUMP.as_secs_f64()).abs() < 1.0, "{node} ended {ahead} s ahead");
+    }
+    Ok(())
+}
+
+/// The fault outlasts the plan, and the nodes' timers go on.
+fn idled(observed: &Observed) -> Check {
+    let Observed { fault, during, .. } = observed;
+    ensure!(during.end - fault.applied.unwrap() >= Nanos::from_secs(3), "it ended early");
+    observed.nodes().try_for_each(|node| works(observed, node, during))
 }

@@ -5,7 +5,7 @@ use crate::observed::{Link, Observed, Ping, Span};
 use crate::setup::{Check, Launcher, ensure};
 use crate::witness::LEADER;
 use chaos::world::WorldKind;
-use chaos_node::Nanos;
+use chaos_node::{Nanos, NodeId};
 use serde_json::json;
 
 pub(super) fn case(kind: &str, variant: &str) -> Option<Case> {
@@ -22,6 +22,11 @@ pub(super) fn case(kind: &str, variant: &str) -> Option<Case> {
         ("links", "duplicate") => Case::new(json!({ "duplicate": half }), duplicates),
         ("links", "reorder") => Case::new(json!({ "reorder": half, "hold": delay }), reorders),
         ("links", "bandwidth") => Case::new(json!({ "bandwidth": "10kB/s" }), is_narrow),
+        ("links", "between") => aimed(json!({ "between": ["n1", "n3"] }), |(from, to)| from.0 + to.0 == 4),
+        ("links", "from") => aimed(json!({ "from": "n2" }), |(from, _)| from == NodeId(2)),
+        ("links", "to") => aimed(json!({ "from": "n1", "to": "n3" }), |link| link == (NodeId(1), NodeId(3))),
+        ("split", "") => Case { misses_command: true, ..Case::new(json!({ "share": "100%" }), is_intact) },
+        ("http", _) => Case { misses_command: true, ..Case::new(json!({ "kinds": [variant] }), is_intact) },
         ("reset", "") => Case {
             misses_command: true,
             ..Case::new(json!({ "victims": ["n2"], "share": "100%" }), is_silent)
@@ -46,6 +51,23 @@ pub(super) fn case(kind: &str, variant: &str) -> Option<Case> {
         ("partition", "majority-ring") => partition(4, 4, |_| true),
         _ => return None,
     })
+}
+
+/// A delay on only these links.
+fn aimed(mut keys: serde_json::Value, is_slow: fn(Link) -> bool) -> Case {
+    keys["delay"] = json!(DELAY.to_string());
+    Case { nodes: 3, ..Case::new(keys, move |it| are_delayed(it, is_slow)) }
+}
+
+/// Each ping arrives once, and in order.
+fn is_intact(observed: &Observed) -> Check {
+    let span = observed.during.start..observed.during.end - DELAY;
+    for link in observed.links() {
+        let pings = observed.pings(link, &span);
+        let is_whole = !pings.is_empty() && pings.iter().all(|ping| ping.arrivals.len() == 1);
+        ensure!(is_whole && !has_overtaking(&pings), "{link:?} was damaged: {pings:?}");
+    }
+    Ok(())
 }
 
 /// Hosted processes talk by TCP, which hides lost, duplicated and reordered frames. Only the switch counts them.

@@ -19,7 +19,7 @@ case "$1" in
         printf 'layer 1%%\r\033[1mlayer done\033[0m\n'
         ;;
     load) cp "$3" loaded.tar ;;
-    save) cp image.tar "$3" ;;
+    save) cp "$engine.tar" "$3" 2>/dev/null || cp image.tar "$3" ;;
     push | copy)
         for target; do :; done
         cp image.tar "${target#docker-archive:}"
@@ -27,7 +27,7 @@ case "$1" in
     build)
         while [ $# -gt 0 ]; do
             case $1 in
-                --iidfile) echo "$id" >"$2" ;;
+                --iidfile) cp "$engine.iid" "$2" 2>/dev/null || echo "$id" >"$2" ;;
                 --file)
                     cp "$2" Dockerfile
                     [ ! -e "$2.dockerignore" ] || cp "$2.dockerignore" ignored

@@ -54,6 +54,31 @@ fn every_store_is_asked_before_a_pull_and_an_image_is_copied_once() {
 }
 
 #[test]
+fn an_image_that_docker_saves_without_its_layers_comes_from_another_engine() {
+    let fixture = with(&["docker"]);
+    fixture.write("bin/docker.names", "docker.io/library/app:latest\n");
+    let manifest = r#"manifest.json = [{"Config":"config.json","Layers":["layer.tar"]}]"#;
+    fixture.write("bin/docker.tar", tar(&[manifest]));
+    let error = fixture.image(&named("app", Pull::Missing)).unwrap_err().to_string();
+    assert!(error.contains("`docker save` may omit layers"), "{error}");
+    symlink(MOCK, fixture.path("bin/skopeo")).unwrap();
+    let image = fixture.image(&named("app", Pull::Missing)).unwrap();
+    assert_eq!(fixture.files(&image.tree), ["from = engine"]);
+}
+
+/// With the containerd store, Docker cannot resolve the id that old versions of buildx write.
+#[test]
+fn docker_saves_the_image_that_has_the_tag_of_the_build() {
+    let fixture = with(&["docker"]);
+    fixture.write("bin/docker.names", "app\n");
+    fixture.write("bin/docker.iid", format!("sha256:{}", "2".repeat(64)));
+    fixture.image(&build(&fixture, "FROM scratch")).unwrap();
+    let calls = calls(&fixture);
+    let save = calls.lines().find(|line| line.starts_with("docker [save]")).unwrap();
+    assert!(save.contains(&"1".repeat(64)), "{calls}");
+}
+
+#[test]
 fn each_engine_pulls_once_unless_the_policy_is_always() {
     for engine in ["docker", "podman", "buildah", "skopeo"] {
         let fixture = with(&[engine]);

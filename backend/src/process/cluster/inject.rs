@@ -1,15 +1,13 @@
 //! Executes the orders of faults on real processes, and records their effects.
 
 use super::disk::describe_power_cut;
-use super::dns::{self, NameServer};
 use super::fault_commands::FaultCommand;
 use super::node::{Hold, Phase};
 use super::shutdown::Shutdown;
 use super::state::{Cluster, News, TICK, Timer};
-use crate::process::Signalled;
 use crate::process::sockets::abort_on_exit;
+use crate::process::{Arena, Signalled};
 use chaos::faults::clock::Skew;
-use chaos::faults::dns::DnsFailure;
 use chaos::faults::power_cut::Files;
 use chaos::faults::terminate::Stop;
 use chaos::faults::{Fault, Order, Outage, Trouble, outage};
@@ -19,7 +17,9 @@ use chaos::world::Storage;
 use chaos::world::troubles::with_effects;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::FaultRecord;
+use nix::time::{ClockId, clock_gettime, clock_settime};
 use std::io;
+use std::time::Duration;
 
 /// The shortest time after which a strobing clock changes its rate.
 const SHORTEST_TURN: Nanos = Nanos::from_millis(2);
@@ -73,24 +73,60 @@ pub(super) fn inject(
             cluster.node(node).service.iter_mut().for_each(|service| service.is_revived = true);
             cluster.start(node)?;
         }
-        Order::Cut { fault, from, to } => {
-            site.arena
-                .with_links(|links, _| links.cut(fault, Endpoint::of(from), Endpoint::of(to)));
+        Order::Recreate { fault, node } => cluster.node(node).recreated_by = Some(fault),
+        Order::Cut { .. } | Order::Degrade { .. } | Order::Reset { .. } | Order::Tamper { .. } => {
+            change_link(&site.arena, faults, order);
         }
-        Order::Degrade { fault, from, to, params } => {
-            site.arena.with_links(|links, _| {
-                links.degrade(fault, Endpoint::of(from), Endpoint::of(to), params);
-            });
+        Order::AdvanceDate { fault, by } => {
+            advance_date(cluster, by).map_err(|error| format!("cannot set the date: {error}"))?;
+            cluster.outcomes.entry(fault).or_default().push(Ok("the date stays".to_owned()));
+        }
+        Order::Idle { fault, node, time } => {
+            cluster.idle_until = cluster.now() + time;
+            cluster.after(time, Timer::Driver(News::Executed { fault, node }));
+            cluster.outcomes.entry(fault).or_default().push(Ok(format!("{time} passed")));
         }
         Order::Trouble { fault, node, trouble } => begin(cluster, fault, node, trouble)?,
         Order::Lift { fault } => {
             site.arena.with_links(|links, _| links.lift(fault));
+            if matches!(
+                faults.get(fault).map(|it| &it.fault),
+                Some(Fault::Http(_) | Fault::Split(_))
+            ) {
+                site.arena.with_middlebox(|middlebox| middlebox.lift(fault));
+            }
             lift(cluster, fault)
                 .map_err(|error| format!("cannot restore `/etc/hosts`: {error}"))?;
             site.spec.node_ids().try_for_each(|node| cluster.restart_after_repair(node))?;
         }
     }
     Ok(())
+}
+
+fn change_link(arena: &Arena, faults: &[PlannedFault], order: Order) {
+    let end = Endpoint::of;
+    match order {
+        Order::Cut { fault, from, to } => {
+            arena.with_links(|it, _| it.cut(fault, end(from), end(to)));
+        }
+        Order::Degrade { fault, from, to, params } => {
+            arena.with_links(|it, _| it.degrade(fault, end(from), end(to), params));
+        }
+        Order::Reset { fault, from, to, share } => {
+            arena.with_links(|it, _| it.reset_link(fault, end(from), end(to), share));
+        }
+        Order::Tamper { fault, from, to, tampering } => {
+            let (seed, ends) = (faults[fault].draw, [from.map(end), to.map(end)]);
+            arena.with_middlebox(|it| it.add(fault, seed, ends, tampering));
+        }
+        _ => unreachable!("the order is about no link"),
+    }
+}
+
+fn advance_date(cluster: &Cluster, by: Nanos) -> nix::Result<()> {
+    assert!(cluster.site.world.is_deterministic(), "only the guest's date may be set");
+    let date = Duration::from(clock_gettime(ClockId::CLOCK_REALTIME)?) + by.into();
+    clock_settime(ClockId::CLOCK_REALTIME, date.into())
 }
 
 fn kill(cluster: &mut Cluster, node: NodeId, decided: Nanos, has_lost_power: bool) {
@@ -161,40 +197,17 @@ fn begin(cluster: &mut Cluster, fault: usize, id: NodeId, trouble: Trouble) -> R
             cluster.site.arena.with_links(|links, _| links.reset(fault, Endpoint::of(id), share));
         }
         Trouble::Dns(failure) => {
-            break_dns(cluster, fault, id, failure)
+            cluster
+                .break_dns(fault, id, failure)
                 .map_err(|error| format!("cannot inject `dns` on {id}: {error}"))?;
         }
-        Trouble::PowerCut | Trouble::Terminate | Trouble::Command => {}
+        Trouble::PowerCut
+        | Trouble::Terminate
+        | Trouble::Command
+        | Trouble::Split
+        | Trouble::Http
+        | Trouble::Time => {}
     }
-    Ok(())
-}
-
-/// It has no effect on a node that knows no names, or that has a name server of its own.
-fn break_dns(
-    cluster: &mut Cluster,
-    fault: usize,
-    id: NodeId,
-    failure: DnsFailure,
-) -> io::Result<()> {
-    let (site, launcher) = (cluster.site.clone(), cluster.launcher.clone());
-    let node = cluster.node(id);
-    if node.name_server.is_none() {
-        let hosts = launcher.hosts_file(&site, id).filter(|_| !node.serves_dns);
-        let Some(hosts) = hosts else { return Ok(()) };
-        let socket = match site.arena.bind_udp(id, dns::SERVER) {
-            Err(error) if error.kind() == io::ErrorKind::AddrInUse => return Ok(()),
-            socket => socket?,
-        };
-        let all = site
-            .places
-            .iter()
-            .map(|place| (place.node, place.ip()))
-            .chain(launcher.fixed_addresses(&site.spec));
-        let others = all.filter(|(other, _)| *other != id).map(|(_, address)| address).collect();
-        node.name_server = Some(NameServer::new(socket, hosts, others)?);
-    }
-    node.name_server.iter_mut().try_for_each(|server| server.inject(fault, failure))?;
-    cluster.poll_faults();
     Ok(())
 }
 
@@ -206,10 +219,7 @@ fn lift(cluster: &mut Cluster, lifted: usize) -> io::Result<()> {
         node.disk.lift(lifted);
     }
     clocks.lift(lifted, |node| nodes[usize::from(node.0) - 1].processes());
-    nodes
-        .iter_mut()
-        .filter_map(|node| node.name_server.as_mut())
-        .try_for_each(|server| server.lift(lifted))
+    nodes.iter().flat_map(|node| &node.name_server).try_for_each(|server| server.lift(lifted))
 }
 
 /// Completes the driver's records with what the faults really did.
@@ -224,6 +234,7 @@ pub(super) fn effects(
         .iter()
         .for_each(|(fault, nodes)| harm.entry(*fault).or_default().clocks = nodes.len() as u64);
     cluster.nodes.iter().for_each(|node| node.disk.add_harm(&mut harm));
+    cluster.nodes.iter().flat_map(|node| &node.name_server).for_each(|it| it.add_harm(&mut harm));
     for record in &mut records {
         let missed = |at| record.victims.iter().all(|node| cluster.misses.contains(&(at, *node)));
         if outage(record).is_some() && record.applied.is_some_and(missed) {
@@ -246,13 +257,41 @@ pub(super) fn effects(
         let outcomes = cluster.outcomes.remove(&record.index).unwrap_or_default();
         let (done, failed): (Vec<_>, Vec<_>) = outcomes.into_iter().partition(Result::is_ok);
         let done: Vec<String> = done.into_iter().flatten().collect();
-        record.effect = (!done.is_empty()).then(|| done.join("; ")).or(record.effect.take());
+        let tampered =
+            || tampered(&cluster.site.arena, record.index, &faults.get(record.index)?.fault);
+        record.effect =
+            (!done.is_empty()).then(|| done.join("; ")).or_else(tampered).or(record.effect.take());
         record
             .what
             .extend(failed.into_iter().filter_map(Result::err).map(|why| format!(" ({why})")));
         record.effect.iter_mut().chain([&mut record.what]).for_each(|text| names.apply(text));
     }
     records
+}
+
+/// Says which segments or requests a fault has hit.
+fn tampered(arena: &Arena, index: usize, fault: &Fault) -> Option<String> {
+    let hits = || arena.with_middlebox(|middlebox| middlebox.hits(index).collect::<Vec<_>>());
+    let counted =
+        |count: u64, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
+    match fault {
+        Fault::Split(_) => {
+            let count = hits().into_iter().map(|it| it.1).reduce(|sum, count| sum + count)?;
+            Some(format!("{} split", counted(count, "segment")))
+        }
+        Fault::Http(_) => {
+            let each = hits().into_iter().map(|((from, to), count)| {
+                format!(
+                    "{} from {} to {}",
+                    counted(count, "request"),
+                    NodeId(from.0 + 1),
+                    NodeId(to.0 + 1)
+                )
+            });
+            each.reduce(|all, next| format!("{all}, {next}"))
+        }
+        _ => None,
+    }
 }
 
 /// Says what a kill did to the node's files.

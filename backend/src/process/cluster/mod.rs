@@ -14,8 +14,8 @@
 //! | `setup`, `suite` | runs the steps of `setup`; runs the project's tests before and after the faults |
 //! | `inject`, `probe`, `startup`, `health`, `commands` | executes the orders of faults; waits until the cluster serves, or is healthy; starts test commands |
 //! | `inspect` | the ports and processes of a service |
-//! | `state`, `ongoing`, `transport` | the cluster and its events; those of health checks and of faults that take time; the connections of one client |
-//! | `node`, `output`, `log`, `service`, `healthcheck`, `activity`, `command`, `assertions`, `clocks`, `dns`, `shutdown`, `fault_commands`, `timers`, `checkpoints`, `messages`, `disk` | parts of that state |
+//! | `state`, `ongoing`, `resources`, `network`, `transport` | the cluster and its events; those of health checks and of faults that take time; limits; names and addresses; the connections of one client |
+//! | `node`, `output`, `log`, `service`, `healthcheck`, `activity`, `command`, `assertions`, `clocks`, `dns`, `limits`, `shutdown`, `fault_commands`, `timers`, `checkpoints`, `messages`, `disk` | parts of that state |
 
 mod activity;
 mod assertions;
@@ -34,14 +34,17 @@ mod health;
 mod healthcheck;
 mod inject;
 mod inspect;
+mod limits;
 mod log;
 mod messages;
+mod network;
 mod node;
 mod ongoing;
 mod output;
 mod points;
 mod probe;
 mod reporters;
+mod resources;
 mod run;
 mod service;
 mod setup;

@@ -3,6 +3,7 @@
 use super::disk::Disk;
 use super::dns::NameServer;
 use super::healthcheck::HealthCheck;
+use super::limits::Usage;
 use super::log::Log;
 use super::service::{Exit, Service, is_fatal};
 use super::shutdown::Shutdown;
@@ -23,6 +24,8 @@ pub(super) enum Hold {
     Pause,
     /// A fault that makes it slow.
     Slow(usize),
+    /// Its limit of CPU time.
+    Throttled,
 }
 
 /// Where a node is in its lifecycle.
@@ -55,6 +58,11 @@ pub(super) struct Node {
     /// It has not started with its present folder yet.
     pub(super) is_new: bool,
     pub(super) is_upgraded: bool,
+    /// The fault that makes it a new container at its next start.
+    pub(super) recreated_by: Option<usize>,
+    /// See [`Start::layer`](crate::process::launcher::Start::layer).
+    pub(super) layer: u32,
+    pub(super) usage: Usage,
     pub(super) ready: bool,
     pub(super) crashed: Option<Crash>,
     pub(super) service: Option<Service>,
@@ -65,7 +73,7 @@ pub(super) struct Node {
     pub(super) started: Nanos,
     /// Whether it had a name server of its own when the faults began.
     pub(super) serves_dns: bool,
-    /// Since its first fault of DNS.
+    /// That of a container, or else since its first fault of DNS.
     pub(super) name_server: Option<NameServer>,
     pub(super) output: Log,
     /// Looks for a crash that the node's process survives.
@@ -91,6 +99,9 @@ impl Node {
             starts: 0,
             is_new: true,
             is_upgraded: false,
+            recreated_by: None,
+            layer: 0,
+            usage: Usage::default(),
             ready: false,
             crashed: None,
             service,
@@ -282,7 +293,7 @@ impl Node {
         self.starts > 1
             && !process.try_wait().is_some_and(is_fatal)
             && now < self.started + START
-            && self.name_server.as_ref().is_some_and(|it| it.has_failed)
+            && self.name_server.as_ref().is_some_and(NameServer::has_failed)
     }
 
     /// Whether it has exited for good: a crash is the finding, and a job runs once.
@@ -290,8 +301,9 @@ impl Node {
         self.crashed.is_some() || self.service.as_ref().is_some_and(|service| service.is_done)
     }
 
+    /// Whether a fault keeps it from running.
     pub(super) fn is_held(&self) -> bool {
-        !self.holds.is_empty()
+        self.holds.iter().any(|hold| *hold != Hold::Throttled)
     }
 
     /// See [`log_end`].

@@ -1,14 +1,15 @@
-//! What goes on beside the nodes: shutdowns, failing lookups, the commands of faults, and health checks.
+//! What goes on beside the nodes: shutdowns, the commands of faults, and health checks.
 
-use super::dns::NameServer;
 use super::fault_commands::Outcome;
-use super::node::Phase;
+use super::node::{Node, Phase};
 use super::state::{Cluster, News, Timer};
+use crate::container::Check;
 use crate::process::Signalled;
+use crate::process::sockets::listeners;
 use chaos::faults::command::Stage;
 use chaos_node::{Nanos, NodeId, Observation};
 
-/// How often the tester serves DNS queries and looks after commands during those faults.
+/// How often the tester looks after the commands of faults.
 const POLL: Nanos = Nanos::from_millis(10);
 
 impl Cluster {
@@ -33,11 +34,6 @@ impl Cluster {
         signalled
     }
 
-    pub(super) fn serve_lookups(&mut self) {
-        let servers = self.nodes.iter_mut().filter_map(|node| node.name_server.as_mut());
-        servers.for_each(|server| server.serve(&mut self.harm));
-    }
-
     /// Starts the health checks that are due, and notes each change of a status.
     pub(super) fn check_health(&mut self) {
         for id in self.site.spec.node_ids() {
@@ -55,6 +51,7 @@ impl Cluster {
                     .unwrap_or_else(|| "its health check passed".to_owned());
                 self.note(id, Observation::Note { topic: "health".to_owned(), text });
             } else if node.health.is_due(check, *awaits_health, now)
+                && !is_too_early(node, check, now)
                 && launcher.can_exec(site, id)
                 && let Some(command) = launcher.exec(site, id, &check.argv)
                 && let Some(process) = node.health.begin(check, site.arena.spawn(id, &command), now)
@@ -65,7 +62,6 @@ impl Cluster {
     }
 
     pub(super) fn poll_faults(&mut self) {
-        self.serve_lookups();
         for mut command in std::mem::take(&mut self.fault_commands) {
             let (fault, node) = (command.fault, command.node);
             let outcome = match command.poll(
@@ -91,9 +87,17 @@ impl Cluster {
             self.news.push_back(News::Executed { fault, node });
         }
         self.timers.cancel(|timer| matches!(timer, Timer::Poll));
-        let mut servers = self.nodes.iter().filter_map(|node| node.name_server.as_ref());
-        if !self.fault_commands.is_empty() || servers.any(NameServer::is_faulty) {
+        if !self.fault_commands.is_empty() {
             self.after(POLL, Timer::Poll);
         }
     }
+}
+
+/// A check that runs before Docker would run it must wait until the server listens. RabbitMQ's would otherwise create the
+/// server's cookie file, as root.
+fn is_too_early(node: &Node, check: &Check, now: Nanos) -> bool {
+    let has_ports = node.service.as_ref().is_some_and(|it| !it.lifecycle.ports.is_empty());
+    has_ports
+        && now < node.started + check.first_delay()
+        && node.leaders().into_iter().all(|pid| listeners(pid).is_empty())
 }

@@ -71,8 +71,7 @@ pub(super) async fn run<'p>(
     commands::run(cluster, plan, CommandKind::First).await?;
     suite::start_early(cluster, plan).await?;
     for node in cluster.nodes.iter_mut().filter(|_| plan.target.server.is_some()) {
-        node.serves_dns =
-            node.leaders().first().is_some_and(|pid| has_udp_port(*pid, dns::SERVER.port()));
+        node.serves_dns = node.leaders().first().is_some_and(|pid| has_udp_port(*pid, dns::PORT));
     }
     announce(cluster, &plan.faults, 0);
     let transports = connect(cluster, plan, served).await?;
@@ -332,12 +331,6 @@ impl Run<'_, '_> {
     }
 }
 
-/// Whether the kernel has ever killed a process for lack of memory.
-fn was_out_of_memory() -> bool {
-    let counters = std::fs::read_to_string("/proc/vmstat").unwrap_or_default();
-    counters.lines().any(|line| line.starts_with("oom_kill ") && line != "oom_kill 0")
-}
-
 /// Kills the cluster and collects what happened.
 pub(super) fn finish(mut cluster: Cluster, driver: Option<Driver<'_>>) -> Execution {
     let end = cluster.now();
@@ -345,16 +338,7 @@ pub(super) fn finish(mut cluster: Cluster, driver: Option<Driver<'_>>) -> Execut
         Execution { phases: Phases { end, ..Phases::default() }, ..Execution::default() };
     let planned = driver.as_ref().map_or(&*cluster.site.spec.faults, Driver::faults).to_vec();
     let driven = driver.map_or(unserved, |driver| driver.finish(end));
-    let mut nodes = cluster.end_nodes();
-    if cluster.site.world.is_deterministic()
-        && cluster.site.spec.target.has_containers()
-        && was_out_of_memory()
-    {
-        nodes.iter_mut().for_each(|end| end.record.crashed = None);
-        let reason =
-            "the containers need more than the 2 GiB of an exact run: run them in real time";
-        cluster.trouble = Some(reason.to_owned());
-    }
+    let nodes = cluster.end_nodes();
     let records = boot_faults::merge(&cluster, driven.faults);
     let faults = effects(&mut cluster, &planned, records);
     for node in &mut cluster.nodes {

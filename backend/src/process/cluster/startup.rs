@@ -61,7 +61,13 @@ fn start_more(cluster: &mut Cluster) -> Result<bool, String> {
     let health: Vec<Health> = cluster
         .nodes
         .iter()
-        .map(|node| inspect::health(cluster, node, is_ready(node, now)))
+        .map(|node| {
+            inspect::health(
+                cluster,
+                node,
+                has_run_hooks(cluster, node).and_then(|()| is_ready(node, now)),
+            )
+        })
         .collect();
     let due: Vec<NodeId> =
         cluster.site.spec.node_ids().filter(|id| may_start(cluster, *id, &health)).collect();
@@ -83,6 +89,13 @@ fn start_more(cluster: &mut Cluster) -> Result<bool, String> {
     }
     due.iter().try_for_each(|id| cluster.start(*id).map(drop))?;
     Ok(health.iter().all(Result::is_ok))
+}
+
+fn has_run_hooks(cluster: &Cluster, node: &Node) -> Health {
+    match cluster.launcher.has_run_hooks(&cluster.site, node.id) {
+        true => Ok(()),
+        false => Err(format!("its `post_start` has not finished{}", node.log_end())),
+    }
 }
 
 /// Whether a node that runs has finished its start, apart from its health check.
@@ -128,6 +141,7 @@ fn may_start(cluster: &Cluster, id: NodeId, health: &[Health]) -> bool {
             match condition {
                 _ if node.starts == 0 => false,
                 _ if needed.is_done => true,
+                _ if has_run_hooks(cluster, node).is_err() => false,
                 Condition::Completed => false,
                 Condition::Healthy => {
                     health[usize::from(node.id.0) - 1].is_ok()

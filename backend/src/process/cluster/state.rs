@@ -7,6 +7,7 @@ use super::disk;
 use super::dns::NameServer;
 use super::fault_commands::FaultCommand;
 use super::healthcheck::HealthCheck;
+use super::limits::Usage;
 use super::messages::MessageLog;
 use super::node::{Ended, Hold, Node, Phase};
 use super::output::{BACKLOG, Event, Source, read};
@@ -37,6 +38,8 @@ use tokio::task::JoinSet;
 
 /// How often the tester measures how late it is, and looks for nodes that have exited.
 pub(super) const TICK: Nanos = Nanos::from_millis(50);
+/// The same while the fault `idle` lasts.
+const IDLE_TICK: Nanos = Nanos::from_secs(1);
 /// How long a slow node runs at a time.
 const SLICE: Nanos = Nanos::from_millis(1);
 /// How many bytes of observations a node may print, and all nodes together. They stay in memory until the run is
@@ -69,6 +72,8 @@ pub(super) struct Cluster {
     pub(super) misses: Vec<(Nanos, NodeId)>,
     /// The faults that were injected during the boot.
     pub(super) startup_faults: Vec<FaultRecord>,
+    /// When the fault `idle` is over.
+    pub(super) idle_until: Nanos,
     /// Whether chaos waits for health checks to pass.
     pub(super) awaits_health: bool,
     /// The first reason why the run cannot be checked.
@@ -114,7 +119,7 @@ pub(super) enum Timer {
         node: NodeId,
         start: u32,
     },
-    /// It repeats while a fault of DNS or a fault's command is under way.
+    /// It repeats while a fault's command is under way.
     Poll,
     /// A test command has closed its output.
     Commands,
@@ -185,6 +190,7 @@ impl Cluster {
             outcomes: BTreeMap::new(),
             misses: Vec::new(),
             startup_faults: Vec::new(),
+            idle_until: Nanos::ZERO,
             awaits_health: true,
             trouble: None,
             lag: Nanos::ZERO,
@@ -262,7 +268,8 @@ impl Cluster {
                 // A test that hangs for minutes of virtual time must cost little.
                 let is_patient =
                     self.site.spec.target.is_test() && self.site.world.is_deterministic();
-                self.after(if is_patient { TICK.max(at / 32) } else { TICK }, Timer::Tick);
+                let tick = if at + IDLE_TICK < self.idle_until { IDLE_TICK } else { TICK };
+                self.after(if is_patient { TICK.max(at / 32) } else { tick }, Timer::Tick);
                 self.measure();
                 // Mostly all are alive, which one system call can say.
                 let mut processes = self.nodes.iter().flat_map(|node| &node.processes);
@@ -271,8 +278,8 @@ impl Cluster {
                 }
                 self.read_assertions();
                 self.poll_commands();
-                self.serve_lookups();
                 self.check_health();
+                self.check_resources()?;
             }
             Timer::Grace { node, start } => {
                 let grace = self.node(node).shutdown().map(|it| it.grace);
@@ -345,6 +352,7 @@ impl Cluster {
     /// Starts what nodes need besides each other, and records the messages that it reports.
     pub(super) fn start_surroundings(&mut self) -> io::Result<()> {
         self.assertions = Assertions::open(&self.site)?;
+        self.connect_containers()?;
         let ((sender, passages), epoch) = (std::sync::mpsc::channel(), self.site.arena.epoch());
         let witness =
             Rc::new(move |passage| _ = sender.send((true_time().saturating_sub(epoch), passage)));
@@ -360,24 +368,33 @@ impl Cluster {
     pub(super) fn start(&mut self, id: NodeId) -> Result<Nanos, String> {
         // The new process may truncate a file of the old one.
         self.read_assertions();
+        if let Some(fault) = self.node(id).recreated_by.take() {
+            let changes =
+                self.recreate(id).map_err(|error| format!("cannot recreate {id}: {error}"))?;
+            self.outcomes.entry(fault).or_default().push(Ok(changes));
+        }
         let site = self.site.clone();
         let node = self.node(id);
         node.starts += 1;
         (node.phase, node.started) = (Phase::Up, site.arena.now());
-        node.name_server.iter_mut().for_each(|server| server.has_failed = false);
+        node.name_server.iter().for_each(NameServer::node_starts);
+        node.release(Hold::Throttled);
         node.service.iter_mut().for_each(|service| service.start(node.starts == 1, node.started));
-        node.health = HealthCheck::new(node.started);
+        (node.health, node.usage) = (HealthCheck::new(node.started), Usage::default());
         let is_new = std::mem::take(&mut node.is_new);
-        let start = Start { node: id, number: node.starts, is_new, is_upgraded: node.is_upgraded };
+        let start = Start {
+            node: id,
+            number: node.starts,
+            is_new,
+            is_upgraded: node.is_upgraded,
+            layer: node.layer,
+        };
         let notes = node.disk.power_on(site.spec.seed, start);
         for note in notes.map_err(|error| format!("the disk of {id}: {error}"))? {
             self.note(id, note);
         }
         site.arena.with_links(|links, _| links.power_on(Endpoint::of(id)));
         let launched = self.launcher.launch(&site, start);
-        // A container has a new file.
-        let hosts = self.node(id).name_server.as_ref().map_or(Ok(()), NameServer::write_hosts);
-        let launched = hosts.and(launched);
         let (commands, delay) =
             launched.map_err(|error| format!("cannot prepare {id}: {error}"))?;
         for mut command in commands {

@@ -4,7 +4,7 @@ use super::command::Commands;
 use super::contract::{Group, Launcher, Probing, Site, Software, Start, Symptoms};
 use crate::antithesis;
 use crate::container::{
-    Condition, Container, Lifecycle, Manifest, Mount, Mounted, Source, Trees, runtime,
+    Condition, Container, Lifecycle, Manifest, Mount, Mounted, Source, Trees, cgroup, runtime,
 };
 use crate::process::{Kind, NodeCommand};
 use chaos::plan::ClusterSpec;
@@ -62,7 +62,7 @@ impl Containers {
         own.or_else(|| self.server().service_name(node)).unwrap_or_else(|| node.to_string())
     }
 
-    /// The `/etc/hosts` of a container.
+    /// The `/etc/hosts` of a container. As under Docker it names no other container, unless there is no name server.
     fn hosts(&self, site: &Site, node: NodeId, own: &Container) -> String {
         let mut text = "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n".to_owned();
         let mut add = |address: &dyn std::fmt::Display, name: &str| {
@@ -71,23 +71,13 @@ impl Containers {
             }
         };
         own.network.extra_hosts.iter().for_each(|(name, address)| add(address, name));
-        // Resolvers that take the first address of a name would all choose the same replica.
-        let nodes = (1..=site.spec.nodes).map(NodeId).cycle().skip(usize::from(node.0) - 1);
-        for other in nodes.take(site.places.len()) {
-            let theirs = self.container(other).map(|it| it.network.clone()).unwrap_or_default();
-            let is_near = |network| own.network.networks.contains(network);
-            if !theirs.networks.is_empty() && !theirs.networks.iter().any(is_near) {
-                continue;
-            }
-            let links = own.network.links.iter().filter(|(_, role)| role == self.role(other));
-            let replica = self.server().replica_of(other);
-            let mut names = vec![self.hostname(other), self.role(other).to_owned()];
-            names.extend(theirs.aliases.iter().chain(links.map(|(alias, _)| alias)).cloned());
-            names.extend(theirs.prefix.map(|prefix| format!("{prefix}-{replica}")));
-            names.extend(self.server().compose.is_none().then(|| other.to_string()));
-            let address = theirs.addresses.first().copied().unwrap_or(site.place(other).ip());
-            let mut seen = BTreeSet::new();
-            names.iter().filter(|name| seen.insert(*name)).for_each(|name| add(&address, name));
+        let names = if own.network.serves_dns {
+            self.names(&site.spec, node)
+        } else {
+            vec![(self.hostname(node), node)]
+        };
+        for (name, node) in names {
+            add(&site.arena.present_address(node), &name);
         }
         text
     }
@@ -197,6 +187,8 @@ impl Launcher for Containers {
             image: self.trees.directory(&container.tree)?,
             files: self.manifest.files.as_ref().map(|it| self.trees.directory(it)).transpose()?,
             disk: place.data.clone(),
+            layer: start.layer,
+            is_first: start.number == 1,
             drive: place.drive.clone(),
             output: antithesis::directory(place),
             may_lose_power: matches!(self.trees, Trees::Guest),
@@ -224,10 +216,49 @@ impl Launcher for Containers {
         targets.chain([SHARED, "/dev"]).map(PathBuf::from).collect()
     }
 
-    fn hosts_file(&self, site: &Site, node: NodeId) -> Option<PathBuf> {
-        self.container(node)
-            .map(|_| state(site, node).join("hosts"))
-            .or_else(|| site.arena.hosts(node))
+    fn names(&self, spec: &ClusterSpec, node: NodeId) -> Vec<(String, NodeId)> {
+        let Some(own) = self.container(node) else { return self.commands.names(spec, node) };
+        let mut all = Vec::new();
+        for other in spec.node_ids() {
+            let theirs = self.container(other).map(|it| it.network.clone()).unwrap_or_default();
+            let is_near = |network| own.network.networks.contains(network);
+            if !theirs.networks.is_empty() && !theirs.networks.iter().any(is_near) {
+                continue;
+            }
+            let links = own.network.links.iter().filter(|(_, role)| role == self.role(other));
+            let replica = self.server().replica_of(other);
+            let mut names = vec![self.hostname(other), self.role(other).to_owned()];
+            names.extend(theirs.aliases.iter().chain(links.map(|(alias, _)| alias)).cloned());
+            names.extend(theirs.prefix.map(|prefix| format!("{prefix}-{replica}")));
+            names.extend(self.server().compose.is_none().then(|| other.to_string()));
+            let mut seen = BTreeSet::from([String::new()]);
+            all.extend(
+                names
+                    .into_iter()
+                    .filter(|name| seen.insert(name.clone()))
+                    .map(|name| (name, other)),
+            );
+        }
+        all
+    }
+
+    fn asks_name_server(&self, node: NodeId) -> bool {
+        self.container(node).is_some_and(|it| !it.network.serves_dns)
+    }
+
+    fn may_renumber(&self, node: NodeId) -> bool {
+        self.container(node).is_some_and(|it| it.network.addresses.is_empty())
+            && self.manifest.containers.values().all(|it| !it.network.serves_dns)
+    }
+
+    fn show_memory(&self, site: &Site, node: NodeId, used: u64) {
+        // The container may not have made its files yet.
+        let _ = cgroup::show_memory(&state(site, node), used);
+    }
+
+    fn has_run_hooks(&self, site: &Site, node: NodeId) -> bool {
+        self.container(node).is_none_or(|it| it.post_start.is_empty())
+            || state(site, node).join(runtime::HOOKS_RAN).exists()
     }
 
     fn exec(&self, site: &Site, node: NodeId, words: &[String]) -> Option<NodeCommand> {

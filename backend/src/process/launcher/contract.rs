@@ -58,9 +58,34 @@ pub trait Launcher: Send + Sync {
         site.place(node).drive.canonicalize().into_iter().collect()
     }
 
-    /// The file that a node sees as `/etc/hosts`, if it names other nodes.
-    fn hosts_file(&self, site: &Site, node: NodeId) -> Option<PathBuf> {
-        site.arena.hosts(node)
+    /// The host names that a node knows, with the nodes that they stand for.
+    fn names(&self, spec: &ClusterSpec, _node: NodeId) -> Vec<(String, NodeId)> {
+        let of = |node| {
+            spec.target
+                .server
+                .iter()
+                .flat_map(move |it| it.host_names(node))
+                .map(move |it| (it, node))
+        };
+        spec.node_ids().flat_map(of).collect()
+    }
+
+    /// Whether a node resolves them through the name server at [`NAME_SERVER`](crate::container::NAME_SERVER).
+    fn asks_name_server(&self, _node: NodeId) -> bool {
+        false
+    }
+
+    /// Whether all nodes could learn a new address of this one.
+    fn may_renumber(&self, _node: NodeId) -> bool {
+        false
+    }
+
+    /// Lets a container see how many bytes of memory it uses.
+    fn show_memory(&self, _site: &Site, _node: NodeId, _used: u64) {}
+
+    /// Whether the commands that follow the start of a node are over.
+    fn has_run_hooks(&self, _site: &Site, _node: NodeId) -> bool {
+        true
     }
 
     /// Runs a command inside a node, if that has a file system of its own.
@@ -221,6 +246,8 @@ pub struct Start {
     /// Whether it has never run on its present files.
     pub is_new: bool,
     pub is_upgraded: bool,
+    /// How many writable layers a container has had before.
+    pub layer: u32,
 }
 
 /// What a line of output means.

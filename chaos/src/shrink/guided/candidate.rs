@@ -7,7 +7,7 @@
 use super::parts::{Case, Id, Part, What};
 use super::{races, uniform};
 use crate::faults::partition::Partition;
-use crate::faults::{Fault, NodeSpec, View, no_limits};
+use crate::faults::{Between, Fault, NodeSpec, View, no_limits};
 use crate::nemesis::Nemesis;
 use crate::plan::{ClientPlan, Moment, Noise, Plan, PlannedFault, PlannedOperation, Size};
 use crate::shrink::{operations, time};
@@ -328,6 +328,9 @@ impl Builder<'_> {
             *node = self.swap.name(*node);
         }
         if let Fault::Partition(Partition { node: Some(node), .. }) = &mut fault.fault {
+            *node = self.swap.name(*node);
+        }
+        for node in fault.fault.between_mut().into_iter().flat_map(Between::nodes_mut) {
             *node = self.swap.name(*node);
         }
         fault.draw = self.draw(bare, &fault, part, record);

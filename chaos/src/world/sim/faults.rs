@@ -27,7 +27,13 @@ impl Run<'_> {
             }
             // Simulated nodes have no commands.
             Order::Upgrade(_) => {}
-            Order::Terminate { .. } | Order::Run { .. } => {
+            Order::Terminate { .. }
+            | Order::Run { .. }
+            | Order::Recreate { .. }
+            | Order::Reset { .. }
+            | Order::Tamper { .. }
+            | Order::AdvanceDate { .. }
+            | Order::Idle { .. } => {
                 unreachable!("the limits of the simulator exclude them")
             }
             Order::Start(node) => self.restart(node),

@@ -277,7 +277,7 @@ fn plans_take_the_course_that_their_rules_define() {
         fault,
         draw: at,
     };
-    let partition = Partition { shape: Shape::Halves, node: None };
+    let partition = Partition::of(Shape::Halves);
     let plan = Plan {
         nodes: 3,
         duration: Nanos::from_millis(300),

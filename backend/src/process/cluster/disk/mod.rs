@@ -13,7 +13,7 @@ pub(super) use power::describe_power_cut;
 
 use crate::process::launcher::{Launcher, Site, Start};
 use crate::process::volumes::Settings;
-use crate::process::{Syncs, Volume, share_mounts};
+use crate::process::{Sizes, Syncs, Volume, share_mounts};
 use chaos::faults::disk::DiskTrouble::{self, BitFlip, Full, Unreadable};
 use chaos::faults::power_cut::Files;
 use chaos::faults::{Limits, Trouble};
@@ -61,9 +61,10 @@ impl Disk {
         if has_volumes {
             share_mounts(site.arena.files())?;
         }
+        let size = Sizes::of(&site.spec.target, launcher.manifest()).disk;
         let disk = |node| {
             let folder = site.arena.data_dir(node);
-            let volume = has_volumes.then(|| Volume::create(&folder)).transpose()?;
+            let volume = has_volumes.then(|| Volume::create(&folder, size)).transpose()?;
             let (faults, shared) = (Shared::default(), launcher.elsewhere(site, node));
             *faults.lock() = State {
                 device: volume.as_ref().map(Volume::device),
@@ -165,6 +166,11 @@ impl Disk {
         let _ = self.volume.as_ref().filter(|_| has_room).map(Volume::free);
     }
 
+    /// Whether the node's own files have filled its volume.
+    pub(super) fn has_run_out(&self) -> bool {
+        self.volume.as_ref().is_some_and(|volume| self.culprit().is_none() && volume.is_full())
+    }
+
     pub(super) fn works(&self) -> bool {
         self.faults.lock().troubles.is_empty()
     }
@@ -241,7 +247,8 @@ mod tests {
         disk.inject(3, Full);
         disk.lift(3);
         assert_eq!(disk.culprit(), Some(3), "a program needs a moment to exit");
-        let start = Start { node: NodeId(1), number: 2, is_new: false, is_upgraded: false };
+        let start =
+            Start { node: NodeId(1), number: 2, is_new: false, is_upgraded: false, layer: 0 };
         disk.power_on(1, start).unwrap();
         assert_eq!(disk.culprit(), None);
     }

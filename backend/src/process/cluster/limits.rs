@@ -1,0 +1,90 @@
+//! Enforces a container's limits of memory and CPU time by watching its processes, which needs no cgroup and no root.
+//!
+//! Only anonymous and shared memory counts, each page once. A cgroup is charged at least that, and cannot reclaim it
+//! without swap. So chaos kills no container that Docker would spare, but it misses a peak between two samples.
+
+use crate::container::Limits;
+use crate::process::stat::{cpu_with_children, proportional_memory, resident_memory};
+use chaos_node::Nanos;
+
+const MEMORY_INTERVAL: Nanos = Nanos::from_millis(200);
+/// CPU time that was not used is saved for one period of the kernel's scheduler.
+const CPU_PERIOD: Nanos = Nanos::from_millis(100);
+
+/// What one start of a container has used.
+#[derive(Debug, Default)]
+pub(super) struct Usage {
+    next_sample: Nanos,
+    /// A child of `vfork` counts its parent's memory again for a moment, so one sample is not enough.
+    was_above: bool,
+    /// The CPU time at the last sample.
+    cpu: Nanos,
+    /// When the limit will have allowed that much.
+    allowed_at: Nanos,
+}
+
+pub(super) enum Memory {
+    NotSampled,
+    Within(u64),
+    Exceeded(u64),
+}
+
+impl Usage {
+    pub(super) fn memory(
+        &mut self,
+        limits: Limits,
+        now: Nanos,
+        processes: impl FnOnce() -> Vec<i32>,
+    ) -> Memory {
+        let Some(limit) = limits.memory.filter(|_| now >= self.next_sample) else {
+            return Memory::NotSampled;
+        };
+        let processes = processes();
+        let sum =
+            |of: fn(i32) -> Option<u64>| processes.iter().filter_map(|pid| of(*pid)).sum::<u64>();
+        // The exact figure walks the page tables.
+        let used = Some(sum(resident_memory))
+            .filter(|it| *it <= limit)
+            .unwrap_or_else(|| sum(proportional_memory));
+        if std::mem::replace(&mut self.was_above, used > limit) && used > limit {
+            return Memory::Exceeded(used);
+        } else if used <= limit {
+            self.next_sample = now + MEMORY_INTERVAL;
+        }
+        Memory::Within(used.min(limit))
+    }
+
+    /// Whether it must wait, because it has used more than its share of CPU time.
+    pub(super) fn is_throttled(
+        &mut self,
+        limits: Limits,
+        now: Nanos,
+        processes: impl FnOnce() -> Vec<i32>,
+    ) -> bool {
+        let Some(millicpus) = limits.millicpus else { return false };
+        self.charge(processes().into_iter().filter_map(cpu_with_children).sum(), millicpus, now)
+    }
+
+    fn charge(&mut self, cpu: Nanos, millicpus: u64, now: Nanos) -> bool {
+        let used = cpu.saturating_sub(std::mem::replace(&mut self.cpu, cpu));
+        self.allowed_at =
+            self.allowed_at.max(now.saturating_sub(CPU_PERIOD)) + used * 1000 / millicpus;
+        self.allowed_at > now
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Nanos, Usage};
+
+    #[test]
+    fn a_busy_container_gets_its_share_of_the_time() {
+        for (millicpus, expected) in [(250, 25..=27), (500, 50..=52), (2000, 100..=100)] {
+            let (mut usage, mut ticks, tick) = (Usage::default(), 0, Nanos::from_millis(50));
+            for now in 0..100 {
+                ticks += u64::from(!usage.charge(tick * ticks, millicpus, tick * (now + 100)));
+            }
+            assert!(expected.contains(&ticks), "{millicpus}: {ticks}");
+        }
+    }
+}
