@@ -21,7 +21,7 @@ from typing import TextIO
 ROOT = Path(__file__).resolve().parent.parent
 OUTCOMES = ["valid", "invalid", "unknown"]
 COLUMNS = ["software", "workload", "world", "next seed", *OUTCOMES, "CPU seconds", "fault model"]
-# Raise it when a fault changes so much that earlier runs say little. docs/findings/hunt.md describes each.
+# Raise it when a fault changes so much that earlier runs say little. hunt/README.md describes each.
 FAULT_MODEL = 2
 
 
@@ -82,7 +82,7 @@ def table() -> None:
         sums[system].update({column: int(row[column]) for column in (*OUTCOMES, "CPU seconds")})
         sums[system]["current"] += int(row["CPU seconds"]) * (int(row["fault model"]) == FAULT_MODEL)
         links[system].add(f"[{Path(row['workload']).stem}](../../{row['workload']})")
-    print(f"| software | workloads | valid / violated / unknown | CPU minutes | with fault model {FAULT_MODEL} |")
+    print("| software | workloads | valid / violated / unknown | CPU minutes | with today's faults |")
     print("| --- | --- | --- | --- | --- |")
     for system, counts in [*sorted(sums.items()), ("**all**", sum(sums.values(), Counter[str]()))]:
         runs = " / ".join(str(counts[outcome]) for outcome in OUTCOMES)
