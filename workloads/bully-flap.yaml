@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# The classic Bully changes its leader whenever the node with the highest id comes back. The variant in
+# The classic Bully changes its leader whenever the node with the highest id returns. The variant in
 # bully-precheck.yaml does not.
 #
 about: the plain Bully changes its leader whenever the highest node restarts

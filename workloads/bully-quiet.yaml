@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
 # The classic Bully without faults. It does not promise one leader at a time: on a busy machine a node that
-# starts late gets no answer in time and elects itself.
+# starts late gets no response in time and elects itself.
 #
 about: five nodes of the plain Bully, no faults
 target: { name: bully, options: { variant: plain } }

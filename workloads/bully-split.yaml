@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# The known weakness of the classic Bully: a node that does not answer counts as dead. So both sides of a
+# The known weakness of the classic Bully: a node that does not respond counts as dead. So both sides of a
 # partition elect a leader, and clients see two. The variant `quorum` in bully.yaml has no such weakness.
 #
 about: the plain Bully has two leaders at a time during a partition

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# etcd syncs before it answers, so power cuts of any nodes lose nothing:
+# etcd fsyncs before it responds, so power cuts of any nodes lose nothing:
 #
 #     chaos run workloads/etcd-power.yaml --exact -n 100
 #

@@ -2,11 +2,11 @@
 #
 # The workload of gfs-lease.yaml on faulty machines. Every clock drifts within the bound that the leases allow
 # (`drift`). Only the clocks of chunkservers leap, because no lease survives a leap of the master's clock: see
-# gfs-lease-clock-jump.yaml. Full disks and wrong bits need the simulator:
+# gfs-lease-clock-jump.yaml. Full disks and bit flips need the simulator:
 #
 #     chaos run workloads/gfs-lease-machines.yaml -n 1000 --sim
 #
-about: clocks that drift and leap, disks that are slow, full, broken or return wrong data
+about: clocks that drift and leap, disks that are slow, full, broken or corrupt
 target: { name: gfs-lease, options: { drift: 25 } }
 nodes: 5
 clients: 5
@@ -25,7 +25,7 @@ faults:
   - clock: { kinds: [jump], victims: [n2, n3, n4, n5], jump: 400ms, every: 900ms, lasts: 300ms }
   - disk: { sync: 20ms, every: 900ms, lasts: 300ms }
   - disk: { kinds: [bit-flip], victims: [n2, n3, n4, n5], every: 500ms, lasts: 500ms }
-  - kill: { victims: [n2, n3, n4, n5], every: 500ms, lasts: 30ms }   # a wrong bit is read at a start
+  - kill: { victims: [n2, n3, n4, n5], every: 500ms, lasts: 30ms }   # a flipped bit is read at a start
   - slow: { step: 2ms, every: 1s, lasts: 500ms }
 
 recovery: 3s

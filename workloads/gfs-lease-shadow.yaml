@@ -5,7 +5,7 @@
 #
 #     chaos run workloads/gfs-lease-shadow.yaml -n 1000 --sim
 #
-about: a shadow master answers reads while the master is down
+about: a shadow master serves reads while the master is down
 target: { name: gfs-lease, options: { shadows: 1 } }
 nodes: 6
 clients: 5

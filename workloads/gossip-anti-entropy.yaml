@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# The cure for the weakness in gossip-rumor.yaml: random pairs of nodes compare what they know, again and again. An
+# The fix for the weakness in gossip-rumor.yaml: random pairs of nodes compare what they know, again and again. An
 # update that a node has missed reaches it later. The rest is the same.
 #
 about: random pairs of nodes compare what they know, and no update is missed

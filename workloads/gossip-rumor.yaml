@@ -1,9 +1,9 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# The known weakness of rumors: each node tells an update to two random others, once. Some node may never hear it, even
-# if no message is lost. The cure is in gossip-anti-entropy.yaml.
+# The known weakness of rumors: each node sends an update to two random others, once. Some node may never hear it, even
+# if no message is lost. The fix is in gossip-anti-entropy.yaml.
 #
-about: each update is told as a rumor, and some nodes never hear it
+about: each update spreads as a rumor, and some nodes never hear it
 target: { name: gossip, options: { variant: rumor } }
 nodes: 5
 clients: 3

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
 # Workers leave when there is no task for them. Then the last one dies with its task, and the job never ends. The
-# cure is in map-reduce-stay.yaml.
+# fix is in map-reduce-stay.yaml.
 #
 about: workers leave too early, and a task that was lost never runs again
 target: { name: map-reduce, mutant: mr-early-exit, options: { timeout: 1s, backup: 1s } }

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# Workers write directly to the output files. A client that reads one too early sees a part of it. The cure is in
+# Workers write directly to the output files. A client that reads one too early sees a part of it. The fix is in
 # map-reduce-renamed.yaml.
 #
 about: a client reads an output file while a worker still writes it

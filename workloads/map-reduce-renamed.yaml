@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# The cure for the mistake in map-reduce-partial.yaml: a worker writes a private file, and renames it when it is
+# The fix for the bug in map-reduce-partial.yaml: a worker writes a private file, and renames it when it is
 # complete.
 #
 about: output files appear at once, because workers rename them

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# The cure for the mistake in map-reduce-exit.yaml: workers stay until all jobs are done.
+# The fix for the bug in map-reduce-exit.yaml: workers stay until all jobs are done.
 #
 about: workers stay until all is done, and repeat the tasks of those that died
 target: { name: map-reduce, options: { timeout: 1s, backup: 1s } }

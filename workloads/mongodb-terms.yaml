@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# The cure for the weakness in mongodb-lock.yaml: with protocol version 1, a member votes once in a term, and the next
+# The fix for the weakness in mongodb-lock.yaml: with protocol version 1, a member votes once in a term, and the next
 # term begins at once.
 #
 about: the new primary dies, and the next one is elected at once

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# The cure for the weakness in multi-paxos-hole.yaml: the new leader proposes a no-op for each instance for which no
+# The fix for the weakness in multi-paxos-hole.yaml: the new leader proposes a no-op for each instance for which no
 # node accepted a command.
 #
 about: a new leader fills the holes in the log with no-ops

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# What goes wrong without causal order: a message takes 5 to 65 ms, and nodes deliver it on arrival. So an answer may
-# overtake its question. The cure is in multicast-causal.yaml.
+# Without causal order: a message takes 5 to 65 ms, and nodes deliver it on arrival. So an answer may
+# overtake its question. The fix is in multicast-causal.yaml.
 #
 about: nodes deliver messages on arrival, and an answer overtakes its question
 target: { name: multicast, options: { order: none } }

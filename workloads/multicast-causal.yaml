@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# The cure for the weakness in multicast-arrival.yaml, on the same slow network: an answer that arrives too early waits
+# The fix for the weakness in multicast-arrival.yaml, on the same slow network: an answer that arrives too early waits
 # in the hold-back queue for its question.
 #
 about: an answer that arrives before its question waits for it

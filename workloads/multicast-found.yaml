@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# The cure for the weakness in multicast-lost.yaml: nodes say what they have received, and others send the rest again.
+# The fix for the weakness in multicast-lost.yaml: nodes say what they have received, and others send the rest again.
 #
 about: lost messages are sent again, and the queue moves on
 target: { name: multicast, options: { order: causal, retransmit: true } }

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
 # Vector clocks alone are not enough on links that lose messages: each message that follows a lost one waits in the
-# hold-back queue forever. The cure is in multicast-found.yaml.
+# hold-back queue forever. The fix is in multicast-found.yaml.
 #
 about: a lost message blocks all that follow it
 target: { name: multicast, options: { order: causal, retransmit: false } }

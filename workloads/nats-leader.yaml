@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# A leader of JetStream answers reads without asking the others. An isolated one notices after 10 to 20 s that it lost
+# A leader of JetStream serves reads without asking the others. An isolated one notices after 10 to 20 s that it lost
 # its quorum, but the others elect a new leader after 4 to 9 s.
 #
 #     chaos run workloads/nats-leader.yaml -n 20

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# JetStream acknowledges a message when a quorum has written it, and syncs minutes later. When all machines lose power,
+# JetStream acknowledges a message when a quorum has written it, and fsyncs minutes later. When all machines lose power,
 # acknowledged messages are gone, and so may be the stream:
 #
 #     chaos run workloads/nats-power-lost.yaml --exact

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# A direct get of JetStream is answered by any replica, which may not know of the last messages. Key/value buckets read
+# A direct get of JetStream is served by any replica, which may not know of the last messages. Key/value buckets read
 # this way by default.
 #
 #     chaos run workloads/nats-stale.yaml -n 20

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# The cure for the weakness in paxos-livelock.yaml: a proposer that was outbid waits for a random time, so that the
+# The fix for the weakness in paxos-livelock.yaml: a proposer that was outbid waits for a random time, so that the
 # other one can end its ballot.
 #
 about: proposers that back off get a value chosen

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# With `synchronous_commit: off`, PostgreSQL answers before a commit is on the disk:
+# With `synchronous_commit: off`, PostgreSQL responds before a commit is on the disk:
 #
 #     chaos run workloads/postgres-power-lost.yaml --exact
 #

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# PostgreSQL answers when a commit is on the disk, so a power cut loses nothing:
+# PostgreSQL responds when a commit is on the disk, so a power cut loses nothing:
 #
 #     chaos run workloads/postgres-power.yaml --exact -n 100
 #

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
 # At the level REPEATABLE READ, PostgreSQL gives each transaction a snapshot. Two transactions can then each read what
-# the other one is about to change: write skew. The cure is in postgres-serializable.yaml.
+# the other one is about to change: write skew. The fix is in postgres-serializable.yaml.
 #
 about: PostgreSQL's repeatable read allows write skew
 target: { name: postgres, options: { isolation: repeatable-read } }

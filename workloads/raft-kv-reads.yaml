@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
 # Many reads of one key while leaders are paused or isolated and messages are late. A stale read shows a leader
-# that answers although another one was elected.
+# that responds although another one was elected.
 #
 #     chaos run workloads/raft-kv-reads.yaml -n 1000 --sim
 #

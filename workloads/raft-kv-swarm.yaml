@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# Each seed draws a configuration, a mix of operations and some of many faults. Bugs that one configuration never
+# Each seed samples a configuration, a mix of operations and some of many faults. Bugs that one configuration never
 # shows appear in another within a few runs.
 #
 #     chaos run workloads/raft-kv-swarm.yaml -n 1000 --sim

@@ -5,18 +5,18 @@
 #     chaos run workloads/raft-kv.yaml -n 1000
 #
 about: five Raft nodes, many clients, under all faults of real machines
-target:             # each seed draws one value of a list
+target:             # each seed samples one value of a list
   name: raft
   options: { election_timeout: [150ms, 90ms], heartbeat: 30ms }
 nodes: 5
 clients: [5, 12]
 rate: 150/s         # operations of all clients together
-duration: 3s        # for how long clients work and faults strike
+duration: 3s        # for how long clients work and faults are injected
 keys: [3, 1]
 operations: { get: 40, put: 25, append: 10, cas: 20, delete: 5 }
 
-# Each seed draws which of these strike in its run, how often and for how long. Without the key `faults` the
-# defaults of kill, pause, links and partition strike: write `faults: []` for a run without faults.
+# Each seed samples which of these are injected, how often and for how long. Without the key `faults` the
+# defaults of kill, pause, links and partition apply: write `faults: []` for a run without faults.
 faults:
   - kill: { victims: [one, minority, majority, all, leader], every: 900ms, lasts: 300ms }
   - kill: { victims: [majority, all], when: leadership, every: 700ms, lasts: 40ms }   # a power cut at the worst moment

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
 # Why Raft needs joint consensus: here new members replace the old ones at once. For a moment some nodes count with the
-# old members and others with the new ones, and both can elect a leader (Raft §6, figure 10). The cure is in
+# old members and others with the new ones, and both can elect a leader (Raft §6, figure 10). The fix is in
 # raft-members.yaml.
 #
 about: new members replace the old ones at once, and committed entries are lost

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# A voter repeats its vote for the same candidate, because its first answer may be lost. Here 70% of all
-# messages are lost. TCP stands still under that, so this workload is for the simulator alone.
+# A voter repeats its vote for the same candidate, because its first response may be lost. Here 70% of all
+# messages are lost. TCP stalls under that, so this workload is for the simulator alone.
 #
 #     chaos run workloads/raft-votes-again.yaml -n 1000 --sim
 #

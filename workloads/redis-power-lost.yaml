@@ -1,10 +1,10 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# By default Redis syncs its log once a second, so a power cut loses the writes of the last moments, acknowledged or not:
+# By default Redis fsyncs its log once a second, so a power cut loses the writes of the last moments, acknowledged or not:
 #
 #     chaos run workloads/redis-power-lost.yaml --exact
 #
-about: Redis with its default sync loses acknowledged writes when all machines lose power
+about: Redis with its default fsync policy loses acknowledged writes when all machines lose power
 target: { name: redis, options: { appendfsync: everysec } }
 nodes: 3
 clients: 5

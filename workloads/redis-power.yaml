@@ -1,10 +1,10 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# With `appendfsync: always`, Redis answers after the sync, and a power cut of all machines loses nothing:
+# With `appendfsync: always`, Redis responds after the fsync, and a power cut of all machines loses nothing:
 #
 #     chaos run workloads/redis-power.yaml --exact -n 100
 #
-about: Redis that syncs each write, while all machines lose power
+about: Redis that fsyncs each write, while all machines lose power
 target: redis
 nodes: 3
 clients: 5

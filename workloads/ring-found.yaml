@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# The cure for the weakness in ring-lost.yaml. n5's token is lost with n2 in the same way, but a node that waits
+# The fix for the weakness in ring-lost.yaml. n5's token is lost with n2 in the same way, but a node that waits
 # too long for a token sends a new one.
 #
 about: the token is lost with the node that holds it, and participants start again
@@ -22,6 +22,6 @@ steps:
   - kill: { nodes: [n2] }
   - start: { nodes: [n2, n3] }
 
-settle: 2s      # how long after the last fault elections may go on
+settle: 2s      # how long after the last fault elections may continue
 recovery: 1s
 checks: [agreement, validity, termination, script, no-crash, recovery]

@@ -19,7 +19,7 @@ faults:
   - kill: { victims: [leader], every: 500ms, lasts: 100ms }
   - kill: { victims: [minority, majority], every: 400ms, lasts: 100ms }
 
-settle: 2s      # how long after the last fault elections may go on
+settle: 2s      # how long after the last fault elections may continue
 recovery: 1s
 checks: [termination, no-crash]
 expect: termination

@@ -26,7 +26,7 @@ steps:
   - kill: { nodes: [n2] }
   - start: { nodes: [n2, n3] }
 
-settle: 2s      # how long after the last fault elections may go on
+settle: 2s      # how long after the last fault elections may continue
 recovery: 1s
 checks: [termination, script, no-crash]
 expect: termination

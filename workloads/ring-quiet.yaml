@@ -12,6 +12,6 @@ keys: 1
 
 faults: []
 
-settle: 2s      # how long after the last fault elections may go on
+settle: 2s      # how long after the last fault elections may continue
 recovery: 1s
 checks: [agreement, validity, termination, no-crash, recovery]

@@ -16,6 +16,6 @@ faults:
   - pause: { every: 900ms, lasts: 300ms }
   - partition: { every: 900ms, lasts: 500ms }
 
-settle: 2s      # how long after the last fault elections may go on
+settle: 2s      # how long after the last fault elections may continue
 recovery: 1s
 checks: [agreement, validity, termination, no-crash, recovery]

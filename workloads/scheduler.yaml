@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# Three masters and three agents, while nodes die, stand still and are cut off. Each accepted task runs to its end, and
+# Three masters and three agents, while nodes are killed, paused and cut off. Each accepted task runs to its end, and
 # never on two agents at the same time.
 #
 about: masters and agents after Mesos, under kills, pauses and partitions

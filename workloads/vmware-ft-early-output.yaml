@@ -1,9 +1,9 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# The primary answers its clients before the backup has the log. If it fails now, the backup continues from an earlier
-# state: the world has seen what the machine no longer knows. The cure is the output rule: see vmware-ft.yaml.
+# The primary responds to its clients before the backup has the log. If it fails now, the backup continues from an earlier
+# state: the world has seen what the machine no longer knows. The fix is the output rule: see vmware-ft.yaml.
 #
-about: the primary answers too early, and the machine forgets what clients have seen
+about: the primary responds too early, and the machine forgets what clients have seen
 target: { name: vmware-ft, mutant: ft-output-before-ack }
 nodes: 3
 clients: 5

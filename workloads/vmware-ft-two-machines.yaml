@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
 # The hosts lose contact, and each believes that the other one has failed. Without a test-and-set on the shared
-# storage, both go live: clients talk to two machines. The cure is in vmware-ft.yaml.
+# storage, both go live: clients talk to two machines. The fix is in vmware-ft.yaml.
 #
 about: both hosts go live after a partition, and clients see two machines
 target: { name: vmware-ft, mutant: ft-no-test-and-set }

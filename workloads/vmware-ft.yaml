@@ -1,9 +1,9 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
 # A machine runs on two hosts at once. With four nodes there is a spare host; the last node is the shared storage.
-# Hosts die, stand still and lose contact, and their clocks differ. Clients must never notice that the machine has moved.
+# Hosts are killed, paused and partitioned, and their clocks differ. Clients must never notice that the machine has moved.
 #
-about: a machine that survives its hosts, under kills, pauses, partitions, bad links and wrong clocks
+about: a machine that survives its hosts, under kills, pauses, partitions, bad links and clock skew
 target: vmware-ft
 nodes: [3, 4]
 clients: 5

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# The cure for the mistake in zab-epoch.yaml: a follower stores the new epoch together with the history.
+# The fix for the bug in zab-epoch.yaml: a follower stores the new epoch together with the history.
 #
 about: a follower stores the epoch together with the history, and no write is lost
 target: { name: zab }

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# A mistake that ZooKeeper made several times (ZOOKEEPER-4643, ZOOKEEPER-4785): a follower stores the new epoch before
+# A bug that ZooKeeper had several times (ZOOKEEPER-4643, ZOOKEEPER-4785): a follower stores the new epoch before
 # the history that belongs to it. If it dies in between, its old history looks like the latest one. It can win the
 # next election, and then committed writes are lost.
 #

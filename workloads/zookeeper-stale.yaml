@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# A ZooKeeper node answers reads alone. It may not know of the last writes, unless the client calls `sync` before:
+# A ZooKeeper node serves reads alone. It may not know of the last writes, unless the client calls `sync` before:
 #
 #     chaos run workloads/zookeeper-stale.yaml -n 100
 #

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/workload.schema.json
 #
-# A leader of ZooKeeper answers `sync` without asking a quorum. After a pause it may not know yet that it was replaced,
+# A leader of ZooKeeper responds to `sync` without asking a quorum. After a pause it may not know yet that it was replaced,
 # and then a read after `sync` is stale. See docs/findings/zookeeper-sync.md.
 #
 #     chaos run workloads/zookeeper-sync.yaml -n 100

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../docs/workload.schema.json
 #
 # The notebook starts as soon as a node's etcd leads, and stops when the node learns that it leads no more. A leader that was cut
-# off or stood still learns that too late.
+# off or paused learns that too late.
 #
 #     chaos run examples/follow-leader/two-notebooks.yaml -n 20
 #

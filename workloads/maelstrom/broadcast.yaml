@@ -9,7 +9,7 @@ duration: 3s
 rate: 50/s
 faults:
   - partition: { every: 1500ms, lasts: 1s }
-  # Kills are for nodes that write to the folder $CHAOS_DATA before they answer.
+  # Kills are for nodes that write to $CHAOS_DATA before they respond.
   # - kill: { every: 2s, lasts: 500ms }
 swarm: false
 recovery: 10s

@@ -12,7 +12,7 @@ steps:
         - submit: { count: 1, to: leader }
         - committed: 2s
   - agree: 2s
-  - messages: { most: 90 }    # a request and an answer for (10 + 1 + 3) x 3, and some heartbeats
+  - messages: { most: 90 }    # a request and a response for (10 + 1 + 3) x 3, and some heartbeats
   - count
   - wait: 1s
-  - messages: { most: 120 }   # sixty requests and their answers
+  - messages: { most: 120 }   # sixty requests and their responses
