@@ -118,7 +118,7 @@ impl Simulation {
             }
         }
         if let Some((seed, reason)) = runs.unknown() {
-            panic!("{} could not judge seed {seed}: {reason}", runs.name());
+            panic!("{} has no verdict for seed {seed}: {reason}", runs.name());
         }
     }
 

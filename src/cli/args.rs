@@ -20,7 +20,7 @@ const EXIT_CODES: &str = "\
 Exit codes:
     0  all runs are valid
     1  a property was violated
-    2  unknown: a check gave up, or a run could not be judged
+    2  unknown: a check gave up, or a run was inconclusive
     3  replay: the saved failure did not reproduce
    64  error on the command line, in a workload or in a history
    69  the machine lacks something, or results could not be saved
@@ -141,6 +141,7 @@ pub(super) struct ReplayArgs {
     ///
     /// A saved run is repeated where it ran before: in the simulator, in real time or as an exact run. A plan or
     /// workload runs in real time unless --sim or --exact is given.
+    #[arg(value_name = "RUN")]
     pub(super) what: PathBuf,
     /// Seed, for a workload file
     #[arg(long)]
@@ -278,6 +279,7 @@ pub(super) struct ShrinkArgs {
     ///
     /// A saved run is repeated where it ran before: in the simulator, in real time or as an exact run. A plan or
     /// workload runs in real time unless --sim or --exact is given.
+    #[arg(value_name = "RUN")]
     pub(super) what: PathBuf,
     /// Seed, for a workload file
     #[arg(long)]

@@ -15,7 +15,7 @@ pub enum ExitCode {
     Valid,
     /// 1: a property was violated.
     Violation,
-    /// 2: a check gave up, or a run could not be judged.
+    /// 2: a check gave up, or a run was inconclusive.
     Unknown,
     /// 3: the failure of a saved run did not come back.
     Missed,

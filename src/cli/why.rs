@@ -40,7 +40,7 @@ pub(super) struct WhyArgs {
     #[arg(long, default_value = "8", value_name = "N", value_parser = clap::value_parser!(u32).range(2..=100))]
     futures: u32,
     /// What futures keep of the plan that has not begun [default: operations, or nothing if those alone fail]
-    #[arg(long, value_enum, value_name = "WHAT")]
+    #[arg(long, value_enum, value_name = "PART")]
     keep: Option<KeepArg>,
     /// Number of runs at once [default: adapts to the machine]
     #[arg(short, long, value_name = "N", value_parser = positive::<NonZeroUsize>)]

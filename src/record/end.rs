@@ -327,16 +327,16 @@ impl CampaignEnd {
         let target = self.start.workloads.first().map_or("", |workload| workload.target.as_str());
         match saved.rules {
             _ if same_trace => {
-                "the run took the same course as before, so the check has changed since".to_owned()
+                "the run executed as before, so the check has changed since".to_owned()
             }
             // Plans of the first versions name no rules.
             0 | RULES => format!(
-                "the run took another course than before, so `{target}` or chaos has changed since. If that \
+                "the run diverged from the saved one, so `{target}` or chaos has changed since. If that \
                  was the fix, the failure is gone"
             ),
             rules => format!(
                 "its plan was made for the rules {rules} of the simulator, and this chaos follows the rules \
-                 {RULES}, so the run took another course. Search for the failure again with `chaos run … --sim \
+                 {RULES}, so the run diverged. Search for the failure again with `chaos run … --sim \
                  --until-fail`"
             ),
         }

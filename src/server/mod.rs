@@ -311,7 +311,7 @@ impl System for Server {
 
     fn awaited(&self) -> &'static str {
         match self.plan.client {
-            ClientRules::Maelstrom => "did not answer `init`",
+            ClientRules::Maelstrom => "did not respond to `init`",
             _ => "was not ready",
         }
     }

@@ -73,7 +73,7 @@ fn echo(prepare: &str) -> Ended {
 #[test(slow, needs(Namespaces, Python))]
 fn mistakes_of_nodes_are_explained() {
     let mistakes = [
-        ("continue", "n1 did not answer `init` within 5s"),
+        ("continue", "n1 did not respond to `init` within 5s"),
         (
             "raise ValueError('no port')",
             "n1 ended before it was ready (exit status: 1): ValueError: no port",

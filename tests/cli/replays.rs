@@ -47,7 +47,7 @@ fn a_failure_that_does_not_come_back_is_not_called_valid() {
     let ended = replay(&home, &run).code(3);
     let words = ended.words();
     assert!(words.contains("the saved failure did not reproduce: script: "), "{ended}");
-    assert!(words.contains("the run took the same course as before"), "{ended}");
+    assert!(words.contains("the run executed as before"), "{ended}");
     assert!(ended.last_line().starts_with("1 run without the saved failure in "), "{ended}");
 
     edit(&run.join("plan.json"), |plan| plan["seed"] = json!(2));

@@ -64,12 +64,22 @@ fn limits_and_hooks_are_read() {
     };
     let expected = [Some(48 << 20), Some(1 << 20), Some(500)];
     assert_eq!(limits("mem_limit: 48m, mem_reservation: 1m, cpus: 0.5"), expected);
-    assert_eq!(limits("deploy: { resources: { limits: { memory: 48M, cpus: '0.50' }, reservations: { memory: 1M } } }"), expected);
+    assert_eq!(
+        limits(
+            "deploy: { resources: { limits: { memory: 48M, cpus: '0.50' }, reservations: { memory: 1M } } }"
+        ),
+        expected
+    );
     assert_eq!(limits("mem_limit: -1, cpus: 0"), [None; 3]);
-    let a = service("ulimits: { memlock: -1, nofile: { soft: 5, hard: '7' } }, post_start: [{ command: a b, user: u, environment: [X=1] }]");
+    let a = service(
+        "ulimits: { memlock: -1, nofile: { soft: 5, hard: '7' } }, post_start: [{ command: a b, user: u, environment: [X=1] }]",
+    );
     assert_eq!(a.ulimits, [("memlock".to_owned(), [u64::MAX; 2]), ("nofile".to_owned(), [5, 7])]);
     let [hook] = &a.post_start[..] else { panic!("{a:?}") };
-    assert_eq!((hook.command.join(","), hook.user.as_deref(), hook.environment.len()), ("a,b".to_owned(), Some("u"), 1));
+    assert_eq!(
+        (hook.command.join(","), hook.user.as_deref(), hook.environment.len()),
+        ("a,b".to_owned(), Some("u"), 1)
+    );
     for (keys, said) in [
         ("mem_limit: 48", "at least `6m`"),
         ("cpus: many", "a number of CPUs"),
@@ -340,8 +350,13 @@ fn a_key_is_applied_or_named_or_refused() {
         "privileged: false, x-note: 1, labels: [a=b], enviroment: [A], network_mode: bridge, cap_add: [],
     deploy: { replicas: 2, resources: { limits: { memory: 1g, pids: 9 } } }, healthcheck: { start_interval: 1s }",
     );
-    let ignored =
-        ["deploy.resources.limits.pids", "enviroment", "healthcheck.start_interval", "labels", "network_mode"];
+    let ignored = [
+        "deploy.resources.limits.pids",
+        "enviroment",
+        "healthcheck.start_interval",
+        "labels",
+        "network_mode",
+    ];
     assert_eq!((a.ignored, a.refused), (ignored.map(String::from).to_vec(), Vec::new()));
     for (keys, said) in [
         ("volumes: ['/var/run/docker.sock:/s']", "socket of a container engine"),

@@ -244,7 +244,7 @@ impl Machine {
         }
         Stop::Failed(match (status.code(), status.signal()) {
             (Some(GAVE_UP), _) => {
-                format!("{said}, and time stands still in an exact run while one computes")
+                format!("{said}, and virtual time does not advance while a program computes")
             }
             (Some(code), _) => format!("the machine ended with exit code {code}: {said}"),
             (None, signal) => {

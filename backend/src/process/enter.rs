@@ -36,7 +36,7 @@ pub enum EnterError {
     /// A process with threads cannot change its namespaces.
     #[error("{0} threads run already: isolate first thing in main")]
     Threads(usize),
-    #[error("cannot prepare the tester for its nodes: {0}")]
+    #[error("cannot prepare chaos for its nodes: {0}")]
     Failed(#[from] io::Error),
 }
 

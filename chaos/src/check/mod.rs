@@ -179,7 +179,7 @@ fn judge(property: Property, plan: &Plan, run: &Run<'_>) -> Verdict {
     match (&run.execution.trouble, &verdict) {
         (None, Verdict::Invalid(_)) if *timed && run.execution.lost > 0 => {
             let lost = run.execution.lost;
-            Verdict::Unknown(format!("not in time, but the tester itself lost {lost} frames"))
+            Verdict::Unknown(format!("not in time, but chaos itself lost {lost} frames"))
         }
         (None, _) => verdict,
         (Some(_), Verdict::Invalid(_)) if !timed => verdict,
@@ -257,7 +257,7 @@ mod tests {
         };
         assert!(matches!(verdict(&execution, "recovery"), Verdict::Invalid(_)));
         execution.lost = 12;
-        let unknown = Verdict::Unknown("not in time, but the tester itself lost 12 frames".into());
+        let unknown = Verdict::Unknown("not in time, but chaos itself lost 12 frames".into());
         assert_eq!(verdict(&execution, "recovery"), unknown);
         assert!(matches!(verdict(&execution, "election-safety"), Verdict::Invalid(_)));
     }

@@ -40,7 +40,7 @@ keys! {
         /// The nodes whose clocks are faulty. Each injection samples a rule: by default `one`,
         /// `minority`, `majority` or `leader`.
         victims: Option<Victims>,
-        /// How they are wrong. Each injection samples one: all but `back` by default.
+        /// The kinds of skew. Each injection samples one: all but `back` by default.
         kinds: Option<Spanned<Vec<SkewKind>>>,
         /// How much faster or slower they run: 20% by default, 90% at most.
         rate: Option<Spanned<Percent>>,

@@ -20,7 +20,7 @@ use std::fmt;
 
 pub(super) const KIND: Kind = Kind {
     name: "disk",
-    about: "disks are slow or broken, or, in the simulator and exact runs, full, corrupt or unreadable",
+    about: "disks are slow or broken; in the simulator and exact runs also full or corrupt, and in exact runs unreadable",
     by_default: false,
     outage: None,
 };
@@ -53,7 +53,7 @@ enum TroubleKind {
     Full,
     /// Syncs fail: a node that syncs ends, and starts again when they work.
     Broken,
-    /// A node that starts reads one wrong bit. Only in the simulator and, for third-party software, in exact
+    /// A node that starts reads one flipped bit. Only in the simulator and, for third-party software, in exact
     /// runs.
     BitFlip,
     /// Reads fail with EIO, unless the page is dirty or mapped. Only for third-party software. It selects exact runs.

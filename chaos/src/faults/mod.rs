@@ -274,7 +274,8 @@ pub fn is_gradual(fault: &FaultRecord) -> bool {
 
 /// Whether a flawed system may have lost a write for good because of a recorded fault.
 pub(crate) fn may_lose_writes(fault: &FaultRecord) -> bool {
-    outage(fault) == Some(Outage::Killed) || (fault.kind == http::KIND.name && fault.effect.is_some())
+    outage(fault) == Some(Outage::Killed)
+        || (fault.kind == http::KIND.name && fault.effect.is_some())
 }
 
 /// Whether a recorded fault found a victim, and succeeded if it is a command.
@@ -320,7 +321,7 @@ macro_rules! faults {
             $($name($module::$name)),+
         }
 
-        /// Something that goes wrong again and again.
+        /// A fault that is injected repeatedly.
         #[derive(Debug, Deserialize, JsonSchema)]
         #[serde(rename_all = "kebab-case")]
         pub enum FaultFile {

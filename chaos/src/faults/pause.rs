@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) const KIND: Kind = Kind {
     name: "pause",
-    about: "nodes stand still and continue later",
+    about: "nodes are paused, and resume later",
     by_default: true,
     outage: Some(Outage::Paused),
 };

@@ -19,7 +19,7 @@ pub(super) const KIND: Kind = Kind {
 };
 
 keys! {
-    /// Slows nodes down. A real process runs for about a millisecond at a time, and stands still for
+    /// Slows nodes down. A real process runs for about a millisecond at a time, and is paused for
     /// the time of a step in between.
     pub struct SlowFile, lasts 500 ms {
         /// The nodes to slow down. Each injection samples a rule: by default `one`, `minority`

@@ -216,7 +216,7 @@ impl Reader<'_> {
             strikes += self.duration.0 / source.every.max(SHORTEST).0;
             if strikes > MOST_FAULTS {
                 let message = format!(
-                    "more than {MOST_FAULTS} strikes in {}: raise `every` or lower `duration`",
+                    "more than {MOST_FAULTS} injections in {}: raise `every` or lower `duration`",
                     self.duration
                 );
                 return Err(self.mistake(self.place, message));

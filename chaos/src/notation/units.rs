@@ -142,7 +142,7 @@ string_schema!(Bandwidth, r"^[0-9]+ ?(kB|MB|kbit|Mbit)/s$", "a bandwidth: 100kB/
 string_schema!(Bytes, r"^[0-9]+ ?(MiB|GiB)$", "a size: 512MiB, 4GiB");
 string_schema!(Percent, r"^[0-9]{1,3}(\.[0-9]{1,4})?%$", "a share: 0.1%, 50%");
 
-/// A value, or a list of values from which each seed draws one.
+/// A value, or a list of values from which each seed samples one.
 #[derive(Clone, Debug)]
 pub(crate) struct OneOf<T>(pub(crate) Vec<T>);
 
@@ -168,7 +168,7 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for OneOrMore<T> {
     type Value = OneOf<T>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a value, or a list of values from which each seed draws one")
+        f.write_str("a value, or a list of values from which each seed samples one")
     }
 
     scalars!(visit_bool bool, visit_i64 i64, visit_u64 u64, visit_f64 f64, visit_str &str);

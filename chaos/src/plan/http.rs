@@ -14,7 +14,7 @@ pub const PLACEHOLDERS: [&str; 7] = ["key", "value", "from", "to", "amount", "id
 #[serde(deny_unknown_fields)]
 pub struct HttpRules {
     /// The request of each operation: `GET /kv/${key}`. A body may follow the path: `${value}` by
-    /// default for PUT, POST and PATCH. A `cas` also has `${from}` and `${to}`. The answer to `who` is a
+    /// default for PUT, POST and PATCH. A `cas` also has `${from}` and `${to}`. The response to `who` is a
     /// list with the leader and a number that is new for each leader: `["n2", 7]`. The rule `create` makes the
     /// object of a key, if the server chooses its `${id}`. A list of requests is one operation.
     pub http: BTreeMap<String, Rule>,
@@ -25,7 +25,7 @@ pub struct HttpRules {
     #[serde(default = "not_found")]
     pub missing: Vec<u16>,
     /// The status codes that mean that the request was certainly not executed, now or later. None by
-    /// default, because a node may answer 503 to a write that still happens.
+    /// default, because a node may return 503 for a write that still happens.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused: Vec<u16>,
     /// Whether 202 acknowledges a write, as that of a job queue does. By default its outcome is unknown.
@@ -45,7 +45,7 @@ pub struct HttpRules {
     pub ok: Option<Condition>,
 }
 
-/// The request of an operation, and where its answer has the result.
+/// The request of an operation, and where its response has the result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(
     untagged,

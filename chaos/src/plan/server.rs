@@ -146,7 +146,7 @@ pub struct RolePlan {
     /// The command that starts a node after the fault `upgrade`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<String>,
-    /// The names of the faults that may strike its nodes: all by default. A fault of the network needs both
+    /// The names of the faults that may be injected into its nodes: all by default. A fault of the network needs both
     /// ends of a link.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub faults: Option<Vec<String>>,

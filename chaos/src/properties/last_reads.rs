@@ -27,7 +27,7 @@ pub(super) fn last_reads<'a>(run: &Run<'a>) -> Result<LastReads<'a>, String> {
         }
     }
     if last.is_empty() {
-        return Err("no node answered a read after the last fault".to_owned());
+        return Err("no node responded to a read after the last fault".to_owned());
     }
     let reads = last.into_iter().map(|((_, node), operation)| (node, operation)).collect();
     Ok(LastReads {
@@ -69,7 +69,7 @@ impl<'a> LastReads<'a> {
             }
         }
         unread.map(|key| {
-            Verdict::Unknown(format!("no node answered a read of {key} after the last fault"))
+            Verdict::Unknown(format!("no node responded to a read of {key} after the last fault"))
         })
     }
 

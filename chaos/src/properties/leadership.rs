@@ -119,7 +119,7 @@ fn alone(
     })?;
     let until = since + time;
     let summary = format!(
-        "{node} still led at {} although no majority could answer it since {}",
+        "{node} still led at {} although no majority could respond to it since {}",
         At(until),
         At(since)
     );
@@ -222,7 +222,8 @@ mod tests {
         let roles = |until| [(100, 2, Role::Leader, 1), (until, 2, Role::Follower, 1)];
         let faults = [isolated(2, 400, 1000)];
         let violation = invalid(check(&roles(900), &faults));
-        let wanted = "n2 still led at 0.900 s although no majority could answer it since 0.400 s";
+        let wanted =
+            "n2 still led at 0.900 s although no majority could respond to it since 0.400 s";
         assert_eq!(violation.summary, wanted);
         let late = |lag| judge_with(&Execution { lag: MS(lag), ..run(&roles(900), &faults) });
         invalid(late(250));

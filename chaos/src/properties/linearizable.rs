@@ -16,7 +16,7 @@ pub(super) static PROPERTY: Definition = Definition {
     name: "linearizable",
     about: "every key behaves as if operations happened one at a time",
     demands: "Every operation must seem to take effect once, at one instant between its call and \
-        its return. So every answer must fit all operations that were acknowledged before its \
+        its return. So every response must fit all operations that were acknowledged before its \
         call.",
     source: "Herlihy & Wing 1990",
     timed: false,

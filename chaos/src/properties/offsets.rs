@@ -382,6 +382,6 @@ mod tests {
     fn without_messages_or_last_reads_nothing_is_decided() {
         is_unknown(&unsettled(&PROPERTY), "no client sent or read a message");
         let early = judged(&PROPERTY, |clients| poll(send(clients), 70, 2, 0, &[(0, 70)]));
-        is_unknown(&early, "no node answered a read after the last fault");
+        is_unknown(&early, "no node responded to a read after the last fault");
     }
 }

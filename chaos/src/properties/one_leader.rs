@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 pub(super) static PROPERTY: Definition = Definition {
     name: "one-leader",
     about: "clients never see two leaders at a time",
-    demands: "No node may tell a client that it leads while another node leads: both could hand \
+    demands: "No node may claim to a client that it leads while another node leads: both could hand \
         out the same resource.",
     source: "",
     timed: false,
@@ -83,9 +83,9 @@ fn two_leaders(first: Claim, other: Claim, last: Claim) -> Verdict {
         Fact::of(claim.node, time, format!("{text} that it leads in epoch {}", claim.epoch))
     };
     let facts = vec![
-        fact(first, first.ret, "had told a client"),
-        fact(other, other.call, "was then asked, and told a client"),
-        fact(last, last.call, "was asked again, and still told a client"),
+        fact(first, first.ret, "had responded"),
+        fact(other, other.call, "was then asked, and responded"),
+        fact(last, last.call, "was asked again, and still responded"),
     ];
     Verdict::refuted("two-leaders-at-a-time", summary, facts)
 }

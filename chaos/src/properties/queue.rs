@@ -142,7 +142,7 @@ impl<'a> Queue<'a> {
             None => ("message-lost", "was never delivered".to_owned()),
             Some(it) => (
                 "not-delivered-again",
-                format!("never came back after {} left it unfinished", client(it)),
+                format!("was never redelivered after {} left it unfinished", client(it)),
             ),
         };
         let summary = format!(

@@ -5,7 +5,7 @@ use chaos_property::{Definition, Run, Verdict};
 pub(super) static PROPERTY: Definition = Definition {
     name: "same-answer",
     about: "nodes return what they get",
-    demands: "The answer to an `echo` must be what the client sent.",
+    demands: "The response to an `echo` must be what the client sent.",
     source: "Maelstrom, echo",
     timed: false,
     check,
@@ -24,7 +24,7 @@ fn check(run: &Run<'_>) -> Verdict {
     }
     match answered {
         true => Verdict::Valid,
-        false => Verdict::Unknown("no node answered an `echo`".to_owned()),
+        false => Verdict::Unknown("no node responded to an `echo`".to_owned()),
     }
 }
 
@@ -47,6 +47,6 @@ mod tests {
         is_valid(&answered(Ok("hello".into())));
         let violation = invalid(answered(Ok("hullo".into())));
         assert_eq!(violation.summary, "n2 answered \"hullo\" to `echo \"hello\"`");
-        is_unknown(&answered(Err(EventType::Info)), "no node answered an `echo`");
+        is_unknown(&answered(Err(EventType::Info)), "no node responded to an `echo`");
     }
 }

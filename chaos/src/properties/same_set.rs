@@ -293,7 +293,10 @@ mod tests {
         is_valid(&two_keys(&[1], Some(&[2])));
         assert_eq!(invalid(two_keys(&[1], Some(&[]))).flaw, "lost-value");
         assert_eq!(invalid(two_keys(&[1, 2], Some(&[2]))).flaw, "invented-value");
-        is_unknown(&two_keys(&[1], None), "no node answered a read of \"b\" after the last fault");
+        is_unknown(
+            &two_keys(&[1], None),
+            "no node responded to a read of \"b\" after the last fault",
+        );
     }
 
     #[test]
@@ -312,7 +315,7 @@ mod tests {
     #[test]
     fn without_last_reads_nothing_is_decided() {
         let early = judged(&PROPERTY, |clients| read(add(clients), 70, 2, &[]));
-        is_unknown(&early, "no node answered a read after the last fault");
+        is_unknown(&early, "no node responded to a read after the last fault");
         let silent = judged(&PROPERTY, |clients| read(clients, 1_200, 2, &[]));
         is_unknown(&silent, "no client added a value");
         is_unknown(&unsettled(&PROPERTY), "the run ended before the time to settle was over");

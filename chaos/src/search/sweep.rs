@@ -64,7 +64,8 @@ fn steps(workload: &Workload) -> Vec<Vec<(Fault, Nanos)>> {
         },
     ];
     let victims = victims(workload, brief(kill, NodeSpec::Leader).is_some());
-    let mut steps: Vec<_> = ways.into_iter().flat_map(|way| victims.iter().copied().filter_map(way)).collect();
+    let mut steps: Vec<_> =
+        ways.into_iter().flat_map(|way| victims.iter().copied().filter_map(way)).collect();
     // After the long kills.
     let place = victims.len().min(steps.len());
     steps.splice(place..place, streams(&allowed));
@@ -74,7 +75,9 @@ fn steps(workload: &Workload) -> Vec<Vec<(Fault, Nanos)>> {
 /// One run in which TCP data arrives in pieces, and requests get errors before and after they took effect.
 fn streams(allowed: &[Allowed]) -> Option<Vec<(Fault, Nanos)>> {
     let is_error = |fault: &Fault, is_after| match fault {
-        Fault::Http(it) => it.failure.is_after == is_after && matches!(it.failure.outcome, Outcome::Status(_)),
+        Fault::Http(it) => {
+            it.failure.is_after == is_after && matches!(it.failure.outcome, Outcome::Status(_))
+        }
         _ => false,
     };
     let wanted: [&dyn Fn(&Fault) -> bool; 3] =

@@ -63,7 +63,7 @@ pub(super) struct File {
     /// The operations with their weights: an operation of weight 20 is chosen twice as often as one of
     /// weight 10. The target's own by default.
     pub(super) operations: Option<Spanned<OneOf<BTreeMap<String, u32>>>>,
-    /// The timeouts of clients. For a server of your own the defaults grow if its first answers are slow.
+    /// The timeouts of clients. For a server of your own the defaults grow if its first responses are slow.
     #[serde(default)]
     pub(super) timeouts: TimeoutsFile,
     /// How often a client repeats a write whose outcome is unknown, with the same `${request_id}`: 0 to 100, 0 by
@@ -73,7 +73,7 @@ pub(super) struct File {
     /// Whether nodes see four CPUs, and their threads are preempted between instructions, slowed and stalled, as in
     /// `chaos test`: false by default. The workload then gets exact runs.
     preemption: Option<bool>,
-    /// The links between nodes when nothing is wrong: fast and without loss by default.
+    /// The links between nodes outside faults: fast and without loss by default.
     #[serde(default)]
     network: LinksFile,
     /// The faults to inject, again and again. Attention: without this key `kill`, `pause`, `links`
@@ -105,8 +105,8 @@ pub(super) struct File {
     /// while all other nodes are cut off. So each node in turn must catch up, vote and lead. One run in four
     /// has it, or each if `swarm` is false. False by default.
     pub(super) tour: Option<Spanned<bool>>,
-    /// How long after the last fault elections may go on, and nodes may differ. The final reads begin
-    /// then. 0s by default, and 2s if each node answers with what it has itself, as in `broadcast`.
+    /// How long after the last fault elections may continue, and nodes may differ. The final reads begin
+    /// then. 0s by default, and 2s if each node responds with its local state, as in `broadcast`.
     /// With a weaker `consistency` it is a sixth of `recovery`, and at least 2s.
     settle: Option<Time>,
     /// How soon a majority of nodes that is healthy and connected must have a leader while other faults

@@ -187,7 +187,7 @@ pub(super) enum StepFile {
     Log(MostFile),
     /// Repeats steps.
     Repeat(RepeatFile),
-    /// Does steps in some runs or repetitions, which each seed draws.
+    /// Does steps in some runs or repetitions, which each seed samples.
     Maybe(MaybeFile),
 }
 

@@ -75,7 +75,7 @@ pub(super) struct TargetSettings {
     /// first group is the term.
     leader: Option<Spanned<String>>,
     /// A regular expression that matches the log line of a node of yours that serves. Without it, the
-    /// answer to a first read shows that.
+    /// response to a first read shows that.
     ready: Option<Spanned<String>>,
     /// The port on which your server listens for clients, if it is fixed: by default chaos chooses one. Nodes get
     /// it as `CHAOS_PORT`.
@@ -108,7 +108,7 @@ pub(super) struct TargetSettings {
     /// A program that runs a node instead of chaos itself. Chaos appends the arguments
     /// `node <target> --config <json>`. It gets only the settings that `options` names.
     program: Option<Spanned<Vec<String>>>,
-    /// The target's own settings: see its README. Each seed draws one value of a list.
+    /// The target's own settings: see its README. Each seed samples one value of a list.
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, serde_json::Value>")]
     options: BTreeMap<String, Spanned<Value>>,

@@ -25,7 +25,7 @@ impl Progress {
     }
 
     pub(super) fn judging(&self, history: &History) {
-        self.style("{spinner} judging {msg} operations, {elapsed}");
+        self.style("{spinner} checking {msg} operations, {elapsed}");
         self.0.set_message(history.len().to_string());
     }
 

@@ -32,7 +32,7 @@ fn properties() -> String {
     let rows: String = Property::all().iter().map(row).collect();
     format!(
         "# Properties\n\nThe key `checks` of a workload names what is checked. A property that only your system \
-         has is a function: see\n[Adding a system](ADDING_A_TARGET.md). `chaos schema properties` prints this \
+         has is a function: see\n[Checks](YOUR_PROTOCOL.md#checks). `chaos schema properties` prints this \
          page.\n\n| property | demands | source |\n| --- | --- | --- |\n{rows}"
     )
 }

@@ -111,7 +111,12 @@ pub(super) struct TestArgs {
     #[command(flatten)]
     engine: EngineOptions,
     /// The test command, such as `go test -run X`, `pytest`, `cargo test` or `npm test`
-    #[arg(required = true, trailing_var_arg = true, value_name = "COMMAND")]
+    #[arg(
+        required = true,
+        trailing_var_arg = true,
+        value_name = "COMMAND",
+        help_heading = "Arguments"
+    )]
     command: Vec<String>,
 }
 

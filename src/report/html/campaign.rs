@@ -532,7 +532,7 @@ fn totals(end: &CampaignEnd) -> Markup {
                 number(faults.effective)
             ),
         ),
-        ("CPU time, tester", words::span(end.tester_cpu)),
+        ("CPU time, chaos", words::span(end.tester_cpu)),
         ("CPU time, nodes", words::span(end.node_cpu)),
         ("parallel runs", end.start.jobs.to_string()),
         ("chaos", env!("CARGO_PKG_VERSION").to_owned()),

@@ -91,7 +91,7 @@ pub(super) fn counterexample(
                 ". "
                 @if !context.is_empty() { "Outlined operations came before. " }
                 @if shown.iter().any(|op| answered(op).is_some()) {
-                    "Each bar names the node that answered. "
+                    "Each bar names the node that responded. "
                 }
                 "A bar runs from the call to the completion. The axis shows the order, not the duration."
             }
@@ -349,7 +349,7 @@ fn hint(operation: &Operation) -> String {
     let (call, summary) = (words::at(operation.call), operation.summary());
     let summary = text::shortened(&summary, 200);
     let node = answered(operation).map(text::one_line);
-    let node = node.map_or(String::new(), |node| format!(", answered by {node}"));
+    let node = node.map_or(String::new(), |node| format!(", served by {node}"));
     format!("client {}: {summary}{node}, from {call} to {until}", operation.process)
 }
 

@@ -48,7 +48,7 @@ fn the_counterexample_names_nodes_and_whole_faults() {
     let (_, figure) = page.split_once("id=\"counterexample\"").unwrap();
     let (figure, _) = figure.split_once("</svg>").unwrap();
     assert!(figure.contains(&format!(">{what}</text>")), "{figure}");
-    assert!(figure.contains(", answered by n"), "{figure}");
+    assert!(figure.contains(", served by n"), "{figure}");
 }
 
 #[test]

@@ -107,7 +107,7 @@ fn totals(out: &mut String, tally: &Tally, end: &CampaignEnd, paint: Paint) {
     row(out, paint, "faults", &counts(faults));
     let (tester, nodes) = (words::span(end.tester_cpu), words::span(end.node_cpu));
     let ratio = ratio(end.tester_cpu, end.node_cpu);
-    row(out, paint, "CPU time", &[("tester", tester), ("nodes", nodes), ("ratio", ratio)]);
+    row(out, paint, "CPU time", &[("chaos", tester), ("nodes", nodes), ("ratio", ratio)]);
 }
 
 /// A row of numbers below their names.

@@ -119,7 +119,7 @@ pub fn run(command: &str) -> Result<i32> {
     let mut node = node.spawn().context("sh")?;
     let input = Mutex::new(node.stdin.take().context("no standard input")?);
     let mut output = BufReader::new(node.stdout.take().context("no standard output")?);
-    let hub = hub(own, &variable("CHAOS_HUB")?).context("no connection to the tester")?;
+    let hub = hub(own, &variable("CHAOS_HUB")?).context("no connection to chaos")?;
     let (names, clients) = (Names::read(&variable("FIRST_NODE")?), Mutex::default());
     let bridge = Arc::new(Bridge { own, names, input, hub: Mutex::new(hub), clients });
     services(&bridge)?;

@@ -2,7 +2,7 @@
 
 chaos_node::mutants! {
     NoRetry "gossip-no-retry"
-        "an update is told once and never again, so nodes that miss it never learn it"
+        "an update is sent once and never again, so nodes that miss it never learn it"
     OldGeneration "gossip-old-generation"
         "a restarted node reuses its old generation, and others ignore its first updates"
     OldOverwrites "gossip-old-overwrites"

@@ -14,7 +14,7 @@ chaos_node::mutants! {
     BareMajority "multi-paxos-bare-majority"
         "a leader sends commands to as many acceptors as it needs, dead or alive"
     LocalRead "multi-paxos-local-read"
-        "a leader answers reads from its own store, even if it was deposed"
+        "a leader serves reads from its own store, even if it was deposed"
     LatePromise "multi-paxos-late-promise"
         "a proposer counts promises for its earlier ballots"
     OwnPromiseVolatile "multi-paxos-own-promise-volatile"

@@ -2,7 +2,7 @@
 
 chaos_node::mutants! {
     OutputBeforeAck "ft-output-before-ack"
-        "the primary answers before the backup has the log"
+        "the primary responds before the backup has the log"
     NoTestAndSet "ft-no-test-and-set"
         "a host goes live without asking the shared storage"
     OwnDice "ft-own-dice"
@@ -10,7 +10,7 @@ chaos_node::mutants! {
     OwnClock "ft-own-clock"
         "a host that goes live continues with its own clock, which may be behind"
     OutputWhileCloning "ft-output-while-cloning"
-        "the primary answers alone until its clone has arrived"
+        "the primary responds alone until its clone has arrived"
     ForgetAnswers "ft-forget-answers"
         "a host that goes live does not know what clients got, and executes a repeated line again"
 }

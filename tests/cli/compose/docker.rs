@@ -57,20 +57,30 @@ fn only(keys: &str) -> Project {
 /// It holds so much from its second start on.
 fn hungry(size: &str, keys: &str) -> Project {
     let grow = format!("mkfifo /p; exec dd if=/dev/zero bs={size} count=1 1<>/p");
-    only(&format!("command: [sh, -c, 'if [ -e /lock ]; then {grow}; fi; touch /lock; exec sleep 1000'], {keys}"))
+    only(&format!(
+        "command: [sh, -c, 'if [ -e /lock ]; then {grow}; fi; touch /lock; exec sleep 1000'], {keys}"
+    ))
 }
 
 #[test(slow, needs(Namespaces, UnprivilegedNamespaces, Program(BUSYBOX)))]
 fn an_ordinary_user_gets_oom_kills_and_a_warning_about_ulimits() {
-    let project = hungry("60M", "mem_limit: 32m, restart: always, ulimits: { nice: 40 }").owned_by(NOBODY);
-    let ended = project.run("steps: [kill: { nodes: [db] }, start: { nodes: [db] }, wait: 10s]", "").code(1);
-    assert!(ended.words().contains("db was OOM-killed") && ended.words().contains("limit is 32 MiB"), "{ended}");
+    let project =
+        hungry("60M", "mem_limit: 32m, restart: always, ulimits: { nice: 40 }").owned_by(NOBODY);
+    let ended = project
+        .run("steps: [kill: { nodes: [db] }, start: { nodes: [db] }, wait: 10s]", "")
+        .code(1);
+    assert!(
+        ended.words().contains("db was OOM-killed") && ended.words().contains("limit is 32 MiB"),
+        "{ended}"
+    );
     assert!(ended.err.contains("`ulimits.nice` of `db` is only"), "{ended}");
 }
 
 #[test(slow, needs(Kernel, Program(BUSYBOX)))]
 fn only_a_container_above_its_limit_is_oom_killed() {
-    let run = |limit| hungry("60M", limit).run(&format!("{RESTART}\nchecks: [no-crash]\nsettle: 1s"), "--exact");
+    let run = |limit| {
+        hungry("60M", limit).run(&format!("{RESTART}\nchecks: [no-crash]\nsettle: 1s"), "--exact")
+    };
     let ended = run("mem_limit: 48m").code(1);
     assert!(ended.words().contains("it used 61 MiB of memory"), "{ended}");
     run("mem_limit: 64m").code(0);
@@ -79,7 +89,10 @@ fn only_a_container_above_its_limit_is_oom_killed() {
 #[test(slow, needs(Kernel, Program(BUSYBOX)))]
 fn an_exact_run_that_is_too_small_names_the_key_to_raise() {
     let run = |project: &Project, keys: &str, faults: &str| {
-        project.home.write("w.yaml", &format!("target: {{ compose: compose.yaml, {keys} }}\nswarm: false\n{faults}"));
+        project.home.write(
+            "w.yaml",
+            &format!("target: {{ compose: compose.yaml, {keys} }}\nswarm: false\n{faults}"),
+        );
         project.chaos("run w.yaml --images images --exact --seed 1 --no-shrink")
     };
     let ended = run(&hungry("300M", ""), "memory: 256MiB", RESTART).code(2);
@@ -114,7 +127,10 @@ fn the_line_of_a_refusal_leaves_the_service_out() {
     );
     project.home.write("w.yaml", &format!("target: {{ compose: compose.yaml }}\n{BRIEF}"));
     let refused = project.chaos("run w.yaml --images images").code(64);
-    assert!(refused.err.contains("add `--without agent,many`, or `without: [agent, many]`"), "{refused}");
+    assert!(
+        refused.err.contains("add `--without agent,many`, or `without: [agent, many]`"),
+        "{refused}"
+    );
     project.chaos("run w.yaml --images images --without agent,many").code(0);
     let misspelled = project.chaos("run w.yaml --without agnet").code(64);
     assert!(misspelled.err.contains("cannot leave out `agnet`"), "{misspelled}");

@@ -19,7 +19,8 @@ fn application() -> Project {
     let project = Project::empty();
     let path = project.home.path();
     fs::copy(repository("tests/services/caller.py"), path.join("caller.py")).unwrap();
-    let made = Command::new(repository("examples/compose/stand-ins")).arg(path.join("images")).status();
+    let made =
+        Command::new(repository("examples/compose/stand-ins")).arg(path.join("images")).status();
     assert!(made.unwrap().success());
     project.home.write("compose.yaml", COMPOSE);
     project
@@ -30,7 +31,10 @@ impl Project {
     fn with_flaw(&self, flaw: &str, keys: &str, flags: &str) -> Ended {
         let client = "{ http: { get: 'GET /${key}', put: 'PUT /${key}' } }";
         self.home.write(".env", &format!("FLAW={flaw}"));
-        self.home.write("w.yaml", &format!("target: {{ compose: compose.yaml, client: {client} }}\nrate: 10/s\n{keys}"));
+        self.home.write(
+            "w.yaml",
+            &format!("target: {{ compose: compose.yaml, client: {client} }}\nrate: 10/s\n{keys}"),
+        );
         self.chaos(&format!("run w.yaml --images images --seed 1 --keep --no-shrink --fail-fast -j 1 --out {flaw} {flags}"))
     }
 
@@ -59,22 +63,36 @@ fn finds(flaws: &[(&str, &str)], faults: &str, effects: &[&str]) -> Project {
 #[test(slow, needs(Kernel, Python, Program(BUSYBOX), Program("redis-server")))]
 fn a_recreated_container_has_another_address_and_only_its_volumes() {
     let faults = "recreate: { victims: [store], every: 2s, lasts: 100ms }";
-    finds(&[("cached", "recovery"), ("layer", "linearizable")], faults, &["store returned with another address"]);
+    finds(
+        &[("cached", "recovery"), ("layer", "linearizable")],
+        faults,
+        &["store returned with another address"],
+    );
 }
 
 #[test(slow, needs(Kernel, Python, Program(BUSYBOX), Program("redis-server")))]
 fn an_error_of_a_dependency_is_taken_for_success_and_shrinks() {
     let faults = "http: { from: web, to: store, every: 1s, lasts: 1s, kinds: [error-before] }, http: { kinds: [error-after] }";
-    let project = finds(&[("trusting", "linearizable")], faults, &["before they take effect", "requests from web to store"]);
+    let project = finds(
+        &[("trusting", "linearizable")],
+        faults,
+        &["before they take effect", "requests from web to store"],
+    );
     let failed = project.home.campaign("trusting").join("runs/1");
-    project.chaos(&format!("shrink {} --until-readable --time 10m --out small", failed.display())).code(1);
+    project
+        .chaos(&format!("shrink {} --until-readable --time 10m --out small", failed.display()))
+        .code(1);
     let plan = fs::read_to_string(project.home.campaign("small").join("plan.json")).unwrap();
     assert!(plan.contains("\"is_after\": false"), "{plan}");
 }
 
 #[test(slow, needs(Kernel, Python, Program(BUSYBOX), Program("redis-server")))]
 fn one_recv_returns_a_part_of_a_response() {
-    finds(&[("hasty", "linearizable")], "split: { from: store, every: 500ms, share: 100% }", &["segments split"]);
+    finds(
+        &[("hasty", "linearizable")],
+        "split: { from: store, every: 500ms, share: 100% }",
+        &["segments split"],
+    );
 }
 
 #[test(slow, needs(Kernel, Python, Program(BUSYBOX), Program("redis-server")))]
@@ -96,22 +114,31 @@ fn clients_reach_a_recreated_service_through_errors_and_pieces_in_real_time() {
     let keys = only(faults).replace("3s\nrecovery: 4s", "12s\nrecovery: 5m");
     project.with_flaw("none", &keys, "-n 2").code(0);
     let faults = project.faults("none");
-    assert!(faults.contains("web returned with another address") && faults.contains("segments split"), "{faults}");
+    assert!(
+        faults.contains("web returned with another address") && faults.contains("segments split"),
+        "{faults}"
+    );
 }
 
 #[test(needs(Program(BUSYBOX)))]
 fn plans_of_earlier_releases_lack_the_faults_between_services() {
     use chaos::workload::{Sampling, Workload, draw, load};
     let project = Project::new("services: { web: { image: box }, db: { image: box } }");
-    let text = format!("target: {{ compose: '{}' }}", project.home.path().join("compose.yaml").display());
-    let workload = load("w.yaml", &text, &chaos_cli::targets::with(&[])).unwrap();
+    let text =
+        format!("target: {{ compose: '{}' }}", project.home.path().join("compose.yaml").display());
+    let workload = load("w.yaml", &text, &chaos_cli::targets::builtin()).unwrap();
     let kinds = |workload: &Workload| -> Vec<&str> {
-        (0..20).flat_map(|seed| draw::plan(workload, seed).faults).map(|it| it.fault.kind()).collect()
+        (0..20)
+            .flat_map(|seed| draw::plan(workload, seed).faults)
+            .map(|it| it.fault.kind())
+            .collect()
     };
     let earlier = Workload { sampling: Sampling::V2, ..workload.clone() };
     for kind in ["recreate", "http", "split"] {
         assert!(kinds(&workload).contains(&kind) && !kinds(&earlier).contains(&kind), "{kind}");
     }
-    let is_found = |saved: chaos::plan::Plan| draw::saved_plan(&workload, saved.seed, &saved.fingerprint()) == Some(saved);
+    let is_found = |saved: chaos::plan::Plan| {
+        draw::saved_plan(&workload, saved.seed, &saved.fingerprint()) == Some(saved)
+    };
     assert!((0..20).map(|seed| draw::plan(&earlier, seed)).all(is_found));
 }

@@ -22,11 +22,19 @@ pub(super) fn case(kind: &str, variant: &str) -> Option<Case> {
         ("links", "duplicate") => Case::new(json!({ "duplicate": half }), duplicates),
         ("links", "reorder") => Case::new(json!({ "reorder": half, "hold": delay }), reorders),
         ("links", "bandwidth") => Case::new(json!({ "bandwidth": "10kB/s" }), is_narrow),
-        ("links", "between") => aimed(json!({ "between": ["n1", "n3"] }), |(from, to)| from.0 + to.0 == 4),
+        ("links", "between") => {
+            aimed(json!({ "between": ["n1", "n3"] }), |(from, to)| from.0 + to.0 == 4)
+        }
         ("links", "from") => aimed(json!({ "from": "n2" }), |(from, _)| from == NodeId(2)),
-        ("links", "to") => aimed(json!({ "from": "n1", "to": "n3" }), |link| link == (NodeId(1), NodeId(3))),
-        ("split", "") => Case { misses_command: true, ..Case::new(json!({ "share": "100%" }), is_intact) },
-        ("http", _) => Case { misses_command: true, ..Case::new(json!({ "kinds": [variant] }), is_intact) },
+        ("links", "to") => {
+            aimed(json!({ "from": "n1", "to": "n3" }), |link| link == (NodeId(1), NodeId(3)))
+        }
+        ("split", "") => {
+            Case { misses_command: true, ..Case::new(json!({ "share": "100%" }), is_intact) }
+        }
+        ("http", _) => {
+            Case { misses_command: true, ..Case::new(json!({ "kinds": [variant] }), is_intact) }
+        }
         ("reset", "") => Case {
             misses_command: true,
             ..Case::new(json!({ "victims": ["n2"], "share": "100%" }), is_silent)

@@ -185,7 +185,7 @@ impl Run<'_, '_> {
                 }
                 Some(ended) = self.tasks.join_next() => {
                     let (client, mut transport, attempt) =
-                        ended.map_err(|error| format!("a client of the tester failed: {error}"))?;
+                        ended.map_err(|error| format!("a client failed: {error}"))?;
                     transport.malformed.take().into_iter().for_each(|reason| self.cluster.inconclusive(reason));
                     self.transports.insert(client, transport);
                     self.pass(attempt.map_or(Event::Alarm(Alarm::Client(client)), |attempt| Event::Attempt { client, attempt }))?;

@@ -74,8 +74,8 @@ impl ClientProgram {
     /// What to say if an answer does not come.
     pub(super) fn silence(&self) -> &'static str {
         match self.has_answered {
-            true => "the client program did not answer in time",
-            false => "the client program did not answer in time (does it flush its output?)",
+            true => "the client program did not respond in time",
+            false => "the client program did not respond in time (does it flush its output?)",
         }
     }
 

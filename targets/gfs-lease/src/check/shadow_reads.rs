@@ -22,7 +22,7 @@ pub(super) static PROPERTY: Definition = Definition {
     name: "shadow-reads",
     about: "a shadow master shows a past state, not older than it says",
     demands: "A shadow master may lag, but it must show a state that existed, not older than it \
-        says, and one operation log must explain all its answers.",
+        says, and one operation log must explain all its responses.",
     source: "The Google File System §5.1.3",
     timed: false,
     check: |run| check(run.timeline),
