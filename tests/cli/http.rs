@@ -134,7 +134,7 @@ fn https_is_spoken_when_the_rules_or_a_redirect_ask_for_it() {
         1,
         "",
     );
-    is_valid("secure:301", KV, 1, "");
+    is_valid("secure:301 p521", KV, 1, "");
 }
 
 #[test(slow, needs(Kernel, Python, Program("openssl")))]

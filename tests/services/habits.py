@@ -104,7 +104,8 @@ def listen(port, is_tls):
     server = ThreadingHTTPServer((os.environ["CHAOS_IP"], port), Handler)
     if is_tls:
         pem = os.path.join(os.environ["CHAOS_DATA"], "self-signed.pem")
-        make = "openssl req -x509 -nodes -subj /CN=other -newkey ec -pkeyopt ec_paramgen_curve:P-256"
+        make = "openssl req -x509 -nodes -subj /CN=other -newkey ec -pkeyopt ec_paramgen_curve:P-"
+        make += "521" if "p521" in sys.argv else "256"
         subprocess.run([*make.split(), "-keyout", pem + ".key", "-out", pem], check=True, capture_output=True)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(pem, pem + ".key")

@@ -1,11 +1,13 @@
 //! The cgroup files from which runtimes size their heaps and thread pools.
 //!
 //! An ordinary user cannot make a cgroup, so these are plain files, and the tester enforces what they say. Runtimes look
-//! for them below a mount of the type `cgroup2`, so they cover a real one.
+//! for them below a mount of the type `cgroup2`, so they cover a real one. Java and .NET also check the type of
+//! that directory, so the tester intercepts `statfs`.
 
 use super::Limits;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::{fs, io};
 
@@ -45,6 +47,25 @@ pub(super) fn mount_files(state: &Path, limits: Limits) -> io::Result<()> {
     // A kernel without cgroup v1 may lack the file.
     let _ = mount(Some(&controllers), "/proc/cgroups", NONE, MsFlags::MS_BIND, NONE);
     Ok(())
+}
+
+/// Writes the result of a thread's `statfs` into its memory, if the path is that of the files. Both are addresses.
+///
+/// # Errors
+/// If its memory cannot be accessed.
+pub(crate) fn fake_statfs(thread: u32, path: u64, result: u64) -> io::Result<bool> {
+    const CGROUP2_SUPER_MAGIC: u64 = 0x6367_7270;
+    /// Valid, and read-only without setuid programs, devices and execution.
+    const FLAGS: u64 = 0x2f;
+    let memory = fs::File::options().read(true).write(true).open(format!("/proc/{thread}/mem"))?;
+    let mut text = [1; PLACE.len() + 2];
+    let length = memory.read_at(&mut text, path)?;
+    if !matches!(text[..length].strip_prefix(PLACE.as_bytes()), Some([0, ..] | [b'/', 0])) {
+        return Ok(false);
+    }
+    // The kernel's `struct statfs` on 64-bit machines.
+    let fields = [CGROUP2_SUPER_MAGIC, 4096, 0, 0, 0, 0, 0, 0, 255, 4096, FLAGS, 0, 0, 0, 0];
+    memory.write_all_at(fields.map(u64::to_ne_bytes).as_flattened(), result).map(|()| true)
 }
 
 /// Updates `memory.current`.

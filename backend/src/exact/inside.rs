@@ -69,6 +69,8 @@ pub(super) fn settle(order: &Order) -> io::Result<Opened> {
 pub(super) fn tune_memory(files: &Path) -> io::Result<()> {
     // After an OOM kill this kernel spins for ever, and no time passes.
     fs::write("/proc/sys/vm/panic_on_oom", "1")?;
+    // Or the program would be blamed for an allocation that exceeds the whole memory.
+    fs::write("/proc/sys/vm/overcommit_memory", "1")?;
     // As in Docker Desktop. Elasticsearch refuses to start with less.
     fs::write("/proc/sys/vm/max_map_count", "262144")?;
     Ok(mount(None::<&str>, files, None::<&str>, MsFlags::MS_REMOUNT, Some("size=100%"))?)

@@ -51,6 +51,8 @@ pub struct NodeCommand {
     pub kind: Kind,
     /// Whether its syncs wait for the tester: see [`NodeProcess::take_syncs`].
     pub intercepted: bool,
+    /// Whether it has [cgroup files](crate::container::cgroup). Its syncs must then be taken, too.
+    pub has_cgroup_files: bool,
     /// The file of its standard input.
     pub input: Option<PathBuf>,
     /// Directories that only it sees in place of others.
@@ -68,6 +70,7 @@ impl NodeCommand {
             folder: None,
             kind,
             intercepted: false,
+            has_cgroup_files: false,
             input: None,
             binds,
         }
@@ -187,7 +190,8 @@ pub(super) fn start(
     if !command.binds.is_empty() {
         cover(&mut builder, &command.binds, folder);
     }
-    let syncs = command.intercepted.then(|| intercept(&mut builder)).transpose()?;
+    let (syncs, statfs) = (command.intercepted, command.has_cgroup_files);
+    let syncs = (syncs || statfs).then(|| intercept(&mut builder, syncs, statfs)).transpose()?;
     let mut child = builder.spawn()?;
     // Without an answer the process could never sync.
     let syncs = syncs.map(|socket| Syncs::of_child(&socket)).transpose().inspect_err(|_| {

@@ -8,7 +8,10 @@
 //! A signal never interrupts a sync on a real disk, but it can interrupt that wait, and the sync then returns
 //! EINTR. Since Linux 5.19 this is only possible in the microseconds until the tester has received the call, and
 //! in the kernel of exact runs not at all. So one thread should do nothing but receive.
+//!
+//! A process can have only one listener, so this one also responds to the `statfs` of containers with [limits](cgroup).
 
+use crate::container::cgroup;
 use crate::sys::process::{niceness, schedule_promptly};
 use crate::sys::seccomp::{self, Listener};
 use nix::errno::Errno;
@@ -63,10 +66,16 @@ impl Sync {
     }
 }
 
-/// Intercepts the syncs of the process that a command will start. Pass the result to
+/// Intercepts the syncs of the process that a command will start, its `statfs`, or both. Pass the result to
 /// [`Syncs::of_child`] when it has started.
-pub(super) fn intercept(command: &mut Command) -> io::Result<UnixStream> {
-    seccomp::intercept(command, &CALLS, libc::SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV)
+pub(super) fn intercept(
+    command: &mut Command,
+    syncs: bool,
+    statfs: bool,
+) -> io::Result<UnixStream> {
+    let calls: Vec<_> =
+        CALLS.into_iter().filter(|_| syncs).chain(statfs.then_some(libc::SYS_statfs)).collect();
+    seccomp::intercept(command, &calls, libc::SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV)
 }
 
 impl Syncs {
@@ -91,6 +100,14 @@ impl Syncs {
         // `poll` would not notice a sync that was interrupted at once.
         while self.can_block || self.events(PollTimeout::NONE).contains(PollFlags::POLLIN) {
             match self.listener.receive() {
+                Ok(call) if libc::c_long::from(call.data.nr) == libc::SYS_statfs => {
+                    let [path, result, ..] = call.data.args;
+                    // Its thread may have been killed.
+                    let _ = match cgroup::fake_statfs(call.pid, path, result) {
+                        Ok(true) => self.listener.complete(call.id),
+                        _ => self.listener.respond(call.id, Ok(())),
+                    };
+                }
                 Ok(call) => {
                     let subject = match libc::c_long::from(call.data.nr) {
                         libc::SYS_msync => Subject::Mapping,

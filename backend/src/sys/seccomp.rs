@@ -20,17 +20,22 @@ pub fn intercept(
     let (ours, theirs) = UnixStream::pair()?;
     let filter = filter(calls);
     let install = move || -> io::Result<()> {
-        set_no_new_privs()?;
         let program =
             libc::sock_fprog { len: filter.len() as u16, filter: filter.as_ptr().cast_mut() };
-        for more in [optional_flags, 0] {
-            let (mode, flags) =
-                (libc::SECCOMP_SET_MODE_FILTER, libc::SECCOMP_FILTER_FLAG_NEW_LISTENER | more);
-            // SAFETY: the program and its instructions live until the call returns.
-            let listener =
-                unsafe { libc::syscall(libc::SYS_seccomp, mode, flags, &raw const program) };
-            if listener >= 0 {
-                return send(theirs.as_raw_fd(), listener as RawFd, u8::from(more != 0));
+        // With CAP_SYS_ADMIN, setuid programs such as `sudo` can stay what they are.
+        for is_restricted in [false, true] {
+            if is_restricted {
+                set_no_new_privs()?;
+            }
+            for more in [optional_flags, 0] {
+                let (mode, flags) =
+                    (libc::SECCOMP_SET_MODE_FILTER, libc::SECCOMP_FILTER_FLAG_NEW_LISTENER | more);
+                // SAFETY: the program and its instructions live until the call returns.
+                let listener =
+                    unsafe { libc::syscall(libc::SYS_seccomp, mode, flags, &raw const program) };
+                if listener >= 0 {
+                    return send(theirs.as_raw_fd(), listener as RawFd, u8::from(more != 0));
+                }
             }
         }
         // Where the kernel refuses it, the process runs all the same.
@@ -112,6 +117,12 @@ impl Listener {
             Err(error) => (-(error as i32), 0),
         };
         let mut response = libc::seccomp_notif_resp { id, val: 0, error, flags };
+        self.control(libc::SECCOMP_IOCTL_NOTIF_SEND, &mut response)
+    }
+
+    /// Makes a call return 0 without executing it.
+    pub fn complete(&self, id: u64) -> nix::Result<()> {
+        let mut response = libc::seccomp_notif_resp { id, val: 0, error: 0, flags: 0 };
         self.control(libc::SECCOMP_IOCTL_NOTIF_SEND, &mut response)
     }
 

@@ -29,6 +29,7 @@ services:
         echo hosts $$(grep -c db /etc/hosts), routes $$(ip route | grep -c ^default)
         echo $$(wget -qO- db/hooked), $$(ulimit -Sn) $$(ulimit -Hn) $$(cat /proc/sys/net/core/somaxconn)
         cd /sys/fs/cgroup; echo $$(cat memory.max cpu.max) $$(grep -c ' /sys/fs/cgroup .* cgroup2 ' /proc/self/mountinfo)
+        stat -fc %t /sys/fs/cgroup
         touch /done; exec sleep 1000
 "#;
 
@@ -36,7 +37,7 @@ fn finds_what_it_needs(project: &Project, flags: &str) {
     let ended = project.run(RESTART, flags).code(0);
     assert!(!ended.err.contains("ignored"), "{ended}");
     let expected = "postgres has 1\nweb has 2\nnobody has 0\nhosts 0, routes 1\nhook 999 /tmp, 300 400 777\n\
-                    67108864 150000 100000 1\n";
+                    67108864 150000 100000 1\n63677270\n";
     assert_eq!(project.log(4), expected);
 }
 

@@ -108,7 +108,7 @@ fn a_ticket_expires_while_nothing_happens() {
 /// The second run gets the network of the first.
 #[test(slow, needs(Namespaces, Python, Program(BUSYBOX), Program("redis-server")))]
 fn clients_reach_a_recreated_service_through_errors_and_pieces_in_real_time() {
-    let faults = "recreate: { victims: [all], every: 1h, lasts: 10ms }, split: { every: 200ms }, \
+    let faults = "recreate: { victims: [all], every: 5s, lasts: 10ms }, split: { every: 200ms }, \
                   http: { every: 200ms, share: 10%, delay: 100ms }";
     let project = application();
     let keys = only(faults).replace("3s\nrecovery: 4s", "12s\nrecovery: 5m");

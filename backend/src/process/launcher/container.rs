@@ -4,7 +4,8 @@ use super::command::Commands;
 use super::contract::{Group, Launcher, Probing, Site, Software, Start, Symptoms};
 use crate::antithesis;
 use crate::container::{
-    Condition, Container, Lifecycle, Manifest, Mount, Mounted, Source, Trees, cgroup, runtime,
+    Condition, Container, Lifecycle, Limits, Manifest, Mount, Mounted, Source, Trees, cgroup,
+    runtime,
 };
 use crate::process::{Kind, NodeCommand};
 use chaos::plan::ClusterSpec;
@@ -197,7 +198,8 @@ impl Launcher for Containers {
             container,
         };
         start.write(&state(site, node))?;
-        Ok((vec![self.command(site, node, &[])], Nanos::ZERO))
+        let has_cgroup_files = start.container.lifecycle.limits != Limits::default();
+        Ok((vec![NodeCommand { has_cgroup_files, ..self.command(site, node, &[]) }], Nanos::ZERO))
     }
 
     fn is_container(&self, node: NodeId) -> bool {

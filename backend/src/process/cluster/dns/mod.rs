@@ -17,11 +17,14 @@ use chaos::faults::dns::DnsFailure;
 use chaos::network::Endpoint;
 use chaos::world::troubles::Harm;
 use chaos_node::NodeId;
+use nix::errno::Errno;
+use nix::sys::socket::{SockaddrIn, recvfrom};
 use simple_dns::Packet;
 use socket2::{Domain, SockRef, Socket, Type};
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, UdpSocket};
+use std::os::fd::AsRawFd;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, Weak};
 use std::thread::Builder;
@@ -138,9 +141,12 @@ impl Drop for NameServer {
 fn serve(socket: &UdpSocket, state: &Weak<Mutex<State>>) {
     let mut buffer = [0; 1500];
     loop {
-        match (socket.recv_from(&mut buffer), state.upgrade()) {
-            (Ok((length, from)), Some(state)) => lock(&state).respond(&buffer[..length], from),
-            (Err(error), Some(_)) if error.kind() == io::ErrorKind::Interrupted => {}
+        // That of `std` panics at the end, when there is no sender.
+        match (recvfrom::<SockaddrIn>(socket.as_raw_fd(), &mut buffer), state.upgrade()) {
+            (Ok((length, Some(from))), Some(state)) => {
+                lock(&state).respond(&buffer[..length], from.into())
+            }
+            (Err(Errno::EINTR), Some(_)) => {}
             _ => return,
         }
     }
