@@ -30,11 +30,11 @@ pub mod targets;
 #[allow(clippy::disallowed_methods, reason = "an edge: it runs futures on threads")]
 mod why;
 
-use chaos_backend::{environment, memory, output, sys};
+use chaos_os::{allocator, environment, memory, output};
 
+pub use allocator::Allocator;
 #[doc(hidden)]
 pub use chaos_backend::{antithesis, compose, container, exact, image, process};
 #[doc(hidden)]
 pub use chaos_host as host;
 pub use cli::{ExitCode, main};
-pub use sys::allocator::Allocator;

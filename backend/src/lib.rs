@@ -10,18 +10,14 @@ pub mod antithesis;
 pub mod compose;
 #[allow(clippy::disallowed_methods, reason = "an edge: it reads projects and starts containers")]
 pub mod container;
-#[allow(clippy::disallowed_methods, reason = "an edge: it reads the environment")]
-pub mod environment;
 #[allow(clippy::disallowed_methods, reason = "an edge: it runs clusters in a Linux of their own")]
 pub mod exact;
 #[allow(clippy::disallowed_methods, reason = "an edge: it stores files and runs container engines")]
 pub mod image;
-#[allow(clippy::disallowed_methods, reason = "an edge: it reads limits of the system")]
-pub mod memory;
-pub mod output;
 #[allow(clippy::disallowed_methods, reason = "an edge: it runs clusters of real processes")]
 pub mod process;
 #[allow(clippy::disallowed_methods, reason = "an edge: it makes system calls")]
 pub mod sys;
 
 use chaos_host as host;
+use chaos_os::{environment, memory, output};

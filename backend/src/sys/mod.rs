@@ -1,8 +1,7 @@
-//! Safe wrappers of the Linux interfaces that `std` and `nix` lack. `unsafe` is denied everywhere else.
+//! Safe wrappers of the Linux interfaces that `std` and `nix` lack. `unsafe` is denied in the rest of the crate.
 
 #![allow(unsafe_code, reason = "this module exists to contain it")]
 
-pub mod allocator;
 #[cfg(target_arch = "x86_64")]
 pub mod clock_shim;
 pub mod container;

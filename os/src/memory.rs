@@ -3,7 +3,7 @@
 use nix::sys::resource::{Resource, getrlimit};
 use std::fs;
 
-/// How many bytes this process can still take, as far as limits and the system tell.
+/// How many bytes this process can still take, by its limits and, on Linux, by the free memory.
 pub fn left() -> u64 {
     // Limits of a container, in versions 2 and 1 of control groups.
     const CONTAINER: [&str; 2] =

@@ -1,6 +1,5 @@
 //! The allocator, which prints a message instead of aborting when memory is exhausted.
 
-use super::process::exit_now;
 use mimalloc::MiMalloc;
 use std::alloc::{GlobalAlloc, Layout};
 use std::sync::{Mutex, PoisonError};
@@ -41,7 +40,8 @@ fn say_last_words() {
     };
     // SAFETY: the pointer and the length are those of `words`.
     unsafe { libc::write(to, words.as_ptr().cast(), words.len()) };
-    exit_now(code);
+    // SAFETY: no code of this program runs afterwards.
+    unsafe { libc::_exit(code.into()) }
 }
 
 // SAFETY: `MiMalloc` does the work.
