@@ -1,4 +1,5 @@
-//! Puts the files of `workloads` into the program (`src/campaign/shipped.rs`).
+//! Puts the files of `workloads` into the program (`src/campaign/shipped.rs`), and sets `cfg(backend)` if it
+//! has the backend (`src/platform/mod.rs`).
 
 #![allow(clippy::disallowed_methods, reason = "it reads the package's own files")]
 
@@ -6,6 +7,11 @@ use std::path::PathBuf;
 use std::{env, fs, io};
 
 fn main() -> io::Result<()> {
+    println!("cargo::rustc-check-cfg=cfg(backend)");
+    let is_linux = env::var_os("CARGO_CFG_TARGET_OS").is_some_and(|os| os == "linux");
+    if is_linux && env::var_os("CARGO_FEATURE_BACKEND").is_some() {
+        println!("cargo::rustc-cfg=backend");
+    }
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or(io::ErrorKind::NotFound)?);
     println!("cargo::rerun-if-changed=workloads");
     let (mut folders, mut entries) = (vec![PathBuf::from("workloads")], Vec::new());

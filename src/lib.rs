@@ -6,7 +6,8 @@
 //! YAML ─load→ Workload ─plan(seed)→ Plan ─execute(world)→ Execution ─check→ Verdict ─report→ files
 //! ```
 //!
-//! Real clusters run in `chaos-backend`. This crate has the commands, campaigns and reports.
+//! This crate has the commands, campaigns and reports. Real clusters run in `chaos-backend`, which needs Linux
+//! and the default feature `backend`.
 //!
 //! The API is [`main`] alone. The modules are public only for this package's own tests, benches and
 //! examples.
@@ -17,24 +18,30 @@
 mod campaign;
 #[allow(clippy::disallowed_methods, reason = "an edge: it reads the user's files")]
 mod cli;
+#[allow(clippy::disallowed_methods, reason = "an edge: it opens real clusters")]
+mod platform;
 #[doc(hidden)]
 pub mod record;
 #[doc(hidden)]
 #[allow(clippy::disallowed_methods, reason = "an edge: it writes files and to the terminal")]
 pub mod report;
+#[cfg(backend)]
 mod secrets;
+#[cfg(backend)]
 pub mod server;
 mod sync;
 #[doc(hidden)]
 pub mod targets;
+#[cfg(backend)]
 #[allow(clippy::disallowed_methods, reason = "an edge: it runs futures on threads")]
 mod why;
 
-use chaos_os::{allocator, environment, memory, output};
+#[cfg(backend)]
+use chaos_os::environment;
+use chaos_os::{allocator, memory, output};
 
 pub use allocator::Allocator;
-#[doc(hidden)]
-pub use chaos_backend::{antithesis, compose, container, exact, image, process};
-#[doc(hidden)]
-pub use chaos_host as host;
 pub use cli::{ExitCode, main};
+#[cfg(backend)]
+#[doc(hidden)]
+pub use platform::{antithesis, compose, container, exact, host, image, process};

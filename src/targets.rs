@@ -1,10 +1,9 @@
 //! The systems under test that come with the tool.
 
-use crate::server::Server;
+use crate::platform;
 use chaos::check::Property;
 use chaos::targets::{Subject, Targets};
 use chaos_node::Target;
-use std::sync::Arc;
 
 /// All of them, with the properties that only some of them have.
 pub fn builtin() -> Targets {
@@ -34,8 +33,7 @@ pub fn builtin() -> Targets {
     ];
     let systems = chaos_third_party::systems().into_iter().map(Subject::System);
     let known = hosted.into_iter().map(Subject::Hosted).chain(systems).collect();
-    Targets::new(known, |plan| Ok(Arc::new(Server::new(plan)?)))
-        .with_compose(crate::container::project::read)
+    platform::targets(known)
 }
 
 #[cfg(test)]

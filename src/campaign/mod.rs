@@ -8,7 +8,6 @@
 //! them, and `campaign.json` keeps them with the text of the workloads ([`SavedOptions`]), so that
 //! `--resume` and `chaos merge` work even if the workload files have changed.
 
-pub mod containers;
 mod controls;
 mod coverage;
 pub mod engine;
@@ -44,7 +43,10 @@ pub use regressions::keep as keep_regression;
 pub use replay_command::{ReplayCommand, quoted};
 pub use results::Finished;
 pub use world::WorldNeeds;
+#[cfg(backend)]
+pub use world::processors;
 
+use crate::platform;
 use crate::record::{CampaignStart, RunRecord, SavedFailure, Sink, WorkloadStart};
 use crate::report::folder::{read_failure, read_plan};
 use crate::report::{
@@ -125,7 +127,7 @@ impl Campaign {
         };
         let mut loaded = saved.load(targets)?;
         saved.origin = origin::here(&loaded);
-        saved.options.world.suit(&loaded, targets)?;
+        platform::suit(&mut saved.options.world, &loaded, targets)?;
         saved.pin(&mut loaded)?;
         let single = options.runs.is_none_or(|runs| runs.get() == 1)
             && options.budget.is_none()
@@ -157,6 +159,7 @@ impl Campaign {
     ) -> Result<Campaign, Failure> {
         let (journal, file) = Journal::open(folder).usage()?;
         let mut saved = SavedOptions::of(&journal.start, folder)?;
+        platform::check_world(&saved.options.world)?;
         saved.options.jobs = options.jobs.or(saved.options.jobs);
         saved.options.budget = options.budget.or(saved.options.budget);
         saved.options.run_timeout = options.run_timeout.or(saved.options.run_timeout);
@@ -190,6 +193,7 @@ impl Campaign {
     pub fn shard(folder: &Path, index: u64, targets: &Targets) -> Result<Campaign, Failure> {
         let start = begun(folder).usage()?;
         let SavedOptions { options, workloads, sampling, .. } = SavedOptions::of(&start, folder)?;
+        platform::check_world(&options.world)?;
         let of = options.engine.shards.map_or(1, NonZeroU64::get);
         let shard = Shard::new(index, of).ok_or_else(|| anyhow!("shard {index} of {of}"));
         let out = folder.join(engine::pod::folder(index));
@@ -363,8 +367,8 @@ impl Campaign {
             systems: self.source.systems(),
             sizes: self.source.sizes(),
         };
-        self.start.versions.extend(needs.versions(targets));
-        let warnings = needs.warnings(targets);
+        self.start.versions.extend(platform::versions(&needs, targets));
+        let warnings = platform::warnings(&needs, targets);
         let chosen = !self.start.out.as_os_str().is_empty();
         let (world, out) = needs.open(targets, || match chosen {
             true => Ok(self.start.out.clone()),
@@ -521,7 +525,7 @@ impl SavedOptions {
     /// Gets the images of the loaded workloads, and remembers them.
     fn pin(&mut self, loaded: &mut [Workload]) -> Result<(), Failure> {
         for (text, workload) in self.workloads.iter_mut().zip(loaded) {
-            workloads::complete(workload, &self.options.world, &self.options.out)?;
+            platform::complete(workload, &self.options.world, &self.options.out)?;
             text.pinned = workload.target.server.as_ref().and_then(|server| server.pinned.clone());
         }
         Ok(())

@@ -5,10 +5,8 @@ use super::engine::EngineOptions;
 use super::machine::MachineOptions;
 use super::order::Shard;
 use super::replay_command::quoted;
-use crate::process::Isolation;
 use chaos::world::WorldKind;
 use chaos_node::Nanos;
-use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -164,8 +162,8 @@ pub struct WorldOptions {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub exact: bool,
     /// How nodes are isolated from each other
-    #[arg(long, value_parser = isolations(), default_value = "auto", conflicts_with = "sim")]
-    pub isolation: Isolation,
+    #[arg(long, value_enum, default_value = "auto", conflicts_with = "sim")]
+    pub isolation: IsolationOption,
     /// Keep the nodes' files on this disk during a run, instead of in memory
     #[arg(long, value_name = "DIR", conflicts_with = "sim")]
     pub data_dir: Option<PathBuf>,
@@ -176,6 +174,17 @@ pub struct WorldOptions {
     #[command(flatten)]
     #[serde(default, skip_serializing_if = "MachineOptions::is_default")]
     pub machine: MachineOptions,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
+pub enum IsolationOption {
+    /// Network namespaces if they are allowed, otherwise loopback
+    #[default]
+    Auto,
+    /// Network namespaces; fail if they are not allowed
+    Namespaces,
+    /// Loopback addresses, with relays between the nodes
+    Loopback,
 }
 
 impl WorldOptions {
@@ -194,20 +203,6 @@ fn was_random() -> bool {
     true
 }
 
-fn isolations() -> impl TypedValueParser<Value = Isolation> {
-    let values = [
-        ("auto", "Network namespaces if they are allowed, otherwise loopback"),
-        ("namespaces", "Network namespaces; fail if they are not allowed"),
-        ("loopback", "Loopback addresses, with relays between the nodes"),
-    ];
-    let values = values.map(|(name, help)| PossibleValue::new(name).help(help));
-    PossibleValuesParser::new(values).map(|name| match name.as_str() {
-        "namespaces" => Isolation::Namespaces,
-        "loopback" => Isolation::Loopback,
-        _ => Isolation::Auto,
-    })
-}
-
 /// The options as words of a command line, each after a space.
 impl fmt::Display for WorldOptions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -218,9 +213,9 @@ impl fmt::Display for WorldOptions {
             f.write_str(" --exact")?;
         }
         match self.isolation {
-            Isolation::Auto => {}
-            Isolation::Namespaces => f.write_str(" --isolation namespaces")?,
-            Isolation::Loopback => f.write_str(" --isolation loopback")?,
+            IsolationOption::Auto => {}
+            IsolationOption::Namespaces => f.write_str(" --isolation namespaces")?,
+            IsolationOption::Loopback => f.write_str(" --isolation loopback")?,
         }
         for path in &self.images {
             write!(f, " --images {}", quoted(&path.to_string_lossy()))?;

@@ -64,8 +64,7 @@ pub fn quoted(word: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::{ReplayCommand, quoted};
-    use crate::campaign::options::WorldOptions;
-    use crate::process::Isolation;
+    use crate::campaign::options::{IsolationOption, WorldOptions};
     use std::path::Path;
 
     #[test]
@@ -78,7 +77,7 @@ mod tests {
 
     #[test]
     fn the_command_names_everything_that_differs_from_the_defaults() {
-        let isolation = Isolation::Loopback;
+        let isolation = IsolationOption::Loopback;
         let world =
             WorldOptions { isolation, data_dir: Some("my disk".into()), ..WorldOptions::default() };
         let command = ReplayCommand {

@@ -1,12 +1,13 @@
 //! The results of a campaign so far. Every report hears of them through events.
 
 use crate::output::print_error;
-use crate::process::{children_cpu_time, cpu_time};
 use crate::record::{
     CampaignEnd, CampaignEvent, CampaignStart, Control, RunRecord, ShrunkRun, Sink,
 };
 use crate::report::Took;
 use chaos_node::Nanos;
+use nix::sys::resource::{Usage, UsageWho, getrusage};
+use nix::sys::time::TimeValLike;
 use std::collections::BTreeMap;
 use std::io;
 use std::time::Instant;
@@ -33,14 +34,15 @@ pub(super) struct Results {
 
 impl Results {
     pub(super) fn new(start: CampaignStart, sinks: Vec<Box<dyn Sink>>) -> Results {
-        let (end, earlier_cpu, began) = (CampaignEnd::of(&start), cpu_time(), Instant::now());
+        let (end, earlier_cpu, began) =
+            (CampaignEnd::of(&start), cpu_time(UsageWho::RUSAGE_SELF), Instant::now());
         let mut results = Results {
             end,
             sinks,
             unsaved: Vec::new(),
             is_full: false,
             earlier_cpu,
-            earlier_children: children_cpu_time(),
+            earlier_children: cpu_time(UsageWho::RUSAGE_CHILDREN),
             began,
         };
         results.emit(&CampaignEvent::Started(start));
@@ -141,12 +143,18 @@ impl Results {
 
     pub(super) fn finish(mut self) -> Finished {
         self.end.elapsed = self.began.elapsed().into();
-        self.end.tester_cpu += cpu_time().saturating_sub(self.earlier_cpu);
+        self.end.tester_cpu += cpu_time(UsageWho::RUSAGE_SELF).saturating_sub(self.earlier_cpu);
         // Guests, clients and the trials of shrinking are children, but no run counts them.
-        let children = children_cpu_time().saturating_sub(self.earlier_children);
+        let children = cpu_time(UsageWho::RUSAGE_CHILDREN).saturating_sub(self.earlier_children);
         self.end.node_cpu = self.end.node_cpu.max(children);
         let end = self.end.clone();
         self.emit(&CampaignEvent::Ended(Box::new(end.clone())));
         Finished { end, unsaved: self.unsaved }
     }
+}
+
+/// The CPU time so far of this process, or of its children that have exited, with that of theirs.
+fn cpu_time(who: UsageWho) -> Nanos {
+    let time = |usage: Usage| (usage.user_time() + usage.system_time()).num_nanoseconds() as u64;
+    Nanos(getrusage(who).map(time).unwrap_or_default())
 }

@@ -1,15 +1,11 @@
 //! Reads what a command line names: workload files, folders of them, and plans.
 
-use super::containers;
 use super::failure::{Blame, Failure};
 use super::folders::file_name;
 use super::options::{CampaignOptions, WorldOptions};
 use super::replay_command::quoted;
 use super::shipped;
-use crate::antithesis::templates;
-use crate::compose::{has_compose_keys, is_compose_file, read_text};
-use crate::container::project::workload_of;
-use crate::output::print_error;
+use crate::platform;
 use crate::report::file::{MOST_JSON, read as read_file};
 use anyhow::{Context, anyhow};
 use chaos::plan::{PLAN_VERSION, Plan};
@@ -38,16 +34,7 @@ pub struct WorkloadText {
 impl WorkloadText {
     /// Reads a workload file, or makes one for a Compose file.
     pub fn read(file: PathBuf) -> Result<WorkloadText, Failure> {
-        // It may be in UTF-16, which a workload may not.
-        let whole = fs::metadata(&file)
-            .ok()
-            .filter(fs::Metadata::is_file)
-            .and_then(|_| fs::File::open(&file).ok());
-        let is_compose =
-            whole.and_then(|it| read_text(it).ok()).is_some_and(|it| is_compose_file(&it));
-        let own = (!is_compose).then(|| text(&file)).transpose().usage()?;
-        // Then reading the project says that it is too large.
-        let text = own.filter(|it| !has_compose_keys(it)).unwrap_or_else(|| workload_of(&file));
+        let text = platform::workload_text(&file, || text(&file).usage())?;
         Ok(WorkloadText { text, file, pinned: None })
     }
 
@@ -175,8 +162,10 @@ pub fn plan(
             ))
             .usage();
         }
-        let plan =
-            saved_plan(&file, targets).with_context(|| file.display().to_string()).usage()?;
+        let name = || file.display().to_string();
+        let plan = saved_plan(&file).with_context(name).usage()?;
+        platform::check_target(&plan.target, targets)?;
+        plan.check(targets).map_err(|problem| anyhow!(problem)).with_context(name).usage()?;
         return Ok(match (world.exact, plan.boot.is_some() || plan.machine.is_some()) {
             (false, _) => plan,
             (true, false) => world.machine.assign(plan, 0),
@@ -188,7 +177,7 @@ pub fn plan(
     }
     let seed = seed.ok_or_else(|| anyhow!("{place}: a workload needs its --seed")).usage()?;
     let mut workload = WorkloadText::read(what.to_owned())?.load(mutant, node_args, targets)?;
-    complete(&mut workload, world, out)?;
+    platform::complete(&mut workload, world, out)?;
     let plan = draw::plan(&workload, seed);
     Ok(match boot.filter(|_| world.exact) {
         Some(boot) => world.machine.assign(plan.with_boot(boot), 0),
@@ -196,29 +185,13 @@ pub fn plan(
     })
 }
 
-/// Gets the images of a workload, and finds its test templates.
-pub(super) fn complete(
-    workload: &mut Workload,
-    world: &WorldOptions,
-    out: &Path,
-) -> Result<(), Failure> {
-    containers::pin(&mut workload.target, world, out)?;
-    if let Some(startup) = &mut workload.startup {
-        *startup = containers::startup(&workload.target)?;
-    }
-    let warnings = templates::find(workload).map_err(|message| anyhow!(message)).usage()?;
-    warnings.iter().for_each(|warning| print_error(&format!("warning: {warning}")));
-    Ok(())
-}
-
 /// Reads a plan, which may have been edited by hand.
-fn saved_plan(file: &Path, targets: &Targets) -> anyhow::Result<Plan> {
+fn saved_plan(file: &Path) -> anyhow::Result<Plan> {
     let plan: Plan = serde_json::from_slice(&read_file(file, MOST_JSON)?)?;
     if plan.version != PLAN_VERSION {
         let found = plan.version;
         return Err(anyhow!("a plan of version {found}, this is version {PLAN_VERSION}"));
     }
-    plan.check(targets).map_err(|problem| anyhow!(problem))?;
     Ok(plan)
 }
 

@@ -1,14 +1,11 @@
-//! The subcommands and their options. Those of `chaos run` are
+//! The subcommands and their options, which are the same in every build. Those of `chaos run` are
 //! [`CampaignOptions`].
 
-use super::cache::CacheArgs;
 use super::export::Format;
-use super::pack::PackArgs;
-use super::saved_build::BuildArgs;
-use super::test::{CaptureArgs, TestArgs};
-use super::why::WhyArgs;
+use crate::campaign::engine::EngineOptions;
 use crate::campaign::engine::pod::Errand;
-use crate::campaign::options::{WorldOptions, positive};
+use crate::campaign::machine::MachineOptions;
+use crate::campaign::options::{ReportOptions, WorldOptions, positive};
 use crate::campaign::{CampaignOptions, MergeOptions};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
@@ -101,7 +98,8 @@ pub(super) enum Command {
     #[command(hide = true)]
     Inside,
     /// Fork nodes of the built-in protocols on request
-    #[command(hide = true, name = crate::process::fork_server::COMMAND)]
+    #[cfg_attr(backend, command(name = crate::platform::process::fork_server::COMMAND))]
+    #[command(hide = true)]
     ForkServer,
     /// Start the container of a node, or a command in it
     #[command(hide = true)]
@@ -132,6 +130,63 @@ pub(super) struct InitArgs {
     /// Take container images from this OCI layout or archive, or from a directory of them; can be repeated
     #[arg(long, value_name = "PATH")]
     pub(super) images: Vec<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct TestArgs {
+    /// Number of runs [default: 10, or unlimited with --budget or --until-fail]
+    #[arg(short = 'n', long, value_name = "N", value_parser = positive::<NonZeroU64>)]
+    pub(super) runs: Option<NonZeroU64>,
+    /// Start new runs for this long, such as 30m
+    #[arg(long, value_name = "TIME")]
+    pub(super) budget: Option<chaos_node::Nanos>,
+    /// Run until the command fails
+    #[arg(long, conflicts_with = "runs")]
+    pub(super) until_fail: bool,
+    /// Stop at the first failure
+    #[arg(long)]
+    pub(super) fail_fast: bool,
+    /// Number of runs at once [default: adapts to the machine]
+    #[arg(short, long, value_name = "N", value_parser = positive::<NonZeroUsize>)]
+    pub(super) jobs: Option<NonZeroUsize>,
+    /// Seed of the first run; each following run adds 1 [default: random]
+    #[arg(long)]
+    pub(super) seed: Option<u64>,
+    /// The command fails if it takes longer than this, in virtual time [default: a minute more than Go's own limit, or 11m]
+    #[arg(long, value_name = "TIME")]
+    pub(super) timeout: Option<chaos_node::Nanos>,
+    /// Set a variable for the command; with only a name, pass yours on without saving its value; can be repeated
+    #[arg(short, long, value_name = "NAME[=VALUE]")]
+    pub(super) env: Vec<String>,
+    /// Run in real time, where failures do not reproduce
+    #[arg(long)]
+    pub(super) real_time: bool,
+    /// Print a line for every run, and every test in the table
+    #[arg(short, long)]
+    pub(super) verbose: bool,
+    /// Save the output of passing runs too
+    #[arg(long)]
+    pub(super) keep: bool,
+    /// Do not search for the cause of each failure
+    #[arg(long)]
+    pub(super) no_shrink: bool,
+    /// Folder for results; each campaign creates a new folder in it
+    #[arg(long, default_value = "reports", value_name = "DIR")]
+    pub(super) out: PathBuf,
+    #[command(flatten)]
+    pub(super) report: ReportOptions,
+    #[command(flatten)]
+    pub(super) machine: MachineOptions,
+    #[command(flatten)]
+    pub(super) engine: EngineOptions,
+    /// The test command, such as `go test -run X`, `pytest`, `cargo test` or `npm test`
+    #[arg(
+        required = true,
+        trailing_var_arg = true,
+        value_name = "COMMAND",
+        help_heading = "Arguments"
+    )]
+    pub(super) command: Vec<String>,
 }
 
 #[derive(Debug, Args)]
@@ -189,6 +244,29 @@ pub(super) struct ReplayArgs {
     pub(super) look: LookArgs,
     #[command(flatten)]
     pub(super) build: BuildArgs,
+}
+
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Exact runs of another build")]
+pub(super) struct BuildArgs {
+    /// The build of chaos and of the kernel to replay with [default: saved, unless the target is compiled into
+    /// your own program]
+    #[arg(long, value_enum, value_name = "WHICH")]
+    pub(super) build: Option<Which>,
+    /// If a pack, or a run without its build, does not reproduce, search other seeds for so long
+    #[arg(long, default_value = "30s", value_name = "TIME")]
+    pub(super) search: chaos_node::Nanos,
+    /// Run the programs in a pack, with your permissions
+    #[arg(long)]
+    pub(super) trust: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum Which {
+    /// The one that saved the run, from the cache
+    Saved,
+    /// This one
+    Current,
 }
 
 #[derive(Debug, Args)]
@@ -316,6 +394,43 @@ pub(super) struct ShrinkArgs {
 }
 
 #[derive(Debug, Args)]
+pub(super) struct WhyArgs {
+    /// The folder of an exact run that failed
+    pub(super) run: PathBuf,
+    /// Time limit for the futures
+    #[arg(long, default_value = "2m", value_name = "TIME")]
+    pub(super) time: chaos_node::Nanos,
+    /// Most futures of one moment
+    #[arg(long, default_value = "8", value_name = "N", value_parser = clap::value_parser!(u32).range(2..=100))]
+    pub(super) futures: u32,
+    /// What futures keep of the plan that has not begun [default: operations, or nothing if those alone fail]
+    #[arg(long, value_enum, value_name = "PART")]
+    pub(super) keep: Option<KeepArg>,
+    /// Number of runs at once [default: adapts to the machine]
+    #[arg(short, long, value_name = "N", value_parser = positive::<NonZeroUsize>)]
+    pub(super) jobs: Option<NonZeroUsize>,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(super) enum KeepArg {
+    /// Faults and operations: finds the moment of bad luck
+    All,
+    /// No new faults: finds the fault
+    Operations,
+    /// Only the final reads: finds the operation
+    Nothing,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct PackArgs {
+    /// The folder of an exact run
+    pub(super) run: PathBuf,
+    /// The file to write [default: WORKLOAD-SEED.chaospack]
+    #[arg(short, long, value_name = "FILE")]
+    pub(super) output: Option<PathBuf>,
+}
+
+#[derive(Debug, Args)]
 pub(super) struct MutantsArgs {
     /// The target, see `chaos list`
     pub(super) target: String,
@@ -394,6 +509,16 @@ pub(super) struct KernelArgs {
 }
 
 #[derive(Debug, Args)]
+pub(super) struct CacheArgs {
+    /// Delete the least recently used programs until at most so many megabytes are left; 0 deletes all
+    #[arg(long, value_name = "MB")]
+    pub(super) prune: Option<u64>,
+    /// The same for images and copies of mounted files, even if a running test uses them
+    #[arg(long, value_name = "MB")]
+    pub(super) prune_images: Option<u64>,
+}
+
+#[derive(Debug, Args)]
 pub(super) struct SchemaArgs {
     /// What to print
     #[arg(value_enum, default_value = "workload")]
@@ -434,6 +559,17 @@ pub(super) struct PodArgs {
     pub(super) folder: PathBuf,
     #[command(subcommand)]
     pub(super) errand: Option<Errand>,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct CaptureArgs {
+    /// Keep a copy of the program, because its tool deletes it
+    #[arg(long)]
+    pub(super) copy: bool,
+    /// The directory for the record
+    pub(super) records: PathBuf,
+    #[arg(last = true, required = true)]
+    pub(super) command: Vec<String>,
 }
 
 #[derive(Debug, Args)]

@@ -7,9 +7,9 @@ use crate::campaign::shipped;
 use chaos::faults::Kind as FaultKind;
 use chaos::plan::{NO_MODEL, Property};
 use chaos::targets::Targets;
-use chaos::workload::load;
 use chaos_checker::{Kind, maelstrom};
 use chaos_node::APIS;
+use serde_json::Value;
 use std::fmt::{Result as Written, Write};
 
 pub(super) fn list(targets: &Targets) -> Result<ExitCode, Failure> {
@@ -22,7 +22,9 @@ pub(super) fn list(targets: &Targets) -> Result<ExitCode, Failure> {
 fn write(out: &mut String, targets: &Targets) -> Written {
     writeln!(out, "workloads, for `chaos run NAME`")?;
     for (name, text) in shipped::ALL {
-        let about = load(name, text, targets).map(|workload| workload.about).unwrap_or_default();
+        // A build without the backend cannot load the workload of a server.
+        let keys: Value = serde_saphyr::from_str(text).unwrap_or_default();
+        let about = keys["about"].as_str().unwrap_or_default();
         writeln!(out, "  {name:<25} {about}")?;
     }
     writeln!(out, "\ntargets")?;

@@ -3,7 +3,6 @@
 use super::args::OpenArgs;
 use super::exit::{Blame, ExitCode, Failure};
 use super::say::say;
-use crate::process::find_program;
 use crate::report::folder::PAGE;
 use anyhow::{Context, anyhow};
 use std::env;
@@ -60,7 +59,7 @@ fn opener() -> anyhow::Result<PathBuf> {
     };
     match has_desktop {
         false => Err(failure("no desktop found")),
-        true => find_program("xdg-open").map_err(|_| failure("xdg-open not found")),
+        true => which::which("xdg-open").map_err(|_| failure("xdg-open not found")),
     }
 }
 

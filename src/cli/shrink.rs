@@ -2,11 +2,9 @@
 
 use super::args::ShrinkArgs;
 use super::exit::{Blame, ExitCode, Failure};
-use super::replay::restore_environment;
 use super::say::{complain, say};
 use crate::campaign::{
-    ReplayCommand, WorldNeeds, containers, folders, interrupt_on_signals, keep_regression, quoted,
-    workloads,
+    ReplayCommand, WorldNeeds, folders, interrupt_on_signals, keep_regression, quoted, workloads,
 };
 use crate::record::Replays;
 use crate::report::folder;
@@ -35,17 +33,23 @@ const TIME: Duration = Duration::from_secs(30);
 /// How often a plan is executed to see a violation on real processes.
 const ATTEMPTS: usize = 10;
 
-pub(super) fn shrink(args: &ShrinkArgs, targets: &Targets) -> Result<ExitCode, Failure> {
-    restore_environment(&args.what, &args.world);
-    let mut plan = workloads::plan(
+/// The plan that the command line names.
+pub(super) fn plan(args: &ShrinkArgs, targets: &Targets) -> Result<Plan, Failure> {
+    workloads::plan(
         &args.what,
         (args.seed, args.boot),
         args.mutant.as_deref(),
         &args.node_args,
         (&args.world, &args.out),
         targets,
-    )?;
-    containers::pin(&mut plan.target, &args.world, &args.out)?;
+    )
+}
+
+pub(super) fn shrink(
+    plan: &Plan,
+    args: &ShrinkArgs,
+    targets: &Targets,
+) -> Result<ExitCode, Failure> {
     let keeper = args
         .keep_regression
         .as_deref()
@@ -62,14 +66,14 @@ pub(super) fn shrink(args: &ShrinkArgs, targets: &Targets) -> Result<ExitCode, F
     let (world, out) = needs.open(targets, || folders::create(&args.out, &name))?;
     let world = &*world;
     let (began, deadline) = (Instant::now(), deadline(args, world)?);
-    let Some((goal, execution)) = violation(&plan, args.log.as_ref(), world, targets, &deadline)
+    let Some((goal, execution)) = violation(plan, args.log.as_ref(), world, targets, &deadline)
     else {
         // Nothing is left behind.
         let _ = std::fs::remove_dir(&out).and_then(|()| std::fs::remove_dir(&args.out));
         return nothing(args, world, &deadline);
     };
-    complain(&format!("{}\nfrom {}", goal.kind, Size::of(&plan)));
-    let (start, deadline) = ((&plan, Some(execution)), deadline.for_cost(began.elapsed()));
+    complain(&format!("{}\nfrom {}", goal.kind, Size::of(plan)));
+    let (start, deadline) = ((plan, Some(execution)), deadline.for_cost(began.elapsed()));
     let found = shrink::shrink_to(start, &goal, world, targets, &deadline, &mut progress());
     let took = Nanos::from_secs(began.elapsed().as_secs().max(1));
     let Some(execution) = found.execution else {

@@ -17,8 +17,10 @@ use super::file::{
     self, FolderError, MOST_JSON, MOST_LINES, json, json_lines, known_version, read_json, refused,
 };
 use super::{html, words};
-use crate::exact::Environment;
+#[cfg(backend)]
+use crate::platform::exact::Environment;
 use crate::record::{SavedFailure, ShrunkRun, Status};
+#[cfg(backend)]
 use crate::why::Finding;
 use chaos::check::{Outcome, foremost};
 use chaos::client::{Clients, by_session};
@@ -78,6 +80,7 @@ struct VerdictFile {
     origin: Option<String>,
     /// That of an exact run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg(backend)]
     environment: Option<Environment>,
     status: Status,
     outcomes: Vec<Outcome>,
@@ -190,6 +193,7 @@ pub(crate) fn write_plan(path: &Path, plan: &Plan) -> io::Result<()> {
 }
 
 /// Saves what `chaos why` found, and adds it to the report.
+#[cfg(backend)]
 pub(crate) fn write_why(
     folder: &Path,
     run: &Run<'_>,
@@ -224,6 +228,7 @@ fn verdict(run: &Run<'_>) -> VerdictFile {
     let origin = std::env::current_dir().ok().filter(|_| is_own || is_exact);
     VerdictFile {
         origin: origin.map(|it| it.display().to_string()),
+        #[cfg(backend)]
         environment: is_exact.then(|| Environment::of(&run.plan.target)),
         version: FOLDER_VERSION,
         chaos: env!("CARGO_PKG_VERSION").to_owned(),
@@ -328,6 +333,7 @@ pub fn read_origin(folder: &Path) -> Option<PathBuf> {
 }
 
 /// Reads the environment of an exact run, if it was saved.
+#[cfg(backend)]
 pub fn read_environment(folder: &Path) -> Option<Environment> {
     let verdict = read_json::<VerdictFile>(&folder.join("verdict.json")).ok()?;
     verdict.environment.filter(Environment::is_valid)

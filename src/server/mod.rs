@@ -16,7 +16,7 @@ mod roles;
 
 pub use roles::addresses_of;
 
-use crate::antithesis;
+use crate::platform::antithesis;
 use chaos::plan::server::{ClientRules, Mistake, NAME, ServerPlan, User};
 use chaos::plan::template::Templates;
 use chaos_node::behaviour::Api;

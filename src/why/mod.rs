@@ -10,7 +10,7 @@ mod finding;
 pub use curve::{Interval, Tally};
 pub use finding::{Finding, injected, of};
 
-use crate::exact::Exact;
+use crate::platform::exact::Exact;
 use crate::sync::lock;
 use chaos::check::{Property, Verdict, Violation, ViolationKind, check};
 use chaos::driver::Keep;

@@ -15,7 +15,6 @@ pub use kubernetes::TEMPLATE;
 pub(super) use follow::{Follower, Problems};
 
 use super::failure::{Blame, Failure};
-use crate::process::find_program;
 use anyhow::{Context, anyhow};
 use clap::{Args, ValueEnum};
 use kubernetes::Kubernetes;
@@ -63,7 +62,7 @@ impl EngineOptions {
     /// template are reported first.
     pub(super) fn check(&self) -> Result<(), Failure> {
         match self.on {
-            Some(EngineOption::Slurm) if find_program("sbatch").is_err() => {
+            Some(EngineOption::Slurm) if which::which("sbatch").is_err() => {
                 Err(missing("sbatch", "Slurm")).unavailable()
             }
             _ => Ok(()),

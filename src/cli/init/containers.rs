@@ -1,7 +1,7 @@
 //! The workload of a Compose project or a Dockerfile, which names them and leaves the rest to chaos.
 
 use super::{read, scalar};
-use crate::compose::{Condition, Project, Service, is_compose_file};
+use crate::platform::compose::{Condition, Project, Service, is_compose_file};
 use anyhow::anyhow;
 use chaos::text::one_line;
 use std::cmp::Reverse;

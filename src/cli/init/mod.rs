@@ -12,7 +12,7 @@ pub(super) use openapi::served::describe;
 use super::args::InitArgs;
 use super::exit::{Blame, ExitCode, Failure};
 use super::say::say;
-use crate::compose;
+use crate::platform::compose;
 use anyhow::{Context, anyhow};
 use chaos::targets::Targets;
 use chaos::text::one_line;

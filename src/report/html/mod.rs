@@ -8,12 +8,14 @@ mod data;
 mod machine;
 mod run;
 mod search;
+#[cfg(backend)]
 mod why;
 
 pub use campaign::index_page;
 pub(crate) use campaign::running_page;
 pub use run::run_page;
 pub(super) use run::with_link;
+#[cfg(backend)]
 pub(super) use why::with_why;
 
 use chaos::notes::Exchange;

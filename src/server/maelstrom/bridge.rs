@@ -8,7 +8,7 @@ use super::LONGEST;
 use super::hub::Note;
 use super::names::Names;
 use super::services::Services;
-use crate::process::family;
+use crate::platform::process::family;
 use crate::sync::lock;
 use anyhow::{Context, Result, anyhow, bail};
 use chaos_node::NodeId;
@@ -168,7 +168,7 @@ fn carry(
     let mut number = u64::from(std::process::id()) << 32;
     let mut line = Vec::new();
     while read(output, &mut line)? {
-        if crate::antithesis::is_banner(&line) {
+        if crate::platform::antithesis::is_banner(&line) {
             continue;
         }
         let message: Message<'_> =

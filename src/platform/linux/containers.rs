@@ -1,12 +1,12 @@
 //! Pins the containers of a target before its first run, and chooses a world that can run them.
 
-use super::failure::{Blame, Failure};
-use super::options::WorldOptions;
-use crate::container::{self, Manifest, PinError, Sources};
-use crate::exact::kernel;
-use crate::image::Store;
+use crate::campaign::options::{IsolationOption, WorldOptions};
+use crate::campaign::{Blame, Failure};
 use crate::output::print_error;
-use crate::process::{Ids, Isolation};
+use crate::platform::container::{self, Manifest, PinError, Sources};
+use crate::platform::exact::kernel;
+use crate::platform::image::Store;
+use crate::platform::process::Ids;
 use anyhow::anyhow;
 use chaos::plan::TargetPlan;
 use chaos::world::WorldKind;
@@ -56,7 +56,7 @@ pub fn startup(target: &TargetPlan) -> Result<Nanos, Failure> {
 
 /// Many images switch users. If this user has only one id, that works in exact runs alone.
 pub(super) fn suit_ids(world: &mut WorldOptions) {
-    let is_free = world.isolation == Isolation::Auto && world.data_dir.is_none();
+    let is_free = world.isolation == IsolationOption::Auto && world.data_dir.is_none();
     if world.kind() != WorldKind::Processes || Ids::available() != Ids::Single {
         return;
     }

@@ -1,10 +1,10 @@
 //! `chaos kernel`: builds the Linux kernel of exact runs.
 
-use super::args::KernelArgs;
-use super::exit::{Blame, ExitCode, Failure};
-use super::say::{complain, say};
 use crate::campaign::interrupt_on_signals;
-use crate::exact::kernel::{BuildError, LinuxSource, build, cached};
+use crate::cli::args::KernelArgs;
+use crate::cli::exit::{Blame, ExitCode, Failure};
+use crate::cli::say::{complain, say};
+use crate::platform::exact::kernel::{BuildError, LinuxSource, build, cached};
 use anyhow::Context;
 
 pub(super) fn kernel(args: &KernelArgs) -> Result<ExitCode, Failure> {

@@ -1,9 +1,9 @@
 //! `chaos node` and `chaos maelstrom`: host one node as a real process.
 
-use super::args::NodeArgs;
-use super::exit::ExitCode;
-use crate::host::{self, HostConfig};
-use crate::process::fork_server;
+use crate::cli::args::NodeArgs;
+use crate::cli::exit::ExitCode;
+use crate::platform::host::{self, HostConfig};
+use crate::platform::process::fork_server;
 use crate::server::maelstrom::bridge;
 use chaos::targets::Targets;
 use std::process;

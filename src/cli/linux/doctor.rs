@@ -1,11 +1,11 @@
 //! `chaos doctor`: checks whether this machine can run real clusters, and exact runs.
 
-use super::exit::{ExitCode, Failure};
-use super::say::say;
-use crate::exact::kernel::{self, KernelError};
-use crate::exact::{Exact, Host};
-use crate::image::installed_engines;
-use crate::process::{Finding, container_ids, diagnose};
+use crate::cli::exit::{ExitCode, Failure};
+use crate::cli::say::say;
+use crate::platform::exact::kernel::{self, KernelError};
+use crate::platform::exact::{Exact, Host};
+use crate::platform::image::installed_engines;
+use crate::platform::process::{Finding, container_ids, diagnose};
 
 pub(super) fn doctor() -> Result<ExitCode, Failure> {
     let findings = diagnose();

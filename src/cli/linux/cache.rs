@@ -1,24 +1,14 @@
 //! `chaos cache`: lists and prunes the images, and the builds that saved exact runs need.
 
-use super::exit::{Blame, ExitCode, Failure};
-use super::say::say;
-use crate::exact::builds::{self, Cache, Entry, MB};
-use crate::image::{self, Cached, Store};
+use crate::cli::args::CacheArgs;
+use crate::cli::exit::{Blame, ExitCode, Failure};
+use crate::cli::say::say;
+use crate::platform::exact::builds::{self, Cache, Entry, MB};
+use crate::platform::image::{self, Cached, Store};
 use anyhow::Context;
 use chaos::story::words::count;
-use clap::Args;
 use jiff::Zoned;
 use std::time::SystemTime;
-
-#[derive(Debug, Args)]
-pub(super) struct CacheArgs {
-    /// Delete the least recently used programs until at most so many megabytes are left; 0 deletes all
-    #[arg(long, value_name = "MB")]
-    prune: Option<u64>,
-    /// The same for images and copies of mounted files, even if a running test uses them
-    #[arg(long, value_name = "MB")]
-    prune_images: Option<u64>,
-}
 
 pub(super) fn cache(args: &CacheArgs) -> Result<ExitCode, Failure> {
     let (cache, store) = (Cache::open().usage()?, Store::open().usage()?);

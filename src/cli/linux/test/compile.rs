@@ -6,14 +6,14 @@
 use super::cache;
 use crate::campaign::{Blame, Failure, quoted};
 use crate::cli::ExitCode;
+use crate::cli::args::CaptureArgs;
 use crate::cli::say::complain;
-use crate::process::find_program;
+use crate::platform::process::find_program;
 use anyhow::{Context, anyhow};
 use chaos_node::Nanos;
-use clap::Args;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{self, Command, Stdio};
 use std::{env, fs};
 
@@ -31,17 +31,6 @@ const DAY: Nanos = Nanos::from_secs(24 * 3600);
 /// The flags with which a user selects Cargo's targets.
 const TARGETS: [&str; 7] =
     ["--lib", "--bin", "--test", "--example", "--bench", "--all-targets", "--doc"];
-
-#[derive(Debug, Args)]
-pub(in crate::cli) struct CaptureArgs {
-    /// Keep a copy of the program, because its tool deletes it
-    #[arg(long)]
-    copy: bool,
-    /// The directory for the record
-    records: PathBuf,
-    #[arg(last = true, required = true)]
-    command: Vec<String>,
-}
 
 /// A test program as its tool would start it.
 #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -4,12 +4,12 @@
 //! talks to a guest changes between versions. Without that build the schedule is lost, and a valid replay would prove
 //! little. So other seeds of the plan are searched for the same violation.
 
-use super::args::ReplayArgs;
-use super::exit::{Blame, Failure};
-use super::say::complain;
 use crate::campaign::interrupt_on_signals;
-use crate::exact::Exact;
-use crate::exact::builds::{Build, Part};
+use crate::cli::args::{ReplayArgs, Which};
+use crate::cli::exit::{Blame, ExitCode, Failure};
+use crate::cli::say::complain;
+use crate::platform::exact::Exact;
+use crate::platform::exact::builds::{Build, Part};
 use crate::report::folder::{read_failure, read_without_messages};
 use crate::targets::builtin;
 use anyhow::{Context, anyhow};
@@ -18,34 +18,10 @@ use chaos::shrink::{Deadline, another_seed, measure};
 use chaos::targets::Targets;
 use chaos_node::Nanos;
 use chaos_property::Exactness;
-use clap::{Args, ValueEnum};
 use std::env;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
-
-#[derive(Debug, Args)]
-#[command(next_help_heading = "Exact runs of another build")]
-pub(super) struct BuildArgs {
-    /// The build of chaos and of the kernel to replay with [default: saved, unless the target is compiled into
-    /// your own program]
-    #[arg(long, value_enum, value_name = "WHICH")]
-    build: Option<Which>,
-    /// If a pack, or a run without its build, does not reproduce, search other seeds for so long
-    #[arg(long, default_value = "30s", value_name = "TIME")]
-    search: Nanos,
-    /// Run the programs in a pack, with your permissions
-    #[arg(long)]
-    pub(super) trust: bool,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Which {
-    /// The one that saved the run, from the cache
-    Saved,
-    /// This one
-    Current,
-}
 
 pub(super) fn missing(part: Part) -> String {
     let what = if part == Part::Chaos { "build of chaos" } else { "kernel" };
@@ -123,7 +99,7 @@ pub(super) fn search(
     let deadline = Deadline::after(time.into(), &interrupt);
     let found = another_seed(&plan, &saved.kind, world, targets, &deadline);
     if interrupt.is_set() {
-        std::process::exit(super::ExitCode::Interrupted.number().into());
+        std::process::exit(ExitCode::Interrupted.number().into());
     }
     complain(&match &found {
         Some(found) => format!("seed {} shows the same violation", found.seed),

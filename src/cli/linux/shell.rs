@@ -1,9 +1,9 @@
 //! The user's side of `chaos replay --until`: prints what a command in a node prints, and passes keys to a shell.
 
-use super::exit::{Blame, Failure};
-use super::say::complain;
-use crate::process::cluster::{Activity, Keys, Question, Screen, Size, Stdin};
-use crate::process::find_program;
+use crate::cli::exit::{Blame, Failure};
+use crate::cli::say::complain;
+use crate::platform::process::cluster::{Activity, Keys, Question, Screen, Size, Stdin};
+use crate::platform::process::find_program;
 use anyhow::anyhow;
 use chaos::story::words;
 use chaos_node::{Nanos, NodeId};

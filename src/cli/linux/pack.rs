@@ -1,32 +1,22 @@
 //! `chaos pack`: writes one file that reproduces an exact run on another machine. `chaos replay` unpacks it.
 
-use super::args::ReplayArgs;
-use super::exit::{Blame, ExitCode, Failure};
 use super::saved_build::missing;
-use super::say::{complain, say};
 use crate::campaign::{folders, quoted};
-use crate::container::Manifest;
-use crate::exact::builds::{Build, Cache, MB};
-use crate::exact::pack::{self, EXTENSION, HOST_FILES};
-use crate::image::Store;
+use crate::cli::args::{PackArgs, ReplayArgs};
+use crate::cli::exit::{Blame, ExitCode, Failure};
+use crate::cli::say::{complain, say};
+use crate::platform::container::Manifest;
+use crate::platform::exact::builds::{Build, Cache, MB};
+use crate::platform::exact::pack::{self, EXTENSION, HOST_FILES};
+use crate::platform::image::Store;
 use crate::report::file::write_output;
 use crate::report::folder::{read_origin, read_without_messages};
 use anyhow::{Context, anyhow};
 use chaos::story::words::count;
 use chaos_property::{ProgramFile, Repeat};
-use clap::Args;
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
-
-#[derive(Debug, Args)]
-pub(super) struct PackArgs {
-    /// The folder of an exact run
-    run: PathBuf,
-    /// The file to write [default: WORKLOAD-SEED.chaospack]
-    #[arg(short, long, value_name = "FILE")]
-    output: Option<PathBuf>,
-}
+use std::path::Path;
 
 pub(super) fn pack(args: &PackArgs) -> Result<ExitCode, Failure> {
     let run = quoted(&args.run.to_string_lossy());

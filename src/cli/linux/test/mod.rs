@@ -3,24 +3,22 @@
 mod cache;
 mod compile;
 
-pub(super) use compile::{CaptureArgs, capture};
+pub(super) use compile::capture;
 
-use super::exit::{Blame, ExitCode, Failure};
-use super::say::complain;
-use crate::campaign::engine::EngineOptions;
-use crate::campaign::machine::MachineOptions;
-use crate::campaign::options::{ReportOptions, WorldOptions, positive};
+use crate::campaign::options::WorldOptions;
 use crate::campaign::{Campaign, CampaignOptions};
-use crate::exact::kernel;
+use crate::cli::args::TestArgs;
+use crate::cli::exit::{Blame, ExitCode, Failure};
+use crate::cli::say::complain;
+use crate::platform::exact::kernel;
 use crate::secrets::is_secret;
 use anyhow::{Context, anyhow};
 use chaos::targets::Targets;
 use chaos_node::Nanos;
-use clap::Args;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
-use std::num::{NonZeroU64, NonZeroUsize};
-use std::path::{Path, PathBuf};
+use std::num::NonZeroU64;
+use std::path::Path;
 use std::{env, fs};
 
 const RUNS: u64 = 10;
@@ -62,63 +60,6 @@ const INHERITED: &[&str] = &[
 ];
 /// Projects name their own variables so, too. Those may be secrets, so only their names are saved.
 const PASSED_PREFIXES: [&str; 3] = ["PYTHON", "PYTEST_", "RUST_"];
-
-#[derive(Debug, Args)]
-pub(super) struct TestArgs {
-    /// Number of runs [default: 10, or unlimited with --budget or --until-fail]
-    #[arg(short = 'n', long, value_name = "N", value_parser = positive::<NonZeroU64>)]
-    runs: Option<NonZeroU64>,
-    /// Start new runs for this long, such as 30m
-    #[arg(long, value_name = "TIME")]
-    budget: Option<Nanos>,
-    /// Run until the command fails
-    #[arg(long, conflicts_with = "runs")]
-    until_fail: bool,
-    /// Stop at the first failure
-    #[arg(long)]
-    fail_fast: bool,
-    /// Number of runs at once [default: adapts to the machine]
-    #[arg(short, long, value_name = "N", value_parser = positive::<NonZeroUsize>)]
-    jobs: Option<NonZeroUsize>,
-    /// Seed of the first run; each following run adds 1 [default: random]
-    #[arg(long)]
-    seed: Option<u64>,
-    /// The command fails if it takes longer than this, in virtual time [default: a minute more than Go's own limit, or 11m]
-    #[arg(long, value_name = "TIME")]
-    timeout: Option<Nanos>,
-    /// Set a variable for the command; with only a name, pass yours on without saving its value; can be repeated
-    #[arg(short, long, value_name = "NAME[=VALUE]")]
-    env: Vec<String>,
-    /// Run in real time, where failures do not reproduce
-    #[arg(long)]
-    real_time: bool,
-    /// Print a line for every run, and every test in the table
-    #[arg(short, long)]
-    verbose: bool,
-    /// Save the output of passing runs too
-    #[arg(long)]
-    keep: bool,
-    /// Do not search for the cause of each failure
-    #[arg(long)]
-    no_shrink: bool,
-    /// Folder for results; each campaign creates a new folder in it
-    #[arg(long, default_value = "reports", value_name = "DIR")]
-    out: PathBuf,
-    #[command(flatten)]
-    report: ReportOptions,
-    #[command(flatten)]
-    machine: MachineOptions,
-    #[command(flatten)]
-    engine: EngineOptions,
-    /// The test command, such as `go test -run X`, `pytest`, `cargo test` or `npm test`
-    #[arg(
-        required = true,
-        trailing_var_arg = true,
-        value_name = "COMMAND",
-        help_heading = "Arguments"
-    )]
-    command: Vec<String>,
-}
 
 pub(super) fn test(args: TestArgs, targets: &Targets) -> Result<ExitCode, Failure> {
     let workload = workload(&args)?;

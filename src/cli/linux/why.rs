@@ -1,11 +1,13 @@
 //! `chaos why`: when did the failure of an exact run become inevitable?
 
-use super::exit::{Blame, ExitCode, Failure};
 use super::replay::restore_environment;
-use super::say::{complain, say};
-use crate::campaign::options::{WorldOptions, positive};
-use crate::campaign::{WorldNeeds, containers, interrupt_on_signals, origin, quoted, workloads};
-use crate::exact::Exact;
+use crate::campaign::options::WorldOptions;
+use crate::campaign::{WorldNeeds, interrupt_on_signals, origin, quoted, workloads};
+use crate::cli::args::{KeepArg, WhyArgs};
+use crate::cli::exit::{Blame, ExitCode, Failure};
+use crate::cli::say::{complain, say};
+use crate::platform::containers;
+use crate::platform::exact::Exact;
 use crate::record::listed;
 use crate::report::folder::{self, SavedRun};
 use crate::why::{Finding, Why};
@@ -18,44 +20,13 @@ use chaos::story::words;
 use chaos::targets::Targets;
 use chaos::text;
 use chaos::world::WorldKind;
-use chaos_node::Nanos;
 use chaos_property::{Execution, Repeat};
-use clap::{Args, ValueEnum};
 use std::collections::BTreeSet;
-use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// The shortest time between two lines of progress.
 const PACE: Duration = Duration::from_secs(5);
-
-#[derive(Debug, Args)]
-pub(super) struct WhyArgs {
-    /// The folder of an exact run that failed
-    run: PathBuf,
-    /// Time limit for the futures
-    #[arg(long, default_value = "2m", value_name = "TIME")]
-    time: Nanos,
-    /// Most futures of one moment
-    #[arg(long, default_value = "8", value_name = "N", value_parser = clap::value_parser!(u32).range(2..=100))]
-    futures: u32,
-    /// What futures keep of the plan that has not begun [default: operations, or nothing if those alone fail]
-    #[arg(long, value_enum, value_name = "PART")]
-    keep: Option<KeepArg>,
-    /// Number of runs at once [default: adapts to the machine]
-    #[arg(short, long, value_name = "N", value_parser = positive::<NonZeroUsize>)]
-    jobs: Option<NonZeroUsize>,
-}
-
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum KeepArg {
-    /// Faults and operations: finds the moment of bad luck
-    All,
-    /// No new faults: finds the fault
-    Operations,
-    /// Only the final reads: finds the operation
-    Nothing,
-}
 
 pub(super) fn why(mut args: WhyArgs, targets: &Targets) -> Result<ExitCode, Failure> {
     let name = quoted(&args.run.to_string_lossy()).to_string();

@@ -2,8 +2,8 @@
 //!
 //! They are named by their hash, so a saved run finds the same file at the same path.
 
-use crate::exact::kernel;
-use crate::image::Digest;
+use crate::platform::exact::kernel;
+use crate::platform::image::Digest;
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write};
 use std::os::unix::fs::PermissionsExt;

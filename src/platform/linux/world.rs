@@ -1,0 +1,214 @@
+//! Chooses and opens the worlds of real processes and of exact runs.
+
+use super::container::{Manifest, beyond_reach};
+use super::containers;
+use super::exact::{Exact, Host, kernel};
+use super::process::launcher::{Habits, LaunchError, launcher, storage, unsimulated};
+use super::process::{
+    Isolation, Launchers, Load, MOST_SLOTS, Processes, Throttle, enter, enter_with_ids,
+};
+use crate::campaign::options::{IsolationOption, WorldOptions};
+use crate::campaign::{Blame, Failure, WorldNeeds, processors};
+use anyhow::{Context, anyhow};
+use chaos::plan::TargetPlan;
+use chaos::targets::Targets;
+use chaos::workload::Workload;
+use chaos::world::{Storage, World, WorldKind};
+use std::collections::BTreeSet;
+use std::fs;
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+
+/// Chooses exact runs for workloads that need them.
+pub fn suit(
+    world: &mut WorldOptions,
+    workloads: &[Workload],
+    targets: &Targets,
+) -> Result<(), Failure> {
+    suit_kernel(world, workloads, targets)?;
+    if workloads.iter().any(|own| own.target.has_containers()) {
+        containers::suit_ids(world);
+    }
+    if !world.exact && world.machine.needs_exact() {
+        return Err(anyhow!("--date, --cpus and --vary-first need exact runs")).usage();
+    }
+    let has_user_files = workloads.iter().any(|own| own.target.has_user_files());
+    world.machine.dates_from = world.exact.then(|| world.machine.first_date(has_user_files));
+    Ok(())
+}
+
+/// Workloads with preemption, or with power cuts or read errors for other software, get exact runs without being asked.
+fn suit_kernel(
+    world: &mut WorldOptions,
+    workloads: &[Workload],
+    targets: &Targets,
+) -> Result<(), Failure> {
+    if world.kind() != WorldKind::Processes || world.isolation != IsolationOption::Auto {
+        return Ok(());
+    }
+    let needs_exact = |own: &&Workload| {
+        own.preemption || (own.needs_exact() && storage(&own.target, targets) == Storage::Kernel)
+    };
+    let exact: Vec<_> = workloads.iter().filter(needs_exact).collect();
+    match exact[..] {
+        [] => Ok(()),
+        [first, ..] if exact.len() < workloads.len() => {
+            let name = &first.name;
+            Err(anyhow!("{name} needs exact runs: add --exact, or run it by itself")).usage()
+        }
+        _ => {
+            world.exact = true;
+            Ok(())
+        }
+    }
+}
+
+/// Accepts every world.
+pub fn check_world(_: &WorldOptions) -> Result<(), Failure> {
+    Ok(())
+}
+
+/// Rejects a target that the simulator cannot run.
+pub fn check_simulated(plan: &TargetPlan, targets: &Targets) -> Result<(), Failure> {
+    match unsimulated(plan, targets) {
+        Some(what) => Err(anyhow!("--sim cannot run {what}: leave --sim out")).usage(),
+        None => Ok(()),
+    }
+}
+
+pub fn open_exact(needs: &WorldNeeds<'_>, targets: &Targets) -> Result<Box<dyn World>, Failure> {
+    Ok(Box::new(needs.exact(targets)?))
+}
+
+/// See [`WorldNeeds::open`].
+pub fn open_processes(
+    needs: &WorldNeeds<'_>,
+    targets: &Targets,
+    folder: impl FnOnce() -> Result<PathBuf, Failure>,
+) -> Result<(Box<dyn World>, PathBuf), Failure> {
+    let (processes, folder) = needs.processes(targets, folder)?;
+    Ok((Box::new(processes), folder))
+}
+
+/// The versions of the programs under test that are installed. Exact runs ask them in a guest.
+pub fn versions(needs: &WorldNeeds<'_>, targets: &Targets) -> Vec<String> {
+    let manifests = needs.manifests(targets);
+    let images = manifests.iter().flat_map(|it| it.containers.values()).map(|it| &it.image);
+    let images = images.map(|(name, id)| format!("{name} (image {})", id.short()));
+    images.chain(needs.printed_versions(targets)).collect()
+}
+
+/// What chaos does differently from what the targets' files say.
+pub fn warnings(needs: &WorldNeeds<'_>, targets: &Targets) -> Vec<String> {
+    let is_real_time = needs.options.kind() == WorldKind::Processes;
+    let of = |manifest: Manifest| {
+        let limits = if is_real_time { beyond_reach(&manifest) } else { Vec::new() };
+        manifest.warnings.into_iter().chain(limits)
+    };
+    needs.manifests(targets).into_iter().flat_map(of).collect()
+}
+
+impl WorldNeeds<'_> {
+    /// Opens the world of exact runs.
+    pub fn exact(&self, targets: &Targets) -> Result<Exact, Failure> {
+        // What is missing is said before the first run.
+        let launchers = self.launchers(targets)?;
+        let programs: Vec<PathBuf> =
+            launchers.iter().flat_map(|(_, it)| it.software().programs()).collect();
+        let kernel = kernel::find(None).unavailable()?;
+        let host = Host::look(self.jobs.map(NonZeroUsize::get)).usage()?;
+        let exact = Exact::new(kernel, host, &programs, self.run_timeout);
+        exact.with_images(&self.systems).context("cannot prepare the images").unavailable()
+    }
+
+    fn processes(
+        &self,
+        targets: &Targets,
+        folder: impl FnOnce() -> Result<PathBuf, Failure>,
+    ) -> Result<(Processes, PathBuf), Failure> {
+        let launchers = self.launchers(targets)?;
+        let software = || launchers.iter().map(|(_, launcher)| launcher.software());
+        let habits: Vec<Habits> = software().map(|it| it.habits()).collect();
+        let mut throttle = self.throttle(&habits)?;
+        if self.jobs.is_none()
+            && let Some(load) = Load::measure()
+        {
+            throttle = throttle.under(&load);
+        }
+        let data_dir = self.options.data_dir.as_deref();
+        if let Some(dir) = data_dir {
+            let place = || format!("--data-dir {}", dir.display());
+            fs::create_dir_all(dir).with_context(place).usage()?;
+        }
+        let has_containers = self.systems.iter().any(|plan| plan.has_containers());
+        let enter = if has_containers { enter_with_ids } else { enter };
+        let isolation = match self.options.isolation {
+            IsolationOption::Auto => Isolation::Auto,
+            IsolationOption::Namespaces => Isolation::Namespaces,
+            IsolationOption::Loopback => Isolation::Loopback,
+        };
+        let arenas = enter(isolation, data_dir).unavailable()?.with_fork_server();
+        if let (Some(why), Some(name)) =
+            (arenas.loopback(), software().find_map(|it| it.needs_namespaces()))
+        {
+            return Err(anyhow!(
+                "{name} needs network namespaces: {why} (`chaos doctor` shows details)"
+            ))
+            .unavailable();
+        }
+        for (_, launcher) in &launchers {
+            launcher.install().context("cannot unpack the images").unavailable()?;
+        }
+        let folder = folder()?;
+        let world = Processes::new(arenas, launchers, throttle, self.run_timeout);
+        Ok((world.unavailable()?, folder))
+    }
+
+    fn manifests(&self, targets: &Targets) -> Vec<Manifest> {
+        let contained = self.systems.iter().filter(|plan| plan.has_containers());
+        contained.filter_map(|plan| launcher(plan, targets).ok()?.manifest().cloned()).collect()
+    }
+
+    fn printed_versions(&self, targets: &Targets) -> Vec<String> {
+        if self.options.kind() != WorldKind::Exact {
+            let version = |plan: &&TargetPlan| launcher(plan, targets).ok()?.software().version();
+            return self.systems.iter().filter_map(version).collect();
+        }
+        // Opening the world reports this error.
+        let Ok(exact) = self.exact(targets) else { return Vec::new() };
+        let mut plans = self.systems.clone();
+        plans.retain(|plan| launcher(plan, targets).is_ok_and(|it| it.software().has_version()));
+        plans.dedup_by_key(|plan| (&plan.name, &plan.server));
+        plans.into_iter().filter_map(|plan| exact.version(plan)).collect()
+    }
+
+    fn launchers(&self, targets: &Targets) -> Result<Launchers, Failure> {
+        let open = |plan: &&TargetPlan| match launcher(plan, targets) {
+            Ok(launcher) => Ok(((*plan).clone(), launcher)),
+            Err(error @ LaunchError::Missing(_)) => Err(error).unavailable(),
+            Err(error) => Err(error).usage(),
+        };
+        self.systems.iter().map(open).collect()
+    }
+
+    /// Rejects `--jobs` above the number of places for clusters.
+    fn throttle(&self, habits: &[Habits]) -> Result<Throttle, Failure> {
+        // Each size of cluster has places of its own. Shrinking tries smaller clusters.
+        let largest = self.sizes.last().copied().unwrap_or(1);
+        let sizes: BTreeSet<u16> =
+            self.sizes.iter().copied().chain((1..largest).step_by(2)).collect();
+        let places = MOST_SLOTS / sizes.len();
+        match self.jobs.map(NonZeroUsize::get) {
+            Some(jobs) if jobs > places => {
+                Err(anyhow!("--jobs {jobs}: at most {places} clusters can run at once")).usage()
+            }
+            Some(jobs) => Ok(Throttle::fixed(jobs)),
+            None => {
+                let per_cpu = habits.iter().map(|it| it.clusters_per_cpu).min().unwrap_or(1);
+                let throttle = Throttle::adaptive(processors() * per_cpu, places);
+                let is_light = habits.iter().all(|it| it.is_light);
+                Ok(if is_light { throttle.light(places) } else { throttle })
+            }
+        }
+    }
+}
