@@ -2,6 +2,7 @@
 
 #![allow(dead_code, reason = "each test program uses a part of it")]
 
+#[cfg(backend)]
 pub(crate) mod images;
 
 use std::fs;
@@ -66,6 +67,7 @@ impl Home {
     }
 
     /// Runs the program with a cache of its own. The line is split at spaces, and `rest` is not.
+    #[cfg(backend)]
     pub(crate) fn uncached(&self, line: &str, rest: &[&str]) -> Ended {
         let kernel =
             chaos_cli::exact::kernel::find(None).map(|kernel| kernel.path).unwrap_or_default();
