@@ -2,7 +2,7 @@
 
 use super::Campaign;
 use super::results::Results;
-use crate::record::{Control, RunRecord};
+use crate::record::{CampaignEvent, Control, RunRecord};
 use chaos::check::{Verdict, check, control};
 use chaos::plan::Plan;
 use chaos::plan::server::ClientRules;
@@ -18,17 +18,26 @@ impl Campaign {
                 self.start.workloads[self.start.position(&run.workload)].expect.is_some();
             let violation = run.violation().filter(|it| !is_expected && !it.events.is_empty());
             if violation.is_some_and(|it| seen.insert((run.workload.clone(), it.property))) {
-                self.control(&run, trials).into_iter().for_each(|it| results.controlled(it));
+                self.control(&run, trials, results)
+                    .into_iter()
+                    .for_each(|it| results.controlled(it));
             }
         }
     }
 
     /// None if the control does not violate the same property.
-    fn control(&self, run: &RunRecord, trials: Trials<'_>) -> Option<Control> {
+    fn control(
+        &self,
+        run: &RunRecord,
+        trials: Trials<'_>,
+        results: &mut Results,
+    ) -> Option<Control> {
         let (failed, property) = (self.plan_of(run)?, run.violation()?.property);
         // Other clients are not the user's description.
         let client = &failed.target.server.as_ref()?.client;
         matches!(client, ClientRules::Http(_) | ClientRules::Program(_)).then_some(())?;
+        results
+            .emit(&CampaignEvent::Controlling { workload: run.workload.clone(), seed: run.seed });
         let plan = Plan { checks: vec![property], ..control::plan(&failed) };
         let diagnose = |plan: &Plan, execution: &_| match check(plan, execution, &Budget::default())
             .pop()?

@@ -17,6 +17,11 @@ pub enum CampaignEvent {
     Recalled(Box<RunRecord>),
     /// A run is checked, and its folder is written if it has one.
     RunEnded(Box<RunRecord>),
+    /// All runs are over, and the operations of this one are repeated without faults.
+    Controlling {
+        workload: String,
+        seed: u64,
+    },
     /// A failing run is being shrunk, and this is the smallest case so far.
     Shrinking {
         workload: String,

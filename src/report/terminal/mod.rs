@@ -171,6 +171,12 @@ impl Sink for Terminal {
                 Ok(())
             }
             CampaignEvent::RunEnded(run) => self.ended(run),
+            CampaignEvent::Controlling { workload, seed } => {
+                let run = words::run(workload, *seed, self.progress.several().is_some());
+                self.progress.follow_up(format!("repeating {run} without faults, as a control"));
+                self.refresh();
+                Ok(())
+            }
             CampaignEvent::Shrinking { workload, seed, size } => {
                 let several = self.progress.several().is_some();
                 let run = words::run(workload, *seed, several);
@@ -243,7 +249,8 @@ struct Progress {
     before: u64,
     tally: Tally,
     parts: Vec<Part>,
-    shrinking: Option<String>,
+    /// What happens after the runs.
+    follow_up: Option<String>,
 }
 
 impl Progress {
@@ -269,9 +276,14 @@ impl Progress {
     }
 
     fn shrinking(&mut self, run: &str, size: Option<Size>) {
-        self.parts.iter_mut().for_each(|part| part.running.clear());
         let size = size.map(|size| format!(": {size}")).unwrap_or_default();
-        self.shrinking = Some(format!("shrinking {run}{size}"));
+        self.follow_up(format!("shrinking {run}{size}"));
+    }
+
+    /// Runs that were cancelled have no event for their end.
+    fn follow_up(&mut self, what: String) {
+        self.parts.iter_mut().for_each(|part| part.running.clear());
+        self.follow_up = Some(what);
     }
 
     fn parts<'a>(&'a mut self, workload: &'a str) -> impl Iterator<Item = &'a mut Part> {
@@ -296,8 +308,8 @@ impl Progress {
     fn line(&self, elapsed: Duration) -> String {
         let Tally { valid, invalid, unknown, .. } = self.tally;
         let mut parts = vec![clock(elapsed.as_secs())];
-        if let Some(shrinking) = &self.shrinking {
-            parts.push(shrinking.clone());
+        if let Some(follow_up) = &self.follow_up {
+            parts.push(follow_up.clone());
             return parts.join(" · ");
         }
         match (self.done(), self.parts.iter().map(|part| part.running.len()).sum()) {

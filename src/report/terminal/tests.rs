@@ -155,3 +155,20 @@ fn progress_fits_into_a_line() {
     let line = progress.line(Duration::from_secs(9));
     assert_eq!(line, "9 s · shrinking seed 17");
 }
+
+#[test]
+fn a_control_is_not_shown_as_the_run_that_was_cancelled() {
+    let start = sample::campaign().start;
+    let workload = start.workloads[0].name.clone();
+    let face = Face::Lines(Plain::new(Box::new(io::sink())));
+    let mut terminal = Terminal::with(face, Paint::new(false), Box::new(io::sink()));
+    for event in [
+        CampaignEvent::Started(start),
+        CampaignEvent::RunStarted { workload: workload.clone(), seed: 3 },
+        CampaignEvent::Controlling { workload, seed: 2 },
+    ] {
+        terminal.event(&event).unwrap();
+    }
+    let line = terminal.progress.line(Duration::from_secs(9));
+    assert_eq!(line, "9 s · repeating seed 2 without faults, as a control");
+}
