@@ -1,19 +1,23 @@
-//! Why operations and faults were refused. No check doubts most refusals, so the reader of a summary must see them.
+//! Why operations did not succeed, and why faults were refused. No check doubts most refusals, so the reader of a summary must see them.
 
 use chaos::faults::{refusal, was_injected};
 use chaos_checker::{Event, EventType};
+use chaos_node::NodeId;
 use chaos_property::FaultRecord;
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 
-/// Reasons of a run, and words of a reason.
-const MOST: usize = 12;
+const MOST_REASONS: usize = 12;
+const MOST_WORDS: usize = 16;
+/// A longer word is a token or a body.
+const LONGEST_WORD: usize = 40;
 
-/// How many operations failed for each reason.
-pub(super) fn refusals(history: &[Event]) -> BTreeMap<String, u64> {
+/// How many operations ended in this way, for each reason.
+pub(super) fn reasons(history: &[Event], kind: EventType) -> BTreeMap<String, u64> {
     let mut counts = BTreeMap::new();
-    for end in history.iter().filter(|end| end.kind == EventType::Fail) {
+    for end in history.iter().filter(|end| end.kind == kind) {
         let reason = general(end.error.as_deref().unwrap_or("no reason"));
-        if counts.len() < MOST || counts.contains_key(&reason) {
+        if counts.len() < MOST_REASONS || counts.contains_key(&reason) {
             *counts.entry(reason).or_default() += 1;
         }
     }
@@ -34,13 +38,43 @@ pub(super) fn not_injected(faults: &[FaultRecord]) -> Option<String> {
     failed.filter(|_| !faults.iter().any(was_injected)).map(|fault| fault.what.clone())
 }
 
-/// The reason without the names and numbers that differ each time.
+/// The reason without the names and numbers that differ each time. An HTTP status stays.
 fn general(reason: &str) -> String {
-    let plain = |word| match str::trim_end_matches(word, |c: char| c.is_ascii_digit() || c == ':') {
-        "n" if word.ends_with(':') => "on a node,",
-        "n" => "a node",
-        _ if word.len() > 40 || word.contains(|c: char| c.is_ascii_digit()) => "…",
-        _ => word,
-    };
-    reason.split_whitespace().take(MOST).map(plain).collect::<Vec<_>>().join(" ")
+    let (mut words, mut previous) = (Vec::new(), "");
+    for word in reason.split_whitespace() {
+        let core = word.trim_end_matches([':', ',', ';', '`', ')']);
+        let end = &word[core.len()..];
+        let is_node = core.parse::<NodeId>().is_ok();
+        let is_status = ["answered", "→"].contains(&previous) && core.len() == 3;
+        let varies = core.len() > LONGEST_WORD || core.contains(|c: char| c.is_ascii_digit());
+        previous = word;
+        match core {
+            _ if words.len() == MOST_WORDS => return words.join(" ") + " …",
+            // It only says where the rest happened.
+            _ if is_node && end == ":" => {}
+            _ if is_node => words.push(format!("a node{end}")),
+            _ if core.parse::<SocketAddr>().is_ok() => words.push(format!("the node's port{end}")),
+            _ if varies && !is_status => words.push(format!("…{end}")),
+            _ => words.push(word.to_owned()),
+        }
+    }
+    words.join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_general_reason_is_still_a_sentence() {
+        for (reason, general) in [
+            (
+                "timed out: n2: nothing listens on 10.0.0.2:8000",
+                "timed out: nothing listens on the node's port",
+            ),
+            ("n1 answered 500 to `put k12`: no row 7", "a node answered 500 to `put …`: no row …"),
+            ("no answer from n3", "no answer from a node"),
+            (&"a ".repeat(20), &("a ".repeat(16) + "…")),
+        ] {
+            assert_eq!(super::general(reason), general);
+        }
+    }
 }

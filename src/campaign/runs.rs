@@ -4,7 +4,7 @@ use super::coverage::{coverage, reached, services};
 use super::logged_error::logged_error;
 use super::options::WorldOptions;
 use super::planner::Planner;
-use super::refusals::{left_out, not_injected, refusals};
+use super::refusals::{left_out, not_injected, reasons};
 use super::results::Results;
 use super::{Campaign, ReplayCommand};
 use crate::record::{
@@ -178,7 +178,8 @@ impl Campaign {
                 .map(|it| Box::new(Machine { loops: None, ..it.clone() })),
             status: Status::of(&outcomes),
             operations: operations(execution),
-            refusals: refusals(&execution.history),
+            refusals: reasons(&execution.history, EventType::Fail),
+            indeterminate: reasons(&execution.history, EventType::Info),
             faults: faults(&execution.faults),
             noticed: noticed(plan, execution),
             left_out: left_out(&execution.faults),

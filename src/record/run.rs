@@ -38,6 +38,9 @@ pub struct RunRecord {
     /// The operations that certainly failed, by their reason.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub refusals: BTreeMap<String, u64>,
+    /// The same for those that may have happened.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub indeterminate: BTreeMap<String, u64>,
     pub faults: FaultCounts,
     /// Whether a fault caused a failed request, a retry or a leader change. None if no fault took effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -36,6 +36,8 @@ pub struct Runs {
     pub coverage: Coverage,
     /// The operations that certainly failed, by their reason.
     pub refusals: BTreeMap<String, u64>,
+    /// The same for those that may have happened.
+    pub indeterminate: BTreeMap<String, u64>,
     /// The faults that the world cannot make.
     pub left_out: BTreeSet<String>,
     pub excluded_tests: BTreeSet<String>,
@@ -180,9 +182,13 @@ impl Runs {
         for (kind, moments) in &run.coverage {
             self.coverage.entry(kind.clone()).or_default().add(moments);
         }
-        for (reason, count) in &run.refusals {
-            if self.refusals.len() < MOST_KINDS || self.refusals.contains_key(reason) {
-                *self.refusals.entry(reason.clone()).or_default() += count;
+        for (all, own) in
+            [(&mut self.refusals, &run.refusals), (&mut self.indeterminate, &run.indeterminate)]
+        {
+            for (reason, count) in own {
+                if all.len() < MOST_KINDS || all.contains_key(reason) {
+                    *all.entry(reason.clone()).or_default() += count;
+                }
             }
         }
         self.left_out.extend(run.left_out.iter().cloned());

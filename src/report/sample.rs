@@ -144,6 +144,7 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
         left_out: Default::default(),
         excluded_tests: Default::default(),
         refusals: Default::default(),
+        indeterminate: Default::default(),
         coverage: [(
             "kill".to_owned(),
             VictimRoles { leader: 1, others: 7, ..VictimRoles::default() },

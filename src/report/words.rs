@@ -151,8 +151,8 @@ pub(super) fn caveats(end: &CampaignEnd) -> Vec<String> {
     let OperationCounts { ok, fail, info } = end.runs.tally.operations;
     if ok > 0 && ok < fail + info && !is_test {
         caveats.push(format!(
-            "only {} % of the operations succeeded, so this proves little. The history of a run has the reasons; if \
-             nodes began too early, `ready:` in the workload makes clients wait",
+            "only {} % of the operations succeeded, so this proves little. `--keep` saves the histories of valid \
+             runs too; if nodes began too early, `ready:` in the workload makes clients wait",
             (ok * 100 / (ok + fail + info)).max(1)
         ));
     }

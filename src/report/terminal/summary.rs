@@ -223,16 +223,19 @@ fn never_reached(out: &mut String, end: &CampaignEnd) {
 }
 
 /// The reasons of refusals, the most frequent first. Those of less than one operation in a hundred need
-/// `verbose`.
+/// `verbose`. So do those of indeterminate operations, which all faults cause, unless most did not succeed.
 fn refusals(out: &mut String, end: &CampaignEnd, verbose: bool) {
     let OperationCounts { ok, fail, info } = end.runs.tally.operations;
     let all = ok + fail + info;
-    let mut reasons: Vec<_> =
-        end.runs.refusals.iter().filter(|(_, count)| verbose || **count * 100 >= all).collect();
-    reasons.sort_by_key(|(_, count)| Reverse(**count));
-    for (reason, count) in reasons.into_iter().take(SHOWN) {
-        let (count, all) = (words::grouped(*count), words::grouped(all));
-        let _ = writeln!(out, "refused  {count} of {all}: {}", text::one_line(reason));
+    let indeterminate = (verbose || ok < fail + info).then_some(("info", &end.runs.indeterminate));
+    for (label, reasons) in [("refused", &end.runs.refusals)].into_iter().chain(indeterminate) {
+        let mut reasons: Vec<_> =
+            reasons.iter().filter(|(_, count)| verbose || **count * 100 >= all).collect();
+        reasons.sort_by_key(|(_, count)| Reverse(**count));
+        for (reason, count) in reasons.into_iter().take(SHOWN) {
+            let (count, all) = (words::grouped(*count), words::grouped(all));
+            let _ = writeln!(out, "{label:<9}{count} of {all}: {}", text::one_line(reason));
+        }
     }
     for fault in end.runs.left_out.iter().take(SHOWN) {
         let _ = writeln!(out, "left out {}", text::one_line(fault));
@@ -561,6 +564,22 @@ mod tests {
         assert!(text.contains("\nnever reached in 108 runs: quorum-lost\n"), "{text}");
         end.start.workloads[0].faults.clear();
         assert!(!said(&end).contains("never reached"), "no fault, no rare path");
+    }
+
+    #[test]
+    fn indeterminate_operations_are_explained_if_most_did_not_succeed() {
+        let mut end = sample::campaign();
+        let mut run = sample::runs(&end)[0].clone();
+        run.indeterminate.insert("no answer from a node".to_owned(), 900_000);
+        let is_explained = |end: &CampaignEnd| {
+            let text = summary(end, false, Paint::new(false));
+            text.lines().any(|it| it.starts_with("info ") && it.ends_with("no answer from a node"))
+        };
+        end.runs.add(&run);
+        assert!(!is_explained(&end));
+        run.operations.info = 9_000_000;
+        end.runs.add(&run);
+        assert!(is_explained(&end));
     }
 
     #[test]
