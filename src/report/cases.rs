@@ -2,7 +2,8 @@
 
 use super::words;
 use crate::record::cases::{AssertionTotal, Cases, TestTotal};
-use chaos::text::one_line;
+use chaos::text::{one_line, shortened};
+use std::borrow::Cow;
 
 pub(super) struct Table {
     pub(super) title: &'static str,
@@ -10,6 +11,8 @@ pub(super) struct Table {
     pub(super) heads: Vec<&'static str>,
     /// The worst first.
     pub(super) rows: Vec<Row>,
+    /// Cuts a name down to so many characters.
+    pub(super) shorten: fn(&str, usize) -> Cow<'_, str>,
 }
 
 pub(super) struct Row {
@@ -49,12 +52,40 @@ pub(super) fn tables(cases: &Cases) -> impl Iterator<Item = Table> {
     };
     let heads = ["test", "failed", "runs"].into_iter().chain(has_skips.then_some("skipped"));
     let heads = heads.chain(has_times.then_some("time")).collect();
-    let tests = Table { title: "Tests", heads, rows: tests.into_iter().map(test).collect() };
+    let tests = Table {
+        title: "Tests",
+        heads,
+        rows: tests.into_iter().map(test).collect(),
+        shorten: ending,
+    };
     let (heads, rows) = (
         vec!["assertion", "failed", "held"],
         cases.assertions().into_iter().map(assertion).collect(),
     );
-    [tests, Table { title: "Assertions", heads, rows }]
+    [tests, Table { title: "Assertions", heads, rows, shorten: shortened }]
         .into_iter()
         .filter(|table| !table.rows.is_empty())
+}
+
+/// The last characters. The names of tests begin with what they share: a file, a module or a class.
+fn ending(name: &str, most: usize) -> Cow<'_, str> {
+    match name.char_indices().rev().nth(most) {
+        None => Cow::Borrowed(name),
+        Some((at, cut)) => Cow::Owned(format!("…{}", &name[at + cut.len_utf8()..])),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Cases, tables};
+    use chaos::notes::{TestOutcome, TestResult};
+
+    #[test]
+    fn the_name_of_a_test_keeps_its_end() {
+        let (mut cases, name) = (Cases::default(), "tests/é.py::test_a".to_owned());
+        cases.add(&[TestResult { name, outcome: TestOutcome::Passed, time: None }], &[]);
+        let table = tables(&cases).next().unwrap();
+        let shown = [11, 18].map(|most| (table.shorten)(&table.rows[0].cells[0], most));
+        assert_eq!(shown, ["….py::test_a", "tests/é.py::test_a"]);
+    }
 }

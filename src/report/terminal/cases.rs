@@ -2,12 +2,14 @@
 
 use crate::record::CampaignEnd;
 use crate::report::cases;
-use chaos::text::{self, Paint};
+use chaos::text::Paint;
 use std::fmt::Write;
+
+/// Characters of a name.
+const NAME: usize = 52;
 
 pub(super) fn own_tests(out: &mut String, end: &CampaignEnd, verbose: bool, paint: Paint) {
     const ROWS: usize = 30;
-    const NAME: usize = 52;
     for table in cases::tables(&end.runs.cases) {
         let rows = &table.rows[..table.rows.len().min(if verbose { usize::MAX } else { ROWS })];
         let width = rows
@@ -18,7 +20,7 @@ pub(super) fn own_tests(out: &mut String, end: &CampaignEnd, verbose: bool, pain
             .clamp(9, NAME + 1);
         let line = |cells: &[String]| {
             let numbers = cells[1..].iter().map(|cell| format!("  {cell:>7}"));
-            format!("  {:<width$}{}", text::shortened(&cells[0], NAME), numbers.collect::<String>())
+            format!("  {:<width$}{}", (table.shorten)(&cells[0], NAME), numbers.collect::<String>())
         };
         let heads: Vec<String> = table.heads.iter().map(|head| (*head).to_owned()).collect();
         let _ = writeln!(out, "\n{}", paint.bold(&line(&heads)));
