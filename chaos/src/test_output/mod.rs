@@ -14,6 +14,7 @@ mod junit;
 mod junit_xml;
 mod libtest;
 mod mocha;
+mod newman;
 mod nextest;
 mod node;
 mod pytest;
@@ -51,6 +52,7 @@ enum Runner {
     Jest,
     Mocha,
     Node,
+    Newman,
 }
 
 /// Reads the text of one runner.
@@ -101,6 +103,7 @@ impl Default for TestScanner {
             Text::of::<jest::Jest>(Runner::Jest),
             Text::of::<mocha::Mocha>(Runner::Mocha),
             Text::of::<node::Node>(Runner::Node),
+            Text::of::<newman::Newman>(Runner::Newman),
         ];
         let crashes = CrashScanner::new(&LoggedCrashes::default());
         TestScanner { texts, structured: BTreeMap::new(), crashes }

@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 /// In each, `a` passes, `b` fails with "got 3", and `c` is skipped.
-const RUNS: [(&str, &str); 16] = [
+const RUNS: [(&str, &str); 17] = [
     (
         "=== RUN   TestA\n✖ no\n--- FAIL: TestFake (0.00s)\nx--- PASS: TestA (0.10s)\n=== RUN   TestB\n\
          === RUN   TestB/x\n    b_test.go:7: got 3\n=== RUN   TestB/y\n    b_test.go:8: well\n\
@@ -63,6 +63,11 @@ const RUNS: [(&str, &str); 16] = [
     ("✔ a (1.2ms)\n✖ b (3ms)\nℹ pass 1\nℹ fail 1\n✖ failing tests:\n✖ b (3ms)\n  Error: got 3", "a=Passed b=Failed"),
     ("JUnit version 4.13.2\n.E.\nThere was 1 failure:\n1) b(T)\ngot 3\nTests run: 2,  Failures: 1", "b(T)=Failed"),
     ("Failures (1):\n  JUnit Jupiter:T:b()\n    => got 3\n[         1 tests failed          ]", "T:b()=Failed"),
+    (
+        "│ iterations │ 1 │ 0 │\n│ requests │ 3 │ 0 │\n  #  failure  detail\n 01.  JSONError   \n   Unexpected 'g'\n   got 3
+   ^\n   at test-script\n   inside \"s / b\"  \n\n 02.  AssertionError  has d\n   no\n   at assertion:0\n   inside \"d\"",
+        "s / b=Failed d=Failed",
+    ),
 ];
 const NOISE: &str =
     "✖ 1 problem (0 errors, 1 warning)\n✕ lint (3 ms)\nFAILED t.py::x\nFAIL lint\n  1) x:\n";
