@@ -3,11 +3,12 @@
 //! A store that loses its last rows gives their ids to the next submissions. Those would be confirmed in their place, so
 //! an id that is returned twice is a loss too.
 
-use super::evidence::At;
+use super::evidence::{At, described};
+use crate::faults::was_injected;
 use crate::notes::Exchange;
 use chaos_checker::Value;
 use chaos_node::Nanos;
-use chaos_property::{Definition, OVERLOADED, Operation, Run, Verdict, is_late};
+use chaos_property::{Definition, FaultRecord, OVERLOADED, Operation, Run, Verdict, is_late};
 use std::collections::BTreeMap;
 
 pub(super) static PROPERTY: Definition = Definition {
@@ -32,7 +33,7 @@ fn check(run: &Run<'_>) -> Verdict {
         return Verdict::Unknown("no `submit` was acknowledged".to_owned());
     }
     let undone = || all.iter().find_map(|it| it.undone(run));
-    reused_id(&all).or_else(undone).unwrap_or_else(|| unconfirmed(&all, run))
+    reused_id(&all, run).or_else(undone).unwrap_or_else(|| unconfirmed(&all, run))
 }
 
 /// The acknowledged ones, in the order of their calls.
@@ -64,7 +65,25 @@ fn response(confirm: &Operation<'_>, run: &Run<'_>) -> String {
     text.map(|text| format!(": {text}")).unwrap_or_default()
 }
 
-fn reused_id(all: &[Submission<'_>]) -> Option<Verdict> {
+/// The faults from the call of one operation to the end of another, as a part of a sentence.
+fn faults_between(first: &Operation<'_>, last: &Operation<'_>, run: &Run<'_>) -> String {
+    const NAMED: usize = 2;
+    let is_between = |fault: &&FaultRecord| {
+        was_injected(fault)
+            && fault.applied <= Some(ended(last))
+            && fault.ended.is_none_or(|end| end.0 >= first.call.time.0)
+    };
+    let mut all: Vec<_> = run.execution.faults.iter().filter(is_between).collect();
+    all.sort_by_key(|fault| (fault.effect.is_none(), fault.applied));
+    let named = Vec::from_iter(all.iter().take(NAMED).map(|fault| described(fault)));
+    match all.len() {
+        0 => ", with no fault in between".to_owned(),
+        1..=NAMED => format!(", after {}", named.join(" and ")),
+        count => format!(", after {} and {} more", named.join(", "), count - NAMED),
+    }
+}
+
+fn reused_id(all: &[Submission<'_>], run: &Run<'_>) -> Option<Verdict> {
     let mut owners = BTreeMap::new();
     all.iter().find_map(|Submission { submit, .. }| {
         let id =
@@ -72,9 +91,10 @@ fn reused_id(all: &[Submission<'_>]) -> Option<Verdict> {
         let first = owners.insert((submit.key(), id), *submit)?;
         let (lost, at) = (&first.call.value, At(ended(first)));
         let summary = format!(
-            "{lost} was acknowledged with the id {id} at {at}, and {} got the same id at {}",
+            "{lost} was acknowledged with the id {id} at {at}, and {} got the same id at {}{}",
             submit.call.value,
-            At(ended(submit))
+            At(ended(submit)),
+            faults_between(first, submit, run)
         );
         Some(Verdict::contradicted("id-reused", summary, &[first, submit]))
     })
@@ -84,9 +104,11 @@ impl Submission<'_> {
     fn undone(&self, run: &Run<'_>) -> Option<Verdict> {
         let done = self.confirms.iter().filter(|it| is(true, it)).min_by_key(|it| ended(it))?;
         let later = self.confirms.iter().find(|it| is(false, it) && done.is_before(it))?;
+        let done = self.confirms.iter().rfind(|it| is(true, it) && it.is_before(later))?;
         let (value, first, then) = (&self.submit.call.value, At(ended(done)), At(ended(later)));
         let summary = format!(
-            "{value} was confirmed at {first}, and no longer at {then}{}",
+            "{value} was confirmed at {first}, and no longer at {then}{}{}",
+            faults_between(done, later, run),
             response(later, run)
         );
         Some(Verdict::contradicted("confirmed-then-undone", summary, &[self.submit, done, later]))
@@ -110,12 +132,14 @@ fn unconfirmed(all: &[Submission<'_>], run: &Run<'_>) -> Verdict {
         return Verdict::Unknown(format!("a submission was not done in time, but {OVERLOADED}"));
     }
     let summary = format!(
-        "{} was acknowledged at {}, and still not confirmed {} after the last fault ({} of {} were not){}",
+        "{} was acknowledged at {}, and still not confirmed at {}{} ({} of {} were not, {} after the faults ended){}",
         submit.call.value,
         At(ended(submit)),
-        At(ended(last).saturating_sub(healed)),
+        At(ended(last)),
+        faults_between(submit, last, run),
         lost.len(),
         all.len(),
+        At(ended(last).saturating_sub(healed)),
         response(last, run)
     );
     Verdict::contradicted("never-confirmed", summary, &[submit, last])
@@ -127,10 +151,10 @@ mod tests {
     use crate::testing::{Clients, invalid, is_unknown, is_valid, judge, plan};
     use chaos_checker::Value;
     use chaos_node::Nanos;
-    use chaos_property::Verdict;
+    use chaos_property::{Execution, FaultRecord, Verdict};
 
     /// Submits "a" and "b" with these ids, and confirms "a" so. The faults end before the second confirm.
-    fn check(ids: [&str; 2], results: &[bool]) -> Verdict {
+    fn execution(ids: [&str; 2], results: &[bool]) -> Execution {
         let mut execution = Clients::execution(|clients| {
             clients.did(0, (1, 2), ("submit", "k", "a".into()), Ok(ids[0].into()));
             clients.did(0, (3, 4), ("submit", "k", "b".into()), Ok(ids[1].into()));
@@ -146,7 +170,39 @@ mod tests {
         });
         let second = execution.history.get(6).map(|event| Nanos(event.time.0));
         (execution.phases.healed, execution.phases.recovered) = (second, second);
-        judge(&PROPERTY, &plan(), &execution)
+        execution
+    }
+
+    fn check(ids: [&str; 2], results: &[bool]) -> Verdict {
+        judge(&PROPERTY, &plan(), &execution(ids, results))
+    }
+
+    #[test]
+    fn a_violation_names_the_faults_in_between() {
+        let summary = |results: &[bool]| {
+            let mut execution = execution(["1", "2"], results);
+            // Each lasts from the end of one operation to just before the next call.
+            for (index, event) in [5, 7].into_iter().enumerate() {
+                let at = |event: usize| Nanos(execution.history[event].time.0);
+                execution.faults.push(FaultRecord {
+                    index,
+                    kind: "kill".to_owned(),
+                    what: String::new(),
+                    victims: vec![chaos_node::NodeId(index as u16 + 1)],
+                    sides: Vec::new(),
+                    cut: Vec::new(),
+                    attempted: at(event),
+                    applied: Some(at(event)),
+                    ended: Some(at(event + 1).saturating_sub(Nanos(1))),
+                    effect: None,
+                });
+            }
+            invalid(judge(&PROPERTY, &plan(), &execution)).summary
+        };
+        let undone = summary(&[true, true, false]);
+        assert!(undone.contains(", after n2 was down for ") && !undone.contains("n1"), "{undone}");
+        let lost = summary(&[false, false, false]);
+        assert!(lost.contains(", after n1 was down") && lost.contains(" and n2 was"), "{lost}");
     }
 
     #[test]

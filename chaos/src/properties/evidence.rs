@@ -1,6 +1,6 @@
 //! How evidence about nodes is worded: one form for an entry, a digest, a time.
 
-use crate::faults::wipe;
+use crate::faults::{Outage, outage, wipe};
 use chaos_node::{Digest, Nanos, NodeId, Observation, Role};
 use chaos_property::{Execution, Fact, FaultRecord, OutageKind, RoleSpan, Run, Timeline, Traced};
 use std::collections::BTreeMap;
@@ -44,6 +44,20 @@ impl<T> Said<T> {
 
     pub(super) fn fact(&self, text: String) -> Fact {
         Fact::of(self.node, self.time, text)
+    }
+}
+
+/// A fault in a sentence, behind "after".
+pub(super) fn described(fault: &FaultRecord) -> String {
+    let time = fault.ended.zip(fault.applied).map(|(end, start)| end.saturating_sub(start));
+    let time = match time.unwrap_or_default() {
+        short if short < Nanos::from_secs(2) => format!("{} ms", short.as_millis()),
+        long => format!("{:.0} s", long.as_secs_f64()),
+    };
+    match (outage(fault), &fault.victims[..]) {
+        (Some(Outage::Killed), [node]) => format!("{node} was down for {time}"),
+        (Some(Outage::Paused), [node]) => format!("{node} was paused for {time}"),
+        _ => format!("a fault of {time} ({})", fault.what),
     }
 }
 

@@ -1,9 +1,9 @@
 //! What passed of the project's own suite before the faults passes again after them. The backend runs and compares it.
 
-use crate::faults::{Outage, outage, was_injected};
+use super::evidence::described;
+use crate::faults::was_injected;
 use crate::notes::{SuiteFailure, SuiteResult, flaw};
-use chaos_node::Nanos;
-use chaos_property::{Definition, Evidence, FaultRecord, OVERLOADED, Run, Verdict, is_late};
+use chaos_property::{Definition, Evidence, OVERLOADED, Run, Verdict, is_late};
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "suite",
@@ -41,19 +41,6 @@ fn check(run: &Run<'_>) -> Verdict {
         story: output.lines().map(str::to_owned).collect(),
         ..Evidence::default()
     }))
-}
-
-fn described(fault: &FaultRecord) -> String {
-    let time = fault.ended.zip(fault.applied).map(|(end, start)| end.saturating_sub(start));
-    let time = match time.unwrap_or_default() {
-        short if short < Nanos::from_secs(2) => format!("{} ms", short.as_millis()),
-        long => format!("{:.0} s", long.as_secs_f64()),
-    };
-    match (outage(fault), &fault.victims[..]) {
-        (Some(Outage::Killed), [node]) => format!("{node} was down for {time}"),
-        (Some(Outage::Paused), [node]) => format!("{node} was paused for {time}"),
-        _ => format!("one fault of {time} ({})", fault.what),
-    }
 }
 
 #[cfg(test)]
