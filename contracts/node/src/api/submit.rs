@@ -33,6 +33,8 @@ pub(super) const APIS: &[Api] = &[Api {
 
 /// How often the drain asks for submissions that are not done.
 const POLL: Nanos = Nanos::from_millis(200);
+/// After so many that are not done, most rounds end. Asking for a whole backlog would keep the service from working it off.
+const MISSES: usize = 20;
 
 /// Gives each `confirm` a submission that was acknowledged.
 #[derive(Default)]
@@ -51,6 +53,8 @@ struct Drain {
     round: VecDeque<Op>,
     undone: Vec<Op>,
     round_began: Nanos,
+    /// Whether the round asks for all, as the first does and any that may be the last.
+    is_complete: bool,
     /// When a submission was last found done.
     progress: Nanos,
 }
@@ -69,6 +73,9 @@ impl Submissions {
 impl Drain {
     /// It ends when all are done, or after a round that began when none had become done for the time to recover.
     fn step(&mut self, turn: &Turn<'_>) -> Step {
+        if !self.is_complete && self.undone.len() >= MISSES {
+            self.undone.extend(self.round.drain(..));
+        }
         if let Some(confirm) = self.round.front() {
             return Step::Send(confirm.clone(), Route::Prefer(self.node));
         } else if self.undone.is_empty() || self.round_began >= self.progress + turn.recovery {
@@ -76,6 +83,7 @@ impl Drain {
         }
         self.round = std::mem::take(&mut self.undone).into();
         (self.node, self.round_began) = (NodeId(self.node.0 % turn.nodes + 1), turn.now + POLL);
+        self.is_complete = self.round_began >= self.progress + turn.recovery;
         Step::Wait(POLL)
     }
 }
@@ -113,8 +121,58 @@ impl Workflow for Submissions {
             round: self.acknowledged.clone().into(),
             undone: Vec::new(),
             round_began: turn.now,
+            is_complete: true,
             progress: turn.now,
         });
         drain.step(turn)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Nanos, NodeId, Op, Outcome, Step, Submissions, Turn, Value, Workflow};
+
+    /// Drains 500 submissions, each of which is done at the given time. Returns how many it saw done, and its requests.
+    fn drain(done_at: impl Fn(u64) -> Option<Nanos>) -> (usize, usize) {
+        let confirm = |it| Op { f: "confirm".to_owned(), key: Value::Nil, value: Value::Int(it) };
+        let mut all =
+            Submissions { acknowledged: (0..500).map(confirm).collect(), ..Submissions::default() };
+        let mut turn = Turn {
+            client: 0,
+            now: Nanos::ZERO,
+            is_healed: true,
+            keys: &[],
+            nodes: 1,
+            recovery: Nanos::from_secs(3),
+            disconnects: false,
+        };
+        let (mut step, mut done, mut requests) = (all.drain(&mut turn), 0, 0);
+        loop {
+            step = match step {
+                Step::Send(Op { value: Value::Int(number), .. }, _) => {
+                    let is_done = done_at(number as u64).is_some_and(|at| at <= turn.now);
+                    (done, requests) = (done + usize::from(is_done), requests + 1);
+                    let value = &Value::Bool(is_done);
+                    all.resume(&mut turn, Outcome::Ok { value, node: NodeId(1) })
+                }
+                Step::Wait(time) => {
+                    turn.now += time;
+                    all.resume(&mut turn, Outcome::Waited)
+                }
+                _ => return (done, requests),
+            };
+        }
+    }
+
+    #[test]
+    fn a_backlog_is_not_asked_for_in_every_round() {
+        let (done, requests) = drain(|number| Some(Nanos::from_millis(100 * number)));
+        assert!(done == 500 && requests < 7000, "{done} in {requests} requests");
+    }
+
+    #[test]
+    fn lost_submissions_hide_no_others() {
+        let done_at = |number| (number >= 100).then(|| Nanos::from_millis(20 * number));
+        assert_eq!(drain(done_at).0, 400);
     }
 }
