@@ -12,11 +12,15 @@ use crate::plan::{Moment, Plan, PlannedFault};
 use crate::workload::{MOST_OPERATIONS, Workload, draw, longest_timeout};
 use crate::world::WorldKind;
 use chaos_node::{Nanos, NodeId, Rng};
+use std::ops::RangeInclusive;
 
 pub const NAME: &str = "sweep";
 
 /// An outage of this length outlasts the retries of most clients.
 const RETRIES: Nanos = Nanos::from_secs(12);
+/// Clients mostly retry at whole seconds. An outage that ends shortly after one leaves them disconnected from a service
+/// that works again. One that ends on it lets them reconnect at once.
+const OFFBEAT: RangeInclusive<Nanos> = Nanos::from_millis(100)..=Nanos::from_millis(600);
 
 struct Sweep {
     workload: Workload,
@@ -123,7 +127,10 @@ impl Strategy for Sweep {
     }
 
     fn propose(&mut self, slot: Slot) -> Option<(Plan, Option<u64>)> {
-        let (step, seed) = (self.step(slot)?, slot.seed);
+        let (mut step, seed) = (self.step(slot)?.to_vec(), slot.seed);
+        if step[0].1 >= Nanos::from_secs(1) {
+            step[0].1 += Rng::stream(seed, "offbeat").time(OFFBEAT);
+        }
         let mut rng = Rng::stream(seed, NAME);
         let mut workload = draw::choose(&self.workload, seed);
         let quarter = workload.duration.saturating_sub(workload.calm) / 4;

@@ -50,15 +50,12 @@ fn the_plans_do_not_depend_on_when_results_come() {
 fn among_equal_nodes_the_sweep_and_children_share_every_second_run() {
     let plans = plans(&workload(""), false);
     let first = |plan: &Plan| {
-        (plan.faults[0].fault.kind(), plan.faults[0].lasts.as_millis(), plan.faults.len())
+        let lasts = plan.faults[0].lasts.as_millis();
+        assert!((100..=600).contains(&(lasts % 1000)), "it ends as clients retry: {lasts} ms");
+        (plan.faults[0].fault.kind(), lasts / 1000, plan.faults.len())
     };
-    let expected = [
-        ("kill", 9000, 1),
-        ("kill", 300, 1),
-        ("partition", 9000, 1),
-        ("pause", 9000, 1),
-        ("kill", 9000, 2),
-    ];
+    let expected =
+        [("kill", 9, 1), ("kill", 0, 1), ("partition", 9, 1), ("pause", 9, 1), ("kill", 9, 2)];
     assert_eq!(plans[3..20].iter().step_by(4).map(first).collect::<Vec<_>>(), expected);
     for (number, plan) in (0..).zip(&plans) {
         assert_eq!(plan.lineage.is_none(), number == 1 || (number % 2 == 0 && number % 10 != 8));
