@@ -4,6 +4,7 @@ mod client;
 mod conflict;
 mod frames;
 mod headers;
+mod html;
 mod pages;
 mod redirect;
 mod reply;

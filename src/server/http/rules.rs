@@ -62,7 +62,10 @@ pub(in crate::server) fn check(
         let gets_id =
             needs_handle(rules, f) || offers(rules, CREATE) || f == CONFIRM || captures_id;
         if rule.has("id") && !gets_id {
-            return Err(format!("`{f}` has an `${{id}}`, so `http` needs a rule for `{CREATE}`"));
+            return Err(format!(
+                "`{f}` has an `${{id}}`, so `http` needs a rule for `{CREATE}`. To check that each accepted job gets \
+                 done, use the rules `submit` and `{CONFIRM}` instead"
+            ));
         }
     }
     headers::check(&rules.headers)?;

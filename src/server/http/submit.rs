@@ -2,11 +2,12 @@
 
 use super::client::HttpClient;
 use super::reply::id;
+use super::request::filled;
 use super::response::{Response, meets};
 use super::rules::rule;
 use super::session::Session;
 use crate::sync::lock;
-use chaos::plan::http::{PLACEHOLDERS, Rule, names};
+use chaos::plan::http::{Condition, PLACEHOLDERS, Rule, names};
 use chaos_node::behaviour::Probe;
 use chaos_node::{Op, Reply, SUBMIT, Value};
 use std::io;
@@ -48,8 +49,20 @@ impl HttpClient {
         if op.value == Value::Nil {
             return self.trial().await;
         }
-        let is_decided = |page: Reply| Some(page).filter(|it| *it != Reply::Ok(Value::Bool(false)));
-        Ok(self.read_pages(op, is_decided).await?.unwrap_or(Reply::Ok(Value::Bool(false))))
+        let (undone, mut pages) = (Reply::Ok(Value::Bool(false)), 0);
+        let is_decided = |page: Reply| {
+            pages += 1;
+            Some(page).filter(|it| *it != undone)
+        };
+        if let Some(reply) = self.read_pages(op, is_decided).await? {
+            return Ok(reply);
+        }
+        let own = rule(&self.rules, CONFIRM).and_then(Rule::details);
+        if let Some(Condition::Pattern(pattern)) = own.and_then(|it| it.until.as_ref()) {
+            let pattern = filled(pattern, |name| self.arguments(op, None).text(name));
+            self.transcript.lacks(&pattern, pages);
+        }
+        Ok(undone)
     }
 
     /// Before the run, one submission must be confirmed and a made-up one must not, or else the rules are wrong.

@@ -1,5 +1,6 @@
 //! The last request of a client and its response, for reports. Headers are left out.
 
+use super::html;
 use super::redirect::Url;
 use super::session::Session;
 use crate::secrets::{is_secret, redacted};
@@ -64,13 +65,24 @@ impl Transcript {
         self.last.iter_mut().for_each(|(_, last)| *last = Some(response.trim_end().to_owned()));
     }
 
+    /// Replaces the last response if it is a success, but only a part of what was searched for this pattern.
+    pub(super) fn lacks(&mut self, pattern: &str, pages: usize) {
+        let pattern = self.redacted(pattern);
+        let Some((_, Some(response))) = &mut self.last else { return };
+        if response.starts_with('2') && (pages > 1 || response.ends_with('…')) {
+            let what = if pages > 1 { format!("none of {pages} pages") } else { "nothing".into() };
+            *response = format!("{}, and {what} matches `{pattern}`", &response[..3]);
+        }
+    }
+
     /// The start of a response's body, for an error.
     pub(super) fn excerpt(&self, answer: &Answer) -> String {
         self.body(answer, MOST / 2)
     }
 
     fn body(&self, answer: &Answer, most: usize) -> String {
-        self.shown(&String::from_utf8_lossy(&answer.body[..answer.body.len().min(SEARCHED)]), most)
+        let start = || String::from_utf8_lossy(&answer.body[..answer.body.len().min(SEARCHED)]);
+        self.shown(&html::text(&answer.body, SEARCHED).map_or_else(start, Into::into), most)
     }
 
     fn shown(&self, text: &str, most: usize) -> String {
