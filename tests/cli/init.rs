@@ -148,3 +148,66 @@ services:
     assert!(!home.chaos(&["init"]).code(0).out.contains("note"));
     assert_eq!(workload(&home)["target"]["compose"], "docker/compose.yaml");
 }
+
+#[test]
+fn a_compose_file_in_any_subfolder_is_the_last_resort() {
+    let compose = "services: { web: { image: shop, ports: ['80:80'] } }";
+    let files = [("ops/local/compose.yml", compose), ("examples/a/compose.yml", compose)];
+    let home = project(&files);
+    home.chaos(&["init"]).code(0);
+    assert_eq!(workload(&home)["target"]["compose"], "ops/local/compose.yml");
+
+    let home = project(&[files[0], ("server.py", "")]);
+    home.chaos(&["init"]).code(0);
+    assert!(workload(&home)["target"]["run"].is_string());
+
+    let ended = project(&[files[0], ("b/compose.yml", compose)]).chaos(&["init"]).code(64);
+    assert!(ended.err.contains("b/compose.yml") && ended.err.contains("--compose"), "{ended}");
+}
+
+#[test]
+fn migrations_become_a_step_unless_the_project_runs_them() {
+    let compose = "services: { web: { build: { context: ., dockerfile: api/Dockerfile } } }";
+    let setup = |marker: &str, script: &str| {
+        let dockerfile = ("api/Dockerfile", "FROM a\nCMD [\"sh\", \\\n \"/srv/bin/start.sh\"]");
+        let home = project(&[
+            ("compose.yaml", compose),
+            dockerfile,
+            (marker, ""),
+            ("bin/start.sh", script),
+        ]);
+        assert!(!home.chaos(&["init"]).code(0).out.contains("note"));
+        workload(&home)["target"]["setup"].clone()
+    };
+    let step = |run: &str| json!([{ "in": "web", "run": run }]);
+    assert_eq!(setup("api/alembic.ini", "serve"), step("alembic upgrade head"));
+    assert_eq!(setup("manage.py", "serve"), step("python manage.py migrate --noinput"));
+    assert_eq!(setup("manage.py", "./manage.py migrate && serve"), Value::Null);
+}
+
+#[test]
+fn tests_that_a_service_mounts_run_in_it() {
+    let compose = "services: { api: { image: a, ports: ['80:80'], volumes: ['./tests:/t'] } }";
+    let home = project(&[("compose.yaml", compose), ("tests/e2e/test_api.py", "")]);
+    assert!(!home.chaos(&["init"]).code(0).out.contains("note"));
+    assert_eq!(workload(&home)["target"]["tests"], json!({ "in": "api", "run": "pytest /t/e2e" }));
+}
+
+/// Without `--try` nothing runs, so no host is contacted.
+#[test]
+fn a_suite_that_names_a_public_host_is_not_proposed() {
+    let compose = ("compose.yaml", "services: { api: { image: a, ports: ['80:80'] } }");
+    let package = ("package.json", r#"{"scripts": {"e2e": "playwright test"}}"#);
+    for (file, other, run) in [
+        ("postman/run.sh", compose, "bash postman/run.sh"),
+        ("tests/conftest.py", ("tests/e2e/test_api.py", ""), "pytest tests/e2e"),
+        ("playwright.config.ts", package, "npm run e2e"),
+    ] {
+        for (host, tests) in [("localhost", json!(run)), ("203.0.113.7", Value::Null)] {
+            let home = project(&[compose, other, (file, &format!("newman run http://{host}/a"))]);
+            let ended = home.chaos(&["init"]).code(0);
+            assert_eq!(workload(&home)["target"]["tests"], tests, "{ended}");
+            assert_eq!(ended.words().contains("it names 203.0.113.7"), tests.is_null(), "{ended}");
+        }
+    }
+}

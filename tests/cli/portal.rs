@@ -73,13 +73,23 @@ fn wrong_rules_are_reported_before_any_fault() {
         ("/access_token", "/jwt", "`token` cannot be captured"),
         ("[{", "[run: echo no table; exit 3, {", "(exit status: 3): no table"),
         ("paid", "payed", "a first submission is never confirmed"),
+        (
+            "orders/${id}', until: { /status: paid }",
+            "page', until: 'note ${value}'",
+            "GET /page → 200, and nothing matches `note 100000`",
+        ),
+        (
+            "orders/${id}",
+            "page",
+            "never confirmed, so check `confirm` and its `until`: GET /page → 200 (HTML) no order no order",
+        ),
         ("orders/${id}", "orders/1", "a submission that was never made counts as done"),
     ] {
         let home = home("", &(ORDERS.replace(old, new) + "\n  patience: 2s"), "");
         says(&run(&home, &["-n", "2", "-j", "1"]).code(2), said);
         assert_eq!(
             home.runs("reports").len(),
-            if said.contains("submission") { 2 } else { 1 },
+            if said.contains("submission") || said.contains("/page") { 2 } else { 1 },
             "{said}"
         );
     }
@@ -99,6 +109,8 @@ fn errors_in_the_keys_are_reported() {
     ] {
         says(&run(&home("", &ORDERS.replace(old, new), ""), &[]).code(64), said);
     }
+    let by_id = NOTES.replacen("${key}", "${id}", 1);
+    says(&run(&home("", &by_id, ""), &[]).code(64), "`submit`");
     says(&run(&home("", NOTES, "consistency: eventuall"), &[]).code(64), "unknown consistency");
     says(&run(&home("", ORDERS, "consistency: eventual"), &[]).code(64), "is not checked");
 }
@@ -194,6 +206,16 @@ fn init_reads_the_description_that_a_project_serves_and_tries_its_workload() {
     );
     home.write("workload.yaml", &written.replace("POST /login", "POST /logon"));
     says(&home.chaos(&["init", "--try"]).code(2), "POST /logon");
+}
+
+#[test(slow, needs(Namespaces, Python))]
+fn init_finds_a_description_behind_a_redirect_and_notices_graphql() {
+    for (quirk, said) in
+        [("moved", "come from GET /shop/swagger.json"), ("graphql", "serves GraphQL at /graphql")]
+    {
+        let run = format!("exec /usr/bin/python3 -S portal.py {quirk}");
+        says(&home("", "", "").chaos(&["init", "--try", "--run", &run]), said);
+    }
 }
 
 #[test(slow, needs(Kernel, PythonModule("psycopg2")))]

@@ -3,6 +3,7 @@
 expires: tokens last a second. forgets: a restart loses the orders. lags: reads of notes come from a cache that is
 refreshed every 300 ms. stuck: after a restart, that cache is never refreshed. broken: after a restart, /b fails.
 closes: each connection is closed soon after its first response, without a header that says so.
+moved: the description is below the path that / redirects to. graphql: there is none, but /graphql responds.
 """
 import itertools
 import json
@@ -44,8 +45,16 @@ def order(note):
 
 def public(request, body, cookies):
     match request.split("/"):
-        case ["GET ", "openapi.json"]:
+        case ["GET ", "openapi.json"] if not {"moved", "graphql"} & set(sys.argv):
             return 200, DESCRIPTION
+        case ["GET ", ""] if "moved" in sys.argv:
+            return 307, "", {"Location": "http://elsewhere/shop/"}
+        case ["GET ", "shop", "swagger.json"] if "moved" in sys.argv:
+            return 200, DESCRIPTION
+        case ["POST ", "graphql"]:
+            return 200, {"data": {"__typename": "Query"}}
+        case ["GET ", "page"]:
+            return 200, f"<html><head>{'<link>' * 200}</head>{'<p>no order</p>' * 200}</html>"
         case ["POST ", "login"]:
             return (403, "wrong password") if "wrong" in body else (200, {"access_token": log_in()})
         case ["GET ", "signin"]:

@@ -86,7 +86,7 @@ impl Client {
         self.rules.is_empty()
     }
 
-    /// Its lines in `target`.
+    /// Its lines in `target`, apart from `setup`.
     pub(super) fn keys(&self) -> String {
         let api = if ["kv", "submit"].contains(&self.api) {
             String::new()
@@ -97,16 +97,12 @@ impl Client {
             return api + "  client: redis\n";
         }
         let rules: String = self.rules.iter().map(|rule| format!("      {rule}\n")).collect();
-        let steps = self.login.iter().flat_map(|login| &login.steps);
-        let steps: String = steps.map(|step| format!("    - {step}\n")).collect();
-        let (setup, headers) = match &self.login {
-            Some(login) => {
-                (format!("  setup:\n{steps}"), format!("headers: {{ {} }}", login.header))
-            }
-            None => (String::new(), "# headers: { Authorization: 'Bearer ${TOKEN}' }".to_owned()),
+        let headers = match &self.login {
+            Some(login) => format!("headers: {{ {} }}", login.header),
+            None => "# headers: { Authorization: 'Bearer ${TOKEN}' }".to_owned(),
         };
         format!(
-            "{setup}{api}  client:
+            "{api}  client:
     # One request for each operation. `value` is the JSON Pointer to the result in a response.
     http:
 {rules}    {headers}
@@ -123,3 +119,15 @@ pub(super) const EXAMPLE: &str = r#"  # Without a client, chaos checks only that
   #     submit: 'POST /orders {"note": "${value}"}'
   #     confirm: { request: 'GET /orders/${id}', until: { /status: paid } }
 "#;
+
+/// The same for a GraphQL endpoint at this path.
+pub(super) fn graphql_example(path: &str) -> String {
+    let intro = EXAMPLE.split("  # client:").next().unwrap_or_default();
+    let client = r#"  # client:
+  #   ok: { /errors: null }
+  #   http:
+  #     submit: { request: 'POST PATH {"query": "mutation { addNote(text: \"${value}\") { id } }"}', id: /data/addNote/id }
+  #     confirm: { request: 'POST PATH {"query": "{ note(id: \"${id}\") { text } }"}', until: { /data/note/text: '${value}' } }
+"#;
+    intro.to_owned() + &client.replace("PATH", path)
+}

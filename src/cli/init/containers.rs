@@ -1,11 +1,11 @@
 //! The workload of a Compose project or a Dockerfile, which names them and leaves the rest to chaos.
 
-use super::{read, scalar};
-use crate::platform::compose::{Condition, Project, Service, is_compose_file};
+use super::{files, read, scalar, subfolders};
+use crate::platform::compose::{Build, Condition, Project, Selection, Service, is_compose_file};
 use anyhow::anyhow;
 use chaos::text::one_line;
 use std::cmp::Reverse;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 /// Words in the names of services that clients talk to, the likeliest first.
@@ -29,6 +29,10 @@ const AUXILIARY: [&str; 14] = [
     "ui",
     "worker",
 ];
+/// Directories whose Compose files hardly start the project itself.
+const ASIDE: [&str; 6] = ["doc", "docs", "example", "examples", "test", "tests"];
+const DEFAULT_NAMES: [&str; 4] =
+    ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 const REDIS: u16 = 6379;
 /// The ports of debuggers, databases and brokers.
 const NOT_HTTP: [u16; 14] =
@@ -65,7 +69,7 @@ impl Containers {
                 &files,
                 &environment,
                 &[own.into()],
-                crate::compose::Selection::default(),
+                Selection::default(),
                 &name,
             )
             .map_err(error)?;
@@ -83,12 +87,31 @@ impl Containers {
         match &compose_files(folder)[..] {
             [] => {}
             [only] => return load(Path::new(only)),
-            several => {
-                notes
-                    .push(format!("to test one of {}, name it with --compose", several.join(", ")));
-            }
+            several => notes.push(choice(several)),
         }
         Ok(folder.join("Dockerfile").is_file().then_some(Containers::Dockerfile))
+    }
+
+    /// The project of the only Compose file with a default name in the next two levels of directories.
+    pub(super) fn below(
+        folder: &Path,
+        notes: &mut Vec<String>,
+    ) -> anyhow::Result<Option<Containers>> {
+        if !compose_files(folder).is_empty() {
+            return Ok(None);
+        }
+        let is_aside = |path: &PathBuf| ASIDE.iter().any(|name| path.ends_with(name));
+        let inside = |path: &Path| subfolders(path).into_iter().filter(move |it| !is_aside(it));
+        let places =
+            inside(folder).flat_map(|first| [first.clone()].into_iter().chain(inside(&first)));
+        let found = places.flat_map(|place| files(&place)).filter(|it| has_default_name(it));
+        let relative = |it: PathBuf| it.strip_prefix(folder).unwrap_or(&it).display().to_string();
+        match &Vec::from_iter(found.map(relative))[..] {
+            [] => {}
+            [only] => return Containers::of(folder, Some(Path::new(only)), notes),
+            several => notes.push(choice(several)),
+        }
+        Ok(None)
     }
 
     /// `keys` are the lines that say what to check.
@@ -125,6 +148,38 @@ impl Containers {
     }
 }
 
+fn choice(files: &[String]) -> String {
+    format!("to test one of {}, name it with --compose", files.join(", "))
+}
+
+fn has_default_name(file: &Path) -> bool {
+    DEFAULT_NAMES.iter().any(|name| file.ends_with(name))
+}
+
+/// The directory from which the paths of a project's services lead.
+pub(super) fn directory(folder: &Path, project: &Project) -> PathBuf {
+    folder.join(project.files.first().and_then(|file| file.parent()).unwrap_or(Path::new("")))
+}
+
+/// The services that keep running, the one that clients talk to first.
+pub(super) fn servers(project: &Project) -> impl Iterator<Item = &Service> {
+    front(project, false).into_iter().chain(lasting(project))
+}
+
+fn lasting(project: &Project) -> impl Iterator<Item = &Service> + Clone {
+    project.services.iter().filter(|service| {
+        let awaits =
+            |other: &Service| other.depends_on.get(&service.name) == Some(&Condition::Completed);
+        service.replicas > 0 && !project.services.iter().any(awaits)
+    })
+}
+
+/// How a service's image is built, perhaps by another service.
+pub(super) fn build<'a>(project: &'a Project, service: &'a Service) -> Option<&'a Build> {
+    let same = project.services.iter().filter(|it| it.image.is_some() && it.image == service.image);
+    [service].into_iter().chain(same).find_map(|it| it.build.as_ref())
+}
+
 /// The YAML files that describe services, in a folder or else in a usual place below it.
 fn compose_files(folder: &Path) -> Vec<String> {
     let is_it = |path: &String| {
@@ -140,6 +195,10 @@ fn compose_files(folder: &Path) -> Vec<String> {
             names.filter(|name| !name.starts_with('.')).map(|name| format!("{place}{name}"));
         let mut found: Vec<String> = paths.filter(is_it).collect();
         found.sort();
+        // The others are overrides and variants of it.
+        if found.iter().any(|it| has_default_name(Path::new(it))) {
+            found.retain(|it| has_default_name(Path::new(it)));
+        }
         Some(found).filter(|found| !found.is_empty())
     };
     ["", "docker/", "deploy/", "compose/"].into_iter().find_map(below).unwrap_or_default()
@@ -162,11 +221,7 @@ fn ports(service: &Service, is_redis: bool) -> impl Iterator<Item = u16> {
 
 /// The service that clients most likely talk to: the first of those that rank highest.
 fn front(project: &Project, is_redis: bool) -> Option<&Service> {
-    let all = project.services.iter().filter(|service| {
-        let awaits =
-            |other: &Service| other.depends_on.get(&service.name) == Some(&Condition::Completed);
-        service.replicas > 0 && !project.services.iter().any(awaits)
-    });
+    let all = lasting(project);
     let has = |name: &str, word: &str| {
         name.split(|c: char| !c.is_ascii_alphabetic()).any(|it| it.eq_ignore_ascii_case(word))
     };

@@ -3,6 +3,7 @@
 mod client;
 mod command;
 mod containers;
+mod migration;
 mod openapi;
 mod suite;
 mod trial;
@@ -12,20 +13,24 @@ pub(super) use openapi::served::describe;
 use super::args::InitArgs;
 use super::exit::{Blame, ExitCode, Failure};
 use super::say::say;
-use crate::platform::compose;
+use crate::platform::compose::{self, Project};
 use anyhow::{Context, anyhow};
 use chaos::targets::Targets;
 use chaos::text::one_line;
 use chaos::workload::load;
-use client::{Client, EXAMPLE};
+use client::{Client, EXAMPLE, graphql_example};
 use command::Commands;
 use containers::Containers;
-use std::fs::File;
+use openapi::served::Served;
+use std::fs::{self, File};
 use std::io::{self, IsTerminal, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use suite::Suite;
 use trial::Trials;
 
 const FILE: &str = "workload.yaml";
+/// Directories of dependencies and builds.
+const FOREIGN: [&str; 5] = ["node_modules", "site-packages", "target", "vendor", "venv"];
 
 /// How the nodes of a project start.
 enum Start {
@@ -36,8 +41,20 @@ enum Start {
 /// What a workload checks, besides crashes and health.
 enum Check {
     Client(Client),
-    Suite(String),
-    Nothing,
+    Suite(Suite),
+    /// With the path of the project's GraphQL endpoint.
+    Nothing(Option<String>),
+}
+
+/// The parts of a workload that work, or why it does not.
+type Tried = Result<String, String>;
+
+/// What a workload is written from.
+struct Choice<'a> {
+    /// A step of `setup`.
+    migration: Option<String>,
+    check: &'a Check,
+    tried: Option<Tried>,
 }
 
 pub(super) fn init(args: &InitArgs, targets: &Targets) -> Result<ExitCode, Failure> {
@@ -58,35 +75,25 @@ pub(super) fn init(args: &InitArgs, targets: &Targets) -> Result<ExitCode, Failu
     let start = Start::of(args, &mut notes)?;
     let tries =
         args.tries || is_confirmed("Start the project, to read its API and try the workload?")?;
-    let mut clients = match args.client.as_deref().map(str::trim).filter(|kind| !kind.is_empty()) {
-        Some(kind) => vec![Client::of_kind(kind).usage()?],
-        None => openapi::propose(folder, &mut notes),
-    };
-    if clients.is_empty() && tries {
-        let any = Check::Client(Client::of_kind("kv").usage()?);
-        match trials
-            .description(&start.workload(&any))
-            .unwrap_or_else(|error| Err(error.to_string()))
-        {
-            Ok((path, root)) => {
-                clients = openapi::clients(&root, &format!("GET {path}"), &mut notes);
-            }
-            Err(why) => notes.push(why),
-        }
-    }
-    let suite = suite::propose(folder);
+    let (clients, graphql) = clients(args, &start, tries.then_some(&trials), &mut notes)?;
+    let suites = suite::propose(folder, start.project(), &mut notes);
+    let suite = suites.first().map(Suite::yaml);
     let mut checks: Vec<Check> = clients.into_iter().map(Check::Client).collect();
     match start {
-        Start::Containers(_) => checks.extend(suite.clone().map(Check::Suite)),
+        Start::Containers(_) => checks.extend(suites.into_iter().map(Check::Suite)),
         Start::Commands(_) if checks.is_empty() => checks.push(Check::Client(ask_client(args)?)),
         Start::Commands(_) => {}
     }
-    let (check, tried) = choose(checks, |check| {
-        let works =
-            || trials.works(&start.workload(check)).unwrap_or_else(|error| Err(error.to_string()));
-        tries.then(works)
-    });
-    let text = start.workload(&check);
+    if checks.is_empty() {
+        checks.push(Check::Nothing(graphql));
+    }
+    let migration = start.project().and_then(|project| migration::propose(folder, project));
+    let trial = |migration: Option<&str>, check: &Check| {
+        let works = || trials.works(&start.workload(migration, check));
+        tries.then(|| works().unwrap_or_else(|error| Err(error.to_string())))
+    };
+    let Choice { migration, check, tried } = choose(&checks, migration, trial, &mut notes);
+    let text = start.workload(migration.as_deref(), check);
     match (load(FILE, &text, targets), &start) {
         // The workload stays right when the user has set a variable or changed the project.
         (Err(error), Start::Containers(_)) => {
@@ -95,39 +102,100 @@ pub(super) fn init(args: &InitArgs, targets: &Targets) -> Result<ExitCode, Failu
         (loaded, _) => drop(loaded.usage()?),
     }
     write(&format!("# chaos run {FILE} -n 10\n{text}")).context(FILE).unavailable()?;
-    let advice = match &check {
+    let advice = match check {
         Check::Client(_) => "compare its `client` with your server",
         Check::Suite(_) => "it runs your tests before, during and after the faults",
-        Check::Nothing => "add a `client` to check your data too",
+        Check::Nothing(_) => "add a `client` to check your data too",
     };
-    let unused = suite.filter(|_| !matches!(check, Check::Suite(_)));
-    notes.extend(unused.map(|run| {
-        format!("instead of `client`, your suite can be the check: `tests: {}`", scalar(&run))
-    }));
+    let has_failed = matches!((&start, &tried), (Start::Containers(_), Some(Err(_))));
+    let unused = suite.filter(|_| !matches!(check, Check::Suite(_)) && !has_failed);
+    notes.extend(
+        unused.map(|it| format!("instead of `client`, your suite can be the check: `tests: {it}`")),
+    );
     report(&format!("wrote {FILE}: {advice}\n"), tried, &notes)
 }
 
-/// The first check that works, or else the first, with the result of its trial if there was one.
-fn choose(
-    checks: Vec<Check>,
-    trial: impl Fn(&Check) -> Option<Result<String, String>>,
-) -> (Check, Option<Result<String, String>>) {
-    let mut first = None;
+/// The clients that may fit, the best first, and the path of a GraphQL endpoint.
+fn clients(
+    args: &InitArgs,
+    start: &Start,
+    trials: Option<&Trials<'_>>,
+    notes: &mut Vec<String>,
+) -> Result<(Vec<Client>, Option<String>), Failure> {
+    let folder = Path::new(".");
+    let clients = match args.client.as_deref().map(str::trim).filter(|kind| !kind.is_empty()) {
+        Some(kind) => vec![Client::of_kind(kind).usage()?],
+        None => openapi::propose(folder, notes),
+    };
+    let Some(trials) = trials.filter(|_| clients.is_empty()) else { return Ok((clients, None)) };
+    let any = Check::Client(Client::of_kind("kv").usage()?);
+    match trials.served(&start.workload(None, &any)).unwrap_or_else(|it| Err(it.to_string())) {
+        Ok(Served::OpenApi { path, root }) => {
+            return Ok((openapi::clients(folder, &root, &format!("GET {path}"), notes), None));
+        }
+        Ok(Served::GraphQl { path }) => {
+            notes.push(format!(
+                "the project serves GraphQL at {path}: write a mutation as `submit` and a query as `confirm`, with \
+                 `ok: {{ /errors: null }}`"
+            ));
+            return Ok((clients, Some(path)));
+        }
+        Ok(Served::Nothing) => {
+            notes.push("the project serves no OpenAPI description at the usual paths".to_owned());
+        }
+        Err(why) => notes.push(why),
+    }
+    Ok((clients, None))
+}
+
+/// The first check that works, or else the first. There is at least one.
+fn choose<'a>(
+    checks: &'a [Check],
+    mut migration: Option<String>,
+    trial: impl Fn(Option<&str>, &Check) -> Option<Tried>,
+    notes: &mut Vec<String>,
+) -> Choice<'a> {
+    let mut failures: Vec<(&Check, String)> = Vec::new();
     for check in checks {
-        match trial(&check) {
-            Some(Err(why)) => _ = first.get_or_insert((check, Some(Err(why)))),
-            result => return (check, result),
+        let would_fail = |(other, why): &(&Check, String)| {
+            trial::failed_step(why).is_some() && other.login() == check.login()
+        };
+        if failures.iter().any(would_fail) {
+            continue;
+        }
+        let mut tried = trial(migration.as_deref(), check);
+        if let Some(Err(why)) = &tried
+            && let Some(step) = migration.take_if(|_| trial::failed_step(why) == Some(1))
+        {
+            notes.push(format!("the migration `{step}` is left out, because it fails: {why}"));
+            tried = trial(None, check);
+        }
+        match tried {
+            Some(Err(why)) => failures.push((check, why)),
+            tried => return Choice { migration, check, tried },
         }
     }
-    first.unwrap_or_else(|| (Check::Nothing, trial(&Check::Nothing)))
+    let (check, why) = failures.remove(0);
+    for (other, why) in failures {
+        if let Check::Suite(suite) = other {
+            notes.push(format!("`tests: {}` does not work either: {why}", suite.yaml()));
+        }
+    }
+    Choice { migration, check, tried: Some(Err(why)) }
+}
+
+impl Check {
+    /// Its steps of `setup`.
+    fn login(&self) -> &[String] {
+        match self {
+            Check::Client(Client { login: Some(login), .. }) => &login.steps,
+            _ => &[],
+        }
+    }
 }
 
 /// A workload that does not work gives the exit code of an unknown verdict.
-fn report(
-    head: &str,
-    tried: Option<Result<String, String>>,
-    notes: &[String],
-) -> Result<ExitCode, Failure> {
+fn report(head: &str, tried: Option<Tried>, notes: &[String]) -> Result<ExitCode, Failure> {
     let notes: String = notes.iter().map(|note| format!("note     {}\n", one_line(note))).collect();
     let (result, next, code) = match tried {
         None => (String::new(), format!("chaos run {FILE} -n 10"), ExitCode::Valid),
@@ -157,8 +225,13 @@ impl Start {
                 return Ok(Start::Containers(found));
             }
             given => {
-                let guess = command::guess(folder, notes).usage()?.unwrap_or_default();
-                answer(given, "Which command starts your server?", &guess)?
+                let guess = command::guess(folder, notes).usage()?;
+                if guess.is_none()
+                    && let Some(found) = Containers::below(folder, notes).usage()?
+                {
+                    return Ok(Start::Containers(found));
+                }
+                answer(given, "Which command starts your server?", &guess.unwrap_or_default())?
             }
         };
         if run.is_empty() {
@@ -171,15 +244,24 @@ impl Start {
         Ok(Start::Commands(Commands::of(folder, &run, notes)))
     }
 
-    fn workload(&self, check: &Check) -> String {
-        let keys = match check {
-            Check::Client(client) => client.keys(),
-            Check::Suite(run) => format!(
-                "  # It finds the published ports on localhost.\n  tests: {}\n",
-                scalar(run)
-            ),
-            Check::Nothing => EXAMPLE.to_owned(),
-        };
+    fn project(&self) -> Option<&Project> {
+        match self {
+            Start::Containers(Containers::Compose(project)) => Some(project),
+            _ => None,
+        }
+    }
+
+    fn workload(&self, migration: Option<&str>, check: &Check) -> String {
+        let steps = migration.into_iter().chain(check.login().iter().map(String::as_str));
+        let steps: String = steps.map(|step| format!("    - {step}\n")).collect();
+        let setup = if steps.is_empty() { steps } else { format!("  setup:\n{steps}") };
+        let keys = setup
+            + &match check {
+                Check::Client(client) => client.keys(),
+                Check::Suite(suite) => suite.keys(),
+                Check::Nothing(None) => EXAMPLE.to_owned(),
+                Check::Nothing(Some(path)) => graphql_example(path),
+            };
         let is_redis = matches!(check, Check::Client(client) if client.is_redis());
         match self {
             Start::Containers(containers) => containers.workload(&keys, is_redis),
@@ -212,6 +294,28 @@ fn write(text: &str) -> io::Result<()> {
     File::create_new(FILE)?.write_all(text.as_bytes())
 }
 
+/// The directories below a folder that hold its own files, in order.
+fn subfolders(folder: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let is_own = |entry: &fs::DirEntry| {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        entry.file_type().is_ok_and(|it| it.is_dir())
+            && !name.starts_with('.')
+            && !FOREIGN.contains(&&*name)
+    };
+    let mut all: Vec<PathBuf> = entries.filter(is_own).map(|entry| entry.path()).collect();
+    all.sort();
+    all
+}
+
+/// The regular files in a folder, in order.
+fn files(folder: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let mut all: Vec<PathBuf> = entries.map(|it| it.path()).filter(|it| it.is_file()).collect();
+    all.sort();
+    all
+}
+
 fn read(path: &Path) -> io::Result<String> {
     let text = compose::read_text(File::open(path)?)?;
     Ok(text.trim_start_matches('\u{feff}').to_owned())
@@ -242,8 +346,27 @@ fn scalar(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use super::client::{Client, Login};
+    use super::{Check, choose};
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
+    use std::cell::Cell;
+
+    #[test]
+    fn a_setup_that_failed_is_not_tried_again() {
+        let login = Some(Login { steps: vec!["POST /login".to_owned()], header: String::new() });
+        let client = || Check::Client(Client { login: login.clone(), ..Client::new("kv", vec![]) });
+        let (checks, boots) = ([client(), client(), Check::Nothing(None)], Cell::new(0));
+        let trial = |migration: Option<&str>, check: &Check| {
+            boots.set(boots.get() + 1);
+            let works = migration.is_none() && check.login().is_empty();
+            Some(if works { Ok(String::new()) } else { Err("step 1 of `setup`: no".to_owned()) })
+        };
+        let mut notes = Vec::new();
+        let choice = choose(&checks, Some("migrate".to_owned()), trial, &mut notes);
+        assert!(matches!(choice.check, Check::Nothing(_)) && choice.migration.is_none());
+        assert_eq!((boots.get(), notes.len()), (3, 1));
+    }
 
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]

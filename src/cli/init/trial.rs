@@ -2,6 +2,8 @@
 //!
 //! A run enters namespaces, which a process can do only once, so each is a child process.
 
+use super::Tried;
+use super::openapi::served::Served;
 use crate::campaign::quoted;
 use crate::cli::say::complain;
 use anyhow::{Context, anyhow};
@@ -16,7 +18,7 @@ pub(super) struct Trials<'a> {
 
 impl Trials<'_> {
     /// Says what works. The inner error says why the workload does not.
-    pub(super) fn works(&self, text: &str) -> anyhow::Result<Result<String, String>> {
+    pub(super) fn works(&self, text: &str) -> anyhow::Result<Tried> {
         let workload: Value = serde_saphyr::from_str(text)?;
         let target = &workload["target"];
         let rules = target["client"]["http"].as_object().into_iter().flat_map(|rules| rules.keys());
@@ -34,11 +36,8 @@ impl Trials<'_> {
         })
     }
 
-    /// The path and the content of the OpenAPI description that the project serves. The error says why it has none.
-    pub(super) fn description(
-        &self,
-        text: &str,
-    ) -> anyhow::Result<Result<(String, Value), String>> {
+    /// What the project says about its API. The inner error says why it could not be asked.
+    pub(super) fn served(&self, text: &str) -> anyhow::Result<Result<Served, String>> {
         complain("starting the project to read its OpenAPI description");
         let (directory, mut workload) =
             (tempfile::tempdir()?, serde_saphyr::from_str::<Value>(text)?);
@@ -54,9 +53,7 @@ impl Trials<'_> {
             .for_each(|it| it.retain(|key, _| ["target", "nodes"].contains(&key.as_str())));
         let report = self.run(workload)?;
         Ok(match fs::read(file) {
-            Ok(bytes) => serde_json::from_slice::<Option<_>>(&bytes)?.ok_or_else(|| {
-                "the project serves no OpenAPI description at the usual paths".to_owned()
-            }),
+            Ok(bytes) => Ok(serde_json::from_slice(&bytes)?),
             Err(_) => Err(format!(
                 "the project did not start: {}",
                 report["unknown"][0]["reason"].as_str().unwrap_or_default()
@@ -84,4 +81,9 @@ impl Trials<'_> {
             anyhow!("{}", errors.rsplit_once("error: ").map_or(&*errors, |(_, why)| why).trim())
         })
     }
+}
+
+/// The number of the step of `setup` that failed a trial. A report has that only in the reason.
+pub(super) fn failed_step(why: &str) -> Option<usize> {
+    why.strip_prefix("step ")?.split_once(" of `setup`")?.0.parse().ok()
 }

@@ -2,7 +2,7 @@
 
 use super::super::client::Login;
 use super::super::scalar;
-use super::{Description, Object, content, escaped, is_json};
+use super::{Description, Object, content, is_json};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Map, Value, json};
 
@@ -23,8 +23,6 @@ struct Form<'a> {
     path: &'a str,
     operation: &'a Value,
     is_json: bool,
-    /// The only field of the body, if the others are inside it, as in `{"user": {…}}`.
-    envelope: Option<&'a str>,
     object: Object<'a>,
 }
 
@@ -79,22 +77,23 @@ impl<'a> Description<'a> {
             let operation = self.resolved(&self.0["paths"][path]).get("post")?;
             let request = self.resolved(&operation["requestBody"]);
             let json = content(request, is_json).or_else(|| self.operation(path, "post")?.body);
-            let schema = json.or_else(|| content(request, |it| it.ends_with("form-urlencoded")))?;
-            let (envelope, object) = self.inner(schema);
+            let schema = json.or_else(|| content(request, |it| it.ends_with("form-urlencoded")));
+            let object = schema.map_or_else(|| self.form_data(operation), |it| self.unwrapped(it));
             object.field("password")?;
-            Some(Form { path, operation, is_json: json.is_some(), envelope, object })
+            Some(Form { path, operation, is_json: json.is_some(), object })
         })
     }
 
-    /// An object, or the one in its only field.
-    fn inner(self, schema: &'a Value) -> (Option<&'a str>, Object<'a>) {
-        let outer = self.object(schema);
-        match outer.fields[..] {
-            [(name, inner)] if !self.object(inner).fields.is_empty() => {
-                (Some(name), self.object(inner))
-            }
-            _ => (None, outer),
+    /// Swagger 2 lists the fields of a form as parameters.
+    fn form_data(self, operation: &'a Value) -> Object<'a> {
+        let mut object = Object::default();
+        let all = operation["parameters"].as_array().into_iter().flatten();
+        for field in all.map(|it| self.resolved(it)).filter(|it| it["in"] == "formData") {
+            let name = field["name"].as_str().unwrap_or_default();
+            object.fields.push((name, field));
+            object.required.extend((field["required"] == true).then_some(name));
         }
+        object
     }
 
     fn request(self, form: &Form<'a>, user: &str) -> String {
@@ -114,7 +113,7 @@ impl<'a> Description<'a> {
             let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
             format!("{name}={}", utf8_percent_encode(&text, IN_FORM))
         };
-        let body = match form.envelope {
+        let body = match form.object.envelope {
             _ if !form.is_json => Vec::from_iter(fields.iter().map(encoded)).join("&"),
             Some(name) => json!({ name: fields }).to_string(),
             None => Value::from(fields).to_string(),
@@ -126,9 +125,8 @@ impl<'a> Description<'a> {
     /// The pointer to the token in the response.
     fn token(self, login: &Form<'a>) -> String {
         let found = self.operation(login.path, "post").and_then(|post| {
-            let (envelope, object) = self.inner(post.response?);
-            let name = TOKENS.into_iter().find(|name| object.field(name).is_some())?;
-            Some(envelope.into_iter().chain([name]).map(|it| format!("/{}", escaped(it))).collect())
+            let object = self.unwrapped(post.response?);
+            Some(object.pointer(TOKENS.into_iter().find(|name| object.field(name).is_some())?))
         });
         found.unwrap_or_else(|| format!("/{}", TOKENS[0]))
     }
@@ -158,5 +156,14 @@ paths:
             (login.steps, &*login.header),
             (steps.map(str::to_owned).into(), "Authorization: 'Bearer ${token}'")
         );
+    }
+
+    #[test]
+    fn swagger_2_has_its_forms_in_parameters() {
+        let text = "
+securityDefinitions: { a: { type: apiKey, in: header, name: X-Key } }
+paths: { /login: { post: { parameters: [{ in: formData, name: username }, { in: formData, name: password }] } } }";
+        let login = Description(&parse(text).unwrap()).login(&mut Vec::new()).unwrap();
+        assert!(login.steps[0].contains("'POST /login password=Chaos-test-2030&username=chaos'"));
     }
 }

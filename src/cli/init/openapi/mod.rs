@@ -8,10 +8,11 @@
 //! 4. `POST /orders` and `GET /orders/{id}`, as `submit` and `confirm`.
 
 mod login;
+mod readme;
 pub(super) mod served;
 
 use super::client::Client;
-use super::{read, scalar};
+use super::{FOREIGN, read, scalar};
 use serde_json::{Map, Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -20,12 +21,16 @@ use std::path::{Path, PathBuf};
 const LEVELS: usize = 4;
 const MOST_DIRECTORIES: usize = 2000;
 const MOST_FILES: usize = 8;
-const FOREIGN: [&str; 5] = ["node_modules", "site-packages", "target", "vendor", "venv"];
 /// How many schemas a body may be made of. They can refer to each other.
 const MOST_SCHEMAS: usize = 64;
 /// Fields that usually take any text, and need not be unique. The likeliest is first.
 const FREE_TEXT: [&str; 8] =
     ["value", "text", "content", "body", "description", "message", "title", "name"];
+/// Ends of the names of fields that often must be unique.
+const UNIQUE: [&str; 3] = ["name", "slug", "title"];
+/// Resources that are accepted first and done later, and the states in which they are done.
+const JOBS: [&str; 2] = ["job", "task"];
+const DONE: [&str; 6] = ["success", "succeeded", "done", "complete", "completed", "finished"];
 /// Stands for `${id}` without quotes.
 const NUMERIC_ID: &str = "${numeric id}";
 
@@ -37,7 +42,7 @@ pub(super) fn propose(folder: &Path, notes: &mut Vec<String>) -> Vec<Client> {
         match read(&path).map_err(|it| it.to_string()).and_then(|text| parse(&text)) {
             Ok(root) if root["paths"].is_object() => {
                 let mut own = Vec::new();
-                let found = clients(&root, &name, &mut own);
+                let found = clients(folder, &root, &name, &mut own);
                 if !found.is_empty() {
                     notes.append(&mut own);
                     return found;
@@ -53,9 +58,14 @@ pub(super) fn propose(folder: &Path, notes: &mut Vec<String>) -> Vec<Client> {
 }
 
 /// The same for one description.
-pub(super) fn clients(root: &Value, name: &str, notes: &mut Vec<String>) -> Vec<Client> {
+pub(super) fn clients(
+    folder: &Path,
+    root: &Value,
+    name: &str,
+    notes: &mut Vec<String>,
+) -> Vec<Client> {
     let description = Description(root);
-    let clients = description.clients();
+    let clients = description.clients(&readme::text(folder));
     if clients.is_empty() {
         notes.push(format!("{name} has no resource whose text can be written and read back"));
         return clients;
@@ -109,6 +119,8 @@ struct Description<'a>(&'a Value);
 /// An object's schema, with its `allOf` merged.
 #[derive(Default)]
 struct Object<'a> {
+    /// The field that holds it, as in `{"article": {…}}`.
+    envelope: Option<&'a str>,
     fields: Vec<(&'a str, &'a Value)>,
     required: Vec<&'a str>,
 }
@@ -116,6 +128,11 @@ struct Object<'a> {
 impl<'a> Object<'a> {
     fn field(&self, name: &str) -> Option<&'a Value> {
         self.fields.iter().find(|(own, _)| *own == name).map(|(_, schema)| *schema)
+    }
+
+    /// The JSON Pointer to a field.
+    fn pointer(&self, name: &str) -> String {
+        self.envelope.into_iter().chain([name]).map(|it| format!("/{}", escaped(it))).collect()
     }
 }
 
@@ -127,6 +144,10 @@ struct Operation<'a> {
     /// Whether those are plain text or bytes instead.
     takes_text: bool,
     returns_text: bool,
+    /// Whether it may respond with 202.
+    is_asynchronous: bool,
+    /// The example of its body.
+    example: Option<&'a Map<String, Value>>,
     parameters: Vec<&'a Value>,
 }
 
@@ -144,14 +165,16 @@ impl<'a> Description<'a> {
     }
 
     /// The first resource of each shape.
-    fn clients(self) -> Vec<Client> {
+    fn clients(self, readme: &str) -> Vec<Client> {
         let mut paths: Vec<&str> = self.paths().collect();
         // Accounts have passwords and unique names, and short paths are the main resources.
         paths.sort_by_key(|path| {
             (path.contains("user") || path.contains("admin"), path.matches('/').count())
         });
-        let shapes = [Self::created, Self::named, Self::listed, Self::submitted];
-        shapes.iter().filter_map(|fits| paths.iter().find_map(|path| fits(self, path))).collect()
+        let shapes = [Self::created, Self::named, Self::listed];
+        let stores = shapes.iter().map(|fits| paths.iter().find_map(|path| fits(self, path)));
+        let submitted = paths.iter().find_map(|path| self.submitted(path, readme));
+        stores.chain([submitted]).flatten().collect()
     }
 
     /// The path and the `POST` that creates the objects of a path such as `/notes/{id}`, and the pointer to their id.
@@ -159,32 +182,61 @@ impl<'a> Description<'a> {
         let (before, parameter, _) = split(path).filter(|it| ["", "/"].contains(&it.2))?;
         let mut parents = [before.trim_end_matches('/'), before].into_iter();
         let (parent, post) = parents.find_map(|it| Some((it, self.operation(it, "post")?)))?;
-        let id = post.response.and_then(|created| {
-            let (prefix, object) = self.unwrapped(created);
-            let name =
-                [parameter, "id", "_id", "uuid"].into_iter().find(|it| object.field(it).is_some());
-            Some(format!("{prefix}/{}", escaped(name?)))
-        });
-        let undescribed =
-            if parameter == "task_id" || parameter == "job_id" { parameter } else { "id" };
-        Some((parent, post, id.unwrap_or_else(|| format!("/{}", escaped(undescribed)))))
+        let plain = |name: &str| name.replace(['_', '-'], "").to_lowercase();
+        // Accounts are the login's business.
+        if post.body.is_some_and(|body| self.unwrapped(body).required.contains(&"password")) {
+            return None;
+        }
+        let created = post.response.map(|it| self.unwrapped(it)).unwrap_or_default();
+        let field = |name| created.fields.iter().find(|(own, _)| plain(own) == plain(name));
+        // `{article_slug}` is the field `slug`.
+        let last = parameter.rsplit(['_', '-']).next().unwrap_or_default();
+        let described = [parameter, last, "id", "uuid"].into_iter().find_map(field);
+        // A stored object calls it `id`, and the receipt for a job `job_id`.
+        let is_own = is_job(parameter) || !plain(parameter).ends_with("id");
+        let name = described.map_or(if is_own { parameter } else { "id" }, |(name, _)| name);
+        Some((parent, post, created.pointer(name)))
     }
 
-    fn submitted(self, path: &str) -> Option<Client> {
+    fn submitted(self, path: &str, readme: &str) -> Option<Client> {
         let ((before, parameter, after), get) = (split(path)?, self.operation(path, "get")?);
         let (parent, post, id) = self.creation(path)?;
-        let shared =
-            self.shared_field(&[post.body?], get.response.unwrap_or(post.body?), parameter);
-        let body = self.body(post.body?, shared.as_ref().map_or("", |(field, _)| field), None)?;
-        let (base, shown) = (self.base(), shared.filter(|_| get.response.is_some()));
-        let until =
-            shown.map(|(_, pointer)| format!(", until: {{ {}: '${{value}}' }}", scalar(&pointer)));
+        let (base, schema) = (self.base(), post.body?);
+        let shared = self.shared_field(&[schema], get.response.unwrap_or(schema), parameter);
+        let example = || {
+            let stated = post.example.cloned();
+            let example = stated.or_else(|| readme::body(readme, &format!("{base}{parent}")))?;
+            Some(Value::from(example).to_string()).filter(|it| !it.contains("${"))
+        };
+        let body = match self.object(schema).fields.is_empty().then(example).flatten() {
+            Some(example) => example,
+            None => self.body(schema, shared.as_ref().map_or("", |(field, _)| field), None)?,
+        };
+        let shown = shared.filter(|_| get.response.is_some());
+        let until = (post.is_asynchronous || is_job(before))
+            .then(|| self.done(get.response))
+            .flatten()
+            .or_else(|| Some(format!("{{ {}: '${{value}}' }}", scalar(&shown?.1))));
+        let until = until.map(|it| format!(", until: {it}")).unwrap_or_default();
         let confirm = scalar(&format!("GET {base}{before}${{id}}{after}"));
         let rules = vec![
             rule("submit", &format!("POST {base}{parent} {body}"), &[("id", &id)]),
-            format!("confirm: {{ request: {confirm}{} }}", until.unwrap_or_default()),
+            format!("confirm: {{ request: {confirm}{until} }}"),
         ];
         Some(Client::new("submit", rules))
+    }
+
+    /// The condition that a job is done, if its response is not described or lists such a state.
+    fn done(self, response: Option<&'a Value>) -> Option<String> {
+        let object = response.map(|it| self.unwrapped(it)).unwrap_or_default();
+        if object.fields.is_empty() {
+            return Some(scalar(&format!(r#"(?i)(status|state)": *"({})""#, DONE.join("|"))));
+        }
+        object.fields.iter().find_map(|(name, schema)| {
+            let mut states = schema["enum"].as_array()?.iter().filter_map(Value::as_str);
+            let done = states.find(|state| DONE.contains(&state.to_lowercase().as_str()))?;
+            Some(format!("{{ {}: {} }}", scalar(&object.pointer(name)), scalar(done)))
+        })
     }
 
     fn created(self, path: &str) -> Option<Client> {
@@ -240,14 +292,18 @@ impl<'a> Description<'a> {
         if path.contains('{') || get.parameters.iter().any(|it| it["in"] == "query") {
             return None;
         }
-        let element = self.resolved(get.response?).get("items")?;
+        // Any other field of an envelope may lead to the next page.
+        let (list, place) = match self.object(get.response?).fields[..] {
+            [(name, list)] => (list, Some(format!("/{}", escaped(name)))),
+            _ => (self.resolved(get.response?), None),
+        };
+        let element = list.get("items")?;
         let (field, pointer) = self.shared_field(&[post.body?], element, "")?;
         let path = format!("{}{path}", self.base());
         let add = format!("POST {path} {}", self.body(post.body?, field, None)?);
-        let rules = vec![
-            rule("add", &add, &[]),
-            rule("list", &format!("GET {path}"), &[("each", &pointer)]),
-        ];
+        let places = place.as_deref().map(|it| ("value", it)).into_iter();
+        let places = Vec::from_iter(places.chain([("each", pointer.as_str())]));
+        let rules = vec![rule("add", &add, &[]), rule("list", &format!("GET {path}"), &places)];
         Some(Client::new("set", rules))
     }
 
@@ -299,7 +355,7 @@ impl<'a> Description<'a> {
         }
         let request = parameters.iter().copied().find(|it| it["in"] == "body");
         let request = request.unwrap_or_else(|| self.resolved(&operation["requestBody"]));
-        let response = ["200", "201", "2XX", "default"]
+        let response = ["200", "201", "202", "2XX", "default"]
             .into_iter()
             .find_map(|it| operation["responses"].get(it));
         let response = self.resolved(response.unwrap_or(&Value::Null));
@@ -309,7 +365,13 @@ impl<'a> Description<'a> {
                 .iter()
                 .any(|kind| it["content"].get(kind).is_some())
         };
+        let examples = [
+            &request["content"]["application/json"]["example"],
+            &self.resolved(json(request).unwrap_or(&Value::Null))["example"],
+        ];
         Some(Operation {
+            is_asynchronous: operation["responses"].get("202").is_some(),
+            example: examples.into_iter().find_map(Value::as_object),
             body: json(request),
             response: json(response),
             takes_text: is_text(request),
@@ -333,12 +395,19 @@ impl<'a> Description<'a> {
         object
     }
 
-    /// The object of a response, which may be in an envelope such as `{"data": …}`, with the pointer to it.
-    fn unwrapped(self, schema: &'a Value) -> (&'static str, Object<'a>) {
+    /// The object of a body, which may be in an envelope: its only field, or `data` unless the body has an id or a name itself.
+    fn unwrapped(self, schema: &'a Value) -> Object<'a> {
         let outer = self.object(schema);
-        let inner =
-            outer.field("data").map(|data| self.object(data)).filter(|it| !it.fields.is_empty());
-        inner.map_or(("", outer), |inner| ("/data", inner))
+        let is_payload = |(name, schema): &(&str, &Value)| {
+            type_of(schema) == Some("string") && (*name == "id" || UNIQUE.contains(name))
+        };
+        let envelope = match outer.fields[..] {
+            [only] => Some(only),
+            _ if outer.fields.iter().any(is_payload) => None,
+            _ => outer.field("data").map(|data| ("data", data)),
+        };
+        let inner = envelope.map(|(name, it)| Object { envelope: Some(name), ..self.object(it) });
+        inner.filter(|inner| !inner.fields.is_empty()).unwrap_or(outer)
     }
 
     /// Whether a short number is a valid text for it.
@@ -360,8 +429,8 @@ impl<'a> Description<'a> {
         response: &'a Value,
         parameter: &str,
     ) -> Option<(&'a str, String)> {
-        let (prefix, response) = self.unwrapped(response);
-        let requests: Vec<Object<'_>> = requests.iter().map(|schema| self.object(schema)).collect();
+        let response = self.unwrapped(response);
+        let requests = Vec::from_iter(requests.iter().map(|schema| self.unwrapped(schema)));
         let is_written = |name: &&str| {
             let is_special = ["id", "key", "url", "email", "password", "slug", "type", "status"];
             *name != parameter
@@ -372,13 +441,15 @@ impl<'a> Description<'a> {
         let name = names.min_by_key(|name| {
             FREE_TEXT.iter().position(|it| it == name).unwrap_or(FREE_TEXT.len())
         })?;
-        Some((name, format!("{prefix}/{}", escaped(name))))
+        Some((name, response.pointer(name)))
     }
 
     /// A body with `${value}` in `field` unless that is empty, and a valid value in each required one. `key` is the name of the path's
     /// parameter with its placeholder.
     fn body(self, schema: &'a Value, field: &str, key: Option<(&str, &str)>) -> Option<String> {
-        let object = self.object(schema);
+        let object = self.unwrapped(schema);
+        // What differs between the objects that clients create.
+        let unique = key.map_or("${value}", |(_, placeholder)| placeholder);
         let mut body =
             Map::from_iter((!field.is_empty()).then(|| (field.to_owned(), json!("${value}"))));
         // Descriptions often forget to require the name that the client chooses.
@@ -393,6 +464,7 @@ impl<'a> Description<'a> {
                 Some((_, "${id}")) if type_of(schema) == Some("integer") => json!(NUMERIC_ID),
                 Some((_, "${key}")) if !self.is_free_text(schema) => return None,
                 Some((_, placeholder)) => json!(placeholder),
+                None if self.may_be_unique(name, schema) => json!(format!("chaos-{unique}")),
                 None => self.example(name, schema).filter(|it| !it.to_string().contains("${"))?,
             };
             body.insert((*name).to_owned(), value);
@@ -402,7 +474,19 @@ impl<'a> Description<'a> {
         }
         let fields = body.iter().map(|(name, value)| format!("{}: {value}", json!(name)));
         let text = format!("{{{}}}", Vec::from_iter(fields).join(", "));
+        let text = match object.envelope {
+            Some(name) if name.contains("${") => return None,
+            Some(name) => format!("{{{}: {text}}}", json!(name)),
+            None => text,
+        };
         Some(text.replace(&json!(NUMERIC_ID).to_string(), "${id}"))
+    }
+
+    /// Whether it is a name that has room for a UUID.
+    fn may_be_unique(self, name: &str, schema: &'a Value) -> bool {
+        UNIQUE.iter().any(|end| name.to_lowercase().ends_with(end))
+            && self.is_free_text(schema)
+            && schema["maxLength"].as_u64().is_none_or(|most| most >= 48)
     }
 
     /// A value that the server should accept. There is none for a reference to another object.
@@ -433,6 +517,10 @@ impl<'a> Description<'a> {
             _ => return None,
         })
     }
+}
+
+fn is_job(name: &str) -> bool {
+    JOBS.iter().any(|it| name.to_lowercase().contains(it))
 }
 
 /// In OpenAPI 3.1 a nullable type is a list.
@@ -501,8 +589,15 @@ Note:
     name: { type: string }
     text: { anyOf: [{ type: string }, { type: 'null' }] }";
 
+    const README: &str = "$ curl https://a.example/jobs/1 -d '{}'
+$ curl -X POST http://localhost:80/jobs \\\n  --data '{\"size\": 2}'";
+
     fn rules(text: &str) -> Option<Vec<String>> {
-        Description(&parse(text).ok()?).clients().into_iter().next().map(|client| client.rules)
+        Description(&parse(text).ok()?)
+            .clients(README)
+            .into_iter()
+            .next()
+            .map(|client| client.rules)
     }
 
     #[test]
@@ -528,6 +623,48 @@ Note:
         let fixed = NOTES.replace("put:", "delete:").replacen("get:", "x-get:", 1);
         let until = "confirm: { request: 'GET /v1/notes/${id}', until: { /text: '${value}' } }";
         assert_eq!(rules(&fixed).unwrap()[1], until);
+    }
+
+    #[test]
+    fn bodies_may_be_wrapped_and_titles_differ() {
+        let text = "
+swagger: '2.0'
+basePath: /api
+paths:
+  /posts:
+    post:
+      parameters: [{ in: body, schema: { properties: { post: { required: [title], properties: &fields { title: &text { type: string }, body: *text } } } } }]
+      responses: { 201: &one { schema: { properties: { post: { properties: { id: {}, slug: *text, body: *text } } } } } }
+  /posts/{post_slug}:
+    get: { responses: { 200: *one } }
+    put: { parameters: [{ in: body, schema: { properties: { post: { properties: *fields } } } }] }";
+        let wanted = [
+            r#"create: { request: 'POST /api/posts {"post": {"body": "${value}", "title": "chaos-${key}"}}', id: /post/slug }"#,
+            "get: { request: 'GET /api/posts/${id}', value: /post/body }",
+            r#"put: 'PUT /api/posts/${id} {"post": {"body": "${value}"}}'"#,
+        ];
+        assert_eq!(rules(text).unwrap(), wanted);
+        let list = NOTES.replace("put:", "delete:").replace(
+            "{ type: array, items: &note { $ref: '#/Note' } }",
+            "{ properties: { notes: { items: &note { $ref: '#/Note' } } } }",
+        );
+        let wanted = "list: { request: 'GET /v1/notes', value: /notes, each: /text }";
+        assert_eq!(rules(&list).unwrap()[1], wanted);
+    }
+
+    #[test]
+    fn a_job_is_confirmed_when_it_is_done() {
+        let text = "
+paths:
+  /jobs: { post: { requestBody: &any { content: { application/json: { schema: {} } } }, responses: { 201: *any } } }
+  /jobs/{jobId}: { get: { responses: { 200: *any } } }";
+        let found = rules(text).unwrap();
+        assert_eq!(found[0], r#"submit: { request: 'POST /jobs {"size":2}', id: /jobId }"#);
+        assert!(found[1].contains("until: '(?i)(status|state)"), "{found:?}");
+        let schema = "schema: { properties: { job_id: {}, state: { enum: [new, DONE] } } }";
+        let found = rules(&text.replace("schema: {}", schema)).unwrap();
+        assert_eq!(found[0], "submit: { request: 'POST /jobs {}', id: /job_id }");
+        assert!(found[1].ends_with("until: { /state: DONE } }"), "{found:?}");
     }
 
     #[test]
@@ -564,6 +701,11 @@ Note:
             &[("post:", "x-post:"), ("schema: { type: string }", "schema: { type: integer }")],
             &[("post:", "x-post:"), ("{ type: string }", "{ type: string, format: uuid }")],
             &[("done", "owner_id")],
+            &[
+                ("done", "password"),
+                ("put:", "delete:"),
+                ("/notes:\n    get:", "/notes:\n    x-get:"),
+            ],
             &[("it's", "'${key}'")],
         ] {
             let text =
