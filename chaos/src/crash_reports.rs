@@ -134,7 +134,7 @@ fn is_number(text: &str) -> bool {
 }
 
 /// Removes ANSI colour codes, and blanks at the end.
-pub(crate) fn without_colours(line: &str) -> Cow<'_, str> {
+pub fn without_colours(line: &str) -> Cow<'_, str> {
     let Some((start, rest)) = line.split_once("\x1b[") else { return line.trim_end().into() };
     let texts = rest.split("\x1b[").map(|part| {
         let after = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');

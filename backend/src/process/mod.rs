@@ -86,7 +86,7 @@ pub use processes::{Launchers, Processes, find_program};
 pub use sizes::Sizes;
 pub use syncs::{Sync, Syncs};
 pub use throttle::Throttle;
-pub use usage::{children_cpu_time, cpu_time};
+pub use usage::cpu_time;
 pub(crate) use volumes::{OVERLAY_WORK, mke2fs};
 pub use volumes::{Volume, share_mounts};
 pub use waits::Waits;

@@ -2,7 +2,7 @@
 
 use super::containers::{build, directory, servers};
 use super::{read, scalar};
-use crate::compose::{Project, Service};
+use crate::platform::compose::{Project, Service};
 use std::path::{Path, PathBuf};
 
 /// The file that shows a tool, and its command. None of them downloads anything.

@@ -5,7 +5,7 @@
 use super::containers::{build, directory, servers};
 use super::{files, read, scalar, subfolders};
 use crate::campaign::quoted;
-use crate::compose::{Project, Service, Source};
+use crate::platform::compose::{Project, Service, Source};
 use regex_lite::Regex;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};

@@ -59,7 +59,7 @@ fn only(keys: &str) -> Project {
 fn hungry(size: &str, keys: &str) -> Project {
     let grow = format!("mkfifo /p; exec dd if=/dev/zero bs={size} count=1 1<>/p");
     only(&format!(
-        "command: [sh, -c, 'if [ -e /lock ]; then {grow}; fi; touch /lock; exec sleep 1000'], {keys}"
+        "command: [sh, -c, 'httpd; if [ -e /lock ]; then {grow}; fi; touch /lock; exec sleep 1000'], {keys}"
     ))
 }
 

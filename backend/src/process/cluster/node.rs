@@ -8,7 +8,7 @@ use super::log::Log;
 use super::service::{Exit, Service, is_fatal};
 use super::shutdown::Shutdown;
 use crate::process::{NodeProcess, Signalled};
-use chaos::crash_reports::{CrashScanner, first_error};
+use chaos::crash_reports::{CrashScanner, first_error, without_colours};
 use chaos::plan::ClusterSpec;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::{Crash, NodeRecord};
@@ -329,7 +329,7 @@ pub(super) fn log_end(last_words: &str) -> String {
     let mut lines = last_words.lines().rev().take(NEAR);
     let error = lines.find(|line| ["rror: ", "xception: "].iter().any(|word| line.contains(word)));
     match error.or(last_words.lines().last()) {
-        Some(line) => format!("; its log ends: {line}"),
+        Some(line) => format!("; its log ends: {}", without_colours(line)),
         None => "; it printed nothing".to_owned(),
     }
 }
