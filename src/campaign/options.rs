@@ -133,6 +133,13 @@ pub struct CampaignOptions {
     pub node_args: Vec<String>,
 }
 
+impl CampaignOptions {
+    /// Whether a flag adds a key to the workloads, so that their files and a seed do not give a run's plan.
+    pub(super) fn changes_target(&self) -> bool {
+        self.tests.is_some() || !self.without.is_empty()
+    }
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Args, Serialize, Deserialize)]
 pub struct ReportOptions {
     /// Also write a JUnit XML file

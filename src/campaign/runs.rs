@@ -240,7 +240,7 @@ impl Campaign {
     /// Where a plan is stored that its file and its seed do not give, if its run has no folder.
     fn plan_file(&self, plan: &Plan) -> Option<PathBuf> {
         let file = || self.start.out.join(super::folders::plan_file(&plan.workload, plan.id()));
-        (plan.lineage.is_some() || self.options.tests.is_some()).then(file)
+        (plan.lineage.is_some() || self.options.changes_target()).then(file)
     }
 
     /// The command that repeats a run, from its folder if it has one.

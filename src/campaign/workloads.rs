@@ -40,7 +40,7 @@ impl WorkloadText {
 
     /// Gives its target the keys that flags stand for. Those of `--without` add to its own.
     pub(super) fn apply(&mut self, options: &CampaignOptions) -> Result<(), Failure> {
-        if options.tests.is_none() && options.without.is_empty() {
+        if !options.changes_target() {
             return Ok(());
         }
         let place = self.file.display();

@@ -10,6 +10,8 @@ use chaos_node::Nanos;
 const MEMORY_INTERVAL: Nanos = Nanos::from_millis(200);
 /// CPU time that was not used is saved for one period of the kernel's scheduler.
 const CPU_PERIOD: Nanos = Nanos::from_millis(100);
+/// Many threads may use seconds between two samples. A cgroup would have spread the wait over many periods.
+const LONGEST_WAIT: Nanos = Nanos::from_secs(1);
 
 /// What one start of a container has used.
 #[derive(Debug, Default)]
@@ -69,6 +71,7 @@ impl Usage {
         let used = cpu.saturating_sub(std::mem::replace(&mut self.cpu, cpu));
         self.allowed_at =
             self.allowed_at.max(now.saturating_sub(CPU_PERIOD)) + used * 1000 / millicpus;
+        self.allowed_at = self.allowed_at.min(now + LONGEST_WAIT);
         self.allowed_at > now
     }
 }
@@ -76,6 +79,12 @@ impl Usage {
 #[cfg(test)]
 mod tests {
     use super::{Nanos, Usage};
+
+    #[test]
+    fn a_burst_stops_it_for_a_second_at_most() {
+        let (mut usage, at) = (Usage::default(), Nanos::from_secs);
+        assert!(usage.charge(at(3), 500, at(10)) && !usage.charge(at(3), 500, at(11)));
+    }
 
     #[test]
     fn a_busy_container_gets_its_share_of_the_time() {
