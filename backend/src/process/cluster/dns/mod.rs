@@ -144,7 +144,7 @@ fn serve(socket: &UdpSocket, state: &Weak<Mutex<State>>) {
         // That of `std` panics at the end, when there is no sender.
         match (recvfrom::<SockaddrIn>(socket.as_raw_fd(), &mut buffer), state.upgrade()) {
             (Ok((length, Some(from))), Some(state)) => {
-                lock(&state).respond(&buffer[..length], from.into())
+                lock(&state).respond(&buffer[..length], from.into());
             }
             (Err(Errno::EINTR), Some(_)) => {}
             _ => return,
