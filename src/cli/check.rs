@@ -24,6 +24,7 @@ use std::fmt;
 use std::io::BufRead;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 use transactions::{Subject, levels};
 
@@ -167,8 +168,10 @@ enum Model {
 }
 
 fn budget<'e>(expired: &'e (dyn Fn() -> bool + Sync)) -> Budget<'e> {
-    let threads = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
-    Budget { expired, threads, ..Budget::default() }
+    // It reads the files of the cgroup.
+    static THREADS: LazyLock<usize> =
+        LazyLock::new(|| std::thread::available_parallelism().map_or(1, NonZeroUsize::get));
+    Budget { expired, threads: *THREADS, ..Budget::default() }
 }
 
 /// The verdict, and its explanation up to the end of the output.

@@ -15,6 +15,8 @@ use super::{HistoryError, Malformed, Value, number};
 const MAX_DEPTH: usize = 128;
 /// The longest form, in bytes. In memory a list of small numbers is sixteen times as large.
 const MAX_LENGTH: usize = 16 << 20;
+/// The most bytes that are taken from the source at once.
+const WINDOW: usize = 16 << 10;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Form {
@@ -35,6 +37,10 @@ pub(super) enum Form {
 
 pub(super) struct Forms<R> {
     source: R,
+    /// Bytes taken from the source, which is often behind a virtual call: too slow for each byte.
+    window: Vec<u8>,
+    /// How many of them are consumed.
+    at: usize,
     pub(super) line: u64,
     json: bool,
     /// The closing bracket of the list around the top-level forms.
@@ -47,7 +53,8 @@ pub(super) struct Forms<R> {
 
 impl<R: BufRead> Forms<R> {
     pub(super) fn edn(source: R) -> Forms<R> {
-        Forms { source, line: 1, json: false, open: None, length: 0, hash: false }
+        let (window, at) = (Vec::new(), 0);
+        Forms { source, window, at, line: 1, json: false, open: None, length: 0, hash: false }
     }
 
     pub(super) fn json(source: R) -> Forms<R> {
@@ -151,7 +158,8 @@ impl<R: BufRead> Forms<R> {
 
     fn list(&mut self, close: u8, depth: usize) -> Result<Vec<Form>, HistoryError> {
         self.bump();
-        let mut forms = Vec::new();
+        // A top-level form is an event, with about eight fields.
+        let mut forms = Vec::with_capacity(if depth == 0 { 16 } else { 0 });
         loop {
             self.skip_blank(depth)?;
             if self.peek()? == Some(close) {
@@ -305,9 +313,10 @@ impl<R: BufRead> Forms<R> {
             taken.push(b'#');
         }
         loop {
-            let line = self.line;
-            let bytes =
-                self.source.fill_buf().map_err(|source| HistoryError::Io { line, source })?;
+            if self.at == self.window.len() {
+                self.refill()?;
+            }
+            let bytes = &self.window[self.at..];
             let end = bytes.iter().position(|byte| ends(*byte));
             let count = end.unwrap_or(bytes.len());
             self.length += count;
@@ -315,20 +324,34 @@ impl<R: BufRead> Forms<R> {
                 return Err(self.fail(Malformed::TooLong(MAX_LENGTH)));
             }
             taken.extend_from_slice(&bytes[..count]);
-            self.source.consume(count);
+            self.at += count;
             if end.is_some() || count == 0 {
                 return Ok(());
             }
         }
     }
 
+    #[inline]
     fn peek(&mut self) -> Result<Option<u8>, HistoryError> {
         if self.hash {
             return Ok(Some(b'#'));
         }
+        if self.at == self.window.len() {
+            self.refill()?;
+        }
+        Ok(self.window.get(self.at).copied())
+    }
+
+    /// Replaces the consumed window. It is empty at the end of the file.
+    #[cold]
+    fn refill(&mut self) -> Result<(), HistoryError> {
         let line = self.line;
-        let io = |source| HistoryError::Io { line, source };
-        Ok(self.source.fill_buf().map_err(io)?.first().copied())
+        let bytes = self.source.fill_buf().map_err(|source| HistoryError::Io { line, source })?;
+        self.window.clear();
+        self.window.extend_from_slice(&bytes[..bytes.len().min(WINDOW)]);
+        self.source.consume(self.window.len());
+        self.at = 0;
+        Ok(())
     }
 
     /// Reads one byte; at the end of the file the error says `otherwise`.
@@ -345,10 +368,9 @@ impl<R: BufRead> Forms<R> {
         if std::mem::take(&mut self.hash) {
             return;
         }
-        let newline = self.source.fill_buf().is_ok_and(|bytes| bytes.first() == Some(&b'\n'));
-        self.line += u64::from(newline);
+        self.line += u64::from(self.window[self.at] == b'\n');
         self.length += 1;
-        self.source.consume(1);
+        self.at += 1;
     }
 
     fn expected(&self, expected: &'static str, found: &str) -> HistoryError {

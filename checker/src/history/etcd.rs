@@ -29,7 +29,9 @@ pub fn read_etcd_log(mut source: impl BufRead) -> Result<History, HistoryError> 
 }
 
 fn event(line: &str, index: u64) -> Result<Option<Event>, Malformed> {
-    let Some((_, rest)) = line.split_once("jepsen.util - ") else {
+    // A search for the whole text would build its tables for each line.
+    let after_logger = |(at, _)| line[at..].strip_prefix("jepsen.util - ");
+    let Some(rest) = line.match_indices('j').find_map(after_logger) else {
         return match line.trim().is_empty() {
             true => Ok(None),
             false => Err(Malformed::unexpected("`INFO  jepsen.util - …`", line)),

@@ -35,7 +35,7 @@ const MOST_PARTS: u64 = 512;
 pub(super) fn needed(path: &Path) -> u64 {
     let Ok(file) = File::open(path) else { return 1 };
     let length = file.metadata().map_or(0, |file| if file.is_file() { file.len() } else { 0 });
-    if length * GROWTH <= memory::left().clamp(ROOM.0, ROOM.1) {
+    if length * GROWTH <= ROOM.0 || length * GROWTH <= memory::left().min(ROOM.1) {
         return 1;
     }
     let parts = length.div_ceil(PART).min(MOST_PARTS);

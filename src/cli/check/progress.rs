@@ -11,7 +11,13 @@ pub(super) struct Progress(ProgressBar);
 
 impl Default for Progress {
     fn default() -> Progress {
-        Progress(ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr()))
+        let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr());
+        bar.set_style(ProgressStyle::with_template("").unwrap_or_else(|_| bar.style()));
+        // It starts a thread, which takes longer than checking a small history.
+        if !bar.is_hidden() {
+            bar.enable_steady_tick(Duration::from_millis(200));
+        }
+        Progress(bar)
     }
 }
 
@@ -33,7 +39,6 @@ impl Progress {
         if let Ok(style) = ProgressStyle::with_template(template) {
             self.0.set_style(style);
         }
-        self.0.enable_steady_tick(Duration::from_millis(200));
     }
 }
 
