@@ -164,6 +164,7 @@ impl Campaign {
                 self.plan_file(plan).and_then(|file| report::folder::write_plan(&file, plan).err()),
             ),
         };
+        let scheduled = before_drill(execution);
         let run = RunRecord {
             workload: plan.workload.clone(),
             seed: plan.id(),
@@ -181,11 +182,12 @@ impl Campaign {
             refusals: reasons(&execution.history, EventType::Fail),
             indeterminate: reasons(&execution.history, EventType::Info),
             faults: faults(&execution.faults),
+            drill_faults: (execution.faults.len() - scheduled.len()) as u64,
             noticed: noticed(plan, execution),
             left_out: left_out(&execution.faults),
             coverage: Coverage::new(),
             services: services(plan, execution),
-            not_injected: not_injected(&execution.faults),
+            not_injected: not_injected(scheduled),
             observed: Some(plan.baseline.observe).filter(|time| *time > Nanos::ZERO),
             reached: reached(execution, self.start.marks.get(&plan.target.name)),
             tests: cases::tests(plan, execution),
@@ -277,6 +279,14 @@ fn operations(execution: &Execution) -> OperationCounts {
         }
     }
     counts
+}
+
+/// The faults that the workload asked for. The drill follows the recovery, and is no evidence that they work.
+fn before_drill(execution: &Execution) -> &[FaultRecord] {
+    let is_drill =
+        |fault: &&FaultRecord| execution.phases.recovered.is_some_and(|it| fault.attempted >= it);
+    let drill = execution.faults.iter().rev().take_while(is_drill).count();
+    &execution.faults[..execution.faults.len() - drill]
 }
 
 fn faults(records: &[FaultRecord]) -> FaultCounts {

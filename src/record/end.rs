@@ -164,7 +164,7 @@ impl CampaignEnd {
         if let Some(fault) = failed.and_then(|run| run.not_injected.as_ref()) {
             return Some(format!("no fault could be injected; the first was: {fault}"));
         }
-        let attempted = part.tally.faults.attempted;
+        let attempted = part.attempted;
         if !part.has_injected && attempted >= MISSES {
             return Some(format!(
                 "none of {attempted} faults found a victim: check their `victims`, and the events that they wait for"

@@ -42,6 +42,9 @@ pub struct RunRecord {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub indeterminate: BTreeMap<String, u64>,
     pub faults: FaultCounts,
+    /// How many of them belong to the drill or the tour. Each of those is applied.
+    #[serde(default)]
+    pub drill_faults: u64,
     /// Whether a fault caused a failed request, a retry or a leader change. None if no fault took effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub noticed: Option<bool>,

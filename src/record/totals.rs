@@ -71,7 +71,9 @@ pub struct Part {
     /// Whether any run [noticed](RunRecord::noticed) a fault.
     pub noticed: Option<bool>,
     pub services: Services,
-    /// Whether any run injected a fault, and the runs that failed to.
+    /// The faults that were attempted before the drill.
+    pub attempted: u64,
+    /// Whether any run injected one of them, and the runs that failed to.
     pub has_injected: bool,
     pub not_injected: Group<1>,
     /// The runs of the sweep that have a verdict.
@@ -285,9 +287,10 @@ impl Part {
             }
         }
         self.noticed = self.noticed.max(run.noticed);
+        self.attempted += run.faults.attempted.saturating_sub(run.drill_faults);
         match run.not_injected {
             Some(_) => self.not_injected.add(place, shared),
-            None => self.has_injected |= run.faults.applied > 0,
+            None => self.has_injected |= run.faults.applied > run.drill_faults,
         }
         for (name, own) in &run.services {
             let service = self.services.entry(name.clone()).or_default();

@@ -140,6 +140,7 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
         outcomes,
         operations: OperationCounts { ok: 400 + seed, fail: 3, info: 7 },
         faults: FaultCounts { attempted: 9, applied: 8, effective: 7 },
+        drill_faults: 0,
         noticed: None,
         left_out: Default::default(),
         excluded_tests: Default::default(),

@@ -149,6 +149,18 @@ fn a_leader_may_stay_while_late_answers_arrive() {
 }
 
 #[test]
+fn the_drill_does_not_count_as_an_injected_fault() {
+    let run = |faults: &str| {
+        let home = Home::with(&format!("target: raft\nnodes: 3\nswarm: false\n{faults}"));
+        home.chaos(&["run", "w.yaml", "--sim", "-n", "12", "--seed", "1"])
+    };
+    let unsupported = run("faults: [http: {}]").code(2);
+    assert!(unsupported.words().contains("no fault could be injected"), "{unsupported}");
+    run("faults: [http: {}, pause: {}]").code(0);
+    run("faults: []\ndrill: true").code(0);
+}
+
+#[test]
 fn a_fault_that_real_processes_cannot_have_is_named() {
     let home = Home::with(
         "target: raft\nnodes: 1\nduration: 1s\nswarm: false\nfaults: [disk: { kinds: [full], every: 100ms }]",

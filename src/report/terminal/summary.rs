@@ -146,7 +146,11 @@ fn logged_errors(out: &mut String, end: &CampaignEnd, paint: Paint) {
     let operations = end.runs.tally.operations;
     let is_test = end.start.workloads.iter().all(|workload| workload.test);
     if operations.ok == 0 && operations != OperationCounts::default() && !is_test {
-        let _ = writeln!(out, "\n{}", paint.doubtful("no operation succeeded: nothing was tested"));
+        let text = match end.runs.tally.invalid {
+            0 => "no operation succeeded: nothing was tested",
+            _ => "no operation succeeded",
+        };
+        let _ = writeln!(out, "\n{}", paint.doubtful(text));
     }
 }
 
