@@ -208,6 +208,14 @@ impl Go {
 /// The summary of a package. Without `-v` it is all that shows that tests passed.
 fn package(line: &str, is_quiet: bool, results: &mut Results) -> Option<()> {
     let (word, rest) = line.split_once('\t')?;
+    if let ("FAIL", Some((name, why @ ("[build failed]" | "[setup failed]")))) =
+        (word, rest.split_once(' '))
+    {
+        results.fail(name);
+        results.explain(name, why.trim_matches(['[', ']']));
+        results.close(0, 0);
+        return Some(());
+    }
     (["ok  ", "?   ", "FAIL"].contains(&word) && rest.contains('\t')).then_some(())?;
     results.close(usize::from(is_quiet && !rest.contains("[no test")), 0);
     Some(())

@@ -93,6 +93,13 @@ fn each_runner_names_its_failure_with_its_message() {
 }
 
 #[test]
+fn a_go_package_that_does_not_compile_has_failed() {
+    let (results, scanner) = scan("ok  \tex/a\t0.1s\nFAIL\tex/b [build failed]\nFAIL");
+    assert_eq!(results, "ex/b=Failed");
+    assert_eq!(scanner.diagnosis().message.as_deref(), Some("build failed"));
+}
+
+#[test]
 fn text_of_no_runner_has_no_tests() {
     let (found, scanner) = scan(&format!("{NOISE}not ok 1 - x\ntest x ... FAILED\n✔ x (1ms)"));
     assert!(found.is_empty() && scanner.failed().is_none() && !scanner.has_tested_nothing());
