@@ -174,7 +174,7 @@ impl<'a> Description<'a> {
         let shapes = [Self::created, Self::named, Self::listed];
         let stores = shapes.iter().map(|fits| paths.iter().find_map(|path| fits(self, path)));
         let submitted = paths.iter().find_map(|path| self.submitted(path, readme));
-        stores.chain([submitted]).flatten().collect()
+        stores.flatten().chain(submitted.into_iter().flatten()).collect()
     }
 
     /// The path and the `POST` that creates the objects of a path such as `/notes/{id}`, and the pointer to their id.
@@ -198,7 +198,8 @@ impl<'a> Description<'a> {
         Some((parent, post, created.pointer(name)))
     }
 
-    fn submitted(self, path: &str, readme: &str) -> Option<Client> {
+    /// Where the server owns a state that can be done, the first client waits for that.
+    fn submitted(self, path: &str, readme: &str) -> Option<Vec<Client>> {
         let ((before, parameter, after), get) = (split(path)?, self.operation(path, "get")?);
         let (parent, post, id) = self.creation(path)?;
         let (base, schema) = (self.base(), post.body?);
@@ -213,17 +214,26 @@ impl<'a> Description<'a> {
             None => self.body(schema, shared.as_ref().map_or("", |(field, _)| field), None)?,
         };
         let shown = shared.filter(|_| get.response.is_some());
-        let until = (post.is_asynchronous || is_job(before))
-            .then(|| self.done(get.response))
-            .flatten()
-            .or_else(|| Some(format!("{{ {}: '${{value}}' }}", scalar(&shown?.1))));
-        let until = until.map(|it| format!(", until: {it}")).unwrap_or_default();
+        let stored = shown.map(|(_, pointer)| format!("{{ {}: '${{value}}' }}", scalar(&pointer)));
+        let is_described = get.response.is_some_and(|it| !self.unwrapped(it).fields.is_empty());
+        let conditions = match self.done(get.response) {
+            Some(done) if post.is_asynchronous || is_job(before) => vec![Some(done)],
+            // It may wait for a person, which only a trial shows.
+            Some(done) if is_described && self.done(Some(schema)).as_ref() != Some(&done) => {
+                vec![Some(done), stored]
+            }
+            _ => vec![stored],
+        };
         let confirm = scalar(&format!("GET {base}{before}${{id}}{after}"));
-        let rules = vec![
-            rule("submit", &format!("POST {base}{parent} {body}"), &[("id", &id)]),
-            format!("confirm: {{ request: {confirm}{until} }}"),
-        ];
-        Some(Client::new("submit", rules))
+        let client = |until: Option<String>| {
+            let until = until.map(|it| format!(", until: {it}")).unwrap_or_default();
+            let rules = vec![
+                rule("submit", &format!("POST {base}{parent} {body}"), &[("id", &id)]),
+                format!("confirm: {{ request: {confirm}{until} }}"),
+            ];
+            Client::new("submit", rules)
+        };
+        Some(conditions.into_iter().map(client).collect())
     }
 
     /// The condition that a job is done, if its response is not described or lists such a state.
@@ -650,6 +660,21 @@ paths:
         );
         let wanted = "list: { request: 'GET /v1/notes', value: /notes, each: /text }";
         assert_eq!(rules(&list).unwrap()[1], wanted);
+    }
+
+    #[test]
+    fn an_order_is_confirmed_by_a_state_that_only_the_server_sets() {
+        let text = "
+swagger: '2.0'
+paths:
+  /orders:
+    post:
+      parameters: [{ in: body, schema: { properties: { note: { type: string } } } }]
+      responses: { 201: &order { schema: { properties: { id: {}, note: { type: string }, status: { enum: [pending, done] } } } } }
+  /orders/{id}: { get: { responses: { 200: *order } } }";
+        assert!(rules(text).unwrap()[1].ends_with("until: { /status: done } }"));
+        let settable = text.replacen("note: {", "status: { enum: [pending, done] }, note: {", 1);
+        assert!(rules(&settable).unwrap()[1].ends_with("until: { /note: '${value}' } }"));
     }
 
     #[test]
