@@ -329,7 +329,7 @@ impl Campaign {
             results: Mutex::new(results),
         };
         match self.options.seed {
-            Some(_) => slow_jobs::execute(world, &runs),
+            Some(_) => slow_jobs::execute(world, &runs, &|plan| runs.watching(plan)),
             // A saved plan is repeated as it is.
             None => search::run(world, &runs),
         }

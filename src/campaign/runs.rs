@@ -66,6 +66,11 @@ impl Runs<'_> {
         idle.is_some_and(|idle| idle >= enough || execution.trace.iter().any(is_hopeless))
     }
 
+    pub(super) fn watching(&self, plan: &Plan) {
+        let (workload, seed, time) = (plan.workload.clone(), plan.id(), plan.baseline.observe);
+        self.results().emit(&CampaignEvent::Watching { workload, seed, time });
+    }
+
     /// Whether no more runs start.
     fn is_over(&self) -> bool {
         self.is_stopped() || self.budget.is_some_and(|end| Instant::now() >= end)

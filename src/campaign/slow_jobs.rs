@@ -16,16 +16,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Like [`search::run`].
-pub(super) fn execute(world: &dyn World, batch: &dyn Batch) {
+/// Like [`search::run`]. `announce` gets the plan of each repetition.
+pub(super) fn execute(world: &dyn World, batch: &dyn Batch, announce: &(dyn Fn(&Plan) + Sync)) {
     let lasting = (!world.kind().is_deterministic()).then(Mutex::default);
-    let first = First { world, batch, held: Mutex::default(), lasting };
+    let first = First { world, batch, announce, held: Mutex::default(), lasting };
     search::run(world, &first);
 }
 
 struct First<'a> {
     world: &'a dyn World,
     batch: &'a dyn Batch,
+    announce: &'a (dyn Fn(&Plan) + Sync),
     held: Mutex<Vec<Held>>,
     /// By workload, the nodes in which nothing exits without faults. It saves minutes of real time, but depends on the
     /// order in which runs end, so a deterministic world repeats every suspect run instead.
@@ -81,6 +82,7 @@ impl Batch for Second<'_> {
         let index = self.next.fetch_add(1, Ordering::Relaxed);
         let mut plan = self.held.get(index)?.plan.clone();
         plan.baseline.observe = plan.target.server.as_ref()?.patience;
+        (self.first.announce)(&plan);
         Some((index, plan))
     }
 

@@ -4,6 +4,7 @@ use super::end::CampaignEnd;
 use super::run::RunRecord;
 use super::start::CampaignStart;
 use chaos::plan::Size;
+use chaos_node::Nanos;
 
 #[derive(Clone, Debug)]
 pub enum CampaignEvent {
@@ -17,6 +18,12 @@ pub enum CampaignEvent {
     Recalled(Box<RunRecord>),
     /// A run is checked, and its folder is written if it has one.
     RunEnded(Box<RunRecord>),
+    /// A run would blame a container that may be a slow job, so it is repeated after so long a time without faults.
+    Watching {
+        workload: String,
+        seed: u64,
+        time: Nanos,
+    },
     /// All runs are over, and the operations of this one are repeated without faults.
     Controlling {
         workload: String,

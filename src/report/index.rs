@@ -70,6 +70,7 @@ impl Sink for IndexPage {
                 return write(end, &html::index_page(end));
             }
             CampaignEvent::RunStarted { .. }
+            | CampaignEvent::Watching { .. }
             | CampaignEvent::Controlling { .. }
             | CampaignEvent::Shrinking { .. }
             | CampaignEvent::Interrupted => {}

@@ -71,6 +71,7 @@ impl Sink for RunsFile {
             CampaignEvent::Ended(end) => write(&end.start.out, &Written::ended(end)),
             CampaignEvent::Recalled(_)
             | CampaignEvent::RunStarted { .. }
+            | CampaignEvent::Watching { .. }
             | CampaignEvent::Controlling { .. }
             | CampaignEvent::Shrinking { .. }
             | CampaignEvent::Interrupted => Ok(()),

@@ -171,6 +171,14 @@ impl Sink for Terminal {
                 Ok(())
             }
             CampaignEvent::RunEnded(run) => self.ended(run),
+            CampaignEvent::Watching { workload, seed, time } => {
+                let run = words::run(workload, *seed, self.progress.several().is_some());
+                self.say(&format!(
+                    "{run} failed in a container that may be a slow job: repeating it with {} \
+                     (`patience`) before the faults",
+                    words::span(*time)
+                ))
+            }
             CampaignEvent::Controlling { workload, seed } => {
                 let run = words::run(workload, *seed, self.progress.several().is_some());
                 self.progress.follow_up(format!("repeating {run} without faults, as a control"));

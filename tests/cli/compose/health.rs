@@ -23,6 +23,7 @@ fn an_exit_with_0_is_that_of_a_job_only_if_it_needs_no_fault() {
     for job in ["true", "sleep 5; wget -q db/seed"] {
         let ended = beside_db(job, "").run(OUTAGE, "--exact").code(0);
         assert!(ended.out.contains("jobs     app (exited"), "{ended}");
+        assert_eq!(ended.err.contains("may be a slow job"), job != "true", "{ended}");
     }
 }
 
