@@ -4,9 +4,11 @@
 use chaos::check::EXITED;
 use chaos::crash_reports::Report;
 use chaos::plan::Plan;
+use chaos::plan::template::CommandKind;
 use chaos::text::shortened;
 use chaos_node::{NodeId, Observation};
 use chaos_property::Execution;
+use std::borrow::Cow;
 
 /// Characters of an error.
 const MOST: usize = 200;
@@ -18,11 +20,21 @@ pub(super) fn logged_error(plan: &Plan, execution: &Execution) -> Option<String>
     let mut survivors =
         nodes.filter(|(_, record)| record.crashed.is_none() && !plan.target.is_test());
     let printed = survivors.find_map(|(node, record)| {
-        let report = Report::all(&record.stderr).find(|report| !report.is_allowed(&allowed))?;
+        let log = without_suite(plan, &record.stderr);
+        let report = Report::all(&log).find(|report| !report.is_allowed(&allowed))?;
         let node = plan.target.names().of(node);
         Some(format!("{node} printed: {}", shortened(&report.headline(), MOST)))
     });
     exit(plan, execution).or(printed)
+}
+
+/// The first node's log also has the output of the project's suite, which may fail during faults.
+fn without_suite<'a>(plan: &Plan, log: &'a str) -> Cow<'a, str> {
+    let Some(suite) = plan.template.as_ref().and_then(|it| it.of_kind(CommandKind::Suite)) else {
+        return log.into();
+    };
+    let prefix = format!("[{}] ", suite.name);
+    log.split_inclusive('\n').filter(|line| !line.starts_with(&prefix)).collect()
 }
 
 /// The first container that exited after the boot, with an excuse.

@@ -45,7 +45,7 @@ fn general(reason: &str) -> String {
         let core = word.trim_end_matches([':', ',', ';', '`', ')']);
         let end = &word[core.len()..];
         let is_node = core.parse::<NodeId>().is_ok();
-        let is_status = ["answered", "→"].contains(&previous) && core.len() == 3;
+        let is_status = ["answered", "with", "→"].contains(&previous) && core.len() == 3;
         let varies = core.len() > LONGEST_WORD || core.contains(|c: char| c.is_ascii_digit());
         previous = word;
         match core {
@@ -71,6 +71,7 @@ mod tests {
                 "timed out: nothing listens on the node's port",
             ),
             ("n1 answered 500 to `put k12`: no row 7", "a node answered 500 to `put …`: no row …"),
+            ("n2 refused with 409: 7", "a node refused with 409: …"),
             ("no answer from n3", "no answer from a node"),
             (&"a ".repeat(20), &("a ".repeat(16) + "…")),
         ] {

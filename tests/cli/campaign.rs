@@ -220,7 +220,7 @@ fn interrupt(world: &[&str], signal: Signal) {
     assert!(ended.err.contains("interrupted: stopping the runs in progress"), "{ended}");
     let runs = home.runs("out").len();
     assert!(runs > 3, "{ended}");
-    assert!(ended.out.contains(" of 10,000,000 valid interrupted after "), "{ended}");
+    assert!(ended.out.contains(" of 10,000,000 valid, interrupted after "), "{ended}");
     assert!(ended.out.contains("go on    chaos run --resume out/"), "{ended}");
     assert_eq!(names(&home.campaign("out")), ["campaign.json", "index.html", "runs.jsonl"]);
     let campaign = fs::read(home.campaign("out").join("campaign.json")).expect("campaign.json");

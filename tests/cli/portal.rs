@@ -163,6 +163,7 @@ fn a_test_that_passed_before_the_faults_must_pass_after_them() {
         home.write("test_api.py", SUITE);
         let ended = run(&home, &["--tests", "/usr/bin/python3 -m pytest -q"]).code(code);
         says(&ended, "test_never, which fails without any fault");
+        assert!(!ended.out.contains("printed: [tests]"), "{ended}");
         if code == 1 {
             says(&ended, "test_b passes before the faults, and fails after n1 was down for 3 s");
         }

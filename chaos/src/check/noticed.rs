@@ -24,8 +24,13 @@ pub fn noticed(plan: &Plan, execution: &Execution) -> Option<bool> {
         Observation::Note { topic, .. } => topic == Completion::RETRY,
         _ => false,
     });
+    // Nodes that respond from their own state fail no request during a partition.
+    let has_diverged = plan.read_each_node
+        && execution.faults.iter().any(|fault| fault.effect.is_some() && !fault.cut.is_empty());
     let has_timed_out = || has_slow_request(execution, first, plan.timeouts.attempt);
-    Some(reacted || has_failed_request(&execution.history, first) || has_timed_out())
+    Some(
+        reacted || has_diverged || has_failed_request(&execution.history, first) || has_timed_out(),
+    )
 }
 
 /// The history does not show the retry of a read, but it takes longer than an attempt. A server that is so slow
@@ -61,11 +66,24 @@ mod tests {
     use crate::workload::{draw, load};
     use crate::world::sim::execute;
 
-    fn with(faults: &str) -> Option<bool> {
+    fn plan(faults: &str) -> Plan {
         let text =
             format!("target: raft\nswarm: false\ndrill: false\nduration: 1s\nfaults: [{faults}]");
-        let plan: Plan = draw::plan(&load("w.yaml", &text, &Targets::own()).unwrap(), 1);
+        draw::plan(&load("w.yaml", &text, &Targets::own()).unwrap(), 1)
+    }
+
+    fn with(faults: &str) -> Option<bool> {
+        let plan = plan(faults);
         noticed(&plan, &execute(&plan, &Targets::own()))
+    }
+
+    #[test]
+    fn a_partition_tests_nodes_that_respond_from_their_own_state() {
+        let plan = plan("partition: { every: 100ms, lasts: 60ms }");
+        let mut execution = execute(&plan, &Targets::own());
+        (execution.history, execution.trace) = (Vec::new(), Vec::new());
+        assert_eq!(noticed(&plan, &execution), Some(false));
+        assert_eq!(noticed(&Plan { read_each_node: true, ..plan }, &execution), Some(true));
     }
 
     #[test]

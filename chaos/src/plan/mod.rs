@@ -408,15 +408,18 @@ impl fmt::Display for Size {
         let Size { operations, faults, steps, nodes, clients, duration } = self;
         let s = |number: usize| if number == 1 { "" } else { "s" };
         let (events, kind) = if *steps > 0 { (*steps, "step") } else { (*faults, "fault") };
+        let (millis, plural) = (duration.as_millis(), s(usize::from(*nodes)));
+        // The baseline and the final reads are not counted, so there may be operations all the same.
+        if (*operations, *clients) == (0, 0) {
+            return write!(f, "{events} {kind}{} and {nodes} node{plural}, {millis} ms", s(events));
+        }
         write!(
             f,
-            "{operations} operation{} and {events} {kind}{}, {clients} client{} and {nodes} node{}, \
-             {} ms",
+            "{operations} operation{} and {events} {kind}{}, {clients} client{} and {nodes} node{plural}, \
+             {millis} ms",
             s(*operations),
             s(events),
             s(*clients),
-            s(usize::from(*nodes)),
-            duration.as_millis()
         )
     }
 }

@@ -10,17 +10,31 @@ impl Kind {
     #[must_use]
     pub fn remarks(self, history: &History, verdict: &Verdict, budget: &Budget<'_>) -> Vec<String> {
         let remarks = match verdict {
-            Verdict::Valid(_) if self == Kind::Knossos => vec![nil_decides(history, budget)],
+            Verdict::Valid(_) if self == Kind::Knossos => {
+                vec![nil_decides(history, budget), only_writes(history)]
+            }
             Verdict::Invalid(why) if self == Kind::Queue => {
                 vec![lost(history, why), looks_alike(history, why)]
             }
             Verdict::Invalid(why) => {
                 vec![looks_alike(history, why), starts_with(self, history, why, budget)]
             }
-            Verdict::Valid(_) | Verdict::Unknown(_) => vec![],
+            Verdict::Valid(_) => vec![only_writes(history)],
+            Verdict::Unknown(_) => vec![],
         };
         remarks.into_iter().flatten().collect()
     }
+}
+
+/// Whether all that succeeded are writes without a result of their own.
+fn only_writes(history: &History) -> Option<String> {
+    const WRITES: [&str; 7] = ["put", "write", "add", "append", "enqueue", "enq", "push"];
+    let is_blind = |one: &Operation| {
+        WRITES.contains(&one.f.as_str()) && (one.output.is_nil() || one.output == one.input)
+    };
+    let mut succeeded = history.operations().iter().filter(|one| one.outcome == Outcome::Ok);
+    (succeeded.clone().next().is_some() && succeeded.all(is_blind))
+        .then(|| "no read succeeded, so nothing could contradict the writes".to_owned())
 }
 
 /// Whether the history is only linearizable because Knossos accepts nil as any value.
@@ -103,4 +117,20 @@ fn starts_with(
             "if {initial} was there at first, add `--initial {initial}`: then it is linearizable"
         )
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Budget, Kind, read};
+
+    #[test]
+    fn a_history_without_reads_is_pointed_out() {
+        let remarks = |text: &str| {
+            let (history, budget) = (read(text.as_bytes()).unwrap().1, Budget::default());
+            let verdict = Kind::Queue.check(&history, &budget).unwrap();
+            Kind::Queue.remarks(&history, &verdict, &budget)
+        };
+        assert!(remarks("enq 7 0 2\n")[0].starts_with("no read succeeded"));
+        assert!(remarks("enq 7 0 2\ndeq 7 1 3\n").is_empty());
+    }
 }

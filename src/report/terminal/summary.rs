@@ -429,7 +429,11 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
         }
         // Otherwise an expected violation is missing.
         (_, 0) if end.status() == Status::Valid => {
-            let line = format!("✓ {}{of} valid {time}{faults}", words::count(runs, "run"));
+            let runs = words::count(runs, "run");
+            let line = match end.interrupted {
+                true => format!("{runs}{of} valid, {time}{faults}"),
+                false => format!("✓ {runs}{of} valid {time}{faults}"),
+            };
             let proves = (tally.faults.effective > 0 || no_faults) && end.unnoticed().is_empty();
             if proves && !end.interrupted { paint.good(&line) } else { paint.doubtful(&line) }
         }

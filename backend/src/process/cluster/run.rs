@@ -238,7 +238,7 @@ impl Run<'_, '_> {
                     self.pass(Event::Attempt { client, attempt: Attempt::Elapsed })?;
                 }
                 News::Exited { client, code } => {
-                    let killed = || Reply::Info("it was killed".to_owned());
+                    let killed = || Reply::Info("it was killed or inconclusive".to_owned());
                     let reply = code.map_or_else(killed, |code| Reply::Ok(Value::Int(code.into())));
                     self.pass(Event::Attempt { client, attempt: Attempt::Answered(reply) })?;
                 }
