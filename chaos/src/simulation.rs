@@ -39,7 +39,7 @@ pub fn sim(target: &'static dyn Target) -> Simulation {
 
 /// Runs of a simulated cluster, each from a seed of its own.
 ///
-/// Environment variables change all [assertions](Simulation::assert_valid) at once: `CHAOS_SEED=17` runs
+/// Environment variables change all calls of [`Simulation::assert_valid`] at once: `CHAOS_SEED=17` runs
 /// that seed alone, and `CHAOS_RUNS=100000` so many seeds.
 #[derive(Clone)]
 #[must_use = "nothing runs before `assert_valid` or `assert_violates`"]

@@ -1,4 +1,4 @@
-//! Measures the checker. The tables in the README come from here.
+//! Measures the checker. The table in docs/BENCHMARKS.md comes from here.
 //!
 //! ```sh
 //! alias measure='cargo run --release -p chaos-checker --example measure'
