@@ -154,7 +154,8 @@ fn runs_that_cannot_be_exported_say_why() {
     fs::write(&plan, other).expect("room for a file");
     refused("calm", "porcupine", "this run has the model `log`: use `--as jepsen`");
     let ended = home.chaos(&["export", "calm", "--as", "perfetto"]).code(0);
-    assert!(ended.err.contains("note: no messages: only runs with `--sim`"), "{ended}");
+    let note = "note: no messages: only runs with `--sim` or of Maelstrom nodes record them";
+    assert!(ended.err.contains(note), "{ended}");
     home.with_closed_stdout(&["export", "bad", "--as", "perfetto"]).code(0);
     let ended = home.chaos(&["export", "bad", "--as", "jepsen", "-o", "no/where"]).code(69);
     assert!(ended.err.contains("no/where: No such file"), "{ended}");
