@@ -238,7 +238,7 @@ impl Kind {
 
     /// Runs `work` with the model. Sets and namespaces have a better model for histories without certain
     /// operations; `has` says which operations there are.
-    fn with_space<T>(
+    pub(super) fn with_space<T>(
         self,
         initial: Option<&Value>,
         has: &dyn Fn(&str) -> bool,
@@ -285,7 +285,7 @@ fn writes_list(operation: &Operation) -> bool {
     }
 }
 
-fn has(history: &History, f: &str) -> bool {
+pub(super) fn has(history: &History, f: &str) -> bool {
     history.operations().iter().any(|operation| operation.f == *f)
 }
 

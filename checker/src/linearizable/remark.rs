@@ -2,6 +2,8 @@
 
 use rustc_hash::FxHashSet;
 
+use super::kind::has;
+use super::search::space::Space;
 use super::{Budget, Cause, Kind, Verdict, Violation};
 use crate::history::{Bare, Brief, History, Operation, Outcome, Value, brief_elements};
 
@@ -11,7 +13,7 @@ impl Kind {
     pub fn remarks(self, history: &History, verdict: &Verdict, budget: &Budget<'_>) -> Vec<String> {
         let remarks = match verdict {
             Verdict::Valid(_) if self == Kind::Knossos => {
-                vec![nil_decides(history, budget), only_writes(history)]
+                vec![nil_decides(history, budget), only_writes(self, history)]
             }
             Verdict::Invalid(why) if self == Kind::Queue => {
                 vec![lost(history, why), looks_alike(history, why)]
@@ -19,21 +21,21 @@ impl Kind {
             Verdict::Invalid(why) => {
                 vec![looks_alike(history, why), starts_with(self, history, why, budget)]
             }
-            Verdict::Valid(_) => vec![only_writes(history)],
+            Verdict::Valid(_) => vec![only_writes(self, history)],
             Verdict::Unknown(_) => vec![],
         };
         remarks.into_iter().flatten().collect()
     }
 }
 
-/// Whether all that succeeded are writes without a result of their own.
-fn only_writes(history: &History) -> Option<String> {
-    const WRITES: [&str; 7] = ["put", "write", "add", "append", "enqueue", "enq", "push"];
-    let is_blind = |one: &Operation| {
-        WRITES.contains(&one.f.as_str()) && (one.output.is_nil() || one.output == one.input)
-    };
+/// Whether all that succeeded are writes that are possible in every state.
+fn only_writes(kind: Kind, history: &History) -> Option<String> {
     let mut succeeded = history.operations().iter().filter(|one| one.outcome == Outcome::Ok);
-    (succeeded.clone().next().is_some() && succeeded.all(is_blind))
+    let are_blind = |mut space: Space<'_>| {
+        succeeded.clone().next().is_some()
+            && succeeded.all(|one| space.encode(one).is_ok_and(|it| it.is_total() && !it.is_idle()))
+    };
+    kind.with_space(None, &|f| has(history, f), are_blind)
         .then(|| "no read succeeded, so nothing could contradict the writes".to_owned())
 }
 
@@ -125,12 +127,19 @@ mod tests {
 
     #[test]
     fn a_history_without_reads_is_pointed_out() {
-        let remarks = |text: &str| {
+        let remarks = |kind: Kind, text: &str| {
             let (history, budget) = (read(text.as_bytes()).unwrap().1, Budget::default());
-            let verdict = Kind::Queue.check(&history, &budget).unwrap();
-            Kind::Queue.remarks(&history, &verdict, &budget)
+            let verdict = kind.check(&history, &budget).unwrap();
+            kind.remarks(&history, &verdict, &budget)
         };
-        assert!(remarks("enq 7 0 2\n")[0].starts_with("no read succeeded"));
-        assert!(remarks("enq 7 0 2\ndeq 7 1 3\n").is_empty());
+        assert!(remarks(Kind::Queue, "enq 7 0 2\n")[0].starts_with("no read succeeded"));
+        assert!(remarks(Kind::Queue, "enq 7 0 2\ndeq 7 1 3\n").is_empty());
+        let done = |f: &str| {
+            format!(
+                "{{:process 1 :type :invoke :f :{f} :key 1}} {{:process 1 :type :ok :f :{f} :key 1}}"
+            )
+        };
+        assert_eq!(remarks(Kind::KeyValue, &done("delete")).len(), 1);
+        assert!(remarks(Kind::Mutex, &done("acquire")).is_empty());
     }
 }
