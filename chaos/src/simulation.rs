@@ -325,7 +325,7 @@ mod tests {
         let scripted =
             summary("steps: [await-leader: { within: 5s }, kill: { nodes: [follower] }, wait: 1s]");
         assert!(scripted.ends_with("1 fault took effect"), "{scripted}");
-        let short = summary("swarm: false\ndrill: false\nfaults: [pause: { lasts: 5ms }]");
+        let short = summary("swarm: false\nfaults: [pause: { lasts: 5ms }]");
         assert!(short.ends_with(UNNOTICED), "{short}");
     }
 }

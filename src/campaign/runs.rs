@@ -12,7 +12,7 @@ use crate::record::{
 };
 use crate::report;
 use crate::sync::lock;
-use chaos::check::{Costs, Outcome, Violation, check_timeline, foremost, noticed};
+use chaos::check::{Costs, Outcome, Violation, before_drill, check_timeline, foremost, noticed};
 use chaos::notes::{SuiteResult, UNPREPARED};
 use chaos::plan::{Machine, Plan};
 use chaos::search::feedback;
@@ -284,14 +284,6 @@ fn operations(execution: &Execution) -> OperationCounts {
         }
     }
     counts
-}
-
-/// The faults that the workload asked for. The drill follows the recovery, and is no evidence that they work.
-fn before_drill(execution: &Execution) -> &[FaultRecord] {
-    let is_drill =
-        |fault: &&FaultRecord| execution.phases.recovered.is_some_and(|it| fault.attempted >= it);
-    let drill = execution.faults.iter().rev().take_while(is_drill).count();
-    &execution.faults[..execution.faults.len() - drill]
 }
 
 fn faults(records: &[FaultRecord]) -> FaultCounts {

@@ -69,7 +69,7 @@ fn a_log_cannot_command_a_ci_runner_and_paths_are_quoted() {
 fn faults_that_nobody_noticed_are_named() {
     let with = |lasts: &str| {
         let fault = format!("pause: {{ victims: [leader], every: 200ms, lasts: {lasts} }}");
-        let workload = format!("target: raft\nswarm: false\ndrill: false\nfaults: [{fault}]");
+        let workload = format!("target: raft\nswarm: false\nfaults: [{fault}]");
         run(&Home::with(&workload), &["--sim", "-n", "3"]).code(0).words()
     };
     let said = "no fault caused a failed request, a retry or a leader change";

@@ -11,7 +11,7 @@ pub use crate::properties::health::{EXITED, HEALTHY, UNHEALTHY};
 pub use chaos_property::{Evidence, Fact};
 pub use costs::{Costs, Span};
 pub use kind::{UnknownCause, ViolationKind};
-pub use noticed::{UNNOTICED, noticed};
+pub use noticed::{UNNOTICED, before_drill, noticed};
 
 use crate::client::by_session;
 use crate::plan::{Names, Plan};

@@ -5,51 +5,70 @@ use crate::client::Completion;
 use crate::plan::Plan;
 use chaos_checker::{Event, EventType};
 use chaos_node::{Nanos, Observation, Role};
-use chaos_property::{Execution, Operation, Timeline};
+use chaos_property::{Execution, FaultRecord, Operation, Timeline};
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 /// What a summary says if no run noticed a fault.
 pub const UNNOTICED: &str = "no fault caused a failed request, a retry or a leader change, so failure handling \
     was not tested. Set `lasts` of a fault above the system's timeouts, and `duration` above that";
 
-/// Whether a request failed or was retried, or a leader was elected, from the first fault on. None if no fault
-/// took effect, if there are no clients, or if a script says itself what must be seen.
+/// The faults that the workload asked for. The drill follows the recovery, and is no evidence that they work.
+pub fn before_drill(execution: &Execution) -> &[FaultRecord] {
+    let is_drill =
+        |fault: &&FaultRecord| execution.phases.recovered.is_some_and(|it| fault.attempted >= it);
+    let drill = execution.faults.iter().rev().take_while(is_drill).count();
+    &execution.faults[..execution.faults.len() - drill]
+}
+
+/// Whether a request failed or was retried, or a leader was elected, between the first fault and the drill. None if
+/// no fault took effect, if there is only a drill, if there are no clients, or if a script says itself what must be seen.
 pub fn noticed(plan: &Plan, execution: &Execution) -> Option<bool> {
-    let effective = execution.faults.iter().filter(|fault| fault.effect.is_some());
-    let is_telling = plan.script.is_empty() && !plan.target.is_clientless();
+    let (faults, drill) = execution.faults.split_at(before_drill(execution).len());
+    let has_effect = |fault: &&FaultRecord| fault.effect.is_some();
+    let is_telling = plan.script.is_empty() && !plan.target.is_clientless() && !faults.is_empty();
+    let effective = execution.faults.iter().filter(has_effect);
     let first = effective.filter_map(|fault| fault.applied).min().filter(|_| is_telling)?;
-    let mut later = execution.trace.iter().filter(|traced| traced.time >= first);
+    let during = first..drill.first().map_or(Nanos(u64::MAX), |fault| fault.attempted);
+    let mut later = execution.trace.iter().filter(|traced| during.contains(&traced.time));
     let reacted = later.any(|traced| match &traced.observation {
         Observation::Role { role, .. } => *role == Role::Leader,
         Observation::Note { topic, .. } => topic == Completion::RETRY,
         _ => false,
     });
-    // Nodes that respond from their own state fail no request during a partition.
-    let has_diverged = plan.read_each_node
-        && execution.faults.iter().any(|fault| fault.effect.is_some() && !fault.cut.is_empty());
-    let has_timed_out = || has_slow_request(execution, first, plan.timeouts.attempt);
+    // Nodes that respond from their own state fail no request, even if they are cut off for longer than its timeout.
+    let is_long_cut = |fault: &FaultRecord| {
+        let until = fault.ended.unwrap_or(execution.phases.end);
+        !fault.cut.is_empty()
+            && fault.applied.is_some_and(|from| from + plan.timeouts.attempt <= until)
+    };
     Some(
-        reacted || has_diverged || has_failed_request(&execution.history, first) || has_timed_out(),
+        reacted
+            || (plan.read_each_node && faults.iter().filter(has_effect).any(is_long_cut))
+            || has_failed_request(&execution.history, &during)
+            || has_slow_request(execution, &during, plan.timeouts.attempt),
     )
 }
 
 /// The history does not show the retry of a read, but it takes longer than an attempt. A server that is so slow
 /// without faults has longer timeouts.
-fn has_slow_request(execution: &Execution, since: Nanos, attempt: Nanos) -> bool {
+fn has_slow_request(execution: &Execution, during: &Range<Nanos>, attempt: Nanos) -> bool {
     let end_if_slow = |operation: &Operation<'_>| {
         let end = operation.end?.time.0;
-        (end.saturating_sub(operation.call.time.0) >= attempt.0).then_some(end)
+        (end.saturating_sub(operation.call.time.0) >= attempt.0).then_some(Nanos(end))
     };
     let first = Timeline::of(execution).operations.iter().filter_map(end_if_slow).min();
-    first.is_some_and(|end| end >= since.0)
+    first.is_some_and(|end| during.contains(&end))
 }
 
 /// A node that refuses a request by the rules of its API, such as a sale without stock, does so without faults, too.
-fn has_failed_request(history: &[Event], since: Nanos) -> bool {
-    let (before, after) = history.split_at(history.partition_point(|event| event.time.0 < since.0));
+fn has_failed_request(history: &[Event], during: &Range<Nanos>) -> bool {
+    let (before, after) =
+        history.split_at(history.partition_point(|event| event.time.0 < during.start.0));
     let usual: BTreeSet<_> = before.iter().filter_map(refusal).collect();
     let is_new = |reason: String| !usual.contains(&reason);
-    after.iter().any(|event| event.kind == EventType::Info || refusal(event).is_some_and(is_new))
+    let mut events = after.iter().take_while(|event| event.time.0 < during.end.0);
+    events.any(|event| event.kind == EventType::Info || refusal(event).is_some_and(is_new))
 }
 
 /// The reason of a definite failure, without the numbers that differ each time.
@@ -60,7 +79,8 @@ fn refusal(event: &Event) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::noticed;
+    use super::{before_drill, noticed};
+    use crate::faults::NodeSpec;
     use crate::plan::Plan;
     use crate::targets::Targets;
     use crate::workload::{draw, load};
@@ -68,7 +88,7 @@ mod tests {
 
     fn plan(faults: &str) -> Plan {
         let text =
-            format!("target: raft\nswarm: false\ndrill: false\nduration: 1s\nfaults: [{faults}]");
+            format!("target: raft\nswarm: false\ndrill: true\nduration: 1s\nfaults: [{faults}]");
         draw::plan(&load("w.yaml", &text, &Targets::own()).unwrap(), 1)
     }
 
@@ -78,12 +98,28 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_tests_nodes_that_respond_from_their_own_state() {
-        let plan = plan("partition: { every: 100ms, lasts: 60ms }");
+    fn a_long_partition_tests_nodes_that_respond_from_their_own_state() {
+        let unseen = |lasts: &str, read_each_node| {
+            let plan = plan(&format!("partition: {{ every: 100ms, lasts: {lasts} }}"));
+            let mut execution = execute(&plan, &Targets::own());
+            (execution.history, execution.trace) = (Vec::new(), Vec::new());
+            noticed(&Plan { read_each_node, ..plan }, &execution)
+        };
+        assert_eq!(unseen("800ms", true), Some(true));
+        assert_eq!(unseen("800ms", false), Some(false));
+        assert_eq!(unseen("60ms", true), Some(false));
+    }
+
+    #[test]
+    fn the_drill_is_no_evidence() {
+        let plan = plan("pause: { every: 200ms, lasts: 2ms }");
+        let plan = Plan { drill: vec![NodeSpec::Leader], ..plan };
         let mut execution = execute(&plan, &Targets::own());
-        (execution.history, execution.trace) = (Vec::new(), Vec::new());
+        assert_eq!(before_drill(&execution).len() + 1, execution.faults.len());
         assert_eq!(noticed(&plan, &execution), Some(false));
-        assert_eq!(noticed(&Plan { read_each_node: true, ..plan }, &execution), Some(true));
+        // Without the end of the recovery, the leader's death is a fault like any other.
+        execution.phases.recovered = None;
+        assert_eq!(noticed(&plan, &execution), Some(true));
     }
 
     #[test]
