@@ -33,7 +33,7 @@ fn without_suite<'a>(plan: &Plan, log: &'a str) -> Cow<'a, str> {
     let Some(suite) = plan.template.as_ref().and_then(|it| it.of_kind(CommandKind::Suite)) else {
         return log.into();
     };
-    let prefix = format!("[{}] ", suite.name);
+    let prefix = suite.log_prefix();
     log.split_inclusive('\n').filter(|line| !line.starts_with(&prefix)).collect()
 }
 

@@ -113,6 +113,11 @@ impl TestCommand {
             argv: ["sh", "-c", run].map(Into::into).into(),
         }
     }
+
+    /// What its lines begin with in a log that also has other output.
+    pub fn log_prefix(&self) -> String {
+        format!("[{}] ", self.name)
+    }
 }
 
 impl CommandKind {
