@@ -148,7 +148,7 @@ fn clients(
     Ok((clients, None))
 }
 
-/// The first check that works, or else the first. There is at least one.
+/// The first check that works, or else the first. There is at least one. Each other that fails gets a note.
 fn choose<'a>(
     checks: &'a [Check],
     mut migration: Option<String>,
@@ -172,19 +172,41 @@ fn choose<'a>(
         }
         match tried {
             Some(Err(why)) => failures.push((check, why)),
-            tried => return Choice { migration, check, tried },
+            tried => {
+                notes.extend(failures.iter().map(|(better, why)| {
+                    format!(
+                        "a better check fails, so it is left out: {}: {why}",
+                        better.beside(check)
+                    )
+                }));
+                return Choice { migration, check, tried };
+            }
         }
     }
     let (check, why) = failures.remove(0);
-    for (other, why) in failures {
-        if let Check::Suite(suite) = other {
-            notes.push(format!("`tests: {}` does not work either: {why}", suite.yaml()));
-        }
-    }
+    notes.extend(
+        failures
+            .iter()
+            .map(|(other, why)| format!("{} does not work either: {why}", other.beside(check))),
+    );
     Choice { migration, check, tried: Some(Err(why)) }
 }
 
 impl Check {
+    /// Its keys that the chosen check does not have.
+    fn beside(&self, chosen: &Check) -> String {
+        let is_own =
+            |rule: &&String| !matches!(chosen, Check::Client(it) if it.rules.contains(rule));
+        match self {
+            Check::Client(client) => {
+                Vec::from_iter(client.rules.iter().filter(is_own).map(|it| format!("`{it}`")))
+                    .join(", ")
+            }
+            Check::Suite(suite) => format!("`tests: {}`", suite.yaml()),
+            Check::Nothing(_) => "the start".to_owned(),
+        }
+    }
+
     /// Its steps of `setup`.
     fn login(&self) -> &[String] {
         match self {
@@ -365,7 +387,23 @@ mod tests {
         let mut notes = Vec::new();
         let choice = choose(&checks, Some("migrate".to_owned()), trial, &mut notes);
         assert!(matches!(choice.check, Check::Nothing(_)) && choice.migration.is_none());
-        assert_eq!((boots.get(), notes.len()), (3, 1));
+        assert_eq!((boots.get(), notes.len()), (3, 2));
+    }
+
+    #[test]
+    fn a_weaker_check_is_not_chosen_in_silence() {
+        let client =
+            |until: &str| Check::Client(Client::new("submit", vec!["submit".into(), until.into()]));
+        let (checks, mut notes) = ([client("done"), client("stored")], Vec::new());
+        let trial = |_: Option<&str>, check: &Check| {
+            Some(if std::ptr::eq(check, &checks[0]) {
+                Err("pending".into())
+            } else {
+                Ok(String::new())
+            })
+        };
+        assert!(std::ptr::eq(choose(&checks, None, trial, &mut notes).check, &checks[1]));
+        assert_eq!(notes, ["a better check fails, so it is left out: `done`: pending"]);
     }
 
     proptest! {
