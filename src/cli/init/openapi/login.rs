@@ -2,7 +2,7 @@
 
 use super::super::client::Login;
 use super::super::scalar;
-use super::{Description, Object, content, is_json};
+use super::description::{Description, Object, content, is_json};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Map, Value, json};
 
