@@ -55,12 +55,16 @@ pub(super) fn verdicts(
     }
     open.sort_by_key(|(suspect, ..)| *suspect);
     let first = AtomicU64::new(verdicts.iter().map(completion).min().unwrap_or(u64::MAX));
-    let rest = spread(threads, open, |(_, place, object)| {
-        let verdict = object.finish(first.load(Relaxed), budget);
-        first.fetch_min(completion(&verdict), Relaxed);
-        (place, verdict)
-    });
-    rest.into_iter().for_each(|(place, verdict)| verdicts[place] = verdict);
+    // Until one violation is explained, other threads would explain later ones in vain.
+    let later = open.split_off(open.len().min(usize::from(first.load(Relaxed) == u64::MAX)));
+    for objects in [open, later] {
+        let finished = spread(threads, objects, |(_, place, object)| {
+            let verdict = object.finish(first.load(Relaxed), budget);
+            first.fetch_min(completion(&verdict), Relaxed);
+            (place, verdict)
+        });
+        finished.into_iter().for_each(|(place, verdict)| verdicts[place] = verdict);
+    }
     verdicts
 }
 
