@@ -4,7 +4,8 @@
 //! cargo bench --bench merge -- 1000000 3000000 10000000
 //! ```
 //!
-//! The shards are copies of a real one with other seeds. They take about a gigabyte for a million runs.
+//! The shards are copies of a real one with other seeds. Most of their runs fail, so a million take about
+//! four gigabytes.
 
 #![allow(clippy::disallowed_methods, reason = "it writes shards and starts the program")]
 
