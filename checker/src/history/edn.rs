@@ -5,6 +5,7 @@
 //! not fit in memory as text, and it counts lines for errors. Depth and size are bounded, so that
 //! hostile input causes an error, not a stack overflow.
 
+use std::borrow::Cow;
 use std::fmt;
 use std::io::BufRead;
 
@@ -189,27 +190,35 @@ impl<R: BufRead> Forms<R> {
     }
 
     fn atom(&mut self) -> Result<Form, HistoryError> {
-        let mut token = self.token()?;
-        if token.starts_with(':') {
-            token.remove(0);
-            return Ok(Form::Keyword(token));
+        let token = self.token()?;
+        if let Some(keyword) = token.strip_prefix(':') {
+            return Ok(Form::Keyword(keyword.to_owned()));
         }
-        Ok(match token.as_str() {
+        Ok(match &*token {
             "" => return Err(self.expected("a value", "an unexpected character")),
             "nil" | "null" => Form::Nil,
             "true" => Form::Bool(true),
             "false" => Form::Bool(false),
             _ => match token.trim_end_matches('N').parse() {
                 Ok(number) => Form::Int(number),
-                Err(_) => Form::Other(token),
+                Err(_) => Form::Other(token.into_owned()),
             },
         })
     }
 
-    fn token(&mut self) -> Result<String, HistoryError> {
-        let (mut token, json) = (Vec::new(), self.json);
+    /// It is only copied if it does not lie within the window.
+    #[inline]
+    fn token(&mut self) -> Result<Cow<'_, str>, HistoryError> {
+        let (start, json) = (self.at, self.json);
+        let count = self.window[start..].iter().position(|byte| ends_token(*byte, json));
+        if let Some(count) = count.filter(|count| !self.hash && self.length + count <= MAX_LENGTH) {
+            (self.at, self.length) = (start + count, self.length + count);
+            let token = str::from_utf8(&self.window[start..self.at]);
+            return token.map(Cow::Borrowed).map_err(|_| self.fail(Malformed::NotUtf8));
+        }
+        let mut token = Vec::new();
         self.take_until(&mut token, |byte| ends_token(byte, json))?;
-        String::from_utf8(token).map_err(|_| self.fail(Malformed::NotUtf8))
+        String::from_utf8(token).map(Cow::Owned).map_err(|_| self.fail(Malformed::NotUtf8))
     }
 
     fn text(&mut self) -> Result<String, HistoryError> {
@@ -272,8 +281,21 @@ impl<R: BufRead> Forms<R> {
         Ok(code)
     }
 
-    /// Skips white space, comments, and forms discarded with `#_`.
+    /// Skips white space, comments, and forms discarded with `#_`. Mostly that is a space, or nothing.
+    #[inline]
     fn skip_blank(&mut self, depth: usize) -> Result<(), HistoryError> {
+        while !self.hash {
+            match self.window.get(self.at) {
+                Some(b' ' | b',') => (self.at, self.length) = (self.at + 1, self.length + 1),
+                Some(b':') if self.json => break,
+                Some(b';' | b'#' | ..b' ') | None => break,
+                Some(_) => return Ok(()),
+            }
+        }
+        self.skip_any_blank(depth)
+    }
+
+    fn skip_any_blank(&mut self, depth: usize) -> Result<(), HistoryError> {
         loop {
             match self.peek()? {
                 Some(byte) if byte.is_ascii_whitespace() || byte == b',' => self.bump(),
@@ -382,10 +404,16 @@ impl<R: BufRead> Forms<R> {
     }
 }
 
+#[inline]
 fn ends_token(byte: u8, json: bool) -> bool {
-    byte.is_ascii_whitespace()
-        || matches!(byte, b',' | b'[' | b']' | b'(' | b')' | b'{' | b'}' | b'"' | b';')
-        || json && byte == b':'
+    static ENDS: [bool; 256] = {
+        let (mut table, mut ends) = ([false; 256], b" \t\n\x0c\r,[](){}\";".as_slice());
+        while let [end, others @ ..] = ends {
+            (table[*end as usize], ends) = (true, others);
+        }
+        table
+    };
+    ENDS[usize::from(byte)] || json && byte == b':'
 }
 
 impl Form {
@@ -547,6 +575,24 @@ mod tests {
         let Some(Form::Map(map)) = forms.next().unwrap() else { panic!() };
         assert_eq!(map[3], Form::List(vec![Form::Bool(true), Form::Nil]));
         assert_eq!(forms.next().unwrap(), None);
+    }
+
+    /// Most tokens and blanks lie within the window, and are read in another way.
+    #[test]
+    fn the_size_of_the_window_changes_nothing() {
+        const PARTS: [&str; 12] = [" ", ",", "\n", ":", "a", "7", "#", "_", ";", "[", "]", "\"é\""];
+        for number in 0..12_usize.pow(4) {
+            let text: String = (0..4).map(|at| PARTS[number / 12_usize.pow(at) % 12]).collect();
+            let all = |size, json| {
+                let source = std::io::BufReader::with_capacity(size, text.as_bytes());
+                let (mut forms, mut all) = (Forms { json, ..Forms::edn(source) }, Vec::new());
+                while let Some(form) = forms.next().map_err(|error| error.to_string())? {
+                    all.push((form, forms.line, forms.length));
+                }
+                Ok::<_, String>(all)
+            };
+            assert_eq!([all(64, false), all(64, true)], [all(1, false), all(1, true)], "{text:?}");
+        }
     }
 
     #[test]

@@ -86,9 +86,9 @@ impl Field {
 
     /// Programs and spreadsheets also write `Type` or `TYPE`.
     fn named(name: &str) -> Option<Field> {
-        let name = name.trim().trim_start_matches(':');
-        let found = Field::ALL.iter().find(|(known, _)| name.eq_ignore_ascii_case(known));
-        found.map(|(_, field)| *field)
+        let find =
+            |name: &str| Field::ALL.iter().find(|(known, _)| name.eq_ignore_ascii_case(known));
+        find(name).or_else(|| find(name.trim().trim_start_matches(':'))).map(|(_, field)| *field)
     }
 }
 
