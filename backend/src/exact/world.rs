@@ -19,6 +19,7 @@ use crate::process::Sizes;
 use crate::process::cluster::{Activity, Keys, Question, Screen};
 use chaos::machine_log::MachineLog;
 use chaos::plan::{self, Boot, BusyLoop, ClusterSpec, Date, Plan, TargetPlan};
+use chaos::story::words::span;
 use chaos::world::{Batch, World, WorldKind};
 use chaos_node::Nanos;
 use chaos_property::{Execution, Repeat, given_up};
@@ -192,7 +193,7 @@ impl Exact {
                     }
                     Report::Printed(_) => return Err(out_of_turn()),
                     Report::Executed(execution) => {
-                        let over = format!("the run is over at {}", execution.phases.end);
+                        let over = format!("the run is over after {}", span(execution.phases.end));
                         return Err(Stop::Failed(execution.trouble.unwrap_or(over)));
                     }
                 };
