@@ -7,7 +7,7 @@
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::edn::Form;
+use super::form::Form;
 use super::record::{Client, NAMED, Record};
 use super::vocabulary::{may_be_key, plain, reads, writes};
 use super::{Event, EventType, Malformed, Nanos, Text};

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::clerk::Clerk;
-use super::edn::Form;
+use super::form::Form;
 use super::operation_log::OperationLog;
 use super::operation_record::is_operation;
 use super::queue::Queue;

@@ -8,7 +8,8 @@ use std::io::{BufRead, Read, Write};
 
 use super::clerk::Clerk;
 use super::collector::Collector;
-use super::edn::{Form, Forms};
+use super::edn::Forms;
+use super::form::Form;
 use super::record::{Fields, Object, Record, pairs};
 use super::{Dishonest, Event, History, HistoryError, Malformed, Nanos, Renames};
 

@@ -1,6 +1,6 @@
 //! Decimal numbers and timestamps, read without rounding.
 
-use super::edn::Form;
+use super::form::Form;
 use super::{Nanos, Value};
 
 /// `digits` × 10^`exponent`. The digits have no zero at either end, so zero has none.

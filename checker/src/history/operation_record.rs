@@ -4,7 +4,7 @@
 //! the input, or within the output. Whatever could change the verdict and has no certain meaning is refused, with
 //! the rename that settles it.
 
-use super::edn::Form;
+use super::form::Form;
 use super::number::Stamp;
 use super::record::{Client, Fields, client, pairs};
 use super::renames::{Renames, flag};

@@ -9,7 +9,8 @@ use std::io::BufRead;
 
 use rustc_hash::FxHashMap;
 
-use super::edn::{Form, Forms};
+use super::edn::Forms;
+use super::form::Form;
 use super::whole::{self, Whole};
 use super::{History, HistoryError, Malformed, Value};
 

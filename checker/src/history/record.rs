@@ -6,7 +6,7 @@ use std::fmt;
 
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, Visitor};
 
-use super::edn::Form;
+use super::form::Form;
 use super::number::Stamp;
 use super::operation_record::spelled;
 use super::renames::{IGNORE, Renames, flag};

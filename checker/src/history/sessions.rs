@@ -13,7 +13,7 @@ use std::io::BufRead;
 use rustc_hash::FxHashMap;
 use serde::Deserialize;
 
-use super::edn::Form;
+use super::form::Form;
 use super::jsonl::{is_remark, malformed, read_line};
 use super::{Event, EventType, History, HistoryError, Malformed, Nanos, Operation, Value};
 

@@ -9,7 +9,8 @@ use std::io::BufRead;
 use csv::{ReaderBuilder, StringRecord};
 
 use super::collector::Collector;
-use super::edn::{Form, Forms};
+use super::edn::Forms;
+use super::form::Form;
 use super::operation_record::column;
 use super::renames::Renames;
 use super::vocabulary::Role;
