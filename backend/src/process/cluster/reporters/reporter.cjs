@@ -7,6 +7,7 @@
 // Bound now, because tests may mock them.
 const { openSync, readFileSync, readdirSync, realpathSync, writeSync } = require('node:fs');
 const { relative } = require('node:path');
+const { pathToFileURL } = require('node:url');
 const { stringify } = JSON;
 /** @type {Foreign} */
 const Module = require('node:module');
@@ -109,7 +110,7 @@ function mocha(main) {
       outermost = this;
       start('mocha');
     }
-    if (this !== outermost) return;
+    if (this !== outermost || this._opts?.dryRun) return;
     if (event === 'test') emit({ name: name(test) });
     else if (outcomes[event]) result(name(test), outcomes[event], test.duration, error);
   });
@@ -127,7 +128,9 @@ function vitest(main) {
     if (has(/^(-[cr]|--config|--root)/) || configs.some((it) => readFileSync(it, 'utf8').includes('reporters'))) return;
     process.argv.push('--reporter=default');
   }
-  process.argv.push(`--reporter=${__filename}`);
+  // Vite 6 refuses to load a file outside the project, but leaves a data URL to Node.js.
+  const source = `export { default } from ${stringify(pathToFileURL(__filename))}`;
+  process.argv.push(`--reporter=data:text/javascript,${encodeURIComponent(source)}`);
 }
 
 /** @param {Foreign} test */
