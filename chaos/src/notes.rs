@@ -21,6 +21,9 @@ pub const SETUP: &str = "setup";
 /// The topic of a reason why no boot of this workload can succeed, such as a step of `setup` that failed.
 pub const UNPREPARED: &str = "unprepared";
 
+/// The topic of a test command or suite that passed without the report of a runner, so that only its exit code counts.
+pub const UNREPORTED: &str = "unreported";
+
 const SUITE: &str = "suite";
 const COMPARISON: &str = "compared";
 const EXCHANGE: &str = "exchange";

@@ -196,6 +196,7 @@ impl Campaign {
             observed: Some(plan.baseline.observe).filter(|time| *time > Nanos::ZERO),
             reached: reached(execution, self.start.marks.get(&plan.target.name)),
             tests: cases::tests(plan, execution),
+            unreported: cases::is_unreported(execution),
             also_failed: cases::also_failed(plan, execution),
             excluded_tests: plan
                 .template

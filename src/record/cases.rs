@@ -1,10 +1,11 @@
 //! The user's own tests and assertions: their results in a run, and their sums in a campaign.
 
 use chaos::notes::{
-    Assertion, AssertionKind, CommandEnd, CommandResult, Note, TestOutcome, TestResult, flaw,
+    Assertion, AssertionKind, CommandEnd, CommandResult, Note, TestOutcome, TestResult, UNREPORTED,
+    flaw,
 };
 use chaos::plan::Plan;
-use chaos_node::Nanos;
+use chaos_node::{Nanos, Observation};
 use chaos_property::Execution;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -46,6 +47,12 @@ pub fn tests(plan: &Plan, execution: &Execution) -> Vec<TestResult> {
         }
     }
     worst.into_values().collect()
+}
+
+/// Whether a test command or suite passed by its exit code alone.
+pub fn is_unreported(execution: &Execution) -> bool {
+    let mut observations = execution.trace.iter().map(|traced| &traced.observation);
+    observations.any(|it| matches!(it, Observation::Note { topic, .. } if topic == UNREPORTED))
 }
 
 /// The summaries of the tests that failed after the first. A plan with a focus is about one test.

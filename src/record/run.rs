@@ -71,6 +71,9 @@ pub struct RunRecord {
     /// The tests that the command of `chaos test` reported, or the commands of a template.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tests: Vec<TestResult>,
+    /// Whether its test command or suite passed, although no runner reported a test.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unreported: bool,
     /// The summaries of tests that failed after the first, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub also_failed: BTreeMap<String, String>,

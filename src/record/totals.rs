@@ -41,6 +41,8 @@ pub struct Runs {
     /// The faults that the world cannot make.
     pub left_out: BTreeSet<String>,
     pub excluded_tests: BTreeSet<String>,
+    /// Whether a test command or suite passed, although no runner reported a test.
+    pub has_unreported: bool,
     pub cases: Cases,
     pub times: Times,
     pub costs: TotalCosts,
@@ -195,6 +197,7 @@ impl Runs {
         }
         self.left_out.extend(run.left_out.iter().cloned());
         self.excluded_tests.extend(run.excluded_tests.iter().cloned());
+        self.has_unreported |= run.unreported;
         self.parts[position].add(place, shared);
         if run.status == Status::Unknown {
             self.unknown_causes.extend(run.unknown().map(UnknownCause::of));

@@ -144,6 +144,7 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
         noticed: None,
         left_out: Default::default(),
         excluded_tests: Default::default(),
+        unreported: false,
         refusals: Default::default(),
         indeterminate: Default::default(),
         coverage: [(

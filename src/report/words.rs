@@ -148,6 +148,13 @@ pub(super) fn caveats(end: &CampaignEnd) -> Vec<String> {
             listed(&unfinished)
         ));
     }
+    if end.runs.has_unreported {
+        caveats.push(
+            "no test runner reported a test, so chaos relies on the exit code. In a script, a pipe or a later \
+             command can hide a failure: use `bash -eo pipefail`"
+                .to_owned(),
+        );
+    }
     let OperationCounts { ok, fail, info } = end.runs.tally.operations;
     if ok > 0 && ok < fail + info && !is_test {
         caveats.push(format!(

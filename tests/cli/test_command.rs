@@ -58,9 +58,6 @@ fn a_timeout_fails_and_a_run_without_tests_is_unknown() {
     assert!(hung.out.contains("TestHang did not finish within 90s"), "{hung}");
     let idle = shell(&home, "-j 1", "echo 'testing: warning: no tests to run'").code(2);
     assert!(idle.out.contains("the command ran no test"), "{idle}");
-    let hidden = shell(&home, "-j 1", "false | tee log").code(2);
-    assert!(hidden.words().contains("`| tee` hides the exit code"), "{hidden}");
-    shell(&home, "-j 1", r"printf 'ok  \tex/a\t0.1s\n' | tee log").code(0);
     let missing = shell(&home, "-j 1", "true; no-such-program").code(2);
     assert!(missing.words().contains("no-such-program: not found"), "{missing}");
     let refused = home.uncached("test -- no-such-program x", &[]).code(64);
@@ -98,6 +95,90 @@ fn the_exit_code_of_a_command_is_the_verdict_in_real_time() {
     shell(&Home::new(), "--real-time", "true").code(0);
     let failed = shell(&Home::new(), "--real-time", "false").code(1);
     assert!(failed.out.contains("✗ failed in 2 of 2 runs"), "{failed}");
+}
+
+#[test(needs(Namespaces))]
+fn a_pass_that_no_runner_reports_has_a_warning() {
+    let home = Home::new();
+    let warns = |script| {
+        let ended = shell(&home, "--real-time --format json", script).code(0);
+        ended.json()["warnings"].to_string().contains("no test runner reported a test")
+    };
+    assert!(warns("false | sed s/a/b/") && warns("false; echo done"));
+    assert!(!warns(r"printf 'ok  \tex/a\t0.1s\n' | tee log"));
+}
+
+/// Without `-count=1`, Go would repeat the result of the first execution.
+#[test(slow, needs(Namespaces, Program("go")))]
+fn go_in_a_script_runs_its_tests_or_the_run_is_unknown() {
+    let home = Home::new();
+    home.write("go.mod", "module ex\n");
+    home.write(
+        "a_test.go",
+        "//go:build saved\n\npackage ex\n\nimport \"testing\"\n\nfunc TestA(t *testing.T) {}\n",
+    );
+    fs::create_dir_all(home.path().join(".config/go")).unwrap();
+    home.write(".config/go/env", "GOFLAGS=-tags=saved\n");
+    let variable = format!("HOME={}", home.path().display());
+    let go = |script| home.uncached("test -n 1 --real-time --env", &[&variable, "--", script]);
+    let twice = go("go test . && go test .").code(0);
+    assert!(!twice.words().contains("no test runner"), "{twice}");
+    let cached = go("unset GOFLAGS; go test . && go test .").code(2);
+    assert!(cached.words().contains("Go did not run the tests of `ex`"), "{cached}");
+    let idle = go("true; go test -run Nope").code(2);
+    assert!(idle.words().contains("the command ran no test"), "{idle}");
+}
+
+#[test(slow, needs(Namespaces, Program("go")))]
+fn a_go_program_that_exits_before_its_tests_is_unknown() {
+    let home = Home::new();
+    home.write("go.mod", "module ex\n");
+    home.write(
+        "a_test.go",
+        r#"package ex
+import ("os"; "testing")
+func TestMain(m *testing.M) { if os.Getenv("DB") != "" { m.Run() } }
+func TestA(t *testing.T) {}
+func BenchmarkA(b *testing.B) {}"#,
+    );
+    let go = |line| home.uncached(&format!("test -n 1 --real-time {line}"), &[]);
+    let idle = go("-- go test").code(2);
+    assert!(idle.words().contains("the command ran no test"), "{idle}");
+    go("--env DB=1 -- go test").code(0);
+    go("--env DB=1 -- go test -run Nope -bench A -benchtime 1x").code(0);
+}
+
+/// Only the reporter names the tests that pass. `filter` is the flag that selects tests by name.
+fn has_a_reporter(runner: &str, filter: &str) -> Home {
+    let home = Home::new();
+    home.write("package.json", "{}");
+    home.write("a.test.js", "it('good', () => {});\nit('bad', () => { throw Error('got 3'); });");
+    let run = |name| {
+        let line = format!("test -n 1 --real-time --format json -- {runner} {filter} {name}");
+        home.uncached(&line, &[])
+    };
+    let passed = run("good").code(0).json();
+    assert!(passed["tests"][0]["name"].as_str().unwrap().ends_with("good"), "{passed}");
+    let failed = run("bad").code(1);
+    assert!(failed.out.contains("bad failed: ") && failed.out.contains("got 3"), "{failed}");
+    run("nope").code(2);
+    home
+}
+
+#[test(slow, needs(Namespaces, Program("jest")))]
+fn jest_has_a_reporter() {
+    has_a_reporter("jest", "-t");
+}
+
+#[test(slow, needs(Namespaces, Program("vitest")))]
+fn vitest_has_a_reporter() {
+    has_a_reporter("vitest run --globals", "-t");
+}
+
+#[test(slow, needs(Namespaces, Program("mocha")))]
+fn mocha_has_a_reporter() {
+    let home = has_a_reporter("mocha a.test.js", "-g");
+    home.uncached("test -n 1 --real-time -- mocha a.test.js --dry-run", &[]).code(2);
 }
 
 #[test(slow, needs(Namespaces, PythonModule("pytest")))]

@@ -29,6 +29,8 @@ pub fn without_framing(line: &[u8]) -> Cow<'_, [u8]> {
 pub(super) struct Go {
     is_framed: bool,
     is_verbose: bool,
+    /// Whether the present test program has selected no test. Its summary says so only if a package was named.
+    is_idle: bool,
     /// The test that output belongs to.
     current: String,
     logged: BTreeMap<String, String>,
@@ -156,11 +158,13 @@ impl Go {
         if line == "testing: warning: no tests to run" && results.running.is_empty() {
             // A test passes although none of its subtests was selected.
             results.close(0, 0);
-            (self.is_framed, results.has_run) = (false, self.had_run);
-        } else if !self.is_framed && package(line, !self.is_verbose, results).is_some() {
-            (self.is_verbose, self.had_run) = (false, results.has_run);
+            (self.is_framed, self.is_idle, results.has_run) = (false, true, self.had_run);
+        } else if !self.is_framed
+            && package(line, !self.is_verbose && !self.is_idle, results).is_some()
+        {
+            (self.is_verbose, self.is_idle, self.had_run) = (false, false, results.has_run);
         } else if line.starts_with("Benchmark") && line.contains(" ns/op") {
-            results.has_run = true;
+            (results.is_identified, results.has_run) = (true, true);
         }
         results.is_identified.then_some(())?;
         self.crash(line, results);
@@ -216,7 +220,15 @@ fn package(line: &str, is_quiet: bool, results: &mut Results) -> Option<()> {
         results.close(0, 0);
         return Some(());
     }
-    (["ok  ", "?   ", "FAIL"].contains(&word) && rest.contains('\t')).then_some(())?;
-    results.close(usize::from(is_quiet && !rest.contains("[no test")), 0);
+    let (name, time) =
+        rest.split_once('\t').filter(|_| ["ok  ", "?   ", "FAIL"].contains(&word))?;
+    let has_tests = !time.contains("[no test");
+    if has_tests && time.starts_with("(cached)") {
+        results.omission = Some(format!(
+            "Go did not run the tests of `{}`, because it had cached their result: pass `-count=1`",
+            brief(name)
+        ));
+    }
+    results.close(usize::from(is_quiet && has_tests), 0);
     Some(())
 }

@@ -38,6 +38,9 @@ use std::collections::BTreeMap;
 /// If this variable of a test command is 1, chaos adds its reporters to the command's runners.
 pub const REPORTERS: &str = "CHAOS_TEST_REPORTERS";
 
+/// If a test command has this variable, its runner is known to name each test. So silence means that it ran none.
+pub const IS_VERBOSE: &str = "CHAOS_TEST_IS_VERBOSE";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Runner {
@@ -194,6 +197,11 @@ impl TestScanner {
     /// Whether no test ran, and a runner has given that as the reason for its exit code.
     pub fn has_found_nothing(&self) -> bool {
         self.has_tested_nothing() && self.texts.iter().any(|it| it.results.has_found_nothing)
+    }
+
+    /// Why some tests have not run, although no runner has skipped them or failed.
+    pub fn omission(&self) -> Option<&str> {
+        self.sources().find_map(|it| it.omission.as_deref())
     }
 
     /// Whether any test has begun.

@@ -20,7 +20,9 @@ impl Reader for Pytest {
             && (number(totals).is_some() || totals.starts_with("no tests "))
         {
             let executed = count(totals, &["passed", "failed", "xfailed", "xpassed"]);
-            let is_idle = totals == "no tests ran" || count(totals, &["skipped", "deselected"]) > 0;
+            let is_idle = totals == "no tests ran"
+                || totals.ends_with(" collected")
+                || count(totals, &["skipped", "deselected"]) > 0;
             if results.is_open || executed > 0 || is_idle {
                 results.close(executed, count(totals, &["skipped"]));
                 self.is_listing = false;

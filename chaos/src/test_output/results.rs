@@ -30,6 +30,8 @@ pub(super) struct Results {
     pub(super) has_run: bool,
     /// Whether the runner gave up because it found no test.
     pub(super) has_found_nothing: bool,
+    /// Why some tests have not run, although the runner has neither skipped them nor failed.
+    pub(super) omission: Option<String>,
     /// Whether there may be reports in JUnit XML.
     pub(super) has_files: bool,
     /// The tests that have begun and have no result, oldest first.

@@ -12,23 +12,41 @@ pub(super) struct Tap {
     is_block: bool,
     /// The indentation of the last test point. One with less sums up subtests.
     depth: usize,
+    /// The test points that the plan has announced and that have not come yet. None before a plan.
+    due: Option<u64>,
+    /// The test points before a plan.
+    seen: u64,
+    /// Those that were due when an earlier stream ended.
+    lost: u64,
 }
 
 impl Reader for Tap {
     fn line(&mut self, line: &str, results: &mut Results) -> Option<()> {
         let text = line.trim_start();
         if line.starts_with("TAP version ") {
+            self.expect(None, results);
             results.open();
         } else if let Some(plan) = line.strip_prefix("1..") {
-            plan.split(" #").next()?.parse::<u64>().ok()?;
+            let planned: u64 = plan.split(" #").next()?.parse().ok()?;
+            self.expect(Some(planned.saturating_sub(self.seen)), results);
             results.close(0, 0);
+        } else if let Some(reason) = text.strip_prefix("Bail out!") {
+            let name = results.fail("Bail out!");
+            results.explain(&name, reason);
         } else if let Some(rest) = text.strip_prefix("not ").unwrap_or(text).strip_prefix("ok")
             && (rest.is_empty() || rest.starts_with(' '))
         {
             let (rest, directive) = rest.split_once(" # ").unwrap_or((rest, ""));
             let name =
                 rest.trim_start().trim_start_matches(|c: char| c.is_ascii_digit()).trim_start();
-            (results.is_identified || number(rest.trim_start()).is_some()).then_some(())?;
+            // After a stream, `prove -v` prints `ok` for the whole file.
+            let is_expected = results.is_identified && self.due != Some(0);
+            (is_expected || number(rest.trim_start()).is_some()).then_some(())?;
+            match &mut self.due {
+                _ if line != text => {}
+                Some(due @ 1..) => *due -= 1,
+                _ => (self.due, self.seen) = (None, self.seen + 1),
+            }
             let name = if name.is_empty() {
                 &format!("test{rest}")
             } else {
@@ -43,7 +61,10 @@ impl Reader for Tap {
             if !is_suite || outcome == Failed {
                 results.end(name, outcome, None);
             }
+            self.account(results);
             (self.failed, self.is_block) = ((outcome == Failed).then(|| name.to_owned()), false);
+        } else if line == "Result: NOTESTS" {
+            results.close(0, 0);
         } else if let Some(passed) = line.strip_prefix("# pass ") {
             results.has_run |= number(passed.trim())? > 0;
         } else if self.is_block {
@@ -56,5 +77,21 @@ impl Reader for Tap {
             );
         }
         Some(())
+    }
+}
+
+impl Tap {
+    /// Begins a stream, or reads its plan.
+    fn expect(&mut self, due: Option<u64>, results: &mut Results) {
+        self.lost = self.lost.saturating_add(self.due.unwrap_or(0));
+        (self.due, self.seen) = (due, 0);
+        self.account(results);
+    }
+
+    fn account(&self, results: &mut Results) {
+        let missing = self.lost.saturating_add(self.due.unwrap_or(0));
+        results.omission = (missing > 0 && results.has_run).then(|| {
+            format!("the TAP output lacks {missing} of the tests that its plan announced")
+        });
     }
 }

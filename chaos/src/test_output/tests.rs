@@ -100,6 +100,30 @@ fn a_go_package_that_does_not_compile_has_failed() {
 }
 
 #[test]
+fn tests_that_were_cached_or_only_planned_are_noticed() {
+    for (output, words) in [
+        ("ok  \tex/a\t0.1s\nok  \tex/b\t(cached)\tcoverage: 50.0% of statements", Some("ex/b")),
+        ("=== RUN   TestA\n--- PASS: TestA (0.00s)\nPASS\nok  \tex\t(cached)", Some("ex")),
+        (r#"{"Action":"output","Package":"ex","Output":"ok  \tex\t(cached)\n"}"#, Some("ex")),
+        ("ok  \tex/a\t0.1s\nok  \tex/b\t(cached) [no tests to run]", None),
+        ("TAP version 13\n1..3\nok 1", Some("lacks 2 ")),
+        ("1..2\nok 1\n1..1\nok 1", Some("lacks 1 ")),
+        ("1..1\n    ok 1\n    1..1\nok 1\nok 1\nok 2\n1..2\nok", None),
+    ] {
+        let (_, scanner) = scan(output);
+        assert_eq!(scanner.omission().is_some(), words.is_some(), "{output}");
+        assert!(scanner.omission().unwrap_or("").contains(words.unwrap_or("")), "{output}");
+    }
+}
+
+#[test]
+fn a_tap_stream_that_bails_out_has_failed() {
+    let (results, scanner) = scan("1..3\nok 1 - a\nBail out! no db");
+    assert_eq!(results, "a=Passed Bail out!=Failed");
+    assert_eq!(scanner.diagnosis().message.as_deref(), Some("no db"));
+}
+
+#[test]
 fn text_of_no_runner_has_no_tests() {
     let (found, scanner) = scan(&format!("{NOISE}not ok 1 - x\ntest x ... FAILED\n✔ x (1ms)"));
     assert!(found.is_empty() && scanner.failed().is_none() && !scanner.has_tested_nothing());
@@ -125,9 +149,13 @@ fn an_empty_selection_has_tested_nothing() {
         "testing: warning: no tests to run\nPASS",
         "--- PASS: TestA (0.00s)\ntesting: warning: no tests to run\nPASS",
         "ok  \tex\t0.1s [no tests to run]",
+        "testing: warning: no tests to run\nPASS\nok  \tex\t0.1s",
         "running 0 tests",
         "== 3 deselected in 0.01s ==",
+        "1 test collected in 0.00s",
         "1..0",
+        "ok 1 # skip no db\n1..1\nok\nAll tests successful.",
+        "Files=1, Tests=0\nResult: NOTESTS",
         "TAP version 13\n    ok 1 - a # SKIP\nok 1 - suite\n1..1",
         "Ran 2 tests in 0.000s\n\nOK (skipped=2)",
         "Tests:       2 skipped, 2 total",
@@ -145,7 +173,10 @@ fn an_empty_selection_has_tested_nothing() {
         "s.\nRan 1 test in 0.000s\n\nOK (skipped=1)",
         "running 0 tests\ntest result: ok. 2 passed; 0 failed; finished in 0.00s",
         "1 passed, 1 skipped in 0.02s",
+        "1..2\nok # skip\nok",
+        "testing: warning: no tests to run\nBenchmarkA-4 \t 1\t 90 ns/op\nPASS",
         "?   \tcmd\t[no test files]\nok  \tex\t0.1s",
+        "testing: warning: no tests to run\nPASS\nok  \tex\t0.1s\nPASS\nok  \tex\t0.1s",
         "=== RUN   TestA\n--- PASS: TestA (0.00s)\nPASS\ntesting: warning: no tests to run\nPASS",
     ] {
         assert!(!scan(output).1.has_tested_nothing(), "{output}");

@@ -6,11 +6,13 @@ use crate::container::runtime::NOT_STARTED;
 use crate::process::NodeProcess;
 use crate::process::localhost::Localhost;
 use chaos::crash_reports::Report;
-use chaos::notes::{CommandEnd, CommandFailure, CommandResult, TestOutcome, TestResult};
+use chaos::notes::{
+    CommandEnd, CommandFailure, CommandResult, TestOutcome, TestResult, UNREPORTED,
+};
 use chaos::plan::template::{CommandKind, TestCommand};
 use chaos::test_output::{Diagnosis, TestScanner, without_framing};
 use chaos::text::shortened;
-use chaos_node::Nanos;
+use chaos_node::{Nanos, Observation};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::os::unix::process::ExitStatusExt;
@@ -28,8 +30,6 @@ const LINGER: Nanos = Nanos::from_secs(1);
 const UNSTARTED: [i32; 3] = [NOT_STARTED as i32, 126, 127];
 /// The exit codes of a runner that found no test: nextest has 4, and pytest and unittest have 5.
 const NO_TESTS: [i32; 3] = [0, 4, 5];
-/// Programs that exit with 0 whatever they read.
-const FILTERS: [&str; 4] = ["tee", "cat", "head", "tail"];
 
 /// The test commands of a cluster.
 #[derive(Default)]
@@ -53,6 +53,16 @@ pub(super) struct Finished {
     pub(super) tests: Vec<TestResult>,
     /// The end of its output.
     pub(super) output: String,
+    /// Whether it is a test or a suite that passed, although no runner reported a test.
+    is_unreported: bool,
+}
+
+impl Finished {
+    /// A note for the trace, if only its exit code says that it passed.
+    pub(super) fn caveat(&self) -> Option<Observation> {
+        let text = "no test runner reported a test".to_owned();
+        self.is_unreported.then(|| Observation::Note { topic: UNREPORTED.to_owned(), text })
+    }
 }
 
 pub(super) struct SuiteBaseline {
@@ -87,6 +97,8 @@ pub(super) struct Running {
     /// Whether its output has ended.
     pub(super) is_closed: bool,
     pub(super) reporters: Option<Reporters>,
+    /// Whether it is known to name each test that it runs.
+    pub(super) is_verbose: bool,
     process: Rc<NodeProcess>,
     limit: TimeLimit,
     exited: Option<Nanos>,
@@ -118,6 +130,7 @@ impl Running {
             start: None,
             is_closed: false,
             reporters: None,
+            is_verbose: false,
             process,
             limit: TimeLimit::new(began, timeout, is_test),
             exited: None,
@@ -214,7 +227,9 @@ impl Running {
         let (client, is_setup) =
             (self.client.map(|it| it as u64), self.command.kind == CommandKind::First);
         let end = CommandEnd { command: name, client, is_setup, result };
-        Finished { end, tests, output: self.output() }
+        let is_unreported = end.result == CommandResult::Passed
+            && self.scanner.as_ref().is_some_and(|it| !it.has_begun());
+        Finished { end, tests, output: self.output(), is_unreported }
     }
 
     /// Why its exit is neither a pass nor a failure.
@@ -237,15 +252,11 @@ impl Running {
         match (status.code(), scanner.failed()) {
             (Some(0), Some(test)) => Some(format!("{test} failed, but the command exited with 0")),
             (Some(code), _) if scanner.has_found_nothing()
+                || (code == 0 && self.is_verbose && !scanner.has_begun())
                 || (NO_TESTS.contains(&code) && scanner.has_tested_nothing()) => {
                 Some("the command ran no test: check its filter, and pass the variables that skipped tests need with `--env NAME`".to_owned())
             }
-            (Some(0), None) if !scanner.has_begun() => {
-                let filter = last_filter(self.command.argv.last()?)?;
-                Some(format!(
-                    "`| {filter}` hides the exit code, and no runner reported a test: remove the pipe, or use `bash -o pipefail -c`"
-                ))
-            }
+            (Some(0), None) => scanner.omission().map(str::to_owned),
             _ => (is_unstarted && !scanner.has_begun()).then(|| unstarted("the command")),
         }
     }
@@ -288,39 +299,5 @@ impl Running {
             self.tail.iter().rfind(|it| is_sought && it.to_lowercase().contains("error:")).cloned()
         };
         reported.or_else(error).or_else(last).map(|it| format!(": {it}")).unwrap_or_default()
-    }
-}
-
-/// The filter that a shell command ends with, and whose exit code is thus the command's.
-fn last_filter(script: &str) -> Option<&str> {
-    let (before, last) = script.trim_end().trim_end_matches(['\'', '"', ';']).rsplit_once('|')?;
-    let is_last = !last.contains([';', '\n', ')', '`']) && !last.contains("&&");
-    let decides = is_last && !before.ends_with('|') && !before.contains("pipefail");
-    last.trim_start_matches('&')
-        .split_whitespace()
-        .next()
-        .filter(|it| decides && FILTERS.contains(it))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::last_filter;
-
-    #[test]
-    fn only_a_filter_at_the_end_hides_the_exit_code() {
-        for script in ["./t | tee log", "./t 2>&1|tee -a log >&2\n", "bash -c './t |& tee'"] {
-            assert_eq!(last_filter(script), Some("tee"), "{script}");
-        }
-        for script in [
-            "./t",
-            "./t | grep ok",
-            "./t || cat log",
-            "./t | tee log && grep ok log",
-            "./t | tee log\ngrep ok log",
-            "./t $(ls | head -1)",
-            "bash -o pipefail -c './t | tee log'",
-        ] {
-            assert_eq!(last_filter(script), None, "{script}");
-        }
     }
 }

@@ -13,7 +13,7 @@ use crate::process::{Kind, NodeCommand, NodeProcess};
 use chaos::notes::{CommandEnd, CommandResult, Note};
 use chaos::plan::Plan;
 use chaos::plan::template::{CommandKind, TestCommand};
-use chaos::test_output::REPORTERS;
+use chaos::test_output::{IS_VERBOSE, REPORTERS};
 use chaos_node::{Nanos, NodeId};
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -65,6 +65,7 @@ pub(super) fn start(
     let failed = |error| format!("cannot start `{}`: {error}", command.argv[0]);
     let directory = site.place(node).data.with_extension("reporters");
     let reporters = Reporters::add(&mut process, directory).map_err(failed)?;
+    let is_verbose = process.env.iter().any(|(name, _)| name == IS_VERBOSE);
     let spawned = match process.kind {
         Kind::Driver if needs_localhost(&site, command) => spawn_on_localhost(cluster, &process),
         Kind::Driver => site.arena.spawn_client(&process),
@@ -94,7 +95,7 @@ pub(super) fn start(
         site.spec.target.is_test(),
     );
     (running.client, running.start) = (client, is_contained.then_some(start));
-    running.reporters = reporters;
+    (running.reporters, running.is_verbose) = (reporters, is_verbose);
     cluster.commands.running.insert(id, running);
     Ok(())
 }

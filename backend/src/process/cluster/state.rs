@@ -631,8 +631,11 @@ impl Cluster {
             self.news.extend(client.map(|client| News::Exited { client, code }));
             self.commands.has_unfinished |= !has_finished;
             let tests = finished.tests.iter().cloned().map(Note::Test);
-            for note in tests.chain([Note::Command(finished.end.clone())]).filter(|_| is_noted) {
-                self.note(node, note.observation());
+            let notes = tests.chain([Note::Command(finished.end.clone())]);
+            for note in
+                notes.map(|it| it.observation()).chain(finished.caveat()).filter(|_| is_noted)
+            {
+                self.note(node, note);
             }
             self.commands.last = Some(finished);
         }

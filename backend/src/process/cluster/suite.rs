@@ -74,6 +74,7 @@ pub(super) async fn repeat(
         if failure.is_none() || is_last {
             let (required, excluded) =
                 (baseline.passed.len().max(1) as u64, baseline.excluded.clone());
+            finished.caveat().into_iter().for_each(|note| cluster.note(node, note));
             let counted = finished.tests.into_iter().filter(|it| !excluded.contains(&it.name));
             counted.for_each(|test: TestResult| cluster.note(node, Note::Test(test).observation()));
             cluster

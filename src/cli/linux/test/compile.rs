@@ -72,13 +72,15 @@ pub(super) struct Compiled {
     pub(super) line: String,
     /// The time after which Go's programs will have given up by themselves.
     pub(super) timeout: Option<Nanos>,
+    /// Whether its programs name each test. Those of Cargo may have a harness of their own.
+    pub(super) is_verbose: bool,
 }
 
 pub(super) fn command(words: &[String]) -> Result<Compiled, Failure> {
     if let Err(error) = find_program(&words[0]) {
         return match words {
             [line] if line.contains(char::is_whitespace) => {
-                Ok(Compiled { line: line.clone(), timeout: None })
+                Ok(Compiled { line: line.clone(), timeout: None, is_verbose: false })
             }
             [first, ..] if first.contains('=') => {
                 Err(anyhow!("`{first}` is no program: set a variable with `--env {first}`")).usage()
@@ -117,7 +119,12 @@ pub(super) fn command(words: &[String]) -> Result<Compiled, Failure> {
         .flat_map(|it| &it.command)
         .filter_map(|it| it.strip_prefix("-test.timeout="));
     let timeout = timeouts.map(go_timeout).reduce(|sum, it| sum + it);
-    Ok(Compiled { line, timeout: timeout.map(|it| (it + Nanos::from_secs(60)).min(DAY)) })
+    let timeout = timeout.map(|it| (it + Nanos::from_secs(60)).min(DAY));
+    let is_verbose = programs.iter().all(|it| {
+        let last = it.command.iter().rev().find_map(|word| word.strip_prefix("-test.v="));
+        last.is_some_and(|value| value != "false")
+    });
+    Ok(Compiled { line, timeout, is_verbose })
 }
 
 /// Since Go 1.20 a test program can mark its own lines, so that the output of a test is never taken for a result.

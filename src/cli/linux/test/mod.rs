@@ -14,6 +14,7 @@ use crate::platform::exact::kernel;
 use crate::secrets::is_secret;
 use anyhow::{Context, anyhow};
 use chaos::targets::Targets;
+use chaos::test_output::{IS_VERBOSE, REPORTERS};
 use chaos_node::Nanos;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,6 +40,7 @@ const INHERITED: &[&str] = &[
     "GOROOT",
     "GOPATH",
     "GOCACHE",
+    "GOFLAGS",
     "GODEBUG",
     "GORACE",
     "GOMAXPROCS",
@@ -115,12 +117,13 @@ fn workload(args: &TestArgs) -> Result<serde_json::Value, Failure> {
             None => return Err(anyhow!("--env: the variable `{text}` is not set")).usage(),
         }
     }
-    variables.entry(chaos::test_output::REPORTERS.to_owned()).or_insert_with(|| "1".to_owned());
+    variables.entry(REPORTERS.to_owned()).or_insert_with(|| "1".to_owned());
     variables.retain(|name, _| !passed.contains(name));
     if args.timeout == Some(Nanos::ZERO) {
         return Err(anyhow!("--timeout: expected a time above 0s")).usage();
     }
     let compiled = compile::command(&args.command)?;
+    variables.extend(compiled.is_verbose.then(|| (IS_VERBOSE.to_owned(), "1".to_owned())));
     let timeouts = args
         .timeout
         .or(compiled.timeout)

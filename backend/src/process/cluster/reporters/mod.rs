@@ -2,6 +2,7 @@
 //!
 //! Variables add a reporter to pytest, Jest, Vitest and Mocha, which appends JSON lines to a file. A command that resets
 //! them loses only the reporter, and then its text is read. Maven and Gradle write JUnit XML by themselves.
+//! Go gets `-count=1`, without which it prints an earlier result instead of running the tests.
 
 use crate::process::NodeCommand;
 use chaos::test_output::{REPORTERS, TestScanner};
@@ -63,6 +64,11 @@ impl Reporters {
         if variable(command, "NEXTEST_STATUS_LEVEL").is_none() {
             command.env.push(("NEXTEST_STATUS_LEVEL".into(), "skip".into()));
         }
+        // The last flag wins.
+        let mut flags = OsString::from("-count=1");
+        go_flags(command).iter().for_each(|it| flags.extend([" ".as_ref(), it.as_os_str()]));
+        command.env.retain(|it| it.0 != "GOFLAGS");
+        command.env.push(("GOFLAGS".into(), flags));
         let here = command.folder.clone().unwrap_or_default();
         let view = command.binds.iter().find(|it| it.1 == here).map(|it| it.0.clone());
         Ok(Some(Reporters { directory, project: view.unwrap_or(here) }))
@@ -82,6 +88,14 @@ impl Reporters {
 
 fn variable(command: &NodeCommand, name: &str) -> Option<OsString> {
     command.env.iter().rfind(|it| it.0 == name).map(|it| it.1.clone()).filter(|it| !it.is_empty())
+}
+
+/// The user's own flags. The variable hides those that `go env -w` has saved.
+fn go_flags(command: &NodeCommand) -> Option<OsString> {
+    variable(command, "GOFLAGS").or_else(|| {
+        let saved = text(&Path::new(&variable(command, "HOME")?).join(".config/go/env"));
+        saved.lines().find_map(|line| line.strip_prefix("GOFLAGS=")).map(OsString::from)
+    })
 }
 
 fn modified(path: &Path) -> Option<SystemTime> {
