@@ -21,8 +21,8 @@ pub const SETUP: &str = "setup";
 /// The topic of a reason why no boot of this workload can succeed, such as a step of `setup` that failed.
 pub const UNPREPARED: &str = "unprepared";
 
-/// The topic of a test command or suite that passed without the report of a runner, so that only its exit code counts.
-pub const UNREPORTED: &str = "unreported";
+/// The topic of a warning that a test command or suite passed, but may have tested little. The summary repeats it.
+pub const CAVEAT: &str = "caveat";
 
 const SUITE: &str = "suite";
 const COMPARISON: &str = "compared";

@@ -165,6 +165,18 @@ fn a_coarse_clock_never_causes_a_violation() {
 }
 
 #[test]
+fn a_clock_that_stands_still_gets_a_note() {
+    let notes = |later: u8| {
+        let text = format!(
+            "{{'client':1,'op':'put','value':1,'call':5,'return':5}}
+            {{'client':2,'op':'get','value':1,'call':5,'return':{later}}}"
+        );
+        read(&text.replace('\'', "\""), &[]).unwrap().notes().concat()
+    };
+    assert!(notes(5).contains("have the same time") && notes(6).is_empty());
+}
+
+#[test]
 fn an_order_that_is_not_certain_gives_no_verdict() {
     let text = |times: [&str; 4], found: &str| {
         let [a, b, c, d] = times;

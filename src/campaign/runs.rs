@@ -12,7 +12,9 @@ use crate::record::{
 };
 use crate::report;
 use crate::sync::lock;
-use chaos::check::{Costs, Outcome, Violation, before_drill, check_timeline, foremost, noticed};
+use chaos::check::{
+    Costs, Outcome, Violation, before_drill, check_timeline, foremost, noticed, reads_nothing,
+};
 use chaos::notes::{SuiteResult, UNPREPARED};
 use chaos::plan::{Machine, Plan};
 use chaos::search::feedback;
@@ -196,7 +198,8 @@ impl Campaign {
             observed: Some(plan.baseline.observe).filter(|time| *time > Nanos::ZERO),
             reached: reached(execution, self.start.marks.get(&plan.target.name)),
             tests: cases::tests(plan, execution),
-            unreported: cases::is_unreported(execution),
+            caveats: cases::caveats(execution),
+            read_nothing: reads_nothing(&execution.history),
             also_failed: cases::also_failed(plan, execution),
             excluded_tests: plan
                 .template

@@ -1,14 +1,14 @@
 //! The user's own tests and assertions: their results in a run, and their sums in a campaign.
 
 use chaos::notes::{
-    Assertion, AssertionKind, CommandEnd, CommandResult, Note, TestOutcome, TestResult, UNREPORTED,
+    Assertion, AssertionKind, CAVEAT, CommandEnd, CommandResult, Note, TestOutcome, TestResult,
     flaw,
 };
 use chaos::plan::Plan;
 use chaos_node::{Nanos, Observation};
-use chaos_property::Execution;
+use chaos_property::{Execution, Traced};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Different tests, and different assertions, that a campaign counts.
 const MOST: usize = 100_000;
@@ -49,10 +49,13 @@ pub fn tests(plan: &Plan, execution: &Execution) -> Vec<TestResult> {
     worst.into_values().collect()
 }
 
-/// Whether a test command or suite passed by its exit code alone.
-pub fn is_unreported(execution: &Execution) -> bool {
-    let mut observations = execution.trace.iter().map(|traced| &traced.observation);
-    observations.any(|it| matches!(it, Observation::Note { topic, .. } if topic == UNREPORTED))
+/// The warnings about a test command or suite that passed.
+pub fn caveats(execution: &Execution) -> BTreeSet<String> {
+    let text = |traced: &Traced| match &traced.observation {
+        Observation::Note { topic, text } if topic == CAVEAT => Some(text.clone()),
+        _ => None,
+    };
+    execution.trace.iter().filter_map(text).collect()
 }
 
 /// The summaries of the tests that failed after the first. A plan with a focus is about one test.

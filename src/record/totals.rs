@@ -41,8 +41,10 @@ pub struct Runs {
     /// The faults that the world cannot make.
     pub left_out: BTreeSet<String>,
     pub excluded_tests: BTreeSet<String>,
-    /// Whether a test command or suite passed, although no runner reported a test.
-    pub has_unreported: bool,
+    /// Why a test command or suite may have tested little.
+    pub caveats: BTreeSet<String>,
+    /// The valid runs in which clients read nothing that they wrote.
+    pub read_nothing: u64,
     pub cases: Cases,
     pub times: Times,
     pub costs: TotalCosts,
@@ -197,7 +199,8 @@ impl Runs {
         }
         self.left_out.extend(run.left_out.iter().cloned());
         self.excluded_tests.extend(run.excluded_tests.iter().cloned());
-        self.has_unreported |= run.unreported;
+        self.caveats.extend(run.caveats.iter().cloned());
+        self.read_nothing += u64::from(run.read_nothing && run.status == Status::Valid);
         self.parts[position].add(place, shared);
         if run.status == Status::Unknown {
             self.unknown_causes.extend(run.unknown().map(UnknownCause::of));

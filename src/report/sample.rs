@@ -144,7 +144,8 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
         noticed: None,
         left_out: Default::default(),
         excluded_tests: Default::default(),
-        unreported: false,
+        caveats: Default::default(),
+        read_nothing: false,
         refusals: Default::default(),
         indeterminate: Default::default(),
         coverage: [(

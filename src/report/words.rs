@@ -148,10 +148,11 @@ pub(super) fn caveats(end: &CampaignEnd) -> Vec<String> {
             listed(&unfinished)
         ));
     }
-    if end.runs.has_unreported {
+    caveats.extend(end.runs.caveats.iter().cloned());
+    if end.runs.read_nothing > 0 && end.runs.read_nothing == end.runs.tally.valid {
         caveats.push(
-            "no test runner reported a test, so chaos relies on the exit code. In a script, a pipe or a later \
-             command can hide a failure: use `bash -eo pipefail`"
+            "no read returned anything that a client had written, so no data was checked. Does the workload write, \
+             and read from the same place?"
                 .to_owned(),
         );
     }

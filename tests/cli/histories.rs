@@ -209,6 +209,16 @@ fn maelstroms_workloads_need_no_flags() {
 }
 
 #[test]
+fn transactions_that_read_nothing_get_a_note() {
+    let (home, write) = (Home::new(), "[[:append 0 4]]");
+    for (read, has_note) in [("[[:r 1 []]]", true), ("[[:r 0 [4]]]", false)] {
+        home.write("h", &edn(&[["txn", write, write], ["txn", read, read]], "ok"));
+        let ended = home.chaos(&["check", "h"]).code(0);
+        assert_eq!(ended.out.contains("no transaction read a value"), has_note, "{ended}");
+    }
+}
+
+#[test]
 fn flags_override_the_guarantee_of_a_detected_workload() {
     let home = Home::new();
     home.write("h", &edn(&[["add", "4", "4"], ["read", "nil", "0"], [FINAL, "nil", "4"]], "ok"));

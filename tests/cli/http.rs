@@ -52,6 +52,14 @@ fn finds_violation(home: &Home) {
 }
 
 #[test(slow, needs(Kernel, Python))]
+fn a_workload_that_only_reads_has_a_warning() {
+    for (client, warns) in [("http: { get: 'GET /kv/${key}' }", true), (KV, false)] {
+        let ended = run(&home("slash:301", client, 1, "60s"), &[]).code(0);
+        assert_eq!(ended.words().contains("no read returned anything"), warns, "{ended}");
+    }
+}
+
+#[test(slow, needs(Kernel, Python))]
 fn redirects_are_followed_on_the_same_node_and_to_another() {
     for habit in ["slash:301", "slash:302", "slash:307", "slash:308"] {
         is_valid(habit, KV, 1, "");

@@ -164,7 +164,10 @@ fn a_test_that_passed_before_the_faults_must_pass_after_them() {
         let ended = run(&home, &["--tests", "/usr/bin/python3 -m pytest -q"]).code(code);
         says(&ended, "test_never, which fails without any fault");
         assert!(!ended.out.contains("printed: [tests]"), "{ended}");
-        assert!(!ended.out.contains("no test runner"), "{ended}");
+        assert!(
+            !ended.out.contains("no test runner") && !ended.out.contains("no connection"),
+            "{ended}"
+        );
         if code == 1 {
             says(&ended, "test_b passes before the faults, and fails after n1 was down for 3 s");
         }
@@ -174,7 +177,9 @@ fn a_test_that_passed_before_the_faults_must_pass_after_them() {
 #[test(slow, needs(Kernel, Python))]
 fn faults_begin_in_the_middle_of_a_slow_suite() {
     let home = home("", "\n  tests: sleep 60", "faults: []");
-    says(&run(&home, &["--keep"]).code(0), "no test runner reported a test");
+    let ended = run(&home, &["--keep"]).code(0);
+    says(&ended, "no test runner reported a test");
+    says(&ended, "the suite made no connection");
     let history =
         fs::read_to_string(home.campaign("reports").join("runs/1/history.jsonl")).unwrap();
     let time =

@@ -105,7 +105,8 @@ fn a_pass_that_no_runner_reports_has_a_warning() {
         ended.json()["warnings"].to_string().contains("no test runner reported a test")
     };
     assert!(warns("false | sed s/a/b/") && warns("false; echo done"));
-    assert!(!warns(r"printf 'ok  \tex/a\t0.1s\n' | tee log"));
+    assert!(warns(r"printf 'ok  \tex/a\t0.1s\n'"));
+    assert!(!warns(r"printf 'ok 1 - a\n1..1\n' | tee log"));
 }
 
 /// Without `-count=1`, Go would repeat the result of the first execution.
@@ -122,7 +123,7 @@ fn go_in_a_script_runs_its_tests_or_the_run_is_unknown() {
     let variable = format!("HOME={}", home.path().display());
     let go = |script| home.uncached("test -n 1 --real-time --env", &[&variable, "--", script]);
     let twice = go("go test . && go test .").code(0);
-    assert!(!twice.words().contains("no test runner"), "{twice}");
+    assert!(twice.words().contains("TestA 0 1"), "{twice}");
     let cached = go("unset GOFLAGS; go test . && go test .").code(2);
     assert!(cached.words().contains("Go did not run the tests of `ex`"), "{cached}");
     let idle = go("true; go test -run Nope").code(2);

@@ -4,9 +4,11 @@
 
 use super::namespaces::Netns;
 use super::{Arena, NodeCommand, NodeProcess};
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{self, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::rc::Rc;
 use std::sync::Arc;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
@@ -14,6 +16,7 @@ use tokio::task::JoinSet;
 
 pub(super) struct Localhost {
     network: Arc<Netns>,
+    accepted: Rc<Cell<u64>>,
     /// They end when it is dropped.
     _proxies: JoinSet<()>,
 }
@@ -30,12 +33,21 @@ impl Localhost {
             }
             Ok(listeners)
         })?;
-        let mut proxies = JoinSet::new();
+        let (mut proxies, accepted) = (JoinSet::new(), Rc::default());
         for (listener, to) in listeners {
             listener.set_nonblocking(true)?;
-            proxies.spawn_local(forward(TcpListener::from_std(listener)?, to));
+            proxies.spawn_local(forward(
+                TcpListener::from_std(listener)?,
+                to,
+                Rc::clone(&accepted),
+            ));
         }
-        Ok(Localhost { network, _proxies: proxies })
+        Ok(Localhost { network, accepted, _proxies: proxies })
+    }
+
+    /// How many connections its ports have accepted.
+    pub(super) fn connections(&self) -> u64 {
+        self.accepted.get()
     }
 
     pub(super) fn spawn(&self, arena: &Arena, command: &NodeCommand) -> io::Result<NodeProcess> {
@@ -44,9 +56,10 @@ impl Localhost {
 }
 
 /// Like Docker's proxy, it accepts a connection and closes it if the node cannot be reached.
-async fn forward(listener: TcpListener, to: SocketAddr) {
+async fn forward(listener: TcpListener, to: SocketAddr, accepted: Rc<Cell<u64>>) {
     let mut connections = JoinSet::new();
     while let Ok((mut near, _)) = listener.accept().await {
+        accepted.set(accepted.get() + 1);
         while connections.try_join_next().is_some() {}
         connections.spawn_local(async move {
             let mut far = TcpStream::connect(to).await?;

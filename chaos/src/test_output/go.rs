@@ -209,7 +209,7 @@ impl Go {
     }
 }
 
-/// The summary of a package. Without `-v` it is all that shows that tests passed.
+/// The summary of a package. Without `-v` it looks the same whether its tests passed, were skipped or never began.
 fn package(line: &str, is_quiet: bool, results: &mut Results) -> Option<()> {
     let (word, rest) = line.split_once('\t')?;
     if let ("FAIL", Some((name, why @ ("[build failed]" | "[setup failed]")))) =
@@ -229,6 +229,7 @@ fn package(line: &str, is_quiet: bool, results: &mut Results) -> Option<()> {
             brief(name)
         ));
     }
-    results.close(usize::from(is_quiet && has_tests), 0);
+    results.may_have_run |= is_quiet && has_tests;
+    results.close(0, 0);
     Some(())
 }

@@ -191,7 +191,8 @@ impl TestScanner {
 
     /// Whether it is known that no test ran.
     pub fn has_tested_nothing(&self) -> bool {
-        self.sources().any(|it| it.is_counted) && !self.sources().any(|it| it.has_run)
+        self.sources().any(|it| it.is_counted)
+            && !self.sources().any(|it| it.has_run || it.may_have_run)
     }
 
     /// Whether no test ran, and a runner has given that as the reason for its exit code.

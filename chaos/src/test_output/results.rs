@@ -28,6 +28,8 @@ pub(super) struct Results {
     /// Whether `has_run` can be trusted if it is false.
     pub(super) is_counted: bool,
     pub(super) has_run: bool,
+    /// Whether a summary leaves that open.
+    pub(super) may_have_run: bool,
     /// Whether the runner gave up because it found no test.
     pub(super) has_found_nothing: bool,
     /// Why some tests have not run, although the runner has neither skipped them nor failed.

@@ -42,14 +42,23 @@ pub(super) fn sort(mut all: Vec<Timed>) -> History {
     }
     events.sort_unstable();
     let events = events.into_iter().map(|(_, _, number, is_return)| (number, is_return));
+    let is_instant = unsorted.len() > 1 && events_are_simultaneous(&all);
     let history = arrange(all.into_iter().map(|timed| timed.operation).collect(), events);
     match tied {
+        0 if is_instant => history.with_note(
+            "all calls and returns have the same time, so the clients' operations can be in any order: record finer times"
+                .to_owned(),
+        ),
         0 => history,
         _ => history.with_note(format!(
             "the clock is too coarse to order {tied} of the operations after the previous one of \
              the same client, so a violation between them would be missed: record finer times"
         )),
     }
+}
+
+fn events_are_simultaneous(all: &[Timed]) -> bool {
+    all.iter().all(|timed| timed.span() == (all[0].call, all[0].call))
 }
 
 /// For each time at which a client returns and calls again, the client that keeps its order; and how often another

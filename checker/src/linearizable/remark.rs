@@ -3,7 +3,7 @@
 use rustc_hash::FxHashSet;
 
 use super::kind::has;
-use super::search::space::Space;
+use super::search::space::{Code, Space};
 use super::{Budget, Cause, Kind, Verdict, Violation};
 use crate::history::{Bare, Brief, History, Operation, Outcome, Value, brief_elements};
 
@@ -13,7 +13,7 @@ impl Kind {
     pub fn remarks(self, history: &History, verdict: &Verdict, budget: &Budget<'_>) -> Vec<String> {
         let remarks = match verdict {
             Verdict::Valid(_) if self == Kind::Knossos => {
-                vec![nil_decides(history, budget), only_writes(self, history)]
+                vec![nil_decides(history, budget), one_sided(self, history)]
             }
             Verdict::Invalid(why) if self == Kind::Queue => {
                 vec![lost(history, why), looks_alike(history, why)]
@@ -21,22 +21,31 @@ impl Kind {
             Verdict::Invalid(why) => {
                 vec![looks_alike(history, why), starts_with(self, history, why, budget)]
             }
-            Verdict::Valid(_) => vec![only_writes(self, history)],
+            Verdict::Valid(_) => vec![one_sided(self, history)],
             Verdict::Unknown(_) => vec![],
         };
         remarks.into_iter().flatten().collect()
     }
 }
 
-/// Whether all that succeeded are writes that are possible in every state.
-fn only_writes(kind: Kind, history: &History) -> Option<String> {
-    let mut succeeded = history.operations().iter().filter(|one| one.outcome == Outcome::Ok);
-    let are_blind = |mut space: Space<'_>| {
-        succeeded.clone().next().is_some()
-            && succeeded.all(|one| space.encode(one).is_ok_and(|it| it.is_total() && !it.is_idle()))
+/// Whether all that succeeded are writes that are possible in every state, or reads with the same result.
+fn one_sided(kind: Kind, history: &History) -> Option<String> {
+    let succeeded = history.operations().iter().filter(|one| one.outcome == Outcome::Ok);
+    let first = succeeded.clone().next()?;
+    let remark = |mut space: Space<'_>| {
+        let is_blind = |it: Code| it.is_total() && !it.is_idle();
+        if succeeded.clone().all(|one| space.encode(one).is_ok_and(is_blind)) {
+            return Some("no read succeeded, so nothing could contradict the writes");
+        }
+        let mut only_observes = |one: &Operation| {
+            one.output == first.output && space.encode(one).is_ok_and(Code::is_observer)
+        };
+        succeeded
+            .clone()
+            .all(&mut only_observes)
+            .then_some("no write succeeded, and all reads returned the same, so this tests little")
     };
-    kind.with_space(None, &|f| has(history, f), are_blind)
-        .then(|| "no read succeeded, so nothing could contradict the writes".to_owned())
+    kind.with_space(None, &|f| has(history, f), remark).map(str::to_owned)
 }
 
 /// Whether the history is only linearizable because Knossos accepts nil as any value.
@@ -126,7 +135,7 @@ mod tests {
     use crate::{Budget, Kind, read};
 
     #[test]
-    fn a_history_without_reads_is_pointed_out() {
+    fn a_history_without_reads_or_writes_is_pointed_out() {
         let remarks = |kind: Kind, text: &str| {
             let (history, budget) = (read(text.as_bytes()).unwrap().1, Budget::default());
             let verdict = kind.check(&history, &budget).unwrap();
@@ -140,6 +149,7 @@ mod tests {
             )
         };
         assert_eq!(remarks(Kind::KeyValue, &done("delete")).len(), 1);
+        assert!(remarks(Kind::KeyValue, &done("get"))[0].starts_with("no write succeeded"));
         assert!(remarks(Kind::Mutex, &done("acquire")).is_empty());
     }
 }

@@ -138,6 +138,15 @@ fn bank(reads: &[(&Operation, Vec<(&Value, i64)>)], debts: bool) -> Option<Breac
     None
 }
 
+/// Whether a read in the result of a transaction found something: neither nil nor an empty list.
+#[must_use]
+pub fn reads_a_value(result: &Value) -> bool {
+    let mut steps = result.as_list().unwrap_or_default().iter().filter_map(parts);
+    steps.any(|(f, _, value)| {
+        matches!(f.as_str(), "r" | "read") && !value.is_nil() && value.as_list() != Some(&[])
+    })
+}
+
 /// The keys that a transaction read, and whether they were written.
 fn group(one: &Operation) -> Option<Vec<(&Value, bool)>> {
     let steps = one.output.as_list().filter(|steps| steps.len() > 1)?;

@@ -57,7 +57,7 @@ use thiserror::Error;
 
 pub use anomaly::{Anomaly, AnomalyKind, Dependency, Form, Relation, Told, in_words};
 use graph::{Edges, Graph, INFERRED, Kinds, Link, RW, Rule, SESSION, TIME, WR, WW};
-pub use invariants::{Breach, Invariant, NothingRead, UnknownInvariant};
+pub use invariants::{Breach, Invariant, NothingRead, UnknownInvariant, reads_a_value};
 use log::Log;
 pub use log::NotTransactions;
 use orders::{Orders, order_in_time};

@@ -1,11 +1,12 @@
 //! Checks histories of transactions: their isolation, or an invariant.
 
 use super::{Answer, Promise, headed, unknown, valid, violated};
-use crate::cli::exit::{Blame, Failure};
+use crate::cli::exit::{Blame, ExitCode, Failure};
 use anyhow::{Context, anyhow};
 use chaos::plan::{Plan, Property};
 use chaos_checker::transactions::{
     Invariant, Isolation, Kept, Level, SessionLevel, Standing, Workload, check_transactions,
+    reads_a_value,
 };
 use chaos_checker::{Budget, Consistency, History};
 use chaos_node::{TRANSFER, Value, is_transaction};
@@ -80,14 +81,18 @@ impl Subject {
             Subject::Isolation(workload) => {
                 let isolation = check_transactions(history, workload, &budget);
                 let isolation = isolation.with_context(place).usage()?;
+                let is_blind = !history.operations().iter().any(|one| reads_a_value(&one.output));
                 let verdicts = levels.iter().map(|level| {
-                    let (said, answer) = match level {
+                    let (said, mut answer) = match level {
                         Wanted::Isolation(level) => judged(&isolation, *level),
                         Wanted::Sessions(level) => {
                             let kept = level.check(history, workload, &budget);
                             kept_in_sessions(*level, kept.with_context(place).usage()?)
                         }
                     };
+                    if is_blind && answer.0 == ExitCode::Valid {
+                        answer.1 += "  note: no transaction read a value, so this tests little\n";
+                    }
                     Ok(say(&said, answer))
                 });
                 verdicts.collect()

@@ -6,9 +6,7 @@ use crate::container::runtime::NOT_STARTED;
 use crate::process::NodeProcess;
 use crate::process::localhost::Localhost;
 use chaos::crash_reports::Report;
-use chaos::notes::{
-    CommandEnd, CommandFailure, CommandResult, TestOutcome, TestResult, UNREPORTED,
-};
+use chaos::notes::{CAVEAT, CommandEnd, CommandFailure, CommandResult, TestOutcome, TestResult};
 use chaos::plan::template::{CommandKind, TestCommand};
 use chaos::test_output::{Diagnosis, TestScanner, without_framing};
 use chaos::text::shortened;
@@ -58,11 +56,16 @@ pub(super) struct Finished {
 }
 
 impl Finished {
-    /// A note for the trace, if only its exit code says that it passed.
+    /// A warning, if only its exit code says that it passed.
     pub(super) fn caveat(&self) -> Option<Observation> {
-        let text = "no test runner reported a test".to_owned();
-        self.is_unreported.then(|| Observation::Note { topic: UNREPORTED.to_owned(), text })
+        const TEXT: &str = "no test runner reported a test, so chaos relies on the exit code. In a script, a pipe or \
+            a later command can hide a failure: use `bash -eo pipefail`";
+        self.is_unreported.then(|| caveat(TEXT))
     }
+}
+
+pub(super) fn caveat(text: &str) -> Observation {
+    Observation::Note { topic: CAVEAT.to_owned(), text: text.to_owned() }
 }
 
 pub(super) struct SuiteBaseline {

@@ -3,9 +3,10 @@
 //! After the faults it is repeated until it passes or the time to recover is over, and at least once, because pools find
 //! their broken connections only by using them.
 
-use super::command::{Finished, SuiteBaseline};
+use super::command::{Finished, SuiteBaseline, caveat};
 use super::commands;
 use super::state::Cluster;
+use crate::process::localhost::Localhost;
 use chaos::notes::{CommandResult, Note, SuiteFailure, SuiteResult, TestOutcome, TestResult};
 use chaos::plan::Plan;
 use chaos::plan::template::{CommandKind, TestCommand};
@@ -16,6 +17,8 @@ use tokio::time::sleep;
 /// Faults reach all tests of a suite that takes less.
 const SLOW: Nanos = Nanos::from_secs(4);
 const FIRST_PAUSE: Nanos = Nanos::from_millis(500);
+const UNCONNECTED: &str = "the suite made no connection to the project, so it cannot notice a fault. It must use \
+    `localhost` and a port that the project publishes";
 
 /// The error says why the suite can show nothing.
 pub(super) async fn record(cluster: &mut Cluster, command: &TestCommand) -> Result<(), String> {
@@ -68,13 +71,17 @@ pub(super) async fn repeat(
     // That crash is the finding.
     while command.node.is_none_or(|node| !cluster.node(node).is_over()) {
         let is_last = cluster.has_crashed() || (pause > FIRST_PAUSE && cluster.now() >= deadline);
+        let before = connections(cluster, command);
         let finished = commands::execute(cluster, command, &template.env).await?;
         let baseline = cluster.commands.baseline.as_ref().expect("the boot has recorded it");
         let failure = regression(baseline, &finished);
         if failure.is_none() || is_last {
             let (required, excluded) =
                 (baseline.passed.len().max(1) as u64, baseline.excluded.clone());
-            finished.caveat().into_iter().for_each(|note| cluster.note(node, note));
+            let is_unconnected =
+                failure.is_none() && before.is_some() && before == connections(cluster, command);
+            let caveats = is_unconnected.then(|| caveat(UNCONNECTED)).into_iter();
+            caveats.chain(finished.caveat()).for_each(|note| cluster.note(node, note));
             let counted = finished.tests.into_iter().filter(|it| !excluded.contains(&it.name));
             counted.for_each(|test: TestResult| cluster.note(node, Note::Test(test).observation()));
             cluster
@@ -87,6 +94,12 @@ pub(super) async fn repeat(
         pause = pause * 2;
     }
     Ok(())
+}
+
+/// How many connections have led to the nodes. Those of a suite inside a service are not seen.
+fn connections(cluster: &Cluster, command: &TestCommand) -> Option<u64> {
+    let localhost = cluster.commands.localhost.as_ref();
+    localhost.filter(|_| command.node.is_none()).map(Localhost::connections)
 }
 
 fn with(outcome: TestOutcome, finished: &Finished) -> impl Iterator<Item = &String> {

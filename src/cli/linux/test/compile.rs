@@ -191,6 +191,9 @@ fn cargo(chaos: &str, records: &str, arguments: &[String]) -> Result<Vec<String>
         if host.is_empty() { format!("{}-unknown-linux-gnu", env::consts::ARCH) } else { host };
     let runner = serde_json::json!([chaos, "capture", records, "--"]);
     let selects = own.iter().any(|word| TARGETS.iter().any(|flag| word.starts_with(flag)));
+    if !selects {
+        complain("note: doctests are left out, because they are compiled each time that they run");
+    }
     // The first wins over a runner of the user's, and the second applies to `--target`.
     let words = [&*host, "'cfg(all())'"]
         .map(|target| format!("--config=target.{target}.runner={runner}"))

@@ -2,7 +2,7 @@
 //!
 //! Variables add a reporter to pytest, Jest, Vitest and Mocha, which appends JSON lines to a file. A command that resets
 //! them loses only the reporter, and then its text is read. Maven and Gradle write JUnit XML by themselves.
-//! Go gets `-count=1`, without which it prints an earlier result instead of running the tests.
+//! Go gets `-count=1`, without which it repeats a cached result, and `-test.v`, which unlike `-v` only `go test` knows.
 
 use crate::process::NodeCommand;
 use chaos::test_output::{REPORTERS, TestScanner};
@@ -65,7 +65,7 @@ impl Reporters {
             command.env.push(("NEXTEST_STATUS_LEVEL".into(), "skip".into()));
         }
         // The last flag wins.
-        let mut flags = OsString::from("-count=1");
+        let mut flags = OsString::from("-count=1 -test.v");
         go_flags(command).iter().for_each(|it| flags.extend([" ".as_ref(), it.as_os_str()]));
         command.env.retain(|it| it.0 != "GOFLAGS");
         command.env.push(("GOFLAGS".into(), flags));
