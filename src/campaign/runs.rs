@@ -13,7 +13,7 @@ use crate::record::{
 use crate::report;
 use crate::sync::lock;
 use chaos::check::{
-    Costs, Outcome, Violation, before_drill, check_timeline, foremost, noticed, reads_nothing,
+    Costs, Outcome, Violation, before_drill, caveats, check_timeline, foremost, noticed,
 };
 use chaos::notes::{SuiteResult, UNPREPARED};
 use chaos::plan::{Machine, Plan};
@@ -198,8 +198,7 @@ impl Campaign {
             observed: Some(plan.baseline.observe).filter(|time| *time > Nanos::ZERO),
             reached: reached(execution, self.start.marks.get(&plan.target.name)),
             tests: cases::tests(plan, execution),
-            caveats: cases::caveats(execution),
-            read_nothing: reads_nothing(&execution.history),
+            caveats: caveats(plan, execution),
             also_failed: cases::also_failed(plan, execution),
             excluded_tests: plan
                 .template

@@ -1,14 +1,13 @@
 //! The user's own tests and assertions: their results in a run, and their sums in a campaign.
 
 use chaos::notes::{
-    Assertion, AssertionKind, CAVEAT, CommandEnd, CommandResult, Note, TestOutcome, TestResult,
-    flaw,
+    Assertion, AssertionKind, CommandEnd, CommandResult, Note, TestOutcome, TestResult, flaw,
 };
 use chaos::plan::Plan;
-use chaos_node::{Nanos, Observation};
-use chaos_property::{Execution, Traced};
+use chaos_node::Nanos;
+use chaos_property::Execution;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// Different tests, and different assertions, that a campaign counts.
 const MOST: usize = 100_000;
@@ -47,15 +46,6 @@ pub fn tests(plan: &Plan, execution: &Execution) -> Vec<TestResult> {
         }
     }
     worst.into_values().collect()
-}
-
-/// The warnings about a test command or suite that passed.
-pub fn caveats(execution: &Execution) -> BTreeSet<String> {
-    let text = |traced: &Traced| match &traced.observation {
-        Observation::Note { topic, text } if topic == CAVEAT => Some(text.clone()),
-        _ => None,
-    };
-    execution.trace.iter().filter_map(text).collect()
 }
 
 /// The summaries of the tests that failed after the first. A plan with a focus is about one test.

@@ -71,12 +71,9 @@ pub struct RunRecord {
     /// The tests that the command of `chaos test` reported, or the commands of a template.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tests: Vec<TestResult>,
-    /// Why its test command or suite may have tested little.
+    /// Why it may have checked less than it seems.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub caveats: BTreeSet<String>,
-    /// Whether clients have read, but never anything that they wrote.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub read_nothing: bool,
     /// The summaries of tests that failed after the first, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub also_failed: BTreeMap<String, String>,

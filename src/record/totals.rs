@@ -41,10 +41,6 @@ pub struct Runs {
     /// The faults that the world cannot make.
     pub left_out: BTreeSet<String>,
     pub excluded_tests: BTreeSet<String>,
-    /// Why a test command or suite may have tested little.
-    pub caveats: BTreeSet<String>,
-    /// The valid runs in which clients read nothing that they wrote.
-    pub read_nothing: u64,
     pub cases: Cases,
     pub times: Times,
     pub costs: TotalCosts,
@@ -74,6 +70,8 @@ pub struct Part {
     pub properties: BTreeMap<Property, Findings>,
     /// Whether any run [noticed](RunRecord::noticed) a fault.
     pub noticed: Option<bool>,
+    /// The [caveats](RunRecord::caveats) that all valid runs have.
+    pub caveats: BTreeSet<String>,
     pub services: Services,
     /// The faults that were attempted before the drill.
     pub attempted: u64,
@@ -199,8 +197,6 @@ impl Runs {
         }
         self.left_out.extend(run.left_out.iter().cloned());
         self.excluded_tests.extend(run.excluded_tests.iter().cloned());
-        self.caveats.extend(run.caveats.iter().cloned());
-        self.read_nothing += u64::from(run.read_nothing && run.status == Status::Valid);
         self.parts[position].add(place, shared);
         if run.status == Status::Unknown {
             self.unknown_causes.extend(run.unknown().map(UnknownCause::of));
@@ -326,7 +322,8 @@ impl Part {
             }
         }
         match run.status {
-            Status::Valid => {}
+            Status::Valid if self.tally.valid == 1 => self.caveats.clone_from(&run.caveats),
+            Status::Valid => self.caveats.retain(|it| run.caveats.contains(it)),
             Status::Invalid => {
                 let kind = foremost(&run.outcomes).map(Violation::kind).unwrap_or_default();
                 count(&mut self.failures, kind, place, shared);

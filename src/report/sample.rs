@@ -145,7 +145,6 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
         left_out: Default::default(),
         excluded_tests: Default::default(),
         caveats: Default::default(),
-        read_nothing: false,
         refusals: Default::default(),
         indeterminate: Default::default(),
         coverage: [(

@@ -148,13 +148,12 @@ pub(super) fn caveats(end: &CampaignEnd) -> Vec<String> {
             listed(&unfinished)
         ));
     }
-    caveats.extend(end.runs.caveats.iter().cloned());
-    if end.runs.read_nothing > 0 && end.runs.read_nothing == end.runs.tally.valid {
-        caveats.push(
-            "no read returned anything that a client had written, so no data was checked. Does the workload write, \
-             and read from the same place?"
-                .to_owned(),
-        );
+    for workload in &end.start.workloads {
+        let own = end.runs.part(&workload.name).into_iter().flat_map(|part| &part.caveats);
+        caveats.extend(own.map(|caveat| match end.start.workloads.len() {
+            1 => caveat.clone(),
+            _ => format!("{}: {caveat}", workload.name),
+        }));
     }
     let OperationCounts { ok, fail, info } = end.runs.tally.operations;
     if ok > 0 && ok < fail + info && !is_test {

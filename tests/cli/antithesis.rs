@@ -19,6 +19,7 @@ fn sdk(command: &str, file: &str, missed: &[&str]) {
         let never: Vec<_> =
             all.iter().filter(|it| it["missed"] == true).map(|it| &it["message"]).collect();
         assert_eq!(never, missed, "{passed}");
+        assert!(!passed.out.contains("no test runner"), "{passed}");
         assert!(all.iter().any(|it| it["message"] == "in stock" && it["held"] == 2), "{passed}");
         let failed =
             home.uncached(&format!("test -n 1 {world} -- {command} oversell"), &[]).code(1);
@@ -50,6 +51,15 @@ fn the_rust_sdk_reports_its_assertions() {
 fn the_python_sdk_reports_its_assertions() {
     let script = repository("tests/sdk/assertions.py");
     sdk(&format!("python3-antithesis {}", script.display()), "assertions.py:", &["plenty"]);
+}
+
+#[test(slow, needs(Kernel))]
+fn an_exact_run_sees_the_assertions_of_a_program_without_its_environment() {
+    let example = program().with_file_name("examples/sdk_assertions");
+    let failed = Home::new()
+        .uncached("test -n 1 -- env -i", &[example.to_str().unwrap(), "oversell"])
+        .code(1);
+    assert!(failed.words().contains("always \"in stock\" was false at"), "{failed}");
 }
 
 /// A server, and a client whose image has these commands.
@@ -95,17 +105,22 @@ fn each_kind_of_command_runs_when_it_should() {
         ("anytime_c", "[ -d /tmp/running ] && [ -f /usr/lib/libvoidstar.so ]"),
         ("finally_d", "wget -qO- http://db/passwd && rmdir /tmp/running && echo all is well"),
         ("helper_e", "false"),
+        ("finaly_f", "false"),
     ];
     let keys = ", templates: true }\nduration: 4s\nrate: 12/s\nswarm: false\nfaults: [kill: { every: 1s }]";
     let home = project(&format!("sleep 8; touch /tmp/up; {SETUP}"), &commands, keys);
     let ended = run(&home, "--exact --keep").code(0);
     assert!(!ended.out.contains("only crashes and health"), "{ended}");
+    assert!(
+        ended.err.contains("finaly_f` does not run") && !ended.err.contains("helper_e"),
+        "{ended}"
+    );
     let folder = home.campaign("reports").join("runs/1");
     let events = home.chaos(&["logs", folder.to_str().unwrap(), "--width", "200"]).code(0);
     for (name, _) in commands {
         assert_eq!(
             events.out.contains(&format!("{name} passed")),
-            name != "helper_e",
+            !["helper_e", "finaly_f"].contains(&name),
             "{name}: {events}"
         );
     }

@@ -26,6 +26,30 @@ fn a_check_program_and_a_pattern_each_find_the_overselling() {
 }
 
 #[test(slow, needs(Kernel, Python))]
+fn patterns_that_had_no_line_to_check_are_named() {
+    let home = example();
+    let workload = fs::read_to_string(home.path().join("stock.yaml")).unwrap();
+    let warnings = |run: &str| {
+        home.write(
+            "stock.yaml",
+            &workload.replace("run: python3 store.py", &format!("run: {run}")),
+        );
+        home.uncached("run stock.yaml --exact --seed 1 --format json", &[]).code(0).json()["warnings"].to_string()
+    };
+    let silent = warnings("python3 store.py fixed >/dev/null 2>&1");
+    assert!(silent.contains("`never_logged` had nothing to check"), "{silent}");
+    let one = warnings(
+        "echo term 1; python3 store.py fixed\n  promises: { 'term (.)': term >= $1, 'votd (.)': vote = $1 }",
+    );
+    assert!(
+        one.contains("matched `votd (.)`")
+            && !one.contains("term")
+            && !one.contains("never_logged"),
+        "{one}"
+    );
+}
+
+#[test(slow, needs(Kernel, Python))]
 fn a_retried_request_keeps_its_id_and_may_take_effect_only_once() {
     let (home, line) = (example(), "run charge.yaml --exact --seed 1 -j 1 --no-shrink");
     let twice = home.uncached(line, &["-n", "10", "--fail-fast"]).code(1);

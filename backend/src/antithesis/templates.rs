@@ -13,6 +13,9 @@ use std::{fs, io};
 /// Each directory in it is a template.
 const IN_IMAGES: &str = "/opt/antithesis/test/v1";
 
+/// The prefix of a file that commands use.
+const HELPER: &str = "helper_";
+
 /// The faults of a container that only runs test commands.
 const OF_NETWORK: [&str; 3] = ["partition", "links", "slow-link"];
 
@@ -57,13 +60,21 @@ pub fn find(workload: &mut Workload) -> Result<Vec<String>, String> {
             "no test command in {place}: expected executables that begin with {prefixes}{why}"
         ));
     }
-    Ok(found.warnings)
+    let unused = all.iter().filter(|file| !has_test(file)).map(|file| {
+        format!("`{}` does not run, because its template has no other command", file.path)
+    });
+    let ignored = found.ignored.iter().map(|path| {
+        format!("`{path}` does not run, because its name has no prefix of a test command; that of a helper is `{HELPER}`")
+    });
+    Ok(found.warnings.iter().cloned().chain(unused).chain(ignored).collect())
 }
 
 #[derive(Default)]
 struct Found {
     files: Vec<TemplateFile>,
     warnings: Vec<String>,
+    /// Executables that are neither commands nor helpers, and thus perhaps misspelt.
+    ignored: Vec<String>,
 }
 
 impl Found {
@@ -105,9 +116,13 @@ impl Found {
 
     fn add(&mut self, template: &str, role: Option<&str>, directory: &Path, listing: &Listing) {
         for (name, mode) in listing {
-            let (Some(kind), Some(mode)) = (CommandKind::of_file(name), mode) else { continue };
+            let Some(is_executable) = mode.map(|it| it & 0o111 != 0) else { continue };
             let path = directory.join(name).to_string_lossy().into_owned();
-            if mode & 0o111 == 0 {
+            let Some(kind) = CommandKind::of_file(name) else {
+                self.ignored.extend((is_executable && !name.starts_with(HELPER)).then_some(path));
+                continue;
+            };
+            if !is_executable {
                 self.warnings.push(format!("`{path}` does not run, because it is not executable"));
                 continue;
             }

@@ -1,19 +1,19 @@
 //! Judges an execution by the [properties](crate::properties) of its plan.
 
+mod caveats;
 pub mod control;
 mod costs;
 mod kind;
 mod noticed;
 mod posix_only;
-mod read_back;
 
 pub use crate::properties::Property;
 pub use crate::properties::health::{EXITED, HEALTHY, UNHEALTHY};
+pub use caveats::caveats;
 pub use chaos_property::{Evidence, Fact};
 pub use costs::{Costs, Span};
 pub use kind::{UnknownCause, ViolationKind};
 pub use noticed::{UNNOTICED, before_drill, noticed};
-pub use read_back::reads_nothing;
 
 use crate::client::by_session;
 use crate::plan::{Names, Plan};

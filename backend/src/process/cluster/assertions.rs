@@ -1,12 +1,13 @@
 //! Collects what the [SDKs](crate::antithesis) in a cluster report.
 
 use crate::antithesis::record::Record;
-use crate::antithesis::{self, Inbox};
+use crate::antithesis::{self, IN_CONTAINER, Inbox, LIBRARY_PATH};
 use crate::process::launcher::Site;
 use chaos::notes::{Assertion, AssertionKind, Hit};
 use chaos_node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
+use std::os::unix::fs::symlink;
+use std::{fs, io};
 
 /// Different assertions in a run.
 const MOST: usize = 10_000;
@@ -29,6 +30,14 @@ impl Assertions {
         let inboxes = places
             .map(|place| Inbox::create(antithesis::directory(place))?.with_own_files())
             .collect::<io::Result<_>>()?;
+        // The library's path for a program that has cleared its environment. A guest has only this cluster.
+        if site.world.is_deterministic()
+            && fs::exists(LIBRARY_PATH)?
+            && let Some(first) = site.places.first()
+        {
+            let _ = fs::remove_file(IN_CONTAINER);
+            symlink(antithesis::directory(first), IN_CONTAINER)?;
+        }
         Ok(Assertions { inboxes, ..Assertions::default() })
     }
 

@@ -631,10 +631,10 @@ impl Cluster {
             self.news.extend(client.map(|client| News::Exited { client, code }));
             self.commands.has_unfinished |= !has_finished;
             let tests = finished.tests.iter().cloned().map(Note::Test);
+            // Assertions show that it has tested something.
+            let caveat = finished.caveat().filter(|_| !self.assertions.has_sdk);
             let notes = tests.chain([Note::Command(finished.end.clone())]);
-            for note in
-                notes.map(|it| it.observation()).chain(finished.caveat()).filter(|_| is_noted)
-            {
+            for note in notes.map(|it| it.observation()).chain(caveat).filter(|_| is_noted) {
                 self.note(node, note);
             }
             self.commands.last = Some(finished);

@@ -1,0 +1,114 @@
+//! Why a valid run may have checked less than it seems. A summary has each warning that all valid runs of a workload share.
+
+use crate::client::INITIAL_STATE;
+use crate::notes::CAVEAT;
+use crate::plan::Plan;
+use chaos_checker::transactions::reads_a_value;
+use chaos_checker::{Event, EventType, Value};
+use chaos_node::{Observation, is_transaction};
+use chaos_property::Execution;
+use std::collections::BTreeSet;
+
+const NOTHING_READ: &str = "no read returned anything that a client had written, so no data was checked. Does the \
+    workload write, and read from the same place?";
+const NOTHING_LOGGED: &str = "no node printed anything, so `never_logged` had nothing to check. Let the server log to standard error";
+
+/// The warnings about a run, each in a sentence or two.
+pub fn caveats(plan: &Plan, execution: &Execution) -> BTreeSet<String> {
+    let observed = execution.trace.iter().map(|traced| &traced.observation);
+    let mut all = BTreeSet::new();
+    // Without clients, the final reads only show that the cluster serves.
+    let has_clients = plan.clients.iter().any(|client| !client.operations.is_empty());
+    if has_clients && reads_nothing(&execution.history) {
+        all.insert(NOTHING_READ.to_owned());
+    }
+    let Some(server) = &plan.target.server else { return all };
+    all.extend(observed.clone().filter_map(|it| match it {
+        Observation::Note { topic, text } if topic == CAVEAT => Some(text.clone()),
+        _ => None,
+    }));
+    if plan.invariants.iter().any(|it| it.never_logged.is_some())
+        && execution.nodes.iter().all(|node| node.stderr.is_empty())
+    {
+        all.insert(NOTHING_LOGGED.to_owned());
+    }
+    for (pattern, template) in &server.promises {
+        if !observed.clone().filter_map(Observation::promise).any(|it| fits(template, it)) {
+            all.insert(format!("no log line matched `{pattern}`, so that promise was not checked"));
+        }
+    }
+    all
+}
+
+/// Whether a promise has the words of its template, in which groups such as `$1` stand for any text.
+fn fits(template: &str, promise: &str) -> bool {
+    let is_name = |c: char| c.is_alphanumeric() || "_{}".contains(c);
+    let mut parts = template.split('$');
+    let start = promise.strip_prefix(parts.next().unwrap_or_default());
+    let after = |rest, part: &str| Some(str::split_once(rest, part.trim_start_matches(is_name))?.1);
+    start.and_then(|rest| parts.try_fold(rest, after)).is_some()
+}
+
+/// Whether reads succeeded, but no write did, or all reads were empty. A server that stores nothing
+/// satisfies weak levels of isolation.
+fn reads_nothing(history: &[Event]) -> bool {
+    let (mut has_read, mut has_found, mut has_written) = (false, false, false);
+    let is_own = |event: &&Event| event.node.as_deref() != Some(INITIAL_STATE);
+    for event in history.iter().filter(|event| event.kind == EventType::Ok).filter(is_own) {
+        if is_transaction(&event.f) {
+            (has_read, has_written) = (true, true);
+            has_found |= reads_a_value(&event.value);
+        } else if matches!(event.f.as_str(), "get" | "read") {
+            has_read = true;
+            has_found |= !is_empty(&event.value);
+        } else {
+            has_written = true;
+        }
+        if has_found && has_written {
+            return false;
+        }
+    }
+    has_read
+}
+
+fn is_empty(value: &Value) -> bool {
+    value.is_nil() || value.as_list().is_some_and(<[Value]>::is_empty)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{fits, reads_nothing};
+
+    #[test]
+    fn a_promise_fits_only_its_own_template() {
+        assert!(
+            fits("vote in term $2 = $1", "vote in term 3 = n2") && fits("${a} >= $1", "term >= 3")
+        );
+        assert!(
+            !fits("vote in term $2 = $1", "term >= 3") && !fits("$1 vote = $2", "n1 term >= 3")
+        );
+    }
+
+    #[test]
+    fn a_write_and_a_read_that_is_not_empty_are_needed() {
+        let (put, found) = (("put", "1"), ("get", "1"));
+        for (operations, expected) in [
+            (&[found][..], true),
+            (&[put, ("get", "null")], true),
+            (&[("add", "1"), ("read", "[]")], true),
+            (&[("txn", r#"[["w",1,2],["r",1,null]]"#)], true),
+            (&[put, ("get", "null"), found], false),
+            (&[("txn", r#"[["append",1,2],["r",1,[2]]]"#)], false),
+            (&[("generate", "7")], false),
+        ] {
+            let event = |(f, value): &(&str, &str)| {
+                let line = format!(
+                    r#"{{"index":0,"time":0,"process":0,"type":"ok","f":"{f}","value":{value}}}"#
+                );
+                serde_json::from_str(&line).unwrap()
+            };
+            let history: Vec<_> = operations.iter().map(event).collect();
+            assert_eq!(reads_nothing(&history), expected, "{operations:?}");
+        }
+    }
+}
