@@ -17,9 +17,10 @@ const NOTHING_LOGGED: &str = "no node printed anything, so `never_logged` had no
 pub fn caveats(plan: &Plan, execution: &Execution) -> BTreeSet<String> {
     let observed = execution.trace.iter().map(|traced| &traced.observation);
     let mut all = BTreeSet::new();
-    // Without clients, the final reads only show that the cluster serves.
-    let has_clients = plan.clients.iter().any(|client| !client.operations.is_empty());
-    if has_clients && reads_nothing(&execution.history) {
+    let planned = || plan.clients.iter().flat_map(|client| &client.operations);
+    // Reads that no client has planned only show that the cluster serves.
+    let has_reads = planned().any(|it| is_read(&it.op.f) || is_transaction(&it.op.f));
+    if has_reads && reads_nothing(&execution.history) {
         all.insert(NOTHING_READ.to_owned());
     }
     let Some(server) = &plan.target.server else { return all };
@@ -58,7 +59,7 @@ fn reads_nothing(history: &[Event]) -> bool {
         if is_transaction(&event.f) {
             (has_read, has_written) = (true, true);
             has_found |= reads_a_value(&event.value);
-        } else if matches!(event.f.as_str(), "get" | "read") {
+        } else if is_read(&event.f) {
             has_read = true;
             has_found |= !is_empty(&event.value);
         } else {
@@ -69,6 +70,10 @@ fn reads_nothing(history: &[Event]) -> bool {
         }
     }
     has_read
+}
+
+fn is_read(f: &str) -> bool {
+    matches!(f, "get" | "read")
 }
 
 fn is_empty(value: &Value) -> bool {
