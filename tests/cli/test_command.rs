@@ -58,6 +58,8 @@ fn a_timeout_fails_and_a_run_without_tests_is_unknown() {
     assert!(hung.out.contains("TestHang did not finish within 90s"), "{hung}");
     let idle = shell(&home, "-j 1", "echo 'testing: warning: no tests to run'").code(2);
     assert!(idle.out.contains("the command ran no test"), "{idle}");
+    let hidden = shell(&home, "-j 1", "false | tee log").code(2);
+    assert!(hidden.words().contains("`| tee` hides the exit code"), "{hidden}");
     let missing = shell(&home, "-j 1", "true; no-such-program").code(2);
     assert!(missing.words().contains("no-such-program: not found"), "{missing}");
     let refused = home.uncached("test -- no-such-program x", &[]).code(64);

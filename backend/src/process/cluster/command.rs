@@ -28,6 +28,8 @@ const LINGER: Nanos = Nanos::from_secs(1);
 const UNSTARTED: [i32; 3] = [NOT_STARTED as i32, 126, 127];
 /// The exit codes of a runner that found no test: nextest has 4, and pytest and unittest have 5.
 const NO_TESTS: [i32; 3] = [0, 4, 5];
+/// Programs that exit with 0 whatever they read.
+const FILTERS: [&str; 4] = ["tee", "cat", "head", "tail"];
 
 /// The test commands of a cluster.
 #[derive(Default)]
@@ -259,7 +261,13 @@ impl Running {
                 || (NO_TESTS.contains(&code) && scanner.has_tested_nothing()) => {
                 Some("the command ran no test: check its filter, and pass the variables that skipped tests need with `--env NAME`".to_owned())
             }
-            (Some(0), None) => scanner.omission().map(str::to_owned),
+            (Some(0), None) if let Some(why) = scanner.omission() => Some(why.to_owned()),
+            (Some(0), None) if !scanner.has_begun() => {
+                let filter = last_filter(self.command.argv.last()?)?;
+                Some(format!(
+                    "`| {filter}` hides the exit code, and no runner reported a test: remove the pipe, or use `bash -o pipefail -c`"
+                ))
+            }
             _ => (is_unstarted && !scanner.has_begun()).then(|| unstarted("the command")),
         }
     }
@@ -302,5 +310,39 @@ impl Running {
             self.tail.iter().rfind(|it| is_sought && it.to_lowercase().contains("error:")).cloned()
         };
         reported.or_else(error).or_else(last).map(|it| format!(": {it}")).unwrap_or_default()
+    }
+}
+
+/// The filter that a shell command ends with, and whose exit code is thus the command's.
+fn last_filter(script: &str) -> Option<&str> {
+    let (before, last) = script.trim_end().trim_end_matches(['\'', '"', ';']).rsplit_once('|')?;
+    let is_last = !last.contains([';', '\n', ')', '`']) && !last.contains("&&");
+    let decides = is_last && !before.ends_with('|') && !before.contains("pipefail");
+    last.trim_start_matches('&')
+        .split_whitespace()
+        .next()
+        .filter(|it| decides && FILTERS.contains(it))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::last_filter;
+
+    #[test]
+    fn only_a_filter_at_the_end_hides_the_exit_code() {
+        for script in ["./t | tee log", "./t 2>&1|tee -a log >&2\n", "bash -c './t |& tee'"] {
+            assert_eq!(last_filter(script), Some("tee"), "{script}");
+        }
+        for script in [
+            "./t",
+            "./t | grep ok",
+            "./t || cat log",
+            "./t | tee log && grep ok log",
+            "./t | tee log\ngrep ok log",
+            "./t $(ls | head -1)",
+            "bash -o pipefail -c './t | tee log'",
+        ] {
+            assert_eq!(last_filter(script), None, "{script}");
+        }
     }
 }
