@@ -3,7 +3,7 @@
 //! The tester stands still meanwhile, so no operation or fault begins or ends. Nodes and the network still run, or
 //! they could not respond. Time passes only in [`Console::advance`], which returns as soon as a terminal waits for keys.
 
-use super::state::Cluster;
+use super::context::Context;
 use crate::process::{Kind, NodeCommand, NodeProcess, find_program};
 use crate::sys::process::resize_terminal;
 use chaos_node::{Nanos, NodeId};
@@ -77,7 +77,7 @@ pub enum Activity {
 }
 
 pub struct Console<'a> {
-    cluster: &'a Cluster,
+    context: &'a Context,
     process: NodeProcess,
     /// A pipe, or the master of the terminal.
     output: File,
@@ -87,8 +87,8 @@ pub struct Console<'a> {
 }
 
 impl<'a> Console<'a> {
-    pub(super) fn open(cluster: &'a Cluster, question: &Question) -> io::Result<Console<'a>> {
-        let (mut command, mut master) = (command(cluster, question)?, None);
+    pub(super) fn open(context: &'a Context, question: &Question) -> io::Result<Console<'a>> {
+        let (mut command, mut master) = (command(context, question)?, None);
         match &question.stdin {
             Stdin::Empty => {}
             Stdin::Bytes(bytes) => {
@@ -102,17 +102,17 @@ impl<'a> Console<'a> {
                 resize_terminal(pty.as_fd(), size.rows, size.columns)?;
                 let number = ptsname_r(&pty)?.trim_start_matches("/dev/pts/").parse();
                 command.kind = Kind::Terminal { number: number.map_err(io::Error::other)? };
-                let prompt = format!("{}# ", cluster.site.spec.target.names().of(question.node));
+                let prompt = format!("{}# ", context.site.spec.target.names().of(question.node));
                 let env = [("TERM", name), ("PS1", &prompt)];
                 command.env.extend(env.map(|(name, value)| (name.into(), value.into())));
                 master = Some(OwnedFd::from(pty));
             }
         }
-        let mut process = cluster.site.arena.spawn(question.node, &command)?;
+        let mut process = context.site.arena.spawn(question.node, &command)?;
         let is_terminal = master.is_some();
         let output =
             master.or_else(|| process.take_stdout()).expect("a new process has its output");
-        Ok(Console { cluster, process, output: output.into(), is_terminal, typed: Vec::new() })
+        Ok(Console { context, process, output: output.into(), is_terminal, typed: Vec::new() })
     }
 
     /// Lets time pass until the command waits for keys, but at most for a slice.
@@ -124,7 +124,7 @@ impl<'a> Console<'a> {
             resize_terminal(self.output.as_fd(), size.rows, size.columns)?;
         }
         self.typed.extend(keys.bytes);
-        let (end, mut wait, mut bytes) = (self.cluster.now() + SLICE, MOMENT, Vec::new());
+        let (end, mut wait, mut bytes) = (self.context.now() + SLICE, MOMENT, Vec::new());
         let activity = loop {
             if !self.typed.is_empty() {
                 // A full terminal takes them later.
@@ -146,12 +146,12 @@ impl<'a> Console<'a> {
                 break Activity::Exited;
             } else if is_quiet && self.is_terminal && self.awaits_keys() {
                 break Activity::Prompt;
-            } else if bytes.len() == MOST_BYTES || self.cluster.now() >= end {
+            } else if bytes.len() == MOST_BYTES || self.context.now() >= end {
                 break Activity::Busy;
             }
             wait = if is_quiet { wait * 2 } else { MOMENT };
         };
-        Ok(Screen { bytes, activity, now: self.cluster.now() })
+        Ok(Screen { bytes, activity, now: self.context.now() })
     }
 
     /// Whether the foreground job needs keys and nothing else. Line editors wait in `select`, which does not show for
@@ -205,12 +205,12 @@ impl Wait {
 }
 
 /// Its environment has the node's address, and the variables of the node's program.
-fn command(cluster: &Cluster, Question { node, words, .. }: &Question) -> io::Result<NodeCommand> {
+fn command(context: &Context, Question { node, words, .. }: &Question) -> io::Result<NodeCommand> {
     let (program, args) = words.split_first().ok_or(io::ErrorKind::InvalidInput)?;
     let (place, inside) =
-        (cluster.site.place(*node), cluster.launcher.exec(&cluster.site, *node, words));
+        (context.site.place(*node), context.launcher.exec(&context.site, *node, words));
     let mut env =
-        if inside.is_some() { Vec::new() } else { cluster.launcher.software().environment(place) };
+        if inside.is_some() { Vec::new() } else { context.launcher.software().environment(place) };
     let facts = [
         ("NODE", node.to_string()),
         ("ADDRESS", place.ip().to_string()),

@@ -1,11 +1,11 @@
 //! The cluster in the guest of an exact run: it boots before its plan is known, messages take time, and it can pause
 //! so that somebody looks at a node.
 
-use super::checkpoints::{Alarm, Source};
 use super::console::{Console, Question};
-use super::probe::Served;
+use super::phases::checkpoints::{Alarm, Source};
+use super::phases::probe::Served;
+use super::phases::{boot, run};
 use super::state::Cluster;
-use super::{boot, run};
 use crate::process::launcher::Launcher;
 use crate::process::{ArenaError, Arenas};
 use chaos::network::LinkParams;
@@ -106,7 +106,7 @@ impl Guest {
     /// Rings at this time of the run.
     fn alarm(&self, at: Nanos) -> io::Result<Alarm> {
         let alarm = Alarm::new()?;
-        alarm.set(self.cluster.site.arena.epoch() + at)?;
+        alarm.set(self.cluster.context.site.arena.epoch() + at)?;
         Ok(alarm)
     }
 
@@ -115,13 +115,13 @@ impl Guest {
     /// # Errors
     /// If it cannot be started.
     pub fn console(&self, question: &Question) -> io::Result<Console<'_>> {
-        Console::open(&self.cluster, question)
+        Console::open(&self.cluster.context, question)
     }
 }
 
 async fn boot_warm(cluster: &mut Cluster) -> Result<Option<Served>, String> {
     let served = boot::boot(cluster).await?;
-    let (site, launcher) = (cluster.site.clone(), cluster.launcher.clone());
+    let (site, launcher) = (cluster.context.site.clone(), cluster.context.launcher.clone());
     if served.is_some() && !site.spec.is_scripted {
         let software = launcher.software();
         cluster
@@ -140,10 +140,10 @@ async fn adopt(
     plan: &Plan,
     delays: LinkParams,
 ) -> Result<Option<Served>, String> {
-    let site = Rc::get_mut(&mut cluster.site).expect("the boot has no clients left");
+    let site = Rc::get_mut(&mut cluster.context.site).expect("the boot has no clients left");
     site.spec = ClusterSpec { disks: site.spec.disks, ..ClusterSpec::of(plan) };
     site.arena.with_links(|links, _| links.replace(site.spec.links().everywhere(delays)));
-    let (sessions, probing) = (site.spec.sessions, cluster.launcher.probing());
+    let (sessions, probing) = (site.spec.sessions, cluster.context.launcher.probing());
     // The latencies of the boot say nothing about those with other delays.
     if probing.adapts_timeouts || probing.creates_keys {
         return boot::probe(cluster, cluster.now(), false).await;

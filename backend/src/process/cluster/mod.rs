@@ -4,67 +4,39 @@
 //! carry requests, and hand their results to that loop. The future can be dropped at any moment, because the arena
 //! kills all nodes.
 //!
-//! Each file imports only those below it:
+//! Each row imports only those below it. So no part knows the `Cluster`, and only phases wait.
 //!
-//! | file | job |
+//! | module | job |
 //! | --- | --- |
-//! | `guest` | boots and runs in two steps, for exact runs |
-//! | `console` | a command or a shell in a paused cluster |
-//! | `run`, `boot`, `boot_faults` | executes the driver's commands; starts nodes and probes them; disturbs that |
-//! | `setup`, `suite` | runs the steps of `setup`; runs the project's tests before and after the faults |
-//! | `inject`, `probe`, `startup`, `health`, `commands` | executes the orders of faults; waits until the cluster serves, or is healthy; starts test commands |
-//! | `inspect` | the ports and processes of a service |
-//! | `state`, `ongoing`, `resources`, `network`, `transport` | the cluster and its events; those of health checks and of faults that take time; limits; names and addresses; the connections of one client |
-//! | `node`, `output`, `log`, `service`, `healthcheck`, `activity`, `command`, `assertions`, `clocks`, `dns`, `limits`, `shutdown`, `fault_commands`, `timers`, `checkpoints`, `messages`, `disk` | parts of that state |
+//! | `guest`, `console` | boots and runs in two steps, for exact runs; a shell in a paused cluster |
+//! | `phases` | the boot, the run, and what follows the faults |
+//! | `state` | the `Cluster`, which holds the parts below and passes events to them |
+//! | `services`, `commands`, `faults`, `lag`, `surroundings` | parts that own their state, and do not know each other |
+//! | `nodes` | processes, logs, disks and names |
+//! | `context` | the site, timers, output and the trace |
 
-mod activity;
-mod assertions;
-mod boot;
-mod boot_faults;
-mod checkpoints;
-mod clocks;
-mod command;
 mod commands;
 mod console;
-mod disk;
-mod dns;
-mod fault_commands;
+mod context;
+mod faults;
 mod guest;
-mod health;
-mod healthcheck;
-mod inject;
-mod inspect;
-mod limits;
-mod log;
-mod messages;
-mod network;
-mod node;
-mod ongoing;
-mod output;
-mod points;
-mod probe;
-mod reporters;
-mod resources;
-mod run;
-mod service;
-mod setup;
-mod shutdown;
-mod startup;
+mod lag;
+mod nodes;
+mod phases;
+mod services;
 mod state;
-mod suite;
-mod time_limit;
-mod timers;
-mod transport;
+mod surroundings;
 
-pub use checkpoints::Change;
 pub use console::{Activity, Console, Keys, Question, Screen, Size, Stdin};
 pub use guest::{Guest, Outcome};
+pub use phases::checkpoints::Change;
 
 use crate::process::Arenas;
 use crate::process::launcher::Launcher;
 use chaos::plan::{ClusterSpec, Plan};
 use chaos::world::WorldKind;
 use chaos_property::{Execution, given_up};
+use phases::{boot, run};
 use std::sync::Arc;
 use std::time::Duration;
 

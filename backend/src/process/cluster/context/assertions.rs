@@ -1,0 +1,95 @@
+//! Collects what the [SDKs](crate::antithesis) in a cluster report.
+
+use crate::antithesis::record::Record;
+use crate::antithesis::{self, IN_CONTAINER, Inbox, LIBRARY_PATH};
+use crate::process::launcher::Site;
+use chaos::notes::{Assertion, AssertionKind, Hit};
+use chaos_node::NodeId;
+use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::fs::symlink;
+use std::{fs, io};
+
+/// Different assertions in a run.
+const MOST: usize = 10_000;
+
+#[derive(Default)]
+pub struct Assertions {
+    /// n1 first. Only the user's own programs have them.
+    inboxes: Vec<Inbox>,
+    declared: BTreeMap<(String, AssertionKind), Assertion>,
+    /// Those that were true, or false.
+    evaluated: BTreeSet<(String, AssertionKind, bool)>,
+    has_sdk: bool,
+    is_set_up: bool,
+}
+
+impl Assertions {
+    pub(super) fn open(site: &Site) -> io::Result<Assertions> {
+        let places = site.places.iter().filter(|_| site.spec.target.server.is_some());
+        let inboxes = places
+            .map(|place| Inbox::create(antithesis::directory(place))?.with_own_files())
+            .collect::<io::Result<_>>()?;
+        // The library's path for a program that has cleared its environment. A guest has only this cluster.
+        if site.world.is_deterministic()
+            && fs::exists(LIBRARY_PATH)?
+            && let Some(first) = site.places.first()
+        {
+            let _ = fs::remove_file(IN_CONTAINER);
+            symlink(antithesis::directory(first), IN_CONTAINER)?;
+        }
+        Ok(Assertions { inboxes, ..Assertions::default() })
+    }
+
+    /// Adds the first true and the first false of each assertion to `hits`. The error says why some may be missing.
+    pub(super) fn read(&mut self, hits: &mut Vec<(NodeId, Hit)>) -> Result<(), String> {
+        let mut result = Ok(());
+        for (node, index) in (1..).map(NodeId).zip(0..self.inboxes.len()) {
+            let mut records = Vec::new();
+            let taken = self.inboxes[index].take(&mut records);
+            result = result
+                .and(taken.map_err(|why| format!("cannot read the assertions of {node}: {why}")));
+            hits.extend(records.into_iter().filter_map(|it| Some((node, self.add(it)?))));
+        }
+        match self.declared.len() > MOST {
+            true => Err(format!(
+                "there are more than {MOST} assertions: keep variable text out of their messages"
+            )),
+            false => result,
+        }
+    }
+
+    fn add(&mut self, record: Record) -> Option<Hit> {
+        self.has_sdk = true;
+        self.is_set_up |= record == Record::SetupComplete;
+        let (assertion, hit) = match record {
+            Record::Declared(assertion) => (assertion, None),
+            Record::Hit(hit) => (hit.assertion.clone(), Some(hit)),
+            Record::SetupComplete | Record::Other => return None,
+        };
+        let (message, kind) = (assertion.message.clone(), assertion.kind);
+        (self.declared.len() <= MOST).then_some(())?;
+        self.declared.entry((message.clone(), kind)).or_insert(assertion);
+        hit.filter(|hit| self.evaluated.insert((message, kind, hit.holds)))
+    }
+
+    /// Whether any program has written a record.
+    pub fn has_sdk(&self) -> bool {
+        self.has_sdk
+    }
+
+    /// Whether a program has sent `setup_complete`.
+    pub fn is_set_up(&self) -> bool {
+        self.is_set_up
+    }
+
+    pub fn declarations(&self) -> impl Iterator<Item = String> {
+        self.declared.values().map(Assertion::declaration)
+    }
+
+    /// A test command has exited, and its records were read.
+    pub fn forget_commands(&mut self, node: NodeId) {
+        if let Some(inbox) = self.inboxes.get_mut(usize::from(node.0) - 1) {
+            inbox.remove_finished();
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! What all parts of a cluster use: where it runs, its events, and the record of the run.
+
+mod assertions;
+mod events;
+mod output;
+mod recorder;
+mod timers;
+
+pub(super) use events::{Input, News, TICK, Timer};
+pub(super) use output::{Event, Source};
+
+use crate::process::launcher::{Launcher, Site};
+use assertions::Assertions;
+use chaos::notes::Note;
+use chaos_node::{Nanos, NodeId, Observation};
+use chaos_property::Traced;
+use events::Events;
+use recorder::Recorder;
+use std::io;
+use std::rc::Rc;
+use std::sync::Arc;
+
+pub struct Context {
+    /// Before the site, which removes the directories of their mounts.
+    pub assertions: Assertions,
+    pub site: Rc<Site>,
+    pub launcher: Arc<dyn Launcher>,
+    pub events: Events,
+    pub recorder: Recorder,
+}
+
+impl Context {
+    pub fn new(site: Site, launcher: Arc<dyn Launcher>) -> Context {
+        Context {
+            assertions: Assertions::default(),
+            events: Events::new(site.arena.now()),
+            site: Rc::new(site),
+            launcher,
+            recorder: Recorder::default(),
+        }
+    }
+
+    pub fn now(&self) -> Nanos {
+        self.site.arena.now()
+    }
+
+    pub fn after(&mut self, time: Nanos, timer: Timer) {
+        let now = self.now();
+        self.events.set(now, now + time, timer);
+    }
+
+    /// Adds to the trace what has no part in the course of the run.
+    pub fn note(&mut self, node: NodeId, observation: Observation) {
+        let time = self.now();
+        self.recorder.observe(Traced { time, node, clock: time, observation });
+    }
+
+    pub fn inconclusive(&mut self, reason: String) {
+        self.recorder.inconclusive(reason);
+    }
+
+    pub fn open_assertions(&mut self) -> io::Result<()> {
+        self.assertions = Assertions::open(&self.site)?;
+        Ok(())
+    }
+
+    pub fn read_assertions(&mut self) {
+        let mut hits = Vec::new();
+        self.assertions.read(&mut hits).unwrap_or_else(|reason| self.inconclusive(reason));
+        hits.into_iter()
+            .for_each(|(node, hit)| self.note(node, Note::Assertion(hit).observation()));
+    }
+}

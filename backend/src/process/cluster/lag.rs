@@ -1,0 +1,62 @@
+//! How late the tester, a frame or a node was for lack of a CPU.
+
+use super::context::{Context, TICK, Timer};
+use super::nodes::{Node, Nodes};
+use crate::process::Waits;
+use chaos_node::Nanos;
+
+pub(super) struct Lag {
+    longest: Nanos,
+    waits: Waits,
+    /// The time between two samples of the waits.
+    interval: Nanos,
+    next_sample: Nanos,
+}
+
+impl Lag {
+    pub(super) fn new(context: &Context) -> Lag {
+        // Other software may have many threads.
+        let forks = context.launcher.software().habits().forks;
+        let interval = Nanos::from_millis(if forks { 250 } else { 100 });
+        let waits = Waits::every(interval);
+        let waits = if forks { waits } else { waits.of_main_threads() };
+        Lag { longest: Nanos::ZERO, waits, interval, next_sample: Nanos::ZERO }
+    }
+
+    pub(super) fn longest(&self) -> Nanos {
+        self.longest
+    }
+
+    pub(super) fn record(&mut self, delay: Nanos) {
+        self.longest = self.longest.max(delay);
+    }
+
+    /// Records how late frames were and how long nodes waited for a CPU.
+    pub(super) fn measure(&mut self, context: &Context, nodes: &Nodes) {
+        self.record(context.site.arena.take_late());
+        let now = context.now();
+        if now >= self.next_sample {
+            self.next_sample = now + self.interval;
+            let wait = self.waits.look(&waiting(context, nodes));
+            self.record(wait);
+        }
+    }
+
+    /// How late anything was until now does not matter.
+    pub(super) fn reset(&mut self, context: &mut Context, nodes: &Nodes) {
+        self.waits.reset(&waiting(context, nodes));
+        context.site.arena.take_late();
+        context.events.cancel(|timer| matches!(timer, Timer::Tick));
+        context.after(TICK, Timer::Tick);
+        self.longest = Nanos::ZERO;
+    }
+}
+
+/// The processes whose waits count. Computing takes no time in an exact run.
+fn waiting(context: &Context, nodes: &Nodes) -> Vec<i32> {
+    if context.site.world.is_deterministic() {
+        return Vec::new();
+    }
+    let forks = context.launcher.software().habits().forks;
+    nodes.iter().flat_map(if forks { Node::processes } else { Node::leaders }).collect()
+}

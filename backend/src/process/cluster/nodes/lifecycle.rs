@@ -1,0 +1,116 @@
+//! Starts the processes of a node, and handles their exit.
+
+use super::disk;
+use super::dns::NameServer;
+use super::node::{Hold, Node, Phase};
+use super::service::Exit;
+use crate::process::cluster::context::{Context, News, Source, TICK, Timer};
+use crate::process::launcher::Start;
+use chaos::check::EXITED;
+use chaos::network::Endpoint;
+use chaos_node::{Nanos, NodeId, Observation};
+use chaos_property::Crash;
+
+pub enum Exited {
+    /// A fault asked it to. What it has left behind must still be killed.
+    OnRequest { outcome: String },
+    /// With the disk fault that made it exit, if one did.
+    ByItself { culprit: Option<usize> },
+}
+
+/// Starts a node on the files of its last start. Returns how long the next node of a booting cluster waits.
+pub fn launch(context: &mut Context, node: &mut Node, now: Nanos) -> Result<Nanos, String> {
+    let site = context.site.clone();
+    let id = node.id;
+    node.starts += 1;
+    (node.phase, node.started) = (Phase::Up, now);
+    node.name_server.iter().for_each(NameServer::node_starts);
+    node.release(Hold::Throttled);
+    node.service.iter_mut().for_each(|service| service.start(node.starts == 1, node.started));
+    let is_new = std::mem::take(&mut node.is_new);
+    let start = Start {
+        node: id,
+        number: node.starts,
+        is_new,
+        is_upgraded: node.is_upgraded,
+        layer: node.layer,
+    };
+    let notes = node.disk.power_on(site.spec.seed, start);
+    for note in notes.map_err(|error| format!("the disk of {id}: {error}"))? {
+        context.note(id, note);
+    }
+    site.arena.with_links(|links, _| links.power_on(Endpoint::of(id)));
+    let launched = context.launcher.launch(&site, start);
+    let (commands, delay) = launched.map_err(|error| format!("cannot prepare {id}: {error}"))?;
+    for mut command in commands {
+        command.intercepted = disk::intercepts_syncs(&site.spec);
+        let failed = |error| format!("cannot start {id} ({}): {error}", command.program.display());
+        let mut process = site.arena.spawn(id, &command).map_err(failed)?;
+        if let Some(syncs) = process.take_syncs() {
+            node.disk.serve(syncs).map_err(failed)?;
+        }
+        context
+            .events
+            .follow(&mut process, Source::Node { node: id, start: start.number })
+            .map_err(failed)?;
+        node.processes.push(process);
+    }
+    Ok(delay)
+}
+
+/// Handles the exit of this start. If it still runs, a timer repeats the check after the pause.
+pub fn check_exit(
+    context: &mut Context,
+    node: &mut Node,
+    start: u32,
+    pause: Nanos,
+) -> Option<Exited> {
+    let id = node.id;
+    if node.runs(start) {
+        context.after(pause, Timer::Exit { node: id, start, pause: (pause * 2).min(TICK) });
+        return None;
+    }
+    let now = context.now();
+    if let Some(since) = node.shutdown().map(|it| it.since).filter(|_| node.is_at(start)) {
+        let status = node.processes[0].try_wait().map(|it| format!(" ({it})")).unwrap_or_default();
+        let outcome = format!("exited after {} ms{status}", (now - since).as_millis());
+        return Some(Exited::OnRequest { outcome });
+    }
+    let (exit, crash, lacks_names) = node.own_end(start, now)?;
+    // Most programs exit when an fsync fails. That is no crash.
+    let culprit = node.disk.culprit().filter(|_| exit != Exit::Done);
+    match (culprit, exit) {
+        (Some(_), _) => node.phase = Phase::AwaitsRepair,
+        (None, Exit::Crash) if lacks_names => {
+            node.phase = Phase::AwaitsRepair;
+            note_exit(
+                context,
+                id,
+                format!("exited after a failed lookup, and was restarted ({})", crash.status),
+            );
+        }
+        (None, Exit::Crash) => node.record_crash(crash),
+        (None, Exit::Restart) => restart_later(context, node, &crash),
+        (None, Exit::Done) => {
+            note_exit(context, id, "exited with 0, and counts as a finished job".to_owned());
+        }
+    }
+    let crashed = culprit.is_none() && exit == Exit::Crash && !lacks_names;
+    context.events.announce(News::Down { node: id, crashed });
+    Some(Exited::ByItself { culprit })
+}
+
+fn restart_later(context: &mut Context, node: &mut Node, crash: &Crash) {
+    let id = node.id;
+    let line = crash.telling_line().map(|line| format!(": {line}")).unwrap_or_default();
+    let (exit, now) = (format!("{}{line}", crash.status), context.now());
+    note_exit(context, id, format!("exited and was restarted ({exit})"));
+    let delay = node.service.as_mut().map_or(Nanos::ZERO, |it| it.restart(exit, now));
+    let timer = Timer::Restart { node: id, start: node.starts };
+    node.phase = Phase::AwaitsRestart;
+    context.after(delay, timer);
+}
+
+fn note_exit(context: &mut Context, id: NodeId, text: String) {
+    context.note(id, Observation::Note { topic: EXITED.to_owned(), text });
+}

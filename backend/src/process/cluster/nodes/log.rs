@@ -1,0 +1,53 @@
+//! The log of a node: its end, and the lines that an invariant forbids.
+
+use chaos::plan::ClusterSpec;
+use chaos_node::Nanos;
+use regex_lite::Regex;
+
+/// How many bytes are kept at least: of a node, and of `chaos test`, whose log is all that its user has.
+const MOST: usize = 1 << 20;
+const MOST_OF_TEST: usize = 16 << 20;
+/// What stands in the place of the rest.
+const CUT: &str = "[chaos left out the beginning of this log]\n";
+
+pub struct Log {
+    bytes: Vec<u8>,
+    most: usize,
+    /// The patterns of `never_logged` that no line has matched yet.
+    patterns: Vec<Regex>,
+    /// The first line that matched each of the others.
+    pub(super) matches: Vec<(Nanos, String)>,
+}
+
+impl Log {
+    pub(super) fn new(spec: &ClusterSpec) -> Log {
+        let patterns = spec.never_logged.iter().filter_map(|it| Regex::new(it).ok()).collect();
+        let most = if spec.target.is_test() { MOST_OF_TEST } else { MOST };
+        Log { bytes: Vec::new(), most, patterns, matches: Vec::new() }
+    }
+
+    /// Adds whole lines. Patterns do not see the prefix.
+    pub fn add(&mut self, prefix: &str, bytes: &[u8], now: Nanos) {
+        if !self.patterns.is_empty() {
+            for line in String::from_utf8_lossy(bytes).lines() {
+                if self.patterns.extract_if(.., |pattern| pattern.is_match(line)).count() > 0 {
+                    self.matches.push((now, line.to_owned()));
+                }
+            }
+        }
+        self.bytes.extend(prefix.as_bytes());
+        self.bytes.extend(bytes);
+        if !prefix.is_empty() && !bytes.ends_with(b"\n") {
+            self.bytes.push(b'\n');
+        }
+        // Not for each line, since it moves the rest.
+        if self.bytes.len() > 2 * self.most {
+            self.bytes.splice(..self.bytes.len() - self.most, CUT.bytes());
+        }
+    }
+
+    /// At most so many of its last bytes.
+    pub fn end(&self, most: usize) -> String {
+        String::from_utf8_lossy(&self.bytes[self.bytes.len().saturating_sub(most)..]).into_owned()
+    }
+}

@@ -1,0 +1,187 @@
+//! The nodes of a cluster: their processes, output, disks and names.
+
+mod disk;
+mod dns;
+mod lifecycle;
+mod log;
+mod network;
+mod node;
+mod service;
+mod shutdown;
+
+pub(super) use disk::{Disk, affects_syncs, describe_power_cut};
+pub(super) use lifecycle::{Exited, check_exit, launch};
+pub(super) use node::{Ended, Hold, Node, log_end};
+pub(super) use service::{STEADY, Service};
+
+use super::context::{Context, News};
+use crate::process::NodeProcess;
+use crate::process::launcher::Output;
+use crate::process::node::any_has_exited;
+use chaos::notes::LOGGED;
+use chaos::world::troubles::Harm;
+use chaos_node::{Nanos, NodeId, Observation};
+use chaos_property::Traced;
+use std::collections::BTreeMap;
+use std::ops::{Index, IndexMut};
+use std::slice;
+
+/// How many bytes of observations a node may print, and all nodes together. They stay in memory until the run is
+/// checked.
+const MOST_OF_NODE: usize = 32 << 20;
+const MOST_OF_RUN: usize = 64 << 20;
+
+/// n1 first.
+pub struct Nodes(Vec<Node>);
+
+impl Index<NodeId> for Nodes {
+    type Output = Node;
+
+    fn index(&self, id: NodeId) -> &Node {
+        &self.0[usize::from(id.0) - 1]
+    }
+}
+
+impl IndexMut<NodeId> for Nodes {
+    fn index_mut(&mut self, id: NodeId) -> &mut Node {
+        &mut self.0[usize::from(id.0) - 1]
+    }
+}
+
+impl Nodes {
+    /// None runs yet.
+    pub(super) fn new(context: &Context) -> Nodes {
+        let spec = &context.site.spec;
+        let node = |id| Node::new(id, spec, context.launcher.lifecycle(id).map(Service::new));
+        Nodes(spec.node_ids().map(node).collect())
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(super) fn iter(&self) -> slice::Iter<'_, Node> {
+        self.0.iter()
+    }
+
+    pub(super) fn iter_mut(&mut self) -> slice::IterMut<'_, Node> {
+        self.0.iter_mut()
+    }
+
+    /// Kills what nodes that have exited left behind.
+    pub(super) fn sweep(&mut self) {
+        // Mostly all are alive, which one system call can say.
+        let mut processes = self.iter().flat_map(|node| &node.processes);
+        if processes.any(NodeProcess::is_reaped) || any_has_exited() {
+            self.iter_mut().for_each(Node::sweep);
+        }
+    }
+
+    pub(super) fn forget_crashes(&mut self) {
+        for node in self.iter_mut() {
+            node.crashed = None;
+        }
+    }
+
+    /// Kills all nodes.
+    pub(super) fn end(&mut self, context: &mut Context, now: Nanos) -> Vec<Ended> {
+        // None may see the exit of another and exit by itself, which would look like a crash.
+        self.iter_mut().for_each(Node::sweep);
+        self.iter().for_each(Node::freeze);
+        context.read_assertions();
+        self.iter_mut().map(|node| node.end(now)).collect()
+    }
+
+    /// Adds what faults did to disks and lookups.
+    pub(super) fn add_harm(&self, harm: &mut BTreeMap<usize, Harm>) {
+        for node in self.iter() {
+            node.disk.add_harm(harm);
+            if let Some(server) = &node.name_server {
+                server.add_harm(harm);
+            }
+        }
+    }
+
+    /// Records the lines that `never_logged` forbids.
+    pub(super) fn record_forbidden_lines(&mut self, context: &mut Context) {
+        for node in self.iter_mut() {
+            for (time, text) in node.output.matches.drain(..) {
+                let observation = Observation::Note { topic: LOGGED.to_owned(), text };
+                context.recorder.observe(Traced { time, node: node.id, clock: time, observation });
+            }
+        }
+    }
+
+    /// Handles whole lines of a node's output. An error ends the run.
+    pub(super) fn printed(
+        &mut self,
+        context: &mut Context,
+        node: NodeId,
+        start: u32,
+        bytes: &[u8],
+    ) -> Result<(), String> {
+        let (launcher, site) = (context.launcher.clone(), context.site.clone());
+        for line in bytes.split_inclusive(|byte| *byte == b'\n') {
+            launcher.software().read(line, site.place(node), &mut |output| {
+                self.output(context, node, start, line, output);
+            });
+        }
+        self.within_limits(node)
+    }
+
+    /// Counts bytes of observations towards the limits.
+    pub(super) fn charge(&mut self, node: NodeId, bytes: usize) {
+        self[node].observed += bytes;
+    }
+
+    pub(super) fn within_limits(&self, node: NodeId) -> Result<(), String> {
+        let all: usize = self.iter().map(|node| node.observed).sum();
+        let (who, most) = match () {
+            () if self[node].observed > MOST_OF_NODE => (node.to_string(), MOST_OF_NODE),
+            () if all > MOST_OF_RUN => ("the nodes".to_owned(), MOST_OF_RUN),
+            () => return Ok(()),
+        };
+        Err(format!("{who} printed more than {} MiB of observations", most >> 20))
+    }
+
+    fn output(
+        &mut self,
+        context: &mut Context,
+        id: NodeId,
+        start: u32,
+        line: &[u8],
+        output: Output,
+    ) {
+        let (now, epoch) = (context.now(), context.site.arena.epoch());
+        if matches!(output, Output::Observed(..) | Output::Reached(_)) {
+            self[id].observed += line.len().max(size_of::<Traced>());
+            if self.within_limits(id).is_err() {
+                return;
+            }
+        }
+        let node = &mut self[id];
+        match output {
+            Output::Log => node.log(line, now),
+            Output::Ready => node.ready |= node.starts == start,
+            // Without a time of its own, it would stand behind the newer promises of the next start.
+            Output::Observed(observation, None)
+                if observation.is_passive() && node.starts != start => {}
+            Output::Observed(observation, times) => {
+                // A line may be read after its node was killed. It counts for the checks, but not for the faults.
+                let is_current = node.is_at(start);
+                // No observation can be from the future.
+                let (time, clock) = times
+                    .map_or((now, now), |(at, clock)| (at.saturating_sub(epoch).min(now), clock));
+                context
+                    .events
+                    .announce(News::Observed { index: context.recorder.trace().len(), is_current });
+                context.recorder.observe(Traced { time, node: id, clock, observation });
+            }
+            Output::Reached(mark) => context.recorder.reach(mark),
+            Output::Sent(sent) => context.recorder.count_sent(id, start, sent),
+            Output::Unreadable(what, why) => {
+                context.inconclusive(format!("{id} printed an unreadable {what}: {why}"));
+            }
+        }
+    }
+}

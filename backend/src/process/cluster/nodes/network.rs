@@ -1,0 +1,90 @@
+//! The names and addresses of a cluster's nodes.
+
+use super::Nodes;
+use super::dns::{NameServer, PORT, Zone};
+use crate::process::cluster::context::Context;
+use crate::process::sockets::has_udp_port;
+use chaos::faults::dns::DnsFailure;
+use chaos_node::NodeId;
+use std::io;
+use std::path::PathBuf;
+
+/// For how many seconds a resolver may keep an address that Docker's name server gave it.
+const DOCKER_TTL: u32 = 600;
+
+impl Nodes {
+    /// Gives containers their default routes and name servers.
+    pub fn connect_containers(&mut self, context: &Context) -> io::Result<()> {
+        for id in context.site.spec.node_ids() {
+            if context.launcher.is_container(id) {
+                context.site.arena.add_default_route(id)?;
+            }
+            if context.launcher.asks_name_server(id) {
+                self.start_name_server(context, id, None)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// It has no effect on a node that knows no names, or that has a name server of its own.
+    pub fn break_dns(
+        &mut self,
+        context: &Context,
+        fault: usize,
+        id: NodeId,
+        failure: DnsFailure,
+    ) -> io::Result<()> {
+        let hosts = context.site.arena.hosts(id).filter(|_| !context.launcher.is_container(id));
+        if hosts.is_some() && self[id].name_server.is_none() && !self[id].serves_dns {
+            match self.start_name_server(context, id, hosts) {
+                Err(error) if error.kind() == io::ErrorKind::AddrInUse => {}
+                started => started?,
+            }
+        }
+        self[id].name_server.iter().try_for_each(|server| server.inject(fault, failure))
+    }
+
+    pub fn repair_dns(&self, fault: usize) -> io::Result<()> {
+        self.iter().flat_map(|node| &node.name_server).try_for_each(|server| server.lift(fault))
+    }
+
+    /// Finds the nodes that run a name server of their own.
+    pub fn find_name_servers(&mut self) {
+        for node in self.iter_mut() {
+            node.serves_dns = node.leaders().first().is_some_and(|pid| has_udp_port(*pid, PORT));
+        }
+    }
+
+    /// Makes a new container of one that is down. Returns what has changed.
+    pub fn recreate(&mut self, context: &Context, id: NodeId) -> io::Result<String> {
+        let server = context.site.spec.target.server.as_ref();
+        let mut steps = server
+            .into_iter()
+            .flat_map(|it| &it.setup)
+            .filter_map(|it| it.details()?.node.as_ref());
+        // What the user's setup has written stands for a part of the deployment.
+        let keeps_layer = steps.any(|name| server.and_then(|it| it.node_named(name)) == Some(id));
+        self[id].layer += u32::from(!keeps_layer);
+        let layer = if keeps_layer { "the files of `setup`" } else { "a fresh writable layer" };
+        if !context.launcher.may_renumber(id) {
+            return Ok(format!("{id} returned with its address and {layer}"));
+        }
+        let address = context.site.arena.renumber(id)?;
+        self.iter().flat_map(|node| &node.name_server).for_each(|it| it.renumber(id, address));
+        Ok(format!("{id} returned with another address and {layer}"))
+    }
+
+    fn start_name_server(
+        &mut self,
+        context: &Context,
+        id: NodeId,
+        hosts: Option<PathBuf>,
+    ) -> io::Result<()> {
+        let (spec, arena) = (&context.site.spec, &context.site.arena);
+        let addresses = spec.node_ids().map(|node| arena.present_address(node)).collect();
+        let ttl = if hosts.is_some() { 0 } else { DOCKER_TTL };
+        let zone = Zone::new(id, context.launcher.names(spec, id), addresses, ttl);
+        self[id].name_server = Some(NameServer::start(arena, id, zone, hosts)?);
+        Ok(())
+    }
+}

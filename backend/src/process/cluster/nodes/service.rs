@@ -1,0 +1,199 @@
+//! What the exit of a node with a [`Lifecycle`] means.
+//!
+//! A restart policy makes an exit code part of the design: many applications exit when they lose their database. It does
+//! not excuse a fatal signal. A program that exits with 0 before the faults was a job.
+//!
+//! When a fault ends, its victims start at once, whereas Compose would wait for their dependencies. So a service that has
+//! some may exit at first even without a policy.
+
+use crate::container::runtime::NOT_STARTED;
+use crate::container::{Lifecycle, Restart};
+use chaos::notes::ServiceState;
+use chaos_node::Nanos;
+use std::collections::BTreeSet;
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
+
+/// The delays before restarts double, as in Docker, but only up to a limit. They start anew after a stable time.
+const FIRST_DELAY: Nanos = Nanos::from_millis(100);
+const LONGEST_DELAY: Nanos = Nanos::from_millis(3200);
+const STABLE: Nanos = Nanos::from_secs(10);
+
+/// How long all services must stay healthy, before the faults and after them.
+pub const STEADY: Nanos = Nanos::from_secs(3);
+
+const FATAL: [i32; 6] =
+    [libc::SIGILL, libc::SIGTRAP, libc::SIGABRT, libc::SIGBUS, libc::SIGFPE, libc::SIGSEGV];
+
+/// A shell or an init reports a signal by a code above 128.
+pub(super) fn is_fatal(status: ExitStatus) -> bool {
+    status.signal().or(status.code().map(|code| code - 128)).is_some_and(|it| FATAL.contains(&it))
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Exit {
+    Crash,
+    Restart,
+    Done,
+}
+
+#[derive(Debug, Default)]
+pub struct Service {
+    pub lifecycle: Lifecycle,
+    /// The times of its first and its last start.
+    pub first_started: Nanos,
+    pub started: Nanos,
+    /// When it last started, or opened or closed a port during the boot.
+    pub changed: Nanos,
+    /// Until the boot is over, only the ports that are open so far.
+    pub baseline: ServiceState,
+    pub is_done: bool,
+    pub restarts: u32,
+    /// The exit after which it was last restarted, or waits for that.
+    pub last_exit: Option<String>,
+    delay: Nanos,
+    /// How long it had run then.
+    last_uptime: Nanos,
+    /// Whether its last exit was with 0, and followed no error in its log.
+    pub(super) has_succeeded: bool,
+    has_booted: bool,
+    /// Whether a fault started it, and it has not been stable since.
+    pub(super) is_revived: bool,
+}
+
+impl Service {
+    pub(super) fn new(lifecycle: Lifecycle) -> Service {
+        Service { lifecycle, ..Service::default() }
+    }
+
+    pub(super) fn start(&mut self, is_first: bool, now: Nanos) {
+        (self.started, self.changed) = (now, now);
+        if is_first {
+            self.first_started = now;
+        }
+    }
+
+    /// It listens on these ports during the boot.
+    pub fn listens_on(&mut self, ports: &BTreeSet<u16>, now: Nanos) {
+        if self.baseline.ports != *ports {
+            (self.baseline.ports, self.changed) = (ports.clone(), now);
+        }
+    }
+
+    pub fn booted(&mut self, baseline: ServiceState) {
+        (self.has_booted, self.baseline) = (true, baseline);
+    }
+
+    /// Whether it was restarted after an exit, and has not outlived that start yet. A service without ports that exits
+    /// with 0 after some work is repeated by its restart policy on purpose.
+    pub fn may_be_looping(&self, now: Nanos) -> bool {
+        let is_periodic =
+            self.has_succeeded && self.baseline.ports.is_empty() && self.last_uptime > STEADY;
+        self.last_exit.is_some()
+            && !is_periodic
+            && now < self.started + (self.last_uptime * 2).min(STABLE)
+    }
+
+    /// Whether an exit may come from a dependency that is not up yet.
+    pub(super) fn is_starting(&self, now: Nanos) -> bool {
+        let is_early =
+            self.is_revived && !self.lifecycle.needs.is_empty() && now < self.started + STABLE;
+        !self.has_booted || is_early
+    }
+
+    pub(super) fn classify(&self, status: ExitStatus, now: Nanos) -> Exit {
+        let is_periodic = self.lifecycle.restart == Restart::Always
+            && self.has_succeeded
+            && now > self.started + STEADY;
+        let may_finish =
+            self.lifecycle.is_job || !(self.has_booted || self.lifecycle.is_server || is_periodic);
+        match self.lifecycle.restart {
+            _ if status.success() && may_finish => Exit::Done,
+            _ if is_fatal(status) => Exit::Crash,
+            _ if status.code() == Some(NOT_STARTED.into()) => Exit::Crash,
+            Restart::Always => Exit::Restart,
+            _ if self.has_booted && self.is_starting(now) => Exit::Restart,
+            Restart::OnFailure(most)
+                if !status.success() && most.is_none_or(|it| self.restarts < it) =>
+            {
+                Exit::Restart
+            }
+            Restart::OnFailure(_) | Restart::No => Exit::Crash,
+        }
+    }
+
+    /// Returns the delay before the restart.
+    pub(super) fn restart(&mut self, exit: String, now: Nanos) -> Nanos {
+        self.last_uptime = now.saturating_sub(self.started);
+        let was_stable = self.last_uptime >= STABLE;
+        self.is_revived &= !was_stable;
+        self.delay = if was_stable {
+            FIRST_DELAY
+        } else {
+            (self.delay * 2).clamp(FIRST_DELAY, LONGEST_DELAY)
+        };
+        self.restarts += 1;
+        self.last_exit = Some(exit);
+        self.delay
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Exit, ExitStatus, ExitStatusExt, Lifecycle, Nanos, Restart, Service};
+    use crate::container::Condition;
+
+    fn service(restart: Restart, has_booted: bool) -> Service {
+        Service { has_booted, ..Service::new(Lifecycle { restart, ..Lifecycle::default() }) }
+    }
+
+    #[test]
+    fn a_restart_policy_excuses_exit_codes_but_no_fatal_signal() {
+        let code = |code: i32| ExitStatus::from_raw(code << 8);
+        for (restart, has_booted, status, exit) in [
+            (Restart::No, false, code(0), Exit::Done),
+            (Restart::No, true, code(0), Exit::Crash),
+            (Restart::No, false, code(1), Exit::Crash),
+            (Restart::OnFailure(None), true, code(0), Exit::Crash),
+            (Restart::OnFailure(None), true, code(1), Exit::Restart),
+            (Restart::OnFailure(Some(0)), true, code(1), Exit::Crash),
+            (Restart::Always, true, code(0), Exit::Restart),
+            (Restart::Always, true, code(125), Exit::Crash),
+            (Restart::Always, true, code(128 + libc::SIGSEGV), Exit::Crash),
+            (Restart::Always, true, ExitStatus::from_raw(libc::SIGABRT), Exit::Crash),
+        ] {
+            assert_eq!(
+                service(restart, has_booted).classify(status, Nanos::ZERO),
+                exit,
+                "{restart:?} {status}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_revived_service_may_exit_until_its_dependencies_are_back() {
+        let (mut web, failure) = (service(Restart::No, true), ExitStatus::from_raw(1 << 8));
+        web.is_revived = true;
+        assert_eq!(web.classify(failure, Nanos::ZERO), Exit::Crash);
+        web.lifecycle.needs = vec![("db".to_owned(), Condition::Started)];
+        assert_eq!(web.classify(failure, Nanos::ZERO), Exit::Restart);
+        assert_eq!(web.classify(failure, Nanos::from_secs(10)), Exit::Crash);
+    }
+
+    #[test]
+    fn a_slow_crash_loop_is_not_steady() {
+        let (mut worker, at) = (service(Restart::Always, false), Nanos::from_secs);
+        assert!(!worker.may_be_looping(at(2)));
+        worker.restart(String::new(), at(4));
+        worker.started = at(4);
+        assert!(worker.may_be_looping(at(11)) && !worker.may_be_looping(at(12)));
+    }
+
+    #[test]
+    fn delays_double_until_it_stays_up() {
+        let mut service = service(Restart::Always, true);
+        let mut delay = |now| service.restart(String::new(), Nanos::from_secs(now)).as_millis();
+        let delays = [0, 0, 0, 0, 0, 0, 0, 10].map(&mut delay);
+        assert_eq!(delays, [100, 200, 400, 800, 1600, 3200, 3200, 100]);
+    }
+}

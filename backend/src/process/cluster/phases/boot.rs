@@ -1,0 +1,206 @@
+//! Boots a cluster: starts its nodes, and waits until they serve or says why they do not.
+
+use super::probe::{Prober, Served};
+use super::transport::Transport;
+use super::{boot_faults, setup, startup, suite, template};
+use crate::process::Arena;
+use crate::process::cluster::context::TICK;
+use crate::process::cluster::nodes::{Disk, Node, log_end};
+use crate::process::cluster::state::Cluster;
+use crate::process::launcher::{Group, Launcher, Site, Symptoms};
+use crate::process::sockets::listeners;
+use chaos::crash_reports::{Report, STILL_RUNNING};
+use chaos::plan::ClusterSpec;
+use chaos::world::WorldKind;
+use chaos_node::{Nanos, NodeId};
+use std::sync::Arc;
+use tokio::time::sleep;
+
+/// A longer wait for a CPU may be why a cluster was late.
+const LONG_WAIT: Nanos = Nanos::from_millis(500);
+
+/// A cluster in which no node runs yet. The error says why none can.
+pub fn prepare(
+    spec: ClusterSpec,
+    arena: Arena,
+    launcher: Arc<dyn Launcher>,
+    world: WorldKind,
+) -> (Cluster, Result<(), String>) {
+    let mut site =
+        Site { places: arena.places(&spec.target.options), spec, world, mounts: Vec::new(), arena };
+    let prepared =
+        launcher.prepare(&mut site).map_err(|error| format!("cannot prepare the nodes: {error}"));
+    (Cluster::new(site, launcher), prepared)
+}
+
+/// None if the cluster does not serve and that is its own failure. The error says why nothing can be tested.
+pub async fn boot(cluster: &mut Cluster) -> Result<Option<Served>, String> {
+    let (site, launcher) = (cluster.context.site.clone(), cluster.context.launcher.clone());
+    cluster
+        .start_surroundings()
+        .map_err(|error| format!("cannot prepare the surroundings of the nodes: {error}"))?;
+    let limits = cluster.context.site.world.limits(launcher.software().habits().storage);
+    let disks = Disk::all(&site, limits, &*launcher)
+        .map_err(|error| format!("cannot make the disks of nodes: {error}"))?;
+    cluster.nodes.iter_mut().zip(disks).for_each(|(node, disk)| node.disk = disk);
+    let (mut groups, mut since) = (launcher.groups(&site.spec).into_iter().peekable(), Nanos::ZERO);
+    while let Some(group) = groups.next() {
+        start(cluster, &group.nodes).await?;
+        if groups.peek().is_none() && !site.spec.faults.is_empty() {
+            boot_faults::inject_all(cluster).await?;
+            since =
+                cluster.faults.startup().iter().filter_map(|it| it.ended).max().unwrap_or(since);
+        }
+        match await_ready(cluster, &group, since).await {
+            Ok(()) => {}
+            Err(_) if is_disturbed(cluster) => return Ok(None),
+            Err(reason) => {
+                // Nothing was tested, so this is no crash. Nor is the exit of other nodes, which may follow.
+                if cluster.has_crashed() {
+                    cluster.end_nodes();
+                }
+                return Err(reason);
+            }
+        }
+    }
+    if cluster.nodes.iter().all(|node| node.service.is_none()) {
+        template::await_setup(cluster, since).await?;
+        return match set_up(cluster).await {
+            Ok(took) => probe(cluster, since + took, true).await,
+            Err(_) if is_disturbed(cluster) => Ok(None),
+            Err(reason) => Err(reason),
+        };
+    }
+    // Each step has its own time limit, because services state how long they take.
+    startup::start(cluster).await?;
+    set_up(cluster).await?;
+    template::await_setup(cluster, cluster.now()).await?;
+    startup::settle(cluster).await?;
+    probe(cluster, cluster.now(), true).await
+}
+
+/// Runs the user's setup, and then the suite without faults. Returns how long that took.
+async fn set_up(cluster: &mut Cluster) -> Result<Nanos, String> {
+    let (site, began) = (cluster.context.site.clone(), cluster.now());
+    let server = site.spec.target.server.as_ref();
+    let Some(server) = server.filter(|it| !it.setup.is_empty() || it.tests.is_some()) else {
+        return Ok(Nanos::ZERO);
+    };
+    // Without a lifecycle, only its port shows that a node has started.
+    let deadline = began + cluster.context.launcher.software().habits().boot_timeout;
+    let is_silent = |node: &Node| {
+        node.service.is_none()
+            && node.leaders().first().is_none_or(|pid| listeners(*pid).is_empty())
+    };
+    let serving = usize::from(site.spec.sessions.nodes);
+    while cluster.nodes.iter().take(serving).any(is_silent) && cluster.now() < deadline {
+        template::exited_early(cluster).map_or(Ok(()), Err)?;
+        cluster.until(sleep(TICK.into()), |_| false).await?;
+    }
+    setup::run(cluster, server).await?;
+    if let Some(command) = server.suite() {
+        suite::record(cluster, &command).await?;
+    }
+    Ok(cluster.now() - began)
+}
+
+/// Whether a fault hit the boot. A cluster that does not serve then has failed to recover from it.
+fn is_disturbed(cluster: &Cluster) -> bool {
+    cluster.faults.startup().iter().any(|fault| fault.applied.is_some())
+}
+
+/// Waits until the cluster serves, with the result of [`boot`]. Its time limit counts from `since`.
+pub async fn probe(
+    cluster: &mut Cluster,
+    since: Nanos,
+    is_first: bool,
+) -> Result<Option<Served>, String> {
+    let mut transport = Transport::new(&cluster.context.site, &cluster.context.launcher);
+    let mut prober = Prober::new(&mut transport, cluster.context.site.spec.sessions, since);
+    let probe = async move {
+        if is_first {
+            prober.complete().await?;
+        }
+        prober.serves().await
+    };
+    let probed = cluster.until(probe, Cluster::has_crashed).await?;
+    transport.malformed.take().into_iter().for_each(|reason| cluster.inconclusive(reason));
+    let served = match probed {
+        Some(Ok(served)) => served,
+        _ if is_disturbed(cluster) => return Ok(None),
+        failed => {
+            return not_serving(cluster, &failed.and_then(Result::err).unwrap_or_default())
+                .map_or(Ok(None), Err);
+        }
+    };
+    settle(cluster)?;
+    Ok(Some(served))
+}
+
+/// Flushes the disks of a cluster that serves, and gives them the latency of its seed.
+pub fn settle(cluster: &Cluster) -> Result<(), String> {
+    for node in cluster.nodes.iter() {
+        let settled =
+            node.disk.settle(cluster.context.site.spec.seed, node.leaders().first().copied());
+        settled.map_err(|error| format!("cannot sync the disks of nodes: {error}"))?;
+    }
+    Ok(())
+}
+
+async fn start(cluster: &mut Cluster, nodes: &[NodeId]) -> Result<(), String> {
+    for &node in nodes {
+        let delay = cluster.start(node)?;
+        if delay > Nanos::ZERO {
+            cluster.until(sleep(delay.into()), |_| false).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Waits until nodes that have started are ready. Its time limit counts from `since`.
+async fn await_ready(cluster: &mut Cluster, group: &Group, since: Nanos) -> Result<(), String> {
+    let Group { nodes, announces } = group;
+    if !announces {
+        nodes.iter().for_each(|node| cluster.node(*node).assume_ready());
+    }
+    let late = |cluster: &Cluster| nodes.iter().copied().find(|id| !cluster.nodes[*id].is_ready());
+    let exited_early = |node: &Node| !node.is_ready() && node.crashed().is_some();
+    let time = (since + cluster.context.launcher.software().habits().boot_timeout)
+        .saturating_sub(cluster.now());
+    let is_decided =
+        |cluster: &Cluster| late(cluster).is_none() || cluster.nodes.iter().any(exited_early);
+    cluster.until(sleep(time.into()), is_decided).await?;
+    let early = cluster.nodes.iter().find(|node| exited_early(node));
+    if let Some((node, crash)) = early.and_then(|node| Some((node.id, node.crashed()?))) {
+        let words = crash.telling_line().unwrap_or("it printed nothing");
+        return Err(format!("{node} ended before it was ready ({}): {words}", crash.status));
+    }
+    let (site, launcher) = (cluster.context.site.clone(), cluster.context.launcher.clone());
+    late(cluster).map_or(Ok(()), |node| Err(launcher.not_ready(&symptoms(cluster, &site, node))))
+}
+
+fn not_serving(cluster: &mut Cluster, why: &str) -> Option<String> {
+    let (site, launcher) = (cluster.context.site.clone(), cluster.context.launcher.clone());
+    let reason = launcher.not_serving(why, &symptoms(cluster, &site, NodeId(1)))?;
+    let ends = site.spec.node_ids().zip(cluster.end_nodes());
+    let mut crashes =
+        ends.filter_map(|(node, end)| Some((node, end.record.crashed?, end.record.stderr)));
+    Some(match crashes.next() {
+        Some((node, crash, _)) if crash.status == STILL_RUNNING => {
+            let report = Report::all(&crash.last_words).next().map(|report| report.headline());
+            format!("{node} crashed before the cluster served: {}", report.unwrap_or_default())
+        }
+        Some((node, _, log)) => {
+            format!("{node} ended before the cluster served{}", log_end(log.trim_end()))
+        }
+        None => reason,
+    })
+}
+
+fn symptoms<'a>(cluster: &mut Cluster, site: &'a Site, id: NodeId) -> Symptoms<'a> {
+    cluster.measure();
+    let is_overloaded = cluster.lag.longest() > LONG_WAIT;
+    let node = cluster.node(id);
+    let listens_on = node.leaders().first().map(|pid| listeners(*pid)).unwrap_or_default();
+    Symptoms { place: site.place(id), log: node.log_end(), listens_on, is_overloaded }
+}

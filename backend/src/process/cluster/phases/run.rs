@@ -1,0 +1,367 @@
+//! Runs a plan on a booted cluster: passes events to the driver, and executes its commands.
+
+use super::checkpoints::{self, Change, Source};
+use super::probe::{Prober, Served};
+use super::transport::Transport;
+use super::{health, suite, template};
+use crate::process::cluster::context::{Context, News, Timer};
+use crate::process::cluster::faults::watch_points;
+use crate::process::cluster::nodes::affects_syncs;
+use crate::process::cluster::state::Cluster;
+use chaos::client::Attempt;
+use chaos::driver::{Alarm, Booted, Command, Driver, Event, Task};
+use chaos::notes::{Exchange, Note};
+use chaos::plan::template::{CommandKind, Template};
+use chaos::plan::{Plan, PlannedFault, Property};
+use chaos_node::{Nanos, Reply, Value};
+use chaos_property::{Execution, Phases};
+use std::collections::BTreeMap;
+use std::io;
+use tokio::task::JoinSet;
+
+struct Run<'a, 'p> {
+    cluster: &'a mut Cluster,
+    driver: &'a mut Driver<'p>,
+    checkpoints: Option<Checkpoints<'a>>,
+    template: Option<&'p Template>,
+    /// By the number of the client, unless a task has it.
+    transports: BTreeMap<usize, Transport>,
+    /// Each returns a client's transport, with the result of an attempt or after the restart of its program.
+    tasks: JoinSet<(usize, Transport, Option<Attempt>)>,
+}
+
+/// Why a run stops handling events.
+#[derive(PartialEq, Eq)]
+enum Pause {
+    Checkpoint,
+    /// With the baseline, or with the plan.
+    Done,
+}
+
+/// Where the rest of a plan comes from.
+struct Checkpoints<'a> {
+    source: &'a mut Source<'a>,
+    alarm: checkpoints::Alarm,
+}
+
+/// With a source, the plan is only a head. The driver is left in `driver`, so that a run can be [finished](finish)
+/// however it ends.
+pub async fn run<'p>(
+    cluster: &mut Cluster,
+    plan: &'p Plan,
+    served: Served,
+    source: Option<&mut Source<'_>>,
+    driver: &mut Option<Driver<'p>>,
+) -> Result<(), String> {
+    let reads = served.read_time * plan.last_reads().len() as u64;
+    if reads > plan.recovery && plan.checks.contains(&Property::RECOVERY) {
+        let (recovery, enough) = (plan.recovery, reads.as_millis().div_ceil(1_000) * 2);
+        return Err(format!(
+            "even without faults, reading all keys takes longer than `recovery` ({recovery}): try `recovery: {enough}s`"
+        ));
+    }
+    let template = plan.template.as_ref();
+    let has_ending = template.is_some_and(Template::has_ending);
+    let listening =
+        if has_ending && !plan.target.has_containers() { template::listening(cluster) } else { 0 };
+    template::run(cluster, plan, CommandKind::First).await?;
+    suite::start_early(cluster, plan).await?;
+    if plan.target.server.is_some() {
+        cluster.nodes.find_name_servers();
+    }
+    announce(cluster, &plan.faults, 0);
+    let transports = connect(cluster, plan, served).await?;
+    let launcher = cluster.context.launcher.clone();
+    let habits = launcher.software().habits();
+    let booted = Booted {
+        sessions: served.sessions,
+        limits: cluster.context.site.world.limits(habits.storage),
+        profile: habits.profile,
+        can: &|f| launcher.software().can(f),
+        deduplicates: habits.deduplicates,
+        has_slow_reads: !habits.is_light,
+    };
+    let driver = driver.insert(Driver::new(plan, &booted));
+    let checkpoints = match source {
+        Some(source) => {
+            Some(Checkpoints { source, alarm: checkpoints::Alarm::new().map_err(no_checkpoint)? })
+        }
+        None => None,
+    };
+    Run { cluster, driver, checkpoints, template, transports, tasks: JoinSet::new() }
+        .drive()
+        .await?;
+    for task in driver.last_tasks() {
+        match task {
+            Task::Interrupt => template::interrupt(cluster).await?,
+            Task::AwaitHealth(deadline) => {
+                health::recover(cluster, deadline).await?;
+                template::await_listeners(cluster, listening, deadline).await?;
+            }
+            Task::Run(kind) => template::run(cluster, plan, kind).await?,
+            Task::Suite(deadline) => suite::repeat(cluster, plan, deadline).await?,
+        }
+    }
+    Ok(())
+}
+
+/// Prepares links and disks for the faults from the index `new` on.
+fn announce(cluster: &Cluster, faults: &[PlannedFault], new: usize) {
+    let first = faults.iter().position(|it| it.fault.trouble().is_some_and(affects_syncs));
+    if let Some(fault) = first.filter(|first| *first >= new) {
+        cluster.nodes.iter().for_each(|node| node.disk.expect(fault));
+    }
+    cluster
+        .context
+        .site
+        .arena
+        .with_links(|links, _| links.name_faults(faults.iter().map(|it| it.draw)));
+}
+
+#[allow(clippy::needless_pass_by_value, reason = "for `map_err`")]
+fn no_checkpoint(error: io::Error) -> String {
+    format!("cannot read the next part of the plan: {error}")
+}
+
+/// The transports of the plan's clients and of the reader. A client program may take long to start, so each has
+/// responded once.
+async fn connect(
+    cluster: &mut Cluster,
+    plan: &Plan,
+    served: Served,
+) -> Result<BTreeMap<usize, Transport>, String> {
+    let mut starting = JoinSet::new();
+    for client in (0..plan.clients.len()).chain([plan.clients.len() + 1]) {
+        let mut transport = Transport::new(&cluster.context.site, &cluster.context.launcher);
+        starting.spawn_local(async move {
+            let began = transport.site.arena.now();
+            // The history shows what becomes of a client without a response.
+            if transport.program.is_some()
+                && Prober::new(&mut transport, served.sessions, began).read().await.is_ok()
+            {
+                transport.program = Some(transport.site.arena.now().saturating_sub(began));
+            }
+            (client, transport)
+        });
+    }
+    Ok(cluster.until(starting.join_all(), |_| false).await?.into_iter().flatten().collect())
+}
+
+impl Run<'_, '_> {
+    async fn drive(mut self) -> Result<(), String> {
+        self.record_baseline().await?;
+        let Cluster { context, nodes, lag, .. } = self.cluster;
+        lag.reset(context, nodes);
+        watch_points(context, nodes)
+            .map_err(|error| format!("cannot watch I/O points: {error}"))?;
+        let ready = self.cluster.now();
+        self.driver.start(ready);
+        while self.checkpoint(ready)? && self.work().await? == Pause::Checkpoint {}
+        Ok(())
+    }
+
+    async fn record_baseline(&mut self) -> Result<(), String> {
+        self.pass_news()?;
+        self.driver.record_baseline(self.cluster.now());
+        self.work().await?;
+        // The faults would break them, and the final reads would find out.
+        let connected = self.transports.values_mut().filter(|it| it.program.is_none());
+        connected.for_each(Transport::disconnect);
+        Ok(())
+    }
+
+    async fn work(&mut self) -> Result<Pause, String> {
+        loop {
+            self.pass_news()?;
+            self.pass(Event::Poll(self.cluster.context.recorder.sent()))?;
+            if self.driver.is_idle() || self.driver.is_over(self.cluster.now()) {
+                return Ok(Pause::Done);
+            } else if self.cluster.context.events.has_news() {
+                continue;
+            }
+            tokio::select! {
+                biased;
+                Some(rung) = async { Some(self.checkpoints.as_ref()?.alarm.rung().await) } => {
+                    return rung.map(|()| Pause::Checkpoint).map_err(no_checkpoint);
+                }
+                Some(ended) = self.tasks.join_next() => {
+                    let (client, mut transport, attempt) =
+                        ended.map_err(|error| format!("a client failed: {error}"))?;
+                    transport.malformed.take().into_iter().for_each(|reason| self.cluster.inconclusive(reason));
+                    self.transports.insert(client, transport);
+                    self.pass(attempt.map_or(Event::Alarm(Alarm::Client(client)), |attempt| Event::Attempt { client, attempt }))?;
+                }
+                stepped = self.cluster.step() => stepped?,
+            }
+        }
+    }
+
+    /// Takes the next input. False if it ends the run.
+    fn checkpoint(&mut self, ready: Nanos) -> Result<bool, String> {
+        let Some(Checkpoints { source, alarm }) = &mut self.checkpoints else { return Ok(true) };
+        let (change, next) = source().map_err(no_checkpoint)?;
+        let arena = &self.cluster.context.site.arena;
+        match change {
+            Change::Part(part) => {
+                let known = self.driver.faults().len();
+                self.driver.extend(self.cluster.now(), part);
+                if self.driver.faults().len() > known {
+                    announce(self.cluster, self.driver.faults(), known);
+                }
+            }
+            Change::Branch { seed, keep } => {
+                arena.with_links(|links, _| links.reseed(seed));
+                self.driver.keep(keep);
+            }
+            Change::End => return Ok(false),
+        }
+        alarm.set(arena.epoch() + ready + next).map_err(no_checkpoint)?;
+        Ok(true)
+    }
+
+    fn pass_news(&mut self) -> Result<(), String> {
+        while let Some(news) = self.cluster.context.events.take_news() {
+            match news {
+                News::Alarm(Alarm::Client(client))
+                    if self.transports.get(&client).is_none_or(Transport::needs_restart) =>
+                {
+                    let mut transport = self.take_transport(client);
+                    self.tasks.spawn_local(async move {
+                        if transport.needs_restart() {
+                            transport.restart().await;
+                        }
+                        (client, transport, None)
+                    });
+                }
+                News::Alarm(alarm) => self.pass(Event::Alarm(alarm))?,
+                News::Held { fault } => self.pass(Event::Held { fault })?,
+                News::Slept { client } => {
+                    self.pass(Event::Attempt { client, attempt: Attempt::Elapsed })?;
+                }
+                News::Exited { client, code } => {
+                    let killed = || Reply::Info("it was killed or inconclusive".to_owned());
+                    let reply = code.map_or_else(killed, |code| Reply::Ok(Value::Int(code.into())));
+                    self.pass(Event::Attempt { client, attempt: Attempt::Answered(reply) })?;
+                }
+                News::Down { node, crashed } => self.pass(Event::Down { node, crashed })?,
+                News::Executed { fault, node } => self.pass(Event::Executed { fault, node })?,
+                News::Observed { index, is_current } => {
+                    let (now, traced) =
+                        (self.cluster.now(), &self.cluster.context.recorder.trace()[index]);
+                    self.driver.on(
+                        now,
+                        Event::Observed {
+                            node: traced.node,
+                            observation: &traced.observation,
+                            is_current,
+                        },
+                    );
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Passes an event to the driver, unless it comes too late, and executes all commands.
+    fn pass(&mut self, event: Event<'_>) -> Result<(), String> {
+        let now = self.cluster.now();
+        if !self.driver.is_over(now) {
+            self.driver.on(now, event);
+        }
+        while let Some(command) = self.driver.command() {
+            let (at, news) = match command {
+                Command::Wake { at, alarm } => (at, News::Alarm(alarm)),
+                Command::Sleep { client, until } => (until, News::Slept { client }),
+                Command::Send { client, request, .. } if let Some(template) = self.template => {
+                    let command = template.named(&request.op.f);
+                    let command = command
+                        .ok_or_else(|| format!("the template has no command `{}`", request.op.f))?;
+                    let Cluster { context, nodes, commands, .. } = self.cluster;
+                    if let Err(why) =
+                        commands.start(context, nodes, command, &template.env, Some(client))
+                    {
+                        self.driver
+                            .on(now, Event::Attempt { client, attempt: Attempt::Refused(why) });
+                    }
+                    continue;
+                }
+                Command::Send { client, node, request, until } => {
+                    let mut transport = self.take_transport(client);
+                    self.tasks.spawn_local(async move {
+                        let attempt = transport.attempt(node, request, until).await;
+                        (client, transport, Some(attempt))
+                    });
+                    continue;
+                }
+                Command::Disconnect { client } => {
+                    self.transports.get_mut(&client).into_iter().for_each(Transport::disconnect);
+                    continue;
+                }
+                Command::Inject(order) => {
+                    self.cluster.inject(self.driver.faults(), order, now)?;
+                    continue;
+                }
+                Command::GiveUp(reason) => return Err(reason),
+                Command::Note(node, note) => {
+                    self.cluster.note(node, note);
+                    continue;
+                }
+                Command::Completed { client, event, note, .. } => {
+                    self.note_exchange(client, event);
+                    note.into_iter().for_each(|(node, note)| self.cluster.note(node, note));
+                    continue;
+                }
+            };
+            let now = self.cluster.now();
+            self.cluster.context.events.set(now, at, Timer::Driver(news));
+        }
+        Ok(())
+    }
+
+    /// Keeps the last request of an operation that is in the history.
+    fn note_exchange(&mut self, client: usize, event: Option<u64>) {
+        let transcript = self.transports.get_mut(&client).and_then(|it| it.transcript.take());
+        if let Some((event, (node, (request, response)))) = event.zip(transcript) {
+            self.cluster
+                .note(node, Note::Exchange(Exchange { event, request, response }).observation());
+        }
+    }
+
+    /// The clients of a script come without one.
+    fn take_transport(&mut self, client: usize) -> Transport {
+        let Context { site, launcher, .. } = &self.cluster.context;
+        self.transports.remove(&client).unwrap_or_else(|| Transport::new(site, launcher))
+    }
+}
+
+/// Kills the cluster and collects what happened.
+pub fn finish(mut cluster: Cluster, driver: Option<Driver<'_>>) -> Execution {
+    let end = cluster.now();
+    let unserved =
+        Execution { phases: Phases { end, ..Phases::default() }, ..Execution::default() };
+    let planned =
+        driver.as_ref().map_or(&*cluster.context.site.spec.faults, Driver::faults).to_vec();
+    let driven = driver.map_or(unserved, |driver| driver.finish(end));
+    let nodes = cluster.end_nodes();
+    let context = &mut cluster.context;
+    let faults = cluster.faults.effects(context, &mut cluster.nodes, &planned, driven.faults);
+    cluster.nodes.record_forbidden_lines(context);
+    for declaration in context.assertions.declarations() {
+        context.recorder.reach(declaration);
+    }
+    cluster.lag.record(context.events.overdue(end));
+    let mut execution = cluster.context.recorder.complete(Execution {
+        faults,
+        messages: cluster.surroundings.take_messages(),
+        traffic: cluster.context.site.arena.with_links(|links, _| links.totals().into()),
+        node_cpu: nodes.iter().map(|end| end.cpu).sum(),
+        nodes: nodes.into_iter().map(|end| end.record).collect(),
+        lag: cluster.lag.longest(),
+        lost: cluster.context.site.arena.lost(),
+        ..driven
+    });
+    if execution.trouble.is_none() && !cluster.context.site.spec.has_template {
+        execution.trouble = cluster.context.launcher.software().doubt(&execution);
+    }
+    execution
+}

@@ -1,0 +1,135 @@
+//! Runs the test commands that come before and after the faults, and waits until the nodes are ready for them.
+
+use crate::process::cluster::commands::Finished;
+use crate::process::cluster::context::TICK;
+use crate::process::cluster::nodes::Node;
+use crate::process::cluster::state::Cluster;
+use crate::process::sockets::listeners;
+use chaos::notes::{CommandEnd, CommandResult, Note};
+use chaos::plan::Plan;
+use chaos::plan::template::{CommandKind, TestCommand};
+use chaos_node::{Nanos, NodeId};
+use std::collections::BTreeMap;
+use std::future::pending;
+use tokio::time::sleep;
+
+/// How long a cluster without templates may take for a `setup_complete`, which may never come.
+const OPTIONAL_SETUP: Nanos = Nanos::from_secs(15);
+
+/// Waits until a cluster without clients says that it is ready for tests.
+pub(super) async fn await_setup(cluster: &mut Cluster, since: Nanos) -> Result<(), String> {
+    let site = cluster.context.site.clone();
+    let Some(server) = site
+        .spec
+        .target
+        .server
+        .as_ref()
+        .filter(|it| it.client.is_none() && it.test.is_none() && it.tests.is_none())
+    else {
+        return Ok(());
+    };
+    let is_local = server.template_directory().is_some();
+    let announces = server.ready.is_some() || server.roles.iter().any(|role| role.ready.is_some());
+    cluster.context.read_assertions();
+    let is_required = site.spec.has_template;
+    if announces
+        || (is_local && server.has_containers())
+        || !(is_required || cluster.context.assertions.has_sdk())
+    {
+        return Ok(());
+    }
+    let timeout = cluster.context.launcher.software().habits().boot_timeout;
+    let deadline = if is_required { since + timeout } else { cluster.now() + OPTIONAL_SETUP };
+    while !(cluster.context.assertions.is_set_up()
+        || (is_local && listening(cluster) == cluster.nodes.len()))
+    {
+        if let Some(reason) = exited_early(cluster) {
+            return Err(reason);
+        } else if cluster.now() > deadline && is_required {
+            return Err(format!(
+                "no node sent `setup_complete` within {timeout}: raise `patience`, or name a log line in `ready`"
+            ));
+        } else if cluster.now() > deadline {
+            break;
+        }
+        cluster.until(sleep(TICK.into()), |_| false).await?;
+    }
+    Ok(())
+}
+
+/// Ends the boot if a node has exited. Nothing was tested, so that is no crash.
+pub(super) fn exited_early(cluster: &mut Cluster) -> Option<String> {
+    let node = cluster.nodes.iter().find(|node| node.crashed().is_some())?;
+    let reason = format!("{} exited before the setup was complete{}", node.id, node.log_end());
+    cluster.end_nodes();
+    Some(reason)
+}
+
+/// The number of nodes that listen on a port.
+pub(super) fn listening(cluster: &Cluster) -> usize {
+    let listens = |node: &&Node| node.leaders().iter().any(|pid| !listeners(*pid).is_empty());
+    cluster.nodes.iter().filter(listens).count()
+}
+
+/// Waits until so many nodes listen again, or the time is over.
+pub(super) async fn await_listeners(
+    cluster: &mut Cluster,
+    count: usize,
+    deadline: Nanos,
+) -> Result<(), String> {
+    while listening(cluster) < count && cluster.now() < deadline {
+        cluster.until(sleep(TICK.into()), |_| false).await?;
+    }
+    Ok(())
+}
+
+/// Runs the plan's command of this kind, if it has one. Later commands would fail without it, so the run ends if it has no result.
+pub(super) async fn run(
+    cluster: &mut Cluster,
+    plan: &Plan,
+    kind: CommandKind,
+) -> Result<(), String> {
+    let Some((template, command)) =
+        plan.template.as_ref().and_then(|it| Some((it, it.of_kind(kind)?)))
+    else {
+        return Ok(());
+    };
+    // It may assume that all drivers have finished.
+    if kind == CommandKind::Finally && cluster.commands.has_unfinished() {
+        let (name, result) = (command.name.clone(), CommandResult::Skipped);
+        let end = CommandEnd { command: name, client: None, is_setup: false, result };
+        cluster.note(command.node.unwrap_or(NodeId(1)), Note::Command(end).observation());
+        return Ok(());
+    }
+
+    let name = &command.name;
+    match execute(cluster, command, &template.env).await?.end.result {
+        CommandResult::Inconclusive(reason) => Err(reason),
+        CommandResult::Interrupted => Err(format!("`{name}` was killed with its container")),
+        _ => Ok(()),
+    }
+}
+
+/// Runs a command while no other one does.
+pub(super) async fn execute(
+    cluster: &mut Cluster,
+    command: &TestCommand,
+    env: &BTreeMap<String, String>,
+) -> Result<Finished, String> {
+    cluster
+        .commands
+        .start(&mut cluster.context, &mut cluster.nodes, command, env, None)
+        .map_err(|why| format!("`{}` did not run: {why}", command.name))?;
+    finish(cluster).await?;
+    Ok(cluster.commands.take_last().expect("it has ended"))
+}
+
+/// Kills the commands that still run.
+pub(super) async fn interrupt(cluster: &mut Cluster) -> Result<(), String> {
+    cluster.commands.interrupt();
+    finish(cluster).await
+}
+
+async fn finish(cluster: &mut Cluster) -> Result<(), String> {
+    cluster.until(pending::<()>(), |cluster| cluster.commands.is_idle()).await.map(drop)
+}

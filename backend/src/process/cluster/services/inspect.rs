@@ -1,0 +1,67 @@
+//! What a service shows at this moment: its ports and processes, and why it is down.
+
+use crate::process::cluster::nodes::{Node, Service};
+use crate::process::family::family;
+use crate::process::sockets::listeners;
+use crate::process::stat::program;
+use chaos_node::Nanos;
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
+/// How often services are inspected while chaos waits for them.
+pub const POLL: Nanos = Nanos::from_millis(200);
+/// From here on Linux chooses ports, and another one at each start.
+const EPHEMERAL: u16 = 32_768;
+
+/// The error says why a node is not healthy yet.
+pub type Health = Result<(), String>;
+
+/// Ids with the names of their programs.
+pub type Processes = BTreeSet<(i32, String)>;
+
+pub fn service(node: &Node) -> &Service {
+    node.service.as_ref().expect("all nodes of a cluster are services, or none")
+}
+
+/// Why a node does not run, or not for long.
+pub fn exit(node: &Node) -> String {
+    match (node.crashed(), &service(node).last_exit) {
+        (Some(crash), _) => format!(
+            "it exited ({}): {}",
+            crash.status,
+            crash.telling_line().unwrap_or("it printed nothing")
+        ),
+        (None, Some(exit)) => {
+            format!("it exited {} times, last with {exit}", service(node).restarts)
+        }
+        (None, None) => "it does not run".to_owned(),
+    }
+}
+
+/// Why a port of a node cannot be reached.
+pub fn closed(node: &Node, port: u16) -> String {
+    let others: Vec<String> = addresses(node).iter().map(SocketAddr::to_string).collect();
+    match others.is_empty() {
+        true => format!("it does not listen on port {port}{}", node.log_end()),
+        false => format!("it does not listen on 0.0.0.0:{port}, but on {}", others.join(", ")),
+    }
+}
+
+fn addresses(node: &Node) -> BTreeSet<SocketAddr> {
+    node.leaders().first().copied().map(listeners).unwrap_or_default()
+}
+
+/// The fixed ports on which other nodes can reach it.
+pub fn ports(node: &Node) -> BTreeSet<u16> {
+    let reachable =
+        addresses(node).into_iter().filter(|it| !it.ip().is_loopback()).map(|it| it.port());
+    reachable
+        .filter(|port| *port < EPHEMERAL || service(node).lifecycle.ports.contains(port))
+        .collect()
+}
+
+/// The programs below the process that chaos started. Forks come and go with connections, and `sleep` does no work.
+pub fn processes(node: &Node) -> Processes {
+    let below = node.leaders().into_iter().flat_map(|leader| family(leader).into_iter().skip(1));
+    below.filter_map(|pid| Some((pid, program(pid).filter(|name| name != "sleep")?))).collect()
+}

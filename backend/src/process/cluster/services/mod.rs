@@ -1,0 +1,121 @@
+//! Watches the nodes that are services: their health checks, limits and traffic.
+
+mod activity;
+mod healthcheck;
+pub(super) mod inspect;
+mod limits;
+
+use super::context::Context;
+use super::nodes::{Node, Nodes};
+use crate::process::sockets::segments_sent;
+use activity::Activity;
+use chaos::notes::ServiceState;
+use chaos_node::{Nanos, NodeId};
+use healthcheck::HealthCheck;
+use inspect::{Health, Processes, exit, ports, service};
+use limits::{OutOfMemory, Usage};
+use std::collections::BTreeMap;
+
+pub(super) struct Services {
+    monitors: BTreeMap<NodeId, Monitor>,
+    /// Whether chaos waits for health checks to pass, and so runs them more often.
+    awaits_health: bool,
+}
+
+#[derive(Default)]
+struct Monitor {
+    health: HealthCheck,
+    usage: Usage,
+    activity: Activity,
+}
+
+impl Services {
+    pub(super) fn new(nodes: &Nodes) -> Services {
+        let monitors = nodes.iter().map(|node| (node.id, Monitor::default())).collect();
+        Services { monitors, awaits_health: true }
+    }
+
+    fn monitor(&mut self, id: NodeId) -> &mut Monitor {
+        self.monitors.entry(id).or_default()
+    }
+
+    /// A node is about to start.
+    pub(super) fn reset(&mut self, id: NodeId, now: Nanos) {
+        let monitor = self.monitor(id);
+        (monitor.health, monitor.usage) = (HealthCheck::new(now), Usage::default());
+    }
+
+    /// From now on health checks run at their own intervals.
+    pub(super) fn booted(&mut self) {
+        self.awaits_health = false;
+    }
+
+    /// Forgets the results of all health checks, and runs them often until they pass.
+    pub(super) fn await_health(&mut self, now: Nanos) {
+        for monitor in self.monitors.values_mut() {
+            monitor.health = HealthCheck::new(now);
+        }
+        self.awaits_health = true;
+    }
+
+    pub(super) fn check_health(&mut self, context: &mut Context, nodes: &mut Nodes) {
+        let is_awaited = self.awaits_health;
+        for node in nodes.iter_mut() {
+            self.monitor(node.id).health.tick(context, node, is_awaited);
+        }
+    }
+
+    /// The caller must kill a node that is out of memory. An error ends the run.
+    pub(super) fn enforce_limits(
+        &mut self,
+        context: &Context,
+        nodes: &mut Nodes,
+        id: NodeId,
+    ) -> Result<Option<OutOfMemory>, String> {
+        limits::check_disk(context, nodes, id)?;
+        Ok(self.monitor(id).usage.enforce(context, &mut nodes[id]))
+    }
+
+    /// Whether a node is a finished job, or runs, has what `listens` stands for, and passes its health check.
+    pub(super) fn health(&self, node: &Node, listens: Health, now: Nanos) -> Health {
+        let service = service(node);
+        if service.is_done {
+            return Ok(());
+        } else if !node.has_processes() || service.may_be_looping(now) {
+            return Err(exit(node));
+        }
+        // First the port: while a database initializes itself, a temporary server passes the usual checks.
+        listens?;
+        service.lifecycle.check.as_ref().map_or(Ok(()), |_| self.monitors[&node.id].health.status())
+    }
+
+    /// Samples the traffic of the nodes without ports. With `restarts` they forget what came before.
+    pub(super) fn sample_activity(&mut self, nodes: &Nodes, restarts: bool, now: Nanos) {
+        for node in nodes.iter() {
+            if !node.service.as_ref().is_some_and(|it| it.baseline.ports.is_empty()) {
+                continue;
+            }
+            let activity = &mut self.monitor(node.id).activity;
+            if restarts {
+                *activity = Activity::default();
+            }
+            if let Some(segments) = node.leaders().first().copied().and_then(segments_sent) {
+                activity.sample(segments, now);
+            }
+        }
+    }
+
+    /// The state of a node that has these processes.
+    pub(super) fn state(&self, node: &Node, processes: Processes) -> ServiceState {
+        let mut state = ServiceState {
+            is_job: service(node).is_done,
+            ports: ports(node),
+            polls: !service(node).is_done
+                && service(node).baseline.ports.is_empty()
+                && self.monitors[&node.id].activity.is_sustained(),
+            ..ServiceState::default()
+        };
+        processes.into_iter().for_each(|(_, name)| *state.programs.entry(name).or_default() += 1);
+        state
+    }
+}
