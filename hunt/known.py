@@ -50,6 +50,7 @@ class Bug:
     runs: int = 20
     elusive: bool = False
     shrink: str = "5m"
+    generic: bool = True
 
 
 class NotTried(Exception):
@@ -257,6 +258,10 @@ def generic_table(bugs: dict[str, Bug]) -> int:
     tried: list[tuple[bool, list[bool]]] = []
     for name, bug in bugs.items():
         by_design = bug.what.endswith("(by design)")
+        if not bug.generic:
+            tried.append((by_design, [False] * len(modes)))
+            row(name, *["**not counted**"] * len(modes))
+            continue
         inputs = (bug, options.seed, options.seconds, digest(Path(options.chaos)), digest(ROOT / bug.workload))
         try:
             outs = {options.out / f"{mode}-{name}": flags for mode, flags in modes.items()}
