@@ -37,6 +37,11 @@ pub(super) fn last_reads<'a>(run: &Run<'a>) -> Result<LastReads<'a>, String> {
     })
 }
 
+/// The node that responded to an operation.
+pub(super) fn node<'a>(operation: &Operation<'a>) -> &'a str {
+    operation.end.and_then(|end| end.node.as_deref()).unwrap_or("a node")
+}
+
 /// The operations on each key. Every key is an object of its own.
 pub(super) fn by_key<'a>(timeline: &Timeline<'a>) -> BTreeMap<Value, Vec<Operation<'a>>> {
     let mut keys: BTreeMap<Value, Vec<Operation<'a>>> = BTreeMap::new();
@@ -53,24 +58,27 @@ impl<'a> LastReads<'a> {
         &rest[..rest.partition_point(|(_, read)| read.key() == *key)]
     }
 
-    /// The first refutation of a key's last reads, or else `Unknown` if a key has none. None if all keys pass.
-    pub(super) fn judge_each_key(
+    /// The first violation in a key's last reads, or else `Unknown` if a key has no read or no verdict. None if all
+    /// keys pass.
+    pub(super) fn judge_each_key<T>(
         &self,
-        keys: &BTreeMap<Value, Vec<Operation<'a>>>,
-        refute: impl Fn(&[Operation<'a>], &LastReads<'a>) -> Option<Verdict>,
+        keys: &BTreeMap<Value, T>,
+        judge: impl Fn(&T, &LastReads<'a>) -> Option<Verdict>,
     ) -> Option<Verdict> {
-        let mut unread = None;
-        for (key, operations) in keys {
+        let mut unknown = None;
+        for (key, object) in keys {
             let reads = self.of_key(key).to_vec();
             if reads.is_empty() {
-                unread = Some(key);
-            } else if let Some(refuted) = refute(operations, &LastReads { reads, ..*self }) {
-                return Some(refuted);
+                let reason = format!("no node responded to a read of {key} after the last fault");
+                unknown = Some(Verdict::Unknown(reason));
+                continue;
+            }
+            match judge(object, &LastReads { reads, ..*self }) {
+                violated @ Some(Verdict::Invalid(_)) => return violated,
+                other => unknown = other.or(unknown),
             }
         }
-        unread.map(|key| {
-            Verdict::Unknown(format!("no node responded to a read of {key} after the last fault"))
-        })
+        unknown
     }
 
     /// When they happened, in words.

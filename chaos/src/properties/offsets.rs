@@ -6,11 +6,11 @@
 
 use super::evidence::At;
 use super::evidence::listed;
-use super::last_reads::{LastReads, last_reads};
+use super::last_reads::{LastReads, last_reads, node};
 use chaos_checker::Value;
+use chaos_checker::maelstrom::guarantees::log::{self, Conflict, Jump, reordered_sends};
 use chaos_node::Nanos;
 use chaos_property::{Definition, Operation, Run, Timeline, Verdict};
-use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
 pub(super) static PROPERTY: Definition = Definition {
@@ -24,19 +24,18 @@ pub(super) static PROPERTY: Definition = Definition {
     check,
 };
 
-/// What clients know of a log: the first operation that showed each offset, with its message.
-type Log<'a> = BTreeMap<i64, (&'a Value, Operation<'a>)>;
-type Logs<'a> = BTreeMap<Value, Log<'a>>;
+type Entry<'a> = log::Entry<'a, Operation<'a>>;
+type Logs<'a> = log::Logs<'a, Operation<'a>>;
 
 fn check(run: &Run<'_>) -> Verdict {
     let logs = match logs(run.timeline) {
-        Ok(logs) if logs.is_empty() => {
+        Ok(logs) if logs.entries().next().is_none() => {
             return Verdict::Unknown("no client sent or read a message".to_owned());
         }
         Ok(logs) => logs,
         Err(refuted) => return refuted,
     };
-    let order = out_of_order(run.timeline).or_else(|| committed_too_far(run.timeline));
+    let order = out_of_order(run.timeline, &logs).or_else(|| committed_too_far(run.timeline));
     if let Some(refuted) = order.or_else(|| sent_backwards(run.timeline)) {
         return refuted;
     }
@@ -52,13 +51,13 @@ fn check(run: &Run<'_>) -> Verdict {
 /// The answer to a read: where it begins, and the messages with their offsets.
 struct Answer<'a> {
     from: i64,
-    messages: Vec<(i64, &'a Value)>,
+    messages: Vec<Entry<'a>>,
 }
 
 fn answer<'a>(read: &Operation<'a>) -> Option<Answer<'a>> {
     let [from, messages] = read.ok()?.value.as_list()? else { return None };
     let message = |pair: &'a Value| match pair.as_list()? {
-        [offset, message] => Some((offset.as_int()?, message)),
+        [offset, message] => Some(Entry::new(key(read), offset.as_int()?, message, *read)),
         _ => None,
     };
     Some(Answer {
@@ -67,8 +66,22 @@ fn answer<'a>(read: &Operation<'a>) -> Option<Answer<'a>> {
     })
 }
 
-fn node<'a>(operation: &Operation<'a>) -> &'a str {
-    operation.end.and_then(|end| end.node.as_deref()).unwrap_or("a node")
+impl<'a> Answer<'a> {
+    /// Each message, after the offset that the consumer had reached before it.
+    fn steps(&self) -> impl Iterator<Item = (i64, &Entry<'a>)> {
+        let offsets = self.messages.iter().map(|entry| entry.offset);
+        std::iter::once(self.from.saturating_sub(1)).chain(offsets).zip(&self.messages)
+    }
+}
+
+fn key<'a>(operation: &Operation<'a>) -> &'a Value {
+    operation.call.key.as_ref().unwrap_or(&Value::Nil)
+}
+
+/// The entry of an acknowledged `send`.
+fn sent<'a>(send: &Operation<'a>) -> Option<Entry<'a>> {
+    let offset = send.ok()?.value.as_int()?;
+    (send.call.f == "send").then(|| Entry::new(key(send), offset, &send.call.value, *send))
 }
 
 /// All reads, with their answers.
@@ -79,77 +92,54 @@ fn reads<'a>(timeline: &'a Timeline<'a>) -> impl Iterator<Item = (Operation<'a>,
 /// The logs as all clients together saw them, or why they cannot be.
 fn logs<'a>(timeline: &'a Timeline<'a>) -> Result<Logs<'a>, Verdict> {
     let sends = timeline.operations.iter().filter(|operation| operation.call.f == "send");
-    let sent: FxHashMap<&Value, Operation<'a>> =
-        sends.map(|send| (&send.call.value, *send)).collect();
-    let (mut logs, mut offsets) = (Logs::new(), FxHashMap::default());
-    let mut place = |operation: Operation<'a>, offset: i64, message: &'a Value| {
-        let key = operation.key();
-        let refute = |flaw, summary, other: &Operation<'_>| {
-            Err(Verdict::contradicted(flaw, summary, &[other, &operation]))
-        };
-        let of = |known: &Operation<'_>| format!("{} and {}", node(known), node(&operation));
-        match sent.get(message) {
-            None => {
-                let summary =
-                    format!("{} has {message} in {key}, which no client sent", node(&operation));
-                return refute("invented-message", summary, &operation);
-            }
-            Some(send) if send.failed() => {
-                let summary =
-                    format!("{} has {message}, although its `send` failed", node(&operation));
-                return refute("failed-message", summary, send);
-            }
-            Some(_) => {}
-        }
-        let log = logs.entry(key.clone()).or_default();
-        let (other, known) = log.entry(offset).or_insert((message, operation));
-        if *other != message {
-            let summary = format!(
-                "offset {offset} of {key} has two messages, {other} and {message}, according to {}",
-                of(known)
-            );
-            return refute("two-messages-at-an-offset", summary, known);
-        }
-        let (other, known) = offsets.entry(message).or_insert((offset, operation));
-        if *other != offset {
-            let summary = format!(
-                "message {message} of {key} has two offsets, {other} and {offset}, according to {}",
-                of(known)
-            );
-            return refute("duplicate-message", summary, known);
-        }
-        Ok(())
-    };
+    let mut logs = Logs::new(sends.map(|send| (key(send), &send.call.value, *send)));
     for operation in &timeline.operations {
-        if operation.call.f == "send"
-            && let Some(offset) = operation.ok().and_then(|end| end.value.as_int())
-        {
-            place(*operation, offset, &operation.call.value)?;
-        }
-        for (offset, message) in answer(operation).into_iter().flat_map(|answer| answer.messages) {
-            place(*operation, offset, message)?;
+        let polled = answer(operation).map(|answer| answer.messages).unwrap_or_default();
+        for entry in sent(operation).into_iter().chain(polled) {
+            logs.insert(entry).map_err(|conflict| conflicting(&entry, conflict))?;
         }
     }
     Ok(logs)
 }
 
-/// A read whose offsets do not increase, or start before the requested offset.
-fn out_of_order(timeline: &Timeline<'_>) -> Option<Verdict> {
-    reads(timeline).find_map(|(read, answer)| {
-        let mut before = answer.from - 1;
-        for (offset, _) in &answer.messages {
-            if *offset <= before {
-                let (node, key, from) = (node(&read), read.key(), answer.from);
-                let place = match before < from {
-                    true => format!("to a poll from {from} on"),
-                    false => format!("behind {before}"),
-                };
-                let summary = format!("{node} returned offset {offset} of {key} {place}");
-                return Some(Verdict::contradicted("reordered-messages", summary, &[&read]));
-            }
-            before = *offset;
+fn conflicting<'a>(entry: &Entry<'a>, conflict: Conflict<'a, Operation<'a>>) -> Verdict {
+    let Entry { key, offset, message, by, .. } = entry;
+    let sources = |other: &Entry<'_>| format!("according to {} and {}", node(&other.by), node(by));
+    let (flaw, summary, other) = match conflict {
+        Conflict::Invented => {
+            let summary = format!("{} has {message} in {key}, which no client sent", node(by));
+            ("invented-message", summary, *by)
         }
-        None
+        Conflict::Failed(send) => {
+            let summary = format!("{} has {message}, although its `send` failed", node(by));
+            ("failed-message", summary, send)
+        }
+        Conflict::SharedOffset(other) => {
+            let both = format!("{} and {message}, {}", other.message, sources(&other));
+            let summary = format!("offset {offset} of {key} has two messages, {both}");
+            ("two-messages-at-an-offset", summary, other.by)
+        }
+        Conflict::Duplicate(other) => {
+            let both = format!("{} and {offset}, {}", other.offset, sources(&other));
+            let summary = format!("message {message} of {key} has two offsets, {both}");
+            ("duplicate-message", summary, other.by)
+        }
+    };
+    Verdict::contradicted(flaw, summary, &[&other, by])
+}
+
+/// A read whose offsets do not increase, or start before the requested offset.
+fn out_of_order(timeline: &Timeline<'_>, logs: &Logs<'_>) -> Option<Verdict> {
+    reads(timeline).find_map(|(read, answer)| {
+        let (last, Entry { key, offset, .. }) = answer
+            .steps()
+            .find(|(last, next)| matches!(logs.jump(*last, next), Some(Jump::Backwards)))?;
+        let place = match last < answer.from {
+            true => format!("to a poll from {} on", answer.from),
+            false => format!("behind {last}"),
+        };
+        let summary = format!("{} returned offset {offset} of {key} {place}", node(&read));
+        Some(Verdict::contradicted("reordered-messages", summary, &[&read]))
     })
 }
 
@@ -169,35 +159,29 @@ fn committed_too_far(timeline: &Timeline<'_>) -> Option<Verdict> {
             );
             return Some(Verdict::contradicted("committed-too-far", summary, &[&read]));
         }
-        *most = answer.messages.last().map_or(*most, |(last, _)| *last.max(most));
+        *most = answer.messages.last().map_or(*most, |last| last.offset.max(*most));
         None
     })
 }
 
 /// Two messages of one client whose offsets are not in the order of sending.
 fn sent_backwards(timeline: &Timeline<'_>) -> Option<Verdict> {
-    let mut last: BTreeMap<(u64, Value), (i64, Operation<'_>)> = BTreeMap::new();
-    let sends = timeline.operations.iter().filter(|operation| operation.call.f == "send");
-    sends.into_iter().find_map(|send| {
-        let offset = send.ok()?.value.as_int()?;
-        let key = send.key();
-        let (before, earlier) = last.insert((send.call.process, key.clone()), (offset, *send))?;
-        let summary = format!(
-            "client {} sent {} and then {} to {key}, but they have the offsets {before} and {offset}",
-            send.call.process, earlier.call.value, send.call.value
-        );
-        let refuted = || Verdict::contradicted("reordered-sends", summary, &[&earlier, send]);
-        (offset <= before).then(refuted)
-    })
+    let [first, second] = reordered_sends(timeline.operations.iter().filter_map(sent))?;
+    let summary = format!(
+        "client {} sent {} and then {} to {}, but they have the offsets {} and {}",
+        first.by.call.process,
+        first.message,
+        second.message,
+        first.key,
+        first.offset,
+        second.offset
+    );
+    Some(Verdict::contradicted("reordered-sends", summary, &[&first.by, &second.by]))
 }
 
 /// A message that some nodes do not have in the end.
 struct Missing<'a> {
-    key: &'a Value,
-    offset: i64,
-    message: &'a Value,
-    /// The operation that showed it first.
-    source: &'a Operation<'a>,
+    entry: &'a Entry<'a>,
     /// The last reads without it, and how many have it.
     lacking: Vec<&'a (&'a str, Operation<'a>)>,
     having: usize,
@@ -207,20 +191,20 @@ struct Missing<'a> {
 /// that no node has come first.
 fn lost(logs: &Logs<'_>, last: &LastReads<'_>) -> Option<Verdict> {
     let mut all = Vec::new();
-    for (key, log) in logs {
-        let reads = last.of_key(key).iter();
+    let is_due = |entry: &&Entry<'_>| entry.by.ok().is_some_and(|end| end.time.0 <= last.healed.0);
+    let due: Vec<_> = logs.entries().filter(is_due).collect();
+    for log in due.chunk_by(|one, next| one.key == next.key) {
+        let reads = last.of_key(log[0].key).iter();
         let reads: Vec<_> = reads.filter_map(|read| Some((read, answer(&read.1)?))).collect();
-        let known =
-            |source: &Operation<'_>| source.ok().is_some_and(|end| end.time.0 <= last.healed.0);
-        for (offset, (message, source)) in log.iter().filter(|(_, (_, source))| known(source)) {
+        for entry in log {
             let lacks = |answer: &Answer<'_>| {
-                answer.messages.binary_search_by_key(offset, |(offset, _)| *offset).is_err()
+                answer.messages.binary_search_by_key(&entry.offset, |it| it.offset).is_err()
             };
             let lacking: Vec<_> =
                 reads.iter().filter(|(_, answer)| lacks(answer)).map(|(read, _)| *read).collect();
             let having = reads.len() - lacking.len();
             if !lacking.is_empty() {
-                all.push(Missing { key, offset: *offset, message, source, lacking, having });
+                all.push(Missing { entry, lacking, having });
             }
         }
     }
@@ -230,7 +214,8 @@ fn lost(logs: &Logs<'_>, last: &LastReads<'_>) -> Option<Verdict> {
 
 impl Missing<'_> {
     fn refuted(&self, last: &LastReads<'_>, others: usize) -> Verdict {
-        let Missing { key, offset, message, source, lacking, having } = self;
+        let Missing { entry, lacking, having } = self;
+        let Entry { key, offset, message, by: source, .. } = entry;
         let names: Vec<&str> = lacking.iter().map(|(name, _)| *name).collect();
         let (flaw, fate) = match (having, names.len()) {
             (0, _) => ("lost-message", "no node has it".to_owned()),
@@ -249,7 +234,7 @@ impl Missing<'_> {
             node(source),
             last.when()
         );
-        let operations = std::iter::once(*source).chain(lacking.iter().map(|(_, read)| read));
+        let operations = std::iter::once(source).chain(lacking.iter().map(|(_, read)| read));
         Verdict::contradicted(flaw, summary, &operations.collect::<Vec<_>>())
     }
 }
@@ -257,22 +242,18 @@ impl Missing<'_> {
 /// A read that leaves out a message between others.
 fn skipped(timeline: &Timeline<'_>, logs: &Logs<'_>) -> Option<Verdict> {
     reads(timeline).find_map(|(read, answer)| {
-        let (last, _) = answer.messages.last()?;
-        let key = read.key();
-        let mut got = answer.messages.iter().map(|(offset, _)| offset).peekable();
-        let known = logs.get(&key)?.range(answer.from..*last);
-        for (offset, (message, source)) in known {
-            while got.next_if(|next| *next < offset).is_some() {}
-            if got.peek() != Some(&offset) {
-                let summary = format!(
-                    "{} skipped message {message} at offset {offset} of {key} in a poll from {} to {last}",
-                    node(&read),
-                    answer.from
-                );
-                return Some(Verdict::contradicted("skipped-message", summary, &[source, &read]));
-            }
-        }
-        None
+        let Entry { key, offset, message, by, .. } =
+            answer.steps().find_map(|(last, next)| match logs.jump(last, next)? {
+                Jump::Over(skipped) => Some(skipped),
+                Jump::Backwards => None,
+            })?;
+        let summary = format!(
+            "{} skipped message {message} at offset {offset} of {key} in a poll from {} to {}",
+            node(&read),
+            answer.from,
+            answer.messages.last()?.offset
+        );
+        Some(Verdict::contradicted("skipped-message", summary, &[&by, &read]))
     })
 }
 

@@ -1,5 +1,7 @@
 //! Echo: a node returns exactly what it got.
 
+use super::last_reads::node;
+use chaos_checker::maelstrom::guarantees::check_echoes;
 use chaos_property::{Definition, Run, Verdict};
 
 pub(super) static PROPERTY: Definition = Definition {
@@ -12,19 +14,15 @@ pub(super) static PROPERTY: Definition = Definition {
 };
 
 fn check(run: &Run<'_>) -> Verdict {
-    let mut answered = false;
-    for echo in run.timeline.operations.iter().filter(|operation| operation.call.f == "echo") {
-        let Some(end) = echo.ok() else { continue };
-        answered = true;
-        if end.value != echo.call.value {
-            let node = end.node.as_deref().unwrap_or("a node");
-            let summary = format!("{node} answered {} to `echo {}`", end.value, echo.call.value);
-            return Verdict::contradicted("other-answer", summary, &[echo]);
+    let echoes = run.timeline.operations.iter().filter(|operation| operation.call.f == "echo");
+    match check_echoes(echoes.filter_map(|it| Some((it, &it.call.value, &it.ok()?.value)))) {
+        Ok(true) => Verdict::Valid,
+        Ok(false) => Verdict::Unknown("no node responded to an `echo`".to_owned()),
+        Err((echo, response)) => {
+            let summary =
+                format!("{} answered {response} to `echo {}`", node(echo), echo.call.value);
+            Verdict::contradicted("other-answer", summary, &[echo])
         }
-    }
-    match answered {
-        true => Verdict::Valid,
-        false => Verdict::Unknown("no node responded to an `echo`".to_owned()),
     }
 }
 

@@ -3,9 +3,10 @@
 
 use super::evidence::At;
 use super::evidence::listed;
-use super::last_reads::{LastReads, by_key, last_reads};
+use super::last_reads::{LastReads, by_key, last_reads, node};
 use crate::client::INITIAL_STATE;
 use chaos_checker::Value;
+use chaos_checker::maelstrom::guarantees::set::{Known, Set, Unexplained};
 use chaos_node::Nanos;
 use chaos_property::{Definition, Operation, Run, Timeline, Verdict};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -21,24 +22,24 @@ pub(crate) static PROPERTY: Definition = Definition {
     check,
 };
 
+/// What clients did with one key.
+struct Key<'a> {
+    set: Set<'a, Operation<'a>>,
+    /// By value, without those that certainly failed.
+    removes: FxHashMap<&'a Value, Vec<Operation<'a>>>,
+}
+
 fn check(run: &Run<'_>) -> Verdict {
-    let keys = by_key(run.timeline);
-    for operations in keys.values() {
-        let added = added(operations);
-        // Data from before the run may repeat itself, or equal what a client adds.
-        let is_initial = |it: &&Operation<'_>| {
-            it.ok().is_some_and(|end| end.node.as_deref() == Some(INITIAL_STATE))
-        };
-        let initial = operations.iter().filter(is_initial).map(|it| &it.call.value).collect();
-        if let Some(refuted) = reads(operations).find_map(|read| strange(&read, &added, &initial)) {
-            return refuted;
-        }
-    }
+    let keys = by_key(run.timeline).into_iter().map(|(key, all)| Ok((key, Key::of(&all)?)));
+    let keys = match keys.collect() {
+        Ok(keys) => keys,
+        Err(violated) => return violated,
+    };
     let last = match last_reads(run) {
         Ok(last) => last,
         Err(reason) => return Verdict::Unknown(reason),
     };
-    last.judge_each_key(&keys, first_lost).unwrap_or_else(|| {
+    last.judge_each_key(&keys, Key::first_lost).unwrap_or_else(|| {
         match run.timeline.operations.iter().any(is_add) {
             true => Verdict::Valid,
             false => Verdict::Unknown("no client added a value".to_owned()),
@@ -46,20 +47,40 @@ fn check(run: &Run<'_>) -> Verdict {
     })
 }
 
-/// Refutes the last reads of one key if one lacks a value.
-fn first_lost(operations: &[Operation<'_>], last: &LastReads<'_>) -> Option<Verdict> {
-    let mut known = known(operations, last.healed);
-    // A value that a client may have removed need not be there.
-    for remove in operations.iter().filter(|it| it.call.f == "remove" && !it.failed()) {
-        known.remove(&remove.call.value);
+impl<'a> Key<'a> {
+    /// Fails if a read has a value that no add explains.
+    fn of(operations: &[Operation<'a>]) -> Result<Key<'a>, Verdict> {
+        let adds = operations.iter().filter(|it| is_add(it));
+        let mut set = Set::new(adds.map(|add| (&add.call.value, *add)));
+        // Data from before the run may repeat itself, or equal what a client adds.
+        let initial = operations.iter().filter(|it| node(it) == INITIAL_STATE);
+        let initial: FxHashSet<&Value> = initial.map(|it| &it.call.value).collect();
+        for read in reads(operations) {
+            let new = values(&read).iter().filter(|value| !initial.contains(value));
+            set.read(read, new).map_err(|(value, why)| unexplained(&read, value, why))?;
+        }
+        let mut removes: FxHashMap<_, Vec<_>> = FxHashMap::default();
+        for remove in operations.iter().filter(|it| it.call.f == "remove" && !it.failed()) {
+            removes.entry(&remove.call.value).or_default().push(*remove);
+        }
+        Ok(Key { set, removes })
     }
-    let sets: Vec<FxHashSet<&Value>> =
-        last.reads.iter().map(|(_, read)| values(read).iter().collect()).collect();
-    let is_lost = |value: &&&Value| sets.iter().any(|set| !set.contains(**value));
-    let mut lost: Vec<&Value> = known.keys().filter(is_lost).copied().collect();
-    lost.sort_unstable_by_key(|value| (known[*value], *value));
-    let add = *added(operations).get(*lost.first()?)?;
-    Some(missing(&add, &sets, last, lost.len() - 1))
+
+    /// The violation if a last read lacks a value that clients knew of before the faults ended.
+    fn first_lost(&self, last: &LastReads<'a>) -> Option<Verdict> {
+        let since = |known: &Known<'a, Operation<'a>>| {
+            let witnesses = known.read.into_iter().chain([known.add]);
+            witnesses.filter_map(|it| Some(Nanos(it.ok()?.time.0))).min().unwrap_or(Nanos::MAX)
+        };
+        let mut lost = BTreeMap::new();
+        for (_, read) in &last.reads {
+            let missing = self.set.missing_from(values(read), |known| {
+                since(known) <= last.healed && !self.removes.contains_key(known.element)
+            });
+            lost.extend(missing.iter().map(|known| ((since(known), known.element), known.add)));
+        }
+        Some(missing(lost.values().next()?, last, lost.len() - 1))
+    }
 }
 
 fn is_add(operation: &Operation<'_>) -> bool {
@@ -75,16 +96,11 @@ fn values<'a>(read: &Operation<'a>) -> &'a [Value] {
     read.ok().and_then(|end| end.value.as_list()).unwrap_or_default()
 }
 
-/// The operation that adds each value. Each one is added once.
-fn added<'a>(operations: &[Operation<'a>]) -> FxHashMap<&'a Value, Operation<'a>> {
-    operations.iter().filter(|it| is_add(it)).map(|add| (&add.call.value, *add)).collect()
-}
-
 /// When clients first knew of each value.
-fn known<'a>(operations: &[Operation<'a>], until: Nanos) -> BTreeMap<&'a Value, Nanos> {
+fn known<'a>(operations: &[Operation<'a>]) -> BTreeMap<&'a Value, Nanos> {
     let mut known = BTreeMap::new();
     for operation in operations {
-        let Some(end) = operation.ok().filter(|end| end.time.0 <= until.0) else { continue };
+        let Some(end) = operation.ok() else { continue };
         let shown = match is_add(operation) {
             true => std::slice::from_ref(&operation.call.value),
             false => values(operation),
@@ -103,7 +119,7 @@ pub(crate) fn until_everywhere(timeline: &Timeline<'_>) -> Vec<Nanos> {
 }
 
 fn lacked(operations: &[Operation<'_>]) -> Vec<Nanos> {
-    let known = known(operations, Nanos::MAX);
+    let known = known(operations);
     let mut lacked: Vec<Nanos> = vec![Nanos::ZERO; known.len()];
     for read in reads(operations) {
         let set: FxHashSet<&Value> = values(&read).iter().collect();
@@ -117,54 +133,29 @@ fn lacked(operations: &[Operation<'_>]) -> Vec<Nanos> {
     lacked
 }
 
-/// Refutes a read that shows what no order of events explains.
-fn strange(
-    read: &Operation<'_>,
-    added: &FxHashMap<&Value, Operation<'_>>,
-    initial: &FxHashSet<&Value>,
-) -> Option<Verdict> {
-    let node = read.end?.node.as_deref().unwrap_or("a node");
-    let mut seen = FxHashSet::default();
-    for value in values(read).iter().filter(|value| !initial.contains(value)) {
-        match added.get(value) {
-            None => {
-                let summary = format!("{node} has {value}, which no client added");
-                return Some(Verdict::contradicted("invented-value", summary, &[read]));
-            }
-            Some(add) if add.failed() => {
-                let summary = format!(
-                    "{node} has {value}, although `{} {value}` failed for certain",
-                    add.call.f
-                );
-                return Some(Verdict::contradicted("failed-value", summary, &[add, read]));
-            }
-            Some(add) if !seen.insert(value) => {
-                let summary = format!("{node} returned {value} twice in one read");
-                return Some(Verdict::contradicted("duplicate-value", summary, &[add, read]));
-            }
-            Some(_) => {}
+fn unexplained(read: &Operation<'_>, value: &Value, why: Unexplained<Operation<'_>>) -> Verdict {
+    let (flaw, what, add) = match &why {
+        Unexplained::Invented => ("invented-value", format!("has {value}, which no client added"), None),
+        Unexplained::Early(add) => ("invented-value", format!("had {value} before a client added it"), Some(add)),
+        Unexplained::Failed(add) => {
+            let what = format!("has {value}, although `{} {value}` failed for certain", add.call.f);
+            ("failed-value", what, Some(add))
         }
-    }
-    None
+        Unexplained::Repeated(add) => ("duplicate-value", format!("returned {value} twice in one read"), Some(add)),
+    };
+    let evidence: Vec<_> = add.into_iter().chain([read]).collect();
+    Verdict::contradicted(flaw, format!("{} {what}", node(read)), &evidence)
 }
 
-fn missing(
-    add: &Operation<'_>,
-    sets: &[FxHashSet<&Value>],
-    last: &LastReads<'_>,
-    others: usize,
-) -> Verdict {
+fn missing(add: &Operation<'_>, last: &LastReads<'_>, others: usize) -> Verdict {
     let value = &add.call.value;
     let (has, lacks): (Vec<_>, Vec<_>) =
-        last.reads.iter().zip(sets).partition(|(_, set)| set.contains(value));
-    let names = |part: &[(&(&str, Operation<'_>), _)]| -> String {
-        listed(&part.iter().map(|((node, _), _)| *node).collect::<Vec<_>>())
+        last.reads.iter().partition(|(_, read)| values(read).contains(value));
+    let names = |part: &[&(&str, Operation<'_>)]| -> String {
+        listed(&part.iter().map(|(node, _)| *node).collect::<Vec<_>>())
     };
     let fate = match add.ok() {
-        Some(end) => {
-            let (node, time) = (end.node.as_deref().unwrap_or("a node"), At(Nanos(end.time.0)));
-            format!("{node} acknowledged it at {time}")
-        }
+        Some(end) => format!("{} acknowledged it at {}", node(add), At(Nanos(end.time.0))),
         None => "a node had shown it".to_owned(),
     };
     let verb = if lacks.len() == 1 { "does" } else { "do" };
@@ -188,7 +179,7 @@ fn missing(
         ),
     };
     let flaw = if has.is_empty() { "lost-value" } else { "missing-value" };
-    let reads = lacks.iter().map(|((_, read), _)| read);
+    let reads = lacks.iter().map(|(_, read)| read);
     Verdict::contradicted(flaw, summary, &std::iter::once(add).chain(reads).collect::<Vec<_>>())
 }
 
@@ -319,5 +310,11 @@ mod tests {
         let silent = judged(&PROPERTY, |clients| read(clients, 1_200, 2, &[]));
         is_unknown(&silent, "no client added a value");
         is_unknown(&unsettled(&PROPERTY), "the run ended before the time to settle was over");
+    }
+
+    #[test]
+    fn a_value_cannot_be_read_before_it_is_added() {
+        let violation = invalid(judged(&PROPERTY, |clients| read(add(clients), 5, 2, &[1])));
+        assert_eq!(violation.summary, "n2 had 1 before a client added it");
     }
 }

@@ -2,9 +2,9 @@
 //! in doubt may count or not.
 
 use super::last_reads::{LastReads, by_key, last_reads};
-use chaos_checker::EventType;
+use chaos_checker::Budget;
+use chaos_checker::maelstrom::guarantees::counter::Sums;
 use chaos_property::{Definition, Operation, Run, Verdict};
-use std::collections::BTreeSet;
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "same-sum",
@@ -16,9 +16,6 @@ pub(super) static PROPERTY: Definition = Definition {
     check,
 };
 
-/// With more sums than these, all numbers between the lowest and the highest are accepted.
-const MOST_SUMS: usize = 100_000;
-
 fn check(run: &Run<'_>) -> Verdict {
     let last = match last_reads(run) {
         Ok(last) => last,
@@ -28,93 +25,59 @@ fn check(run: &Run<'_>) -> Verdict {
     if !run.timeline.operations.iter().any(is_acknowledged) {
         return Verdict::Unknown("no addition was acknowledged".to_owned());
     }
-    last.judge_each_key(&by_key(run.timeline), wrong_sum).unwrap_or(Verdict::Valid)
+    last.judge_each_key(&by_key(run.timeline), |all, last| wrong_sum(all, last, run.budget))
+        .unwrap_or(Verdict::Valid)
 }
 
-/// Refutes the last reads of one key if one has an impossible sum.
-fn wrong_sum(operations: &[Operation<'_>], last: &LastReads<'_>) -> Option<Verdict> {
-    let adds: Vec<&Operation<'_>> = operations.iter().filter(|it| it.call.f == "add").collect();
-    let sums = Sums::of(&adds);
+/// None if each last read of one key has a possible sum.
+fn wrong_sum<'a>(
+    operations: &[Operation<'a>],
+    last: &LastReads<'a>,
+    budget: &Budget<'_>,
+) -> Option<Verdict> {
+    let adds = operations.iter().filter(|it| it.call.f == "add");
+    let adds: Vec<_> =
+        adds.map(|add| (*add, add.call.value.as_int().unwrap_or(0).into())).collect();
+    let mut unknown = None;
     for (node, read) in &last.reads {
         let Some(found) = read.ok().map(|end| &end.value) else { continue };
-        if found.as_int().is_some_and(|sum| sums.allows(sum)) {
-            continue;
-        }
-        let summary = format!("{node} returned {found} {}, but {sums}", last.when());
-        let flaw = match found.as_int().map(|sum| sum < sums.certain) {
-            Some(true) => "sum-too-low",
-            Some(false) => "sum-too-high",
+        let sums = Sums::at(*read, &adds);
+        let flaw = match found.as_int().map(i128::from) {
             None => "no-number",
+            Some(sum) => match sums.contain(sum, budget) {
+                Ok(true) => continue,
+                Ok(false) if sum < sums.certain => "sum-too-low",
+                Ok(false) => "sum-too-high",
+                Err(_) => {
+                    let reason = "the additions in doubt have too many possible sums to check";
+                    unknown = Some(Verdict::Unknown(reason.to_owned()));
+                    continue;
+                }
+            },
         };
+        let summary = format!("{node} returned {found} {}, but {}", last.when(), described(&sums));
         return Some(Verdict::contradicted(flaw, summary, &[read]));
     }
-    None
+    unknown
 }
 
-/// What a counter may show.
-struct Sums {
-    acknowledged: usize,
-    /// The sum of the acknowledged additions.
-    certain: i64,
-    doubtful: usize,
-    lowest: i64,
-    highest: i64,
-    /// All sums that are possible. Empty if there are too many.
-    possible: BTreeSet<i64>,
-}
-
-impl Sums {
-    fn of(adds: &[&Operation<'_>]) -> Sums {
-        let number = |add: &&Operation<'_>| add.call.value.as_int().unwrap_or(0);
-        let (acknowledged, others): (Vec<_>, Vec<_>) =
-            adds.iter().partition(|add| add.ok().is_some());
-        let is_doubtful =
-            |add: &&&Operation<'_>| add.end.is_none_or(|end| end.kind != EventType::Fail);
-        let doubtful: Vec<i64> =
-            others.iter().filter(|add| is_doubtful(add)).map(number).filter(|n| *n != 0).collect();
-        let certain = acknowledged.iter().map(number).fold(0, i64::saturating_add);
-        let (mut lowest, mut highest) = (certain, certain);
-        let mut possible = BTreeSet::from([certain]);
-        for number in &doubtful {
-            lowest = lowest.saturating_add(*number.min(&0));
-            highest = highest.saturating_add(*number.max(&0));
-            if !possible.is_empty() && possible.len() <= MOST_SUMS {
-                let more: Vec<i64> =
-                    possible.iter().map(|sum| sum.saturating_add(*number)).collect();
-                possible.extend(more);
-            } else {
-                possible.clear();
-            }
-        }
-        let (acknowledged, doubtful) = (acknowledged.len(), doubtful.len());
-        Sums { acknowledged, certain, doubtful, lowest, highest, possible }
-    }
-
-    fn allows(&self, sum: i64) -> bool {
-        (self.lowest..=self.highest).contains(&sum)
-            && (self.possible.is_empty() || self.possible.contains(&sum))
-    }
-}
-
-impl std::fmt::Display for Sums {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Sums { acknowledged, certain, doubtful, lowest, highest, .. } = self;
-        write!(f, "the {acknowledged} acknowledged additions sum up to {certain}")?;
-        match doubtful {
-            0 => Ok(()),
-            1 => write!(f, ", and 1 more in doubt allows {lowest} to {highest}"),
-            _ => write!(f, ", and {doubtful} more in doubt allow {lowest} to {highest}"),
-        }
-    }
+fn described(sums: &Sums) -> String {
+    let (lowest, highest) = sums.bounds().into_inner();
+    let doubt = match sums.doubtful.len() {
+        0 => String::new(),
+        1 => format!(", and 1 more in doubt allows {lowest} to {highest}"),
+        more => format!(", and {more} more in doubt allow {lowest} to {highest}"),
+    };
+    format!("the {} acknowledged additions sum up to {}{doubt}", sums.acknowledged, sums.certain)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Operation, PROPERTY, Sums};
+    use super::{Budget, Definition, PROPERTY, Run, check};
     use crate::properties::last_reads::tests::{judged, unsettled};
     use crate::testing::{Clients, invalid, is_unknown, is_valid};
     use chaos_checker::{EventType, Value};
-    use chaos_property::{Timeline, Verdict};
+    use chaos_property::Verdict;
 
     fn add(clients: &mut Clients, at: u64, number: i64, fails: Option<EventType>) {
         let result = fails.map_or(Ok(Value::Nil), Err);
@@ -174,17 +137,40 @@ mod tests {
         );
     }
 
-    #[test]
-    fn many_additions_in_doubt_are_judged_by_their_bounds() {
-        let execution = Clients::execution(|clients| {
-            for index in 0..60 {
-                add(clients, index * 10, 1 << index.min(40), Some(EventType::Info));
+    /// The additions in doubt allow each even sum below 2^20.
+    fn among_even_sums(property: &Definition, found: &[i64]) -> Verdict {
+        judged(property, |clients| {
+            add(clients, 0, 0, None);
+            for power in 1..20 {
+                add(clients, power * 10, 1 << power, Some(EventType::Info));
             }
-        });
-        let timeline = Timeline::of(&execution);
-        let adds: Vec<&Operation<'_>> = timeline.operations.iter().collect();
-        let sums = Sums::of(&adds);
-        assert!(sums.allows(12_345) && !sums.allows(-1) && !sums.allows(i64::MAX));
+            for (node, found) in (1..).zip(found) {
+                let at = 1_100 + u64::from(node) * 10;
+                clients
+                    .did(9, (at, at + 5), ("read", "", Value::Nil), Ok((*found).into()))
+                    .by(node);
+            }
+        })
+    }
+
+    #[test]
+    fn many_possible_sums_are_checked_exactly() {
+        is_valid(&among_even_sums(&PROPERTY, &[12_344]));
+        assert_eq!(invalid(among_even_sums(&PROPERTY, &[12_345])).flaw, "sum-too-high");
+    }
+
+    #[test]
+    fn too_many_possible_sums_are_unknown_and_hide_no_violation() {
+        let limited = Definition {
+            check: |run| {
+                let budget = &Budget { configurations: 100, ..Budget::default() };
+                check(&Run { budget, ..*run })
+            },
+            ..PROPERTY
+        };
+        let reason = "the additions in doubt have too many possible sums to check";
+        is_unknown(&among_even_sums(&limited, &[12_345]), reason);
+        assert_eq!(invalid(among_even_sums(&limited, &[12_345, -2])).flaw, "sum-too-low");
     }
 
     #[test]

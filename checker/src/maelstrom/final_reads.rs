@@ -5,7 +5,8 @@
 
 use rustc_hash::FxHashSet;
 
-use super::{Stop, no_evidence, precedes, succeeded};
+use super::guarantees::Recorded;
+use super::{Stop, no_evidence, succeeded};
 use crate::Operation;
 
 /// Maelstrom's ten seconds in nanoseconds, less a margin for its timer.
@@ -45,7 +46,7 @@ pub(super) fn check_each<'a>(
     reads.retain(|read| succeeded(read));
     let last = *reads.last().ok_or_else(|| no_evidence("no final read succeeded"))?;
     reads.into_iter().try_for_each(check)?;
-    match all.iter().any(|one| one.f != "read" && succeeded(one) && precedes(one, last)) {
+    match all.iter().any(|one| one.f != "read" && succeeded(one) && one.precedes(last)) {
         true => Ok(()),
         false => Err(no_evidence("no update was acknowledged before the final reads")),
     }

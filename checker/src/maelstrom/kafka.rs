@@ -1,4 +1,4 @@
-//! `kafka`: one log for each key. Offsets may have gaps, so one exists only if a client has seen it.
+//! `kafka`: one log for each key.
 //!
 //! `[[:send key message]]` returns `[[:send key [offset message]]]`, and `[[:poll]]` returns
 //! `[[:poll {key [[offset message] …]}]]`. A poll continues where the client's last one stopped. That
@@ -8,13 +8,14 @@
 //! Maelstrom's files may name the keys of that `assign` by numbers, and omit the results of the final
 //! polls. Then the last messages of a log appear in no poll, although the server returned them.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::{Stop, no_evidence, precedes, return_time, succeeded, violation};
-use crate::history::{Bare, Brief, By, Operation, Outcome, Value};
+use super::guarantees::Recorded;
+use super::guarantees::log::{self, Conflict, Jump, reordered_sends};
+use super::{Stop, no_evidence, return_time, succeeded, violation};
+use crate::history::{Bare, Brief, By, Operation, Value};
 
 pub(super) const GUARANTEE: &str =
     "each message has its own offset; sends and polls keep their order; none is skipped or lost";
@@ -22,28 +23,16 @@ pub(super) const GUARANTEE: &str =
 /// Final polls go on for ten seconds if a message is missing. In nanoseconds, less a margin.
 const FINAL_POLLS: u64 = 9_000_000_000;
 
-/// A message at an offset, as an operation returned it.
-#[derive(Clone, Copy)]
-struct Entry<'a> {
-    key: &'a Value,
-    offset: i64,
-    message: &'a Value,
-    by: &'a Operation,
-}
-
-/// The first entry for each key and offset.
-type Logs<'a> = BTreeMap<(&'a Value, i64), Entry<'a>>;
+type Entry<'a> = log::Entry<'a, &'a Operation>;
+type Logs<'a> = log::Logs<'a, &'a Operation>;
 
 pub(super) fn check(all: &[Operation]) -> Result<(), Stop<'_>> {
     let results = all.iter().map(|one| entries(one).ok_or_else(|| misfit(one)));
     let results = results.collect::<Result<Vec<_>, _>>()?;
     let logs = logs(all, &results)?;
     let sent: Vec<_> = results.iter().flatten().filter(|it| it.by.f == "send").copied().collect();
-    let mut last_sent = FxHashMap::default();
-    for entry in &sent {
-        if let Some(last) = last_sent.insert((entry.by.process, entry.key), entry) {
-            check_order("sent", last, entry)?;
-        }
+    if let Some([last, next]) = reordered_sends(sent.iter().copied()) {
+        return Err(reordered("sent", &last, &next));
     }
     let mut polls = Polls::default();
     all.iter().zip(&results).try_for_each(|(one, entries)| polls.add(one, entries, &logs))?;
@@ -107,45 +96,37 @@ fn misfit(operation: &Operation) -> Stop<'_> {
     Stop::Misfit(operation, expected)
 }
 
-/// Merges what all clients saw. Each offset needs a send of its own.
+/// Merges what all clients saw.
 fn logs<'a>(all: &'a [Operation], results: &[Vec<Entry<'a>>]) -> Result<Logs<'a>, Stop<'a>> {
-    let mut sends: FxHashMap<_, Vec<&Operation>> = FxHashMap::default();
+    let mut sends = Vec::new();
     for send in all.iter().filter(|one| one.f == "send") {
         let Some([key, message]) = arguments(send, &send.input) else { return Err(misfit(send)) };
-        sends.entry((key, message)).or_default().push(send);
+        sends.push((key, message, send));
     }
-    let (mut logs, mut placed) = (Logs::new(), FxHashMap::default());
-    for entry @ &Entry { key, offset, message, by } in results.iter().flatten() {
-        if let Some(first) = logs.get(&(key, offset)) {
-            if first.message == message {
-                continue;
+    let mut logs = Logs::new(sends);
+    for entry in results.iter().flatten() {
+        let (sentence, other) = match logs.insert(*entry) {
+            Ok(()) => continue,
+            Err(Conflict::Invented) => (format!("{entry} was never sent"), entry.by),
+            Err(Conflict::Failed(send)) => {
+                (format!("{entry} was polled, although its send failed"), send)
             }
-            let sentence = format!("{first} shares its offset with message {}", Brief(message));
-            return Err(violation(sentence, &[first.by, by]));
-        }
-        logs.insert((key, offset), *entry);
-        let unused = sends.entry((key, message)).or_default();
-        let send = unused.iter().rposition(|send| send.outcome != Outcome::Fail);
-        let (why, other) = match (send, placed.insert((key, message), entry), unused.first()) {
-            (Some(send), ..) => {
-                unused.swap_remove(send);
-                continue;
+            Err(Conflict::SharedOffset(first)) => {
+                let message = Brief(entry.message);
+                (format!("{first} shares its offset with message {message}"), first.by)
             }
-            (None, Some(first), _) => (format!("is also at offset {}", first.offset), first.by),
-            (None, None, Some(send)) => ("was polled, although its send failed".to_owned(), *send),
-            (None, None, None) => ("was never sent".to_owned(), by),
+            Err(Conflict::Duplicate(first)) => {
+                (format!("{entry} is also at offset {}", first.offset), first.by)
+            }
         };
-        return Err(violation(format!("{entry} {why}"), &[other, by]));
+        return Err(violation(sentence, &[other, entry.by]));
     }
     Ok(logs)
 }
 
-fn check_order(verb: &str, last: &Entry<'_>, next: &Entry<'_>) -> Result<(), Stop<'static>> {
-    if last.offset < next.offset {
-        return Ok(());
-    }
+fn reordered(verb: &str, last: &Entry<'_>, next: &Entry<'_>) -> Stop<'static> {
     let sentence = format!("{} {verb} {next} after offset {}", By(next.by), last.offset);
-    Err(violation(sentence, &[last.by, next.by]))
+    violation(sentence, &[last.by, next.by])
 }
 
 #[derive(Default)]
@@ -202,16 +183,16 @@ impl<'a> Polls<'a> {
         let consumer = self.consumers.entry(poll.process).or_default();
         self.exhausted.extend(consumer.rewound.iter().map(|key| (key.clone(), poll)));
         for entry @ &Entry { key, offset, .. } in entries {
-            if let Some(last) = consumer.last.insert(key, *entry) {
-                check_order("polled", &last, entry)?;
-                if let Some((_, skipped)) = logs.range((key, last.offset + 1)..(key, offset)).next()
-                {
-                    let (client, from) = (By(poll), last.offset);
-                    let sentence = format!(
-                        "{client} skipped {skipped}: it polled offset {from}, then {offset}"
-                    );
-                    return Err(violation(sentence, &[skipped.by, last.by, poll]));
-                }
+            if let Some(last) = consumer.last.insert(key, *entry)
+                && let Some(jump) = logs.jump(last.offset, entry)
+            {
+                let Jump::Over(skipped) = jump else {
+                    return Err(reordered("polled", &last, entry));
+                };
+                let (client, from) = (By(poll), last.offset);
+                let sentence =
+                    format!("{client} skipped {skipped}: it polled offset {from}, then {offset}");
+                return Err(violation(sentence, &[skipped.by, last.by, poll]));
             }
             self.polled.insert((key, offset));
             self.exhausted.remove(key);
@@ -234,9 +215,7 @@ impl<'a> Polls<'a> {
                 (Some(later), _) if later.offset > entry.offset => {
                     (format!("all polls, although they reached offset {}", later.offset), later.by)
                 }
-                (_, Some(poll)) if precedes(entry.by, poll) => {
-                    ("the final polls".to_owned(), *poll)
-                }
+                (_, Some(poll)) if entry.by.precedes(poll) => ("the final polls".to_owned(), *poll),
                 _ => continue,
             };
             let time = return_time(entry.by);

@@ -7,6 +7,8 @@
 mod counter;
 mod echo;
 mod final_reads;
+#[doc(hidden)]
+pub mod guarantees;
 mod kafka;
 mod set;
 
@@ -161,11 +163,6 @@ fn no_evidence(why: impl Into<String>) -> Stop<'static> {
 
 fn succeeded(operation: &Operation) -> bool {
     operation.outcome == Outcome::Ok
-}
-
-/// Whether the first operation returned or timed out before the second was called.
-fn precedes(first: &Operation, second: &Operation) -> bool {
-    first.complete_index.is_some_and(|end| end < second.invoke_index)
 }
 
 fn return_time(operation: &Operation) -> String {

@@ -10,7 +10,8 @@
 //! share an instant matters.
 
 use crate::{Execution, FaultRecord};
-use chaos_checker::{Event, EventType, Value};
+use chaos_checker::maelstrom::guarantees::Recorded;
+use chaos_checker::{Event, EventType, Outcome, Value};
 use chaos_node::{Nanos, NodeId, Observation, Role};
 use std::collections::BTreeMap;
 
@@ -71,6 +72,28 @@ impl<'a> Operation<'a> {
     /// Its key; nil if it has none.
     pub fn key(&self) -> Value {
         self.call.key.clone().unwrap_or_default()
+    }
+}
+
+impl Recorded for Operation<'_> {
+    fn process(self) -> u64 {
+        self.call.process
+    }
+
+    fn outcome(self) -> Outcome {
+        match self.end.map(|end| end.kind) {
+            Some(EventType::Ok) => Outcome::Ok,
+            Some(EventType::Fail) => Outcome::Fail,
+            _ => Outcome::Info,
+        }
+    }
+
+    fn invoked(self) -> u64 {
+        self.call.index
+    }
+
+    fn completed(self) -> Option<u64> {
+        self.end.map(|end| end.index)
     }
 }
 
