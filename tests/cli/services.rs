@@ -61,6 +61,31 @@ fn queues() {
     judges("queue", &format!("enqueue: {ADD}, dequeue: {next}, ack: {REMOVE}"), "queue-delivery");
 }
 
+/// The only client has at most one request under way when the power fails.
+#[test(slow, needs(Kernel, Python))]
+fn dequeues_during_a_power_cut_excuse_no_loss() {
+    for (quirk, code) in [("", 0), ("drops", 1)] {
+        let home = Home::with(&format!(
+            "
+target:
+  run: /usr/bin/python3 -S jobs.py {quirk}
+  api: pop-queue
+  client: {{ http: {{ enqueue: POST /put, dequeue: POST /get }} }}
+nodes: 1
+clients: 1
+rate: 20/s
+operations: {{ enqueue: 3, dequeue: 1 }}
+duration: 20s
+swarm: false
+faults: [power-cut: {{ every: 8s, lasts: 6s }}]"
+        ));
+        fs::copy(repository("tests/services/jobs.py"), home.path().join("jobs.py")).unwrap();
+        let ended =
+            home.chaos(&["run", "w.yaml", "--exact", "--seed", "1", "--no-shrink"]).code(code);
+        assert_eq!(ended.words().contains("✗ queue-delivery"), code == 1, "{ended}");
+    }
+}
+
 #[test(slow, needs(Kernel, Python))]
 fn locks() {
     let rules =

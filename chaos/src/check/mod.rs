@@ -9,6 +9,7 @@ mod posix_only;
 
 pub use crate::properties::Property;
 pub use crate::properties::health::{EXITED, HEALTHY, UNHEALTHY};
+pub use crate::properties::queue::excused_losses;
 pub use caveats::caveats;
 pub use chaos_property::{Evidence, Fact};
 pub use costs::{Costs, Span};

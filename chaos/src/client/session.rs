@@ -41,6 +41,8 @@ pub enum Attempt {
     Refused(String),
     /// The time is over.
     Elapsed,
+    /// The time is over, and there was no connection on which to send the request.
+    Unsent,
 }
 
 /// How an operation ended.
@@ -123,7 +125,7 @@ struct Operation {
     /// An attempt is under way, not a pause.
     asked: bool,
     doubt: bool,
-    /// The last attempt may have been executed.
+    /// The last attempt timed out, or may have been executed.
     is_unanswered: bool,
     /// How often it may still be repeated after such an attempt, although it is `once`.
     retries: u32,
@@ -186,6 +188,7 @@ impl Session {
             Attempt::Broken { sent, why: Some(why) } => self.failed(now, sent, Setback::Said(why)),
             Attempt::Refused(why) => self.refused(why),
             Attempt::Elapsed => self.elapsed(now),
+            Attempt::Unsent => self.unsent(now),
         }
     }
 
@@ -274,7 +277,18 @@ impl Session {
             return self.attempt(now);
         }
         operation.unanswered(true);
-        self.current().setback = Setback::NoAnswer(self.node);
+        self.timed_out(now, Setback::NoAnswer(self.node))
+    }
+
+    /// It counts as a try, but leaves no doubt. A retry might have too little time left for its response.
+    fn unsent(&mut self, now: Nanos) -> Todo {
+        let operation = self.current();
+        (operation.asked, operation.is_unanswered) = (false, true);
+        self.timed_out(now, Setback::NoConnection(self.node))
+    }
+
+    fn timed_out(&mut self, now: Nanos, setback: Setback) -> Todo {
+        self.current().setback = setback;
         if self.current().is_direct {
             return self.give_up();
         }
@@ -358,7 +372,7 @@ impl Session {
 
 #[cfg(test)]
 mod tests {
-    use super::{Session, Todo};
+    use super::{Attempt, Session, Todo};
     use crate::plan::{PlannedOperation, Timeouts};
     use chaos_checker::EventType;
     use chaos_node::{Nanos, NodeId, Op, Reply, Rng, Value};
@@ -484,5 +498,17 @@ mod tests {
         }
         assert_eq!(sent, [sent[0]; 3]);
         assert!(matches!(todo, Todo::Done(done) if done.kind == EventType::Info));
+    }
+
+    #[test]
+    fn a_timeout_without_a_connection_adds_no_doubt() {
+        for (first, kind) in
+            [(Attempt::Unsent, EventType::Fail), (Attempt::Elapsed, EventType::Info)]
+        {
+            let (mut session, _) = session();
+            session.attempted(MS(100), first);
+            session.attempted(MS(200), Attempt::Unsent);
+            assert_eq!(end(session.attempted(MS(250), Attempt::Unsent)), kind);
+        }
     }
 }

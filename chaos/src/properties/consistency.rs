@@ -5,6 +5,7 @@
 //! write is older than another only if it was acknowledged before that one was called.
 
 use super::evidence::At;
+use super::excuses::may_undo;
 use super::linearizable::check_events;
 use super::refusals::as_reads;
 use crate::faults::may_lose_writes;
@@ -107,8 +108,8 @@ pub(crate) fn hint(run: &Run<'_>, violation: &Evidence) -> Option<String> {
 struct Writes<'a> {
     /// Deleting a key writes nil.
     written: BTreeMap<(Value, &'a Value), Vec<&'a Operation<'a>>>,
-    /// The first call that removes each element of a set.
-    removed: BTreeMap<(Value, &'a Value), u64>,
+    /// The removes of each element of a set, whatever their outcome.
+    removed: BTreeMap<(Value, &'a Value), Vec<&'a Operation<'a>>>,
 }
 
 /// The value or the element that an operation may have written.
@@ -133,10 +134,7 @@ impl<'a> Writes<'a> {
             match (operation.call.f.as_str(), written(operation)) {
                 ("append", _) => return None,
                 ("remove", _) => {
-                    writes
-                        .removed
-                        .entry((key, &operation.call.value))
-                        .or_insert(operation.call.index);
+                    writes.removed.entry((key, &operation.call.value)).or_default().push(operation);
                 }
                 (_, Some(value)) => writes.written.entry((key, value)).or_default().push(operation),
                 _ => {}
@@ -156,8 +154,8 @@ impl<'a> Writes<'a> {
         let Some(end) = read.ok() else { return false };
         match end.value.as_list() {
             Some(elements) => {
-                let removal = self.removed.get(&(read.key(), value));
-                !elements.contains(value) && removal.is_none_or(|call| *call > end.index)
+                let mut removes = self.removed.get(&(read.key(), value)).into_iter().flatten();
+                !elements.contains(value) && !removes.any(|it| may_undo(it, write, read))
             }
             None => self.sources(read, &end.value).iter().all(|source| source.is_before(write)),
         }
@@ -248,7 +246,7 @@ mod tests {
     use crate::check::{Property, check, foremost};
     use crate::plan::Plan;
     use crate::testing::{Clients, judge, plan};
-    use chaos_checker::{Budget, Value};
+    use chaos_checker::{Budget, EventType, Value};
     use chaos_node::Nanos;
     use chaos_property::{Execution, Verdict};
 
@@ -321,5 +319,17 @@ mod tests {
         };
         assert!(summary("2").contains("`consistency: monotonic-reads`"));
         assert!(!summary("1").contains("consistency"));
+    }
+
+    #[test]
+    fn a_remove_that_failed_or_preceded_the_add_excuses_nothing() {
+        let (add, remove, read) = ((0, "add", "1"), (2, "remove", "1"), (0, "read", ""));
+        assert_eq!(held("set", &[remove, add, read]), [false, false, true]);
+        let plan = Plan { model: "set".to_owned(), ..plan() };
+        let mut execution = history(&[add, remove, read]);
+        execution.history[3].kind = EventType::Info;
+        assert_eq!(judge(&READ_YOUR_WRITES, &plan, &execution), Verdict::Valid);
+        execution.history[3].kind = EventType::Fail;
+        assert!(matches!(judge(&READ_YOUR_WRITES, &plan, &execution), Verdict::Invalid(_)));
     }
 }

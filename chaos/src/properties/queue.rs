@@ -1,12 +1,17 @@
 //! Work queues as they really are: a message stays until a consumer acknowledges it, and may be delivered
 //! again until then. Few queues promise more, so order and single delivery are properties of their own.
 //!
-//! In a history without any `ack`, a `dequeue` removes its message.
+//! In a history without any `ack`, a `dequeue` removes its message. One with an unknown outcome may
+//! [excuse](super::excuses) the loss of one message.
 
 use super::evidence::At;
-use chaos_checker::{Event, Value};
+use super::excuses::Excuses;
+use crate::plan::Plan;
+use chaos_checker::Value;
 use chaos_node::Nanos;
-use chaos_property::{Definition, OVERLOADED, Operation, Run, Verdict, is_late};
+use chaos_property::{
+    Definition, Execution, OVERLOADED, Operation, Run, Timeline, Verdict, is_late,
+};
 use std::collections::BTreeMap;
 
 pub(super) static DELIVERY: Definition = Definition {
@@ -34,14 +39,14 @@ pub(super) static ORDER: Definition = Definition {
     demands: "A message must not be delivered while one that was accepted earlier has never been delivered.",
     source: "",
     timed: false,
-    check: |run| each(run, |queue| queue.overtaken()),
+    check: |run| each(run, |queue| queue.overtaken(run.execution)),
 };
 
 #[derive(Default)]
 struct Queue<'a> {
     messages: BTreeMap<&'a Value, Message<'a>>,
-    /// The calls of dequeues with an unknown outcome, in order. Each may have taken one message.
-    doubts: Vec<&'a Event>,
+    /// The dequeues with an unknown outcome.
+    doubts: Vec<Operation<'a>>,
     last_dequeue: Option<Operation<'a>>,
     has_acks: bool,
 }
@@ -53,6 +58,24 @@ struct Message<'a> {
     deliveries: Vec<Operation<'a>>,
     /// Without those that certainly failed.
     acks: Vec<Operation<'a>>,
+}
+
+/// The accepted messages that no consumer finished.
+struct Missing<'q, 'a> {
+    /// With their enqueues, in the order of those.
+    lost: Vec<(&'q Operation<'a>, &'q Message<'a>)>,
+    /// How many more may have gone to dequeues with an unknown outcome.
+    excused: usize,
+}
+
+/// How many accepted messages were never delivered, and do not violate `queue-delivery` only because a dequeue with an
+/// unknown outcome may have taken them.
+pub fn excused_losses(plan: &Plan, execution: &Execution) -> u64 {
+    if plan.checks.iter().all(|property| property.name() != DELIVERY.name) {
+        return 0;
+    }
+    let queues = queues(&Timeline::of(execution).operations);
+    queues.values().map(|queue| queue.missing(execution).excused as u64).sum()
 }
 
 /// The worst verdict on any queue. `judge` returns `None` for a valid one.
@@ -78,7 +101,7 @@ fn queues<'a>(operations: &[Operation<'a>]) -> BTreeMap<Value, Queue<'a>> {
             ("enqueue", _) => queue.messages.entry(argument).or_default().enqueue = Some(operation),
             _ if operation.failed() => {}
             ("ack", _) => queue.messages.entry(argument).or_default().acks.push(operation),
-            ("dequeue", None) => queue.doubts.push(operation.call),
+            ("dequeue", None) => queue.doubts.push(operation),
             ("dequeue", Some(end)) if !end.value.is_nil() => {
                 queue.messages.entry(&end.value).or_default().deliveries.push(operation);
             }
@@ -120,12 +143,21 @@ impl<'a> Queue<'a> {
         })
     }
 
-    fn lost(&self, run: &Run<'_>) -> Option<Verdict> {
-        let missing: Vec<_> =
+    fn missing(&self, execution: &Execution) -> Missing<'_, 'a> {
+        let mut lost: Vec<_> =
             self.accepted().filter(|(_, it)| self.removals(it).is_empty()).collect();
-        let excused = if self.has_acks { 0 } else { self.doubts.len() };
-        let lost = missing.len().checked_sub(excused).filter(|lost| *lost > 0)?;
-        let (enqueue, message) = missing.iter().min_by_key(|(enqueue, _)| enqueue.call.index)?;
+        lost.sort_by_key(|(enqueue, _)| enqueue.call.index);
+        let all = lost.len();
+        if !self.has_acks && all > 0 {
+            let mut excuses = Excuses::new(&self.doubts, execution);
+            lost.retain(|(enqueue, _)| !excuses.take(enqueue.call, u64::MAX));
+        }
+        Missing { excused: all - lost.len(), lost }
+    }
+
+    fn lost(&self, run: &Run<'_>) -> Option<Verdict> {
+        let Missing { lost, excused } = self.missing(run.execution);
+        let (enqueue, message) = lost.first()?;
         let due = run.execution.phases.healed.map(|healed| healed + run.terms.recovery);
         let is_final = |last: &&Operation<'_>| {
             last.ok().zip(due).is_some_and(|(end, due)| end.value.is_nil() && end.time.0 >= due.0)
@@ -145,11 +177,16 @@ impl<'a> Queue<'a> {
                 format!("was never redelivered after {} left it unfinished", client(it)),
             ),
         };
+        let more = match excused {
+            0 => String::new(),
+            _ => format!(", and {excused} more that indeterminate dequeues may have taken"),
+        };
         let summary = format!(
-            "{} was accepted at {} and {fate}, but the queue was empty at {}; lost: {lost} of {}",
+            "{} was accepted at {} and {fate}, but the queue was empty at {}; lost: {} of {}{more}",
             enqueue.call.value,
             end(enqueue),
             end(last),
+            lost.len(),
             self.accepted().count()
         );
         let story: Vec<_> =
@@ -174,7 +211,7 @@ impl<'a> Queue<'a> {
         })
     }
 
-    fn overtaken(&self) -> Option<Verdict> {
+    fn overtaken(&self, execution: &Execution) -> Option<Verdict> {
         let ended = |operation: &Operation<'_>| operation.end.map_or(u64::MAX, |end| end.index);
         let delivered =
             self.messages.values().filter_map(|it| it.enqueue.as_ref().zip(it.deliveries.first()));
@@ -192,10 +229,13 @@ impl<'a> Queue<'a> {
         });
         let mut overtaking: Vec<_> = overtaking.collect();
         overtaking.sort_by_key(|[_, _, early, _]| ended(early));
-        let mut doubts = self.doubts.iter().filter(|_| self.has_acks);
+        if overtaking.is_empty() {
+            return None;
+        }
+        let mut excuses = Excuses::new(if self.has_acks { &self.doubts } else { &[] }, execution);
         let story @ [first, second, early, late] = overtaking
             .into_iter()
-            .find(|[_, _, early, _]| doubts.next().is_none_or(|call| call.index > ended(early)))?;
+            .find(|[first, _, early, _]| !excuses.take(first.call, ended(early)))?;
         let summary = format!(
             "{} was delivered at {}, but {} only at {} although it had been accepted earlier",
             second.call.value,
@@ -217,16 +257,25 @@ fn end(operation: &Operation<'_>) -> At {
 
 #[cfg(test)]
 mod tests {
-    use super::{DELIVERY, ONCE, ORDER};
-    use crate::properties::last_reads::tests::judged;
+    use super::{DELIVERY, ONCE, ORDER, excused_losses};
+    use crate::notes::{self, Exchange, Note};
+    use crate::plan::Plan;
+    use crate::testing::{Clients, fault, invalid, is_valid, judge, plan};
     use chaos_checker::{EventType, Value};
-    use chaos_property::{Definition, Verdict};
+    use chaos_node::Nanos;
+    use chaos_property::{Definition, Execution, NodeRecord, Verdict};
 
-    /// Judges steps that follow each other: `+a` enqueues, `-a` dequeues, `=a` acknowledges, and `-.` finds
-    /// the queue empty. A `?` behind a step makes its outcome unknown, and a `!` makes it fail.
-    fn verdict(property: &Definition, steps: &str) -> String {
-        let verdict = judged(property, |clients| {
+    /// HTTP requests that follow each other: `+a` enqueues, `-a` dequeues, `=a` acknowledges, and `-.` finds
+    /// the queue empty. A `?` behind a step makes its outcome unknown, and a `!` makes it fail. A word is a fault
+    /// of the only node.
+    fn execution(steps: &str) -> Execution {
+        let mut faults = Vec::new();
+        let mut execution = Clients::execution(|clients| {
             for (at, step) in (5_000..).step_by(10).zip(steps.split(' ')) {
+                if step.starts_with(char::is_alphabetic) {
+                    faults.push(fault(step, (at, at + 5), &[1], &[]));
+                    continue;
+                }
                 let message = Value::from(Some(&step[1..2]).filter(|it| *it != "."));
                 let (f, argument, result) = match &step[..1] {
                     "+" => ("enqueue", message, Value::Nil),
@@ -241,7 +290,16 @@ mod tests {
                 clients.did(0, (at, at + 5), (f, "q", argument), result);
             }
         });
-        match verdict {
+        let exchange =
+            |event| Note::Exchange(Exchange { event, request: String::new(), response: None });
+        let exchanges: Vec<_> = execution.history.iter().map(|it| exchange(it.index)).collect();
+        execution.trace = notes::execution(&exchanges).trace;
+        execution.phases.healed = Some(Nanos::from_secs(1));
+        Execution { faults, nodes: vec![NodeRecord::default()], ..execution }
+    }
+
+    fn verdict(property: &Definition, steps: &str) -> String {
+        match judge(property, &plan(), &execution(steps)) {
             Verdict::Valid => "valid".to_owned(),
             Verdict::Unknown(_) => "unknown".to_owned(),
             Verdict::Invalid(evidence) => evidence.flaw,
@@ -274,5 +332,44 @@ mod tests {
         ] {
             assert_eq!(verdict(property, steps), wanted, "{}: {steps}", property.name);
         }
+    }
+
+    #[test]
+    fn a_dequeue_excuses_only_a_message_that_it_could_have_taken() {
+        for (property, steps, wanted) in [
+            (&DELIVERY, "+a -.! -.", "message-lost"),
+            (&DELIVERY, "+a -.? kill -.", "valid"),
+            (&DELIVERY, "-.? kill +a -.", "message-lost"),
+            (&DELIVERY, "-.? pause +a -.", "valid"),
+            (&DELIVERY, "+a -.? power-cut +b -.? -.", "valid"),
+            (&DELIVERY, "+a -.? -.? power-cut +b -.", "message-lost"),
+            (&ORDER, "-.? +a +b -b =b -a", "valid"),
+            (&ORDER, "-.? kill +a +b -b =b -a", "overtaken"),
+        ] {
+            assert_eq!(verdict(property, steps), wanted, "{}: {steps}", property.name);
+        }
+    }
+
+    #[test]
+    fn a_dequeue_may_survive_a_kill_at_another_node_or_in_a_client_program() {
+        let lost = execution("-.? kill +a -.");
+        let nodes = vec![NodeRecord::default(); 2];
+        is_valid(&judge(&DELIVERY, &plan(), &Execution { nodes, ..lost.clone() }));
+        is_valid(&judge(&DELIVERY, &plan(), &Execution { trace: Vec::new(), ..lost }));
+    }
+
+    #[test]
+    fn excused_losses_are_counted() {
+        let plan =
+            Plan { checks: serde_json::from_str(r#"["queue-delivery"]"#).unwrap(), ..plan() };
+        let count = |steps| excused_losses(&plan, &execution(steps));
+        assert_eq!(count("+a -.? -a -."), 0);
+        assert_eq!(count("+a +b -.? -.? -.? -."), 2);
+        assert_eq!(count("+a +b -a =a -.? -."), 0);
+        let summary = invalid(judge(&DELIVERY, &plan, &execution("+a +b -.? -."))).summary;
+        assert!(
+            summary
+                .ends_with("lost: 1 of 2, and 1 more that indeterminate dequeues may have taken")
+        );
     }
 }

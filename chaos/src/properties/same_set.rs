@@ -3,6 +3,7 @@
 
 use super::evidence::At;
 use super::evidence::listed;
+use super::excuses::may_undo;
 use super::last_reads::{LastReads, by_key, last_reads, node};
 use crate::client::INITIAL_STATE;
 use chaos_checker::Value;
@@ -25,7 +26,7 @@ pub(crate) static PROPERTY: Definition = Definition {
 /// What clients did with one key.
 struct Key<'a> {
     set: Set<'a, Operation<'a>>,
-    /// By value, without those that certainly failed.
+    /// By value.
     removes: FxHashMap<&'a Value, Vec<Operation<'a>>>,
 }
 
@@ -60,7 +61,7 @@ impl<'a> Key<'a> {
             set.read(read, new).map_err(|(value, why)| unexplained(&read, value, why))?;
         }
         let mut removes: FxHashMap<_, Vec<_>> = FxHashMap::default();
-        for remove in operations.iter().filter(|it| it.call.f == "remove" && !it.failed()) {
+        for remove in operations.iter().filter(|it| it.call.f == "remove") {
             removes.entry(&remove.call.value).or_default().push(*remove);
         }
         Ok(Key { set, removes })
@@ -75,7 +76,8 @@ impl<'a> Key<'a> {
         let mut lost = BTreeMap::new();
         for (_, read) in &last.reads {
             let missing = self.set.missing_from(values(read), |known| {
-                since(known) <= last.healed && !self.removes.contains_key(known.element)
+                let mut removes = self.removes.get(known.element).into_iter().flatten();
+                since(known) <= last.healed && !removes.any(|it| may_undo(it, &known.add, read))
             });
             lost.extend(missing.iter().map(|known| ((since(known), known.element), known.add)));
         }
@@ -135,13 +137,19 @@ fn lacked(operations: &[Operation<'_>]) -> Vec<Nanos> {
 
 fn unexplained(read: &Operation<'_>, value: &Value, why: Unexplained<Operation<'_>>) -> Verdict {
     let (flaw, what, add) = match &why {
-        Unexplained::Invented => ("invented-value", format!("has {value}, which no client added"), None),
-        Unexplained::Early(add) => ("invented-value", format!("had {value} before a client added it"), Some(add)),
+        Unexplained::Invented => {
+            ("invented-value", format!("has {value}, which no client added"), None)
+        }
+        Unexplained::Early(add) => {
+            ("invented-value", format!("had {value} before a client added it"), Some(add))
+        }
         Unexplained::Failed(add) => {
             let what = format!("has {value}, although `{} {value}` failed for certain", add.call.f);
             ("failed-value", what, Some(add))
         }
-        Unexplained::Repeated(add) => ("duplicate-value", format!("returned {value} twice in one read"), Some(add)),
+        Unexplained::Repeated(add) => {
+            ("duplicate-value", format!("returned {value} twice in one read"), Some(add))
+        }
     };
     let evidence: Vec<_> = add.into_iter().chain([read]).collect();
     Verdict::contradicted(flaw, format!("{} {what}", node(read)), &evidence)
@@ -316,5 +324,18 @@ mod tests {
     fn a_value_cannot_be_read_before_it_is_added() {
         let violation = invalid(judged(&PROPERTY, |clients| read(add(clients), 5, 2, &[1])));
         assert_eq!(violation.summary, "n2 had 1 before a client added it");
+    }
+
+    #[test]
+    fn a_remove_before_the_add_or_after_the_read_excuses_nothing() {
+        let with = |at: u64, result| {
+            judged(&PROPERTY, |clients| {
+                clients.did(1, (at, at + 1), ("remove", "", 1.into()), result).by(1);
+                read(add(clients), 1_200, 1, &[]);
+            })
+        };
+        assert_eq!(invalid(with(5, Ok(Value::Nil))).flaw, "lost-value");
+        assert_eq!(invalid(with(1_300, Err(EventType::Info))).flaw, "lost-value");
+        is_valid(&with(5, Err(EventType::Info)));
     }
 }

@@ -198,3 +198,10 @@ impl Profile {
         self.operations.iter().find(|operation| operation.f == f)
     }
 }
+
+/// Whether an operation removes data, so that it can excuse a loss if its outcome is unknown.
+#[doc(hidden)]
+#[must_use]
+pub fn is_removal(f: &str) -> bool {
+    ["ack", "delete", "dequeue", "remove"].contains(&f)
+}

@@ -134,6 +134,11 @@ impl Node {
         !self.processes.is_empty()
     }
 
+    /// The time of its last start, unless its processes are gone.
+    pub fn running_since(&self) -> Option<Nanos> {
+        matches!(self.phase, Phase::Up | Phase::Stopping(_)).then_some(self.started)
+    }
+
     pub fn is_up(&self) -> bool {
         matches!(self.phase, Phase::Up)
     }

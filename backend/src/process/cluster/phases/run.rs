@@ -287,6 +287,11 @@ impl Run<'_, '_> {
                 }
                 Command::Send { client, node, request, until } => {
                     let mut transport = self.take_transport(client);
+                    transport.drop_dead_link(
+                        node,
+                        self.cluster.nodes[node].running_since(),
+                        &request,
+                    );
                     self.tasks.spawn_local(async move {
                         let attempt = transport.attempt(node, request, until).await;
                         (client, transport, Some(attempt))

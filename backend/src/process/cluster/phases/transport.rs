@@ -2,7 +2,7 @@
 
 use crate::process::launcher::{Launcher, Link, Site};
 use chaos::client::Attempt;
-use chaos_node::{Nanos, NodeId, Request};
+use chaos_node::{Nanos, NodeId, Request, is_removal};
 use chaos_system::{Malformed, Refused};
 use std::collections::BTreeMap;
 use std::io;
@@ -17,6 +17,8 @@ pub(super) struct Transport {
     pub(super) site: Rc<Site>,
     pub(super) launcher: Arc<dyn Launcher>,
     links: BTreeMap<NodeId, Link>,
+    /// When each link was opened.
+    opened: BTreeMap<NodeId, Nanos>,
     /// How long its program takes to start, if the client is a program of the user's.
     pub(super) program: Option<Nanos>,
     /// The first response that broke the protocol. It makes the run unknown.
@@ -32,6 +34,7 @@ impl Transport {
             site: site.clone(),
             launcher: launcher.clone(),
             links: BTreeMap::new(),
+            opened: BTreeMap::new(),
             program,
             malformed: None,
             transcript: None,
@@ -62,6 +65,28 @@ impl Transport {
         self.links.clear();
     }
 
+    /// Whether a request would excuse a loss if its outcome were unknown, and can use any connection. The clients of
+    /// known systems may tie a session to theirs.
+    fn may_excuse_loss(&self, request: &Request) -> bool {
+        self.site.spec.target.server.is_some()
+            && self.program.is_none()
+            && is_removal(&request.op.f)
+    }
+
+    /// Keeps such a request off a connection to a process that has died, where it would have an unknown outcome although
+    /// nothing can receive it.
+    pub(super) fn drop_dead_link(
+        &mut self,
+        node: NodeId,
+        running_since: Option<Nanos>,
+        request: &Request,
+    ) {
+        let is_dead = running_since.is_none() || self.opened.get(&node).copied() < running_since;
+        if is_dead && self.may_excuse_loss(request) {
+            self.links.remove(&node);
+        }
+    }
+
     pub(super) async fn attempt(
         &mut self,
         node: NodeId,
@@ -74,8 +99,12 @@ impl Transport {
         let mut link = match self.links.remove(&key).filter(Link::is_usable) {
             Some(link) => link,
             None => match timeout_at(limit, launcher.software().connect(&site, node)).await {
-                Ok(Ok(link)) => link,
+                Ok(Ok(link)) => {
+                    self.opened.insert(key, site.arena.now());
+                    link
+                }
                 Ok(Err(error)) => return self.failed(node, false, &error),
+                Err(_) if self.may_excuse_loss(&request) => return Attempt::Unsent,
                 Err(_) => return Attempt::Elapsed,
             },
         };
