@@ -1,10 +1,45 @@
 //! Keeps what may be a secret out of saved runs and reports.
+//!
+//! A value is a secret by its origin: the environment, or a response to `setup`. Those are [searched] for in
+//! all that a run stores. Requests and responses are also [redacted] by the names of their fields, which covers secrets
+//! of unknown origin.
 
-const HIDDEN: &str = "***";
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+use chaos::secrets::{HIDDEN, hidden};
+use std::collections::BTreeSet;
+
 /// Of JSON, of Python, and of JSON inside a string.
 const QUOTES: [char; 3] = ['"', '\'', '\\'];
 /// Shorter values occur by chance.
 const SHORTEST: usize = 4;
+/// The same for logs and all other text of a run,
+const SHORTEST_IN_LOGS: usize = 8;
+/// and for lowercase words there, such as `postgres` and `production`.
+const SHORTEST_WORD: usize = 16;
+
+/// The texts to hide for these values: each by itself, without a scheme such as `Bearer`, and inside Base64.
+pub fn searched(values: &[String]) -> Vec<String> {
+    let mut texts = BTreeSet::new();
+    for value in values {
+        let bare = ["Bearer ", "Basic ", "Token "].iter().find_map(|it| value.strip_prefix(it));
+        let value = bare.unwrap_or(value).trim().trim_matches('"');
+        let is_word = value.bytes().all(|byte| byte.is_ascii_lowercase());
+        if value.len() >= if is_word { SHORTEST_WORD } else { SHORTEST_IN_LOGS } {
+            texts.insert(value.to_owned());
+        }
+        if value.len() >= SHORTEST_IN_LOGS {
+            texts.extend((0..3).map(|offset| in_base64(value, offset)));
+        }
+    }
+    texts.into_iter().collect()
+}
+
+/// The characters of Base64 that depend only on a value which follows `offset` other bytes.
+fn in_base64(value: &str, offset: usize) -> String {
+    let encoded = STANDARD_NO_PAD.encode(" ".repeat(offset) + value);
+    encoded[(offset * 8).div_ceil(6)..(offset + value.len()) * 8 / 6].to_owned()
+}
 
 /// Whether a variable, a parameter or a field of this name usually holds a secret.
 pub fn is_secret(name: &str) -> bool {
@@ -31,8 +66,8 @@ pub fn is_secret(name: &str) -> bool {
 
 /// Hides these values, the users of URLs, and values that follow a secret name as in `name=value` or `"name": "value"`.
 pub fn redacted(text: &str, values: &[String]) -> String {
-    let known = values.iter().filter(|value| value.len() >= SHORTEST);
-    let text = known.fold(text.to_owned(), |text, value| text.replace(value, HIDDEN));
+    let known: Vec<_> = values.iter().filter(|value| value.len() >= SHORTEST).collect();
+    let text = hidden(text, &known);
     let (mut result, mut rest) = (String::new(), text.as_str());
     while let Some(at) = rest.find(['=', ':']) {
         let (before, value) = (&rest[..at], rest[at + 1..].trim_start());
@@ -72,7 +107,7 @@ fn length(text: &str) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use super::redacted;
+    use super::{Engine, STANDARD_NO_PAD, hidden, redacted, searched};
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 
@@ -90,6 +125,23 @@ mod tests {
             ("invalid token: hunter2 is 1", "invalid token: *** is 1"),
         ] {
             assert_eq!(redacted(text, &["hunter2".to_owned(), "1".to_owned()]), expected);
+        }
+    }
+
+    #[test]
+    fn short_values_and_plain_words_stay_in_logs() {
+        let secrets = searched(&["1", "5432", "postgres", "Bearer abcd-123"].map(str::to_owned));
+        assert_eq!(hidden("n1 postgres:5432 abcd-123", &secrets), "n1 postgres:5432 ***");
+    }
+
+    #[test]
+    fn a_password_is_hidden_in_basic_authentication() {
+        let secrets = searched(&["swordfish".to_owned()]);
+        for (user, shown) in [("a", "YTp***g"), ("ab", "YWI6***"), ("abc", "YWJjOn***A")] {
+            assert_eq!(
+                hidden(&STANDARD_NO_PAD.encode(format!("{user}:swordfish")), &secrets),
+                shown
+            );
         }
     }
 

@@ -45,6 +45,8 @@ pub mod plan;
 mod properties;
 #[doc(hidden)]
 pub mod search;
+#[doc(hidden)]
+pub mod secrets;
 #[allow(clippy::disallowed_methods, reason = "an edge: it keeps failing seeds in a file")]
 mod seeds;
 #[doc(hidden)]

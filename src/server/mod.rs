@@ -17,6 +17,7 @@ mod roles;
 pub use roles::addresses_of;
 
 use crate::platform::antithesis;
+use crate::secrets;
 use chaos::plan::server::{ClientRules, Mistake, NAME, ServerPlan, User};
 use chaos::plan::template::Templates;
 use chaos_node::behaviour::Api;
@@ -175,6 +176,11 @@ impl Server {
 )]
 fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
+}
+
+#[allow(clippy::disallowed_methods, reason = "a key in Base64 may look like a path")]
+fn is_existing_path(value: &str) -> bool {
+    value.starts_with('/') && std::path::Path::new(value).exists()
 }
 
 fn check_tests(plan: &ServerPlan) -> Result<(), &'static str> {
@@ -338,6 +344,17 @@ impl System for Server {
         cluster: &'a [Place],
     ) -> Promise<'a, io::Result<String>> {
         Box::pin(async move { self.setup(&cluster[0]).step(step, output, cluster).await })
+    }
+
+    fn secrets(&self, cluster: &[Place]) -> Vec<String> {
+        // A test command inherits the settings of its toolchain, which its stack traces and test names contain.
+        if self.plan.test.is_some() {
+            return Vec::new();
+        }
+        let mut values: Vec<_> = self.plan.variables().filter_map(variable).collect();
+        values.retain(|value| !is_existing_path(value));
+        values.extend(cluster.first().map(|at| self.ids.issued(at)).unwrap_or_default());
+        secrets::searched(&values)
     }
 
     fn connect<'a>(&'a self, to: &'a Place) -> Promise<'a, io::Result<Box<dyn Client>>> {

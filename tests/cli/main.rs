@@ -51,6 +51,7 @@ mod reports;
 mod saved_builds;
 mod scenarios;
 mod search;
+mod secrets;
 mod serve;
 mod services;
 mod shrink;

@@ -92,6 +92,11 @@ pub trait System: Send + Sync {
         Box::pin(async { Ok(String::new()) })
     }
 
+    /// The values that must not appear in the logs, notes and errors of this cluster's run. chaos asks at its end.
+    fn secrets(&self, _cluster: &[Place]) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Exercises a cluster that serves, before exact runs fork from it, so that they share work such as JIT compilation.
     /// It must not use the keys of runs. Runs in real time and scripts have no warm-up.
     ///

@@ -12,7 +12,6 @@ use super::step::{Step, needs_login};
 use super::submit::CONFIRM;
 use super::transcript::Transcript;
 use super::{Learned, headers, pages};
-use crate::secrets::redacted;
 use crate::sync::lock;
 use chaos::client::request_id;
 use chaos::plan::http::{HttpRules, Locator, Rule};
@@ -482,8 +481,10 @@ impl Exchange<'_> {
             && answer.body.trim_ascii_start().starts_with(b"<");
         // After an acknowledgement, no error means that the write did not happen.
         if is_html || (self.executed && !answer.is_success()) {
-            let (last, target) =
-                (transcript.described(&self.url, self.op, answer), redacted(&self.url.target, &[]));
+            let (last, target) = (
+                transcript.described(&self.url, self.op, answer),
+                transcript.redacted(&self.url.target),
+            );
             return Outcome::Reply(Reply::Info(format!("after a redirect to `{target}`, {last}")));
         }
         Outcome::Response(response, self.route)

@@ -5,6 +5,7 @@ mod conflict;
 mod frames;
 mod headers;
 mod html;
+mod issued;
 mod pages;
 mod redirect;
 mod reply;
@@ -25,7 +26,7 @@ use crate::sync::lock;
 use chaos::plan::setup::DetailedStep;
 use chaos_node::Value;
 use chaos_system::Place;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex};
 use tokio::task::AbortHandle;
@@ -41,6 +42,8 @@ pub(super) struct Learned {
     needs_tls: Option<bool>,
     /// That of the setup.
     session: session::Session,
+    /// The values, cookies and tokens that the setup received, also those of expired sessions.
+    issued: BTreeSet<String>,
     /// The steps that renew it, each with its node, and the task that last did.
     logins: Vec<(DetailedStep, redirect::Url)>,
     login: Option<AbortHandle>,
@@ -59,6 +62,11 @@ impl Clusters {
     pub(super) fn begin(&self, at: &Place) {
         let old = lock(&self.0).remove(&at.addresses[0]);
         old.and_then(|it| lock(&it).login.take()).iter().for_each(AbortHandle::abort);
+    }
+
+    /// What the setup of a cluster received that may be a secret.
+    pub(super) fn issued(&self, at: &Place) -> Vec<String> {
+        lock(&self.of(at)).issued.iter().cloned().collect()
     }
 
     pub(super) fn of(&self, at: &Place) -> Arc<Mutex<Learned>> {

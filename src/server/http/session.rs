@@ -65,6 +65,11 @@ impl Session {
         Ok(())
     }
 
+    /// Its captured values, and the values of its cookies.
+    pub(super) fn contents(&self) -> impl Iterator<Item = &String> {
+        self.values.values().chain(self.cookies.values().map(|(value, _)| value))
+    }
+
     /// Adds what only the other one has.
     pub(super) fn complete(&mut self, other: &Session) {
         for (name, value) in &other.values {

@@ -2,13 +2,14 @@
 
 use super::Learned;
 use super::client::open;
-use super::headers;
 use super::redirect::Url;
 use super::request::Template;
 use super::response::Response;
 use super::rules::check_details;
+use super::session::Session;
 use super::step::Step;
 use super::transcript::Transcript;
+use super::{headers, issued};
 use crate::sync::lock;
 use chaos::plan::http::{PLACEHOLDERS, names};
 use chaos::plan::server::ServerPlan;
@@ -57,7 +58,7 @@ impl Setup {
         step: &DetailedStep,
         root: &Url,
         output: &str,
-        session: &mut super::session::Session,
+        session: &mut Session,
     ) -> io::Result<String> {
         let op = Op { f: String::new(), key: Value::Nil, value: Value::Nil };
         let (rule, rules) = (step.rule(), self.plan.http());
@@ -65,7 +66,11 @@ impl Setup {
         let mut transcript = Transcript::new(&self.plan);
         let failed = |why| io::Error::other(Refused(why));
         if let Some(run) = &step.run {
-            let read = request.read(&Response::of_output(output), session);
+            let response = Response::of_output(output);
+            let read = request.read(&response, session);
+            if !step.capture.is_empty() {
+                self.keep_secrets(&response, session);
+            }
             read.map_err(|why| {
                 failed(format!("{why}: it printed `{}`", transcript.redacted(output)))
             })?;
@@ -73,13 +78,25 @@ impl Setup {
         }
         let unreached = |error| io::Error::other(format!("{}: {error}", root.address));
         let mut connection = open(root, rules).await.map_err(unreached)?;
-        match request.send(&mut connection, session, &mut transcript).await? {
-            Ok(()) => Ok(transcript.last_exchange()),
-            Err(failure) if UNAVAILABLE.contains(&failure.status) => {
-                Err(io::Error::other(failure.reason))
-            }
+        let sent = request.send(&mut connection, session, &mut transcript).await?;
+        let response = sent.as_ref().unwrap_or_else(|failure| &failure.response);
+        self.keep_secrets(response, session);
+        let status = response.answer.status;
+        match sent {
+            // Any part of the body may be a credential.
+            Ok(_) => Ok(format!("{} → {status}", transcript.last_request())),
+            Err(failure) if UNAVAILABLE.contains(&status) => Err(io::Error::other(failure.reason)),
             Err(failure) => Err(failed(failure.reason)),
         }
+    }
+
+    /// Remembers what a step received, so that it can be hidden. What the workload itself contains is no secret.
+    fn keep_secrets(&self, response: &Response, session: &Session) {
+        let workload = serde_json::to_string(&*self.plan).expect("a plan is plain data");
+        let tokens =
+            if response.answer.status < 400 { issued::tokens(response) } else { Vec::new() };
+        let received = session.contents().cloned().chain(tokens);
+        lock(&self.learned).issued.extend(received.filter(|value| !workload.contains(value)));
     }
 
     fn is_login(&self, step: &DetailedStep) -> bool {

@@ -19,7 +19,7 @@ const UNAUTHORIZED: u16 = 401;
 pub(super) struct Failure {
     /// With the request and its response.
     pub(super) reason: String,
-    pub(super) status: u16,
+    pub(super) response: Box<Response>,
     pub(super) needs_login: bool,
 }
 
@@ -44,7 +44,7 @@ impl Step<'_> {
         connection: &mut Connection,
         session: &mut Session,
         transcript: &mut Transcript,
-    ) -> io::Result<Result<(), Failure>> {
+    ) -> io::Result<Result<Response, Failure>> {
         let arguments = self.arguments(session);
         let template = Template::read(&self.rule.request).map_err(io::Error::other)?;
         let (path, body) = (template.path(&arguments), template.body(&arguments));
@@ -66,11 +66,10 @@ impl Step<'_> {
         };
         transcript.hide(session);
         transcript.received(&response.answer);
-        Ok(checked.map_err(|why| {
-            let to = location.as_ref().map(|to| format!(" to {}", transcript.redacted(to)));
-            let reason = format!("{why}{}{}", transcript.last_exchange(), to.unwrap_or_default());
-            Failure { reason, status: *status, needs_login }
-        }))
+        let Err(why) = checked else { return Ok(Ok(response)) };
+        let to = location.as_ref().map(|to| format!(" to {}", transcript.redacted(to)));
+        let reason = format!("{why}{}{}", transcript.last_exchange(), to.unwrap_or_default());
+        Ok(Err(Failure { reason, response: Box::new(response), needs_login }))
     }
 
     /// Checks a response that is no error, and captures its values.

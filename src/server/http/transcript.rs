@@ -1,4 +1,7 @@
 //! The last request of a client and its response, for reports. Headers are left out.
+//!
+//! It hides variables, and values with secret names. What `setup` received is [hidden](chaos::secrets::hide) at the end of
+//! the run, where the patterns that check a refusal are known.
 
 use super::html;
 use super::redirect::Url;
@@ -54,6 +57,10 @@ impl Transcript {
     pub(super) fn last_exchange(&self) -> String {
         let (request, response) = self.last.clone().unwrap_or_default();
         Exchange { event: 0, request, response }.to_string()
+    }
+
+    pub(super) fn last_request(&self) -> &str {
+        self.last.as_ref().map_or("", |(request, _)| request)
     }
 
     pub(super) fn sent(&mut self, method: &Method, target: &str, body: &str) {

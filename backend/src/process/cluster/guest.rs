@@ -100,7 +100,7 @@ impl Guest {
         };
         drop(work);
         ended.unwrap_or_else(|reason| self.cluster.inconclusive(reason));
-        Ok(Outcome::Executed(Box::new(run::finish(self.cluster, driver))))
+        Ok(Outcome::Executed(Box::new(run::finish(self.cluster, plan, driver))))
     }
 
     /// Rings at this time of the run.

@@ -70,5 +70,5 @@ pub async fn execute(
         ended = work => ended,
     };
     ended.unwrap_or_else(|reason| cluster.inconclusive(reason));
-    run::finish(cluster, driver)
+    run::finish(cluster, plan, driver)
 }

@@ -172,6 +172,11 @@ pub trait Software {
         Box::pin(async { Ok(String::new()) })
     }
 
+    /// See [`chaos_system::System::secrets`].
+    fn secrets(&self, _site: &Site) -> Vec<String> {
+        Vec::new()
+    }
+
     /// See [`chaos_system::System::warm_up`].
     fn warm_up<'a>(&'a self, _site: &'a Site) -> Promise<'a, io::Result<()>> {
         Box::pin(async { Ok(()) })

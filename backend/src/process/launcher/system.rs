@@ -220,6 +220,10 @@ impl Software for Installed {
         self.system.set_up(step, output, &site.places)
     }
 
+    fn secrets(&self, site: &Site) -> Vec<String> {
+        self.system.secrets(&site.places)
+    }
+
     fn warm_up<'a>(&'a self, site: &'a Site) -> Promise<'a, io::Result<()>> {
         self.system.warm_up(&site.places)
     }

@@ -340,7 +340,7 @@ impl Run<'_, '_> {
 }
 
 /// Kills the cluster and collects what happened.
-pub fn finish(mut cluster: Cluster, driver: Option<Driver<'_>>) -> Execution {
+pub fn finish(mut cluster: Cluster, plan: &Plan, driver: Option<Driver<'_>>) -> Execution {
     let end = cluster.now();
     let unserved =
         Execution { phases: Phases { end, ..Phases::default() }, ..Execution::default() };
@@ -368,5 +368,7 @@ pub fn finish(mut cluster: Cluster, driver: Option<Driver<'_>>) -> Execution {
     if execution.trouble.is_none() && !cluster.context.site.spec.has_template {
         execution.trouble = cluster.context.launcher.software().doubt(&execution);
     }
+    let secrets = cluster.context.launcher.software().secrets(&cluster.context.site);
+    chaos::secrets::hide(&mut execution, plan, &secrets);
     execution
 }
