@@ -27,6 +27,8 @@ pub mod clock;
 #[doc(hidden)]
 pub mod crash_reports;
 #[doc(hidden)]
+pub mod diagnostic;
+#[doc(hidden)]
 pub mod driver;
 #[doc(hidden)]
 pub mod faults;

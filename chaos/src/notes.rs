@@ -3,6 +3,7 @@
 //! The public types of an execution cannot get new fields. So these are stored as JSON in the notes of the trace, and
 //! only this module reads and writes that.
 
+use crate::diagnostic::Diagnostic;
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{Execution, Traced};
 use serde::{Deserialize, Serialize};
@@ -18,12 +19,7 @@ pub const BASELINE: &str = "baseline";
 /// The topic of a step of `setup`.
 pub const SETUP: &str = "setup";
 
-/// The topic of a reason why no boot of this workload can succeed, such as a step of `setup` that failed.
-pub const UNPREPARED: &str = "unprepared";
-
-/// The topic of a warning that a test command or suite passed, but may have tested little. The summary repeats it.
-pub const CAVEAT: &str = "caveat";
-
+const DIAGNOSTIC: &str = "diagnostic";
 const SUITE: &str = "suite";
 const COMPARISON: &str = "compared";
 const EXCHANGE: &str = "exchange";
@@ -42,6 +38,7 @@ pub enum Note {
     Exchange(Exchange),
     Service(ServiceState),
     Suite(SuiteResult),
+    Diagnostic(Diagnostic),
 }
 
 /// The project's suite was run again after the faults.
@@ -264,6 +261,7 @@ impl Note {
             COMPARISON => serde_json::from_str(text).map(Note::Comparison).ok(),
             EXCHANGE => serde_json::from_str(text).map(Note::Exchange).ok(),
             SERVICE => serde_json::from_str(text).map(Note::Service).ok(),
+            DIAGNOSTIC => serde_json::from_str(text).map(Note::Diagnostic).ok(),
             SUITE => serde_json::from_str(text).map(Note::Suite).ok(),
             _ => None,
         }
@@ -275,6 +273,14 @@ impl Note {
         rare.filter_map(|traced| Some((traced, Note::of(&traced.observation)?)))
     }
 
+    /// Those that the backend has recorded.
+    pub fn diagnostics(execution: &Execution) -> impl Iterator<Item = Diagnostic> {
+        Note::all(execution).filter_map(|(_, note)| match note {
+            Note::Diagnostic(diagnostic) => Some(diagnostic),
+            _ => None,
+        })
+    }
+
     pub fn observation(&self) -> Observation {
         let topic = match self {
             Note::Assertion(_) => ASSERTION,
@@ -284,6 +290,7 @@ impl Note {
             Note::Exchange(_) => EXCHANGE,
             Note::Service(_) => SERVICE,
             Note::Suite(_) => SUITE,
+            Note::Diagnostic(_) => DIAGNOSTIC,
         };
         let text = serde_json::to_string(self).expect("a note is plain data");
         Observation::Note { topic: topic.to_owned(), text }
@@ -296,7 +303,7 @@ impl Note {
             Note::Command(end) => matches!(end.result, CommandResult::Failed(_)),
             Note::Comparison(comparison) => comparison.loss.is_some(),
             Note::Suite(result) => result.failure.is_some(),
-            Note::Exchange(_) | Note::Service(_) => false,
+            Note::Exchange(_) | Note::Service(_) | Note::Diagnostic(_) => false,
         }
     }
 }
@@ -364,6 +371,7 @@ impl fmt::Display for Note {
             Note::Comparison(Comparison { loss: Some(loss), .. }) => write!(f, "{}", loss.reason),
             Note::Comparison(_) => f.write_str("all that worked before the faults works again"),
             Note::Exchange(exchange) => exchange.fmt(f),
+            Note::Diagnostic(diagnostic) => diagnostic.fmt(f),
             Note::Suite(SuiteResult { failure: None, .. }) => f.write_str("the suite passes again"),
             Note::Suite(_) => f.write_str("the suite no longer passes"),
             Note::Service(ServiceState { is_job: true, .. }) => f.write_str("it is a finished job"),

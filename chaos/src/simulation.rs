@@ -1,8 +1,7 @@
 //! Simulated runs in a unit test.
 
-use crate::check::{
-    Outcome, Property, Status, UNNOTICED, Verdict, Violation, check, foremost, noticed,
-};
+use crate::check::{Outcome, Property, Status, Verdict, Violation, check, foremost, noticed};
+use crate::diagnostic::Diagnostic;
 use crate::plan::{Plan, Size};
 use crate::seeds::{FILE, Seeds};
 use crate::shrink::{Deadline, Interrupt, Trials, shrink};
@@ -250,7 +249,9 @@ impl Runs {
         let (runs, operations) = (number(runs, "run"), number(operations, "operation"));
         let faults = match faults.load(Ordering::Relaxed) {
             0 => "no fault took effect, which proves little".to_owned(),
-            _ if *lock(&self.totals.noticed) == Some(false) => UNNOTICED.to_owned(),
+            _ if *lock(&self.totals.noticed) == Some(false) => {
+                Diagnostic::FaultsUnnoticed.with_fix()
+            }
             some => format!("{} took effect", words::count(some, "fault")),
         };
         format!("{runs} and {operations}; {faults}")
@@ -312,7 +313,7 @@ fn replay(seed: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Seeds, UNNOTICED, sim};
+    use super::{Diagnostic, Seeds, sim};
 
     fn summary(workload: &str) -> String {
         let runs = sim(&chaos_raft::Raft).yaml(workload).runs(1).prepare();
@@ -326,6 +327,6 @@ mod tests {
             summary("steps: [await-leader: { within: 5s }, kill: { nodes: [follower] }, wait: 1s]");
         assert!(scripted.ends_with("1 fault took effect"), "{scripted}");
         let short = summary("swarm: false\nfaults: [pause: { lasts: 5ms }]");
-        assert!(short.ends_with(UNNOTICED), "{short}");
+        assert!(short.ends_with(&Diagnostic::FaultsUnnoticed.with_fix()), "{short}");
     }
 }

@@ -31,6 +31,15 @@ pub fn without_ci_commands(text: &str) -> String {
     text.replace("##[", "#\\x23[").replace("##vso[", "#\\x23vso[")
 }
 
+/// Joins the first few of a list that can be as long as a library has files.
+pub fn listed(items: &[String]) -> String {
+    const SHOWN: usize = 10;
+    match items.split_at_checked(SHOWN) {
+        Some((shown, rest @ [_, ..])) => format!("{}, and {} more", shown.join(", "), rest.len()),
+        _ => items.join(", "),
+    }
+}
+
 /// The first characters, with `…` if there are more.
 pub fn shortened(text: &str, most: usize) -> Cow<'_, str> {
     match text.char_indices().nth(most) {

@@ -10,6 +10,7 @@ use super::{
 use crate::record::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, Runs, ShrunkRun, Sink};
 use crate::report::{IndexPage, Journal, RunsFile, Terminal, Took};
 use anyhow::{Context, anyhow};
+use chaos::diagnostic::Diagnostic;
 use clap::Args;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -52,23 +53,28 @@ pub fn merge(args: &MergeOptions) -> Result<Finished, Failure> {
     let files = first.saved.workloads.iter().map(|workload| workload.file.clone());
     let regressions = RegressionSink::new(names.zip(files).collect(), &whole);
     let regressions = args.keep_regressions.then_some(regressions);
-    let warnings = parts.iter().flat_map(|part| part.journal.start.warnings.clone());
-    let warnings: BTreeSet<String> = warnings.chain(missing.clone()).collect();
-    let start = CampaignStart {
+    let mut start = CampaignStart {
         runs: first.journal.start.order(&whole, BTreeSet::new()).total(),
         jobs: parts.iter().map(|part| part.journal.start.jobs).max().unwrap_or(1),
-        warnings: warnings.into_iter().collect(),
+        deny_warnings: args.report.deny_warnings
+            || parts.iter().any(|part| part.journal.start.deny_warnings),
         out: out.clone(),
         recipe: None,
         ..first.journal.start.clone()
     };
+    let of_shards = parts.iter().flat_map(|part| part.journal.start.diagnostics());
+    start.set_diagnostics(
+        of_shards
+            .chain(missing.clone().map(|detail| Diagnostic::ShardsMissing { detail }))
+            .collect(),
+    );
     let interrupted = missing.is_some() || parts.iter().any(|part| !part.journal.ended);
     let took = parts.iter().map(|part| part.journal.took).reduce(Took::beside).unwrap_or_default();
     let (mut sinks, mut unsaved) = (sinks(&args.report, regressions), Vec::new());
     let mut emit =
         |event| unsaved.extend(sinks.iter_mut().filter_map(|sink| sink.event(&event).err()));
     let mut runs = Runs::of(&start);
-    emit(CampaignEvent::Started(start.clone()));
+    emit(CampaignEvent::Started(Box::new(start.clone())));
     for part in &parts {
         for run in part.journal.runs().usage()? {
             let run = adopted(run, part, &out)?;

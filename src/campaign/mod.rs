@@ -33,6 +33,7 @@ mod slow_jobs;
 pub mod workloads;
 mod world;
 
+use chaos::diagnostic::Diagnostic;
 pub use failure::{Blame, Failure};
 pub use interrupt::interrupt_on_signals;
 pub use merge::{MergeOptions, merge};
@@ -137,7 +138,7 @@ impl Campaign {
         saved.options.seed = Some(seed);
         let regressions = match saved.options.no_regressions {
             true => Vec::new(),
-            false => regressions::known(&saved, &loaded, targets)?,
+            false => regressions::known(&saved, &mut loaded, targets)?,
         };
         let start = CampaignStart {
             workload: name(&saved.options, &loaded),
@@ -165,6 +166,7 @@ impl Campaign {
         saved.options.run_timeout = options.run_timeout.or(saved.options.run_timeout);
         saved.options.verbose = options.verbose;
         saved.options.keep_regressions |= options.keep_regressions;
+        saved.options.report.deny_warnings |= options.report.deny_warnings;
         let recipe = Some(serde_json::to_value(&saved).usage()?);
         let origin = saved.origin.clone().map(PathBuf::from);
         let origin = origin.or_else(|| origin::above(folder, &journal.start.out));
@@ -243,7 +245,13 @@ impl Campaign {
         start: CampaignStart,
         done: BTreeSet<Turn>,
     ) -> Campaign {
-        let mut start = CampaignStart { workloads: source.workloads(&options), ..start };
+        let mut workloads = source.workloads(&options);
+        // A campaign that continues does not read the saved failures again.
+        for (workload, earlier) in workloads.iter_mut().zip(&start.workloads) {
+            workload.diagnostics.extend(earlier.diagnostics.iter().cloned());
+        }
+        let mut start =
+            CampaignStart { workloads, deny_warnings: options.report.deny_warnings, ..start };
         let order = start.order(&options, done);
         start.runs = order.total();
         let (keep, several) = (options.keep, start.workloads.len() > 1);
@@ -322,12 +330,11 @@ impl Campaign {
             // An overflowing deadline means no deadline.
             budget: budget.and_then(|budget| Instant::now().checked_add(budget)),
             interrupt,
-            failed: AtomicBool::new(
-                results.is_full() || (self.stops_at_violation() && results.failed()),
-            ),
+            failed: AtomicBool::new(results.is_full()),
             idle: Mutex::new(Some(0)),
             results: Mutex::new(results),
         };
+        runs.stop_at_violations();
         match self.options.seed {
             Some(_) => slow_jobs::execute(world, &runs, &|plan| runs.watching(plan)),
             // A saved plan is repeated as it is.
@@ -378,8 +385,11 @@ impl Campaign {
         self.start.jobs = world.jobs();
         self.start.world = world.name().to_owned();
         let throttled = world.throttled().filter(|_| self.start.runs.is_none_or(|runs| runs > 2));
-        self.start.warnings =
-            warnings.into_iter().chain(world.warning()).chain(throttled).collect();
+        let mut diagnostics: BTreeSet<_> =
+            warnings.into_iter().map(|detail| Diagnostic::ComposeDiffers { detail }).collect();
+        diagnostics.extend(world.warning().map(|detail| Diagnostic::NoNamespaces { detail }));
+        diagnostics.extend(throttled.map(|detail| Diagnostic::Throttled { detail }));
+        self.start.set_diagnostics(diagnostics);
         self.start.marks = coverage::marks(&self.source.systems(), targets);
         Ok(world)
     }
@@ -460,6 +470,8 @@ impl Source {
                         && own.templates.is_empty()
                         && !own.checks.contains(&Property::SUITE),
                     test: own.target.is_test(),
+                    diagnostics: own.diagnostics.clone(),
+                    allowed_warnings: own.allowed_warnings.clone(),
                     sweep: Some(search::sweep_length(own)).filter(|it| it.0 > 0 && !options.random),
                 })
                 .collect(),
@@ -467,12 +479,10 @@ impl Source {
             Source::Plan(plan) => vec![WorkloadStart {
                 name: plan.workload.clone(),
                 target: plan.target.name.clone(),
-                expect: None,
-                requested: Vec::new(),
                 faults: plan.faults.iter().map(|fault| fault.fault.kind().to_owned()).collect(),
                 clientless: plan.target.is_clientless() && plan.template.is_none(),
                 test: plan.target.is_test(),
-                sweep: None,
+                ..WorkloadStart::default()
             }],
         }
     }

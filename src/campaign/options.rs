@@ -148,6 +148,10 @@ pub struct ReportOptions {
     /// Format of the summary on standard output
     #[arg(long, value_enum, default_value = "text")]
     pub format: FormatOption,
+    /// Exit with 2 if there is a warning that the workload does not allow
+    #[arg(long)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub deny_warnings: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]

@@ -10,11 +10,12 @@ use chaos::machine_log::Sighting;
 use chaos::plan::Plan;
 use chaos::search::{Search, Slot};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::iter::Peekable;
 
 pub(super) struct Planner<'a> {
     campaign: &'a Campaign,
     /// Also those that are done.
-    turns: Box<dyn Iterator<Item = Turn> + Send>,
+    turns: Peekable<Box<dyn Iterator<Item = Turn> + Send>>,
     /// By workload.
     searches: Vec<Search>,
     /// The runs that are done and have feedback.
@@ -23,6 +24,8 @@ pub(super) struct Planner<'a> {
     most_waiting: usize,
     /// Nothing starts until all runs have ended.
     is_blocked: bool,
+    /// The workloads that get no further run.
+    finished: BTreeSet<usize>,
 }
 
 impl<'a> Planner<'a> {
@@ -39,12 +42,13 @@ impl<'a> Planner<'a> {
         };
         Planner {
             campaign,
-            turns: Order { done: BTreeSet::new(), ..campaign.order.clone() }.turns(),
+            turns: Order { done: BTreeSet::new(), ..campaign.order.clone() }.turns().peekable(),
             searches: (0..campaign.order.workloads).map(search).collect(),
             recalled,
             waiting: VecDeque::new(),
             most_waiting: 2 * jobs,
             is_blocked: false,
+            finished: BTreeSet::new(),
         }
     }
 
@@ -73,6 +77,7 @@ impl<'a> Planner<'a> {
                 return self.waiting.pop_front();
             }
             match (self.waiting.len() < self.most_waiting).then(|| self.turns.next()).flatten() {
+                Some(turn) if self.finished.contains(&turn.workload) => {}
                 Some(turn)
                     if !self.is_saved(turn)
                         && self.searches[turn.workload].depends(self.slot(turn)) =>
@@ -103,10 +108,18 @@ impl<'a> Planner<'a> {
         })
     }
 
+    /// Hands out no more runs of this workload. Another one must remain, because the turns may have no end.
+    pub(super) fn finish(&mut self, workload: usize) {
+        self.finished.insert(workload);
+        assert!(self.finished.len() < self.searches.len(), "the campaign stops instead");
+        self.waiting.retain(|turn| turn.workload != workload);
+    }
+
     /// All runs have ended. Returns whether there are more.
     pub(super) fn continues(&mut self) -> bool {
-        self.is_blocked = false;
-        self.has_ready()
+        let was_blocked = std::mem::take(&mut self.is_blocked);
+        // The runs that blocked it may have been those of a finished workload.
+        self.has_ready() || (self.waiting.is_empty() && self.turns.peek().is_some() && was_blocked)
     }
 
     pub(super) fn observes(&self, turn: Turn) -> bool {

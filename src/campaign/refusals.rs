@@ -1,5 +1,6 @@
 //! Why operations did not succeed, and why faults were refused. No check doubts most refusals, so the reader of a summary must see them.
 
+use chaos::faults::unsupported::is_left_out;
 use chaos::faults::{refusal, was_injected};
 use chaos_checker::{Event, EventType};
 use chaos_node::NodeId;
@@ -24,11 +25,9 @@ pub(super) fn reasons(history: &[Event], kind: EventType) -> BTreeMap<String, u6
     counts
 }
 
-/// The faults that the world cannot make. Each of its [limits](chaos::faults::Limits) begins with "only".
+/// The faults that the world cannot make.
 pub(super) fn left_out(faults: &[FaultRecord]) -> BTreeSet<String> {
-    let missed = faults.iter().filter(|it| {
-        refusal(it).is_some_and(|why| why.split(": ").any(|part| part.starts_with("only ")))
-    });
+    let missed = faults.iter().filter(|fault| is_left_out(fault));
     missed.map(|fault| fault.what.clone()).collect()
 }
 

@@ -9,6 +9,7 @@ use crate::report::folder::read_plan;
 use crate::report::{REGRESSIONS, read_regressions, write_regressions};
 use anyhow::anyhow;
 use chaos::check::Violation;
+use chaos::diagnostic::Diagnostic;
 use chaos::plan::{Baseline, Machine, Plan, TargetPlan};
 use chaos::targets::Targets;
 use chaos::workload::{Workload, draw};
@@ -18,10 +19,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// The saved failures that a campaign can repeat: those of its workloads, world and mutant.
+/// The saved failures that a campaign can repeat: those of its workloads, world and mutant. A workload
+/// gets a diagnostic for those of other worlds.
 pub(super) fn known(
     saved: &SavedOptions,
-    workloads: &[Workload],
+    workloads: &mut [Workload],
     targets: &Targets,
 ) -> Result<Vec<Tried>, Failure> {
     let (world, mutant) = (saved.options.world.kind(), saved.options.mutant.as_deref());
@@ -31,11 +33,12 @@ pub(super) fn known(
         if !files.contains_key(&path) {
             files.insert(path.clone(), read_regressions(&path).usage()?);
         }
-        let own = |regression: &&Regression| {
-            regression.workload == workload.name
-                && regression.world == world
-                && regression.mutant.as_deref() == mutant
-        };
+        let mut by_world: BTreeMap<WorldKind, Vec<&Regression>> = BTreeMap::new();
+        for regression in &files[&path] {
+            if regression.workload == workload.name && regression.mutant.as_deref() == mutant {
+                by_world.entry(regression.world).or_default().push(regression);
+            }
+        }
         let tried = |saved: &Regression| {
             let changed = plan(saved, workload)
                 .is_none_or(|it| saved.stored.is_some() && it.check(targets).is_err());
@@ -47,7 +50,12 @@ pub(super) fn known(
                 },
             }
         };
-        known.extend(files[&path].iter().filter(own).map(tried));
+        known.extend(by_world.remove(&world).into_iter().flatten().map(tried));
+        for (world, skipped) in by_world {
+            workload
+                .diagnostics
+                .insert(Diagnostic::RegressionsSkipped { failures: skipped.len() as u64, world });
+        }
     }
     Ok(known)
 }

@@ -45,7 +45,7 @@ impl Results {
             earlier_children: cpu_time(UsageWho::RUSAGE_CHILDREN),
             began,
         };
-        results.emit(&CampaignEvent::Started(start));
+        results.emit(&CampaignEvent::Started(Box::new(start)));
         results
     }
 
@@ -55,9 +55,8 @@ impl Results {
         self.emit(&CampaignEvent::Recalled(Box::new(run)));
     }
 
-    /// Whether a run has violated a property.
-    pub(super) fn failed(&self) -> bool {
-        self.end.runs.tally.invalid > 0
+    pub(super) fn so_far(&self) -> &CampaignEnd {
+        &self.end
     }
 
     pub(super) fn emit(&mut self, event: &CampaignEvent) {

@@ -13,17 +13,18 @@ use crate::record::{
 use crate::report;
 use crate::sync::lock;
 use chaos::check::{
-    Costs, Outcome, Violation, before_drill, caveats, check_timeline, foremost, noticed,
+    Costs, Outcome, Violation, before_drill, check_timeline, diagnostics, foremost, noticed,
 };
-use chaos::notes::{SuiteResult, UNPREPARED};
+use chaos::diagnostic::Diagnostic;
+use chaos::notes::{Note, SuiteResult};
 use chaos::plan::{Machine, Plan};
 use chaos::search::feedback;
 use chaos::shrink::Interrupt;
 use chaos::story::Run;
 use chaos::world::{Batch, World, WorldKind};
 use chaos_checker::{Budget, EventType};
-use chaos_node::{Nanos, Observation};
-use chaos_property::{Execution, FaultRecord, Timeline, Traced};
+use chaos_node::Nanos;
+use chaos_property::{Execution, FaultRecord, Timeline};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -64,8 +65,25 @@ impl Runs<'_> {
         let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
         let never_served = execution.phases.ready.is_none() && execution.trouble.is_some();
         *idle = idle.filter(|_| never_served).map(|idle| idle + 1);
-        let is_hopeless = |it: &Traced| matches!(&it.observation, Observation::Note { topic, .. } if topic == UNPREPARED);
-        idle.is_some_and(|idle| idle >= enough || execution.trace.iter().any(is_hopeless))
+        let is_hopeless =
+            |it| matches!(it, Diagnostic::SetupFailed { .. } | Diagnostic::SuiteFailed);
+        idle.is_some_and(|idle| idle >= enough || Note::diagnostics(execution).any(is_hopeless))
+    }
+
+    /// With `--fail-fast`, a violation ends the campaign. One that its workload expects ends only that workload.
+    pub(super) fn stop_at_violations(&self) {
+        if !self.campaign.stops_at_violation() {
+            return;
+        }
+        let results = self.results();
+        if results.so_far().is_decided() {
+            return self.failed.store(true, Ordering::Relaxed);
+        }
+        for (index, workload) in self.campaign.start.workloads.iter().enumerate() {
+            if results.so_far().is_expected(&workload.name) {
+                lock(&self.planner).finish(index);
+            }
+        }
     }
 
     pub(super) fn watching(&self, plan: &Plan) {
@@ -143,10 +161,11 @@ impl Batch for Runs<'_> {
         );
         // Only now, so that no run in the journal depends on one that is not.
         lock(&self.planner).observe(turn, &plan, feedback);
-        let stops = useless
-            || results.is_full()
-            || (status == Status::Invalid && self.campaign.stops_at_violation());
-        self.failed.fetch_or(stops, Ordering::Relaxed);
+        self.failed.fetch_or(useless || results.is_full(), Ordering::Relaxed);
+        drop(results);
+        if status == Status::Invalid {
+            self.stop_at_violations();
+        }
     }
 }
 
@@ -171,8 +190,21 @@ impl Campaign {
                 self.plan_file(plan).and_then(|file| report::folder::write_plan(&file, plan).err()),
             ),
         };
+        (self.record(plan, execution, outcomes, folder, world), unsaved)
+    }
+
+    fn record(
+        &self,
+        plan: &Plan,
+        execution: &Execution,
+        outcomes: Vec<Outcome>,
+        folder: Option<PathBuf>,
+        world: &WorldOptions,
+    ) -> RunRecord {
         let scheduled = before_drill(execution);
-        let run = RunRecord {
+        let diagnostics = diagnostics(plan, execution, Status::of(&outcomes));
+        let lacking = diagnostics.iter().filter(|it| it.needs_every_run());
+        RunRecord {
             workload: plan.workload.clone(),
             seed: plan.id(),
             lineage: plan.lineage.clone(),
@@ -198,7 +230,8 @@ impl Campaign {
             observed: Some(plan.baseline.observe).filter(|time| *time > Nanos::ZERO),
             reached: reached(execution, self.start.marks.get(&plan.target.name)),
             tests: cases::tests(plan, execution),
-            caveats: caveats(plan, execution),
+            caveats: lacking.map(Diagnostic::with_fix).collect(),
+            diagnostics,
             also_failed: cases::also_failed(plan, execution),
             excluded_tests: plan
                 .template
@@ -218,8 +251,7 @@ impl Campaign {
             kind: foremost(&outcomes).map(Violation::kind),
             plan: foremost(&outcomes).map(|_| plan.fingerprint()),
             outcomes,
-        };
-        (run, unsaved)
+        }
     }
 
     fn write(

@@ -535,6 +535,8 @@ pub(super) enum SchemaArg {
     Reference,
     /// All properties, as Markdown
     Properties,
+    /// All diagnostics, as Markdown
+    Diagnostics,
     /// No schema, but a job to change, for `chaos run --on kubernetes --template FILE`
     Kubernetes,
 }

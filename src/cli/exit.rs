@@ -15,7 +15,7 @@ pub enum ExitCode {
     Valid,
     /// 1: a property was violated.
     Violation,
-    /// 2: a check gave up, or a run was inconclusive.
+    /// 2: a check gave up, a run was inconclusive, or something has no evidence.
     Unknown,
     /// 3: the failure of a saved run did not come back.
     Missed,
@@ -38,8 +38,6 @@ impl ExitCode {
             _ if !saved => ExitCode::Unavailable,
             _ if finished.end.interrupted => ExitCode::Interrupted,
             Status::Unknown => ExitCode::Unknown,
-            // For example because `--budget` was over at once.
-            Status::Valid if finished.end.runs.tally.runs() == 0 => ExitCode::Unknown,
             Status::Valid if finished.end.missed().is_some() => ExitCode::Missed,
             Status::Valid => ExitCode::Valid,
         }

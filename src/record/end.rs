@@ -1,16 +1,16 @@
 //! What follows from the runs of a campaign: its status, whether saved failures reproduced, and which to save.
 
+use super::diagnostics::{self, Reported};
 use super::run::{Control, RunRecord, ShrunkRun};
 use super::start::{CampaignStart, Regression, SavedFailure, Tried, WorkloadStart};
 use super::totals::Runs;
 use chaos::check::{Property, Status, Verdict, ViolationKind};
+use chaos::diagnostic::Severity;
 use chaos::plan::RULES;
+use chaos::text::listed;
 use chaos::world::WorldKind;
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
-
-/// Fewer faults may all miss by chance, as when they wait for an election.
-const MISSES: u64 = 10;
 
 /// The end of a campaign.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -102,14 +102,27 @@ impl CampaignEnd {
         marks
     }
 
-    /// The workloads without a violation whose faults took effect, but were never noticed.
-    pub fn unnoticed(&self) -> Vec<&str> {
-        let is_unnoticed = |name: &&str| {
-            self.runs
-                .part(name)
-                .is_some_and(|it| it.noticed == Some(false) && it.tally.invalid == 0)
-        };
-        self.start.workloads.iter().map(|own| own.name.as_str()).filter(is_unnoticed).collect()
+    /// What all reports list, the most severe first.
+    pub fn diagnostics(&self) -> Vec<Reported<'_>> {
+        let is_untested =
+            |(tried, now): &(&Tried, Recurrence)| tried.changed && *now == Recurrence::Passes;
+        let changed = self.recurrences().into_iter().filter(is_untested);
+        let changed: Vec<_> = changed.map(|(tried, _)| &tried.regression).collect();
+        diagnostics::all(&self.start, &self.runs, &changed)
+    }
+
+    /// Whether `--fail-fast` has nothing left to run: a violation was not expected, or all workloads have shown theirs.
+    pub fn is_decided(&self) -> bool {
+        let mut failed = 0;
+        for workload in &self.start.workloads {
+            if self.runs.part(&workload.name).is_some_and(|part| part.tally.invalid > 0) {
+                if !self.is_expected(&workload.name) {
+                    return true;
+                }
+                failed += 1;
+            }
+        }
+        failed == self.start.workloads.len()
     }
 
     /// The workloads with an expected violation, and whether it was found.
@@ -133,49 +146,29 @@ impl CampaignEnd {
         }
     }
 
-    /// The worst result of all workloads.
+    /// The worst result of all workloads. The exit code and all reports follow it.
     pub fn status(&self) -> Status {
-        let all = self.start.workloads.iter();
-        all.map(|workload| self.status_of(workload)).max().unwrap_or(Status::Valid)
+        let (all, diagnostics) = (self.start.workloads.iter(), self.diagnostics());
+        all.map(|workload| self.decide(workload, &diagnostics)).max().unwrap_or(Status::Unknown)
     }
 
-    /// The result of a workload. An expected violation that is missing is a failure, unless there was no
-    /// time to find it.
     pub fn status_of(&self, workload: &WorkloadStart) -> Status {
-        match self.expectation(workload) {
+        self.decide(workload, &self.diagnostics())
+    }
+
+    /// An expected violation that is missing is a failure, unless there was no time to find it.
+    fn decide(&self, workload: &WorkloadStart, diagnostics: &[Reported<'_>]) -> Status {
+        let of_runs = match self.expectation(workload) {
             Some(Expectation::Met { .. }) => Status::Valid,
             Some(Expectation::Missed { .. }) if self.interrupted => Status::Unknown,
             Some(Expectation::Missed { .. } | Expectation::Other { .. }) => Status::Invalid,
             None => {
-                let part = self.runs.part(&workload.name);
-                let least = self.untested(workload).map_or(Status::Valid, |_| Status::Unknown);
-                part.map_or(least, |part| part.tally.status().max(least))
+                self.runs.part(&workload.name).map_or(Status::Unknown, |part| part.tally.status())
             }
-        }
-    }
-
-    /// Why the valid runs of a workload are no evidence, if they are not.
-    pub fn untested(&self, workload: &WorkloadStart) -> Option<String> {
-        let part = self
-            .runs
-            .part(&workload.name)
-            .filter(|it| it.tally.valid > 0 && it.tally.invalid == 0)?;
-        let failed = part.not_injected.first().filter(|_| !part.has_injected);
-        if let Some(fault) = failed.and_then(|run| run.not_injected.as_ref()) {
-            return Some(format!("no fault could be injected; the first was: {fault}"));
-        }
-        let attempted = part.attempted;
-        if !part.has_injected && attempted >= MISSES {
-            return Some(format!(
-                "none of {attempted} faults found a victim: check their `victims`, and the events that they wait for"
-            ));
-        }
-        // A property is missing if the variants of all runs skip it.
-        let is_idle = |property: &&Property| {
-            part.properties.get(property).is_some_and(|it| it.vacuous == it.runs)
         };
-        let idle = workload.requested.iter().find(is_idle)?;
-        Some(format!("`{idle}` is in `checks`, but had nothing to check in any run"))
+        let lacks_evidence =
+            diagnostics.iter().any(|it| it.severity == Severity::Unknown && it.concerns(workload));
+        if lacks_evidence { of_runs.max(Status::Unknown) } else { of_runs }
     }
 
     /// The failed control of a run's first violation.
@@ -363,15 +356,6 @@ fn exact_cause(saved: &SavedFailure) -> String {
                 .to_owned(),
             Some(changes) => format!("since the run was saved, {}", listed(changes)),
         }
-}
-
-/// Joins the first few of a list that can be as long as a library has files.
-pub(crate) fn listed(items: &[String]) -> String {
-    const SHOWN: usize = 10;
-    match items.split_at_checked(SHOWN) {
-        Some((shown, rest @ [_, ..])) => format!("{}, and {} more", shown.join(", "), rest.len()),
-        _ => items.join(", "),
-    }
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use chaos_node::Nanos;
 
 #[derive(Clone, Debug)]
 pub enum CampaignEvent {
-    Started(CampaignStart),
+    Started(Box<CampaignStart>),
     /// A run starts. Not emitted for simulated runs, which take milliseconds.
     RunStarted {
         workload: String,

@@ -1,8 +1,9 @@
 //! The record of a campaign: what it set out to run, each run, the totals, and the conclusions.
 //!
-//! Each file imports only from those before it: `start`, `cases`, `run`, `totals`, `end`, `event`.
+//! Each file imports only from those before it: `start`, `cases`, `run`, `totals`, `diagnostics`, `end`, `event`.
 
 pub mod cases;
+mod diagnostics;
 mod end;
 mod event;
 mod run;
@@ -11,7 +12,7 @@ mod totals;
 
 pub use chaos::check::Status;
 pub use chaos::shrink::Replays;
-pub(crate) use end::listed;
+pub use diagnostics::Reported;
 pub use end::{CampaignEnd, Expectation, MarkCount, NotReproduced, Recurrence};
 pub use event::{CampaignEvent, Sink};
 pub use run::{

@@ -3,6 +3,7 @@
 use super::cases::AssertionResult;
 use chaos::check::control::Diagnosis;
 use chaos::check::{Costs, Outcome, Property, Status, Verdict, Violation, ViolationKind, foremost};
+use chaos::diagnostic::Diagnostic;
 use chaos::machine_log::Sighting;
 use chaos::notes::{TestResult, flaw};
 use chaos::plan::{Lineage, Machine, Size};
@@ -71,7 +72,10 @@ pub struct RunRecord {
     /// The tests that the command of `chaos test` reported, or the commands of a template.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tests: Vec<TestResult>,
-    /// Why it may have checked less than it seems.
+    /// Those that have no field of their own. [`RunRecord::diagnostics`] returns all.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub diagnostics: BTreeSet<Diagnostic>,
+    /// The text of the diagnostics about evidence that it lacks. Older releases stored only this.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub caveats: BTreeSet<String>,
     /// The summaries of tests that failed after the first, by name.
@@ -107,6 +111,18 @@ pub struct RunRecord {
 }
 
 impl RunRecord {
+    pub fn diagnostics(&self) -> BTreeSet<Diagnostic> {
+        let mut all = self.diagnostics.clone();
+        if all.is_empty() {
+            all.extend(self.caveats.iter().cloned().map(|text| Diagnostic::OlderRelease { text }));
+        }
+        all.extend(self.left_out.iter().cloned().map(|fault| Diagnostic::FaultLeftOut { fault }));
+        all.extend(
+            self.excluded_tests.iter().cloned().map(|test| Diagnostic::TestExcluded { test }),
+        );
+        all
+    }
+
     pub fn verdict(&self, property: Property) -> Option<&Verdict> {
         let outcome = self.outcomes.iter().find(|outcome| outcome.property == property);
         outcome.map(|outcome| &outcome.verdict)

@@ -1,6 +1,7 @@
 //! What a campaign sets out to run: workloads, and the failures of earlier campaigns.
 
 use chaos::check::{Property, ViolationKind};
+use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::plan::{Lineage, Plan};
 use chaos::world::WorldKind;
 use chaos_property::TraceHash;
@@ -24,8 +25,13 @@ pub struct CampaignStart {
     pub seed: u64,
     /// Where it runs: `simulation`, `processes in network namespaces` or `processes on loopback`.
     pub world: String,
-    /// Warnings, such as why namespaces are not used.
+    /// The messages of `diagnostics`. Older releases stored only these.
     pub warnings: Vec<String>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub diagnostics: BTreeSet<Diagnostic>,
+    /// Whether a warning makes the campaign unknown.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub deny_warnings: bool,
     /// The programs under test, as they print their versions.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub versions: BTreeSet<String>,
@@ -46,6 +52,37 @@ pub struct CampaignStart {
 }
 
 impl CampaignStart {
+    /// What was known about the whole campaign before its first run.
+    pub fn diagnostics(&self) -> BTreeSet<Diagnostic> {
+        match self.diagnostics.is_empty() {
+            true => self
+                .warnings
+                .iter()
+                .map(|text| Diagnostic::OlderRelease { text: text.clone() })
+                .collect(),
+            false => self.diagnostics.clone(),
+        }
+    }
+
+    pub fn set_diagnostics(&mut self, diagnostics: BTreeSet<Diagnostic>) {
+        self.warnings = diagnostics.iter().map(Diagnostic::to_string).collect();
+        self.diagnostics = diagnostics;
+    }
+
+    /// The severity of a diagnostic of one workload, or of all. A warning is allowed if each of them allows it.
+    pub fn severity(&self, diagnostic: &Diagnostic, workload: Option<&str>) -> Severity {
+        let code = diagnostic.code();
+        let mut concerned =
+            self.workloads.iter().filter(|it| workload.is_none_or(|name| name == it.name));
+        match code.severity {
+            Severity::Warning if concerned.all(|it| it.allowed_warnings.contains(code.name)) => {
+                Severity::Note
+            }
+            Severity::Warning if self.deny_warnings => Severity::Unknown,
+            severity => severity,
+        }
+    }
+
     /// The place of a workload among the others.
     pub fn position(&self, workload: &str) -> usize {
         let position = self.workloads.iter().position(|own| own.name == workload);
@@ -57,7 +94,7 @@ impl CampaignStart {
 pub type Marks = BTreeMap<String, String>;
 
 /// A workload of a campaign.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct WorkloadStart {
     /// Unique in the campaign.
     pub name: String,
@@ -82,6 +119,12 @@ pub struct WorkloadStart {
     /// The number of runs in its sweep, and how many runs of the campaign complete it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sweep: Option<(u64, u64)>,
+    /// What was known about it before its first run.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub diagnostics: BTreeSet<Diagnostic>,
+    /// The codes in its `allow_warnings`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub allowed_warnings: BTreeSet<String>,
 }
 
 /// A saved failure, which later campaigns run first: a line of `regressions.jsonl`, which is sorted.

@@ -6,9 +6,8 @@
 use super::cases::Cases;
 use super::run::{Coverage, FaultCounts, OperationCounts, RunRecord, Services};
 use super::start::CampaignStart;
-use chaos::check::{
-    Costs, Property, Span, Status, UnknownCause, Verdict, Violation, ViolationKind, foremost,
-};
+use chaos::check::{Costs, Property, Span, Status, Verdict, Violation, ViolationKind, foremost};
+use chaos::diagnostic::Diagnostic;
 use chaos::machine_log::Feature;
 use chaos::search::SWEEP;
 use chaos_node::{Nanos, fnv1a};
@@ -38,18 +37,11 @@ pub struct Runs {
     pub refusals: BTreeMap<String, u64>,
     /// The same for those that may have happened.
     pub indeterminate: BTreeMap<String, u64>,
-    /// The faults that the world cannot make.
-    pub left_out: BTreeSet<String>,
-    pub excluded_tests: BTreeSet<String>,
     pub cases: Cases,
     pub times: Times,
     pub costs: TotalCosts,
-    /// Why runs are unknown.
-    pub unknown_causes: BTreeSet<UnknownCause>,
     /// In the order of the campaign.
     parts: Vec<Part>,
-    /// Runs with an error in the log of a node.
-    pub logged_errors: Group<1>,
     /// The known failures that were repeated.
     known: BTreeMap<(usize, u64), Option<Arc<RunRecord>>>,
     not_valid: Chosen<NOT_VALID>,
@@ -70,8 +62,11 @@ pub struct Part {
     pub properties: BTreeMap<Property, Findings>,
     /// Whether any run [noticed](RunRecord::noticed) a fault.
     pub noticed: Option<bool>,
-    /// The [caveats](RunRecord::caveats) that all valid runs have.
-    pub caveats: BTreeSet<String>,
+    /// The diagnostics of its runs, by whether they [need every run](Diagnostic::needs_every_run).
+    pub in_all_valid_runs: BTreeSet<Diagnostic>,
+    pub in_any_run: BTreeSet<Diagnostic>,
+    /// Runs with an error in the log of a node.
+    pub logged_errors: Group<1>,
     pub services: Services,
     /// The faults that were attempted before the drill.
     pub attempted: u64,
@@ -195,15 +190,7 @@ impl Runs {
                 }
             }
         }
-        self.left_out.extend(run.left_out.iter().cloned());
-        self.excluded_tests.extend(run.excluded_tests.iter().cloned());
         self.parts[position].add(place, shared);
-        if run.status == Status::Unknown {
-            self.unknown_causes.extend(run.unknown().map(UnknownCause::of));
-        }
-        if run.logged_error.is_some() {
-            self.logged_errors.add(place, shared);
-        }
         if let Some(known) = self.known.get_mut(&(position, run.seed)) {
             *known = Some(shared.get());
         }
@@ -215,6 +202,11 @@ impl Runs {
         self.slowest.offer(u64::MAX - run.cluster_time.0, place, shared);
         // A hash is as good as a random number, and does not depend on the order.
         self.sample.offer(fnv1a(&run.seed.to_le_bytes()), place, shared);
+    }
+
+    /// The number of runs with an error in the log of a node.
+    pub fn logged_errors(&self) -> u64 {
+        self.parts.iter().map(|part| part.logged_errors.runs).sum()
     }
 
     /// The runs of a workload.
@@ -288,12 +280,7 @@ impl Part {
                 self.features.pop_last();
             }
         }
-        self.noticed = self.noticed.max(run.noticed);
-        self.attempted += run.faults.attempted.saturating_sub(run.drill_faults);
-        match run.not_injected {
-            Some(_) => self.not_injected.add(place, shared),
-            None => self.has_injected |= run.faults.applied > run.drill_faults,
-        }
+        self.add_doubts(place, shared);
         for (name, own) in &run.services {
             let service = self.services.entry(name.clone()).or_default();
             service.is_job |= own.is_job;
@@ -322,8 +309,7 @@ impl Part {
             }
         }
         match run.status {
-            Status::Valid if self.tally.valid == 1 => self.caveats.clone_from(&run.caveats),
-            Status::Valid => self.caveats.retain(|it| run.caveats.contains(it)),
+            Status::Valid => {}
             Status::Invalid => {
                 let kind = foremost(&run.outcomes).map(Violation::kind).unwrap_or_default();
                 count(&mut self.failures, kind, place, shared);
@@ -343,6 +329,31 @@ impl Part {
                 let reason = run.unknown().unwrap_or("no reason given");
                 count(&mut self.reasons, reason.to_owned(), place, shared);
             }
+        }
+    }
+
+    /// Keeps what the diagnostics of the workload follow from.
+    fn add_doubts(&mut self, place: Place, shared: &Shared<'_>) {
+        let run = shared.run;
+        self.noticed = self.noticed.max(run.noticed);
+        self.attempted += run.faults.attempted.saturating_sub(run.drill_faults);
+        match run.not_injected {
+            Some(_) => self.not_injected.add(place, shared),
+            None => self.has_injected |= run.faults.applied > run.drill_faults,
+        }
+        if run.logged_error.is_some() {
+            self.logged_errors.add(place, shared);
+        }
+        let (lacking, others): (BTreeSet<_>, _) =
+            run.diagnostics().into_iter().partition(Diagnostic::needs_every_run);
+        match run.status {
+            Status::Valid if self.tally.valid == 1 => self.in_all_valid_runs = lacking,
+            Status::Valid => self.in_all_valid_runs.retain(|it| lacking.contains(it)),
+            Status::Unknown | Status::Invalid => {}
+        }
+        self.in_any_run.extend(others);
+        while self.in_any_run.len() > MOST_KINDS {
+            self.in_any_run.pop_last();
         }
     }
 

@@ -48,10 +48,3 @@ pub(super) fn checks(end: &CampaignEnd) -> BTreeMap<Property, Checked> {
     }
     all
 }
-
-/// Why workloads are unknown although their runs are valid.
-pub(super) fn untested(end: &CampaignEnd) -> Vec<String> {
-    let all = &end.start.workloads;
-    let reasons = all.iter().filter_map(|own| Some((&own.name, end.untested(own)?)));
-    reasons.map(|(name, why)| if all.len() > 1 { format!("{name}: {why}") } else { why }).collect()
-}

@@ -4,9 +4,9 @@
 //! error, because the last line of the standard output is the replay command. The summary is HTML, so that
 //! no text from a run is read as Markdown.
 
-use super::checks::untested;
 use super::words;
 use crate::record::{CampaignEnd, CampaignEvent, Cluster, Sink, Status};
+use chaos::diagnostic::Severity;
 use chaos::text;
 use maud::html;
 use std::fs::OpenOptions;
@@ -35,8 +35,13 @@ impl Sink for GitHub {
         // An expected violation is not an error.
         if end.status() != Status::Valid {
             self.commands.write_all(annotations(end, &clusters).as_bytes())?;
-            self.commands.flush()?;
         }
+        for reported in end.diagnostics() {
+            let kind = if reported.severity == Severity::Note { "notice" } else { "warning" };
+            let line = command(kind, &words::label(&reported), &words::diagnostic(&reported, end));
+            self.commands.write_all(line.as_bytes())?;
+        }
+        self.commands.flush()?;
         match &self.summary {
             Some(path) => {
                 let mut file = OpenOptions::new().append(true).create(true).open(path)?;
@@ -72,12 +77,6 @@ fn annotations(end: &CampaignEnd, clusters: &[Cluster<'_>]) -> String {
         let reason = text::one_line(reason);
         lines += &command("warning", &title, &format!("{}: {reason}", words::named(run, end)));
     }
-    lines.extend(
-        untested(end)
-            .iter()
-            .take(MOST)
-            .map(|reason| command("warning", "unknown", &text::one_line(reason))),
-    );
     lines
 }
 
@@ -104,7 +103,9 @@ fn summary(end: &CampaignEnd, clusters: &[Cluster<'_>]) -> String {
                 td { (end.start.seed) } td { (text::one_line(&end.start.world)) }
             }
         }
-        @for reason in untested(end).iter().take(MOST) { p { strong { "Unknown: " } (text::one_line(reason)) } }
+        @for reported in end.diagnostics() {
+            p { strong { (words::label(&reported)) } " " (words::diagnostic(&reported, end)) }
+        }
         @for (tried, now) in end.recurrences().iter().take(MOST) {
             p { (words::remembered(tried, end)) " " strong { (words::recurrence(tried, *now)) } }
         }

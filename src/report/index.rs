@@ -94,7 +94,7 @@ mod tests {
         end.start.out = folder.path().to_owned();
         let page = || fs::read_to_string(folder.path().join("index.html")).unwrap();
         let mut sink = IndexPage::every(Duration::ZERO);
-        sink.event(&CampaignEvent::Started(end.start.clone())).unwrap();
+        sink.event(&CampaignEvent::Started(Box::new(end.start.clone()))).unwrap();
         assert!(page().contains("<h1>No run has finished</h1>"), "{}", page());
         for run in &sample::runs(&end)[..4] {
             sink.event(&CampaignEvent::RunEnded(Box::new(run.clone()))).unwrap();

@@ -305,7 +305,7 @@ mod tests {
         let mut end = sample::campaign();
         end.start.out = folder.path().to_owned();
         let mut sink = RunsFile::new();
-        sink.event(&CampaignEvent::Started(end.start.clone())).unwrap();
+        sink.event(&CampaignEvent::Started(Box::new(end.start.clone()))).unwrap();
         for run in &sample::runs(&end)[..3] {
             sink.event(&CampaignEvent::RunEnded(Box::new(run.clone()))).unwrap();
         }
@@ -342,7 +342,7 @@ mod tests {
         let mut end = sample::campaign();
         end.start.out = folder.path().join("campaign");
         let mut file = RunsFile::new();
-        file.event(&CampaignEvent::Started(end.start.clone())).unwrap();
+        file.event(&CampaignEvent::Started(Box::new(end.start.clone()))).unwrap();
         let campaign = end.start.out.join("campaign.json");
         assert!(fs::read_to_string(&campaign).unwrap().contains("\"end\": null"));
         for (number, run) in sample::runs(&end).into_iter().enumerate() {
@@ -363,7 +363,7 @@ mod tests {
         end.start.out = folder.path().join("file/campaign");
         fs::write(folder.path().join("file"), "in the way").unwrap();
         let mut file = RunsFile::new();
-        assert!(file.event(&CampaignEvent::Started(end.start.clone())).is_err());
+        assert!(file.event(&CampaignEvent::Started(Box::new(end.start.clone()))).is_err());
         let run = Box::new(sample::runs(&end).remove(0));
         assert!(
             file.event(&CampaignEvent::RunEnded(run)).is_ok(),

@@ -6,9 +6,10 @@ use super::checks::{Checked, checks};
 use super::words;
 use crate::record::cases::{AssertionTotal, TestTotal};
 use crate::record::{
-    CampaignEnd, CampaignEvent, Cluster, MarkCount, Recurrence, Regression, RunRecord, Sink, Tally,
-    Tried,
+    CampaignEnd, CampaignEvent, Cluster, MarkCount, Recurrence, Regression, Reported, RunRecord,
+    Sink, Tally, Tried,
 };
+use chaos::diagnostic::Severity;
 use chaos::notes::Assertion;
 use chaos::plan::Property;
 use schemars::JsonSchema;
@@ -80,8 +81,10 @@ struct CampaignReport {
     unknown: Vec<UnknownReport>,
     /// The number of runs in which a node that kept running logged an exception or a crash.
     logged_errors: u64,
-    /// Why the runs may have tested less than it seems, such as faults that no node or client noticed.
+    /// The text of the diagnostics that are warnings, unless the workload allows them.
     warnings: Vec<String>,
+    /// Missing evidence, warnings and notes, the most severe first.
+    diagnostics: Vec<DiagnosticReport>,
     /// The rare paths that targets mark, and how many runs reached them.
     marks: Vec<MarkReport>,
     /// Known failures of `regressions.jsonl`, which were run first.
@@ -90,6 +93,23 @@ struct CampaignReport {
     tests: Vec<TestReport>,
     /// The assertions of Antithesis SDKs.
     assertions: Vec<AssertionReport>,
+}
+
+/// Something that limits the verdict, or explains it.
+#[derive(Serialize, JsonSchema)]
+struct DiagnosticReport {
+    /// A stable name, such as `fault-left-out`.
+    code: &'static str,
+    /// `unknown`, `warning` or `note`. A denied warning is `unknown`, and an allowed one a `note`.
+    severity: &'static str,
+    /// Null if it is about the whole campaign.
+    workload: Option<String>,
+    message: String,
+    fix: &'static str,
+    /// The values in the message by name, or null.
+    facts: serde_json::Value,
+    /// The command that repeats a run that shows it.
+    replay: Option<String>,
 }
 
 /// A property in all runs.
@@ -230,10 +250,17 @@ struct RegressionReport {
 impl CampaignReport {
     fn of(end: &CampaignEnd) -> CampaignReport {
         let start = &end.start;
+        let diagnostics = end.diagnostics();
+        let warnings = diagnostics.iter().filter(|it| {
+            it.diagnostic.code().severity == Severity::Warning && it.severity != Severity::Note
+        });
         let workload = |own: &crate::record::WorkloadStart| WorkloadReport {
             name: own.name.clone(),
             expect: own.expect,
-            untested: end.untested(own),
+            untested: diagnostics
+                .iter()
+                .find(|it| it.severity == Severity::Unknown && it.concerns(own))
+                .map(|it| it.diagnostic.to_string()),
             runs: Counts::of(end.runs.part(&own.name).map(|part| &part.tally)),
         };
         let failures = end.runs.clusters();
@@ -254,8 +281,9 @@ impl CampaignReport {
             checks: checks(end).into_iter().map(check).collect(),
             jobs: end.jobs(),
             unknown: unknown(end),
-            logged_errors: end.runs.logged_errors.runs,
-            warnings: start.warnings.iter().cloned().chain(words::caveats(end)).collect(),
+            logged_errors: end.runs.logged_errors(),
+            warnings: warnings.map(|it| words::diagnostic(it, end)).collect(),
+            diagnostics: diagnostics.iter().map(diagnostic).collect(),
             marks: end.marks().iter().map(mark).collect(),
             regressions: end.recurrences().into_iter().map(regression).collect(),
             tests: end.runs.cases.tests().into_iter().map(test).collect(),
@@ -291,6 +319,19 @@ fn failure(cluster: &Cluster<'_>, end: &CampaignEnd) -> FailureReport {
         shrunk: end.shrunk(&violation.kind()).map(|shrunk| shrunk.replay.clone()),
         cause: end.shrunk(&violation.kind()).map(|shrunk| shrunk.cause.clone()).unwrap_or_default(),
         seeds: cluster.failures.iter().take(MOST).map(seed).collect(),
+    }
+}
+
+fn diagnostic(reported: &Reported<'_>) -> DiagnosticReport {
+    let code = reported.diagnostic.code();
+    DiagnosticReport {
+        code: code.name,
+        severity: reported.severity.name(),
+        workload: reported.workload.map(str::to_owned),
+        message: reported.diagnostic.to_string(),
+        fix: code.fix,
+        facts: serde_json::json!(reported.diagnostic)[code.name].clone(),
+        replay: reported.example.map(|run| run.replay.clone()),
     }
 }
 

@@ -2,13 +2,16 @@
 //!
 //! A test suite is a workload, and a test case is one of its properties, so names stay the same from one
 //! campaign to the next. A second [kind](chaos::check::Violation::kind) of violation of a property is
-//! another test case, named by its kind. Unknown is an error, never a success.
+//! another test case, named by its kind. Unknown is an error, never a success. The output of a suite
+//! lists its diagnostics.
 
 use super::{file, words};
 use crate::record::{
-    CampaignEnd, CampaignEvent, Expectation, Findings, Group, RunRecord, Sink, WorkloadStart,
+    CampaignEnd, CampaignEvent, Expectation, Findings, Group, Reported, RunRecord, Sink,
+    WorkloadStart,
 };
 use chaos::check::{Verdict, ViolationKind};
+use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::plan::Property;
 use chaos::text;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
@@ -55,7 +58,17 @@ fn suite(end: &CampaignEnd, workload: &WorkloadStart) -> TestSuite {
     if end.interrupted {
         suite.add_property(("interrupted", "true"));
     }
-    suite.add_test_cases(cases(end, workload));
+    let mut diagnostics = end.diagnostics();
+    diagnostics.retain(|reported| reported.concerns(workload));
+    let line = |it| format!("{}: {}\n", words::label(it), words::diagnostic(it, end));
+    let output: String = diagnostics.iter().map(line).collect();
+    if !output.is_empty() {
+        suite.set_system_out(output);
+    }
+    for mut case in cases(end, workload).into_iter().chain(diagnosed(&diagnostics, end)) {
+        case.set_classname(name.as_ref());
+        suite.add_test_case(case);
+    }
     suite
 }
 
@@ -79,18 +92,27 @@ fn cases(end: &CampaignEnd, workload: &WorkloadStart) -> Vec<TestCase> {
             _ => cases.extend(judged(*property, findings, end)),
         }
     }
-    if part.is_none_or(|part| part.tally.runs() == 0) {
-        let mut status = TestCaseStatus::skipped();
-        status.set_message("no run has finished");
-        cases.push(TestCase::new("runs", status));
+    cases
+}
+
+/// A skipped case for each excluded test, and one error for all that makes the workload unknown.
+fn diagnosed(diagnostics: &[Reported<'_>], end: &CampaignEnd) -> Vec<TestCase> {
+    let (mut cases, mut reasons) = (Vec::new(), Vec::new());
+    for reported in diagnostics {
+        let message = words::diagnostic(reported, end);
+        if let Diagnostic::TestExcluded { test } = &reported.diagnostic {
+            let mut status = TestCaseStatus::skipped();
+            status.set_message(message.as_str());
+            cases.push(TestCase::new(text::one_line(test).as_ref(), status));
+        }
+        if reported.severity == Severity::Unknown {
+            reasons.push(message);
+        }
     }
-    if let Some(reason) = end.untested(workload) {
+    if let Some(first) = reasons.first() {
         let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
-        status.set_type("unknown").set_message(text::one_line(&reason).as_ref());
+        status.set_type("unknown").set_message(first.as_str()).set_description(reasons.join("\n"));
         cases.push(TestCase::new("evidence", status));
-    }
-    for case in &mut cases {
-        case.set_classname(text::one_line(&workload.name).as_ref());
     }
     cases
 }
@@ -175,7 +197,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("junit.xml");
         let mut file = JunitFile::new(path.clone());
-        file.event(&CampaignEvent::Started(end.start.clone())).unwrap();
+        file.event(&CampaignEvent::Started(Box::new(end.start.clone()))).unwrap();
         assert!(!path.exists());
         file.event(&CampaignEvent::Ended(Box::new(end))).unwrap();
         fs::read_to_string(path).unwrap()

@@ -58,7 +58,7 @@ pub(crate) fn campaign() -> CampaignEnd {
             requested: Vec::new(),
             faults: ["kill", "links"].map(str::to_owned).into(),
             clientless: false,
-            test: false,
+            ..WorkloadStart::default()
         }],
         runs: Some(8),
         jobs: 4,
@@ -70,7 +70,7 @@ pub(crate) fn campaign() -> CampaignEnd {
         marks: [("raft".to_owned(), marks.into())].into(),
         regressions: Vec::new(),
         repeats: None,
-        recipe: None,
+        ..CampaignStart::default()
     };
     CampaignEnd {
         runs: totals(&start, runs),
@@ -145,6 +145,7 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
         left_out: Default::default(),
         excluded_tests: Default::default(),
         caveats: Default::default(),
+        diagnostics: Default::default(),
         refusals: Default::default(),
         indeterminate: Default::default(),
         coverage: [(

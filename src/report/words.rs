@@ -1,10 +1,10 @@
 //! Phrases about campaigns.
 
 use crate::record::{
-    CampaignEnd, Control, OperationCounts, Recurrence, Regression, Replays, RunRecord, ShrunkRun,
-    Tally, Tried, listed,
+    CampaignEnd, Control, Recurrence, Regression, Replays, Reported, RunRecord, ShrunkRun, Tally,
+    Tried,
 };
-use chaos::check::{UNNOTICED, UnknownCause};
+use chaos::diagnostic::Severity;
 pub(crate) use chaos::story::words::{at, count, fault, grouped, note, role, span, status};
 use chaos::text;
 use chaos::world::WorldKind;
@@ -111,69 +111,24 @@ pub(super) fn control(control: &Control) -> String {
     )
 }
 
-/// Why the runs of a campaign may have tested less than it seems, and what to change.
-pub(super) fn caveats(end: &CampaignEnd) -> Vec<String> {
-    let mut caveats = Vec::new();
-    let unnoticed = end.unnoticed();
-    if !unnoticed.is_empty() {
-        caveats.push(match end.start.workloads.len() {
-            1 => UNNOTICED.to_owned(),
-            _ => format!("{}: {UNNOTICED}", text::shortened(&unnoticed.join(", "), 200)),
-        });
-    }
-    let assertions = end.runs.cases.assertions();
-    let missed = assertions
-        .iter()
-        .filter(|it| it.is_missed())
-        .map(|it| format!("\"{}\"", it.assertion.message));
-    let missed: Vec<String> = missed.collect();
-    if !missed.is_empty() {
-        caveats.push(format!(
-            "these assertions never held, so what they describe was not tested: {}",
-            listed(&missed)
-        ));
-    }
-    let unfinished = end.runs.cases.tests().into_iter().filter(|it| it.passed + it.failed == 0);
-    let unfinished: Vec<String> = unfinished.map(|it| format!("`{}`", it.name)).collect();
-    let is_test = end.start.workloads.iter().any(|workload| workload.test);
-    if !unfinished.is_empty() && is_test {
-        let skipped = match unfinished.len() {
-            1 => "1 test was".to_owned(),
-            count => format!("{count} tests were"),
-        };
-        caveats.push(format!("{skipped} skipped in every run: {}. If a test needs a variable, pass it with `--env NAME`", listed(&unfinished)));
-    } else if !unfinished.is_empty() {
-        caveats.push(format!(
-            "these commands finished in no run: {}. Raise `duration`, or inject fewer kills",
-            listed(&unfinished)
-        ));
-    }
-    for workload in &end.start.workloads {
-        let own = end.runs.part(&workload.name).into_iter().flat_map(|part| &part.caveats);
-        caveats.extend(own.map(|caveat| match end.start.workloads.len() {
-            1 => caveat.clone(),
-            _ => format!("{}: {caveat}", workload.name),
-        }));
-    }
-    let OperationCounts { ok, fail, info } = end.runs.tally.operations;
-    if ok > 0 && ok < fail + info && !is_test {
-        caveats.push(format!(
-            "only {} % of the operations succeeded, so this proves little. `--keep` saves the histories of valid \
-             runs too; if nodes began too early, `ready:` in the workload makes clients wait",
-            (ok * 100 / (ok + fail + info)).max(1)
-        ));
-    }
-    let is_clientless = end.start.workloads.iter().any(|workload| workload.clientless);
-    if is_clientless && end.runs.tally.valid > 0 && assertions.iter().all(|it| it.held == 0) {
-        caveats.push(
-            "only crashes and health were checked, and no data. To add clients, run `chaos init`, or see \
-             docs/COMPOSE.md"
-                .to_owned(),
-        );
-    }
-    if end.runs.unknown_causes.contains(&UnknownCause::Overloaded) {
-        let advice = "stop other programs, or run fewer clusters at once with `-j`";
-        caveats.push(format!("some runs are unknown because they waited for a CPU: {advice}"));
-    }
-    caveats
+/// A diagnostic with its fix, and its workload if there are several.
+pub(super) fn diagnostic(reported: &Reported<'_>, end: &CampaignEnd) -> String {
+    let text = match reported.workload {
+        Some(name) if end.start.workloads.len() > 1 => {
+            format!("{name}: {}", reported.diagnostic.with_fix())
+        }
+        _ => reported.diagnostic.with_fix(),
+    };
+    text::one_line(&text).into_owned()
+}
+
+/// `warning[fault-left-out]`
+pub(super) fn label(reported: &Reported<'_>) -> String {
+    let code = reported.diagnostic.code();
+    let severity = match (code.severity, reported.severity) {
+        (Severity::Warning, Severity::Unknown) => "denied warning",
+        (Severity::Warning, Severity::Note) => "allowed warning",
+        (_, severity) => severity.name(),
+    };
+    format!("{severity}[{}]", code.name)
 }

@@ -19,6 +19,7 @@ mod applications;
 mod campaign;
 mod clusters;
 mod compose;
+mod diagnostics;
 mod exact;
 mod exact_inputs;
 mod exact_kernel;

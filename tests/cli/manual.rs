@@ -42,6 +42,7 @@ fn the_generated_documentation_is_current() {
         ("workload", "docs/workload.schema.json"),
         ("reference", "docs/REFERENCE.md"),
         ("properties", "docs/PROPERTIES.md"),
+        ("diagnostics", "docs/DIAGNOSTICS.md"),
     ] {
         let printed = Home::new().chaos(&["schema", what]).code(0);
         let committed = fs::read_to_string(repository(file)).unwrap_or_default();

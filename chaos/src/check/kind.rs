@@ -1,7 +1,6 @@
-//! The types that classify verdicts, and the only code that reads them from text.
+//! The kinds by which violations are grouped, and their stored form.
 
 use super::Property;
-use chaos_property::OVERLOADED;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -73,21 +72,6 @@ impl From<ViolationKind> for String {
     }
 }
 
-/// Why a verdict is unknown, as far as any code depends on it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum UnknownCause {
-    /// The tester or a node waited too long for a CPU.
-    Overloaded,
-    Other,
-}
-
-impl UnknownCause {
-    /// The contract of properties and the stored runs have a reason only as text, which names overload by a constant.
-    pub fn of(reason: &str) -> UnknownCause {
-        if reason.contains(OVERLOADED) { UnknownCause::Overloaded } else { UnknownCause::Other }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -105,12 +89,5 @@ mod tests {
             let kind = ViolationKind::from(stored.to_owned());
             assert_eq!((kind.matches(&found), &*String::from(kind)), (matches, stored));
         }
-    }
-
-    #[test]
-    fn overload_is_recognized_in_stored_reasons() {
-        let late = "step 3 did not hold, but the machine was overloaded";
-        assert_eq!(UnknownCause::of(late), UnknownCause::Overloaded);
-        assert_eq!(UnknownCause::of("the faults never ended"), UnknownCause::Other);
     }
 }

@@ -1,8 +1,8 @@
 //! Judges an execution by the [properties](crate::properties) of its plan.
 
-mod caveats;
 pub mod control;
 mod costs;
+mod diagnostics;
 mod kind;
 mod noticed;
 mod posix_only;
@@ -10,11 +10,11 @@ mod posix_only;
 pub use crate::properties::Property;
 pub use crate::properties::health::{EXITED, HEALTHY, UNHEALTHY};
 pub use crate::properties::queue::excused_losses;
-pub use caveats::caveats;
 pub use chaos_property::{Evidence, Fact};
 pub use costs::{Costs, Span};
-pub use kind::{UnknownCause, ViolationKind};
-pub use noticed::{UNNOTICED, before_drill, noticed};
+pub use diagnostics::diagnostics;
+pub use kind::ViolationKind;
+pub use noticed::{before_drill, noticed};
 
 use crate::client::by_session;
 use crate::plan::{Names, Plan};

@@ -9,10 +9,6 @@ use chaos_property::{Execution, FaultRecord, Operation, Timeline};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-/// What a summary says if no run noticed a fault.
-pub const UNNOTICED: &str = "no fault caused a failed request, a retry or a leader change, so failure handling \
-    was not tested. Set `lasts` of a fault above the system's timeouts, and `duration` above that";
-
 /// The faults that the workload asked for. The drill follows the recovery, and is no evidence that they work.
 pub fn before_drill(execution: &Execution) -> &[FaultRecord] {
     let is_drill =

@@ -38,6 +38,7 @@ mod source;
 pub mod split;
 mod strike;
 pub mod terminate;
+pub mod unsupported;
 pub mod upgrade;
 mod victims;
 pub mod wipe;

@@ -188,7 +188,7 @@ impl Nemesis {
                 // A backend that has injected it replaces this record.
                 Edge::Due if self.faults[step.fault].when == Moment::Startup => {
                     let kind = self.faults[step.fault].fault.kind();
-                    let what = crate::faults::refused(kind, "only real processes have a startup");
+                    let what = crate::faults::refused(kind, crate::faults::unsupported::NO_STARTUP);
                     self.record(step.fault, now, Struck { what, ..Struck::default() });
                 }
                 Edge::Due => match self.awaited(step.fault) {

@@ -1,11 +1,13 @@
 //! The keys of a workload file that say what is checked.
 
 use super::file::File;
+use crate::diagnostic::{CODES, Severity};
 use crate::notation::units::OneOf;
 use crate::notation::{Diagnostic, Document, Spanned, unknown};
 use crate::plan::{Invariant, LoggedCrashes, Property, Refusals, TargetPlan};
 use crate::targets::Subject;
 use chaos_node::Profile;
+use std::collections::BTreeSet;
 
 /// The properties to check: those of the file, or those of the target.
 pub(super) fn properties(
@@ -104,6 +106,27 @@ pub(super) fn logged_crashes(
     let Some(Spanned { value, place }) = written else { return Ok(LoggedCrashes::default()) };
     value.allowed().map_err(|message| document.mistake(place, message))?;
     Ok(value)
+}
+
+pub(super) fn allowed_warnings(
+    document: Document<'_>,
+    written: Vec<Spanned<String>>,
+) -> Result<BTreeSet<String>, Diagnostic> {
+    let warnings = CODES.iter().filter(|code| code.severity == Severity::Warning);
+    let known: Vec<&str> = warnings.map(|code| code.name).collect();
+    if let Some(Spanned { value, place }) =
+        written.iter().find(|it| !known.contains(&it.value.as_str()))
+    {
+        let message = match CODES.iter().find(|code| code.name == value) {
+            Some(code) => format!(
+                "only a warning can be allowed, and `{value}` has the severity `{}`: remove it",
+                code.severity.name()
+            ),
+            None => unknown("warning", value, &known).message,
+        };
+        return Err(document.mistake(*place, message));
+    }
+    Ok(written.into_iter().map(|code| code.value).collect())
 }
 
 pub(super) fn expect(

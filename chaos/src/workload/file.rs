@@ -20,7 +20,7 @@ use crate::targets::{OptionValues, Subject, Targets};
 use chaos_node::{Nanos, NodeId, Operation, Profile};
 use schemars::JsonSchema;
 use serde::Deserialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -115,6 +115,11 @@ pub(super) struct File {
     /// A property that the workload violates on purpose, to demonstrate a known weakness. The campaign
     /// fails if no run violates it.
     expect: Option<Spanned<Property>>,
+    /// The codes of warnings that are accepted for this workload, such as `fault-left-out`. Reports list them as
+    /// notes, and `--deny-warnings` ignores them.
+    #[serde(default)]
+    #[schemars(with = "Vec<String>")]
+    allow_warnings: Vec<Spanned<String>>,
     /// The sequential specification of the history: the target's own by default.
     model: Option<Spanned<String>>,
     /// What reads must return: `linearizable` by default. For caches and read replicas: `eventual`, `read-your-writes`,
@@ -202,12 +207,8 @@ impl Loader<'_> {
         let duration = self.duration(raw.duration.clone(), scripted)?;
         let conditions = checks::conditions(&raw, &subject);
         let checks = checks::properties(self.document, &raw, &profile, &target)?;
-        let leaders = subject.system().is_none_or(|system| system.tells_leaders());
-        let (document, pace, names) = (self.document, self.defaults.pace, &target.aliases());
-        let mut reader = faults::Reader { document, nodes, names, duration, leaders, pace, place };
-        let written = (scripted || target.is_test()).then(Vec::new).or(raw.faults);
-        let faults = reader.faults(written, raw.default_faults.unwrap_or(self.defaults.faults))?;
-        self.check_upgrade(&faults, &target, nodes)?;
+        let (document, names) = (self.document, &target.aliases());
+        let faults = self.faults(&mut raw, (&target, &subject), nodes, (duration, place))?;
         let clients = self.clients(raw.clients, scripted && !target.is_clientless())?;
         let every = self.every(raw.rate, duration * u64::from(clients != [0]), place)?;
         let (keys, hot_keys) = self.keys(raw.keys, raw.hot_keys, &target, &checks)?;
@@ -252,6 +253,8 @@ impl Loader<'_> {
             invariants: checks::invariants(document, &raw.invariants)?,
             expect: checks::expect(document, raw.expect, &checks, &target)?,
             refusals: checks::refusals(document, raw.refusals, &model)?,
+            allowed_warnings: checks::allowed_warnings(document, raw.allow_warnings)?,
+            diagnostics: BTreeSet::new(),
             variants: Arc::default(),
             model,
             checks,
@@ -261,6 +264,24 @@ impl Loader<'_> {
             target,
             choices: Choices { nodes: sizes, clients, keys, every, operations, options },
         })
+    }
+
+    /// `place` is that of the duration.
+    fn faults(
+        &self,
+        raw: &mut File,
+        (target, subject): (&TargetPlan, &Subject),
+        nodes: u16,
+        (duration, place): (Nanos, Location),
+    ) -> Result<Vec<Source>, Diagnostic> {
+        let leaders = subject.system().is_none_or(|system| system.tells_leaders());
+        let (document, pace, names) = (self.document, self.defaults.pace, &target.aliases());
+        let mut reader = faults::Reader { document, nodes, names, duration, leaders, pace, place };
+        let written =
+            (raw.steps.is_some() || target.is_test()).then(Vec::new).or(raw.faults.take());
+        let faults = reader.faults(written, raw.default_faults.unwrap_or(self.defaults.faults))?;
+        self.check_upgrade(&faults, target, nodes)?;
+        Ok(faults)
     }
 
     fn mistake(&self, location: Location, message: String) -> Diagnostic {

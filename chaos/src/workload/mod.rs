@@ -28,6 +28,7 @@ pub use file::{load, schema};
 pub(crate) use long_fault::longest_timeout;
 pub use variants::Variant;
 
+use crate::diagnostic::Diagnostic;
 use crate::faults::Source;
 use crate::network::LinkParams;
 use crate::plan::{Invariant, LoggedCrashes, Property, Refusals, TargetPlan, Timeouts};
@@ -104,6 +105,10 @@ pub struct Workload {
     pub refusals: Refusals,
     /// The known weakness that the workload demonstrates.
     pub expect: Option<Property>,
+    /// The codes of the warnings that it allows.
+    pub allowed_warnings: BTreeSet<String>,
+    /// What the caller has found out about it since it was loaded.
+    pub diagnostics: BTreeSet<Diagnostic>,
     /// The name of the sequential specification.
     pub model: String,
     pub checks: Vec<Property>,

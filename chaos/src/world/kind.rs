@@ -2,7 +2,7 @@
 
 use crate::faults::clock::Skew;
 use crate::faults::disk::DiskTrouble::{BitFlip, Full, Unreadable};
-use crate::faults::{Limits, Trouble, no_limits};
+use crate::faults::{Limits, Trouble, no_limits, unsupported};
 use serde::{Deserialize, Serialize};
 
 /// Where a plan is executed. A seed that fails in one world may be valid in another.
@@ -57,18 +57,18 @@ impl WorldKind {
             (WorldKind::Exact, Storage::Kernel) => no_limits,
             (WorldKind::Processes, Storage::Kernel) => |trouble| match trouble {
                 Trouble::PowerCut | Trouble::Time | Trouble::Disk(Full | BitFlip | Unreadable) => {
-                    Some("only in exact runs")
+                    Some(unsupported::ONLY_EXACT)
                 }
-                Trouble::Clock(_) if NO_CLOCKS => Some("only on x86-64"),
+                Trouble::Clock(_) if NO_CLOCKS => Some(unsupported::ONLY_X86),
                 _ => None,
             },
             (WorldKind::Sim, _) => |trouble| match trouble {
-                Trouble::Reset(_) | Trouble::Split => Some("only on real processes"),
+                Trouble::Reset(_) | Trouble::Split => Some(unsupported::ONLY_REAL),
                 _ => of_hosted_nodes(trouble),
             },
             (_, Storage::Hosted) => |trouble| match trouble {
-                Trouble::Disk(Full | BitFlip) => Some("only in the simulator"),
-                Trouble::Clock(_) if NO_CLOCKS => Some("only on x86-64"),
+                Trouble::Disk(Full | BitFlip) => Some(unsupported::ONLY_SIMULATED),
+                Trouble::Clock(_) if NO_CLOCKS => Some(unsupported::ONLY_X86),
                 _ => of_hosted_nodes(trouble),
             },
         }
@@ -82,5 +82,5 @@ fn of_hosted_nodes(trouble: Trouble) -> Option<&'static str> {
         trouble,
         Terminate | Command | Http | Time | Dns(_) | Clock(Skew::Back { .. }) | Disk(Unreadable)
     );
-    is_lacking.then_some("only for unmodified programs")
+    is_lacking.then_some(unsupported::ONLY_UNMODIFIED)
 }

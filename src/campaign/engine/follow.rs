@@ -71,7 +71,7 @@ impl Follower<'_> {
             if self.interrupt.is_set() {
                 return self.stop(&mut shards, results);
             }
-            if self.stops_at_violation && results.failed() {
+            if self.stops_at_violation && results.so_far().is_decided() {
                 return self.cancel(&mut shards, results);
             }
             if asked.is_none_or(|asked| asked.elapsed() > ASK) {

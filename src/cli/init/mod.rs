@@ -26,6 +26,7 @@ use std::fs::{self, File};
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use suite::Suite;
+use trial::Failed;
 use trial::Trials;
 
 const FILE: &str = "workload.yaml";
@@ -47,7 +48,7 @@ enum Check {
 }
 
 /// The parts of a workload that work, or why it does not.
-type Tried = Result<String, String>;
+type Tried = Result<String, Failed>;
 
 /// What a workload is written from.
 struct Choice<'a> {
@@ -90,7 +91,9 @@ pub(super) fn init(args: &InitArgs, targets: &Targets) -> Result<ExitCode, Failu
     let migration = start.project().and_then(|project| migration::propose(folder, project));
     let trial = |migration: Option<&str>, check: &Check| {
         let works = || trials.works(&start.workload(migration, check));
-        tries.then(|| works().unwrap_or_else(|error| Err(error.to_string())))
+        tries.then(|| {
+            works().unwrap_or_else(|error| Err(Failed { why: error.to_string(), step: None }))
+        })
     };
     let Choice { migration, check, tried } = choose(&checks, migration, trial, &mut notes);
     let text = start.workload(migration.as_deref(), check);
@@ -155,17 +158,16 @@ fn choose<'a>(
     trial: impl Fn(Option<&str>, &Check) -> Option<Tried>,
     notes: &mut Vec<String>,
 ) -> Choice<'a> {
-    let mut failures: Vec<(&Check, String)> = Vec::new();
+    let mut failures: Vec<(&Check, Failed)> = Vec::new();
     for check in checks {
-        let would_fail = |(other, why): &(&Check, String)| {
-            trial::failed_step(why).is_some() && other.login() == check.login()
-        };
+        let would_fail =
+            |(other, why): &(&Check, Failed)| why.step.is_some() && other.login() == check.login();
         if failures.iter().any(would_fail) {
             continue;
         }
         let mut tried = trial(migration.as_deref(), check);
         if let Some(Err(why)) = &tried
-            && let Some(step) = migration.take_if(|_| trial::failed_step(why) == Some(1))
+            && let Some(step) = migration.take_if(|_| why.step == Some(1))
         {
             notes.push(format!("the migration `{step}` is left out, because it fails: {why}"));
             tried = trial(None, check);
@@ -226,7 +228,7 @@ fn report(head: &str, tried: Option<Tried>, notes: &[String]) -> Result<ExitCode
             format!("chaos run {FILE} -n 10"),
             ExitCode::Valid,
         ),
-        Some(Err(why)) => (
+        Some(Err(Failed { why, .. })) => (
             format!("fails    {}\n", one_line(&why)),
             format!("edit {FILE}, then chaos init --try"),
             ExitCode::Unknown,
@@ -382,7 +384,11 @@ mod tests {
         let trial = |migration: Option<&str>, check: &Check| {
             boots.set(boots.get() + 1);
             let works = migration.is_none() && check.login().is_empty();
-            Some(if works { Ok(String::new()) } else { Err("step 1 of `setup`: no".to_owned()) })
+            Some(if works {
+                Ok(String::new())
+            } else {
+                Err(super::Failed { why: "no".to_owned(), step: Some(1) })
+            })
         };
         let mut notes = Vec::new();
         let choice = choose(&checks, Some("migrate".to_owned()), trial, &mut notes);
@@ -397,7 +403,7 @@ mod tests {
         let (checks, mut notes) = ([client("done"), client("stored")], Vec::new());
         let trial = |_: Option<&str>, check: &Check| {
             Some(if std::ptr::eq(check, &checks[0]) {
-                Err("pending".into())
+                Err(super::Failed { why: "pending".into(), step: None })
             } else {
                 Ok(String::new())
             })

@@ -12,6 +12,15 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::{env, fs};
 
+/// Why a workload does not work.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{why}")]
+pub(super) struct Failed {
+    pub(super) why: String,
+    /// The number of the step of `setup` that failed.
+    pub(super) step: Option<u64>,
+}
+
 pub(super) struct Trials<'a> {
     pub(super) images: &'a [PathBuf],
 }
@@ -28,12 +37,21 @@ impl Trials<'_> {
         let parts = if parts.is_empty() { "the start".to_owned() } else { parts.join(", ") };
         complain(&format!("trying {parts} without faults"));
         let report = self.run(workload)?;
-        let why =
-            report["failures"][0]["summary"].as_str().or(report["unknown"][0]["reason"].as_str());
-        Ok(match (report["runs"]["valid"] == 1, why) {
-            (true, _) => Ok(parts),
-            (false, why) => Err(why.unwrap_or("the run was not valid").to_owned()),
-        })
+        if report["status"] == "valid" {
+            return Ok(Ok(parts));
+        }
+        let reasons = [
+            &report["failures"][0]["sentence"],
+            &report["unknown"][0]["reason"],
+            &report["workloads"][0]["untested"],
+        ];
+        let why = reasons.into_iter().find_map(Value::as_str).unwrap_or("the run was not valid");
+        let mut diagnostics = report["diagnostics"].as_array().into_iter().flatten();
+        let setup = diagnostics.find(|it| it["code"] == "setup-failed");
+        Ok(Err(Failed {
+            why: why.to_owned(),
+            step: setup.and_then(|it| it["facts"]["step"].as_u64()),
+        }))
     }
 
     /// What the project says about its API. The inner error says why it could not be asked.
@@ -81,9 +99,4 @@ impl Trials<'_> {
             anyhow!("{}", errors.rsplit_once("error: ").map_or(&*errors, |(_, why)| why).trim())
         })
     }
-}
-
-/// The number of the step of `setup` that failed a trial. A report has that only in the reason.
-pub(super) fn failed_step(why: &str) -> Option<usize> {
-    why.strip_prefix("step ")?.split_once(" of `setup`")?.0.parse().ok()
 }

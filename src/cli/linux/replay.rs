@@ -11,7 +11,7 @@ use crate::cli::say::complain;
 use crate::platform::containers;
 use crate::platform::exact::kernel::has_write_cache;
 use crate::platform::exact::{Environment, Exact};
-use crate::record::{CampaignEnd, listed};
+use crate::record::CampaignEnd;
 use crate::report::folder::{
     SavedRun, read_environment, read_origin, read_plan, read_without_messages,
 };
@@ -19,6 +19,7 @@ use anyhow::anyhow;
 use chaos::faults::Trouble;
 use chaos::plan::Plan;
 use chaos::targets::Targets;
+use chaos::text::listed;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::Exactness;
 use std::collections::BTreeSet;

@@ -8,6 +8,7 @@ use super::say::say;
 use crate::campaign::engine;
 use crate::report;
 use chaos::check::Property;
+use chaos::diagnostic::{CODES, Code, Severity};
 use chaos::workload;
 use clap::{Command, CommandFactory};
 use clap_mangen::Man;
@@ -19,6 +20,7 @@ pub(super) fn schema(args: &SchemaArgs) -> Result<ExitCode, Failure> {
         SchemaArg::Report => report::schema(),
         SchemaArg::Reference => reference::reference(&workload::schema()).unavailable()?,
         SchemaArg::Properties => properties(),
+        SchemaArg::Diagnostics => diagnostics(),
         SchemaArg::Kubernetes => engine::TEMPLATE.to_owned(),
     })?;
     Ok(ExitCode::Valid)
@@ -35,6 +37,31 @@ fn properties() -> String {
          has is a function: see\n[Checks](YOUR_PROTOCOL.md#checks). `chaos schema properties` prints this \
          page.\n\n| property | demands | source |\n| --- | --- | --- |\n{rows}"
     )
+}
+
+/// `docs/DIAGNOSTICS.md`
+fn diagnostics() -> String {
+    let mut page = "# Diagnostics\n\nEvery report lists the same diagnostics, each with a stable code. \
+        [Verdicts](VERDICTS.md#no-evidence-no-pass) explains\nhow to gate on them. `chaos schema diagnostics` prints this page.\n"
+        .to_owned();
+    for (severity, heading, effect) in [
+        (Severity::Unknown, "Missing evidence", "A campaign without a violation exits with 2."),
+        (
+            Severity::Warning,
+            "Warnings",
+            "They change the exit code only with `--deny-warnings`, and `allow_warnings` can name them.",
+        ),
+        (Severity::Note, "Notes", "They never change the exit code."),
+    ] {
+        page += &format!(
+            "\n## {heading}\n\n{effect}\n\n| code | meaning | what to do |\n| --- | --- | --- |\n"
+        );
+        for Code { name, meaning, fix, .. } in CODES.iter().filter(|code| code.severity == severity)
+        {
+            page += &format!("| `{name}` | {meaning} | {fix}. |\n");
+        }
+    }
+    page
 }
 
 pub(super) fn completions(args: &CompletionsArgs) -> Result<ExitCode, Failure> {

@@ -6,9 +6,9 @@ use super::container::project::{self, workload_of};
 use super::containers;
 use crate::campaign::options::WorldOptions;
 use crate::campaign::{Blame, Failure};
-use crate::output::print_error;
 use crate::server::Server;
 use anyhow::anyhow;
+use chaos::diagnostic::Diagnostic;
 use chaos::plan::TargetPlan;
 use chaos::targets::{Subject, Targets};
 use chaos::workload::Workload;
@@ -47,6 +47,8 @@ pub fn complete(workload: &mut Workload, world: &WorldOptions, out: &Path) -> Re
         *startup = containers::startup(&workload.target)?;
     }
     let warnings = templates::find(workload).map_err(|message| anyhow!(message)).usage()?;
-    warnings.iter().for_each(|warning| print_error(&format!("warning: {warning}")));
+    workload
+        .diagnostics
+        .extend(warnings.into_iter().map(|detail| Diagnostic::TemplateIgnored { detail }));
     Ok(())
 }

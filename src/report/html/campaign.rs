@@ -10,7 +10,8 @@ use crate::record::{
 };
 use crate::report::folder::PAGE;
 use crate::report::regressions::REGRESSIONS;
-use crate::report::{checks, words};
+use crate::report::words;
+use chaos::diagnostic::Severity;
 use chaos::text;
 use chaos_node::Nanos;
 use maud::{Markup, PreEscaped, html};
@@ -104,7 +105,7 @@ fn header(end: &CampaignEnd, stage: Stage) -> Markup {
                     " runs."
                 }
             }
-            (warnings(end, stage))
+            (diagnostics(end, stage))
             ul.tiles {
                 @for (class, name, number) in tiles {
                     li.zero[number == 0] {
@@ -116,21 +117,15 @@ fn header(end: &CampaignEnd, stage: Stage) -> Markup {
     }
 }
 
-/// Why the verdict may mean less than it seems.
-fn warnings(end: &CampaignEnd, stage: Stage) -> Markup {
-    let untested = if stage == Stage::Ended { checks::untested(end) } else { Vec::new() };
+/// While the campaign runs, missing evidence may still come.
+fn diagnostics(end: &CampaignEnd, stage: Stage) -> Markup {
+    let mut all = end.diagnostics();
+    all.retain(|it| stage == Stage::Ended || it.diagnostic.code().severity < Severity::Unknown);
     html! {
-        @for reason in &untested {
-            p.caveat { strong { "Unknown: " } (with_code(&text::one_line(reason))) }
-        }
-        @for warning in words::caveats(end).iter().chain(&end.start.warnings) {
-            p.caveat { strong { "Warning: " } (with_code(&text::one_line(warning))) }
-        }
-        @if let Some(run) = end.runs.logged_errors.first() {
-            p.caveat {
-                strong { "Warning: " } "errors in the logs of " (words::count(end.runs.logged_errors.runs, "run"))
-                ", such as " (linked(run, &words::named(run, end))) ": "
-                (text::one_line(run.logged_error.as_deref().unwrap_or_default()))
+        @for reported in &all {
+            p.caveat.note[reported.severity == Severity::Note] {
+                strong { (words::label(reported)) } " " (with_code(&words::diagnostic(reported, end))) "."
+                @if let Some(run) = reported.example { " See " (linked(run, &words::named(run, end))) "." }
             }
         }
     }
@@ -161,8 +156,8 @@ fn headline(end: &CampaignEnd, stage: Stage, tally: &Tally) -> String {
     if parts.is_empty() {
         parts.push("no violation".to_owned());
     }
-    if stage == Stage::Ended && !checks::untested(end).is_empty() {
-        parts.push("but no evidence".to_owned());
+    if stage == Stage::Ended && tally.unknown == 0 && end.status() == Status::Unknown {
+        parts.push("but not enough evidence".to_owned());
     }
     if tally.unknown > 0 {
         parts.push(format!("{} unknown", words::grouped(tally.unknown)));

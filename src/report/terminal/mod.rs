@@ -10,6 +10,7 @@ mod summary;
 use super::words;
 use crate::record::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, Sink, Status, Tally};
 use crate::sync::lock;
+use chaos::diagnostic::Severity;
 use chaos::plan::{Property, Size};
 use chaos::text;
 use chaos::text::Paint;
@@ -83,8 +84,14 @@ impl Terminal {
         for version in &start.versions {
             self.say(&format!("under test: {}", text::one_line(version)))?;
         }
-        for warning in &start.warnings {
-            self.say(&format!("warning: {}", text::one_line(warning)))?;
+        // The summary repeats them, but they may be a reason to stop a long campaign now.
+        let mut early: Vec<_> = start.diagnostics().into_iter().map(|it| (it, None)).collect();
+        for workload in &start.workloads {
+            early.extend(workload.diagnostics.iter().map(|it| (it.clone(), Some(&*workload.name))));
+        }
+        for (diagnostic, workload) in early {
+            let severity = start.severity(&diagnostic, workload).min(Severity::Warning);
+            self.say(&format!("{}: {}", severity.name(), text::one_line(&diagnostic.to_string())))?;
         }
         if !start.regressions.is_empty() {
             let known = words::count(start.regressions.len() as u64, "known failure");

@@ -3,10 +3,11 @@
 use super::cases::own_tests;
 use crate::campaign::quoted;
 use crate::record::{
-    CampaignEnd, Cluster, Expectation, FaultCounts, Group, NotReproduced, OperationCounts,
-    Recurrence, RunRecord, ShrunkRun, Spans, Status, Tally, TotalCosts, WorkloadStart,
+    CampaignEnd, Cluster, Expectation, FaultCounts, NotReproduced, OperationCounts, Recurrence,
+    RunRecord, ShrunkRun, Spans, Status, Tally, TotalCosts, WorkloadStart,
 };
 use crate::report::{checks, search, words};
+use chaos::diagnostic::Severity;
 use chaos::text;
 use chaos::text::Paint;
 use chaos_node::Nanos;
@@ -39,17 +40,12 @@ pub(super) fn summary(end: &CampaignEnd, verbose: bool, paint: Paint) -> String 
     expectations(&mut out, end, paint);
     failures(&mut out, end, paint);
     unknowns(&mut out, end, paint);
-    logged_errors(&mut out, end, paint);
     regressions(&mut out, end, paint);
     reproduction(&mut out, end, paint);
+    diagnostics(&mut out, end, paint);
     let _ = writeln!(out);
     never_reached(&mut out, end);
     refusals(&mut out, end, verbose);
-    for caveat in words::caveats(end) {
-        for line in text::wrapped(&text::one_line(&caveat), WIDTH) {
-            let _ = writeln!(out, "{}", paint.doubtful(&line));
-        }
-    }
     checked(&mut out, end, verbose);
     for (label, text) in [("sweep", search::sweep(end)), ("reached", search::reached(end))] {
         out.extend(text.map(|text| format!("{label:<9}{text}\n")));
@@ -131,26 +127,27 @@ fn ratio(tester: Nanos, nodes: Nanos) -> String {
     }
 }
 
-/// Errors that nodes survived, and operations that never succeed, may mean that little was tested.
-fn logged_errors(out: &mut String, end: &CampaignEnd, paint: Paint) {
-    let Group { runs, .. } = end.runs.logged_errors;
-    let first = end.runs.logged_errors.first();
-    if let Some((run, error)) = first.and_then(|run| Some((run, run.logged_error.as_ref()?))) {
-        let (count, example) = (words::count(runs, "run"), words::named(run, end));
-        let text = format!("{count}, such as {example}: {}", text::one_line(error));
-        let _ = writeln!(out, "\n{} in {text}", paint.doubtful("errors in logs"));
-        if let Some(folder) = &run.folder {
-            let _ = writeln!(out, "    look    chaos open {}", shown(&end.start.out.join(folder)));
-        }
+fn diagnostics(out: &mut String, end: &CampaignEnd, paint: Paint) {
+    let all = end.diagnostics();
+    if !all.is_empty() {
+        let _ = writeln!(out);
     }
-    let operations = end.runs.tally.operations;
-    let is_test = end.start.workloads.iter().all(|workload| workload.test);
-    if operations.ok == 0 && operations != OperationCounts::default() && !is_test {
-        let text = match end.runs.tally.invalid {
-            0 => "no operation succeeded: nothing was tested",
-            _ => "no operation succeeded",
+    for reported in &all {
+        let label = words::label(reported);
+        let _ = match reported.severity {
+            Severity::Note => writeln!(out, "{}", paint.bold(&label)),
+            Severity::Warning | Severity::Unknown => writeln!(out, "{}", paint.doubtful(&label)),
         };
-        let _ = writeln!(out, "\n{}", paint.doubtful(text));
+        for line in text::wrapped(&words::diagnostic(reported, end), WIDTH - 2) {
+            let _ = writeln!(out, "  {line}");
+        }
+        let _ = match reported.example {
+            Some(RunRecord { folder: Some(folder), .. }) => {
+                writeln!(out, "    look    chaos open {}", shown(&end.start.out.join(folder)))
+            }
+            Some(run) => writeln!(out, "    repeat  {}", text::one_line(&run.replay)),
+            None => Ok(()),
+        };
     }
 }
 
@@ -160,9 +157,6 @@ fn unknowns(out: &mut String, end: &CampaignEnd, paint: Paint) {
         let (count, example) = (words::count(runs, "run"), words::named(first, end));
         let unknown = paint.doubtful("unknown");
         let _ = writeln!(out, "\n{unknown} {count}, such as {example}: {reason}");
-    }
-    for reason in checks::untested(end).iter().take(SHOWN) {
-        let _ = writeln!(out, "\n{}: {}", paint.doubtful("unknown"), text::one_line(reason));
     }
 }
 
@@ -240,12 +234,6 @@ fn refusals(out: &mut String, end: &CampaignEnd, verbose: bool) {
             let (count, all) = (words::grouped(*count), words::grouped(all));
             let _ = writeln!(out, "{label:<9}{count} of {all}: {}", text::one_line(reason));
         }
-    }
-    for fault in end.runs.left_out.iter().take(SHOWN) {
-        let _ = writeln!(out, "left out {}", text::one_line(fault));
-    }
-    for test in &end.runs.excluded_tests {
-        let _ = writeln!(out, "left out {}, which fails without any fault", text::one_line(test));
     }
 }
 
@@ -424,7 +412,7 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
             let runs = words::count(runs, "run");
             paint.doubtful(&format!("{runs}{of} without the saved failure {time}{faults}"))
         }
-        (_, 0) if !checks::untested(end).is_empty() => {
+        (_, 0) if end.status() == Status::Unknown => {
             paint.doubtful(&format!("unknown after {}{of} {time}", words::count(runs, "run")))
         }
         // Otherwise an expected violation is missing.
@@ -434,7 +422,7 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
                 true => format!("{runs}{of} valid, {time}{faults}"),
                 false => format!("✓ {runs}{of} valid {time}{faults}"),
             };
-            let proves = (tally.faults.effective > 0 || no_faults) && end.unnoticed().is_empty();
+            let proves = end.diagnostics().iter().all(|it| it.severity == Severity::Note);
             if proves && !end.interrupted { paint.good(&line) } else { paint.doubtful(&line) }
         }
         _ => format!(

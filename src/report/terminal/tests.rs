@@ -39,7 +39,7 @@ fn tell(events: &[CampaignEvent]) -> (String, String) {
 #[test]
 fn failures_come_first_with_their_commands() {
     let end = sample::campaign();
-    let mut events = vec![CampaignEvent::Started(end.start.clone())];
+    let mut events = vec![CampaignEvent::Started(Box::new(end.start.clone()))];
     events.extend(
         sample::runs(&end).into_iter().map(|run| CampaignEvent::RunEnded(Box::new(run.clone()))),
     );
@@ -63,7 +63,7 @@ fn texts_and_paths_cannot_move_the_cursor() {
     let mut end = sample::campaign();
     end.start.workload = "evil\u{1b}[2J".to_owned();
     end.start.out = "out\u{1b}[2J".into();
-    let mut events = vec![CampaignEvent::Started(end.start.clone())];
+    let mut events = vec![CampaignEvent::Started(Box::new(end.start.clone()))];
     sample::edit(&mut end, |runs| {
         for run in runs {
             sample::spoil(run, "\u{1b}]0;owned\u{7}\r\n\u{202e}");
@@ -87,7 +87,7 @@ fn known_failures_are_reported() {
     sample::edit(&mut end, |_| ());
     let tried = end.start.regressions[0].regression.seed;
     let (progress, out) = tell(&[
-        CampaignEvent::Started(end.start.clone()),
+        CampaignEvent::Started(Box::new(end.start.clone())),
         CampaignEvent::Ended(Box::new(end.clone())),
     ]);
     assert!(progress.contains("2 known failures run first"), "{progress}");
@@ -110,7 +110,8 @@ fn a_campaign_can_be_interrupted_before_its_first_run() {
     let mut end = sample::campaign();
     sample::edit(&mut end, Vec::clear);
     end.interrupted = true;
-    let events = [CampaignEvent::Started(end.start.clone()), CampaignEvent::Ended(Box::new(end))];
+    let events =
+        [CampaignEvent::Started(Box::new(end.start.clone())), CampaignEvent::Ended(Box::new(end))];
     let (progress, out) = tell(&events);
     assert!(progress.contains("0/8 done"), "{progress}");
     assert!(out.contains("no run has finished, interrupted after"), "{out}");
@@ -121,7 +122,7 @@ fn the_summary_does_not_depend_on_the_order_in_which_runs_end() {
     let summary = |reversed: bool| {
         let end = sample::campaign();
         let mut runs = sample::runs(&end);
-        let mut events = vec![CampaignEvent::Started(end.start.clone())];
+        let mut events = vec![CampaignEvent::Started(Box::new(end.start.clone()))];
         for run in &runs {
             let (workload, seed) = (run.workload.clone(), run.seed);
             events.push(CampaignEvent::RunStarted { workload, seed });

@@ -54,7 +54,7 @@ fn the_page_of_a_running_campaign_reloads_itself() {
         runs.lines().map(|line| serde_json::from_str(line).expect("a run")).collect();
     let mut sink = IndexPage::every(Duration::ZERO);
     let mut tell = |event| sink.event(&event).expect("room for a page");
-    tell(CampaignEvent::Started(start.clone()));
+    tell(CampaignEvent::Started(Box::new(start.clone())));
     tab.open_file(&folder.path().join("index.html"));
     assert_eq!(tab.text("h1"), "No run has finished");
     for run in &runs {

@@ -8,8 +8,9 @@ use super::nodes::{self, Ended, Exited, Node, Nodes};
 use super::services::Services;
 use super::surroundings::Surroundings;
 use crate::process::launcher::{Launcher, Site};
+use chaos::diagnostic::Diagnostic;
 use chaos::faults::Order;
-use chaos::notes::UNPREPARED;
+use chaos::notes::Note;
 use chaos::plan::PlannedFault;
 use chaos_node::{Nanos, NodeId, Observation};
 use std::io;
@@ -66,11 +67,8 @@ impl Cluster {
         self.context.inconclusive(reason);
     }
 
-    /// Notes that every boot would fail for this reason, and returns it.
-    pub(super) fn unprepared(&mut self, reason: String) -> String {
-        let (topic, text) = (UNPREPARED.to_owned(), reason.clone());
-        self.note(NodeId(1), Observation::Note { topic, text });
-        reason
+    pub(super) fn diagnose(&mut self, diagnostic: Diagnostic) {
+        self.note(NodeId(1), Note::Diagnostic(diagnostic).observation());
     }
 
     /// Waits for one event and handles it. It can be cancelled. An error ends the run.

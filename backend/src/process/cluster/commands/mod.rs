@@ -4,7 +4,7 @@ mod reporters;
 mod running;
 mod time_limit;
 
-pub(super) use running::{Finished, caveat};
+pub(super) use running::Finished;
 
 use super::context::{Context, News, Source, Timer};
 use super::nodes::Nodes;
@@ -12,6 +12,7 @@ use crate::antithesis::{self, Writer};
 use crate::process::launcher::{Site, on_host};
 use crate::process::localhost::Localhost;
 use crate::process::{Kind, NodeCommand, NodeProcess};
+use chaos::diagnostic::Diagnostic;
 use chaos::notes::{CommandResult, Note};
 use chaos::plan::template::{CommandKind, TestCommand};
 use chaos::test_output::{IS_VERBOSE, REPORTERS};
@@ -195,9 +196,10 @@ impl Commands {
             self.has_unfinished |= !has_finished;
             let tests = finished.tests.iter().cloned().map(Note::Test);
             // Assertions show that it has tested something.
-            let caveat = finished.caveat().filter(|_| !context.assertions.has_sdk());
+            let is_unreported = finished.is_unreported && !context.assertions.has_sdk();
+            let warning = is_unreported.then_some(Note::Diagnostic(Diagnostic::ExitCodeOnly));
             let notes = tests.chain([Note::Command(finished.end.clone())]);
-            for note in notes.map(|it| it.observation()).chain(caveat).filter(|_| is_noted) {
+            for note in notes.chain(warning).map(|it| it.observation()).filter(|_| is_noted) {
                 context.note(node, note);
             }
             self.last = Some(finished);

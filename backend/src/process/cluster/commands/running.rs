@@ -5,11 +5,11 @@ use super::time_limit::TimeLimit;
 use crate::container::runtime::NOT_STARTED;
 use crate::process::NodeProcess;
 use chaos::crash_reports::Report;
-use chaos::notes::{CAVEAT, CommandEnd, CommandFailure, CommandResult, TestOutcome, TestResult};
+use chaos::notes::{CommandEnd, CommandFailure, CommandResult, TestOutcome, TestResult};
 use chaos::plan::template::{CommandKind, TestCommand};
 use chaos::test_output::{Diagnosis, TestScanner, without_framing};
 use chaos::text::shortened;
-use chaos_node::{Nanos, Observation};
+use chaos_node::Nanos;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 use std::os::unix::process::ExitStatusExt;
@@ -38,20 +38,7 @@ pub struct Finished {
     /// The end of its output.
     pub output: String,
     /// Whether it is a test or a suite that passed, although no runner reported a test.
-    is_unreported: bool,
-}
-
-impl Finished {
-    /// A warning, if only its exit code says that it passed.
-    pub fn caveat(&self) -> Option<Observation> {
-        const TEXT: &str = "no test runner reported a test, so chaos relies on the exit code. In a script, a pipe or \
-            a later command can hide a failure: use `bash -eo pipefail`";
-        self.is_unreported.then(|| caveat(TEXT))
-    }
-}
-
-pub fn caveat(text: &str) -> Observation {
-    Observation::Note { topic: CAVEAT.to_owned(), text: text.to_owned() }
+    pub is_unreported: bool,
 }
 
 pub(super) struct Running {

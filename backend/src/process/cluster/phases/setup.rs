@@ -3,6 +3,7 @@
 use super::template;
 use crate::process::cluster::context::TICK;
 use crate::process::cluster::state::Cluster;
+use chaos::diagnostic::Diagnostic;
 use chaos::notes::{CommandResult, SETUP};
 use chaos::plan::server::ServerPlan;
 use chaos::plan::template::{CommandKind, TestCommand};
@@ -38,7 +39,10 @@ pub(super) async fn run(cluster: &mut Cluster, server: &ServerPlan) -> Result<()
             failed => failed,
         };
         let name = format!("step {} of `setup`", index + 1);
-        let did = done.map_err(|why| cluster.unprepared(format!("{name}: {why}")))?;
+        if done.is_err() {
+            cluster.diagnose(Diagnostic::SetupFailed { step: index + 1 });
+        }
+        let did = done.map_err(|why| format!("{name}: {why}"))?;
         let (topic, text) = (SETUP.to_owned(), format!("{name}: {did}"));
         cluster.note(node.unwrap_or(NodeId(1)), Observation::Note { topic, text });
     }

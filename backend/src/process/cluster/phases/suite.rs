@@ -4,8 +4,9 @@
 //! their broken connections only by using them.
 
 use super::template;
-use crate::process::cluster::commands::{Finished, SuiteBaseline, caveat};
+use crate::process::cluster::commands::{Finished, SuiteBaseline};
 use crate::process::cluster::state::Cluster;
+use chaos::diagnostic::Diagnostic;
 use chaos::notes::{CommandResult, Note, SuiteFailure, SuiteResult, TestOutcome, TestResult};
 use chaos::plan::Plan;
 use chaos::plan::template::{CommandKind, TestCommand};
@@ -16,8 +17,6 @@ use tokio::time::sleep;
 /// Faults reach all tests of a suite that takes less.
 const SLOW: Nanos = Nanos::from_secs(4);
 const FIRST_PAUSE: Nanos = Nanos::from_millis(500);
-const UNCONNECTED: &str = "the suite made no connection to the project, so it cannot notice a fault. It must use \
-    `localhost` and a port that the project publishes";
 
 /// The error says why the suite can show nothing.
 pub(super) async fn record(cluster: &mut Cluster, command: &TestCommand) -> Result<(), String> {
@@ -40,8 +39,8 @@ pub(super) async fn record(cluster: &mut Cluster, command: &TestCommand) -> Resu
             } else {
                 ""
             };
-            let reason = format!("the suite fails without any fault{which}: {why}{hint}");
-            return Err(cluster.unprepared(reason));
+            cluster.diagnose(Diagnostic::SuiteFailed);
+            return Err(format!("the suite fails without any fault{which}: {why}{hint}"));
         }
     }
     cluster.commands.set_baseline(SuiteBaseline { passed, excluded, took });
@@ -85,8 +84,12 @@ pub(super) async fn repeat(
                 (baseline.passed.len().max(1) as u64, baseline.excluded.clone());
             let is_unconnected =
                 failure.is_none() && before.is_some() && before == connections(cluster, command);
-            let caveats = is_unconnected.then(|| caveat(UNCONNECTED)).into_iter();
-            caveats.chain(finished.caveat()).for_each(|note| cluster.note(node, note));
+            if is_unconnected {
+                cluster.diagnose(Diagnostic::SuiteUnconnected);
+            }
+            if finished.is_unreported {
+                cluster.diagnose(Diagnostic::ExitCodeOnly);
+            }
             let counted = finished.tests.into_iter().filter(|it| !excluded.contains(&it.name));
             counted.for_each(|test: TestResult| cluster.note(node, Note::Test(test).observation()));
             cluster

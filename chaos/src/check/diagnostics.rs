@@ -1,44 +1,48 @@
-//! Why a valid run may have checked less than it seems. A summary has each warning that all valid runs of a workload share.
+//! The diagnostics of one run.
 
+use super::Status;
 use crate::client::INITIAL_STATE;
-use crate::notes::CAVEAT;
+use crate::diagnostic::Diagnostic;
+use crate::notes::Note;
 use crate::plan::Plan;
 use chaos_checker::transactions::reads_a_value;
-use chaos_checker::{Event, EventType, Value};
-use chaos_node::{Observation, is_transaction};
-use chaos_property::Execution;
+use chaos_checker::{Budget, Event, EventType, Value};
+use chaos_node::{Nanos, Observation, is_transaction};
+use chaos_property::{Execution, Run, Timeline};
 use std::collections::BTreeSet;
 
-const NOTHING_READ: &str = "no read returned anything that a client had written, so no data was checked. Does the \
-    workload write, and read from the same place?";
-const NOTHING_LOGGED: &str = "no node printed anything, so `never_logged` had nothing to check. Let the server log to standard error";
-
-/// The warnings about a run, each in a sentence or two.
-pub fn caveats(plan: &Plan, execution: &Execution) -> BTreeSet<String> {
+/// Those that the backend has recorded, and those that follow from the execution.
+pub fn diagnostics(plan: &Plan, execution: &Execution, status: Status) -> BTreeSet<Diagnostic> {
     let observed = execution.trace.iter().map(|traced| &traced.observation);
     let mut all = BTreeSet::new();
     let planned = || plan.clients.iter().flat_map(|client| &client.operations);
     // Reads that no client has planned only show that the cluster serves.
     let has_reads = planned().any(|it| is_read(&it.op.f) || is_transaction(&it.op.f));
     if has_reads && reads_nothing(&execution.history) {
-        all.insert(NOTHING_READ.to_owned());
+        all.insert(Diagnostic::NothingRead);
+    }
+    if status == Status::Unknown && was_overloaded(plan, execution) {
+        all.insert(Diagnostic::Overloaded);
     }
     let Some(server) = &plan.target.server else { return all };
-    all.extend(observed.clone().filter_map(|it| match it {
-        Observation::Note { topic, text } if topic == CAVEAT => Some(text.clone()),
-        _ => None,
-    }));
+    all.extend(Note::diagnostics(execution));
     if plan.invariants.iter().any(|it| it.never_logged.is_some())
         && execution.nodes.iter().all(|node| node.stderr.is_empty())
     {
-        all.insert(NOTHING_LOGGED.to_owned());
+        all.insert(Diagnostic::NothingLogged);
     }
     for (pattern, template) in &server.promises {
         if !observed.clone().filter_map(Observation::promise).any(|it| fits(template, it)) {
-            all.insert(format!("no log line matched `{pattern}`, so that promise was not checked"));
+            all.insert(Diagnostic::PromiseUnmatched { pattern: pattern.clone() });
         }
     }
     all
+}
+
+/// Whether the lag is too long for the shortest time that a property may allow.
+fn was_overloaded(plan: &Plan, execution: &Execution) -> bool {
+    let (timeline, budget) = (&Timeline::default(), &Budget::default());
+    Run { execution, timeline, terms: super::terms(plan), budget }.were_clients_late(Nanos::ZERO)
 }
 
 /// Whether a promise has the words of its template, in which groups such as `$1` stand for any text.

@@ -1,0 +1,284 @@
+//! Diagnostics: everything that a campaign reports besides violations.
+//!
+//! A [`Diagnostic`] holds facts. Its [`Code`] is stable, and gives its severity and its fix. Runs store diagnostics, and
+//! workloads name their codes, so neither a code nor a field may be renamed. Messages may change freely.
+
+use crate::plan::Property;
+use crate::story::words::count;
+use crate::text::listed;
+use crate::world::WorldKind;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// What a diagnostic means for the exit code.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Severity {
+    /// It is only information.
+    Note,
+    /// The verdict may mean less than it seems. `--deny-warnings` makes it unknown.
+    Warning,
+    /// Something that was asked for has no evidence, so the campaign is not valid.
+    Unknown,
+}
+
+impl Severity {
+    pub fn name(self) -> &'static str {
+        match self {
+            Severity::Note => "note",
+            Severity::Warning => "warning",
+            Severity::Unknown => "unknown",
+        }
+    }
+}
+
+/// A kind of diagnostic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Code {
+    pub name: &'static str,
+    pub severity: Severity,
+    /// Its entry in the manual.
+    pub meaning: &'static str,
+    pub fix: &'static str,
+}
+
+/// Declares [`Diagnostic`] and [`CODES`], so that all parts of a diagnostic stand in one place.
+macro_rules! diagnostics {
+    ($(
+        #[doc = $meaning:literal]
+        $severity:ident $name:literal $variant:ident $({ $($field:ident: $type:ty),+ })?
+        => ($($message:tt)+), fix: $fix:literal;
+    )+) => {
+        #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        pub enum Diagnostic {
+            $(#[doc = $meaning] #[serde(rename = $name)] $variant $({ $($field: $type),+ })?,)+
+        }
+
+        pub const CODES: &[Code] = &[$(
+            Code { name: $name, severity: Severity::$severity, meaning: $meaning.trim_ascii(), fix: $fix },
+        )+];
+
+        impl Diagnostic {
+            pub fn code(&self) -> &'static Code {
+                let name = match self { $(Diagnostic::$variant { .. } => $name,)+ };
+                CODES.iter().find(|code| code.name == name).expect("one list declares both")
+            }
+        }
+
+        impl fmt::Display for Diagnostic {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                match self {
+                    $(Diagnostic::$variant $({ $($field),+ })? => write!(f, $($message)+),)+
+                }
+            }
+        }
+    };
+}
+
+diagnostics! {
+    /// The campaign ended before a run of this workload had finished.
+    Unknown "no-run" NoRun
+    => ("no run has finished"),
+    fix: "Give the campaign more time, or run this workload by itself";
+
+    /// No property was checked in any run.
+    Unknown "no-checks" NoChecks
+    => ("no property was checked"),
+    fix: "Name a property in `checks`, or remove that key";
+
+    /// A property that `checks` names found nothing that it could check.
+    Unknown "nothing-to-check" NothingToCheck { property: Property }
+    => ("`{property}` is in `checks`, but had nothing to check in any run"),
+    fix: "See docs/PROPERTIES.md for what it needs, or remove it";
+
+    /// No fault was injected, because the mode lacks the faults or because of an error.
+    Unknown "no-fault-injected" NoFaultInjected { first: String }
+    => ("no fault could be injected; the first was: {first}"),
+    fix: "Correct the fault, or use a mode that has it (docs/FAULTS.md)";
+
+    /// Ten or more faults were attempted, and none found a victim.
+    Unknown "no-victim" NoVictim { attempted: u64 }
+    => ("none of {attempted} faults found a victim"),
+    fix: "Check their `victims`, and the events that they wait for";
+
+    /// A step of `setup` failed before any fault.
+    Unknown "setup-failed" SetupFailed { step: usize }
+    => ("step {step} of `setup` failed"),
+    fix: "Correct that step; the reason of the run has its response or output";
+
+    /// No test of the project's suite passes twice before the faults.
+    Unknown "suite-failed" SuiteFailed
+    => ("the suite fails before the faults"),
+    fix: "Make it pass twice in a row on the running project";
+
+    /// In every valid run, the project's suite passed without a connection to the project.
+    Unknown "suite-unconnected" SuiteUnconnected
+    => ("the suite made no connection to the project, so it cannot notice a fault"),
+    fix: "It must use `localhost` and a port that the project publishes";
+
+    /// The workload has faults, but none made an observable difference.
+    Warning "no-effect" NoEffect
+    => ("no fault took effect in any run"),
+    fix: "Do more runs, or lower `every` of a fault";
+
+    /// Faults took effect, but neither clients nor nodes reacted to one.
+    Warning "faults-unnoticed" FaultsUnnoticed
+    => ("no fault caused a failed request, a retry or a leader change, so failure handling was not tested"),
+    fix: "Set `lasts` of a fault above the system's timeouts, and `duration` above that";
+
+    /// The mode of the campaign cannot inject one of the workload's faults.
+    Warning "fault-left-out" FaultLeftOut { fault: String }
+    => ("left out {fault}"),
+    fix: "Use a mode that has this fault (docs/FAULTS.md), or remove it";
+
+    /// A test of the project's suite failed before the faults, so it is not required after them.
+    Warning "test-excluded" TestExcluded { test: String }
+    => ("left out {test}, which fails without any fault"),
+    fix: "Make it pass twice in a row, or deselect it";
+
+    /// Tests of `chaos test` were skipped in every run.
+    Warning "tests-skipped" TestsSkipped { tests: Vec<String> }
+    => ("{} {} skipped in every run: {}", count(tests.len() as u64, "test"), if tests.len() == 1 { "was" } else { "were" }, quoted(tests, '`')),
+    fix: "If a test needs a variable, pass it with `--env NAME`";
+
+    /// Commands of a test template were killed or skipped in every run.
+    Warning "commands-unfinished" CommandsUnfinished { commands: Vec<String> }
+    => ("these commands finished in no run: {}", quoted(commands, '`')),
+    fix: "Raise `duration`, or inject fewer kills";
+
+    /// A test command exited with 0, but no test runner reported a test.
+    Warning "exit-code-only" ExitCodeOnly
+    => ("no test runner reported a test, so chaos relies on the exit code"),
+    fix: "In a script, a pipe or a later command can hide a failure: use `bash -eo pipefail`";
+
+    /// Assertions of an SDK that should hold in some run never did.
+    Warning "assertions-missed" AssertionsMissed { messages: Vec<String> }
+    => ("these assertions never held, so what they describe was not tested: {}", quoted(messages, '"')),
+    fix: "Do more runs, or add the load and the faults that reach them";
+
+    /// In every valid run, no write succeeded or all reads were empty.
+    Warning "nothing-read" NothingRead
+    => ("no read returned anything that a client had written, so no data was checked"),
+    fix: "Check that the workload writes, and reads from the same place";
+
+    /// An invariant has `never_logged`, but the nodes printed nothing.
+    Warning "nothing-logged" NothingLogged
+    => ("no node printed anything, so `never_logged` had nothing to check"),
+    fix: "Let the server log to standard error";
+
+    /// A pattern of `promises` matched no log line in any valid run.
+    Warning "promise-unmatched" PromiseUnmatched { pattern: String }
+    => ("no log line matched `{pattern}`, so that promise was not checked"),
+    fix: "Compare the pattern with a node's log, which `--keep` saves";
+
+    /// No operation of a client succeeded.
+    Warning "no-success" NoSuccess
+    => ("no operation succeeded"),
+    fix: "Check the client against the errors in a run's history";
+
+    /// Fewer than half of the operations succeeded, and nothing was violated.
+    Warning "few-successes" FewSuccesses { percent: u64 }
+    => ("only {percent} % of the operations succeeded, so this proves little"),
+    fix: "`--keep` saves the histories of valid runs too; if nodes began too early, `ready:` in the workload makes clients wait";
+
+    /// The workload has no clients, tests or assertions.
+    Warning "no-clients" NoClients
+    => ("only crashes and health were checked, and no data"),
+    fix: "To add clients, run `chaos init`, or see docs/COMPOSE.md";
+
+    /// A node logged an exception and kept running, or its restart policy restarted it.
+    Warning "logged-errors" LoggedErrors { runs: u64, first: String }
+    => ("errors in logs in {}: {first}", count(*runs, "run")),
+    fix: "Handle the error, or name it in `logged_crashes: { allow: [REGEX] }`";
+
+    /// In an unknown run, chaos or a node waited so long for a CPU that a slow response proves nothing.
+    Warning "overloaded" Overloaded
+    => ("some runs are unknown, and they waited for a CPU"),
+    fix: "Stop other programs, or run fewer clusters at once with `-j`";
+
+    /// `regressions.jsonl` has failures of this workload that were found in another mode.
+    Warning "regressions-skipped" RegressionsSkipped { failures: u64, world: WorldKind }
+    => ("skipped {} in regressions.jsonl, found {}", count(*failures, "saved failure"), mode(*world)),
+    fix: "Run the workload in that mode too";
+
+    /// A saved failure passes, but the workload has changed, so its plan did not run.
+    Warning "regression-changed" RegressionChanged { seed: u64 }
+    => ("the saved failure of seed {seed} was not tested, because the workload has changed"),
+    fix: "Search for it again with `--keep-regressions`, or delete it from regressions.jsonl";
+
+    /// A file of a test template does not run.
+    Warning "template-ignored" TemplateIgnored { detail: String }
+    => ("{detail}"),
+    fix: "See docs/ANTITHESIS.md for the names and modes of commands";
+
+    /// A Compose project runs differently than its file says.
+    Warning "compose-differs" ComposeDiffers { detail: String }
+    => ("{detail}"),
+    fix: "Check whether the project depends on that (docs/COMPOSE.md)";
+
+    /// Nodes have no network namespaces, so fewer network faults work.
+    Warning "no-namespaces" NoNamespaces { detail: String }
+    => ("{detail}"),
+    fix: "Allow user namespaces, or use `--exact`";
+
+    /// `chaos merge` did not get all shards. It exits like an interrupted campaign.
+    Warning "shards-missing" ShardsMissing { detail: String }
+    => ("{detail}"),
+    fix: "Merge again with all shards";
+
+    /// A resumed or merged campaign has a warning that an older release stored without a code.
+    Warning "older-release" OlderRelease { text: String }
+    => ("{text}"),
+    fix: "A new campaign gives the code of this warning";
+
+    /// The machine is busy, so the campaign starts fewer clusters at once.
+    Note "throttled" Throttled { detail: String }
+    => ("{detail}"),
+    fix: "Stop other programs for a faster campaign";
+}
+
+impl Diagnostic {
+    /// Whether it says that a run lacks some evidence. One valid run that has the evidence makes up for that.
+    pub fn needs_every_run(&self) -> bool {
+        matches!(
+            self,
+            Diagnostic::SuiteUnconnected
+                | Diagnostic::ExitCodeOnly
+                | Diagnostic::NothingRead
+                | Diagnostic::NothingLogged
+                | Diagnostic::PromiseUnmatched { .. }
+                | Diagnostic::OlderRelease { .. }
+        )
+    }
+
+    /// Its message and its fix.
+    pub fn with_fix(&self) -> String {
+        format!("{self}. {}", self.code().fix)
+    }
+}
+
+fn quoted(names: &[String], quote: char) -> String {
+    listed(&names.iter().map(|name| format!("{quote}{name}{quote}")).collect::<Vec<_>>())
+}
+
+fn mode(world: WorldKind) -> &'static str {
+    match world {
+        WorldKind::Sim => "with `--sim`",
+        WorldKind::Exact => "with `--exact`",
+        WorldKind::Processes => "in real time",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{CODES, Diagnostic};
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn a_diagnostic_is_stored_under_its_unique_code() {
+        assert_eq!(BTreeSet::from_iter(CODES.iter().map(|code| code.name)).len(), CODES.len());
+        let stored = r#"["no-run",{"setup-failed":{"step":2}}]"#;
+        let all: Vec<Diagnostic> = serde_json::from_str(stored).unwrap();
+        assert_eq!(all, [Diagnostic::NoRun, Diagnostic::SetupFailed { step: 2 }]);
+        assert_eq!(all[1].code().name, "setup-failed");
+    }
+}

@@ -1,0 +1,135 @@
+//! The diagnostics of a campaign: those of its start and of its runs, and those that follow from its totals.
+
+use super::run::{OperationCounts, RunRecord};
+use super::start::{CampaignStart, Regression, WorkloadStart};
+use super::totals::{Part, Runs};
+use chaos::diagnostic::{Diagnostic, Severity};
+use std::cmp::Reverse;
+
+/// Fewer faults may all miss by chance, as when they wait for an election.
+const MISSES: u64 = 10;
+
+/// A diagnostic in a campaign.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Reported<'a> {
+    pub diagnostic: Diagnostic,
+    /// That of its code, unless it is a warning that is allowed or denied.
+    pub severity: Severity,
+    /// None if it is about the whole campaign.
+    pub workload: Option<&'a str>,
+    /// A run that shows it.
+    pub example: Option<&'a RunRecord>,
+}
+
+impl Reported<'_> {
+    pub fn concerns(&self, workload: &WorkloadStart) -> bool {
+        self.workload.is_none_or(|name| name == workload.name)
+    }
+}
+
+/// `changed` are the saved failures that pass with another plan than their own.
+pub(super) fn all<'a>(
+    start: &'a CampaignStart,
+    runs: &'a Runs,
+    changed: &[&'a Regression],
+) -> Vec<Reported<'a>> {
+    let mut all = Vec::new();
+    let mut add = |workload, diagnostic: Diagnostic, example| {
+        let severity = start.severity(&diagnostic, workload);
+        all.push(Reported { diagnostic, severity, workload, example });
+    };
+    for diagnostic in start.diagnostics().into_iter().chain(of_cases(start, runs)) {
+        add(None, diagnostic, None);
+    }
+    for saved in changed {
+        add(Some(&saved.workload), Diagnostic::RegressionChanged { seed: saved.seed }, None);
+    }
+    for workload in &start.workloads {
+        let Some(part) = runs.part(&workload.name) else { continue };
+        let name = Some(workload.name.as_str());
+        let recorded =
+            workload.diagnostics.iter().chain(&part.in_any_run).chain(&part.in_all_valid_runs);
+        for diagnostic in recorded.cloned().chain(of_totals(workload, part, runs)) {
+            // A workload that demonstrates a weakness needs no other evidence than its violation.
+            let has_shown = workload.expect.is_some() && part.tally.invalid > 0;
+            if !has_shown || diagnostic.code().severity < Severity::Unknown {
+                add(name, diagnostic, None);
+            }
+        }
+        if let Some(run) = part.logged_errors.first() {
+            let first = run.logged_error.clone().unwrap_or_default();
+            add(name, Diagnostic::LoggedErrors { runs: part.logged_errors.runs, first }, Some(run));
+        }
+    }
+    all.sort_by_key(|it| Reverse(it.severity));
+    all
+}
+
+/// The tests and assertions that have no result in any run.
+fn of_cases(start: &CampaignStart, runs: &Runs) -> Vec<Diagnostic> {
+    let mut all = Vec::new();
+    let missed = runs.cases.assertions().into_iter().filter(|it| it.is_missed());
+    let messages: Vec<_> = missed.map(|it| it.assertion.message.clone()).collect();
+    if !messages.is_empty() {
+        all.push(Diagnostic::AssertionsMissed { messages });
+    }
+    let unfinished = runs.cases.tests().into_iter().filter(|it| it.passed + it.failed == 0);
+    let names: Vec<_> = unfinished.map(|it| it.name.clone()).collect();
+    if !names.is_empty() {
+        all.push(match start.workloads.iter().any(|workload| workload.test) {
+            true => Diagnostic::TestsSkipped { tests: names },
+            false => Diagnostic::CommandsUnfinished { commands: names },
+        });
+    }
+    all
+}
+
+fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnostic> {
+    if part.tally.runs() == 0 {
+        return vec![Diagnostic::NoRun];
+    }
+    let mut all = Vec::new();
+    let OperationCounts { ok, fail, info } = part.tally.operations;
+    if ok < fail + info && !workload.test {
+        if ok == 0 {
+            all.push(Diagnostic::NoSuccess);
+        } else if part.tally.invalid == 0 {
+            all.push(Diagnostic::FewSuccesses { percent: (ok * 100 / (ok + fail + info)).max(1) });
+        }
+    }
+    if workload.clientless
+        && part.tally.valid > 0
+        && runs.cases.assertions().iter().all(|it| it.held == 0)
+    {
+        all.push(Diagnostic::NoClients);
+    }
+    if part.tally.valid == 0 || part.tally.invalid > 0 {
+        return all;
+    }
+    all.extend(of_faults(workload, part));
+    if part.properties.is_empty() {
+        all.push(Diagnostic::NoChecks);
+    }
+    for &property in &workload.requested {
+        // A property is missing if the variants of all runs skip it.
+        if part.properties.get(&property).is_some_and(|it| it.vacuous == it.runs) {
+            all.push(Diagnostic::NothingToCheck { property });
+        }
+    }
+    all
+}
+
+/// How far the faults got, unless the system noticed one.
+fn of_faults(workload: &WorkloadStart, part: &Part) -> Option<Diagnostic> {
+    if !part.has_injected {
+        if let Some(first) = part.not_injected.first().and_then(|run| run.not_injected.clone()) {
+            return Some(Diagnostic::NoFaultInjected { first });
+        } else if part.attempted >= MISSES {
+            return Some(Diagnostic::NoVictim { attempted: part.attempted });
+        }
+    }
+    if part.tally.faults.effective == 0 && !workload.faults.is_empty() {
+        return Some(Diagnostic::NoEffect);
+    }
+    (part.noticed == Some(false)).then_some(Diagnostic::FaultsUnnoticed)
+}

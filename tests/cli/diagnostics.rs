@@ -1,0 +1,120 @@
+//! Exit code 0 means that all that was asked for ran, and every report lists the same diagnostics.
+
+use crate::cli_support::{Ended, Home};
+use std::fs;
+
+const LEFT_OUT: &str = "target: raft\nnodes: 3\nswarm: false\nfaults: [kill: {}, terminate: {}]\n";
+const BROKEN: &str = "target: { name: raft, mutant: no-dedupe }\nnodes: 3\n";
+
+fn run(home: &Home, line: &str) -> Ended {
+    let line = format!("run --seed 1 -j 1 --no-shrink {line}");
+    home.chaos(&line.split(' ').collect::<Vec<_>>())
+}
+
+/// The codes in the JSON report, each with its severity.
+pub(crate) fn codes(ended: &Ended) -> Vec<String> {
+    let all = ended.json()["diagnostics"].as_array().unwrap().clone();
+    all.iter().map(|it| format!("{} {}", it["severity"], it["code"]).replace('"', "")).collect()
+}
+
+/// Runs `w.yaml`, and returns JSON, the terminal, JUnit, GitHub's summary and HTML.
+pub(crate) fn reports(home: &Home, flags: &str, code: i32) -> Vec<String> {
+    let line = format!("run w.yaml --seed 1 -j 1 --no-shrink --out o --junit j.xml {flags}");
+    let mut command = home.command(&line.split(' ').collect::<Vec<_>>());
+    command.env("GITHUB_ACTIONS", "true").env("GITHUB_STEP_SUMMARY", "summary.md");
+    let terminal = Ended::from(command.output().unwrap()).code(code).words();
+    // So the stored campaign must have them too.
+    let json = home.chaos(&["merge", "o", "--format", "json"]).code(code).out;
+    let files = [
+        home.path().join("j.xml"),
+        home.path().join("summary.md"),
+        home.campaign("o").join("index.html"),
+    ];
+    [json, terminal].into_iter().chain(files.map(|it| fs::read_to_string(it).unwrap())).collect()
+}
+
+#[test]
+fn every_report_has_a_warning_with_its_code_and_its_fix() {
+    for report in reports(&Home::with(LEFT_OUT), "--sim -n 5", 0) {
+        for text in ["fault-left-out", "left out terminate", "Use a mode that has this fault"] {
+            assert!(report.contains(text), "{text}: {report}");
+        }
+    }
+}
+
+#[test]
+fn a_warning_can_be_denied_and_allowed() {
+    let gate = |keys: &str| {
+        run(
+            &Home::with(&format!("{LEFT_OUT}{keys}")),
+            "w.yaml --sim -n 5 --deny-warnings --format json",
+        )
+    };
+    assert_eq!(codes(&gate("allow_warnings: [no-effect]").code(2)), ["unknown fault-left-out"]);
+    assert_eq!(codes(&gate("allow_warnings: [fault-left-out]").code(0)), ["note fault-left-out"]);
+    assert!(gate("allow_warnings: [fault-leftout]").code(64).err.contains("fault-left-out"));
+    assert!(
+        gate("allow_warnings: [no-run]").code(64).err.contains("only a warning can be allowed")
+    );
+    assert!(reports(&Home::with(LEFT_OUT), "--sim -n 5 --deny-warnings", 2)[2].contains("<error "));
+}
+
+#[test]
+fn an_expected_violation_ends_only_its_own_workload() {
+    let home = Home::with(&format!("{BROKEN}expect: linearizable"));
+    home.write("broken.yaml", BROKEN);
+    home.write("sound.yaml", "target: raft\nnodes: 3");
+    run(&home, "w.yaml broken.yaml --sim -n 100 --fail-fast --sequential").code(1);
+    run(&home, "w.yaml --sim --until-fail").code(0);
+    let report =
+        run(&home, "w.yaml sound.yaml --sim -n 30 --fail-fast --format json").code(0).json();
+    assert_eq!(report["workloads"][0]["runs"]["invalid"], 1);
+    assert_eq!(report["workloads"][1]["runs"]["valid"], 30);
+}
+
+#[test]
+fn a_workload_without_a_run_or_without_checks_is_unknown() {
+    let home = Home::with("target: raft\nnodes: 3");
+    home.write("unchecked.yaml", &format!("{BROKEN}checks: []"));
+    let starved = run(
+        &home,
+        "w.yaml unchecked.yaml --sim -n 9999999 --sequential --budget 300ms --format json",
+    );
+    assert!(codes(&starved.code(2)).contains(&"unknown no-run".to_owned()));
+    assert_eq!(
+        codes(&run(&home, "unchecked.yaml --sim -n 20 --format json").code(2)),
+        ["unknown no-checks"]
+    );
+}
+
+#[test]
+fn saved_failures_of_another_mode_are_named() {
+    let home = Home::with("target: raft\nnodes: 3");
+    let saved = r#"{"workload":"w","world":"exact","seed":2,"plan":"0","kind":"linearizable: ","violation":""}"#;
+    home.write("regressions.jsonl", &format!("{saved}\n"));
+    let ended = run(&home, "w.yaml --sim").code(0);
+    assert!(
+        ended.words().contains("1 saved failure in regressions.jsonl, found with `--exact`"),
+        "{ended}"
+    );
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn a_suite_that_never_connects_is_no_evidence() {
+    let target = "{ run: exec python3 -m http.server 8000, port: 8000, tests: sh suite.sh }";
+    let home = Home::with(&format!(
+        "target: {target}\nnodes: 1\nduration: 1s\nswarm: false\nfaults: [kill: {{}}]"
+    ));
+    home.write(
+        "suite.sh",
+        r"sleep 0.3; printf 'TAP version 13\n1..2\nok 1 - sums\nnot ok 2 - checkout\n'; exit 1",
+    );
+    let reports = reports(&home, "--exact", 2);
+    for report in &reports {
+        assert!(
+            report.contains("suite-unconnected") && report.contains("left out checkout"),
+            "{report}"
+        );
+    }
+    assert!(reports[2].contains(r#"<testcase name="checkout""#) && reports[2].contains("<skipped"));
+}
