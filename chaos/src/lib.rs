@@ -44,6 +44,8 @@ pub mod notation;
 pub mod notes;
 #[doc(hidden)]
 pub mod plan;
+#[doc(hidden)]
+pub mod probe;
 mod properties;
 #[doc(hidden)]
 pub mod search;

@@ -4,6 +4,7 @@
 //! only this module reads and writes that.
 
 use crate::diagnostic::Diagnostic;
+use crate::probe::{self, Probe, Sample};
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{Execution, Traced};
 use serde::{Deserialize, Serialize};
@@ -70,7 +71,7 @@ impl SuiteResult {
     }
 }
 
-/// What worked before the faults was tried again.
+/// What the samples of operations show, for the log of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Comparison {
     /// How many operations had to succeed.
@@ -81,21 +82,10 @@ pub struct Comparison {
 /// Something that no longer works.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Loss {
-    pub ability: Ability,
+    #[serde(rename = "ability")]
+    pub probe: Probe,
     pub node: NodeId,
     pub reason: String,
-}
-
-/// What a node can do. The loss of an earlier one explains that of later ones.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Ability {
-    /// It responds to a read, if only with an error.
-    Responds,
-    /// The operation of this name succeeds, perhaps after redirects.
-    Succeeds(String),
-    /// Its reads return new writes.
-    ShowsWrites,
 }
 
 /// The last request of an operation, as it went over the wire.
@@ -121,6 +111,18 @@ pub struct ServiceState {
     pub programs: BTreeMap<String, usize>,
 }
 
+/// What a container is, by its behaviour without faults. A longer look can only turn one into a later one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ServiceKind {
+    /// It keeps running without a port.
+    Worker,
+    /// It listens on a port.
+    Server,
+    /// It exits with 0.
+    Job,
+}
+
 impl Exchange {
     /// Those of a run, by their event.
     pub fn all(execution: &Execution) -> BTreeMap<u64, Exchange> {
@@ -134,6 +136,24 @@ impl Exchange {
 }
 
 impl ServiceState {
+    pub fn kind(&self) -> ServiceKind {
+        match (self.is_job, self.ports.is_empty()) {
+            (true, _) => ServiceKind::Job,
+            (false, true) => ServiceKind::Worker,
+            (false, false) => ServiceKind::Server,
+        }
+    }
+
+    /// What works in this state.
+    pub fn samples(&self, node: NodeId) -> Vec<Sample> {
+        let mut probes: Vec<Probe> = self.ports.iter().copied().map(Probe::Port).collect();
+        for (name, count) in &self.programs {
+            probes.extend(std::iter::repeat_n(Probe::Process(name.clone()), *count));
+        }
+        probes.extend(self.polls.then_some(Probe::Traffic));
+        probes.into_iter().map(|probe| Sample::new(probe, node, Ok(()))).collect()
+    }
+
     pub fn processes(&self) -> usize {
         self.programs.values().sum()
     }
@@ -152,7 +172,7 @@ impl ServiceState {
 pub fn is_hidden(observation: &Observation) -> bool {
     observation.is_bookkeeping()
         || is_exchange(observation)
-        || matches!(observation, Observation::Note { topic, .. } if topic == crate::machine_log::TOPIC)
+        || matches!(observation, Observation::Note { topic, .. } if topic == crate::machine_log::TOPIC || topic == probe::TOPIC)
 }
 
 #[inline]

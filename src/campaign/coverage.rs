@@ -4,7 +4,7 @@
 //! counted by its kind and by the leader just before, as far as nodes report their roles.
 
 use crate::record::{Coverage, Marks, Service, Services, VictimRoles};
-use chaos::notes::ServiceState;
+use chaos::notes::{ServiceKind, ServiceState};
 use chaos::plan::{Plan, TargetPlan};
 use chaos::targets::Targets;
 use chaos_node::{Nanos, NodeId, Target};
@@ -46,10 +46,10 @@ pub(super) fn services(plan: &Plan, execution: &Execution) -> Services {
     let states = ServiceState::all(execution);
     let service = |name: &String| {
         let is_own = |node: &NodeId| server.role_of(*node).is_some_and(|role| role.name == *name);
-        let mut service = Service {
-            is_job: states.iter().any(|(node, it)| it.is_job && is_own(node)),
-            ..Service::default()
-        };
+        let kind =
+            states.iter().filter(|(node, _)| is_own(node)).map(|(_, state)| state.kind()).max();
+        let mut service =
+            Service { is_job: kind == Some(ServiceKind::Job), kind, ..Service::default() };
         for fault in execution
             .faults
             .iter()

@@ -14,6 +14,7 @@ pub mod engine;
 mod failure;
 pub mod folders;
 mod interrupt;
+mod jobs;
 mod logged_error;
 pub mod machine;
 mod merge;
@@ -29,7 +30,6 @@ mod results;
 mod runs;
 pub mod shipped;
 mod shrinking;
-mod slow_jobs;
 pub mod workloads;
 mod world;
 
@@ -286,6 +286,7 @@ impl Campaign {
             None => {
                 results = self.execute(
                     &*world,
+                    targets,
                     Planner::new(&self, recalled, world.jobs()),
                     &interrupt,
                     results,
@@ -318,6 +319,7 @@ impl Campaign {
     fn execute<'a>(
         &'a self,
         world: &dyn World,
+        targets: &Targets,
         planner: Planner<'a>,
         interrupt: &Interrupt,
         results: Results,
@@ -332,14 +334,13 @@ impl Campaign {
             interrupt,
             failed: AtomicBool::new(results.is_full()),
             idle: Mutex::new(Some(0)),
+            held: Mutex::default(),
+            watched: Mutex::default(),
+            targets,
             results: Mutex::new(results),
         };
         runs.stop_at_violations();
-        match self.options.seed {
-            Some(_) => slow_jobs::execute(world, &runs, &|plan| runs.watching(plan)),
-            // A saved plan is repeated as it is.
-            None => search::run(world, &runs),
-        }
+        search::run(world, &runs);
         runs.results.into_inner().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -1,6 +1,7 @@
 //! The runs of a campaign, from the next plan to the saved record.
 
 use super::coverage::{coverage, reached, services};
+use super::jobs::States;
 use super::logged_error::logged_error;
 use super::options::WorldOptions;
 use super::planner::Planner;
@@ -19,12 +20,14 @@ use chaos::diagnostic::Diagnostic;
 use chaos::notes::{Note, SuiteResult};
 use chaos::plan::{Machine, Plan};
 use chaos::search::feedback;
-use chaos::shrink::Interrupt;
+use chaos::shrink::{Interrupt, Trials};
 use chaos::story::Run;
+use chaos::targets::Targets;
 use chaos::world::{Batch, World, WorldKind};
 use chaos_checker::{Budget, EventType};
 use chaos_node::Nanos;
 use chaos_property::{Execution, FaultRecord, Timeline};
+use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -39,6 +42,7 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) struct Runs<'a> {
     pub(super) campaign: &'a Campaign,
     pub(super) world: &'a dyn World,
+    pub(super) targets: &'a Targets,
     pub(super) planner: Mutex<Planner<'a>>,
     /// When no more runs are started.
     pub(super) budget: Option<Instant>,
@@ -48,6 +52,10 @@ pub(super) struct Runs<'a> {
     /// The number of runs whose cluster never served, or `None` as soon as a cluster has served.
     pub(super) idle: Mutex<Option<usize>>,
     pub(super) results: Mutex<Results>,
+    /// The runs whose verdict needs another execution. No run starts until they have it.
+    pub(super) held: Mutex<Vec<(Plan, Execution)>>,
+    /// By workload, its containers after a long time without faults.
+    pub(super) watched: Mutex<BTreeMap<String, States>>,
 }
 
 impl Runs<'_> {
@@ -86,9 +94,24 @@ impl Runs<'_> {
         }
     }
 
-    pub(super) fn watching(&self, plan: &Plan) {
-        let (workload, seed, time) = (plan.workload.clone(), plan.id(), plan.baseline.observe);
-        self.results().emit(&CampaignEvent::Watching { workload, seed, time });
+    pub(super) fn watching(&self, plan: &Plan, containers: Vec<String>, time: Nanos) {
+        let (workload, seed) = (plan.workload.clone(), plan.id());
+        self.results().emit(&CampaignEvent::Watching { workload, seed, containers, time });
+    }
+
+    /// Executes a plan for a run that is held. None if the campaign has stopped.
+    pub(super) fn execute(&self, plan: &Plan) -> Option<Execution> {
+        let trials =
+            Trials { world: self.world, targets: self.targets, stop: &|| self.is_stopped() };
+        match trials.first(1, &|_| plan.clone(), &|_, _| Some(())) {
+            Some(found) => Some(found.execution),
+            None if self.is_stopped() => None,
+            // The held run must not vanish.
+            None => Some(Execution {
+                trouble: Some("the run could not be repeated".to_owned()),
+                ..Execution::default()
+            }),
+        }
     }
 
     /// Whether no more runs start.
@@ -103,7 +126,7 @@ impl Runs<'_> {
 
 impl Batch for Runs<'_> {
     fn next(&self) -> Option<(usize, Plan)> {
-        if self.is_over() {
+        if self.is_over() || !lock(&self.held).is_empty() {
             return None;
         }
         let (turn, proposed) = lock(&self.planner).next()?;
@@ -117,7 +140,17 @@ impl Batch for Runs<'_> {
     }
 
     fn continues(&self) -> bool {
-        !self.is_over() && lock(&self.planner).continues()
+        let mut held = std::mem::take(&mut *lock(&self.held));
+        if held.is_empty() {
+            return !self.is_over() && lock(&self.planner).continues();
+        }
+        held.sort_by_key(|(plan, _)| plan.id());
+        for (plan, execution) in held {
+            if let Some((plan, execution)) = self.without_jobs(plan, execution) {
+                self.finish(&plan, execution);
+            }
+        }
+        true
     }
 
     fn is_cancelled(&self, _: usize) -> bool {
@@ -128,28 +161,38 @@ impl Batch for Runs<'_> {
     }
 
     fn ended(&self, _: usize, plan: Plan, execution: Execution) {
+        match self.may_blame_job(&plan, &execution) {
+            true => lock(&self.held).push((plan, execution)),
+            false => self.finish(&plan, execution),
+        }
+    }
+}
+
+impl Runs<'_> {
+    /// Checks a run, saves it and reports it.
+    fn finish(&self, plan: &Plan, execution: Execution) {
         let began = Instant::now();
         let expired = || began.elapsed() > CHECK_TIMEOUT || self.is_stopped();
         let budget = Budget { expired: &expired, ..Budget::default() };
         let timeline = Timeline::of(&execution);
-        let outcomes = check_timeline(&plan, &execution, &timeline, &budget);
+        let outcomes = check_timeline(plan, &execution, &timeline, &budget);
         let coverage = coverage(&execution, &timeline);
         if self.is_stopped() {
             return;
         }
         let status = Status::of(&outcomes);
-        let useless = self.is_useless(&plan, &execution);
-        let logged_error = logged_error(&plan, &execution);
-        let folder = self.campaign.folders.choose(&plan, status, logged_error.is_some());
+        let useless = self.is_useless(plan, &execution);
+        let logged_error = logged_error(plan, &execution);
+        let folder = self.campaign.folders.choose(plan, status, logged_error.is_some());
         let saves = status == Status::Invalid || folder.is_some();
         let stop = || self.interrupt.is_set();
         let execution =
-            if saves { self.world.record_unless(&plan, execution, &stop) } else { execution };
+            if saves { self.world.record_unless(plan, execution, &stop) } else { execution };
         let world = &self.campaign.options.world;
-        let (run, unsaved) = self.campaign.save(&plan, &execution, outcomes, folder, world);
+        let (run, unsaved) = self.campaign.save(plan, &execution, outcomes, folder, world);
         let turn = self.campaign.start.turn(&plan.workload, plan.id());
         let is_parent = status == Status::Valid && lock(&self.planner).observes(turn);
-        let feedback = if is_parent { feedback(&plan, &execution) } else { Vec::new() };
+        let feedback = if is_parent { feedback(plan, &execution) } else { Vec::new() };
         let mut results = self.results();
         // In a guest, that time is virtual.
         let node_cpu =
@@ -160,7 +203,7 @@ impl Batch for Runs<'_> {
             unsaved,
         );
         // Only now, so that no run in the journal depends on one that is not.
-        lock(&self.planner).observe(turn, &plan, feedback);
+        lock(&self.planner).observe(turn, plan, feedback);
         self.failed.fetch_or(useless || results.is_full(), Ordering::Relaxed);
         drop(results);
         if status == Status::Invalid {

@@ -6,6 +6,7 @@ use super::start::{CampaignStart, Regression, SavedFailure, Tried, WorkloadStart
 use super::totals::Runs;
 use chaos::check::{Property, Status, Verdict, ViolationKind};
 use chaos::diagnostic::Severity;
+use chaos::notes::ServiceKind;
 use chaos::plan::RULES;
 use chaos::text::listed;
 use chaos::world::WorldKind;
@@ -177,11 +178,12 @@ impl CampaignEnd {
         self.controls.iter().find(|it| it.workload == run.workload && it.property == property)
     }
 
-    /// The services that ran once, before the faults.
-    pub fn jobs(&self) -> Vec<String> {
+    /// The containers of one kind.
+    pub fn services(&self, kind: ServiceKind) -> Vec<String> {
         let parts = self.start.workloads.iter().filter_map(|own| self.runs.part(&own.name));
-        let jobs = parts.flat_map(|part| &part.services).filter(|(_, service)| service.is_job);
-        jobs.map(|(name, _)| name.clone()).collect::<BTreeSet<_>>().into_iter().collect()
+        let own =
+            parts.flat_map(|part| &part.services).filter(|(_, service)| service.kind == Some(kind));
+        own.map(|(name, _)| name.clone()).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     /// Whether the failures of this workload are expected.

@@ -18,10 +18,11 @@ pub enum CampaignEvent {
     Recalled(Box<RunRecord>),
     /// A run is checked, and its folder is written if it has one.
     RunEnded(Box<RunRecord>),
-    /// A run would blame a container that may be a slow job, so it is repeated after so long a time without faults.
+    /// A run would blame a container that may be a slow job, so the project runs for this time without faults.
     Watching {
         workload: String,
         seed: u64,
+        containers: Vec<String>,
         time: Nanos,
     },
     /// All runs are over, and the operations of this one are repeated without faults.

@@ -5,7 +5,7 @@ use chaos::check::control::Diagnosis;
 use chaos::check::{Costs, Outcome, Property, Status, Verdict, Violation, ViolationKind, foremost};
 use chaos::diagnostic::Diagnostic;
 use chaos::machine_log::Sighting;
-use chaos::notes::{TestResult, flaw};
+use chaos::notes::{ServiceKind, TestResult, flaw};
 use chaos::plan::{Lineage, Machine, Size};
 use chaos::shrink::Replays;
 use chaos_node::Nanos;
@@ -240,6 +240,9 @@ pub struct Service {
     /// Whether it had exited with 0 before the faults.
     #[serde(rename = "job")]
     pub is_job: bool,
+    /// None unless it is a container.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kind: Option<ServiceKind>,
     /// The effective faults that had it as a victim, by kind.
     pub faults: BTreeMap<String, u64>,
 }

@@ -9,6 +9,7 @@ use super::start::CampaignStart;
 use chaos::check::{Costs, Property, Span, Status, Verdict, Violation, ViolationKind, foremost};
 use chaos::diagnostic::Diagnostic;
 use chaos::machine_log::Feature;
+use chaos::notes::ServiceKind;
 use chaos::search::SWEEP;
 use chaos_node::{Nanos, fnv1a};
 use serde::Serialize;
@@ -284,6 +285,9 @@ impl Part {
         for (name, own) in &run.services {
             let service = self.services.entry(name.clone()).or_default();
             service.is_job |= own.is_job;
+            // Older releases stored only that.
+            service.kind =
+                service.kind.max(if own.is_job { Some(ServiceKind::Job) } else { own.kind });
             own.faults.iter().for_each(|(kind, count)| {
                 *service.faults.entry(kind.clone()).or_default() += count;
             });

@@ -10,7 +10,7 @@ use crate::record::{
     Sink, Tally, Tried,
 };
 use chaos::diagnostic::Severity;
-use chaos::notes::Assertion;
+use chaos::notes::{Assertion, ServiceKind};
 use chaos::plan::Property;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -75,6 +75,10 @@ struct CampaignReport {
     checks: Vec<CheckReport>,
     /// The services that ran once, before the faults.
     jobs: Vec<String>,
+    /// The services that listen on a port.
+    servers: Vec<String>,
+    /// The services that keep running without one.
+    workers: Vec<String>,
     /// Failures by kind, the most frequent first; at most 100.
     failures: Vec<FailureReport>,
     /// Unknown runs by reason; at most 100.
@@ -279,7 +283,9 @@ impl CampaignReport {
             workloads: start.workloads.iter().map(workload).collect(),
             failures: failures.iter().take(MOST).map(|cluster| failure(cluster, end)).collect(),
             checks: checks(end).into_iter().map(check).collect(),
-            jobs: end.jobs(),
+            jobs: end.services(ServiceKind::Job),
+            servers: end.services(ServiceKind::Server),
+            workers: end.services(ServiceKind::Worker),
             unknown: unknown(end),
             logged_errors: end.runs.logged_errors(),
             warnings: warnings.map(|it| words::diagnostic(it, end)).collect(),

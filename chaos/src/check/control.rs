@@ -23,13 +23,20 @@ pub fn plan(failed: &Plan) -> Plan {
     operations.sort_by_key(|operation| operation.at);
     Plan {
         clients: vec![ClientPlan { operations }],
+        baseline: Baseline { operations: Vec::new(), ..failed.baseline.clone() },
+        ..without_faults(failed)
+    }
+}
+
+/// The same clients on a cluster that nothing disturbs.
+pub fn without_faults(plan: &Plan) -> Plan {
+    Plan {
         faults: Vec::new(),
         script: Vec::new(),
         drill: Vec::new(),
         tour: Vec::new(),
         network: LinkParams::default(),
-        baseline: Baseline { operations: Vec::new(), ..failed.baseline.clone() },
-        ..failed.clone()
+        ..plan.clone()
     }
 }
 

@@ -7,8 +7,9 @@
 use super::survey::Survey;
 use super::{Alarm, Command, Driver, Phase};
 use crate::client::{Clients, Completion};
-use crate::notes::{BASELINE, Note};
+use crate::notes::{BASELINE, Comparison, Loss, Note};
 use crate::plan::PlannedOperation;
+use crate::probe::{Probe, Sample};
 use chaos_node::behaviour::Api;
 use chaos_node::{Nanos, NodeId, Observation, Op, Value};
 
@@ -50,6 +51,11 @@ impl Driver<'_> {
         matches!(self.phase, Phase::Baseline | Phase::Comparison { .. })
     }
 
+    /// Whether a client does such a trial itself, and not one of its follow-ups.
+    pub(super) fn is_trial(&self, client: usize) -> bool {
+        self.is_surveying() && self.clients[client].succeeded.is_none()
+    }
+
     /// Whether the reader, and no other client, does the work of this file.
     pub(super) fn is_in_baseline(&self) -> bool {
         self.is_surveying() || matches!(self.phase, Phase::InitialState { .. })
@@ -66,9 +72,9 @@ impl Driver<'_> {
 
     /// Takes the result of the reader's operation, without its follow-ups.
     pub(super) fn surveyed(&mut self, op: &Op, done: &Completion) {
-        let has_responded = std::mem::take(&mut self.has_responded);
+        let response = std::mem::take(&mut self.response);
         if let Some(survey) = &mut self.survey {
-            return survey.record(op, done, has_responded);
+            return survey.record(op, done, response);
         }
         if let (Phase::InitialState { deadline, .. }, Some(error)) = (self.phase, &done.error)
             && self.now > deadline
@@ -124,10 +130,20 @@ impl Driver<'_> {
     }
 
     fn end_comparison(&mut self, deadline: Nanos) {
-        let Some(comparison) = self.survey.take().map(|survey| survey.comparison()) else { return };
-        let broken = comparison.loss.as_ref().map(|loss| loss.node);
-        let note = Note::Comparison(comparison).observation();
-        self.commands.push_back(Command::Note(broken.unwrap_or(NodeId(1)), note));
+        let Some(samples) = self.survey.take().map(|survey| survey.samples(self.now)) else {
+            return;
+        };
+        let is_required = |it: &&Sample| matches!(it.probe, Probe::Succeeds(_)) && it.works();
+        let operations = samples.before.iter().filter(is_required).count() as u64;
+        let loss = samples.lost().first().map(|it| Loss {
+            probe: it.probe.clone(),
+            node: it.node,
+            reason: it.reason().to_owned(),
+        });
+        let node = loss.as_ref().map_or(NodeId(1), |loss| loss.node);
+        let summary = Note::Comparison(Comparison { operations, loss }).observation();
+        self.commands
+            .extend([summary, samples.observation()].map(|note| Command::Note(node, note)));
         self.set_reads(Vec::new());
         self.recovered(deadline, 0);
     }

@@ -152,7 +152,7 @@ impl<'a> Driver<'a> {
             self.clients[index].session.set_timeouts(timeouts);
         }
         let command = self.test_command(index);
-        let is_trial = self.is_surveying() && self.clients[index].succeeded.is_none();
+        let is_trial = self.is_trial(index);
         let is_recording = self.is_recording();
         let Client { session, operations, next, follow_up, state, .. } = &mut self.clients[index];
         let mut planned = Cow::Borrowed(follow_up.as_ref().unwrap_or_else(|| &operations[*next]));

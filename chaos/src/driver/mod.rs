@@ -29,7 +29,7 @@ use chaos_property::{Execution, Phases};
 use clients::Client;
 use std::borrow::Cow;
 use std::collections::VecDeque;
-use survey::Survey;
+use survey::{Response, Survey};
 
 /// The most events for which room is reserved at the start.
 const MOST_ROOM: usize = 1 << 16;
@@ -43,6 +43,8 @@ pub enum Event<'a> {
     Alarm(Alarm),
     /// The one result of a [`Command::Send`] or [`Command::Sleep`].
     Attempt { client: usize, attempt: Attempt },
+    /// The HTTP status of the attempt that follows.
+    Status { client: usize, status: u16 },
     /// A node reported something. `is_current` is false if it was killed since.
     Observed { node: NodeId, observation: &'a Observation, is_current: bool },
     /// A node no longer runs. This causes no command.
@@ -153,8 +155,7 @@ pub struct Driver<'a> {
     clients: Vec<Client<'a>>,
     /// Until it was repeated after the faults.
     survey: Option<Survey<'a>>,
-    /// Whether a node has responded to its present trial.
-    has_responded: bool,
+    response: Response,
     gate: Gate,
     recorder: Recorder,
     commands: VecDeque<Command>,
@@ -217,7 +218,7 @@ impl<'a> Driver<'a> {
             workflow: Api::of(&cluster.profile).workflow(cluster.can),
             clients: all.zip(0..).map(client).collect(),
             survey: None,
-            has_responded: false,
+            response: Response::default(),
             gate: Gate::default(),
             recorder: Recorder::with_room((2 * operations + FINAL_EVENTS).min(MOST_ROOM)),
             commands: VecDeque::new(),
@@ -288,12 +289,15 @@ impl<'a> Driver<'a> {
             Event::Alarm(Alarm::Heal) => self.heal(),
             Event::Attempt { client, attempt } => {
                 let is_response = matches!(attempt, Attempt::Answered(Reply::Fail(_)));
-                self.has_responded |= self.is_surveying()
-                    && self.clients[client].succeeded.is_none()
+                self.response.has_arrived |= self.is_trial(client)
                     && matches!(attempt, Attempt::Answered(_) | Attempt::Refused(_));
                 let todo = self.clients[client].session.attempted(now, attempt);
                 self.follow(client, todo, is_response);
             }
+            Event::Status { client, status } if self.is_trial(client) => {
+                self.response.status = Some(status);
+            }
+            Event::Status { .. } => {}
             Event::Observed { node, observation, is_current } => {
                 self.observed(node, observation, is_current);
             }

@@ -1,15 +1,14 @@
 //! Which operations work at which node: before the faults, and again after them.
 //!
 //! A *pass* tries each operation at each node. The baseline is the pass at which the results have settled. After the
-//! faults, passes repeat until each operation has succeeded as often as then. Only the numbers are compared, because
-//! a failover changes which node accepts writes, but not how many do.
+//! faults, passes repeat until each operation has succeeded as often as then.
 
 use crate::client::Completion;
-use crate::notes::{Ability, Comparison, Loss};
 use crate::plan::http::HttpRules;
 use crate::plan::{Plan, PlannedOperation};
+use crate::probe::{Outcome, Probe, Sample, Samples, Stage, lost};
 use chaos_checker::EventType;
-use chaos_node::behaviour::{Api, Probe};
+use chaos_node::behaviour::{self, Api};
 use chaos_node::{Nanos, NodeId, Op, Operation, Profile, Rng, Value, Values};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -19,16 +18,22 @@ const LONGEST_PAUSE: u64 = 20;
 /// How long the baseline waits for a node that does not respond, which may be a standby.
 const SILENCE: Nanos = Nanos::from_secs(2);
 
-/// The nodes at which something was tried, with the reason if it failed.
-type Results = Vec<(NodeId, Result<(), String>)>;
-type Pass = BTreeMap<Ability, Results>;
+type Pass = BTreeMap<Probe, Vec<Sample>>;
+
+/// What the backend has seen of the present trial.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Response {
+    pub(super) has_arrived: bool,
+    /// Its HTTP status.
+    pub(super) status: Option<u16>,
+}
 
 pub(super) struct Survey<'a> {
     plan: &'a Plan,
     /// The trials of a pass: writes first, so that reads can show them.
     trials: Vec<(NodeId, &'static Operation)>,
     /// The write that reads can show.
-    probe: Option<Probe>,
+    probe: Option<behaviour::Probe>,
     values: Values,
     rng: Rng,
     baseline: Pass,
@@ -53,7 +58,8 @@ struct Round {
     sums: BTreeMap<NodeId, i64>,
     /// Whether the write was rightly refused, so that reads may have nothing new to show.
     was_refused: bool,
-    restored: BTreeSet<Ability>,
+    /// For each probe, the first pass that showed no loss.
+    restored: Pass,
 }
 
 impl<'a> Survey<'a> {
@@ -120,14 +126,14 @@ impl<'a> Survey<'a> {
     fn has_settled(&mut self, now: Nanos) -> bool {
         let previous = std::mem::replace(&mut self.baseline, self.round.pass.clone());
         let waited = now.saturating_sub(self.round.began);
-        let is_settled = |(ability, trials): (&Ability, &Vec<_>)| {
-            let count = successes(&self.baseline, ability);
-            let wait = match ability {
-                Ability::Responds => SILENCE,
-                Ability::Succeeds(_) => Nanos::ZERO,
-                Ability::ShowsWrites => self.plan.settle,
+        let is_settled = |(probe, trials): (&Probe, &Vec<_>)| {
+            let count = successes(&self.baseline, probe);
+            let wait = match probe {
+                Probe::Responds => SILENCE,
+                Probe::ShowsWrites => self.plan.settle,
+                _ => Nanos::ZERO,
             };
-            let is_same = !previous.is_empty() && count == successes(&previous, ability);
+            let is_same = !previous.is_empty() && count == successes(&previous, probe);
             count == trials.len() || (is_same && waited >= wait)
         };
         self.baseline.iter().all(is_settled) || waited > SILENCE + self.plan.settle
@@ -135,27 +141,41 @@ impl<'a> Survey<'a> {
 
     fn is_restored(&mut self) -> bool {
         let Round { pass, restored, .. } = &mut self.round;
-        let holds = |it: &&Ability| successes(pass, it) >= successes(&self.baseline, it);
-        restored.extend(self.baseline.keys().filter(holds).cloned());
+        for (probe, before) in &self.baseline {
+            if lost(before, &pass[probe]).is_empty() {
+                restored.entry(probe.clone()).or_insert_with(|| pass[probe].clone());
+            }
+        }
         restored.len() == self.baseline.len()
     }
 
     /// Takes the result of the trial under way.
-    pub(super) fn record(&mut self, op: &Op, done: &Completion, has_responded: bool) {
+    pub(super) fn record(&mut self, op: &Op, done: &Completion, response: Response) {
+        let has_responded = response.has_arrived;
         let Some((node, operation)) = self.round.queue.pop_front() else { return };
         let reason = done.setback.as_ref().or(done.error.as_ref()).cloned().unwrap_or_default();
-        let refusal = self.declared_refusal(done).map(|kind| (operation.f, kind));
+        let refusal = self.declared_refusal(done, response.status).map(|kind| (operation.f, kind));
         self.of_followers.extend(refusal.clone().filter(|_| self.round.deadline.is_none()));
         let is_ok = done.kind == EventType::Ok;
         let Round { pass, written, sums, queue, was_refused, .. } = &mut self.round;
-        let mut add = |ability, holds: bool, reason: &str| {
-            let result = if holds { Ok(()) } else { Err(reason.to_owned()) };
-            pass.entry(ability).or_default().push((node, result));
+        let is_refused = match response.status {
+            Some(status) => !is_ok && (400..500).contains(&status),
+            None => done.kind == EventType::Fail && done.setback.is_none(),
+        };
+        let mut add = |probe: Probe, holds: bool, reason: &str| {
+            let outcome = match (holds, is_refused) {
+                (true, _) => Outcome::Works,
+                (false, true) => {
+                    Outcome::Refused { reason: reason.to_owned(), status: response.status }
+                }
+                (false, false) => Outcome::Fails(reason.to_owned()),
+            };
+            pass.entry(probe.clone()).or_default().push(Sample { probe, node, outcome });
         };
         let works = is_ok || refusal.is_some_and(|it| !self.of_followers.contains(&it));
-        add(Ability::Succeeds(operation.f.to_owned()), works, &reason);
+        add(Probe::Succeeds(operation.f.to_owned()), works, &reason);
         if operation.f == self.plan.read {
-            add(Ability::Responds, has_responded, &reason);
+            add(Probe::Responds, has_responded, &reason);
         }
         match self.probe {
             Some(probe) if op.f == probe.write && is_ok => written.push(op.value.clone()),
@@ -169,11 +189,7 @@ impl<'a> Survey<'a> {
                     format!("{first} was acknowledged, but `{}` returned {}", op.f, done.value)
                 });
                 let holds = is_ok && (shows || *was_refused);
-                add(
-                    Ability::ShowsWrites,
-                    holds,
-                    &stale.filter(|_| is_ok).unwrap_or(reason.clone()),
-                );
+                add(Probe::ShowsWrites, holds, &stale.filter(|_| is_ok).unwrap_or(reason.clone()));
             }
             _ => {}
         }
@@ -181,21 +197,20 @@ impl<'a> Survey<'a> {
         while let Some((_, skipped)) =
             queue.pop_front_if(|(at, next)| !has_responded && *at == node && !next.reads)
         {
-            add(Ability::Succeeds(skipped.f.to_owned()), false, &reason);
+            add(Probe::Succeeds(skipped.f.to_owned()), false, &reason);
         }
     }
 
     /// The status or the pattern by which the workload declares a refusal. A server that has sold its stock refuses
     /// orders, and works.
-    fn declared_refusal(&self, done: &Completion) -> Option<String> {
+    fn declared_refusal(&self, done: &Completion, status: Option<u16>) -> Option<String> {
         let reason = done
             .error
             .as_ref()
             .filter(|_| done.kind == EventType::Fail && done.setback.is_none())?;
         let rules = self.plan.target.server.as_ref().and_then(|server| server.http());
         let mut statuses = rules.into_iter().flat_map(HttpRules::client_errors);
-        let status =
-            statuses.find(|it| reason.starts_with(&HttpRules::refusal(done.node, *it, "")));
+        let status = statuses.find(|it| Some(*it) == status);
         status.map(|status| status.to_string()).or_else(|| {
             let patterns = self.plan.refusals.patterns(&self.plan.model).ok()?;
             Some(patterns.iter().find(|(pattern, _)| pattern.is_match(reason))?.0.to_string())
@@ -204,11 +219,10 @@ impl<'a> Survey<'a> {
 
     /// What works at a node before the faults, for its log.
     pub(super) fn baseline_of(&self, node: NodeId) -> String {
-        let describe = |(ability, trials): (&Ability, &Results)| {
-            let Ability::Succeeds(f) = ability else { return None };
-            let mut own = trials.iter().filter(|(at, _)| *at == node);
-            Some(match own.find_map(|(_, result)| result.as_ref().err()) {
-                Some(reason) => format!("`{f}` fails ({reason})"),
+        let describe = |(probe, trials): (&Probe, &Vec<Sample>)| {
+            let Probe::Succeeds(f) = probe else { return None };
+            Some(match trials.iter().find(|it| it.node == node && !it.works()) {
+                Some(sample) => format!("`{f}` fails ({})", sample.reason()),
                 None => format!("`{f}` succeeds"),
             })
         };
@@ -216,27 +230,23 @@ impl<'a> Survey<'a> {
     }
 
     /// The result of the passes after the faults.
-    pub(super) fn comparison(&self) -> Comparison {
-        let operations = self.baseline.keys().filter(|it| matches!(it, Ability::Succeeds(_)));
-        let lost = self.baseline.keys().find(|ability| !self.round.restored.contains(ability));
-        Comparison {
-            operations: operations.map(|it| successes(&self.baseline, it) as u64).sum(),
-            loss: lost.map(|ability| self.loss(ability)),
+    pub(super) fn samples(self, now: Nanos) -> Samples {
+        let Round { began, mut pass, restored, .. } = self.round;
+        pass.extend(restored);
+        let [before, after] = [self.baseline, pass].map(|it| it.into_values().flatten().collect());
+        Samples {
+            stage: Stage::Operations,
+            began,
+            settled: now,
+            before,
+            after,
+            unfinished: BTreeSet::new(),
         }
-    }
-
-    /// Blames a trial that succeeded before. Both passes have the same trials, so there is one.
-    fn loss(&self, ability: &Ability) -> Loss {
-        let both = self.baseline[ability].iter().zip(&self.round.pass[ability]);
-        let mut broken = both.filter(|((_, before), _)| before.is_ok());
-        let found = broken.find_map(|(_, (node, after))| Some((*node, after.clone().err()?)));
-        let (node, reason) = found.expect("fewer trials succeeded");
-        Loss { ability: ability.clone(), node, reason }
     }
 }
 
-fn successes(pass: &Pass, ability: &Ability) -> usize {
-    pass.get(ability).into_iter().flatten().filter(|(_, result)| result.is_ok()).count()
+fn successes(pass: &Pass, probe: &Probe) -> usize {
+    pass.get(probe).into_iter().flatten().filter(|sample| sample.works()).count()
 }
 
 /// How often an operation is tried in a row. The node that clients talk to may balance the load over all others.

@@ -1,10 +1,10 @@
 //! Health: once all faults are over, every container becomes healthy again.
 //!
-//! The backend runs the health checks at the end of a run, and adds a note with the result to the trace of each node.
+//! The backend samples their processes, ports, traffic and health checks, and [`crate::probe`] compares those.
 
 use super::evidence::At;
-use chaos_node::Observation;
-use chaos_property::{Definition, Fact, OVERLOADED, Run, Traced, Verdict, is_late};
+use crate::probe::{Samples, Stage};
+use chaos_property::{Definition, Fact, OVERLOADED, Run, Verdict, is_late};
 
 /// The topic of a note about a healthy node.
 pub const HEALTHY: &str = "healthy";
@@ -27,63 +27,51 @@ fn check(run: &Run<'_>) -> Verdict {
     let Some(healed) = run.execution.phases.healed else {
         return Verdict::Unknown("the faults never ended".to_owned());
     };
-    let notes = |wanted: &str| -> Vec<(&Traced, &String)> {
-        let later = run.execution.trace.iter().filter(|traced| traced.time >= healed);
-        let notes = later.filter_map(|traced| match &traced.observation {
-            Observation::Note { topic, text } if topic == wanted => Some((traced, text)),
-            _ => None,
-        });
-        notes.collect()
+    let unchecked = || Verdict::Unknown("the health of some nodes was not checked".to_owned());
+    let Some((traced, samples)) = Samples::of(run.execution, Stage::Services) else {
+        return unchecked();
     };
-    let (unhealthy, allowed) = (notes(UNHEALTHY), run.terms.settle + run.terms.recovery);
-    let Some((first, reason)) = unhealthy.first() else {
-        return match notes(HEALTHY).len() == run.execution.nodes.len() {
-            true => Verdict::Valid,
-            false => Verdict::Unknown("the health of some nodes was not checked".to_owned()),
-        };
-    };
+    let mut unhealthy = samples.lost();
+    if unhealthy.is_empty() {
+        return Verdict::Valid;
+    }
+    unhealthy.retain(|sample| !samples.unfinished.contains(&sample.node));
+    unhealthy.dedup_by_key(|sample| sample.node);
+    let Some(first) = unhealthy.first() else { return unchecked() };
+    let (reason, allowed) = (first.reason(), run.terms.settle + run.terms.recovery);
     if is_late(run.execution, allowed) {
         return Verdict::Unknown(format!(
             "{} was not healthy in time, but {OVERLOADED}",
             first.node
         ));
     }
-    let waited = At(first.time.saturating_sub(healed));
+    let waited = At(traced.time.saturating_sub(healed));
     let summary = format!("{} was not healthy {waited} after the last fault: {reason}", first.node);
     let mut facts = vec![Fact::at(healed, "all faults were over".to_owned())];
-    facts.extend(unhealthy.iter().map(|(traced, reason)| traced.fact((*reason).clone())));
+    facts.extend(unhealthy.iter().map(|it| Fact::of(it.node, traced.time, it.reason().to_owned())));
     Verdict::refuted("unhealthy", summary, facts)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{HEALTHY, PROPERTY, UNHEALTHY};
+    use super::PROPERTY;
+    use crate::probe::{Probe, Sample, Samples, Stage};
     use crate::testing::{invalid, is_unknown, is_valid, judge, plan};
-    use chaos_node::{Nanos, NodeId, Observation};
-    use chaos_property::{Execution, NodeRecord, OVERLOADED, Phases, Traced};
+    use chaos_node::{Nanos, NodeId};
+    use chaos_property::{Execution, OVERLOADED};
 
-    /// Two nodes, whose faults end at 1 s. Each note has its second.
-    fn ended(notes: [(u64, &str); 2]) -> Execution {
-        let note = |((second, topic), node): ((u64, &str), u16)| {
-            let (time, text) = (Nanos::from_secs(second), "its check failed".to_owned());
-            let observation = Observation::Note { topic: topic.to_owned(), text };
-            Traced { time, node: NodeId(node), clock: time, observation }
-        };
-        Execution {
-            trace: notes.into_iter().zip(1..).map(note).collect(),
-            nodes: vec![NodeRecord::default(); 2],
-            phases: Phases { healed: Some(Nanos::from_secs(1)), ..Phases::default() },
-            ..Execution::default()
-        }
+    fn ended(check: Result<(), String>, unfinished: &[NodeId]) -> Execution {
+        let sample = |result| vec![Sample::new(Probe::HealthCheck, NodeId(2), result)];
+        Samples::execution(Stage::Services, sample(Ok(())), sample(check), unfinished)
     }
 
     #[test]
     fn every_node_must_be_healthy_after_the_faults() {
         let check = |execution: Execution| judge(&PROPERTY, &plan(), &execution);
-        is_valid(&check(ended([(2, HEALTHY), (2, HEALTHY)])));
-        let early = ended([(0, HEALTHY), (2, HEALTHY)]);
+        is_valid(&check(ended(Ok(()), &[])));
+        let early = ended(Err(String::new()), &[NodeId(2)]);
         is_unknown(&check(early), "the health of some nodes was not checked");
-        let sick = ended([(2, HEALTHY), (4, UNHEALTHY)]);
+        let sick = ended(Err("its check failed".to_owned()), &[]);
         let summary = invalid(check(sick.clone())).summary;
         assert!(summary.starts_with("n2 was not healthy"), "{summary}");
         assert!(summary.ends_with("its check failed"), "{summary}");

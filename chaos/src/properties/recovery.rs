@@ -4,7 +4,8 @@
 //! other, and the cluster has the same time after each death to answer these reads and a write.
 
 use super::evidence::{At, last_roles, named, role};
-use crate::notes::{Ability, Exchange, Loss, Note};
+use crate::notes::Exchange;
+use crate::probe::{Probe, Samples, Stage};
 use crate::text::shortened;
 use chaos_checker::EventType;
 use chaos_node::{Nanos, NodeId, Observation};
@@ -98,18 +99,16 @@ fn last_error(run: &Run<'_>) -> String {
 
 /// The violation, if something of the baseline no longer works.
 fn compared(run: &Run<'_>, healed: Nanos) -> Option<Verdict> {
-    let (traced, Loss { ability, node, reason }) =
-        Note::all(run.execution).find_map(|(traced, note)| match note {
-            Note::Comparison(comparison) => Some((traced, comparison.loss?)),
-            _ => None,
-        })?;
-    let request = request(run, node, &ability).map(|it| format!(": {it}")).unwrap_or_default();
-    let (flaw, before) = match ability {
-        Ability::Responds => ("stopped-responding", format!("{node} responded")),
-        Ability::Succeeds(f) => ("stopped-working", format!("`{f}` succeeded at {node}")),
-        Ability::ShowsWrites => ("stays-stale", format!("new writes became visible at {node}")),
+    let (traced, samples) = Samples::of(run.execution, Stage::Operations)?;
+    let loss = *samples.lost().first()?;
+    let (probe, node, reason) = (&loss.probe, loss.node, loss.reason());
+    let request = request(run, node, probe).map(|it| format!(": {it}")).unwrap_or_default();
+    let (flaw, before) = match probe {
+        Probe::Succeeds(f) => ("stopped-working", format!("`{f}` succeeded at {node}")),
+        Probe::ShowsWrites => ("stays-stale", format!("new writes became visible at {node}")),
+        _ => ("stopped-responding", format!("{node} responded")),
     };
-    let (waited, reason) = (At(traced.time.saturating_sub(healed)), shortened(&reason, 300));
+    let (waited, reason) = (At(traced.time.saturating_sub(healed)), shortened(reason, 300));
     let summary =
         format!("{before} before the faults, but not within {waited} after them: {reason}");
     let facts = vec![
@@ -121,8 +120,8 @@ fn compared(run: &Run<'_>, healed: Nanos) -> Option<Verdict> {
 }
 
 /// The request by which an operation first succeeded at a node.
-fn request(run: &Run<'_>, node: NodeId, ability: &Ability) -> Option<Exchange> {
-    let Ability::Succeeds(f) = ability else { return None };
+fn request(run: &Run<'_>, node: NodeId, probe: &Probe) -> Option<Exchange> {
+    let Probe::Succeeds(f) = probe else { return None };
     let mut ends = run.execution.history.iter().filter(|it| it.kind == EventType::Ok && it.f == *f);
     Exchange::all(run.execution).remove(&ends.find(|it| it.node == Some(node.to_string()))?.index)
 }

@@ -1,8 +1,9 @@
-//! What passed of the project's own suite before the faults passes again after them. The backend runs and compares it.
+//! What passed of the project's own suite before the faults passes again after them.
 
 use super::evidence::described;
 use crate::faults::was_injected;
-use crate::notes::{SuiteFailure, SuiteResult, flaw};
+use crate::notes::{SuiteResult, flaw};
+use crate::probe::{Samples, Stage};
 use chaos_property::{Definition, Evidence, OVERLOADED, Run, Verdict, is_late};
 
 pub(super) static PROPERTY: Definition = Definition {
@@ -16,13 +17,17 @@ pub(super) static PROPERTY: Definition = Definition {
 };
 
 fn check(run: &Run<'_>) -> Verdict {
-    let Some((traced, result)) = SuiteResult::of(run.execution) else {
+    let Some((traced, samples)) = Samples::of(run.execution, Stage::Suite) else {
         return Verdict::Unknown("the suite did not run after the faults".to_owned());
     };
-    let Some(SuiteFailure { test, message, output }) = result.failure else {
+    let Some(&loss) = samples.lost().first() else {
         return Verdict::Valid;
     };
-    let name = test.as_deref().unwrap_or("the suite");
+    let (name, message) = (loss.test().unwrap_or("the suite"), loss.reason().to_owned());
+    let output = SuiteResult::of(run.execution)
+        .and_then(|(_, it)| it.failure)
+        .map(|it| it.output)
+        .unwrap_or_default();
     if is_late(run.execution, run.terms.recovery) {
         return Verdict::Unknown(format!("{name} did not pass in time, but {OVERLOADED}"));
     }
@@ -46,18 +51,24 @@ fn check(run: &Run<'_>) -> Verdict {
 #[cfg(test)]
 mod tests {
     use super::PROPERTY;
-    use crate::notes::{Note, SuiteFailure, SuiteResult, execution};
+    use crate::notes::execution;
+    use crate::probe::{Probe, Sample, Samples, Stage};
     use crate::testing::{invalid, is_unknown, is_valid, judge, plan};
+    use chaos_node::NodeId;
 
     #[test]
     fn the_suite_must_have_passed_again() {
-        let check = |failure| {
-            let result = SuiteResult { required: 2, excluded: [].into(), failure };
-            judge(&PROPERTY, &plan(), &execution(&[Note::Suite(result)]))
+        let sample =
+            |result| vec![Sample::new(Probe::Test("test_a".to_owned()), NodeId(1), result)];
+        let check = |result| {
+            judge(
+                &PROPERTY,
+                &plan(),
+                &Samples::execution(Stage::Suite, sample(Ok(())), sample(result), &[]),
+            )
         };
-        is_valid(&check(None));
-        let (test, message) = (Some("test_a".to_owned()), "500".to_owned());
-        let violation = invalid(check(Some(SuiteFailure { test, message, output: String::new() })));
+        is_valid(&check(Ok(())));
+        let violation = invalid(check(Err("500".to_owned())));
         assert_eq!(
             violation.summary,
             "test_a passes before the faults, and fails later, without any fault: 500"

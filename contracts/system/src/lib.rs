@@ -261,4 +261,9 @@ pub trait Client {
     fn transcript(&mut self) -> Option<(String, Option<String>)> {
         None
     }
+
+    /// The HTTP status that decided the last call, if one did.
+    fn http_status(&self) -> Option<u16> {
+        None
+    }
 }

@@ -4,6 +4,7 @@ use crate::record::{CampaignEnd, Service, Status, VictimRoles};
 use crate::report::checks::{Checked, checks};
 use crate::report::{cases, words};
 use chaos::faults::Kind;
+use chaos::notes::ServiceKind;
 use chaos::text;
 use maud::{Markup, html};
 use std::collections::BTreeSet;
@@ -75,7 +76,7 @@ pub(super) fn faults(end: &CampaignEnd) -> Markup {
     };
     let by_role =
         |name, count: fn(&VictimRoles) -> u64| row(name, &|kind| sums.get(kind).map_or(0, count));
-    let jobs = end.jobs();
+    let jobs = end.services(ServiceKind::Job);
     html! {
         @if !kinds.is_empty() {
             section #coverage {

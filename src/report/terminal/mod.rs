@@ -178,12 +178,12 @@ impl Sink for Terminal {
                 Ok(())
             }
             CampaignEvent::RunEnded(run) => self.ended(run),
-            CampaignEvent::Watching { workload, seed, time } => {
+            CampaignEvent::Watching { workload, seed, containers, time } => {
                 let run = words::run(workload, *seed, self.progress.several().is_some());
                 self.say(&format!(
-                    "{run} failed in a container that may be a slow job: repeating it with {} \
-                     (`patience`) before the faults",
-                    words::span(*time)
+                    "{run} failed in `{}`, which may be a slow job: watching the project once for {} \
+                     (`patience`) without faults",
+text::one_line(&containers.join("`, `")),words::span(*time)
                 ))
             }
             CampaignEvent::Controlling { workload, seed } => {

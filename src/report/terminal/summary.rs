@@ -8,6 +8,7 @@ use crate::record::{
 };
 use crate::report::{checks, search, words};
 use chaos::diagnostic::Severity;
+use chaos::notes::ServiceKind;
 use chaos::text;
 use chaos::text::Paint;
 use chaos_node::Nanos;
@@ -237,7 +238,7 @@ fn refusals(out: &mut String, end: &CampaignEnd, verbose: bool) {
     }
 }
 
-/// The jobs, and how much each property checked. The many properties of a protocol need `verbose`.
+/// The kinds of the services, and how much each property checked. The many properties of a protocol need `verbose`.
 fn checked(out: &mut String, end: &CampaignEnd, verbose: bool) {
     let all = checks::checks(end);
     let is_shown = (verbose || all.len() <= SHOWN)
@@ -245,9 +246,14 @@ fn checked(out: &mut String, end: &CampaignEnd, verbose: bool) {
         && !end.start.workloads.iter().all(|workload| workload.test);
     let amounts =
         all.iter().filter(|_| is_shown).map(|(name, it)| format!("{name} ({})", it.amount(*name)));
-    let mut jobs = end.jobs();
-    jobs.last_mut().into_iter().for_each(|last| *last += " (exited with 0 before any fault)");
-    for (label, items) in [("jobs", jobs), ("checked", amounts.collect())] {
+    let [servers, workers, mut jobs] =
+        [ServiceKind::Server, ServiceKind::Worker, ServiceKind::Job].map(|kind| end.services(kind));
+    if let Some(last) = jobs.last_mut() {
+        *last += " (exited with 0 before any fault)";
+    }
+    for (label, items) in
+        [("servers", servers), ("workers", workers), ("jobs", jobs), ("checked", amounts.collect())]
+    {
         let joined = text::one_line(&items.join(", ")).into_owned();
         let lines = text::wrapped(&joined, WIDTH - 9);
         for (number, line) in lines.iter().filter(|line| !line.is_empty()).enumerate() {

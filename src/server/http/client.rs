@@ -64,6 +64,7 @@ pub(in crate::server) fn connect<'a>(
             api,
             learned: setup.learned.clone(),
             request: None,
+            status: None,
             transcript: Transcript::new(&setup.plan),
             session: Session::default(),
             setup,
@@ -93,6 +94,8 @@ pub(super) struct HttpClient {
     /// The request under way, and the name of its operation.
     request: Option<(OperationId, String)>,
     pub(super) transcript: Transcript,
+    /// That of the last response in the present call.
+    status: Option<u16>,
     /// That of the operation under way.
     pub(super) session: Session,
     setup: Setup,
@@ -128,6 +131,7 @@ impl Client for HttpClient {
     fn call<'a>(&'a mut self, request: &'a Request) -> Promise<'a, io::Result<Reply>> {
         Box::pin(async {
             let op = &request.op;
+            self.status = None;
             self.request = Some((request.id(), op.f.clone()));
             if op.f == "cas"
                 && matches!(&op.value, Value::List(it) if it.first() == Some(&Value::Nil))
@@ -141,6 +145,10 @@ impl Client for HttpClient {
             }
             Ok(reply)
         })
+    }
+
+    fn http_status(&self) -> Option<u16> {
+        self.status
     }
 
     fn transcript(&mut self) -> Option<(String, Option<String>)> {
@@ -342,6 +350,7 @@ impl HttpClient {
                 .await?;
             let status = response.answer.status;
             self.transcript.received(&response.answer);
+            self.status = Some(response.answer.status);
             self.session.keep_cookies(&response);
             if needs_login(&url.target, &response.answer) {
                 self.setup.log_in_again();

@@ -188,6 +188,9 @@ impl Run<'_, '_> {
                     let (client, mut transport, attempt) =
                         ended.map_err(|error| format!("a client failed: {error}"))?;
                     transport.malformed.take().into_iter().for_each(|reason| self.cluster.inconclusive(reason));
+                    if let Some(status) = transport.status.take() {
+                        self.pass(Event::Status { client, status })?;
+                    }
                     self.transports.insert(client, transport);
                     self.pass(attempt.map_or(Event::Alarm(Alarm::Client(client)), |attempt| Event::Attempt { client, attempt }))?;
                 }

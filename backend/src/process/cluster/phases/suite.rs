@@ -7,9 +7,10 @@ use super::template;
 use crate::process::cluster::commands::{Finished, SuiteBaseline};
 use crate::process::cluster::state::Cluster;
 use chaos::diagnostic::Diagnostic;
-use chaos::notes::{CommandResult, Note, SuiteFailure, SuiteResult, TestOutcome, TestResult};
+use chaos::notes::{CommandResult, Note, SuiteFailure, SuiteResult, TestOutcome};
 use chaos::plan::Plan;
 use chaos::plan::template::{CommandKind, TestCommand};
+use chaos::probe::{Outcome, Probe, Sample, Samples, Stage};
 use chaos_node::{Nanos, NodeId, Rng};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::sleep;
@@ -71,29 +72,27 @@ pub(super) async fn repeat(
     let Some(template) = &plan.template else { return Ok(()) };
     let Some(command) = template.of_kind(CommandKind::Suite) else { return Ok(()) };
     let node = command.node.unwrap_or(NodeId(1));
-    let mut pause = FIRST_PAUSE;
+    let (began, mut pause) = (cluster.now(), FIRST_PAUSE);
     // That crash is the finding.
     while command.node.is_none_or(|node| !cluster.node(node).is_over()) {
         let is_last = cluster.has_crashed() || (pause > FIRST_PAUSE && cluster.now() >= deadline);
-        let before = connections(cluster, command);
+        let (started, connected) = (cluster.now(), connections(cluster, command));
         let finished = template::execute(cluster, command, &template.env).await?;
-        let baseline = cluster.commands.baseline().expect("the boot has recorded it");
-        let failure = regression(baseline, &finished);
-        if failure.is_none() || is_last {
-            let (required, excluded) =
-                (baseline.passed.len().max(1) as u64, baseline.excluded.clone());
-            let is_unconnected =
-                failure.is_none() && before.is_some() && before == connections(cluster, command);
-            if is_unconnected {
-                cluster.diagnose(Diagnostic::SuiteUnconnected);
-            }
-            if finished.is_unreported {
-                cluster.diagnose(Diagnostic::ExitCodeOnly);
-            }
-            let counted = finished.tests.into_iter().filter(|it| !excluded.contains(&it.name));
-            counted.for_each(|test: TestResult| cluster.note(node, Note::Test(test).observation()));
-            cluster
-                .note(node, Note::Suite(SuiteResult { required, excluded, failure }).observation());
+        let (before, after) = (required(baseline(cluster), node), sampled(&finished, node));
+        let samples = Samples {
+            stage: Stage::Suite,
+            began,
+            settled: started,
+            before,
+            after,
+            unfinished: BTreeSet::new(),
+        };
+        let has_passed = samples.lost().is_empty();
+        if has_passed && connected.is_some() && connected == connections(cluster, command) {
+            cluster.diagnose(Diagnostic::SuiteUnconnected);
+        }
+        if has_passed || is_last {
+            note(cluster, node, finished, &samples);
             break;
         }
         cluster
@@ -102,6 +101,29 @@ pub(super) async fn repeat(
         pause = pause * 2;
     }
     Ok(())
+}
+
+fn baseline(cluster: &Cluster) -> &SuiteBaseline {
+    cluster.commands.baseline().expect("the boot has recorded it")
+}
+
+/// Records the last execution.
+fn note(cluster: &mut Cluster, node: NodeId, finished: Finished, samples: &Samples) {
+    let SuiteBaseline { passed, excluded, .. } = baseline(cluster);
+    let (required, excluded) = (passed.len().max(1) as u64, excluded.clone());
+    if finished.is_unreported {
+        cluster.diagnose(Diagnostic::ExitCodeOnly);
+    }
+    for test in finished.tests.into_iter().filter(|it| !excluded.contains(&it.name)) {
+        cluster.note(node, Note::Test(test).observation());
+    }
+    let failure = samples.lost().first().map(|loss| SuiteFailure {
+        test: loss.test().map(str::to_owned),
+        message: loss.reason().to_owned(),
+        output: finished.output,
+    });
+    cluster.note(node, Note::Suite(SuiteResult { required, excluded, failure }).observation());
+    cluster.note(node, samples.observation());
 }
 
 /// How many connections have led to the nodes. Those of a suite inside a service are not seen.
@@ -125,25 +147,28 @@ fn error(finished: &Finished) -> Option<String> {
     }
 }
 
-/// What passed before the faults, and no longer does. Many tests skip themselves if their service does not respond.
-fn regression(baseline: &SuiteBaseline, finished: &Finished) -> Option<SuiteFailure> {
-    let failure = |test: Option<&String>, message| {
-        Some(SuiteFailure { test: test.cloned(), message, output: finished.output.clone() })
-    };
-    if let Some(test) =
-        with(TestOutcome::Failed, finished).find(|it| !baseline.excluded.contains(*it))
-    {
-        let CommandResult::Failed(all) = &finished.end.result else {
-            return failure(Some(test), String::new());
-        };
-        return failure(Some(test), all.reason_of(test).to_owned());
-    } else if let Some(test) =
-        with(TestOutcome::Skipped, finished).find(|it| baseline.passed.contains(*it))
-    {
-        return failure(Some(test), "it skips itself".to_owned());
+fn required(baseline: &SuiteBaseline, node: NodeId) -> Vec<Sample> {
+    let passed = baseline.passed.iter().map(|name| (name, Ok(())));
+    let all = passed.chain(baseline.excluded.iter().map(|name| (name, Err(String::new()))));
+    all.map(|(name, result)| Sample::new(Probe::Test(name.clone()), node, result)).collect()
+}
+
+/// Failures come first, because they explain why other tests skip themselves.
+fn sampled(finished: &Finished, node: NodeId) -> Vec<Sample> {
+    let mut all = Vec::new();
+    for result in [TestOutcome::Failed, TestOutcome::Skipped, TestOutcome::Passed] {
+        for name in with(result, finished) {
+            let outcome = match (result, &finished.end.result) {
+                (TestOutcome::Passed, _) => Outcome::Works,
+                (TestOutcome::Skipped, _) => Outcome::Skipped,
+                (TestOutcome::Failed, CommandResult::Failed(all)) => {
+                    Outcome::Fails(all.reason_of(name).to_owned())
+                }
+                (TestOutcome::Failed, _) => Outcome::Fails(String::new()),
+            };
+            all.push(Sample { probe: Probe::Test(name.clone()), node, outcome });
+        }
     }
-    // Excluded tests explain a failure only if the others have run.
-    let is_explained = with(TestOutcome::Failed, finished).next().is_some()
-        && with(TestOutcome::Passed, finished).count() >= baseline.passed.len();
-    failure(None, error(finished).filter(|_| !is_explained)?)
+    all.push(Sample::new(Probe::Suite, node, error(finished).map_or(Ok(()), Err)));
+    all
 }

@@ -23,6 +23,8 @@ pub(super) struct Transport {
     pub(super) program: Option<Nanos>,
     /// The first response that broke the protocol. It makes the run unknown.
     pub(super) malformed: Option<String>,
+    /// The HTTP status of the last attempt.
+    pub(super) status: Option<u16>,
     /// The last node that got a request, with the [transcript](chaos_system::Client::transcript).
     pub(super) transcript: Option<(NodeId, (String, Option<String>))>,
 }
@@ -38,6 +40,7 @@ impl Transport {
             program,
             malformed: None,
             transcript: None,
+            status: None,
         }
     }
 
@@ -123,6 +126,7 @@ impl Transport {
                 }
             };
         if let Link::System(client) = &mut link {
+            self.status = client.http_status();
             self.transcript = client.transcript().map(|transcript| (node, transcript));
         }
         self.links.extend(keeps.then_some((key, link)));

@@ -10,9 +10,10 @@ use super::nodes::{Node, Nodes};
 use crate::process::sockets::segments_sent;
 use activity::Activity;
 use chaos::notes::ServiceState;
+use chaos::probe::{Probe, Sample};
 use chaos_node::{Nanos, NodeId};
 use healthcheck::HealthCheck;
-use inspect::{Health, Processes, exit, ports, service};
+use inspect::{Health, Processes, closed, exit, ports, processes, service};
 use limits::{OutOfMemory, Usage};
 use std::collections::BTreeMap;
 
@@ -87,6 +88,45 @@ impl Services {
         // First the port: while a database initializes itself, a temporary server passes the usual checks.
         listens?;
         service.lifecycle.check.as_ref().map_or(Ok(()), |_| self.monitors[&node.id].health.status())
+    }
+
+    /// What works at a node now, and why the rest of its baseline does not.
+    pub(super) fn samples(&self, node: &Node, now: Nanos) -> Vec<Sample> {
+        let service = service(node);
+        let runs = service.is_done || (node.has_processes() && !service.may_be_looping(now));
+        let mut all =
+            vec![Sample::new(Probe::Runs, node.id, if runs { Ok(()) } else { Err(exit(node)) })];
+        if service.is_done {
+            return all;
+        }
+        let mut present = self.state(node, processes(node)).samples(node.id);
+        for earlier in service.baseline.samples(node.id) {
+            if let Some(index) = present.iter().position(|sample| *sample == earlier) {
+                all.push(present.swap_remove(index));
+                continue;
+            }
+            let reason = match &earlier.probe {
+                Probe::Port(port) => closed(node, *port),
+                Probe::Process(name) => format!(
+                    "a process `{name}` that ran before the faults is gone{}",
+                    node.log_end()
+                ),
+                _ => format!(
+                    "it kept sending before the faults, and is silent now{}",
+                    node.log_end()
+                ),
+            };
+            all.push(Sample::new(earlier.probe, node.id, Err(reason)));
+        }
+        all.extend(present);
+        if service.lifecycle.check.is_some() {
+            all.push(Sample::new(
+                Probe::HealthCheck,
+                node.id,
+                self.monitors[&node.id].health.status(),
+            ));
+        }
+        all
     }
 
     /// Samples the traffic of the nodes without ports. With `restarts` they forget what came before.
