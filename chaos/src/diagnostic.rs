@@ -3,10 +3,12 @@
 //! A [`Diagnostic`] holds facts. Its [`Code`] is stable, and gives its severity and its fix. Runs store diagnostics, and
 //! workloads name their codes, so neither a code nor a field may be renamed. Messages may change freely.
 
+use crate::check::Recovery;
 use crate::plan::Property;
-use crate::story::words::count;
+use crate::story::words::{count, span};
 use crate::text::listed;
 use crate::world::WorldKind;
+use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -114,6 +116,11 @@ diagnostics! {
     Unknown "suite-unconnected" SuiteUnconnected
     => ("the suite made no connection to the project, so it cannot notice a fault"),
     fix: "It must use `localhost` and a port that the project publishes";
+
+    /// An operation was refused after the faults, and also in a control: the same run without faults.
+    Unknown "refused-without-faults" RefusedWithoutFaults { operation: String, status: Option<u16> }
+    => ("`{operation}` is refused at the end of a run without faults too{}", status.map(|it| format!(", and the client lacks `refused: [{it}]`")).unwrap_or_default()),
+    fix: "If that is right, as for a full cart, list its status in `refused` or its reason in `refusals`";
 
     /// The workload has faults, but none made an observable difference.
     Warning "no-effect" NoEffect
@@ -229,6 +236,16 @@ diagnostics! {
     Warning "older-release" OlderRelease { text: String }
     => ("{text}"),
     fix: "A new campaign gives the code of this warning";
+
+    /// The slowest recovery took longer than 3 s, or 30 s with containers. The workload has no deadline, so it is valid.
+    Note "late-recovery" LateRecovery { slowest: Recovery }
+    => ("served again {} after the {} ended", span(slowest.time), Recovery::cause(&slowest.fault, &slowest.services)),
+    fix: "Set `recovery` to enforce a limit";
+
+    /// Runs in real time stopped waiting early, because an exact run or an earlier run had failed alike for the whole time.
+    Note "wait-shortened" WaitShortened { limit: Nanos }
+    => ("some runs stopped waiting early, because the same kind of failure lasted for all {} in another execution", span(*limit)),
+    fix: "With `--exact`, every run gets the whole time";
 
     /// The machine is busy, so the campaign starts fewer clusters at once.
     Note "throttled" Throttled { detail: String }

@@ -4,7 +4,7 @@
 //! only this module reads and writes that.
 
 use crate::diagnostic::Diagnostic;
-use crate::probe::{self, Probe, Sample};
+use crate::probe::{self, Probe, Sample, Stage};
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{Execution, Traced};
 use serde::{Deserialize, Serialize};
@@ -21,6 +21,7 @@ pub const BASELINE: &str = "baseline";
 pub const SETUP: &str = "setup";
 
 const DIAGNOSTIC: &str = "diagnostic";
+const OVERDUE: &str = "overdue";
 const SUITE: &str = "suite";
 const COMPARISON: &str = "compared";
 const EXCHANGE: &str = "exchange";
@@ -40,6 +41,8 @@ pub enum Note {
     Service(ServiceState),
     Suite(SuiteResult),
     Diagnostic(Diagnostic),
+    /// The usual time of this stage is over, and the run keeps waiting.
+    Overdue(Stage),
 }
 
 /// The project's suite was run again after the faults.
@@ -282,6 +285,7 @@ impl Note {
             EXCHANGE => serde_json::from_str(text).map(Note::Exchange).ok(),
             SERVICE => serde_json::from_str(text).map(Note::Service).ok(),
             DIAGNOSTIC => serde_json::from_str(text).map(Note::Diagnostic).ok(),
+            OVERDUE => serde_json::from_str(text).map(Note::Overdue).ok(),
             SUITE => serde_json::from_str(text).map(Note::Suite).ok(),
             _ => None,
         }
@@ -301,6 +305,14 @@ impl Note {
         })
     }
 
+    /// The stages that went into overtime, and when.
+    pub fn overdue(execution: &Execution) -> impl Iterator<Item = (Nanos, Stage)> {
+        Note::all(execution).filter_map(|(traced, note)| match note {
+            Note::Overdue(stage) => Some((traced.time, stage)),
+            _ => None,
+        })
+    }
+
     pub fn observation(&self) -> Observation {
         let topic = match self {
             Note::Assertion(_) => ASSERTION,
@@ -310,6 +322,7 @@ impl Note {
             Note::Exchange(_) => EXCHANGE,
             Note::Service(_) => SERVICE,
             Note::Suite(_) => SUITE,
+            Note::Overdue(_) => OVERDUE,
             Note::Diagnostic(_) => DIAGNOSTIC,
         };
         let text = serde_json::to_string(self).expect("a note is plain data");
@@ -323,7 +336,7 @@ impl Note {
             Note::Command(end) => matches!(end.result, CommandResult::Failed(_)),
             Note::Comparison(comparison) => comparison.loss.is_some(),
             Note::Suite(result) => result.failure.is_some(),
-            Note::Exchange(_) | Note::Service(_) | Note::Diagnostic(_) => false,
+            Note::Exchange(_) | Note::Service(_) | Note::Diagnostic(_) | Note::Overdue(_) => false,
         }
     }
 }
@@ -391,6 +404,7 @@ impl fmt::Display for Note {
             Note::Comparison(Comparison { loss: Some(loss), .. }) => write!(f, "{}", loss.reason),
             Note::Comparison(_) => f.write_str("all that worked before the faults works again"),
             Note::Exchange(exchange) => exchange.fmt(f),
+            Note::Overdue(stage) => write!(f, "still waiting for {}", stage.awaited()),
             Note::Diagnostic(diagnostic) => diagnostic.fmt(f),
             Note::Suite(SuiteResult { failure: None, .. }) => f.write_str("the suite passes again"),
             Note::Suite(_) => f.write_str("the suite no longer passes"),

@@ -1,14 +1,43 @@
-//! Runs the [control](chaos::check::control) of each workload whose server returned wrong data.
+//! Runs the [control](chaos::check::control) of each workload whose server returned wrong data or stopped serving.
 
 use super::Campaign;
 use super::results::Results;
+use super::runs::Runs;
 use crate::record::{CampaignEvent, Control, RunRecord};
+use chaos::check::control::{Cause, Diagnosis};
 use chaos::check::{Verdict, check, control};
-use chaos::plan::Plan;
+use chaos::diagnostic::Diagnostic;
 use chaos::plan::server::ClientRules;
+use chaos::plan::{Plan, Property};
 use chaos::shrink::Trials;
 use chaos_checker::Budget;
+use chaos_property::Execution;
 use std::collections::BTreeSet;
+
+impl Runs<'_> {
+    /// The refusal that would violate `recovery`, and so needs a control before the run has a verdict.
+    pub(super) fn refusal(&self, plan: &Plan, execution: &Execution) -> Option<Diagnostic> {
+        let workload =
+            self.campaign.start.workloads.get(self.campaign.start.position(&plan.workload))?;
+        if plan.target.server.is_none() || workload.expect == Some(Property::RECOVERY) {
+            return None;
+        }
+        control::refusal(execution)
+    }
+
+    /// That refusal, if the same load causes it without faults.
+    pub(super) fn refusal_without_faults(
+        &self,
+        plan: &Plan,
+        execution: &Execution,
+    ) -> Option<Diagnostic> {
+        let refusal = self.refusal(plan, execution)?;
+        let duration = plan.duration.min(execution.phases.healed? - execution.phases.ready?);
+        let control =
+            Plan { duration, checks: vec![Property::RECOVERY], ..control::without_faults(plan) };
+        control::refusal(&self.execute(&control)?).filter(|same| *same == refusal)
+    }
+}
 
 impl Campaign {
     pub(super) fn run_controls(&self, trials: Trials<'_>, results: &mut Results) {
@@ -16,7 +45,9 @@ impl Campaign {
         for run in results.first_of_each_kind() {
             let is_expected =
                 self.start.workloads[self.start.position(&run.workload)].expect.is_some();
-            let violation = run.violation().filter(|it| !is_expected && !it.events.is_empty());
+            let violation = run.violation().filter(|it| {
+                !is_expected && (!it.events.is_empty() || it.property == Property::RECOVERY)
+            });
             if violation.is_some_and(|it| seen.insert((run.workload.clone(), it.property))) {
                 self.control(&run, trials, results)
                     .into_iter()
@@ -38,11 +69,16 @@ impl Campaign {
         matches!(client, ClientRules::Http(_) | ClientRules::Program(_)).then_some(())?;
         results
             .emit(&CampaignEvent::Controlling { workload: run.workload.clone(), seed: run.seed });
-        let plan = Plan { checks: vec![property], ..control::plan(&failed) };
+        let mut plan = control::plan(&failed, property);
+        // The duration of a script is only a limit.
+        plan.duration = plan.duration.min(run.cluster_time);
         let diagnose = |plan: &Plan, execution: &_| match check(plan, execution, &Budget::default())
             .pop()?
             .verdict
         {
+            Verdict::Invalid(violation) if property == Property::RECOVERY => (run.kind
+                == Some(violation.kind()))
+            .then(|| Diagnosis { cause: Cause::Exhausted, exchanges: Vec::new() }),
             Verdict::Invalid(violation) => control::diagnose(plan, execution, &violation),
             _ => None,
         };

@@ -21,6 +21,7 @@ mod merge;
 pub mod options;
 mod order;
 pub mod origin;
+mod overtime;
 mod planner;
 mod races;
 mod refusals;
@@ -110,6 +111,9 @@ pub struct SavedOptions {
     pub workloads: Vec<WorkloadText>,
     #[serde(default = "Sampling::first", skip_serializing_if = "Sampling::is_first")]
     pub sampling: Sampling,
+    /// Whether its plans may have overtime. The campaigns of older releases keep their deadlines.
+    #[serde(default)]
+    pub overtime: bool,
     /// The directory in which the user's commands were started, if the workloads have any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<String>,
@@ -124,6 +128,7 @@ impl Campaign {
             options: options.clone(),
             workloads,
             sampling: Sampling::CURRENT,
+            overtime: true,
             origin: None,
         };
         let mut loaded = saved.load(targets)?;
@@ -194,7 +199,8 @@ impl Campaign {
     /// A shard of a campaign that runs on several machines. Goes on if it was interrupted.
     pub fn shard(folder: &Path, index: u64, targets: &Targets) -> Result<Campaign, Failure> {
         let start = begun(folder).usage()?;
-        let SavedOptions { options, workloads, sampling, .. } = SavedOptions::of(&start, folder)?;
+        let SavedOptions { options, workloads, sampling, overtime, .. } =
+            SavedOptions::of(&start, folder)?;
         platform::check_world(&options.world)?;
         let of = options.engine.shards.map_or(1, NonZeroU64::get);
         let shard = Shard::new(index, of).ok_or_else(|| anyhow!("shard {index} of {of}"));
@@ -217,7 +223,7 @@ impl Campaign {
             ..options
         };
         // A job starts in the directory that its cluster gives it.
-        let mut saved = SavedOptions { options, workloads, sampling, origin: None };
+        let mut saved = SavedOptions { options, workloads, sampling, overtime, origin: None };
         let recipe = Some(serde_json::to_value(&saved).usage()?);
         let mut loaded = saved.load(targets)?;
         saved.pin(&mut loaded)?;
@@ -528,7 +534,12 @@ impl SavedOptions {
         let CampaignOptions { mutant, node_args, .. } = &self.options;
         let load = |own: &WorkloadText| own.load(mutant.as_deref(), node_args, targets);
         let mut loaded = self.workloads.iter().map(load).collect::<Result<Vec<_>, _>>()?;
-        loaded.iter_mut().for_each(|workload| workload.sampling = self.sampling);
+        for workload in &mut loaded {
+            workload.sampling = self.sampling;
+            if !self.overtime {
+                workload.overtime = None;
+            }
+        }
         workloads::check_names(&self.workloads, &loaded)?;
         Ok(loaded)
     }

@@ -86,7 +86,12 @@ pub(super) fn plan(saved: &Regression, workload: &Workload) -> Option<Plan> {
     fits.then_some(Plan {
         workload: new.workload,
         target: TargetPlan { options, ..new.target },
-        baseline: Baseline { startup: new.baseline.startup, ..old.baseline },
+        baseline: Baseline {
+            startup: new.baseline.startup,
+            // A plan that was saved without overtime keeps its deadline.
+            overtime: old.baseline.overtime.and(new.baseline.overtime),
+            ..old.baseline
+        },
         recovery: new.recovery,
         settle: new.settle,
         failover: new.failover,

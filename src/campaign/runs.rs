@@ -14,7 +14,8 @@ use crate::record::{
 use crate::report;
 use crate::sync::lock;
 use chaos::check::{
-    Costs, Outcome, Violation, before_drill, check_timeline, diagnostics, foremost, noticed,
+    Costs, Outcome, Property, Verdict, Violation, before_drill, check_timeline, diagnostics,
+    foremost, noticed, recoveries,
 };
 use chaos::diagnostic::Diagnostic;
 use chaos::notes::{Note, SuiteResult};
@@ -147,7 +148,8 @@ impl Batch for Runs<'_> {
         held.sort_by_key(|(plan, _)| plan.id());
         for (plan, execution) in held {
             if let Some((plan, execution)) = self.without_jobs(plan, execution) {
-                self.finish(&plan, execution);
+                let refusal = self.refusal_without_faults(&plan, &execution);
+                self.finish(&plan, execution, refusal);
             }
         }
         true
@@ -161,21 +163,28 @@ impl Batch for Runs<'_> {
     }
 
     fn ended(&self, _: usize, plan: Plan, execution: Execution) {
-        match self.may_blame_job(&plan, &execution) {
+        match self.may_blame_job(&plan, &execution) || self.refusal(&plan, &execution).is_some() {
             true => lock(&self.held).push((plan, execution)),
-            false => self.finish(&plan, execution),
+            false => self.finish(&plan, execution, None),
         }
     }
 }
 
 impl Runs<'_> {
-    /// Checks a run, saves it and reports it.
-    fn finish(&self, plan: &Plan, execution: Execution) {
+    /// Checks a run, saves it and reports it. A refusal that its control has shown too is no violation.
+    fn finish(&self, plan: &Plan, execution: Execution, refusal: Option<Diagnostic>) {
         let began = Instant::now();
         let expired = || began.elapsed() > CHECK_TIMEOUT || self.is_stopped();
         let budget = Budget { expired: &expired, ..Budget::default() };
         let timeline = Timeline::of(&execution);
-        let outcomes = check_timeline(plan, &execution, &timeline, &budget);
+        let mut outcomes = check_timeline(plan, &execution, &timeline, &budget);
+        if refusal.is_some()
+            && let Some(outcome) = outcomes.iter_mut().find(|it| it.property == Property::RECOVERY)
+        {
+            let reason =
+                "an operation was refused after the faults, but also in a control without them";
+            (outcome.verdict, outcome.checked) = (Verdict::Unknown(reason.to_owned()), Some(0));
+        }
         let coverage = coverage(&execution, &timeline);
         if self.is_stopped() {
             return;
@@ -189,7 +198,8 @@ impl Runs<'_> {
         let execution =
             if saves { self.world.record_unless(plan, execution, &stop) } else { execution };
         let world = &self.campaign.options.world;
-        let (run, unsaved) = self.campaign.save(plan, &execution, outcomes, folder, world);
+        let (mut run, unsaved) = self.campaign.save(plan, &execution, outcomes, folder, world);
+        run.diagnostics.extend(refusal);
         let turn = self.campaign.start.turn(&plan.workload, plan.id());
         let is_parent = status == Status::Valid && lock(&self.planner).observes(turn);
         let feedback = if is_parent { feedback(plan, &execution) } else { Vec::new() };
@@ -286,6 +296,11 @@ impl Campaign {
             assertions: cases::assertions(execution),
             // Simulated systems are compared by other means.
             costs: (world.kind() != WorldKind::Sim).then(|| Costs::of(plan, execution)).flatten(),
+            recoveries: if Status::of(&outcomes) == Status::Valid {
+                recoveries(plan, execution)
+            } else {
+                Vec::new()
+            },
             cluster_time: execution.phases.end,
             trace_hash: execution.trace_hash,
             logged_error: None,

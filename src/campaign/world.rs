@@ -2,6 +2,7 @@
 
 use super::failure::Failure;
 use super::options::{IsolationOption, WorldOptions};
+use super::overtime::RealTime;
 use crate::platform;
 use crate::report::folder::read_world;
 use chaos::plan::{Plan, TargetPlan};
@@ -50,7 +51,10 @@ impl WorldNeeds<'_> {
     ) -> Result<(Box<dyn World + 't>, PathBuf), Failure> {
         match self.deterministic(targets)? {
             Some(world) => Ok((world, folder()?)),
-            None => platform::open_processes(self, targets, folder),
+            None => {
+                let (world, folder) = platform::open_processes(self, targets, folder)?;
+                Ok((Box::new(RealTime::new(world, targets)), folder))
+            }
         }
     }
 

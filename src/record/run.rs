@@ -2,7 +2,9 @@
 
 use super::cases::AssertionResult;
 use chaos::check::control::Diagnosis;
-use chaos::check::{Costs, Outcome, Property, Status, Verdict, Violation, ViolationKind, foremost};
+use chaos::check::{
+    Costs, Outcome, Property, Recovery, Status, Verdict, Violation, ViolationKind, foremost,
+};
 use chaos::diagnostic::Diagnostic;
 use chaos::machine_log::Sighting;
 use chaos::notes::{ServiceKind, TestResult, flaw};
@@ -90,6 +92,9 @@ pub struct RunRecord {
     /// Messages and latency, if the system under test reports its messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub costs: Option<Costs>,
+    /// How long a valid run took to recover from its faults.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub recoveries: Vec<Recovery>,
     /// How long the cluster ran, in the time of its world.
     pub cluster_time: Nanos,
     /// A hash of all events of a simulated run.

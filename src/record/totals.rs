@@ -74,6 +74,8 @@ pub struct Part {
     /// Whether any run injected one of them, and the runs that failed to.
     pub has_injected: bool,
     pub not_injected: Group<1>,
+    /// The times to recover, by the kind of fault and the services of its victims.
+    pub recoveries: BTreeMap<(String, BTreeSet<String>), Times>,
     /// The runs of the sweep that have a verdict.
     pub swept: u64,
     /// The id of the first run that reached each I/O point and assertion.
@@ -282,6 +284,7 @@ impl Part {
             }
         }
         self.add_doubts(place, shared);
+        self.add_recoveries(run);
         for (name, own) in &run.services {
             let service = self.services.entry(name.clone()).or_default();
             service.is_job |= own.is_job;
@@ -336,6 +339,16 @@ impl Part {
         }
     }
 
+    fn add_recoveries(&mut self, run: &RunRecord) {
+        for recovery in &run.recoveries {
+            let cause = (recovery.fault.clone(), recovery.services.clone());
+            self.recoveries.entry(cause).or_default().add(recovery.time);
+            if self.recoveries.len() > MOST_KINDS {
+                self.recoveries.pop_last();
+            }
+        }
+    }
+
     /// Keeps what the diagnostics of the workload follow from.
     fn add_doubts(&mut self, place: Place, shared: &Shared<'_>) {
         let run = shared.run;
@@ -356,6 +369,9 @@ impl Part {
             Status::Unknown | Status::Invalid => {}
         }
         self.in_any_run.extend(others);
+        let is_late = |it: &Diagnostic| matches!(it, Diagnostic::LateRecovery { .. });
+        let slowest = self.in_any_run.extract_if(.., is_late).max();
+        self.in_any_run.extend(slowest);
         while self.in_any_run.len() > MOST_KINDS {
             self.in_any_run.pop_last();
         }
@@ -514,6 +530,10 @@ impl Times {
         self.runs += 1;
         let (longest, runs) = self.counts.entry((behind, time.0 >> behind)).or_default();
         (*longest, *runs) = (time.max(*longest), *runs + 1);
+    }
+
+    pub fn count(&self) -> u64 {
+        self.runs
     }
 
     /// Times with their numbers, the shortest first.

@@ -4,7 +4,7 @@
 //! error, because the last line of the standard output is the replay command. The summary is HTML, so that
 //! no text from a run is read as Markdown.
 
-use super::words;
+use super::{recoveries, words};
 use crate::record::{CampaignEnd, CampaignEvent, Cluster, Sink, Status};
 use chaos::diagnostic::Severity;
 use chaos::text;
@@ -119,6 +119,7 @@ fn summary(end: &CampaignEnd, clusters: &[Cluster<'_>]) -> String {
             pre { code { (text::shortened(&text::one_line(&run.replay), 1000)) } }
         }
         @if clusters.len() > MOST { p { "And " (clusters.len() - MOST) " more kinds of failure." } }
+        @if let Some(table) = recoveries::table(end) { (table) }
     };
     // After a blank line, Markdown continues.
     format!("{}\n\n", markup.into_string())

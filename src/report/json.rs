@@ -3,6 +3,7 @@
 //! Its JSON Schema is committed as `docs/report.schema.json`. An incompatible change gets a new version.
 
 use super::checks::{Checked, checks};
+use super::recoveries::{self, RecoveryReport};
 use super::words;
 use crate::record::cases::{AssertionTotal, TestTotal};
 use crate::record::{
@@ -89,6 +90,8 @@ struct CampaignReport {
     warnings: Vec<String>,
     /// Missing evidence, warnings and notes, the most severe first.
     diagnostics: Vec<DiagnosticReport>,
+    /// The times to recover by fault and service, the slowest first.
+    recovery: Vec<RecoveryReport>,
     /// The rare paths that targets mark, and how many runs reached them.
     marks: Vec<MarkReport>,
     /// Known failures of `regressions.jsonl`, which were run first.
@@ -290,6 +293,7 @@ impl CampaignReport {
             logged_errors: end.runs.logged_errors(),
             warnings: warnings.map(|it| words::diagnostic(it, end)).collect(),
             diagnostics: diagnostics.iter().map(diagnostic).collect(),
+            recovery: recoveries::all(end),
             marks: end.marks().iter().map(mark).collect(),
             regressions: end.recurrences().into_iter().map(regression).collect(),
             tests: end.runs.cases.tests().into_iter().map(test).collect(),

@@ -3,9 +3,9 @@
 //! A test suite is a workload, and a test case is one of its properties, so names stay the same from one
 //! campaign to the next. A second [kind](chaos::check::Violation::kind) of violation of a property is
 //! another test case, named by its kind. Unknown is an error, never a success. The output of a suite
-//! lists its diagnostics.
+//! lists its diagnostics and its times to recover.
 
-use super::{file, words};
+use super::{file, recoveries, words};
 use crate::record::{
     CampaignEnd, CampaignEvent, Expectation, Findings, Group, Reported, RunRecord, Sink,
     WorkloadStart,
@@ -61,7 +61,10 @@ fn suite(end: &CampaignEnd, workload: &WorkloadStart) -> TestSuite {
     let mut diagnostics = end.diagnostics();
     diagnostics.retain(|reported| reported.concerns(workload));
     let line = |it| format!("{}: {}\n", words::label(it), words::diagnostic(it, end));
-    let output: String = diagnostics.iter().map(line).collect();
+    let mut output: String = diagnostics.iter().map(line).collect();
+    for recovery in recoveries::all(end).iter().filter(|it| it.workload == workload.name) {
+        output += &format!("recovery from {}\n", recovery.line(end));
+    }
     if !output.is_empty() {
         suite.set_system_out(output);
     }

@@ -15,6 +15,7 @@ mod index;
 mod journal;
 mod json;
 mod junit;
+mod recoveries;
 mod regressions;
 #[cfg(test)]
 pub(crate) mod sample;

@@ -4,6 +4,7 @@ use crate::record::{
     CampaignEnd, Control, Recurrence, Regression, Replays, Reported, RunRecord, ShrunkRun, Tally,
     Tried,
 };
+use chaos::check::control::Cause;
 use chaos::diagnostic::Severity;
 pub(crate) use chaos::story::words::{at, count, fault, grouped, note, role, span, status};
 use chaos::text;
@@ -105,6 +106,9 @@ pub(crate) fn shrunk(shrunk: &ShrunkRun) -> String {
 
 /// What a failed control means.
 pub(super) fn control(control: &Control) -> String {
+    if control.diagnosis.cause == Cause::Exhausted {
+        return format!("One client without faults violates it too: {}.", Cause::Exhausted);
+    }
     format!(
         "One client without faults violates it too, so the workload probably misdescribes the server. Likely cause: {}.",
         control.diagnosis.cause

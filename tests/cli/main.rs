@@ -19,6 +19,7 @@ mod applications;
 mod campaign;
 mod clusters;
 mod compose;
+mod deadlines;
 mod diagnostics;
 mod exact;
 mod exact_inputs;

@@ -1,6 +1,6 @@
 //! Real processes as a [`World`]: one thread drives all clusters, others check what happened.
 
-use super::cluster::execute;
+use super::cluster::{Overtime, execute_with};
 use super::launcher::Launcher;
 use super::{Arenas, Throttle};
 use chaos::plan::{Plan, TargetPlan};
@@ -8,6 +8,7 @@ use chaos::world::{Batch, World, WorldKind};
 use chaos_property::Execution;
 use std::io;
 use std::path::PathBuf;
+use std::rc::Rc;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, Scope};
 use std::time::Duration;
@@ -28,6 +29,13 @@ pub struct Processes {
     throttle: Mutex<Throttle>,
     run_timeout: Option<Duration>,
     runtime: Runtime,
+}
+
+struct Running {
+    number: usize,
+    plan: Arc<Plan>,
+    overtime: Rc<Overtime>,
+    task: AbortHandle,
 }
 
 /// A run that is over.
@@ -65,17 +73,22 @@ impl Processes {
     ) {
         // A run keeps its place until it is checked, so that checks take part in the throttling.
         let mut tasks: JoinSet<Option<Run>> = JoinSet::new();
-        let mut running: Vec<(usize, AbortHandle)> = Vec::new();
+        let mut running: Vec<Running> = Vec::new();
         loop {
             while tasks.len() < self.throttle().allowed() {
                 let Some((number, plan)) = batch.next() else { break };
                 let (arenas, launcher, limit) =
                     (self.arenas.clone(), self.launcher(&plan), self.run_timeout);
-                let run = async move {
-                    let execution = execute(&plan, &arenas, launcher, limit).await;
-                    Some(Run { number, plan, execution })
-                };
-                running.push((number, tasks.spawn_local(run)));
+                let (plan, overtime) = (Arc::new(plan), Rc::<Overtime>::default());
+                let task = tasks.spawn_local({
+                    let (plan, overtime) = (Plan::clone(&plan), overtime.clone());
+                    async move {
+                        let execution =
+                            execute_with(&plan, &arenas, launcher, limit, overtime).await;
+                        Some(Run { number, plan, execution })
+                    }
+                });
+                running.push(Running { number, plan, overtime, task });
             }
             match tokio::time::timeout(POLL, tasks.join_next()).await {
                 Ok(None) => return,
@@ -96,9 +109,14 @@ impl Processes {
                 }
                 Ok(Some(_)) | Err(_) => {}
             }
-            running.retain(|(_, run)| !run.is_finished());
-            let cancelled = running.iter().filter(|(number, _)| batch.is_cancelled(*number));
-            cancelled.for_each(|(_, run)| run.abort());
+            running.retain(|run| !run.task.is_finished());
+            for Running { number, plan, overtime, task } in &running {
+                if batch.is_cancelled(*number) {
+                    task.abort();
+                } else if overtime.overdue().is_some_and(|it| !batch.keeps_waiting(plan, it)) {
+                    overtime.cancel();
+                }
+            }
         }
     }
 }

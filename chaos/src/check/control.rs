@@ -2,9 +2,11 @@
 //!
 //! Few servers fail that. If one does, its workload more likely describes it wrongly, and the history says how.
 
+use crate::diagnostic::Diagnostic;
 use crate::network::LinkParams;
 use crate::notes::Exchange;
-use crate::plan::{Baseline, ClientPlan, Plan, PlannedOperation};
+use crate::plan::{Baseline, ClientPlan, Plan, PlannedOperation, Property};
+use crate::probe::{Outcome, Probe, Samples, Stage};
 use chaos_checker::Value;
 use chaos_property::{Evidence, Execution, Operation, Timeline};
 use rustc_hash::FxHashMap;
@@ -16,16 +18,40 @@ use std::fmt;
 const SMALLEST_PAGE: usize = 5;
 
 /// The client stays with one node while that responds, so replication lag is no part of the control.
-pub fn plan(failed: &Plan) -> Plan {
+pub fn plan(failed: &Plan, property: Property) -> Plan {
     let all = failed.clients.iter().flat_map(|client| &client.operations);
     let mut operations: Vec<_> =
         all.map(|it| PlannedOperation { first: None, stays: false, ..it.clone() }).collect();
     operations.sort_by_key(|operation| operation.at);
-    Plan {
+    let mut plan = Plan {
         clients: vec![ClientPlan { operations }],
-        baseline: Baseline { operations: Vec::new(), ..failed.baseline.clone() },
+        checks: vec![property],
         ..without_faults(failed)
+    };
+    if property != Property::RECOVERY {
+        plan.baseline.operations.clear();
     }
+    plan
+}
+
+/// What a run says if its control has the same: an operation succeeded in the baseline, and was refused at the end.
+/// None if anything else was lost too, apart from the visibility of the writes that were refused.
+pub fn refusal(execution: &Execution) -> Option<Diagnostic> {
+    let (_, samples) = Samples::of(execution, Stage::Operations)?;
+    let mut first = None;
+    for loss in samples.lost() {
+        match (&loss.probe, &loss.outcome) {
+            (Probe::Succeeds(f), Outcome::Refused { status, .. }) => {
+                first.get_or_insert(Diagnostic::RefusedWithoutFaults {
+                    operation: f.clone(),
+                    status: *status,
+                });
+            }
+            (Probe::ShowsWrites, _) => {}
+            _ => return None,
+        }
+    }
+    first
 }
 
 /// The same clients on a cluster that nothing disturbs.
@@ -36,6 +62,7 @@ pub fn without_faults(plan: &Plan) -> Plan {
         drill: Vec::new(),
         tour: Vec::new(),
         network: LinkParams::default(),
+        baseline: Baseline { overtime: None, ..plan.baseline.clone() },
         ..plan.clone()
     }
 }
@@ -49,6 +76,8 @@ pub enum Cause {
     Pages(usize),
     SharedObject,
     DefaultValue(Value),
+    /// It stops serving under load alone.
+    Exhausted,
     Unclear,
 }
 
@@ -135,6 +164,7 @@ impl fmt::Display for Cause {
             Cause::Pages(size) => write!(f, "the list has pages of {size}, and only the first is read. Add `next` to the rule, such as `next: /next`"),
             Cause::SharedObject => f.write_str("all keys are the same object. Put `${key}` into the requests, or set `keys: 1`"),
             Cause::DefaultValue(value) => write!(f, "the server returns the default value {value} instead of none. Check `value` and `missing`"),
+            Cause::Exhausted => f.write_str("the load alone uses something up, such as a quota, a session or a pool that leaks"),
             Cause::Unclear => f.write_str("the write and the read name different objects, or the server applies writes later"),
         }
     }

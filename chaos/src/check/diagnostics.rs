@@ -1,6 +1,6 @@
 //! The diagnostics of one run.
 
-use super::Status;
+use super::{Status, recoveries};
 use crate::client::INITIAL_STATE;
 use crate::diagnostic::Diagnostic;
 use crate::notes::Note;
@@ -26,6 +26,13 @@ pub fn diagnostics(plan: &Plan, execution: &Execution, status: Status) -> BTreeS
     }
     let Some(server) = &plan.target.server else { return all };
     all.extend(Note::diagnostics(execution));
+    if status == Status::Valid
+        && !plan.has_deadline()
+        && let Some(slowest) = recoveries(plan, execution).into_iter().max()
+        && slowest.time > plan.settle + plan.recovery
+    {
+        all.insert(Diagnostic::LateRecovery { slowest });
+    }
     if plan.invariants.iter().any(|it| it.never_logged.is_some())
         && execution.nodes.iter().all(|node| node.stderr.is_empty())
     {

@@ -6,6 +6,7 @@ mod diagnostics;
 mod kind;
 mod noticed;
 mod posix_only;
+mod recoveries;
 
 pub use crate::properties::Property;
 pub use crate::properties::health::{EXITED, HEALTHY, UNHEALTHY};
@@ -15,6 +16,7 @@ pub use costs::{Costs, Span};
 pub use diagnostics::diagnostics;
 pub use kind::ViolationKind;
 pub use noticed::{before_drill, noticed};
+pub use recoveries::{Recovery, recoveries};
 
 use crate::client::by_session;
 use crate::plan::{Names, Plan};
@@ -164,6 +166,10 @@ fn judge(property: Property, plan: &Plan, run: &Run<'_>) -> Verdict {
         refusals::check(&plan.refusals, run)
     } else if property == Property::TESTS {
         crate::properties::test_commands::check(plan.focus.as_deref(), run)
+    } else if std::ptr::eq(property.definition(), Property::RECOVERY.definition()) {
+        crate::properties::recovery::check(plan.has_deadline(), run)
+    } else if Property::OF_DRAIN.contains(&property) && plan.has_deadline() {
+        recoveries::in_time(check(run), plan, run.execution)
     } else {
         check(run)
     };
@@ -188,6 +194,13 @@ fn judge(property: Property, plan: &Plan, run: &Run<'_>) -> Verdict {
         (Some(_), Verdict::Invalid(_)) if !timed => verdict,
         (Some(trouble), _) => Verdict::Unknown(trouble.clone()),
     }
+}
+
+/// Whether a property with a time limit is not valid.
+pub fn misses_time_limit(plan: &Plan, execution: &Execution) -> bool {
+    let mut plan = plan.clone();
+    plan.checks.retain(|check| check.definition().timed);
+    Status::of(&check(&plan, execution, &Budget::default())) != Status::Valid
 }
 
 /// The violation that was visible first: later ones are often its consequences.

@@ -105,6 +105,8 @@ pub struct Session {
     nodes: u16,
     timeouts: Timeouts,
     retries: u32,
+    /// Before it asks the next node.
+    least_pause: Nanos,
     rng: Rng,
     sequence: u64,
     /// The node to ask next.
@@ -168,7 +170,17 @@ impl Session {
     /// A new session; `id` must be new in its run.
     pub fn new(id: u64, nodes: u16, timeouts: Timeouts, mut rng: Rng) -> Session {
         let node = NodeId(rng.within(1..=u64::from(nodes)) as u16);
-        Session { id, nodes, timeouts, retries: 0, rng, sequence: 0, node, operation: None }
+        Session {
+            id,
+            nodes,
+            timeouts,
+            retries: 0,
+            least_pause: Nanos::ZERO,
+            rng,
+            sequence: 0,
+            node,
+            operation: None,
+        }
     }
 
     #[must_use]
@@ -195,6 +207,10 @@ impl Session {
     /// Changes the timeouts of later operations.
     pub fn set_timeouts(&mut self, timeouts: Timeouts) {
         self.timeouts = timeouts;
+    }
+
+    pub fn set_least_pause(&mut self, pause: Nanos) {
+        self.least_pause = pause;
     }
 
     /// Starts an operation.
@@ -327,7 +343,7 @@ impl Session {
             return self.give_up();
         }
         self.advance();
-        let wait = self.rng.time(BACK_OFF);
+        let wait = self.rng.time(BACK_OFF).max(self.least_pause);
         self.wait(now + wait)
     }
 

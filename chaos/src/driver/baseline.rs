@@ -106,6 +106,12 @@ impl Driver<'_> {
             }
             return;
         }
+        if let Phase::Comparison { deadline } = self.phase {
+            let (last, pause) = (self.deadline(deadline).last(), self.backoff());
+            if let Some(survey) = &mut self.survey {
+                survey.wait_until(last, pause);
+            }
+        }
         match (self.survey.as_mut().and_then(|survey| survey.next(self.now)), self.phase) {
             (Some((at, trial)), _) => self.assign(at, trial),
             (None, Phase::Comparison { deadline }) => self.end_comparison(deadline),
@@ -140,6 +146,9 @@ impl Driver<'_> {
             node: it.node,
             reason: it.reason().to_owned(),
         });
+        if loss.is_some() {
+            self.end_overtime();
+        }
         let node = loss.as_ref().map_or(NodeId(1), |loss| loss.node);
         let summary = Note::Comparison(Comparison { operations, loss }).observation();
         self.commands

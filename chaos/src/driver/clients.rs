@@ -6,8 +6,11 @@ use crate::plan::template::TestCommand;
 use crate::plan::{OPEN_ENDED, PlannedOperation, Timeouts};
 use chaos_checker::EventType;
 use chaos_node::behaviour::{Outcome, Route, Step, Turn, Workflow, is_idempotent};
-use chaos_node::{NodeId, Value};
+use chaos_node::{Nanos, NodeId, Value};
 use std::borrow::Cow;
+
+/// The reader's timeouts grow to this in overtime.
+const LONGEST_READ: Nanos = Nanos::from_secs(20);
 
 pub(super) struct Client<'a> {
     pub(super) session: Session,
@@ -92,6 +95,7 @@ impl<'a> Driver<'a> {
         index: usize,
         ask: impl FnOnce(&mut dyn Workflow, &mut Turn<'_>) -> Step,
     ) {
+        let (recovery, backoff) = (self.drain_timeout(), self.backoff());
         let Some(workflow) = &mut self.workflow else { return self.finished(index) };
         let mut turn = Turn {
             client: index,
@@ -99,7 +103,7 @@ impl<'a> Driver<'a> {
             is_healed: self.phases.healed.is_some(),
             keys: &self.plan.final_reads,
             nodes: self.sessions.nodes,
-            recovery: self.plan.recovery,
+            recovery,
             disconnects: false,
         };
         let step = ask(workflow.as_mut(), &mut turn);
@@ -121,6 +125,8 @@ impl<'a> Driver<'a> {
             }
             Step::Wait(time) => {
                 client.state = ClientState::Waiting;
+                // A workflow that has more to do at once does not poll.
+                let time = if time == Nanos::ZERO { time } else { time.max(backoff) };
                 self.wake(self.now + time, Alarm::Client(index));
             }
             Step::Done => self.finished(index),
@@ -128,7 +134,7 @@ impl<'a> Driver<'a> {
     }
 
     /// A slow read of much data must not look like an outage. So after a third of its time the reader waits for a third
-    /// of the rest, which leaves time to ask other nodes.
+    /// of the rest, which leaves time to ask other nodes. In overtime it waits for a third of the time so far.
     fn reader_timeouts(&self) -> Timeouts {
         let usual = self.sessions.timeouts;
         let (Phase::Recovery { deadline, .. }
@@ -143,13 +149,17 @@ impl<'a> Driver<'a> {
         }
         // The last pass of a survey gives the reason, so it must not be cut short.
         let left = if self.is_surveying() { left.max(self.plan.recovery / 3) } else { left };
-        Timeouts { attempt: usual.attempt.max(left / 3), operation: usual.operation.max(left / 3) }
+        let least =
+            self.overdue(self.now).map_or(left, |overdue| overdue.waited.min(LONGEST_READ * 3)) / 3;
+        Timeouts { attempt: usual.attempt.max(least), operation: usual.operation.max(least) }
     }
 
     fn send(&mut self, index: usize) {
         if self.has_slow_reads && index == self.reader() {
             let timeouts = self.reader_timeouts();
             self.clients[index].session.set_timeouts(timeouts);
+            let pause = self.backoff() / u64::from(self.sessions.nodes);
+            self.clients[index].session.set_least_pause(pause);
         }
         let command = self.test_command(index);
         let is_trial = self.is_trial(index);
@@ -232,11 +242,15 @@ impl<'a> Driver<'a> {
         match self.phase {
             Phase::Quiescing if self.clients.iter().all(Client::is_done) => self.compare(),
             Phase::Stragglers { .. } if self.clients.iter().all(Client::is_done) => {
-                self.phase = Phase::Drain;
-                self.consult(self.reader(), |workflow, turn| workflow.drain(turn));
+                self.drain(false);
             }
             _ => {}
         }
+    }
+
+    fn drain(&mut self, is_overdue: bool) {
+        self.phase = Phase::Drain { is_overdue };
+        self.consult(self.reader(), |workflow, turn| workflow.drain(turn));
     }
 
     /// Schedules a client's next operation, and ends the phase that waited for its last.
@@ -257,12 +271,28 @@ impl<'a> Driver<'a> {
         if let (Some(script), Some(number)) = (&mut self.script, index.checked_sub(reader + 1)) {
             script.completed(number, succeeded);
         }
-        self.schedule(index);
+        match (self.phase, self.backoff()) {
+            (Phase::Recovery { .. }, pause)
+                if pause > Nanos::ZERO
+                    && index == reader
+                    && !succeeded
+                    && !self.clients[reader].is_done() =>
+            {
+                self.wake(self.now + pause, Alarm::Client(reader));
+            }
+            _ => self.schedule(index),
+        }
         match self.phase {
             Phase::Recovery { deadline, deaths } if self.clients[reader].is_done() => {
                 self.recovered(deadline, deaths);
             }
-            Phase::Drain => self.phase = Phase::Over,
+            Phase::Drain { is_overdue: false }
+                if self.overtime > Nanos::ZERO
+                    && self.workflow.as_ref().is_some_and(|it| it.has_pending_work()) =>
+            {
+                self.drain(true);
+            }
+            Phase::Drain { .. } => self.phase = Phase::Over,
             _ => {}
         }
     }

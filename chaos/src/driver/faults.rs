@@ -91,6 +91,7 @@ impl Driver<'_> {
     }
 
     fn recover(&mut self, deaths: usize, reads: Nanos) {
+        self.disturbed = self.now;
         self.phase = Phase::Recovery {
             deadline: self.now + self.plan.settle + self.plan.time_to_recover(),
             deaths,

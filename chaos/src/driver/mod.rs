@@ -10,6 +10,7 @@
 
 mod baseline;
 mod clients;
+mod deadline;
 mod faults;
 mod survey;
 #[cfg(test)]
@@ -27,6 +28,7 @@ use chaos_node::behaviour::{Api, Workflow};
 use chaos_node::{Nanos, NodeId, Observation, Profile, Reply, Request};
 use chaos_property::{Execution, Phases};
 use clients::Client;
+pub use deadline::{Deadline, Overdue};
 use std::borrow::Cow;
 use std::collections::VecDeque;
 use survey::{Response, Survey};
@@ -111,11 +113,11 @@ pub enum Task {
     /// Kill the test commands that still run.
     Interrupt,
     /// Wait until the nodes are as healthy as before the faults, at most until this time.
-    AwaitHealth(Nanos),
+    AwaitHealth(Deadline),
     /// Run the test command of this kind, if the plan has one.
     Run(CommandKind),
     /// Run the suite, if the target has one, until it passes or this time is over.
-    Suite(Nanos),
+    Suite(Deadline),
 }
 
 /// What the driver must know of a booted cluster.
@@ -142,6 +144,10 @@ pub struct Driver<'a> {
     now: Nanos,
     phase: Phase,
     phases: Phases,
+    /// When the faults ended, or a node of the drill died.
+    disturbed: Nanos,
+    /// The limit of the plan's overtime. It is 0 without one, and once waiting is pointless.
+    overtime: Nanos,
     /// The leader of the newest term.
     leader: Option<(u64, NodeId)>,
     nemesis: Nemesis,
@@ -189,7 +195,9 @@ enum Phase {
     Stragglers {
         deadline: Option<Nanos>,
     },
-    Drain,
+    Drain {
+        is_overdue: bool,
+    },
     Over,
 }
 
@@ -208,6 +216,8 @@ impl<'a> Driver<'a> {
             now: Nanos::ZERO,
             phase: Phase::Booted,
             phases: Phases::default(),
+            disturbed: Nanos::ZERO,
+            overtime: plan.baseline.overtime.map_or(Nanos::ZERO, |it| it.limit),
             leader: None,
             nemesis: Nemesis::new(plan, cluster.limits),
             script: Script::new(plan),
@@ -303,6 +313,10 @@ impl<'a> Driver<'a> {
             }
             Event::Down { node, crashed } => {
                 self.depose(node);
+                // That crash is the finding, and nothing restarts the node.
+                if crashed && self.plan.checks.contains(&Property::NO_CRASH) {
+                    self.end_overtime();
+                }
                 self.script.iter_mut().filter(|_| crashed).for_each(|script| script.stopped(node));
             }
             Event::Executed { fault, node } => {
@@ -337,9 +351,8 @@ impl<'a> Driver<'a> {
     #[inline]
     pub fn is_over(&self, now: Nanos) -> bool {
         match self.phase {
-            Phase::Recovery { deadline, .. } | Phase::Stragglers { deadline: Some(deadline) } => {
-                now > deadline
-            }
+            Phase::Recovery { deadline, .. } => now > self.deadline(deadline).last(),
+            Phase::Stragglers { deadline: Some(deadline) } => now > deadline,
             phase => phase == Phase::Over,
         }
     }
@@ -349,7 +362,7 @@ impl<'a> Driver<'a> {
         let Some(healed) = self.phases.healed else { return Vec::new() };
         let needs_health = self.plan.checks.contains(&Property::HEALTH)
             || self.plan.template.as_ref().is_some_and(Template::has_ending);
-        let deadline = healed + self.plan.settle + self.plan.time_to_recover();
+        let deadline = self.deadline(healed + self.plan.settle + self.plan.time_to_recover());
         let commands = [CommandKind::Eventually, CommandKind::Finally].map(Task::Run);
         [Task::Interrupt]
             .into_iter()

@@ -50,6 +50,7 @@ struct Round {
     deadline: Option<Nanos>,
     is_last_pass: bool,
     pause: Nanos,
+    least_pause: Nanos,
     /// The first is under way.
     queue: VecDeque<(NodeId, &'static Operation)>,
     pass: Pass,
@@ -97,6 +98,11 @@ impl<'a> Survey<'a> {
         self.round = Round { began: now, deadline: Some(deadline), queue, ..Round::default() };
     }
 
+    /// Changes the deadline of those passes, and the least time between them.
+    pub(super) fn wait_until(&mut self, deadline: Nanos, pause: Nanos) {
+        (self.round.deadline, self.round.least_pause) = (Some(deadline), pause);
+    }
+
     /// The next trial and its time. None if the round is over.
     pub(super) fn next(&mut self, now: Nanos) -> Option<(Nanos, PlannedOperation)> {
         let at = if self.round.queue.is_empty() { self.next_pass(now)? } else { now };
@@ -116,7 +122,10 @@ impl<'a> Survey<'a> {
             return None;
         }
         let round = &mut self.round;
-        round.pause = (round.pause * 2).min(self.plan.recovery / LONGEST_PAUSE).max(PAUSE);
+        round.pause = (round.pause * 2)
+            .min(self.plan.recovery / LONGEST_PAUSE)
+            .max(PAUSE)
+            .max(round.least_pause);
         round.is_last_pass = round.deadline.is_some_and(|deadline| now + round.pause >= deadline);
         (round.queue, round.pass) = (self.trials.clone().into(), Pass::new());
         Some(now + round.pause)

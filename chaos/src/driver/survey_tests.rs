@@ -4,7 +4,7 @@ use super::{Booted, Command, Driver, Event};
 use crate::check::{Property, check, foremost};
 use crate::client::{Attempt, Sessions};
 use crate::faults::{NodeSpec, no_limits};
-use crate::plan::{Baseline, Plan};
+use crate::plan::{Baseline, Overtime, Plan};
 use chaos_checker::Budget;
 use chaos_node::{COUNTER, KEY_VALUE, Nanos, NodeId, Reply, Value};
 use chaos_property::{Execution, Traced};
@@ -212,4 +212,45 @@ fn a_counter_must_grow_again() {
         });
         assert_eq!(found, expected);
     }
+}
+
+fn with_overtime(has_deadline: bool) -> Plan {
+    let mut plan = plan();
+    plan.baseline.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline });
+    plan
+}
+
+#[test]
+fn a_late_recovery_is_valid_unless_there_is_a_deadline() {
+    for (broken, errors) in [("get", 220), ("put", 150)] {
+        for (plan, is_valid) in
+            [(with_overtime(false), true), (with_overtime(true), false), (plan(), false)]
+        {
+            let mut errors = 0..errors;
+            let found = verdict(&plan, &mut |healed, _, f| {
+                (healed && f == broken && errors.next().is_some()).then(error)
+            });
+            assert_eq!(found == "Valid", is_valid, "{broken}: {found}");
+        }
+    }
+}
+
+#[test]
+fn what_never_recovers_is_violated_after_few_requests() {
+    for broken in ["get", "put"] {
+        let (plan, mut requests) = (with_overtime(false), 0);
+        let execution = execute(&plan, &mut |healed, _, f| {
+            requests += 1;
+            (healed && f == broken).then(error)
+        });
+        let outcomes = check(&plan, &execution, &Budget::default());
+        assert!(foremost(&outcomes).unwrap().time > Some(Overtime::LIMIT));
+        assert!(requests < 700, "{requests}");
+    }
+}
+
+#[test]
+fn overtime_changes_nothing_in_a_run_that_recovers_promptly() {
+    let [old, new] = [plan(), with_overtime(false)].map(|plan| execute(&plan, &mut |_, _, _| None));
+    assert_eq!((old.history, old.trace, old.phases), (new.history, new.trace, new.phases));
 }

@@ -18,6 +18,24 @@ pub struct Baseline {
     pub startup: Nanos,
     /// How long containers run without faults before their baseline is recorded, so that slow jobs can finish.
     pub observe: Nanos,
+    /// Without it, the run ends when `recovery` is over.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub overtime: Option<Overtime>,
+}
+
+/// How a run keeps waiting when `recovery` is over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Overtime {
+    /// What has not recovered so long after the last fault never does.
+    pub limit: Nanos,
+    /// Whether the user has stated `recovery`. Then only the drain waits on, to distinguish late work from lost work.
+    pub has_deadline: bool,
+}
+
+impl Overtime {
+    /// The backoff of gRPC and of TCP grows to two minutes, and five are a common length of leases and pool timeouts.
+    pub const LIMIT: Nanos = Nanos::from_secs(360);
 }
 
 impl Baseline {
@@ -27,6 +45,11 @@ impl Baseline {
 }
 
 impl Plan {
+    /// Whether a recovery after the [time to recover](Plan::time_to_recover) is a violation.
+    pub fn has_deadline(&self) -> bool {
+        self.baseline.overtime.is_none_or(|overtime| overtime.has_deadline)
+    }
+
     /// How long the cluster may take to serve again, once it has had the time to settle.
     pub fn time_to_recover(&self) -> Nanos {
         self.recovery.max(self.baseline.startup)

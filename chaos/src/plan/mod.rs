@@ -32,7 +32,7 @@ use template::Template;
 pub use crate::properties::Property;
 pub use crate::properties::invariants::Invariant;
 pub use crate::properties::refusals::{Claim, Refusals};
-pub use baseline::Baseline;
+pub use baseline::{Baseline, Overtime};
 pub use boot::{Boot, Disks};
 pub use cluster::ClusterSpec;
 pub use date::Date;

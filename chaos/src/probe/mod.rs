@@ -159,6 +159,18 @@ pub enum Stage {
     Suite,
 }
 
+impl Stage {
+    pub fn awaited(self) -> &'static str {
+        match self {
+            Stage::Reads => "the final reads",
+            Stage::Operations => "operations to succeed again",
+            Stage::Drain => "accepted work to be done",
+            Stage::Services => "services to be healthy",
+            Stage::Suite => "the suite to pass",
+        }
+    }
+}
+
 /// What a stage has recorded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Samples {

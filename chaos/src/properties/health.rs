@@ -16,7 +16,7 @@ pub const EXITED: &str = "exit";
 pub(super) static PROPERTY: Definition = Definition {
     name: "health",
     about: "every container is healthy again once faults are over",
-    demands: "Within `recovery` after the last fault, every container that is no job must pass its health check, \
+    demands: "After the last fault, and within `recovery` if that is set, every container that is no job must pass its health check, \
         and run, listen and poll as it did before the faults.",
     source: "",
     timed: true,

@@ -38,7 +38,7 @@ mod one_value;
 mod promises;
 mod property;
 pub(crate) mod queue;
-mod recovery;
+pub(crate) mod recovery;
 pub(crate) mod refusals;
 mod same_answer;
 pub(crate) mod same_set;

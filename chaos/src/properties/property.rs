@@ -38,6 +38,11 @@ impl Property {
     pub const HEALTH: Property = Property(&super::health::PROPERTY);
     /// The cluster serves again once faults are over.
     pub const RECOVERY: Property = Property(&super::recovery::PROPERTY);
+    /// No node exits by itself.
+    pub const NO_CRASH: Property = Property(&super::no_crash::PROPERTY);
+    /// Those that the drain decides.
+    pub(crate) const OF_DRAIN: [Property; 2] =
+        [Property(&super::confirmation::PROPERTY), Property(&super::queue::DELIVERY)];
     /// Those that compare what was read with what was written.
     pub(crate) const OF_DATA: [Property; 6] = [
         Property::LINEARIZABLE,

@@ -17,17 +17,25 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) static PROPERTY: Definition = Definition {
     name: "recovery",
     about: "the cluster serves again once faults are over, even if some nodes die then",
-    demands: "Once all faults are over, the cluster must serve again within the stated time: every key can be \
+    demands: "Once all faults are over, the cluster must serve again, within `recovery` if that is set: every key can be \
         read, and each operation succeeds at as many nodes as before the faults. If the workload has a drill, it \
         must also serve after each death of a node.",
     source: "",
     timed: true,
-    check,
+    check: |run| check(true, run),
 };
 
-fn check(run: &Run<'_>) -> Verdict {
+/// Without a deadline, the cluster has had all the time until the run ended.
+pub(crate) fn check(has_deadline: bool, run: &Run<'_>) -> Verdict {
     let allowed = run.terms.settle + run.terms.recovery;
-    match judge(run, allowed) {
+    let allowed_since = |time| {
+        if has_deadline {
+            allowed
+        } else {
+            allowed.max(run.execution.phases.end.saturating_sub(time))
+        }
+    };
+    match judge(run, &allowed_since) {
         Verdict::Invalid(_) if run.were_clients_late(allowed) => {
             Verdict::Unknown(format!("the cluster did not serve in time, but {OVERLOADED}"))
         }
@@ -35,19 +43,22 @@ fn check(run: &Run<'_>) -> Verdict {
     }
 }
 
-fn judge(run: &Run<'_>, allowed: Nanos) -> Verdict {
+fn judge(run: &Run<'_>, allowed_since: &dyn Fn(Nanos) -> Nanos) -> Verdict {
     let phases = run.execution.phases;
     let Some(healed) = phases.healed else {
         // A cluster that never served at all, although it had the time, does not recover either.
         return match phases.ready {
-            None if phases.end >= run.terms.recovery => failed(run, Nanos::ZERO, allowed),
+            None if phases.end >= run.terms.recovery => {
+                failed(run, Nanos::ZERO, allowed_since(Nanos::ZERO))
+            }
             Some(_) | None => Verdict::Unknown("the faults never ended".to_owned()),
         };
     };
+    let allowed = allowed_since(healed);
     let deadline = healed + allowed;
     match phases.recovered {
         Some(recovered) if recovered <= deadline => {
-            compared(run, healed).unwrap_or_else(|| drilled(run, recovered, allowed))
+            compared(run, healed).unwrap_or_else(|| drilled(run, recovered, allowed_since))
         }
         None if phases.end < deadline => {
             Verdict::Unknown("the run ended before the time to recover was over".to_owned())
@@ -127,12 +138,13 @@ fn request(run: &Run<'_>, node: NodeId, probe: &Probe) -> Option<Exchange> {
 }
 
 /// Judges the drill. Only its deaths come after the recovery.
-fn drilled(run: &Run<'_>, recovered: Nanos, allowed: Nanos) -> Verdict {
+fn drilled(run: &Run<'_>, recovered: Nanos, allowed_since: &dyn Fn(Nanos) -> Nanos) -> Verdict {
     let (phases, faults) = (run.execution.phases, &run.execution.faults);
     let deaths: Vec<&FaultRecord> = faults.iter().filter(|it| it.attempted >= recovered).collect();
     let Some(last) = deaths.last().filter(|_| phases.drilled.is_none()) else {
         return Verdict::Valid;
     };
+    let allowed = allowed_since(last.attempted);
     let deadline = last.attempted + allowed;
     if phases.end < deadline {
         return Verdict::Unknown("the run ended during the drill".to_owned());

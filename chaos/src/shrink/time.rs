@@ -69,17 +69,23 @@ pub(super) fn hurried(plan: &Plan, failed: &Failed, violated: Option<Property>) 
     let healed = failed.execution.phases.healed.unwrap_or_default();
     let needed = failed.evidence.time.map_or(plan.recovery, |seen| seen.saturating_sub(healed));
     let recovery = needed * 2 + LEAST_RECOVERY;
-    if violated.is_none_or(|it| it.definition().timed) || recovery >= plan.recovery {
+    if violated.is_none_or(|it| it.definition().timed)
+        || (recovery >= plan.recovery && plan.baseline.overtime.is_none())
+    {
         return plan.clone();
     }
     let checks = plan.checks.iter().copied().filter(|it| !it.definition().timed).collect();
-    let baseline = Baseline { startup: Nanos::ZERO, ..plan.baseline.clone() };
+    let baseline = Baseline { startup: Nanos::ZERO, overtime: None, ..plan.baseline.clone() };
     Plan { recovery, checks, baseline, ..plan.clone() }
 }
 
 /// Undoes [`hurried`].
 pub(super) fn unhurried(plan: &Plan, original: &Plan) -> Plan {
-    let baseline = Baseline { startup: original.baseline.startup, ..plan.baseline.clone() };
+    let baseline = Baseline {
+        startup: original.baseline.startup,
+        overtime: original.baseline.overtime,
+        ..plan.baseline.clone()
+    };
     Plan { baseline, recovery: original.recovery, checks: original.checks.clone(), ..plan.clone() }
 }
 

@@ -1,7 +1,8 @@
 //! Decides what the baseline of a plan has.
 
 use super::Workload;
-use crate::plan::{Baseline, Plan, Property};
+use crate::notation::Spanned;
+use crate::plan::{Baseline, Overtime, Plan, Property, TargetPlan};
 use chaos_node::behaviour::Api;
 use chaos_node::{Nanos, Operation, Rng, is_compare_and_set};
 
@@ -10,8 +11,12 @@ const VALUES_PER_OPERATION: u64 = 4;
 
 pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
     let startup = workload.startup.unwrap_or_default();
+    // Without a property that has a time limit, no verdict depends on the wait.
+    let is_timed =
+        plan.checks.iter().any(|check| check.definition().timed) || !workload.templates.is_empty();
+    let overtime = if is_timed { workload.overtime } else { None };
     if !workload.is_external || plan.target.is_clientless() {
-        return Baseline { startup, ..Baseline::default() };
+        return Baseline { startup, overtime, ..Baseline::default() };
     }
     let has_faults = !workload.faults.is_empty() || !plan.script.is_empty();
     let compares = has_faults && plan.checks.contains(&Property::RECOVERY);
@@ -26,7 +31,19 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
         values_above: (planned as u64 * VALUES_PER_OPERATION + 1).next_multiple_of(1000),
         startup,
         observe: Nanos::ZERO,
+        overtime,
     }
+}
+
+/// Built-in targets have no overtime, because chaos sets their timeouts. Nor has a workload that expects a missed deadline.
+pub(super) fn overtime(
+    target: &TargetPlan,
+    expect: Option<&Spanned<Property>>,
+    has_deadline: bool,
+) -> Option<Overtime> {
+    let is_expected = expect.is_some_and(|property| property.value.definition().timed);
+    (target.server.is_some() && !target.is_test() && !is_expected)
+        .then_some(Overtime { limit: Overtime::LIMIT, has_deadline })
 }
 
 /// The operations of clients, and the final read. Where a write may use up what clients are to compete for, half of the

@@ -3,13 +3,13 @@
 //! [`File`] declares the keys. Its documentation is the documentation of the format: `chaos schema`
 //! prints it. [`Loader`] checks the values and puts defaults for missing keys.
 
-use super::checks;
 use super::defaults::Defaults;
 use super::possible::known_model;
 use super::script::{self, Steps};
 use super::target::{TargetFile, TargetReader};
 use super::variants::VariantFile;
 use super::{Choices, Mix, Sampling, Workload};
+use super::{baseline, checks};
 use crate::faults::{self, DefaultFaults, FaultFile, Source, upgrade};
 use crate::notation::units::{OneOf, Rate, Time};
 use crate::notation::{Diagnostic, Document, LinksFile, Location, Spanned, Tree};
@@ -94,7 +94,9 @@ pub(super) struct File {
     /// The operation that reads a key at the end, and shows that the cluster serves: the target's own
     /// by default.
     read: Option<Spanned<String>>,
-    /// How soon after the last fault the cluster must serve again: 3s by default, and 30s with containers.
+    /// How soon after the last fault the cluster must serve again. Without this key, your own servers and containers
+    /// have no deadline: chaos waits for up to 6 minutes, and reports the time. Other targets, and the defaults that
+    /// derive from this key, use 3s, or 30s with containers.
     recovery: Option<Time>,
     /// Whether nodes die one after the other at the end of a run, until only a majority is left. The
     /// cluster must serve again within `recovery` after each death. So a node that no longer takes
@@ -243,6 +245,7 @@ impl Loader<'_> {
             read,
             recovery,
             startup: raw.recovery.is_none().then_some(Nanos::ZERO),
+            overtime: baseline::overtime(&target, raw.expect.as_ref(), raw.recovery.is_some()),
             is_external: subject.system().is_some(),
             requested: raw.checks.unwrap_or_default(),
             settle: raw.settle.map_or(default_settle(read, &checks, recovery), |Time(nanos)| nanos),

@@ -31,7 +31,7 @@ pub use variants::Variant;
 use crate::diagnostic::Diagnostic;
 use crate::faults::Source;
 use crate::network::LinkParams;
-use crate::plan::{Invariant, LoggedCrashes, Property, Refusals, TargetPlan, Timeouts};
+use crate::plan::{Invariant, LoggedCrashes, Overtime, Property, Refusals, TargetPlan, Timeouts};
 use crate::targets::OptionValues;
 use chaos_node::{Nanos, Operation, Profile};
 use script::Part;
@@ -92,6 +92,7 @@ pub struct Workload {
     /// The longest start that a health check allows, unless the file states `recovery`. The caller finds it, because
     /// images have health checks, too.
     pub startup: Option<Nanos>,
+    pub overtime: Option<Overtime>,
     /// Whether its nodes are programs that were not written for chaos.
     pub is_external: bool,
     /// How long after the last fault elections may go on.

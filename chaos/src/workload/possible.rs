@@ -51,6 +51,7 @@ impl Plan {
             ("settle", self.settle),
             ("baseline.startup", self.baseline.startup),
             ("baseline.observe", self.baseline.observe),
+            ("baseline.overtime.limit", self.baseline.overtime.map_or(Nanos::ZERO, |it| it.limit)),
         ];
         if let Some((name, time)) = times.into_iter().find(|(_, time)| *time > LONGEST) {
             return Err(format!("{name}: expected at most {LONGEST}, found {time}"));

@@ -9,8 +9,10 @@ pub mod troubles;
 
 pub use kind::{Storage, WorldKind};
 
+use crate::driver::Overdue;
 use crate::plan::Plan;
 use chaos_property::Execution;
+use std::sync::Arc;
 
 /// Executes plans.
 pub trait World: Sync {
@@ -68,6 +70,12 @@ pub trait Batch: Sync {
 
     /// Whether an execution is no longer needed. A world asks often while it executes the plan.
     fn is_cancelled(&self, number: usize) -> bool;
+
+    /// Whether a run in overtime should go on. Only real time is costly enough that its world asks, and it does so often.
+    /// It drops the plan when the run is over.
+    fn keeps_waiting(&self, _plan: &Arc<Plan>, _overdue: Overdue) -> bool {
+        true
+    }
 
     /// Receives an execution, unless it was cancelled. May take long: others go on meanwhile.
     fn ended(&self, number: usize, plan: Plan, execution: Execution);

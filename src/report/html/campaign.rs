@@ -10,7 +10,7 @@ use crate::record::{
 };
 use crate::report::folder::PAGE;
 use crate::report::regressions::REGRESSIONS;
-use crate::report::words;
+use crate::report::{recoveries, words};
 use chaos::diagnostic::Severity;
 use chaos::text;
 use chaos_node::Nanos;
@@ -37,6 +37,13 @@ pub fn index_page(end: &CampaignEnd) -> String {
         (properties(end))
         (workloads(end))
         (faults(end))
+        @if let Some(table) = recoveries::table(end) {
+            section #recovery {
+                h2 { "Time to recover" }
+                p { "From the end of a fault until the system was seen to serve again, in valid runs." }
+                div.wide { (table) }
+            }
+        }
         (own_tests(end))
         (regressions(end))
         (violations(end, true))

@@ -6,7 +6,7 @@ use crate::record::{
     CampaignEnd, Cluster, Expectation, FaultCounts, NotReproduced, OperationCounts, Recurrence,
     RunRecord, ShrunkRun, Spans, Status, Tally, TotalCosts, WorkloadStart,
 };
-use crate::report::{checks, search, words};
+use crate::report::{checks, recoveries, search, words};
 use chaos::diagnostic::Severity;
 use chaos::notes::ServiceKind;
 use chaos::text;
@@ -19,6 +19,8 @@ use std::path::Path;
 
 /// Kinds of failure that are shown; the page of the campaign has all.
 const SHOWN: usize = 8;
+/// Times to recover that are shown without `verbose`.
+const SLOWEST: usize = 3;
 /// With fewer runs it means little that they did not reach a mark.
 const ENOUGH_RUNS: u64 = 100;
 /// Longer sentences continue on the next line.
@@ -50,6 +52,11 @@ pub(super) fn summary(end: &CampaignEnd, verbose: bool, paint: Paint) -> String 
     checked(&mut out, end, verbose);
     for (label, text) in [("sweep", search::sweep(end)), ("reached", search::reached(end))] {
         out.extend(text.map(|text| format!("{label:<9}{text}\n")));
+    }
+    let shown_recoveries = if verbose { usize::MAX } else { SLOWEST };
+    for (index, recovery) in recoveries::all(end).iter().take(shown_recoveries).enumerate() {
+        let _ =
+            writeln!(out, "{:<9}{}", if index == 0 { "recovery" } else { "" }, recovery.line(end));
     }
     costs(&mut out, &end.runs.costs);
     let _ = writeln!(out, "report   chaos open {}", shown(&end.start.out));

@@ -70,14 +70,14 @@ fn the_port_of_a_helper_does_not_stand_for_the_service() {
 }
 
 #[test(slow, needs(Kernel, Program(BUSYBOX)))]
-fn a_restart_may_take_as_long_as_the_health_check_allows() {
-    // Neither part suffices alone.
-    for (retries, code) in [(4, 0), (2, 1)] {
-        let check = format!(
-            "healthcheck: {{ test: pidof httpd, start_period: 20s, interval: 5s, retries: {retries} }}"
-        );
-        second_start("sleep 33", &check).run(RESTART, "--exact").code(code);
-    }
+fn a_restart_may_take_minutes_unless_recovery_is_stated() {
+    let project = second_start("sleep 70", "healthcheck: { test: pidof httpd, interval: 5s }");
+    let late = project.run(RESTART, "--exact").code(0);
+    assert!(
+        late.words().contains("served again 1 min 1") && late.out.contains("\nservers "),
+        "{late}"
+    );
+    project.run(&format!("{RESTART}\nrecovery: 9s"), "--exact").code(1);
 }
 
 #[test(slow, needs(Kernel, Program(BUSYBOX)))]

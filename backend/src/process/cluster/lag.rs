@@ -7,6 +7,7 @@ use chaos_node::Nanos;
 
 pub(super) struct Lag {
     longest: Nanos,
+    is_frozen: bool,
     waits: Waits,
     /// The time between two samples of the waits.
     interval: Nanos,
@@ -20,7 +21,7 @@ impl Lag {
         let interval = Nanos::from_millis(if forks { 250 } else { 100 });
         let waits = Waits::every(interval);
         let waits = if forks { waits } else { waits.of_main_threads() };
-        Lag { longest: Nanos::ZERO, waits, interval, next_sample: Nanos::ZERO }
+        Lag { longest: Nanos::ZERO, is_frozen: false, waits, interval, next_sample: Nanos::ZERO }
     }
 
     pub(super) fn longest(&self) -> Nanos {
@@ -28,7 +29,14 @@ impl Lag {
     }
 
     pub(super) fn record(&mut self, delay: Nanos) {
-        self.longest = self.longest.max(delay);
+        if !self.is_frozen {
+            self.longest = self.longest.max(delay);
+        }
+    }
+
+    /// Later delays do not count. Minutes of overtime have some on any machine, and they explain no failure that long.
+    pub(super) fn freeze(&mut self) {
+        self.is_frozen = true;
     }
 
     /// Records how late frames were and how long nodes waited for a CPU.

@@ -11,7 +11,7 @@
 //! | `guest`, `console` | boots and runs in two steps, for exact runs; a shell in a paused cluster |
 //! | `phases` | the boot, the run, and what follows the faults |
 //! | `state` | the `Cluster`, which holds the parts below and passes events to them |
-//! | `services`, `commands`, `faults`, `lag`, `surroundings` | parts that own their state, and do not know each other |
+//! | `services`, `commands`, `faults`, `lag`, `overtime`, `surroundings` | parts that own their state, and do not know each other |
 //! | `nodes` | processes, logs, disks and names |
 //! | `context` | the site, timers, output and the trace |
 
@@ -22,6 +22,7 @@ mod faults;
 mod guest;
 mod lag;
 mod nodes;
+mod overtime;
 mod phases;
 mod services;
 mod state;
@@ -29,6 +30,7 @@ mod surroundings;
 
 pub use console::{Activity, Console, Keys, Question, Screen, Size, Stdin};
 pub use guest::{Guest, Outcome};
+pub use overtime::Overtime;
 pub use phases::checkpoints::Change;
 
 use crate::process::Arenas;
@@ -37,6 +39,7 @@ use chaos::plan::{ClusterSpec, Plan};
 use chaos::world::WorldKind;
 use chaos_property::{Execution, given_up};
 use phases::{boot, run};
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -48,6 +51,17 @@ pub async fn execute(
     launcher: Arc<dyn Launcher>,
     limit: Option<Duration>,
 ) -> Execution {
+    execute_with(plan, arenas, launcher, limit, Rc::default()).await
+}
+
+/// The same for a caller that may cancel the overtime.
+pub(super) async fn execute_with(
+    plan: &Plan,
+    arenas: &Arenas,
+    launcher: Arc<dyn Launcher>,
+    limit: Option<Duration>,
+    overtime: Rc<Overtime>,
+) -> Execution {
     let spec = ClusterSpec::of(plan);
     let arena = match arenas.acquire_with(spec.links(), launcher.fixed_addresses(&spec)) {
         Ok(arena) => arena,
@@ -56,6 +70,7 @@ pub async fn execute(
         }
     };
     let (mut cluster, prepared) = boot::prepare(spec, arena, launcher, WorldKind::Processes);
+    cluster.overtime = overtime;
     let mut driver = None;
     let work = async {
         prepared?;

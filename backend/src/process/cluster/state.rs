@@ -5,19 +5,23 @@ use super::context::{Context, Event, Input, News, Source, TICK, Timer};
 use super::faults::{Faults, Restart};
 use super::lag::Lag;
 use super::nodes::{self, Ended, Exited, Node, Nodes};
+use super::overtime::Overtime;
 use super::services::Services;
 use super::surroundings::Surroundings;
 use crate::process::launcher::{Launcher, Site};
 use chaos::diagnostic::Diagnostic;
+use chaos::driver::{Deadline, Overdue};
 use chaos::faults::Order;
 use chaos::notes::Note;
 use chaos::plan::PlannedFault;
+use chaos::probe::Stage;
 use chaos_node::{Nanos, NodeId, Observation};
 use std::io;
 use std::pin::pin;
+use std::rc::Rc;
 use std::sync::Arc;
 
-/// Replaces [`TICK`] while the fault `idle` lasts.
+/// Replaces [`TICK`] while the fault `idle` lasts, and in the overtime of an exact run.
 const IDLE_TICK: Nanos = Nanos::from_secs(1);
 
 pub struct Cluster {
@@ -27,6 +31,7 @@ pub struct Cluster {
     pub(super) commands: Commands,
     pub(super) faults: Faults,
     pub(super) lag: Lag,
+    pub(super) overtime: Rc<Overtime>,
     /// Last, so that they outlive the nodes.
     pub(super) surroundings: Surroundings,
 }
@@ -41,6 +46,7 @@ impl Cluster {
             commands: Commands::default(),
             faults: Faults::default(),
             lag: Lag::new(&context),
+            overtime: Rc::default(),
             surroundings: Surroundings::default(),
             context,
             nodes,
@@ -69,6 +75,26 @@ impl Cluster {
 
     pub(super) fn diagnose(&mut self, diagnostic: Diagnostic) {
         self.note(NodeId(1), Note::Diagnostic(diagnostic).observation());
+    }
+
+    /// Records whether the run is in overtime.
+    pub(super) fn set_overdue(&mut self, overdue: Option<Overdue>) {
+        let before = self.overtime.report(overdue).map(|it| it.stage);
+        if let Some(Overdue { stage, .. }) = overdue
+            && before != Some(stage)
+        {
+            self.note(NodeId(1), Note::Overdue(stage).observation());
+            self.lag.freeze();
+        }
+    }
+
+    /// Until when a stage waits that has not recovered yet.
+    pub(super) fn wait_limit(&mut self, stage: Stage, deadline: Deadline) -> Nanos {
+        if self.overtime.is_cancelled() || self.has_crashed() {
+            return deadline.usual;
+        }
+        self.set_overdue(deadline.overdue(stage, self.now()));
+        deadline.last()
     }
 
     /// Waits for one event and handles it. It can be cancelled. An error ends the run.
@@ -125,7 +151,9 @@ impl Cluster {
         let site = &self.context.site;
         // A test that hangs for minutes of virtual time must cost little.
         let is_patient = site.spec.target.is_test() && site.world.is_deterministic();
-        let tick = if at + IDLE_TICK < self.faults.idle_until() { IDLE_TICK } else { TICK };
+        let is_overdue = site.world.is_deterministic() && self.overtime.overdue().is_some();
+        let tick =
+            if is_overdue || at + IDLE_TICK < self.faults.idle_until() { IDLE_TICK } else { TICK };
         self.context.after(if is_patient { TICK.max(at / 32) } else { tick }, Timer::Tick);
         self.measure();
         let Cluster { context, nodes, services, commands, faults, .. } = self;

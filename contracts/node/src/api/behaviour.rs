@@ -192,6 +192,11 @@ pub trait Workflow {
     fn drain(&mut self, _turn: &mut Turn<'_>) -> Step {
         Step::Done
     }
+
+    /// Whether the drain has ended although accepted work is not done. Then it may be started again, with more time.
+    fn has_pending_work(&self) -> bool {
+        false
+    }
 }
 
 /// What a client does next.

@@ -60,6 +60,8 @@ struct Consumers {
     busy: BTreeMap<usize, Task>,
     /// Clients that may hold a message that they will not finish.
     holders: BTreeSet<usize>,
+    /// How many dequeues may have removed a message that nobody received.
+    doubts: usize,
     drain: Option<Drain>,
 }
 
@@ -152,7 +154,13 @@ impl Workflow for Consumers {
     }
 
     fn resume(&mut self, turn: &mut Turn<'_>, outcome: Outcome<'_>) -> Step {
-        match (self.busy.remove(&turn.client), outcome) {
+        let task = self.busy.remove(&turn.client);
+        if matches!((&task, outcome), (Some(Task::Taking { .. }), Outcome::Unknown))
+            && !self.acknowledges
+        {
+            self.doubts += 1;
+        }
+        match (task, outcome) {
             (Some(Task::Producing(message)), Outcome::Ok { .. })
                 if !self.finished.contains(&message) =>
             {
@@ -182,6 +190,10 @@ impl Workflow for Consumers {
             self.give_back(turn);
         }
         self.drain.take().map_or(Step::Done, |drain| self.continue_drain(turn, drain))
+    }
+
+    fn has_pending_work(&self) -> bool {
+        self.owed.len() > self.doubts
     }
 
     fn drains(&self) -> bool {

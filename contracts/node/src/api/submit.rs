@@ -31,10 +31,12 @@ pub(super) const APIS: &[Api] = &[Api {
     ..Api::new(SUBMIT, &[("submit", Returns::Nothing), ("confirm", Returns::Whether)])
 }];
 
-/// How often the drain asks for submissions that are not done.
-const POLL: Nanos = Nanos::from_millis(200);
-/// After so many that are not done, most rounds end. Asking for a whole backlog would keep the service from working it off.
-const MISSES: usize = 20;
+/// The pause between two rounds is this fraction of the drain's time so far, within these bounds.
+const FRACTION: u64 = 8;
+const PAUSES: (Nanos, Nanos) = (Nanos::from_millis(200), Nanos::from_secs(10));
+/// Most rounds end after a few submissions that are not done, because asking for a whole backlog would keep the service
+/// from working it off. That number doubles while nothing gets done, so that lost ones hide no others.
+const MISSES: (usize, usize) = (2, 20);
 
 /// Gives each `confirm` a submission that was acknowledged.
 #[derive(Default)]
@@ -53,6 +55,8 @@ struct Drain {
     round: VecDeque<Op>,
     undone: Vec<Op>,
     round_began: Nanos,
+    began: Nanos,
+    misses: usize,
     /// Whether the round asks for all, as the first does and any that may be the last.
     is_complete: bool,
     /// When a submission was last found done.
@@ -73,18 +77,24 @@ impl Submissions {
 impl Drain {
     /// It ends when all are done, or after a round that began when none had become done for the time to recover.
     fn step(&mut self, turn: &Turn<'_>) -> Step {
-        if !self.is_complete && self.undone.len() >= MISSES {
+        if !self.is_complete && self.undone.len() >= self.misses {
             self.undone.extend(self.round.drain(..));
         }
         if let Some(confirm) = self.round.front() {
             return Step::Send(confirm.clone(), Route::Prefer(self.node));
-        } else if self.undone.is_empty() || self.round_began >= self.progress + turn.recovery {
+        } else if self.undone.is_empty()
+            || (self.is_complete && self.round_began >= self.progress + turn.recovery)
+        {
             return Step::Done;
         }
         self.round = std::mem::take(&mut self.undone).into();
-        (self.node, self.round_began) = (NodeId(self.node.0 % turn.nodes + 1), turn.now + POLL);
+        let has_progressed = self.progress >= self.round_began;
+        self.misses = if has_progressed { MISSES.0 } else { (self.misses * 2).min(MISSES.1) };
+        let left = (self.progress + turn.recovery).saturating_sub(turn.now);
+        let pause = ((turn.now - self.began) / FRACTION).min(left).clamp(PAUSES.0, PAUSES.1);
+        (self.node, self.round_began) = (NodeId(self.node.0 % turn.nodes + 1), turn.now + pause);
         self.is_complete = self.round_began >= self.progress + turn.recovery;
-        Step::Wait(POLL)
+        Step::Wait(pause)
     }
 }
 
@@ -111,14 +121,21 @@ impl Workflow for Submissions {
         drain.step(turn)
     }
 
+    fn has_pending_work(&self) -> bool {
+        self.drain.as_ref().is_some_and(|drain| !drain.undone.is_empty())
+    }
+
     fn drains(&self) -> bool {
         true
     }
 
     fn drain(&mut self, turn: &mut Turn<'_>) -> Step {
+        let pending = self.drain.take().map_or_else(|| self.acknowledged.clone(), |it| it.undone);
         let drain = self.drain.insert(Drain {
             node: NodeId(1),
-            round: self.acknowledged.clone().into(),
+            round: pending.into(),
+            began: turn.now,
+            misses: MISSES.0,
             undone: Vec::new(),
             round_began: turn.now,
             is_complete: true,
@@ -167,7 +184,7 @@ mod tests {
     #[test]
     fn a_backlog_is_not_asked_for_in_every_round() {
         let (done, requests) = drain(|number| Some(Nanos::from_millis(100 * number)));
-        assert!(done == 500 && requests < 7000, "{done} in {requests} requests");
+        assert!(done == 500 && requests < 1200, "{done} in {requests} requests");
     }
 
     #[test]

@@ -4,13 +4,17 @@ use crate::process::cluster::nodes::{STEADY, Service};
 use crate::process::cluster::services::inspect::{POLL, service};
 use crate::process::cluster::state::Cluster;
 use chaos::check::{HEALTHY, UNHEALTHY};
+use chaos::driver::Deadline;
 use chaos::probe::{Samples, Stage, lost};
 use chaos_node::{Nanos, NodeId, Observation};
 use std::collections::BTreeSet;
 use tokio::time::sleep;
 
+/// With longer pauses, the traffic of a worker would not count as sustained.
+const LONGEST_POLL: Nanos = Nanos::from_secs(2);
+
 /// Waits until all nodes stay healthy, one has crashed, or the time is over. Notes the health of each.
-pub(super) async fn recover(cluster: &mut Cluster, deadline: Nanos) -> Result<(), String> {
+pub(super) async fn recover(cluster: &mut Cluster, mut deadline: Deadline) -> Result<(), String> {
     if cluster.nodes.iter().any(|node| node.service.is_none()) {
         return Ok(());
     }
@@ -19,7 +23,7 @@ pub(super) async fn recover(cluster: &mut Cluster, deadline: Nanos) -> Result<()
     let before: Vec<_> =
         cluster.nodes.iter().flat_map(|node| service(node).baseline.samples(node.id)).collect();
     // The final reads may have taken all the time.
-    let deadline = deadline.max(healthy_since + STEADY);
+    deadline.usual = deadline.usual.max(healthy_since + STEADY);
     // A check that passed during the faults says nothing.
     cluster.services.await_health(healthy_since);
     cluster.services.sample_activity(&cluster.nodes, true, cluster.now());
@@ -28,13 +32,21 @@ pub(super) async fn recover(cluster: &mut Cluster, deadline: Nanos) -> Result<()
         cluster.services.sample_activity(&cluster.nodes, false, now);
         let after: Vec<_> =
             cluster.nodes.iter().flat_map(|node| cluster.services.samples(node, now)).collect();
-        if !lost(&before, &after).is_empty() {
+        let is_over = if lost(&before, &after).is_empty() {
+            cluster.set_overdue(None);
+            now >= healthy_since + STEADY
+        } else {
             healthy_since = now;
-        }
-        if cluster.has_crashed() || now >= healthy_since + STEADY || healthy_since > deadline {
+            now > cluster.wait_limit(Stage::Services, deadline)
+        };
+        if is_over || cluster.has_crashed() {
             break after;
         }
-        cluster.until(sleep(POLL.into()), |_| false).await?;
+        let pause =
+            cluster.overtime.overdue().map_or(POLL, |it| it.pause().clamp(POLL, LONGEST_POLL));
+        // The samples must be good for the whole steady time, of which a long pause is no part.
+        healthy_since += pause - POLL;
+        cluster.until(sleep(pause.into()), |_| false).await?;
     };
     let mut unfinished = BTreeSet::new();
     if cluster.has_crashed() {

@@ -9,6 +9,7 @@ use crate::process::cluster::faults::watch_points;
 use crate::process::cluster::nodes::affects_syncs;
 use crate::process::cluster::state::Cluster;
 use chaos::client::Attempt;
+use chaos::diagnostic::Diagnostic;
 use chaos::driver::{Alarm, Booted, Command, Driver, Event, Task};
 use chaos::notes::{Exchange, Note};
 use chaos::plan::template::{CommandKind, Template};
@@ -54,7 +55,7 @@ pub async fn run<'p>(
     driver: &mut Option<Driver<'p>>,
 ) -> Result<(), String> {
     let reads = served.read_time * plan.last_reads().len() as u64;
-    if reads > plan.recovery && plan.checks.contains(&Property::RECOVERY) {
+    if reads > plan.recovery && plan.has_deadline() && plan.checks.contains(&Property::RECOVERY) {
         let (recovery, enough) = (plan.recovery, reads.as_millis().div_ceil(1_000) * 2);
         return Err(format!(
             "even without faults, reading all keys takes longer than `recovery` ({recovery}): try `recovery: {enough}s`"
@@ -82,6 +83,10 @@ pub async fn run<'p>(
         has_slow_reads: !habits.is_light,
     };
     let driver = driver.insert(Driver::new(plan, &booted));
+    // The verdict is certain by then, and a better explanation is not worth minutes of real time.
+    if plan.has_deadline() && !cluster.context.site.world.is_deterministic() {
+        driver.end_overtime();
+    }
     let checkpoints = match source {
         Some(source) => {
             Some(Checkpoints { source, alarm: checkpoints::Alarm::new().map_err(no_checkpoint)? })
@@ -91,7 +96,18 @@ pub async fn run<'p>(
     Run { cluster, driver, checkpoints, template, transports, tasks: JoinSet::new() }
         .drive()
         .await?;
-    for task in driver.last_tasks() {
+    last_tasks(cluster, plan, driver.last_tasks(), listening).await
+}
+
+/// `listening` is the number of listeners before the faults.
+async fn last_tasks(
+    cluster: &mut Cluster,
+    plan: &Plan,
+    tasks: Vec<Task>,
+    listening: usize,
+) -> Result<(), String> {
+    for task in tasks {
+        cluster.set_overdue(None);
         match task {
             Task::Interrupt => template::interrupt(cluster).await?,
             Task::AwaitHealth(deadline) => {
@@ -101,6 +117,11 @@ pub async fn run<'p>(
             Task::Run(kind) => template::run(cluster, plan, kind).await?,
             Task::Suite(deadline) => suite::repeat(cluster, plan, deadline).await?,
         }
+    }
+    if let Some(overtime) = plan.baseline.overtime
+        && cluster.overtime.is_cancelled()
+    {
+        cluster.diagnose(Diagnostic::WaitShortened { limit: overtime.limit });
     }
     Ok(())
 }
@@ -174,7 +195,12 @@ impl Run<'_, '_> {
         loop {
             self.pass_news()?;
             self.pass(Event::Poll(self.cluster.context.recorder.sent()))?;
-            if self.driver.is_idle() || self.driver.is_over(self.cluster.now()) {
+            if self.cluster.overtime.is_cancelled() {
+                self.driver.end_overtime();
+            }
+            let now = self.cluster.now();
+            self.cluster.set_overdue(self.driver.overdue(now));
+            if self.driver.is_idle() || self.driver.is_over(now) {
                 return Ok(Pause::Done);
             } else if self.cluster.context.events.has_news() {
                 continue;

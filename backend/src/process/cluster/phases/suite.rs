@@ -7,6 +7,7 @@ use super::template;
 use crate::process::cluster::commands::{Finished, SuiteBaseline};
 use crate::process::cluster::state::Cluster;
 use chaos::diagnostic::Diagnostic;
+use chaos::driver::Deadline;
 use chaos::notes::{CommandResult, Note, SuiteFailure, SuiteResult, TestOutcome};
 use chaos::plan::Plan;
 use chaos::plan::template::{CommandKind, TestCommand};
@@ -18,6 +19,7 @@ use tokio::time::sleep;
 /// Faults reach all tests of a suite that takes less.
 const SLOW: Nanos = Nanos::from_secs(4);
 const FIRST_PAUSE: Nanos = Nanos::from_millis(500);
+const LONGEST_PAUSE: Nanos = Nanos::from_secs(32);
 
 /// The error says why the suite can show nothing.
 pub(super) async fn record(cluster: &mut Cluster, command: &TestCommand) -> Result<(), String> {
@@ -67,7 +69,7 @@ pub(super) async fn start_early(cluster: &mut Cluster, plan: &Plan) -> Result<()
 pub(super) async fn repeat(
     cluster: &mut Cluster,
     plan: &Plan,
-    deadline: Nanos,
+    deadline: Deadline,
 ) -> Result<(), String> {
     let Some(template) = &plan.template else { return Ok(()) };
     let Some(command) = template.of_kind(CommandKind::Suite) else { return Ok(()) };
@@ -75,7 +77,8 @@ pub(super) async fn repeat(
     let (began, mut pause) = (cluster.now(), FIRST_PAUSE);
     // That crash is the finding.
     while command.node.is_none_or(|node| !cluster.node(node).is_over()) {
-        let is_last = cluster.has_crashed() || (pause > FIRST_PAUSE && cluster.now() >= deadline);
+        let is_last = cluster.has_crashed()
+            || (pause > FIRST_PAUSE && cluster.now() >= cluster.wait_limit(Stage::Suite, deadline));
         let (started, connected) = (cluster.now(), connections(cluster, command));
         let finished = template::execute(cluster, command, &template.env).await?;
         let (before, after) = (required(baseline(cluster), node), sampled(&finished, node));
@@ -95,10 +98,15 @@ pub(super) async fn repeat(
             note(cluster, node, finished, &samples);
             break;
         }
-        cluster
-            .until(sleep(pause.min(deadline.saturating_sub(cluster.now())).into()), |_| false)
-            .await?;
-        pause = pause * 2;
+        // One execution begins when the usual time is over.
+        let limit = if cluster.now() < deadline.usual {
+            deadline.usual
+        } else {
+            cluster.wait_limit(Stage::Suite, deadline)
+        };
+        let time = pause.min(limit.saturating_sub(cluster.now()));
+        cluster.until(sleep(time.into()), |cluster| cluster.overtime.is_cancelled()).await?;
+        pause = (pause * 2).min(LONGEST_PAUSE);
     }
     Ok(())
 }

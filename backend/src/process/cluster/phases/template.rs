@@ -5,9 +5,11 @@ use crate::process::cluster::context::TICK;
 use crate::process::cluster::nodes::Node;
 use crate::process::cluster::state::Cluster;
 use crate::process::sockets::listeners;
+use chaos::driver::Deadline;
 use chaos::notes::{CommandEnd, CommandResult, Note};
 use chaos::plan::Plan;
 use chaos::plan::template::{CommandKind, TestCommand};
+use chaos::probe::Stage;
 use chaos_node::{Nanos, NodeId};
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -75,10 +77,13 @@ pub(super) fn listening(cluster: &Cluster) -> usize {
 pub(super) async fn await_listeners(
     cluster: &mut Cluster,
     count: usize,
-    deadline: Nanos,
+    deadline: Deadline,
 ) -> Result<(), String> {
-    while listening(cluster) < count && cluster.now() < deadline {
-        cluster.until(sleep(TICK.into()), |_| false).await?;
+    while listening(cluster) < count
+        && cluster.now() < cluster.wait_limit(Stage::Services, deadline)
+    {
+        let pause = cluster.overtime.overdue().map_or(TICK, |overdue| overdue.pause());
+        cluster.until(sleep(pause.into()), |_| false).await?;
     }
     Ok(())
 }

@@ -1,0 +1,31 @@
+//! What a run in overtime and its world tell each other. Both are on one thread.
+
+use chaos::driver::Overdue;
+use std::cell::Cell;
+
+#[derive(Default)]
+pub struct Overtime {
+    overdue: Cell<Option<Overdue>>,
+    is_cancelled: Cell<bool>,
+}
+
+impl Overtime {
+    /// What the run waits for now.
+    pub fn overdue(&self) -> Option<Overdue> {
+        self.overdue.get()
+    }
+
+    /// Returns what it has waited for until now.
+    pub(super) fn report(&self, overdue: Option<Overdue>) -> Option<Overdue> {
+        self.overdue.replace(overdue)
+    }
+
+    /// Lets the run end as if it had no overtime.
+    pub fn cancel(&self) {
+        self.is_cancelled.set(true);
+    }
+
+    pub(super) fn is_cancelled(&self) -> bool {
+        self.is_cancelled.get()
+    }
+}

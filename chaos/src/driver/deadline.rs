@@ -1,0 +1,88 @@
+//! How long a run waits for its cluster to recover.
+//!
+//! Each [`Stage`] has a usual time, which follows from `recovery`. A plan with [overtime](crate::plan::Overtime) then
+//! keeps waiting, with growing pauses. So a cluster that recovers promptly is treated alike with and without it.
+
+use super::{Driver, Phase};
+use crate::probe::Stage;
+use chaos_node::Nanos;
+
+/// In overtime a pause is this fraction of the wait so far, which is also the error of a time to recover.
+const FRACTION: u64 = 10;
+const LONGEST_PAUSE: Nanos = Nanos::from_secs(10);
+
+/// The times of a wait.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Deadline {
+    /// When the last fault ended.
+    pub since: Nanos,
+    pub usual: Nanos,
+    /// The length of the whole wait with overtime, or 0.
+    overtime: Nanos,
+}
+
+/// A run that is in overtime.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Overdue {
+    pub stage: Stage,
+    pub waited: Nanos,
+}
+
+impl Deadline {
+    pub fn last(self) -> Nanos {
+        self.usual.max(self.since + self.overtime)
+    }
+
+    pub fn overdue(self, stage: Stage, now: Nanos) -> Option<Overdue> {
+        (self.usual < now && now <= self.last())
+            .then(|| Overdue { stage, waited: now - self.since })
+    }
+}
+
+impl Overdue {
+    /// The time between two attempts.
+    pub fn pause(self) -> Nanos {
+        (self.waited / FRACTION).min(LONGEST_PAUSE)
+    }
+}
+
+impl Driver<'_> {
+    /// What the run waits for, if it is in overtime.
+    pub fn overdue(&self, now: Nanos) -> Option<Overdue> {
+        match self.phase {
+            Phase::Recovery { deadline, .. } => self.deadline(deadline).overdue(Stage::Reads, now),
+            Phase::Comparison { deadline } => {
+                self.deadline(deadline).overdue(Stage::Operations, now)
+            }
+            Phase::Drain { is_overdue: true } if self.overtime > Nanos::ZERO => {
+                Some(Overdue { stage: Stage::Drain, waited: now - self.disturbed })
+            }
+            _ => None,
+        }
+    }
+
+    /// From now on only the usual times apply.
+    pub fn end_overtime(&mut self) {
+        self.overtime = Nanos::ZERO;
+    }
+
+    #[inline]
+    pub(super) fn deadline(&self, usual: Nanos) -> Deadline {
+        let overtime = if self.plan.has_deadline() { Nanos::ZERO } else { self.overtime };
+        Deadline { since: self.disturbed, usual, overtime }
+    }
+
+    /// The least time between two attempts of the reader.
+    pub(super) fn backoff(&self) -> Nanos {
+        self.overdue(self.now).map_or(Nanos::ZERO, Overdue::pause)
+    }
+
+    /// How long the drain waits without progress.
+    pub(super) fn drain_timeout(&self) -> Nanos {
+        if self.phase == (Phase::Drain { is_overdue: true }) {
+            self.overtime
+        } else {
+            self.plan.recovery
+        }
+    }
+}
