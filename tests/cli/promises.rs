@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-const VERSIONS: [&str; 3] = ["cf0f6e1", "210cc40", "d423be8d"];
+const VERSIONS: [&str; 4] = ["cf0f6e1", "210cc40", "d423be8d", "fb16be2d"];
 /// Those that saved runs of real processes.
 const LATER_VERSIONS: [&str; 2] = ["210cc40", "d423be8d"];
 
