@@ -14,6 +14,12 @@ use chaos_checker::Budget;
 use chaos_property::Execution;
 use std::collections::BTreeSet;
 
+/// What makes the `recovery` of a run unknown.
+pub(super) struct Doubt {
+    pub(super) reason: String,
+    pub(super) diagnostic: Option<Diagnostic>,
+}
+
 impl Runs<'_> {
     /// The refusal that would violate `recovery`, and so needs a control before the run has a verdict.
     pub(super) fn refusal(&self, plan: &Plan, execution: &Execution) -> Option<Diagnostic> {
@@ -25,17 +31,27 @@ impl Runs<'_> {
         control::refusal(execution)
     }
 
-    /// That refusal, if the same load causes it without faults.
+    /// Why that refusal is not blamed on the faults, if it is not.
     pub(super) fn refusal_without_faults(
         &self,
         plan: &Plan,
         execution: &Execution,
-    ) -> Option<Diagnostic> {
+    ) -> Option<Doubt> {
         let refusal = self.refusal(plan, execution)?;
         let duration = plan.duration.min(execution.phases.healed? - execution.phases.ready?);
         let control =
             Plan { duration, checks: vec![Property::RECOVERY], ..control::without_faults(plan) };
-        control::refusal(&self.execute(&control)?).filter(|same| *same == refusal)
+        let control = self.execute(&control)?;
+        if control::refusal(&control).as_ref() == Some(&refusal) {
+            let reason =
+                "an operation was refused after the faults, but also in a control without them";
+            return Some(Doubt { reason: reason.to_owned(), diagnostic: Some(refusal) });
+        }
+        let reason = format!(
+            "an operation was refused after the faults, and its control is inconclusive: {}",
+            control.trouble?
+        );
+        Some(Doubt { reason, diagnostic: None })
     }
 }
 

@@ -569,7 +569,8 @@ impl CampaignStart {
         Order {
             workloads: self.workloads.len(),
             runs: options.runs.map(NonZeroU64::get).or((!unlimited).then_some(1)),
-            sequential: options.sequential,
+            // Without a number of runs, the second workload would never begin.
+            sequential: options.sequential && options.runs.is_some(),
             first,
             shard: options.shard.unwrap_or(Shard::WHOLE),
             done,

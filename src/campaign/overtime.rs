@@ -2,7 +2,8 @@
 //!
 //! The question is settled once for each kind of wait: a workload and a [`Stage`]. While the first such run waits, its
 //! plan is also executed in virtual time, if this machine has exact runs. Once either has waited in vain for the whole
-//! time, runs of that kind stop waiting early. No run is repeated or discarded, so a rare failure is never lost.
+//! time, that plan is violated. Other plans of that kind stop waiting early, and are unknown: they may only be slow.
+//! No run is repeated or discarded, so a rare failure is never lost.
 
 use super::WorldNeeds;
 use super::options::WorldOptions;
@@ -40,8 +41,8 @@ pub(super) struct RealTime<'t> {
 struct Kind {
     /// The longest that ended with a recovery.
     longest: Nanos,
-    /// Whether one has lasted for the whole time.
-    is_hopeless: bool,
+    /// The fingerprints of the plans that have waited for the whole time.
+    hopeless: BTreeSet<String>,
     /// The ids of the plans that were given to exact runs, and whether one is still there.
     tried: BTreeSet<u64>,
     is_trying: bool,
@@ -59,7 +60,7 @@ impl Kind {
     fn decide(&mut self, id: u64, waited: Nanos) -> Decision {
         if waited < self.longest * 2 {
             Decision::Wait
-        } else if self.is_hopeless {
+        } else if !self.hopeless.is_empty() {
             Decision::Stop
         } else if !self.is_trying && self.tried.insert(id) {
             self.is_trying = true;
@@ -86,9 +87,7 @@ impl<'t> RealTime<'t> {
             return;
         };
         let Some((_, stage)) = Note::overdue(execution).last() else { return };
-        let was_shortened =
-            Note::diagnostics(execution).any(|it| matches!(it, Diagnostic::WaitShortened { .. }));
-        if was_shortened || execution.trouble.is_some() {
+        if was_shortened(execution) || execution.trouble.is_some() {
             return;
         }
         let waited = execution.phases.end.saturating_sub(healed);
@@ -97,9 +96,20 @@ impl<'t> RealTime<'t> {
             || matches!(stage, Stage::Reads | Stage::Drain) && !misses_time_limit(plan, execution);
         let is_in_vain = waited >= overtime.limit && !has_succeeded();
         self.with_kind(plan, stage, |kind| match is_in_vain {
-            true => kind.is_hopeless = true,
+            true => _ = kind.hopeless.insert(plan.fingerprint()),
             false => kind.longest = kind.longest.max(waited),
         });
+    }
+
+    /// Whether a run would be blamed although its plan never got the whole time.
+    fn is_undecided(&self, plan: &Plan, execution: &Execution) -> bool {
+        if plan.has_deadline() || !was_shortened(execution) {
+            return false;
+        }
+        let is_settled = |(_, stage)| {
+            self.with_kind(plan, stage, |kind| kind.hopeless.contains(&plan.fingerprint()))
+        };
+        !Note::overdue(execution).any(is_settled) && misses_time_limit(plan, execution)
     }
 
     /// Executes a plan in virtual time, as long as its run in real time lasts.
@@ -123,6 +133,10 @@ impl<'t> RealTime<'t> {
             self.learn(plan, &found.execution);
         }
     }
+}
+
+fn was_shortened(execution: &Execution) -> bool {
+    Note::diagnostics(execution).any(|it| matches!(it, Diagnostic::WaitShortened { .. }))
 }
 
 impl World for RealTime<'_> {
@@ -193,8 +207,12 @@ impl Batch for Watched<'_, '_> {
         decision != Decision::Stop
     }
 
-    fn ended(&self, number: usize, plan: Plan, execution: Execution) {
+    fn ended(&self, number: usize, plan: Plan, mut execution: Execution) {
         self.world.learn(&plan, &execution);
+        if self.world.is_undecided(&plan, &execution) {
+            let reason = "it had not recovered yet, like another run that never did, so chaos stopped waiting";
+            execution.trouble.get_or_insert(reason.to_owned());
+        }
         self.batch.ended(number, plan, execution);
     }
 }
@@ -214,7 +232,11 @@ mod tests {
 
     #[test]
     fn a_hopeless_kind_still_gets_the_time_of_its_late_recoveries() {
-        let mut kind = Kind { is_hopeless: true, longest: Nanos::from_secs(20), ..Kind::default() };
+        let mut kind = Kind {
+            hopeless: [String::new()].into(),
+            longest: Nanos::from_secs(20),
+            ..Kind::default()
+        };
         assert_eq!([39, 40].map(|waited| kind.decide(1, Nanos::from_secs(waited))), [Wait, Stop]);
     }
 }

@@ -1,5 +1,6 @@
 //! The runs of a campaign, from the next plan to the saved record.
 
+use super::controls::Doubt;
 use super::coverage::{coverage, reached, services};
 use super::jobs::States;
 use super::logged_error::logged_error;
@@ -148,8 +149,8 @@ impl Batch for Runs<'_> {
         held.sort_by_key(|(plan, _)| plan.id());
         for (plan, execution) in held {
             if let Some((plan, execution)) = self.without_jobs(plan, execution) {
-                let refusal = self.refusal_without_faults(&plan, &execution);
-                self.finish(&plan, execution, refusal);
+                let doubt = self.refusal_without_faults(&plan, &execution);
+                self.finish(&plan, execution, doubt);
             }
         }
         true
@@ -171,18 +172,16 @@ impl Batch for Runs<'_> {
 }
 
 impl Runs<'_> {
-    /// Checks a run, saves it and reports it. A refusal that its control has shown too is no violation.
-    fn finish(&self, plan: &Plan, execution: Execution, refusal: Option<Diagnostic>) {
+    /// Checks a run, saves it and reports it.
+    fn finish(&self, plan: &Plan, execution: Execution, doubt: Option<Doubt>) {
         let began = Instant::now();
         let expired = || began.elapsed() > CHECK_TIMEOUT || self.is_stopped();
         let budget = Budget { expired: &expired, ..Budget::default() };
         let timeline = Timeline::of(&execution);
         let mut outcomes = check_timeline(plan, &execution, &timeline, &budget);
-        if refusal.is_some()
+        if let Some(Doubt { reason, .. }) = &doubt
             && let Some(outcome) = outcomes.iter_mut().find(|it| it.property == Property::RECOVERY)
         {
-            let reason =
-                "an operation was refused after the faults, but also in a control without them";
             (outcome.verdict, outcome.checked) = (Verdict::Unknown(reason.to_owned()), Some(0));
         }
         let coverage = coverage(&execution, &timeline);
@@ -199,7 +198,7 @@ impl Runs<'_> {
             if saves { self.world.record_unless(plan, execution, &stop) } else { execution };
         let world = &self.campaign.options.world;
         let (mut run, unsaved) = self.campaign.save(plan, &execution, outcomes, folder, world);
-        run.diagnostics.extend(refusal);
+        run.diagnostics.extend(doubt.and_then(|it| it.diagnostic));
         let turn = self.campaign.start.turn(&plan.workload, plan.id());
         let is_parent = status == Status::Valid && lock(&self.planner).observes(turn);
         let feedback = if is_parent { feedback(plan, &execution) } else { Vec::new() };

@@ -6,7 +6,7 @@ use std::fs;
 
 const SET: &str = "api: set, client: { http: { add: POST /, read: GET / } }";
 const JOBS: &str = "client: { http: { submit: POST /, confirm: 'GET /${value}' } }";
-const RESTART: &str = "clients: 1\nrate: 20/s\nsteps: [wait: 1s, kill: { nodes: [shop] }, wait: 100ms, start: { nodes: [shop] }]";
+const RESTART: &str = "clients: 1\nrate: 8/s\nsteps: [wait: 1s, kill: { nodes: [shop] }, wait: 100ms, start: { nodes: [shop] }]";
 
 fn home(quirk: &str, client: &str, keys: &str) -> Home {
     let roles = format!("roles: [{{ name: shop, run: python3 -S sluggish.py {quirk} }}]");
@@ -63,21 +63,23 @@ fn late_work_is_not_lost_work() {
 
 #[test(slow, needs(Kernel, Python))]
 fn a_refusal_is_blamed_on_a_fault_only_after_a_control() {
-    let full = run("full 6", SET, "").code(2);
+    let full = run("full 3", SET, "").code(2);
     assert!(
         codes(&full)[0] == "unknown refused-without-faults"
             && full.out.contains("`refused: [422]`"),
         "{full}"
     );
-    run("full 6", &SET.replace("http:", "refused: [422], http:"), "").code(0);
+    run("full 3", &SET.replace("http:", "refused: [422], http:"), "").code(0);
     run("refuses 9999", SET, "").code(1);
 }
 
-/// A busy machine makes the run unknown instead of violated.
+/// A busy machine makes the first run unknown instead of violated.
 #[test(slow, needs(Namespaces, Kernel, Python))]
 fn in_real_time_an_exact_run_settles_that_waiting_is_in_vain() {
     let home = home("reads 9999", SET, "timeouts: { attempt: 3s, operation: 3s }");
-    let ended = home.chaos(&["run", "w.yaml", "--seed=1", "--no-shrink", "--format=json"]);
+    let ended =
+        home.chaos(&["run", "w.yaml", "-n2", "-j1", "--seed=1", "--no-shrink", "--format=json"]);
+    assert_eq!(home.runs("reports")[1]["status"], "unknown", "its own plan has not had the time");
     assert_eq!(ended.json()["runs"]["valid"], 0, "{ended}");
     assert!(codes(&ended).contains(&"note wait-shortened".to_owned()), "{ended}");
 }

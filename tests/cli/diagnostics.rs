@@ -66,6 +66,7 @@ fn an_expected_violation_ends_only_its_own_workload() {
     home.write("sound.yaml", "target: raft\nnodes: 3");
     run(&home, "w.yaml broken.yaml --sim -n 100 --fail-fast --sequential").code(1);
     run(&home, "w.yaml --sim --until-fail").code(0);
+    run(&home, "w.yaml broken.yaml --sim --until-fail --sequential").code(1);
     let report =
         run(&home, "w.yaml sound.yaml --sim -n 30 --fail-fast --format json").code(0).json();
     assert_eq!(report["workloads"][0]["runs"]["invalid"], 1);

@@ -3,7 +3,7 @@
 use super::{Alarm, Command, Driver, Phase};
 use crate::client::{Completion, Session, Todo};
 use crate::plan::template::TestCommand;
-use crate::plan::{OPEN_ENDED, PlannedOperation, Timeouts};
+use crate::plan::{OPEN_ENDED, PlannedOperation, Property, Timeouts};
 use chaos_checker::EventType;
 use chaos_node::behaviour::{Outcome, Route, Step, Turn, Workflow, is_idempotent};
 use chaos_node::{Nanos, NodeId, Value};
@@ -288,6 +288,7 @@ impl<'a> Driver<'a> {
             }
             Phase::Drain { is_overdue: false }
                 if self.overtime > Nanos::ZERO
+                    && self.plan.checks.iter().any(|it| Property::OF_DRAIN.contains(it))
                     && self.workflow.as_ref().is_some_and(|it| it.has_pending_work()) =>
             {
                 self.drain(true);

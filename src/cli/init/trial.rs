@@ -86,6 +86,8 @@ impl Trials<'_> {
         let keys = workload.as_object_mut().context("the workload is no map")?;
         keys.retain(|key, _| !["steps", "calm", "variants", "expect"].contains(&key.as_str()));
         keys.extend([("faults".to_owned(), json!([])), ("duration".to_owned(), json!("1s"))]);
+        // A wrong guess must not cost minutes.
+        keys.entry("recovery").or_insert(json!("30s"));
         fs::write(&file, workload.to_string())?;
         let mut command = Command::new(env::current_exe()?);
         command.arg("run").arg(file).args(["--seed", "1", "--no-shrink", "--format", "json"]);

@@ -62,6 +62,8 @@ struct Consumers {
     holders: BTreeSet<usize>,
     /// How many dequeues may have removed a message that nobody received.
     doubts: usize,
+    /// How many drains have begun.
+    drains: u32,
     drain: Option<Drain>,
 }
 
@@ -77,6 +79,8 @@ struct Drain {
     /// When a message last arrived.
     progress: Nanos,
     redeliveries: u32,
+    /// How many more rounds may follow without a pause. A queue may return one message for ever.
+    eager_rounds: usize,
 }
 
 struct Round {
@@ -137,8 +141,10 @@ impl Consumers {
         if (is_empty && self.owed.is_empty()) || began >= drain.progress + turn.recovery {
             return Step::Done;
         }
+        drain.eager_rounds = drain.eager_rounds.saturating_sub(usize::from(!is_empty));
+        let pauses = is_empty || drain.eager_rounds == 0;
         self.drain = Some(Drain { round: Round::at(NodeId(node.0 % turn.nodes + 1)), ..drain });
-        Step::Wait(if is_empty { POLL } else { Nanos::ZERO })
+        Step::Wait(if pauses { POLL } else { Nanos::ZERO })
     }
 }
 
@@ -201,9 +207,18 @@ impl Workflow for Consumers {
     }
 
     fn drain(&mut self, turn: &mut Turn<'_>) -> Step {
+        // Only a drain that is started again lasts for minutes.
+        let eager_rounds =
+            if self.drains == 0 { usize::MAX } else { 2 * (self.owed.len() + self.finished.len()) };
+        self.drains += 1;
         self.continue_drain(
             turn,
-            Drain { round: Round::at(NodeId(1)), progress: turn.now, redeliveries: 0 },
+            Drain {
+                round: Round::at(NodeId(1)),
+                progress: turn.now,
+                redeliveries: 0,
+                eager_rounds,
+            },
         )
     }
 }
