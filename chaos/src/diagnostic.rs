@@ -247,6 +247,11 @@ diagnostics! {
     => ("some runs stopped waiting early, because the same kind of failure lasted for all {} in another execution", span(*limit)),
     fix: "With `--exact`, every run gets the whole time";
 
+    /// A test of `chaos test` passed in no exact run. The guest has its own kernel, clock and environment, and no network.
+    Note "always-fails" AlwaysFails { tests: Vec<String> }
+    => ("{} failed in every run, so the cause may be the guest of exact runs", if tests.is_empty() { "the command".to_owned() } else { quoted(tests, '`') }),
+    fix: "To find out, run `chaos test --real-time -n 1 -- COMMAND`, and the command by itself";
+
     /// The machine is busy, so the campaign starts fewer clusters at once.
     Note "throttled" Throttled { detail: String }
     => ("{detail}"),

@@ -109,7 +109,14 @@ impl MachineOptions {
             || (!plan.target.has_user_files()
                 && machine.ordinary_start == Date::UNNAMED.next_noon());
         let dates_from = (!is_implied).then_some(machine.ordinary_start);
-        MachineOptions { vary_first: !machine.is_ordinary(), dates_from, ..self.clone() }
+        let mut options =
+            MachineOptions { vary_first: !machine.is_ordinary(), dates_from, ..self.clone() };
+        // It has shared the date of the first run.
+        let sampled = Machine::varied(plan, machine.ordinary_start).start;
+        if options.vary_first && self.date.is_none() && sampled != machine.start {
+            options.no_vary.push(Dimension::Clock);
+        }
+        options
     }
 }
 

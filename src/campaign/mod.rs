@@ -55,7 +55,7 @@ use crate::report::{
     GitHub, IndexPage, Journal, Json, JunitFile, RunsFile, Terminal, begun, is_running,
 };
 use anyhow::{Context, anyhow};
-use chaos::plan::{Plan, Property, TargetPlan};
+use chaos::plan::{Boot, Plan, Property, TargetPlan};
 use chaos::search;
 use chaos::shrink::{Interrupt, Trials};
 use chaos::targets::Targets;
@@ -93,6 +93,8 @@ pub struct Campaign {
     folders: RunFolders,
     /// Whether it is a shard of `--on`, whose controls the whole campaign runs.
     is_job: bool,
+    /// By workload, how many of its first exact runs share a boot, if that was measured.
+    sharers: BTreeMap<usize, u64>,
 }
 
 /// Where plans come from.
@@ -263,7 +265,17 @@ impl Campaign {
         let (keep, several) = (options.keep, start.workloads.len() > 1);
         let folders =
             RunFolders { keep, several, chosen: Mutex::default(), logged_errors: 0.into() };
-        Campaign { options, source, files, start, order, resumed: None, folders, is_job: false }
+        Campaign {
+            options,
+            source,
+            files,
+            start,
+            order,
+            resumed: None,
+            folders,
+            is_job: false,
+            sharers: BTreeMap::new(),
+        }
     }
 
     /// Runs the campaign until it is over or interrupted. The last report is optional.
@@ -290,6 +302,7 @@ impl Campaign {
         }
         match self.options.engine.engine(&self.start.out) {
             None => {
+                self.measure_boots(&*world, &interrupt);
                 results = self.execute(
                     &*world,
                     targets,
@@ -321,6 +334,28 @@ impl Campaign {
         Ok(results.finish())
     }
 
+    /// Every shard measures the boot of the campaign's first seed, so all decide alike. A protocol that chaos hosts boots
+    /// at once, and all runs of a test share one boot anyway.
+    fn measure_boots(&mut self, world: &dyn World, interrupt: &Interrupt) {
+        let Source::Workloads(workloads) = &self.source else { return };
+        if !self.options.world.exact || self.order.runs == Some(1) {
+            return;
+        }
+        for (index, workload) in workloads.iter().enumerate() {
+            if workload.is_external && !workload.target.is_test() {
+                let first =
+                    self.options.world.assign_boot(draw::plan(workload, self.start.seed), 0);
+                let work = world.boot_work(&first, &|| interrupt.is_set());
+                self.sharers.extend(work.map(|work| (index, Boot::sharers(work))));
+            }
+        }
+    }
+
+    fn assign_boot(&self, plan: Plan, turn: Turn) -> Plan {
+        let sharers = self.sharers.get(&turn.workload).copied().unwrap_or(1);
+        self.options.world.assign_shared_boot(plan, turn.number, sharers)
+    }
+
     /// Executes the runs on this machine.
     fn execute<'a>(
         &'a self,
@@ -342,6 +377,7 @@ impl Campaign {
             idle: Mutex::new(Some(0)),
             held: Mutex::default(),
             watched: Mutex::default(),
+            repeated: Mutex::default(),
             targets,
             results: Mutex::new(results),
         };
@@ -453,7 +489,7 @@ impl Campaign {
                         .machine
                         .restore(plan.with_saved_boot(saved.boot), saved.machine.as_deref()),
                     Some(_) => plan,
-                    None => self.options.world.assign_boot(plan, turn.number),
+                    None => self.assign_boot(plan, turn),
                 }
             }
             Source::Plan(plan) => Plan::clone(plan),

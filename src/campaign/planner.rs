@@ -101,11 +101,7 @@ impl<'a> Planner<'a> {
         let slot = (!self.is_saved(turn)).then(|| self.slot(turn))?;
         let plan = self.searches[turn.workload].propose(slot)?;
         // A child has the boot and the machine of its parent.
-        Some(if plan.boot.is_some() {
-            plan
-        } else {
-            self.campaign.options.world.assign_boot(plan, turn.number)
-        })
+        Some(if plan.boot.is_some() { plan } else { self.campaign.assign_boot(plan, turn) })
     }
 
     /// Hands out no more runs of this workload. Another one must remain, because the turns may have no end.

@@ -15,8 +15,8 @@ use crate::record::{
 use crate::report;
 use crate::sync::lock;
 use chaos::check::{
-    Costs, Outcome, Property, Verdict, Violation, before_drill, check_timeline, diagnostics,
-    foremost, noticed, recoveries,
+    Costs, Outcome, Property, Verdict, Violation, ViolationKind, before_drill, check_timeline,
+    diagnostics, foremost, noticed, recoveries,
 };
 use chaos::diagnostic::Diagnostic;
 use chaos::notes::{Note, SuiteResult};
@@ -58,6 +58,8 @@ pub(super) struct Runs<'a> {
     pub(super) held: Mutex<Vec<(Plan, Execution)>>,
     /// By workload, its containers after a long time without faults.
     pub(super) watched: Mutex<BTreeMap<String, States>>,
+    /// By workload and kind of failure, the lowest id of a run that was executed twice.
+    pub(super) repeated: Mutex<BTreeMap<(String, Option<ViolationKind>), u64>>,
 }
 
 impl Runs<'_> {
@@ -172,6 +174,21 @@ impl Batch for Runs<'_> {
 }
 
 impl Runs<'_> {
+    /// The execution as it is saved. A second one verifies the first run of each kind, which reports show, and all runs
+    /// with `--keep`.
+    fn recorded(&self, plan: &Plan, execution: Execution, outcomes: &[Outcome]) -> Execution {
+        let kind = (plan.workload.clone(), foremost(outcomes).map(Violation::kind));
+        let first = *lock(&self.repeated)
+            .entry(kind)
+            .and_modify(|id| *id = plan.id().min(*id))
+            .or_insert(plan.id());
+        let stop = || self.interrupt.is_set();
+        match first == plan.id() || self.campaign.options.keep {
+            true => self.world.record_unless(plan, execution, &stop),
+            false => self.world.record_once(plan, execution, &stop),
+        }
+    }
+
     /// Checks a run, saves it and reports it.
     fn finish(&self, plan: &Plan, execution: Execution, doubt: Option<Doubt>) {
         let began = Instant::now();
@@ -193,9 +210,7 @@ impl Runs<'_> {
         let logged_error = logged_error(plan, &execution);
         let folder = self.campaign.folders.choose(plan, status, logged_error.is_some());
         let saves = status == Status::Invalid || folder.is_some();
-        let stop = || self.interrupt.is_set();
-        let execution =
-            if saves { self.world.record_unless(plan, execution, &stop) } else { execution };
+        let execution = if saves { self.recorded(plan, execution, &outcomes) } else { execution };
         let world = &self.campaign.options.world;
         let (mut run, unsaved) = self.campaign.save(plan, &execution, outcomes, folder, world);
         run.diagnostics.extend(doubt.and_then(|it| it.diagnostic));
@@ -356,7 +371,7 @@ impl Campaign {
             what: file.map_or(Path::new(""), PathBuf::as_path),
             mutant: self.options.mutant.as_deref(),
             seed,
-            boot: boot.filter(|boot| *boot != plan.boot_in_campaign(0)),
+            boot: boot.filter(|boot| *boot != plan.boot_in_campaign(0, 1)),
             machine: seed.map(|_| world.machine.of_replay(plan)).as_ref(),
             node_args: &self.options.node_args,
             world,

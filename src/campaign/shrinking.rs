@@ -65,10 +65,10 @@ impl Campaign {
         {
             let replays = Some(shrink::measure(&plan, &kind, world, targets, deadline));
             let found = Shrunk { replays, ..again.shrunk };
-            return self.smaller(run, &plan, found, (&*again.world, &again.options));
+            return self.smaller(run, &plan, found, (&*again.world, &again.options), interrupt);
         }
         let found = shrink::shrink(&plan, &kind, world, targets, deadline, progress);
-        self.smaller(run, &plan, found, (world, &self.options.world))
+        self.smaller(run, &plan, found, (world, &self.options.world), interrupt)
     }
 
     /// Saves the smaller case of a run, which was found in this world.
@@ -78,6 +78,7 @@ impl Campaign {
         plan: &Plan,
         found: Shrunk,
         (world, options): (&dyn World, &WorldOptions),
+        interrupt: &Interrupt,
     ) -> (ShrunkRun, Option<io::Error>) {
         let RunRecord { workload, seed, kind, folder, replay, focus, .. } = run;
         let size = Size::of(&found.plan);
@@ -112,7 +113,7 @@ impl Campaign {
             summary: summary.unwrap_or_default(),
             ..shrunk
         };
-        let execution = world.record(&found.plan, execution);
+        let execution = world.record_unless(&found.plan, execution, &|| interrupt.is_set());
         let shrunk = ShrunkRun { exact: execution.exact.as_ref().map(is_alike), ..shrunk };
         let name = focus.as_ref().map_or(SHRUNK.to_owned(), |test| {
             format!("{SHRUNK}-{:08x}", fnv1a(test.as_bytes()) as u32)

@@ -166,7 +166,7 @@ impl Hunt<'_> {
         row.shrinking = began.elapsed().into();
         let Some(execution) = found.execution else { return Ok(()) };
         let replay = ReplayCommand::of_folder(Path::new(&folder), &self.args.world).to_string();
-        save(&found.plan, execution, self.world, &folder, &replay)?;
+        save(&found.plan, execution, self.world, &folder, &replay, &deadline)?;
         row.shrunk = Some(Size::of(&found.plan));
         row.replay = Some(replay);
         Ok(())

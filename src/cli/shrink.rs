@@ -82,7 +82,7 @@ pub(super) fn shrink(
     let replay = ReplayCommand::of_folder(&out, &args.world).to_string();
     let outcomes =
         keeper.as_ref().map_or(Vec::new(), |_| check(&found.plan, &execution, &Budget::default()));
-    let summary = save(&found.plan, execution, world, &out, &replay)?;
+    let summary = save(&found.plan, execution, world, &out, &replay, &deadline)?;
     if let Some(((file, workload), violation)) = keeper.zip(foremost(&outcomes)) {
         let path = keep_regression(&found.plan, violation, world.kind(), (file, &workload))?;
         complain(&format!("saved it in {}", path.display()));
@@ -188,8 +188,9 @@ pub(super) fn save(
     world: &dyn World,
     folder: &Path,
     replay: &str,
+    deadline: &Deadline,
 ) -> Result<String, Failure> {
-    let execution = &world.record(plan, execution);
+    let execution = &world.record_unless(plan, execution, &|| deadline.is_interrupted());
     let outcomes = check(plan, execution, &Budget::default());
     let run = Run { plan, execution, outcomes: &outcomes, replay, world: world.name() };
     folder::write(folder, &run).unavailable()?;

@@ -4,6 +4,7 @@ use super::run::{OperationCounts, RunRecord};
 use super::start::{CampaignStart, Regression, WorkloadStart};
 use super::totals::{Part, Runs};
 use chaos::diagnostic::{Diagnostic, Severity};
+use chaos::world::WorldKind;
 use std::cmp::Reverse;
 
 /// Fewer faults may all miss by chance, as when they wait for an election.
@@ -38,7 +39,12 @@ pub(super) fn all<'a>(
         let severity = start.severity(&diagnostic, workload);
         all.push(Reported { diagnostic, severity, workload, example });
     };
-    for diagnostic in start.diagnostics().into_iter().chain(of_cases(start, runs)) {
+    for diagnostic in start
+        .diagnostics()
+        .into_iter()
+        .chain(of_cases(start, runs))
+        .chain(always_failing(start, runs))
+    {
         add(None, diagnostic, None);
     }
     for saved in changed {
@@ -82,6 +88,21 @@ fn of_cases(start: &CampaignStart, runs: &Runs) -> Vec<Diagnostic> {
         });
     }
     all
+}
+
+/// A replay repeats one run, which says nothing about the others.
+fn always_failing(start: &CampaignStart, runs: &Runs) -> Option<Diagnostic> {
+    let is_exact_test = WorldKind::named(&start.world) == WorldKind::Exact
+        && start.workloads.iter().all(|it| it.test);
+    if !is_exact_test || start.repeats.is_some() || runs.tally.valid > 0 || runs.tally.invalid == 0
+    {
+        return None;
+    }
+    let all = runs.cases.tests();
+    let tests: Vec<_> =
+        all.iter().filter(|it| it.failed == runs.tally.invalid).map(|it| it.name.clone()).collect();
+    (!tests.is_empty() || all.iter().all(|it| it.failed == 0))
+        .then_some(Diagnostic::AlwaysFails { tests })
 }
 
 fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnostic> {

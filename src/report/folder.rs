@@ -26,6 +26,7 @@ use chaos::check::{Outcome, foremost};
 use chaos::client::{Clients, by_session};
 use chaos::plan::{PLAN_VERSION, Plan};
 use chaos::story::Run;
+use chaos::world::NOT_REPEATED;
 use chaos::world::WorldKind;
 use chaos_checker::Event;
 use chaos_node::{Nanos, NodeId};
@@ -33,6 +34,7 @@ use chaos_property::{
     Crash, Exactness, Execution, MessageRecord, Messages, NodeRecord, Phases, ScriptEnd, TraceHash,
     Traced, Traffic,
 };
+use chaos_property::{ProgramFile, Repeat};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -68,6 +70,14 @@ impl SavedRun {
     }
 }
 
+/// [`Exactness`], with null for the `repeat` of a run that was executed only once.
+#[derive(Serialize, Deserialize)]
+struct ExactFile {
+    repeat: Option<Repeat>,
+    kernel: String,
+    programs: Vec<ProgramFile>,
+}
+
 /// `verdict.json`
 #[derive(Serialize, Deserialize)]
 struct VerdictFile {
@@ -97,7 +107,7 @@ struct VerdictFile {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     trace_hash: Option<TraceHash>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    exact: Option<Exactness>,
+    exact: Option<ExactFile>,
     node_cpu: Nanos,
     /// In `history.jsonl` the numbers of a client's sessions are that far apart.
     #[serde(default)]
@@ -244,7 +254,10 @@ fn verdict(run: &Run<'_>) -> VerdictFile {
         lost: run.execution.lost,
         reached: run.execution.reached.clone(),
         trace_hash: run.execution.trace_hash,
-        exact: run.execution.exact.clone(),
+        exact: run.execution.exact.clone().map(|Exactness { repeat, kernel, programs }| {
+            let repeat = (!run.execution.reached.contains(NOT_REPEATED)).then_some(repeat);
+            ExactFile { repeat, kernel, programs }
+        }),
         node_cpu: run.execution.node_cpu,
         clients: Some(Clients::of(run.plan).count()),
         nodes: run.execution.nodes.iter().map(line).collect(),
@@ -310,7 +323,11 @@ pub fn read_without_messages(folder: &Path) -> Result<SavedRun, FolderError> {
         lost: verdict.lost,
         reached: verdict.reached,
         trace_hash: verdict.trace_hash,
-        exact: verdict.exact,
+        exact: verdict.exact.map(|ExactFile { repeat, kernel, programs }| Exactness {
+            repeat: repeat.unwrap_or(Repeat::Alike),
+            kernel,
+            programs,
+        }),
         node_cpu: verdict.node_cpu,
     };
     let VerdictFile { outcomes, replay, world, chaos, .. } = verdict;

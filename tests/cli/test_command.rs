@@ -12,7 +12,10 @@ fn reproduces(example: &str, command: &[&str], name: &str) {
     assert!(test.is_some_and(|it| it["passed"] != 0 && it["failed"] != 0), "{ended}");
     let failure = &report["failures"][0];
     assert_eq!(failure["kind"], format!("tests: {name}"), "{ended}");
-    assert_eq!(failure["cause"][0], "fails on an ordinary machine with 4 CPUs, too", "{ended}");
+    assert_eq!(
+        failure["cause"][0], "fails without any variation, in a guest with 4 CPUs",
+        "{ended}"
+    );
     let run =
         home.path().join(report["out"].as_str().unwrap()).join(failure["folder"].as_str().unwrap());
     let again = home.uncached("replay -n 10", &[run.to_str().unwrap()]).code(1);

@@ -11,6 +11,7 @@ use crate::sys::random::reseed;
 use anyhow::Context;
 use chaos::plan::ClusterSpec;
 use chaos::targets::Targets;
+use nix::sys::sysinfo::sysinfo;
 use nix::sys::time::TimeSpec;
 use nix::time::{ClockId, clock_settime};
 use std::time::Duration;
@@ -66,8 +67,10 @@ async fn run(
 ) -> anyhow::Result<Report> {
     let launcher = launcher(&spec.target, targets)?;
     let mut guest = Guest::new(spec, chance.links(), arenas, launcher)?;
+    let idle = work()?;
     if let Some(serves) = guest.boot(pause.0).await? {
-        let booted = Report::Booted(Booted { serves, at: guest.now() });
+        let booted =
+            Report::Booted(Booted { serves, at: guest.now(), work: work()?.saturating_sub(idle) });
         let Run { head, pause, date } = channel.exchange(&booted).context("read the plan")?;
         let chance = Chance::of(head.seed);
         follow(chance)?;
@@ -86,6 +89,15 @@ async fn run(
     }
     let question = channel.exchange(&Report::Paused).context("read the question")?;
     Ok(Report::Screen(converse(channel, &guest, &question)?))
+}
+
+/// The context switches so far, and the pages in use. Each costs the host some tens of microseconds.
+fn work() -> io::Result<u64> {
+    let statistics = fs::read_to_string("/proc/stat")?;
+    let switches: Option<u64> =
+        statistics.lines().find_map(|line| line.strip_prefix("ctxt ")?.parse().ok());
+    let memory = sysinfo()?;
+    Ok(switches.unwrap_or(0) + (memory.ram_total() - memory.ram_unused()) / 4096)
 }
 
 /// Runs the command of a question, and returns its last screen.

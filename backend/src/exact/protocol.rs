@@ -132,4 +132,6 @@ pub(super) struct Booted {
     pub(super) serves: bool,
     /// In the time of the run.
     pub(super) at: Nanos,
+    /// See [`chaos::world::World::boot_work`].
+    pub(super) work: u64,
 }

@@ -11,6 +11,8 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 /// The most snapshots of one workload. A campaign needs one for each size of cluster and kind of disk that its seeds
 /// sample, and as many for second executions. Older ones belong to seeds that it has left behind.
 const MOST_OF_WORKLOAD: usize = 8;
+/// The most boots without a snapshot that are remembered.
+const MOST_SEEN: usize = 256;
 
 /// Runs with equal keys fork from the same snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,6 +61,8 @@ pub(super) struct Snapshots {
 #[derive(Clone, Debug)]
 enum Entry {
     Booting,
+    /// One run has had this boot for itself.
+    Seen,
     Ready(Arc<Snapshot>),
     TooLarge,
 }
@@ -81,10 +85,11 @@ impl Snapshots {
         Snapshots { limit, entries: Mutex::default(), booted: Condvar::new() }
     }
 
-    /// A machine for one run, in the state in which `boot` leaves it.
+    /// A machine for one run, in the state in which `boot` leaves it. Unless it is known to be shared, a boot gets a
+    /// snapshot only when a second run needs it.
     pub(super) fn machine(
         &self,
-        key: &Key,
+        (key, is_shared): (&Key, bool),
         cpu: &mut Cpu,
         watch: &Watch<'_>,
         boot: &dyn Fn() -> Result<(Machine, Booted), Stop>,
@@ -92,7 +97,7 @@ impl Snapshots {
         if self.limit == 0 {
             return boot();
         }
-        let snapshot = match self.find(key, watch)? {
+        let snapshot = match self.find(key, is_shared, watch)? {
             Some(Entry::Ready(snapshot)) => snapshot,
             Some(_) => return boot(),
             None => {
@@ -126,13 +131,26 @@ impl Snapshots {
     }
 
     /// Waits while another thread boots this key. After `None` the caller must boot it.
-    fn find(&self, key: &Key, watch: &Watch<'_>) -> Result<Option<Entry>, Stop> {
+    fn find(&self, key: &Key, is_shared: bool, watch: &Watch<'_>) -> Result<Option<Entry>, Stop> {
         loop {
             let mut entries = self.entries();
             let Some(place) = entries.iter().position(|(known, _)| known == key) else {
-                entries.push((key.clone(), Entry::Booting));
-                return Ok(None);
+                if is_shared {
+                    entries.push((key.clone(), Entry::Booting));
+                    return Ok(None);
+                }
+                let seen: Vec<_> =
+                    (0..entries.len()).filter(|it| matches!(entries[*it].1, Entry::Seen)).collect();
+                if seen.len() >= MOST_SEEN {
+                    entries.remove(seen[0]);
+                }
+                entries.push((key.clone(), Entry::Seen));
+                return Ok(Some(Entry::Seen));
             };
+            if matches!(entries[place].1, Entry::Seen) {
+                entries[place].1 = Entry::Booting;
+                return Ok(None);
+            }
             if !matches!(entries[place].1, Entry::Booting) {
                 entries[place..].rotate_left(1);
                 return Ok(entries.last().map(|(_, entry)| entry.clone()));
@@ -171,8 +189,9 @@ impl Drop for Claim<'_> {
 
 /// The least recently used entry, if there are too many of a workload or they take too much memory.
 fn surplus(entries: &[(Key, Entry)], workload: &str, limit: u64) -> Option<usize> {
-    let is_own =
-        |(key, entry): &(Key, Entry)| key.workload == workload && !matches!(entry, Entry::Booting);
+    let is_own = |(key, entry): &(Key, Entry)| {
+        key.workload == workload && !matches!(entry, Entry::Booting | Entry::Seen)
+    };
     if entries.iter().filter(|entry| is_own(entry)).count() > MOST_OF_WORKLOAD {
         return entries.iter().position(is_own);
     }

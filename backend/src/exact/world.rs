@@ -20,7 +20,7 @@ use crate::process::cluster::{Activity, Keys, Question, Screen};
 use chaos::machine_log::MachineLog;
 use chaos::plan::{self, Boot, BusyLoop, ClusterSpec, Date, Plan, TargetPlan};
 use chaos::story::words::span;
-use chaos::world::{Batch, World, WorldKind};
+use chaos::world::{Batch, NOT_REPEATED, World, WorldKind};
 use chaos_node::Nanos;
 use chaos_property::{Execution, Repeat, given_up};
 use serde_json::value::to_raw_value;
@@ -28,8 +28,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::io;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
+use std::thread::ThreadId;
 use std::time::{Duration, Instant};
 
 /// Executes plans on real processes, each inside a Linux of its own, in virtual time.
@@ -51,6 +53,12 @@ pub struct Exact {
     roots: BTreeMap<String, Root>,
     /// Set by the first run that cannot start, and says why.
     breakdown: OnceLock<String>,
+    /// The workloads whose first runs already share boots.
+    sharing: Mutex<BTreeSet<String>>,
+    /// Whether a run was saved, so that more probably will be. Only then are guests asked for the files that they opened.
+    has_recorded: AtomicBool,
+    /// Those files, while a thread hands the execution to its batch.
+    opened: Mutex<Vec<(ThreadId, BTreeSet<PathBuf>)>>,
 }
 
 /// A machine that waits for a plan.
@@ -64,6 +72,7 @@ struct First {
     execution: Execution,
     /// The plan's time of the snapshot from which it resumed, or 0.
     resumed: Nanos,
+    opened: Option<BTreeSet<PathBuf>>,
 }
 
 impl Exact {
@@ -101,6 +110,9 @@ impl Exact {
             visible,
             roots: BTreeMap::new(),
             breakdown,
+            sharing: Mutex::default(),
+            has_recorded: AtomicBool::new(false),
+            opened: Mutex::default(),
         }
     }
 
@@ -257,11 +269,13 @@ impl Exact {
             }
             let execution =
                 report.and_then(|it| self.executed(it, (plan, loops), &mut machine, watch));
+            let is_wanted = execution.is_ok() && self.has_recorded.load(Ordering::Relaxed);
+            let opened = if is_wanted { machine.exchange(&(), watch).ok() } else { None };
             cpu.recycle(machine);
-            Ok((execution?, resumed))
+            Ok((execution?, (resumed, opened)))
         });
-        let (execution, resumed) = self.explained(plan, ended)?;
-        Some(First { execution, resumed })
+        let (execution, (resumed, opened)) = self.explained(plan, ended)?;
+        Some(First { execution, resumed, opened })
     }
 
     /// Executes a plan from its start, on a boot of its own. Also returns the host files that it opened.
@@ -363,7 +377,11 @@ impl Exact {
                 (machine, Report::Booted(booted)) => Ok((machine, booted)),
                 _ => Err(out_of_turn()),
             };
-            let (machine, booted) = self.snapshots.machine(&key, cpu, watch, &start)?;
+            let is_shared = !is_second
+                && !plan.has_startup_faults()
+                && (plan.target.is_test() || lock(&self.sharing).contains(&plan.workload));
+            let (machine, booted) =
+                self.snapshots.machine((&key, is_shared), cpu, watch, &start)?;
             self.prefixes.trim(self.snapshots.room());
             if booted.serves || boot.seed == plan.seed {
                 return Ok(Started { machine, booted, spec });
@@ -461,7 +479,30 @@ impl Exact {
     }
 
     fn free(&self) -> MutexGuard<'_, Vec<Cpu>> {
-        self.free.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.free)
+    }
+
+    fn take_opened(&self) -> Option<BTreeSet<PathBuf>> {
+        let mut all = lock(&self.opened);
+        let place = all.iter().position(|(id, _)| *id == thread::current().id())?;
+        Some(all.swap_remove(place).1)
+    }
+
+    /// Adds what an execution depends on.
+    fn with_inputs(
+        &self,
+        plan: &Plan,
+        execution: Execution,
+        repeat: Repeat,
+        mut opened: BTreeSet<PathBuf>,
+    ) -> Execution {
+        // The manifest pins these.
+        let root = self.root(&plan.target).and_then(|root| root.path().canonicalize().ok());
+        let is_image = |path: &PathBuf| root.as_ref().is_some_and(|root| path.starts_with(root));
+        opened.retain(|path| !plan.target.is_self_contained() && !is_image(path));
+        self.inventory.keep_build();
+        let exact = self.inventory.record(repeat, &opened);
+        Execution { exact: Some(exact), ..execution }
     }
 
     fn work(&self, first: (usize, Plan), batch: &dyn Batch) {
@@ -472,11 +513,18 @@ impl Exact {
                 if first.resumed > Nanos::ZERO {
                     batch.resumed(number);
                 }
+                lock(&self.opened)
+                    .extend(first.opened.map(|files| (thread::current().id(), files)));
                 batch.ended(number, plan, first.execution);
+                self.take_opened();
             }
             job = if self.breakdown.get().is_some() { None } else { batch.next() };
         }
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn out_of_turn() -> Stop {
@@ -505,6 +553,21 @@ impl World for Exact {
         Plan { boot: Some(Boot::of(&plan)), ..plan }
     }
 
+    fn boot_work(&self, plan: &Plan, stop: &dyn Fn() -> bool) -> Option<u64> {
+        // So the first run finds the snapshot.
+        lock(&self.sharing).insert(plan.workload.clone());
+        let booted = self.on_cpu(stop, |cpu, watch| {
+            let Started { machine, booted, .. } = self.cluster(plan, false, cpu, watch)?;
+            cpu.recycle(machine);
+            Ok(booted)
+        });
+        let work = booted.ok().flatten().filter(|it| it.serves).map(|it| it.work);
+        if work.map_or(1, Boot::sharers) == 1 {
+            lock(&self.sharing).remove(&plan.workload);
+        }
+        work
+    }
+
     fn execute(&self, batch: &dyn Batch) {
         thread::scope(|scope| {
             for _ in 0..self.jobs {
@@ -528,13 +591,22 @@ impl World for Exact {
         if execution.phases.ready.is_none() || is_replaced() {
             return execution;
         }
-        let Some((again, mut opened)) = self.second(plan, stop) else { return execution };
-        // The manifest pins these.
-        let root = self.root(&plan.target).and_then(|root| root.path().canonicalize().ok());
-        let is_image = |path: &PathBuf| root.as_ref().is_some_and(|root| path.starts_with(root));
-        opened.retain(|path| !plan.target.is_self_contained() && !is_image(path));
-        self.inventory.keep_build();
-        let exact = self.inventory.record(Repeat::of(&execution, &again), &opened);
-        Execution { exact: Some(exact), ..execution }
+        let Some((again, opened)) = self.second(plan, stop) else { return execution };
+        self.has_recorded.store(true, Ordering::Relaxed);
+        let repeat = Repeat::of(&execution, &again);
+        self.with_inputs(plan, execution, repeat, opened)
+    }
+
+    fn record_once(
+        &self,
+        plan: &Plan,
+        mut execution: Execution,
+        stop: &dyn Fn() -> bool,
+    ) -> Execution {
+        let Some(opened) = self.take_opened() else {
+            return self.record_unless(plan, execution, stop);
+        };
+        execution.reached.insert(NOT_REPEATED.to_owned());
+        self.with_inputs(plan, execution, Repeat::Alike, opened)
     }
 }

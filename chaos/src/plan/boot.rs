@@ -17,6 +17,9 @@ const BOOTS_PER_DOUBLING: u64 = 10;
 /// until so many runs share one.
 const MOST_SHARED: u64 = 32;
 
+/// From this [work](crate::world::World::boot_work) on, so many runs share a boot from the start of a campaign.
+const SHARING: [(u64, u64); 2] = [(4_000, 4), (30_000, 8)];
+
 /// What decides the boot of a cluster, besides its target, size, network and timeouts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -29,6 +32,11 @@ pub struct Boot {
 }
 
 impl Boot {
+    /// How many of the first runs of a campaign share a boot that takes this work.
+    pub fn sharers(work: u64) -> u64 {
+        SHARING.iter().rfind(|(least, _)| work >= *least).map_or(1, |(_, runs)| *runs)
+    }
+
     /// The boot that a plan names, or else that of its seed. It supports all faults of the plan, even an edited one.
     pub fn of(plan: &Plan) -> Boot {
         let disks = Disks::of(plan);
@@ -60,14 +68,16 @@ impl Plan {
 
     /// The seed of its boot, if it is the run with this number of a campaign, counted from 0.
     ///
-    /// Some bugs need a certain startup, so the first twenty runs have boots of their own. A boot may cost more than a
-    /// run, so later ones share more and more.
-    pub fn boot_in_campaign(&self, number: u64) -> u64 {
+    /// Some bugs need a certain startup, so at first only so many [sharers](Boot::sharers) have the same boot. Later
+    /// runs share more and more.
+    pub fn boot_in_campaign(&self, number: u64, sharers: u64) -> u64 {
         // A test command starts after the boot, so another boot would test nothing new.
         if self.target.is_test() {
             return 0;
+        } else if self.has_startup_faults() {
+            return self.seed;
         }
-        let shared = 1 << (number / BOOTS_PER_DOUBLING).clamp(1, MOST_SHARED).ilog2();
+        let shared = 1 << (number / BOOTS_PER_DOUBLING).clamp(sharers, MOST_SHARED).ilog2();
         self.seed.wrapping_sub(number % shared)
     }
 }
@@ -122,12 +132,21 @@ mod tests {
         let any = plan(1);
         for first in [0, 1, 777, u64::MAX - 5] {
             let boot = |number| {
-                Plan { seed: first.wrapping_add(number), ..any.clone() }.boot_in_campaign(number)
+                Plan { seed: first.wrapping_add(number), ..any.clone() }.boot_in_campaign(number, 1)
             };
             assert!((0..20).all(|number| boot(number) == first.wrapping_add(number)));
             let boots = |runs| (0..runs).map(boot).collect::<BTreeSet<_>>().len();
             assert_eq!([40, 80, 160, 320, 1000].map(boots), [30, 40, 50, 60, 82]);
         }
+    }
+
+    #[test]
+    fn a_costly_boot_is_shared_from_the_first_run_on() {
+        let boots = |work| {
+            let boot = |number| plan(100 + number).boot_in_campaign(number, Boot::sharers(work));
+            (0..10).map(boot).collect::<BTreeSet<_>>().len()
+        };
+        assert_eq!([100, 10_000, 1_000_000].map(boots), [10, 3, 2]);
     }
 
     #[test]

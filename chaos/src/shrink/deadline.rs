@@ -86,7 +86,7 @@ impl Deadline {
         Deadline { end, ..self.clone() }
     }
 
-    pub(super) fn is_interrupted(&self) -> bool {
+    pub fn is_interrupted(&self) -> bool {
         self.interrupt.is_set()
     }
 

@@ -31,7 +31,7 @@ pub fn explanation(plan: &Plan, execution: &Execution) -> Vec<String> {
     let mut lines = match (machine.minimal, machine.is_ordinary()) {
         (true, false) => needs(machine, &log, describe(true), execution.phases.end),
         (true, true) if plan.target.is_test() => {
-            vec![format!("fails on an ordinary machine with {}, too", cpus(machine))]
+            vec![format!("fails without any variation, in a guest with {}", cpus(machine))]
         }
         _ => Vec::new(),
     };

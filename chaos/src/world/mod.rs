@@ -14,6 +14,10 @@ use crate::plan::Plan;
 use chaos_property::Execution;
 use std::sync::Arc;
 
+/// The entry of [`Execution::reached`] which says that an exact run was not executed twice, whatever its `repeat` is.
+/// That type is public, and can get no further variant.
+pub const NOT_REPEATED: &str = "chaos: not repeated";
+
 /// Executes plans.
 pub trait World: Sync {
     fn kind(&self) -> WorldKind;
@@ -46,6 +50,12 @@ pub trait World: Sync {
         plan
     }
 
+    /// Boots the cluster of a plan for later runs, and returns a deterministic measure of what that took. None if runs
+    /// cannot share boots, or if the cluster does not serve.
+    fn boot_work(&self, _plan: &Plan, _stop: &dyn Fn() -> bool) -> Option<u64> {
+        None
+    }
+
     /// Executes the plans of a batch, several at once, and returns when all have ended.
     fn execute(&self, batch: &dyn Batch);
 
@@ -60,6 +70,11 @@ pub trait World: Sync {
         _stop: &dyn Fn() -> bool,
     ) -> Execution {
         self.record(plan, execution)
+    }
+
+    /// The same from within [`Batch::ended`], without a second execution if that would only verify the first.
+    fn record_once(&self, plan: &Plan, execution: Execution, stop: &dyn Fn() -> bool) -> Execution {
+        self.record_unless(plan, execution, stop)
     }
 }
 

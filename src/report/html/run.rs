@@ -11,6 +11,7 @@ use chaos::plan::{Names, Property};
 use chaos::story::Run;
 use chaos::story::{self, Operation, nodes, outages, roles};
 use chaos::text;
+use chaos::world::NOT_REPEATED;
 use chaos_node::{Nanos, NodeId, Role};
 use chaos_property::{FaultRecord, NodeRecord, Repeat, Timeline};
 use maud::{Markup, PreEscaped, html};
@@ -151,7 +152,9 @@ fn header(run: &Run<'_>, violation: Option<&Violation>) -> Markup {
                 p { "Properties that are not violated are unknown: " (text::one_line(trouble)) "." }
             }
             pre.command { code { (text::one_line(run.replay)) } }
-            @if let Some(exact) = &run.execution.exact { p { (repeated(&exact.repeat)) } }
+            @if run.execution.reached.contains(NOT_REPEATED) {
+                p { "This run was executed once. Only the first run of its kind was executed twice." }
+            } @else if let Some(exact) = &run.execution.exact { p { (repeated(&exact.repeat)) } }
             (PreEscaped(LINK))
         }
     }

@@ -181,6 +181,36 @@ fn early_runs_have_their_own_boots_and_a_later_one_is_replayed_on_the_one_that_i
     }
 }
 
+#[test(slow, needs(Kernel, Python))]
+fn a_costly_boot_is_shared_at_once_and_its_runs_replay() {
+    let client = "client: { http: { get: 'GET /${key}', put: 'PUT /${key}' } }";
+    let keys = "nodes: 2\nduration: 200ms\nrate: 30/s\nfaults: []\nchecks: [no-crash]";
+    let home = Home::with(&format!("target: {{ run: python3 quirks.py, {client} }}\n{keys}"));
+    fs::copy(repository("tests/services/quirks.py"), home.path().join("quirks.py")).unwrap();
+    ended(run(&home, "out", "7", "2").arg("-j1")).code(0);
+    let second = home.runs("out").remove(1);
+    assert_eq!(second["boot"], 7);
+    home.shell(&format!("{} --out again", second["replay"].as_str().unwrap())).code(0);
+    assert_eq!(outcomes(&home, "again")[&8], outcomes(&home, "out")[&8]);
+}
+
+#[test(slow, needs(Kernel))]
+fn only_the_first_failure_of_a_kind_is_executed_twice_but_all_record_their_inputs() {
+    let home = Home::new();
+    let ended =
+        home.chaos(&["test", "-n2", "-j1", "--seed=1", "--no-shrink", "--", "false"]).code(1);
+    assert!(
+        ended.words().contains("failed in every run, so the cause may be the guest"),
+        "{ended}"
+    );
+    let runs = [1, 2].map(|seed| home.campaign("reports").join(format!("runs/{seed}")));
+    let [first, second] =
+        runs.each_ref().map(|run| json(&run.join("verdict.json"))["exact"].take());
+    assert!(first["repeat"] == "alike" && second["repeat"].is_null(), "{second}");
+    assert_eq!(first["programs"], second["programs"]);
+    home.chaos(&["replay", runs[1].to_str().unwrap()]).code(1);
+}
+
 #[test(slow, needs(Kernel))]
 fn a_regression_keeps_its_boot() {
     let home = Home::with(&format!("{FORGETFUL}swarm: false"));
