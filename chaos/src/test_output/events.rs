@@ -1,32 +1,91 @@
-//! The JSON lines of the reporters that chaos adds to pytest, Jest, Vitest and Mocha.
+//! What a runner has reported, whatever its format. [`Results`](super::results::Results) folds these events.
 
-use super::Runner;
-use super::results::{Results, seconds};
-use crate::crash_reports::without_colours;
 use crate::notes::TestOutcome;
-use serde::Deserialize;
-use std::collections::BTreeMap;
+use chaos_node::Nanos;
 
-/// Without a name, the start of the runner. Without an outcome, the start of a test.
-#[derive(Deserialize)]
-struct Event {
-    runner: Runner,
-    name: Option<String>,
-    outcome: Option<TestOutcome>,
-    seconds: Option<f64>,
-    message: Option<String>,
+#[derive(Debug)]
+pub(super) enum TestEvent {
+    /// The output is this runner's, but others may still print.
+    Identified,
+    /// All output up to the next summary is this runner's.
+    Banner,
+    Started(String),
+    /// A test no longer runs, and has no result.
+    Paused(String),
+    /// No test runs any more.
+    Idle,
+    /// Of several results of one test, the worst counts.
+    Finished {
+        name: String,
+        outcome: TestOutcome,
+        time: Option<Nanos>,
+    },
+    /// The result of a retry, which replaces the earlier ones.
+    Retried {
+        name: String,
+        outcome: TestOutcome,
+    },
+    /// Why a test failed. The first message counts.
+    Message {
+        name: String,
+        text: String,
+    },
+    /// Replaces the message of a test.
+    Revised {
+        name: String,
+        text: String,
+    },
+    /// The process is dying in this test.
+    Crashed(String),
+    /// The oldest test that still runs has taken too long.
+    TimedOut,
+    /// What a line implies about tests that it does not name.
+    Implied(Evidence),
+    /// The results since the last summary do not show that a test ran: they may be those of empty groups.
+    Retracted,
+    /// Ends the runner's output. The counts of several summaries add up.
+    Summary {
+        executed: usize,
+        skipped: usize,
+    },
+    /// The runner gave up because it found no test.
+    FoundNothing,
+    /// So many announced tests have no result yet.
+    Outstanding(u64),
+    /// Why some tests have not run, although the runner has neither skipped them nor failed.
+    Omitted(String),
+    /// The runner writes JUnit XML.
+    WritesReports,
 }
 
-pub(super) fn read(line: &str, all: &mut BTreeMap<Runner, Results>) {
-    let Ok(event) = serde_json::from_str::<Event>(line) else { return };
-    let results = all.entry(event.runner).or_default();
-    (results.is_identified, results.is_counted) = (true, true);
-    match (event.name, event.outcome) {
-        (None, _) => {}
-        (Some(name), None) => results.begin(&name),
-        (Some(name), Some(outcome)) => {
-            results.end(&name, outcome, event.seconds.map(seconds));
-            results.explain(&name, &without_colours(&event.message.unwrap_or_default()));
-        }
+/// Whether any test ran. The greatest value counts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Evidence {
+    #[default]
+    Unreported,
+    NoneRan,
+    /// A summary looks the same either way.
+    Ambiguous,
+    SomeRan,
+}
+
+impl TestEvent {
+    /// A summary without counts.
+    pub(super) const END: TestEvent = TestEvent::Summary { executed: 0, skipped: 0 };
+
+    pub(super) fn finished(name: &str, outcome: TestOutcome, time: Option<Nanos>) -> TestEvent {
+        TestEvent::Finished { name: name.to_owned(), outcome, time }
+    }
+
+    pub(super) fn failed(name: &str) -> TestEvent {
+        TestEvent::finished(name, TestOutcome::Failed, None)
+    }
+
+    pub(super) fn message(name: &str, text: &str) -> TestEvent {
+        TestEvent::Message { name: name.to_owned(), text: text.to_owned() }
+    }
+
+    pub(super) fn revised(name: &str, text: &str) -> TestEvent {
+        TestEvent::Revised { name: name.to_owned(), text: text.to_owned() }
     }
 }

@@ -4,7 +4,9 @@
 //! is the last that it logged.
 
 use super::Reader;
-use super::results::{LONGEST_MESSAGE, MOST_RUNNING, Results, brief, outcome};
+use super::events::{Evidence, TestEvent};
+use super::results::{MOST_RUNNING, Results};
+use super::words::{LONGEST_MESSAGE, brief, outcome};
 use crate::notes::TestOutcome::{Failed, Skipped};
 use serde::Deserialize;
 use std::borrow::Cow;
@@ -36,8 +38,6 @@ pub(super) struct Go {
     logged: BTreeMap<String, String>,
     /// By top-level test, the innermost of its subtests that failed first.
     blamed: BTreeMap<String, String>,
-    /// Whether a test ran before the present test program.
-    had_run: bool,
     /// After a panic, the number of goroutines whose stacks have begun.
     stacks: Option<usize>,
 }
@@ -62,66 +62,71 @@ fn is_test(name: &str) -> bool {
 }
 
 impl Reader for Go {
-    fn line(&mut self, line: &str, results: &mut Results) -> Option<()> {
-        if !results.is_open && (line.starts_with("{\"Time\":") || line.starts_with("{\"Action\":"))
+    fn line(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
+        if !known.is_open() && (line.starts_with("{\"Time\":") || line.starts_with("{\"Action\":"))
         {
-            return self.json(line, results);
+            return self.json(line, known, events);
         }
         let control = match line.rsplit_once(FRAME) {
             Some((_, control)) => {
                 self.is_framed |= control.starts_with("=== RUN");
-                self.control(control, results)
+                self.control(control, known, events)
             }
             None if self.is_framed => None,
-            None => self.control(line, results),
+            None => self.control(line, known, events),
         };
-        control.or_else(|| self.output(line, results))
+        control.or_else(|| self.output(line, known, events))
     }
 }
 
 impl Go {
-    fn json(&mut self, line: &str, results: &mut Results) -> Option<()> {
+    fn json(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
         let Event { action, test, output, elapsed } = serde_json::from_str(line).ok()?;
-        let Some(test) = test else { return package(output.trim_end(), false, results) };
-        (results.is_identified, self.is_verbose) = (true, true);
+        let Some(test) = test else { return package(output.trim_end(), false, events) };
+        events.push(TestEvent::Identified);
+        self.is_verbose = true;
         self.current.clone_from(&test);
         match &*action.to_ascii_uppercase() {
-            "OUTPUT" => self.output(output.trim_end(), results),
-            word @ ("RUN" | "CONT" | "PAUSE") => self.switch(word, &test, results),
-            word => self.result(word, &test, &format!("{elapsed}s"), results),
+            "OUTPUT" => self.output(output.trim_end(), known, events),
+            word @ ("RUN" | "CONT" | "PAUSE") => self.switch(word, &test, events),
+            word => self.result(word, &test, &format!("{elapsed}s"), events),
         }
     }
 
-    fn control(&mut self, line: &str, results: &mut Results) -> Option<()> {
+    fn control(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
         if let Some(rest) = line.strip_prefix("=== ") {
             let (word, name) = rest.split_once(' ').filter(|it| is_test(it.1.trim()))?;
-            self.switch(word, name.trim(), results)?;
-            results.open();
-        } else if matches!(line, "PASS" | "FAIL") && results.is_open {
+            self.switch(word, name.trim(), events)?;
+            events.push(TestEvent::Banner);
+        } else if matches!(line, "PASS" | "FAIL") && known.is_open() {
             // Without framing, a child process of a test may have printed it.
-            if self.is_framed || results.running.is_empty() {
-                results.close(0, 0);
-                (self.is_framed, self.had_run) = (false, results.has_run);
+            if self.is_framed || known.running().is_empty() {
+                events.push(TestEvent::END);
+                self.is_framed = false;
             }
         } else {
             // The output of a test may lack its last newline.
             let (word, rest) = line.rsplit_once("--- ")?.1.split_once(": ")?;
             let (name, time) = rest.strip_suffix(')')?.rsplit_once(" (")?;
-            let has_begun = name.contains('/') || results.running.iter().any(|it| it == name);
-            let is_first = !results.is_open && line.starts_with("--- ");
+            let has_begun = name.contains('/') || known.running().iter().any(|it| it == name);
+            let is_first = !known.is_open() && line.starts_with("--- ");
             (is_test(name) && (self.is_framed || has_begun || is_first)).then_some(())?;
-            results.is_identified |= is_first;
-            self.result(word, name, time, results)?;
+            if is_first {
+                events.push(TestEvent::Identified);
+            }
+            self.result(word, name, time, events)?;
         }
         Some(())
     }
 
-    fn switch(&mut self, word: &str, name: &str, results: &mut Results) -> Option<()> {
+    fn switch(&mut self, word: &str, name: &str, events: &mut Vec<TestEvent>) -> Option<()> {
         match word {
             // A benchmark that passes prints no result.
-            "RUN" if name.starts_with("Benchmark") => results.has_run = true,
-            "RUN" | "CONT" => results.begin(top(name)),
-            "PAUSE" => results.pause(name),
+            "RUN" if name.starts_with("Benchmark") => {
+                events.push(TestEvent::Implied(Evidence::SomeRan))
+            }
+            "RUN" | "CONT" => events.push(TestEvent::Started(top(name).to_owned())),
+            "PAUSE" => events.push(TestEvent::Paused(name.to_owned())),
             "NAME" => {}
             _ => return None,
         }
@@ -129,10 +134,16 @@ impl Go {
         Some(())
     }
 
-    fn result(&mut self, word: &str, name: &str, time: &str, results: &mut Results) -> Option<()> {
+    fn result(
+        &mut self,
+        word: &str,
+        name: &str,
+        time: &str,
+        events: &mut Vec<TestEvent>,
+    ) -> Option<()> {
         let outcome = outcome(word, ["PASS", "FAIL", "SKIP"])?;
         if name == top(name) || outcome == Skipped {
-            results.end(name, outcome, time.parse().ok());
+            events.push(TestEvent::finished(name, outcome, time.parse().ok()));
         }
         name.clone_into(&mut self.current);
         if outcome != Failed || self.blamed.len() == MOST_RUNNING {
@@ -143,31 +154,31 @@ impl Go {
         if name.strip_prefix(&**blamed).is_some_and(|it| it.starts_with('/')) {
             name.clone_into(blamed);
         }
-        self.explain(results);
+        self.explain(events);
         Some(())
     }
 
-    fn explain(&self, results: &mut Results) -> Option<()> {
+    fn explain(&self, events: &mut Vec<TestEvent>) -> Option<()> {
         let test = top(&self.current);
         let message = self.logged.get(self.blamed.get(test)?).or_else(|| self.logged.get(test))?;
-        results.case(test)?.message = Some(brief(message));
+        events.push(TestEvent::revised(test, message));
         Some(())
     }
 
-    fn output(&mut self, line: &str, results: &mut Results) -> Option<()> {
-        if line == "testing: warning: no tests to run" && results.running.is_empty() {
+    fn output(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
+        if line == "testing: warning: no tests to run" && known.running().is_empty() {
             // A test passes although none of its subtests was selected.
-            results.close(0, 0);
-            (self.is_framed, self.is_idle, results.has_run) = (false, true, self.had_run);
+            events.extend([TestEvent::Retracted, TestEvent::END]);
+            (self.is_framed, self.is_idle) = (false, true);
         } else if !self.is_framed
-            && package(line, !self.is_verbose && !self.is_idle, results).is_some()
+            && package(line, !self.is_verbose && !self.is_idle, events).is_some()
         {
-            (self.is_verbose, self.is_idle, self.had_run) = (false, false, results.has_run);
+            (self.is_verbose, self.is_idle) = (false, false);
         } else if line.starts_with("Benchmark") && line.contains(" ns/op") {
-            (results.is_identified, results.has_run) = (true, true);
+            events.extend([TestEvent::Identified, TestEvent::Implied(Evidence::SomeRan)]);
         }
-        results.is_identified.then_some(())?;
-        self.crash(line, results);
+        (known.is_identified() || self.is_verbose).then_some(())?;
+        self.crash(line, known, events);
         let line = line.replace(ERROR, "");
         let text = line.strip_prefix("    ")?.trim_start();
         let place = text.split(' ').next()?;
@@ -183,53 +194,55 @@ impl Go {
             message?.extend([" ", &brief(text)]);
         }
         // Without `-v` the log follows the result.
-        (!self.is_verbose).then(|| self.explain(results))?
+        (!self.is_verbose).then(|| self.explain(events))?
     }
 
     /// Of several tests that ran, the one in the first stack has crashed.
-    fn crash(&mut self, line: &str, results: &mut Results) -> Option<()> {
+    fn crash(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
         if line.starts_with("panic: test timed out") {
-            results.running.truncate(1);
+            events.push(TestEvent::TimedOut);
         } else if line.starts_with("panic: ") && line.contains(" [recovered") {
             self.logged.insert(
                 self.blamed.get(top(&self.current)).unwrap_or(&self.current).clone(),
                 brief(line),
             );
-            self.explain(results);
+            self.explain(events);
         } else if line.starts_with("panic: ") || line.starts_with("fatal error: ") {
             self.stacks = Some(0);
         } else if line.starts_with("goroutine ") {
             *self.stacks.as_mut()? += 1;
         } else if self.stacks == Some(1) {
             let mut words = line.split(['.', '(', ' ']);
-            let test = words.find(|word| results.running.iter().any(|it| it == word))?;
-            results.running = vec![test.to_owned()];
+            let test = words.find(|word| known.running().iter().any(|it| it == word))?;
+            events.push(TestEvent::Crashed(test.to_owned()));
         }
         Some(())
     }
 }
 
 /// The summary of a package. Without `-v` it looks the same whether its tests passed, were skipped or never began.
-fn package(line: &str, is_quiet: bool, results: &mut Results) -> Option<()> {
+fn package(line: &str, is_quiet: bool, events: &mut Vec<TestEvent>) -> Option<()> {
     let (word, rest) = line.split_once('\t')?;
     if let ("FAIL", Some((name, why @ ("[build failed]" | "[setup failed]")))) =
         (word, rest.split_once(' '))
     {
-        results.fail(name);
-        results.explain(name, why.trim_matches(['[', ']']));
-        results.close(0, 0);
+        events.push(TestEvent::failed(name));
+        events.push(TestEvent::message(name, why.trim_matches(['[', ']'])));
+        events.push(TestEvent::END);
         return Some(());
     }
     let (name, time) =
         rest.split_once('\t').filter(|_| ["ok  ", "?   ", "FAIL"].contains(&word))?;
     let has_tests = !time.contains("[no test");
     if has_tests && time.starts_with("(cached)") {
-        results.omission = Some(format!(
+        events.push(TestEvent::Omitted(format!(
             "Go did not run the tests of `{}`, because it had cached their result: pass `-count=1`",
             brief(name)
-        ));
+        )));
     }
-    results.may_have_run |= is_quiet && has_tests;
-    results.close(0, 0);
+    if is_quiet && has_tests {
+        events.push(TestEvent::Implied(Evidence::Ambiguous));
+    }
+    events.push(TestEvent::END);
     Some(())
 }

@@ -1,7 +1,9 @@
 //! The text of a Jest that has not loaded the reporter.
 
 use super::Reader;
-use super::results::{Results, count};
+use super::events::TestEvent;
+use super::results::Results;
+use super::words::count;
 
 #[derive(Default)]
 pub(super) struct Jest {
@@ -11,14 +13,16 @@ pub(super) struct Jest {
 }
 
 impl Reader for Jest {
-    fn line(&mut self, line: &str, results: &mut Results) -> Option<()> {
+    fn line(&mut self, line: &str, _: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
         if let Some(totals) = line.strip_prefix("Tests:  ").filter(|it| it.ends_with(" total")) {
-            results
-                .close(count(totals, &["passed", "failed"]), count(totals, &["skipped", "todo"]));
+            events.push(TestEvent::Summary {
+                executed: count(totals, &["passed", "failed"]),
+                skipped: count(totals, &["skipped", "todo"]),
+            });
             *self = Jest::default();
         } else if line.starts_with("No tests found, exiting with code ") {
-            results.close(0, 0);
-            results.has_found_nothing |= !line.ends_with("code 0");
+            let is_error = !line.ends_with("code 0");
+            events.push(if is_error { TestEvent::FoundNothing } else { TestEvent::END });
         } else if let Some((word @ ("PASS" | "FAIL"), file)) = line.trim_start().split_once(' ') {
             self.file = file
                 .trim()
@@ -29,9 +33,10 @@ impl Reader for Jest {
                 .map(str::to_owned);
         } else if let Some(name) = line.strip_prefix("  ● ").filter(|it| *it != "Console") {
             let name = format!("{} > {}", self.file.as_ref()?, name.replace(" › ", " > "));
-            self.failed = Some(results.fail(&name));
+            events.push(TestEvent::failed(&name));
+            self.failed = Some(name);
         } else {
-            results.explain(self.failed.as_ref()?, line);
+            events.push(TestEvent::message(self.failed.as_ref()?, line));
         }
         Some(())
     }

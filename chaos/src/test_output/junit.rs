@@ -1,7 +1,9 @@
 //! The text of JUnit 4's `JUnitCore` and of the console launcher of JUnit 5, and the signs of Maven and Gradle.
 
 use super::Reader;
-use super::results::{Results, number};
+use super::events::TestEvent;
+use super::results::Results;
+use super::words::number;
 
 #[derive(Default)]
 pub(super) struct Junit {
@@ -12,51 +14,57 @@ pub(super) struct Junit {
 }
 
 impl Reader for Junit {
-    fn line(&mut self, line: &str, results: &mut Results) -> Option<()> {
+    fn line(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
         if line.starts_with("JUnit version ") {
             *self = Junit::default();
-            results.open();
-        } else if results.is_open {
-            self.core(line, results)?;
+            events.push(TestEvent::Banner);
+        } else if known.is_open() {
+            self.core(line, events)?;
         } else if line.ends_with(" T E S T S")
             || line.starts_with("> Task :")
             || line.starts_with("BUILD ")
         {
-            results.has_files = true;
+            events.push(TestEvent::WritesReports);
             // Gradle does not repeat tests that have passed.
             if line.ends_with(":test UP-TO-DATE") || line.ends_with(":test NO-SOURCE") {
-                results.close(0, 0);
+                events.push(TestEvent::END);
             }
         } else if line.starts_with("[INFO] --- ") && line.contains("surefire") {
-            results.has_files = true;
-            results.close(0, 0);
+            events.push(TestEvent::WritesReports);
+            events.push(TestEvent::END);
         } else if line.starts_with("> No tests found for given includes")
             || (line.starts_with("[ERROR] Failed to execute goal") && line.contains(": No tests "))
         {
-            results.found_nothing();
+            events.push(TestEvent::FoundNothing);
         } else if let Some((_, totals)) = line.split_once("Tests run: ") {
             // Surefire's. Those of single classes go on with a time.
             let skipped = totals.split_once("Skipped: ")?.1.parse().unwrap_or(0);
-            results.has_files = true;
+            events.push(TestEvent::WritesReports);
             (!totals.contains("Time")).then_some(())?;
-            results.close(number(totals)?.saturating_sub(skipped), skipped);
+            events.push(TestEvent::Summary {
+                executed: number(totals)?.saturating_sub(skipped),
+                skipped,
+            });
         } else {
-            self.console(line, results)?;
+            self.console(line, events)?;
         }
         Some(())
     }
 }
 
 impl Junit {
-    fn core(&mut self, line: &str, results: &mut Results) -> Option<()> {
+    fn core(&mut self, line: &str, events: &mut Vec<TestEvent>) -> Option<()> {
         if let Some(ran) = line.strip_prefix("OK (").or_else(|| line.strip_prefix("Tests run: ")) {
-            results.close(number(ran)?, std::mem::take(self).ignored);
+            events.push(TestEvent::Summary {
+                executed: number(ran)?,
+                skipped: std::mem::take(self).ignored,
+            });
         } else if let Some(test) = self.failed.take() {
             if line.starts_with("java.lang.Exception: No tests found matching") {
-                results.found_nothing();
+                events.push(TestEvent::FoundNothing);
             } else {
-                results.fail(&test);
-                results.explain(&test, line);
+                events.push(TestEvent::failed(&test));
+                events.push(TestEvent::message(&test, line));
             }
         } else if self.is_listing {
             let (_, name) = line.split_once(") ").filter(|it| it.0.parse::<u64>().is_ok())?;
@@ -69,19 +77,25 @@ impl Junit {
         Some(())
     }
 
-    fn console(&mut self, line: &str, results: &mut Results) -> Option<()> {
+    fn console(&mut self, line: &str, events: &mut Vec<TestEvent>) -> Option<()> {
         if let Some(total) = line.strip_prefix("[ ").and_then(|it| it.strip_suffix(" ]")) {
             match total.trim().split_once(" tests ")? {
-                (count, "successful" | "failed") => results.close(number(count)?, 0),
-                (count, "skipped" | "aborted") => results.close(0, number(count)?),
+                (count, "successful" | "failed") => {
+                    events.push(TestEvent::Summary { executed: number(count)?, skipped: 0 })
+                }
+                (count, "skipped" | "aborted") => {
+                    events.push(TestEvent::Summary { executed: 0, skipped: number(count)? })
+                }
                 _ => self.is_listing = false,
             }
         } else if line.starts_with("Failures (") {
             self.is_listing = true;
         } else if let Some(path) = line.strip_prefix("  JUnit ").filter(|_| self.is_listing) {
-            self.failed = Some(results.fail(path.split_once(':')?.1));
+            let name = path.split_once(':')?.1;
+            events.push(TestEvent::failed(name));
+            self.failed = Some(name.to_owned());
         } else {
-            results.explain(self.failed.as_ref()?, line.strip_prefix("    => ")?);
+            events.push(TestEvent::message(self.failed.as_ref()?, line.strip_prefix("    => ")?));
         }
         Some(())
     }

@@ -1,12 +1,14 @@
 //! JUnit XML, as Surefire and Gradle write it. A `flakyFailure` passed when it was repeated, so it is a pass.
 
-use super::results::{Results, seconds};
+use super::events::TestEvent;
+use super::words::seconds;
 use crate::notes::TestOutcome::{Failed, Passed, Skipped};
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
 
 /// Keeps the tests before an error, because a crash may cut the file off.
-pub(super) fn read(xml: &str, results: &mut Results) {
+pub(super) fn read(xml: &str) -> Vec<TestEvent> {
+    let mut events = Vec::new();
     let mut reader = Reader::from_str(xml);
     reader.config_mut().expand_empty_elements = true;
     let (mut name, mut outcome, mut time, mut message) = (String::new(), Passed, None, None);
@@ -28,11 +30,11 @@ pub(super) fn read(xml: &str, results: &mut Results) {
                 _ => {}
             },
             Ok(Event::End(tag)) if tag.name().as_ref() == b"testcase" => {
-                results.close(0, 0);
-                results.end(&name, outcome, time);
-                results.explain(&name, message.as_deref().unwrap_or_default());
+                events.push(TestEvent::END);
+                events.push(TestEvent::finished(&name, outcome, time));
+                events.push(TestEvent::message(&name, message.as_deref().unwrap_or_default()));
             }
-            Ok(Event::Eof) | Err(_) => return,
+            Ok(Event::Eof) | Err(_) => return events,
             Ok(_) => {}
         }
     }

@@ -1,7 +1,9 @@
 //! Rust's libtest. Its JSON needs a nightly compiler, so it is read only if the user asked for it.
 
 use super::Reader;
-use super::results::{LONGEST_MESSAGE, MOST_RUNNING, Results, brief, count, number, outcome};
+use super::events::{Evidence, TestEvent};
+use super::results::{MOST_RUNNING, Results};
+use super::words::{LONGEST_MESSAGE, brief, count, number, outcome};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -49,28 +51,31 @@ impl Panics {
 }
 
 impl Reader for Libtest {
-    fn line(&mut self, line: &str, results: &mut Results) -> Option<()> {
+    fn line(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
         if line.starts_with("{ \"type\": ") {
-            return json(&serde_json::from_str(line).ok()?, results);
+            return json(&serde_json::from_str(line).ok()?, events);
         } else if let Some(rest) = line.strip_prefix("running ")
             && let Some((tests, "test" | "tests")) = rest.split_once(' ')
         {
             // Other scripts print such a line too, so it claims the output only once a test follows.
-            results.is_counted |= number(tests)? == 0;
-            (results.is_identified, *self) = (true, Libtest::default());
+            if number(tests)? == 0 {
+                events.push(TestEvent::Implied(Evidence::NoneRan));
+            }
+            events.push(TestEvent::Identified);
+            *self = Libtest::default();
         } else if let Some(summary) = line.strip_prefix("test result: ") {
-            results.close(
-                count(summary, &["passed", "failed", "measured"]),
-                count(summary, &["ignored"]),
-            );
-            results.pause(&std::mem::take(self).pending?);
+            events.push(TestEvent::Summary {
+                executed: count(summary, &["passed", "failed", "measured"]),
+                skipped: count(summary, &["ignored"]),
+            });
+            events.push(TestEvent::Paused(std::mem::take(self).pending?));
         }
-        results.is_identified.then_some(())?;
+        known.is_identified().then_some(())?;
         if let Some((thread, message)) = self.panics.line(line) {
             if line.ends_with("has overflowed its stack") && thread != "<unknown>" {
-                results.running = vec![thread.to_owned()];
+                events.push(TestEvent::Crashed(thread.to_owned()));
             } else if let Some(test) = &self.section {
-                results.case(test)?.message = Some(brief(message));
+                events.push(TestEvent::revised(test, message));
             }
         }
         if let Some(name) =
@@ -79,50 +84,54 @@ impl Reader for Libtest {
             self.section = Some(name.to_owned());
         } else if let Some(test) = &self.section {
             let is_reason = line.starts_with("Error: ") || line.starts_with("note: test did not");
-            is_reason.then(|| results.explain(test, line))?;
+            is_reason.then(|| events.push(TestEvent::message(test, line)))?;
         } else {
-            self.progress(line, results)?;
+            self.progress(line, events)?;
         }
         Some(())
     }
 }
 
 impl Libtest {
-    fn progress(&mut self, line: &str, results: &mut Results) -> Option<()> {
+    fn progress(&mut self, line: &str, events: &mut Vec<TestEvent>) -> Option<()> {
         let test = line.strip_prefix("test ");
         if let Some((name, _)) = test.and_then(|it| it.split_once(" has been running for over ")) {
-            results.begin(name);
+            events.push(TestEvent::Started(name.to_owned()));
         }
         let terse = || line.strip_suffix(" --- FAILED").map(|name| (name, "FAILED"));
         let word = match test.and_then(|it| it.split_once(" ...")).or_else(terse) {
             Some((name, word)) => {
                 let name = name.trim_end_matches(" - should panic");
                 // Its result was lost in its output.
-                self.pending.replace(name.to_owned()).inspect(|last| results.pause(last));
-                results.open();
-                results.begin(name);
+                events.extend(self.pending.replace(name.to_owned()).map(TestEvent::Paused));
+                events.push(TestEvent::Banner);
+                events.push(TestEvent::Started(name.to_owned()));
                 word.trim().split(',').next()?
             }
             None => line,
         };
         let outcome = outcome(word, ["ok", "FAILED", "ignored"])?;
         let name = self.pending.take()?;
-        results.end(&name, outcome, None);
-        results.explain(&name, &self.panics.messages.remove(&name)?);
+        events.push(TestEvent::finished(&name, outcome, None));
+        events.push(TestEvent::message(&name, &self.panics.messages.remove(&name)?));
         Some(())
     }
 }
 
-fn json(event: &Value, results: &mut Results) -> Option<()> {
+fn json(event: &Value, events: &mut Vec<TestEvent>) -> Option<()> {
     match (event["type"].as_str()?, event["event"].as_str()?, event["name"].as_str()) {
-        ("suite", "started", _) => results.open(),
-        ("suite", ..) => results.close(0, 0),
-        ("test", "started", Some(name)) => results.begin(name),
+        ("suite", "started", _) => events.push(TestEvent::Banner),
+        ("suite", ..) => events.push(TestEvent::END),
+        ("test", "started", Some(name)) => events.push(TestEvent::Started(name.to_owned())),
         ("test", word, Some(name)) => {
-            results.end(name, outcome(word, ["ok", "failed", "ignored"])?, None);
+            events.push(TestEvent::finished(
+                name,
+                outcome(word, ["ok", "failed", "ignored"])?,
+                None,
+            ));
             let (mut panics, lines) = (Panics::default(), event["stdout"].as_str()?.lines());
             lines.for_each(|line| _ = panics.line(line));
-            results.explain(name, panics.messages.get(name)?);
+            events.push(TestEvent::message(name, panics.messages.get(name)?));
         }
         _ => {}
     }

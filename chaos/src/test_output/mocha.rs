@@ -1,7 +1,9 @@
 //! The epilogue of a Mocha that has not loaded the reporter.
 
 use super::Reader;
-use super::results::{Results, brief, number};
+use super::events::TestEvent;
+use super::results::Results;
+use super::words::{brief, number};
 
 #[derive(Default)]
 pub(super) struct Mocha {
@@ -13,15 +15,19 @@ pub(super) struct Mocha {
 }
 
 impl Reader for Mocha {
-    fn line(&mut self, line: &str, results: &mut Results) -> Option<()> {
+    fn line(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
         if line.starts_with("Error: No test files found") {
-            results.found_nothing();
+            events.push(TestEvent::FoundNothing);
         }
         let text = line.strip_prefix("  ")?;
         match number(text).zip(text.split_once(' ')) {
-            Some((passed, (_, rest))) if rest.starts_with("passing (") => results.close(passed, 0),
-            _ if !results.is_identified => {}
-            Some((skipped, (_, "pending"))) => results.close(0, skipped),
+            Some((passed, (_, rest))) if rest.starts_with("passing (") => {
+                events.push(TestEvent::Summary { executed: passed, skipped: 0 })
+            }
+            _ if !known.is_identified() => {}
+            Some((skipped, (_, "pending"))) => {
+                events.push(TestEvent::Summary { executed: 0, skipped })
+            }
             Some((failing, (_, "failing"))) => self.failing = failing,
             Some((_, (index, title))) if index.ends_with(')') && self.failing > 0 => {
                 (self.failing, self.title) = (self.failing - 1, Some(title.to_owned()));
@@ -29,10 +35,12 @@ impl Reader for Mocha {
             _ if let Some(title) = &mut self.title => {
                 *title = format!("{} > {}", brief(title), text.trim());
             }
-            _ => results.explain(&self.failed.take()?, text),
+            _ => events.push(TestEvent::message(&self.failed.take()?, text)),
         }
         let title = self.title.take_if(|it| it.ends_with(':'))?;
-        self.failed = Some(results.fail(title.strip_suffix(':')?));
+        let name = title.strip_suffix(':')?;
+        events.push(TestEvent::failed(name));
+        self.failed = Some(name.to_owned());
         Some(())
     }
 }

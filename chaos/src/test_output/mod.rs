@@ -2,6 +2,7 @@
 //!
 //! The exit code decides whether a command failed. This names and groups its failures, and notices if it ran no test.
 //!
+//! * Each reader turns its format into typed `events`, and `results` folds those of one runner.
 //! * Structured results, from the [events](TestScanner::event) of an added reporter or from
 //!   [JUnit XML](TestScanner::junit_xml), replace the text of the same runner.
 //! * Text counts only if its runner has identified itself, by a banner or a summary. From the one to the other no other
@@ -18,12 +19,14 @@ mod newman;
 mod nextest;
 mod node;
 mod pytest;
+mod reporter;
 mod results;
 mod tap;
 #[cfg(test)]
 mod tests;
 mod unittest;
 mod vitest;
+mod words;
 
 pub use go::without_framing;
 
@@ -31,9 +34,11 @@ use crate::crash_reports::{CrashScanner, Report, without_colours};
 use crate::notes::TestResult;
 use crate::plan::LoggedCrashes;
 use chaos_node::Nanos;
-use results::{Case, Results, brief};
+use events::{Evidence, TestEvent};
+use results::{Case, Results};
 use serde::Deserialize;
 use std::collections::BTreeMap;
+use words::brief;
 
 /// If this variable of a test command is 1, chaos adds its reporters to the command's runners.
 pub const REPORTERS: &str = "CHAOS_TEST_REPORTERS";
@@ -60,8 +65,9 @@ enum Runner {
 
 /// Reads the text of one runner.
 trait Reader: Send + Sync {
-    /// Returns early, with none, from a line that it does not know.
-    fn line(&mut self, line: &str, results: &mut Results) -> Option<()>;
+    /// Emits the events of a line. `known` is the fold of all earlier ones. Returns early, with none, from a line that
+    /// it does not know.
+    fn line(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()>;
 }
 
 struct Text {
@@ -120,10 +126,12 @@ impl TestScanner {
         let start = line.find("Fatal Python error: ").unwrap_or(0);
         self.crashes.line(Nanos::ZERO, line[start..].trim_end(), || false);
         let line = &*without_colours(line);
-        let owner = self.texts.iter().position(|it| it.results.is_open);
+        let owner = self.texts.iter().position(|it| it.results.is_open());
         for Text { runner, reader, results } in &mut self.texts[owner.unwrap_or(0)..] {
-            reader.line(line, results);
-            if owner.is_some() || results.is_open {
+            let mut events = Vec::new();
+            reader.line(line, results, &mut events);
+            results.fold(events);
+            if owner.is_some() || results.is_open() {
                 // These neither retry a test nor write a file.
                 return matches!(runner, Runner::Go | Runner::Libtest).then(|| results.take())?;
             }
@@ -133,32 +141,34 @@ impl TestScanner {
 
     /// Reads a line that one of chaos's reporters wrote.
     pub fn event(&mut self, line: &str) {
-        events::read(line, &mut self.structured);
+        if let Some((runner, events)) = reporter::read(line) {
+            self.structured.entry(runner).or_default().fold(events);
+        }
     }
 
     /// Whether Maven or Gradle ran, which write JUnit XML.
     pub fn expects_junit_xml(&self) -> bool {
-        self.texts.iter().any(|it| it.results.has_files)
+        self.texts.iter().any(|it| it.results.writes_reports())
     }
 
     /// Reads a report that the command wrote.
     pub fn junit_xml(&mut self, xml: &str) {
-        junit_xml::read(xml, self.structured.entry(Runner::Junit).or_default());
+        self.structured.entry(Runner::Junit).or_default().fold(junit_xml::read(xml));
     }
 
     /// Says that the command took too long. Unlike a crash, that is the fault of each test that still ran.
     pub fn timed_out(&mut self) {
         let texts = self.texts.iter_mut().map(|it| &mut it.results);
-        texts.chain(self.structured.values_mut()).for_each(|it| it.running.truncate(1));
+        texts.chain(self.structured.values_mut()).for_each(|it| it.fold([TestEvent::TimedOut]));
     }
 
     fn sources(&self) -> impl Iterator<Item = &Results> {
-        let has = |runner| self.structured.get(&runner).is_some_and(|it| it.is_identified);
+        let has = |runner| self.structured.get(&runner).is_some_and(|it| it.is_identified());
         let is_replaced = move |runner| {
             has(runner) || (runner == Runner::Tap && (has(Runner::Mocha) || has(Runner::Vitest)))
         };
         let texts = self.texts.iter().filter(move |it| !is_replaced(it.runner));
-        self.structured.values().chain(texts.map(|it| &it.results)).filter(|it| it.is_identified)
+        self.structured.values().chain(texts.map(|it| &it.results)).filter(|it| it.is_identified())
     }
 
     /// The results that [`TestScanner::line`] has not returned.
@@ -191,23 +201,22 @@ impl TestScanner {
 
     /// Whether it is known that no test ran.
     pub fn has_tested_nothing(&self) -> bool {
-        self.sources().any(|it| it.is_counted)
-            && !self.sources().any(|it| it.has_run || it.may_have_run)
+        self.sources().map(Results::evidence).max() == Some(Evidence::NoneRan)
     }
 
     /// Whether no test ran, and a runner has given that as the reason for its exit code.
     pub fn has_found_nothing(&self) -> bool {
-        self.has_tested_nothing() && self.texts.iter().any(|it| it.results.has_found_nothing)
+        self.has_tested_nothing() && self.texts.iter().any(|it| it.results.has_found_nothing())
     }
 
     /// Why some tests have not run, although no runner has skipped them or failed.
     pub fn omission(&self) -> Option<&str> {
-        self.sources().find_map(|it| it.omission.as_deref())
+        self.sources().find_map(|it| it.omission())
     }
 
     /// Whether any test has begun.
     pub fn has_begun(&self) -> bool {
-        self.sources().any(|it| it.has_run || !it.running.is_empty())
+        self.sources().any(|it| it.evidence() == Evidence::SomeRan || !it.running().is_empty())
     }
 
     pub fn diagnosis(mut self) -> Diagnosis {
@@ -218,7 +227,8 @@ impl TestScanner {
             let (test, message) = (Some(result.name.clone()), message.clone().or(crash));
             return Diagnosis { test, is_unfinished: false, message };
         }
-        let test = self.sources().find(|it| it.running.len() == 1).map(|it| it.running[0].clone());
+        let test =
+            self.sources().find(|it| it.running().len() == 1).map(|it| it.running()[0].clone());
         Diagnosis { is_unfinished: test.is_some(), test, message: crash }
     }
 }

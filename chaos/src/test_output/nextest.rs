@@ -1,8 +1,10 @@
 //! cargo-nextest's status lines. Unlike its JUnit XML, they need no configuration and survive a timeout.
 
 use super::Reader;
+use super::events::TestEvent;
 use super::libtest::Panics;
-use super::results::{Results, brief, count};
+use super::results::Results;
+use super::words::count;
 use crate::notes::TestOutcome::{Failed, Passed, Skipped};
 
 #[derive(Default)]
@@ -13,18 +15,18 @@ pub(super) struct Nextest {
 }
 
 impl Reader for Nextest {
-    fn line(&mut self, line: &str, results: &mut Results) -> Option<()> {
+    fn line(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
         if line.starts_with("    Starting ") && line.contains(" across ") && line.contains(" binar")
         {
-            results.open();
+            events.push(TestEvent::Banner);
         }
-        results.is_open.then_some(())?;
-        if self.status(line, results).is_none() {
+        known.is_open().then_some(())?;
+        if self.status(line, events).is_none() {
             let (test, line) = (self.failed.as_ref()?, line.trim_start());
             match self.panics.line(line) {
-                Some((_, message)) => results.case(test)?.message = Some(brief(message)),
+                Some((_, message)) => events.push(TestEvent::revised(test, message)),
                 None if line.starts_with("Error: ") || line.starts_with("(test ") => {
-                    results.explain(test, line);
+                    events.push(TestEvent::message(test, line));
                 }
                 None => {}
             }
@@ -35,18 +37,21 @@ impl Reader for Nextest {
 
 impl Nextest {
     /// `  TRY 2 PASS [   0.004s] (1/3) crate tests::name`, with the status in 12 columns.
-    fn status(&mut self, line: &str, results: &mut Results) -> Option<()> {
+    fn status(&mut self, line: &str, events: &mut Vec<TestEvent>) -> Option<()> {
         let (status, rest) = line.split_once(" [").filter(|it| it.0.len() == 12)?;
         let (time, rest) = rest.split_once("] ")?;
         let name =
             rest.strip_prefix('(').and_then(|it| it.split_once(") ")).map_or(rest, |it| it.1);
         let outcome = match status.rsplit(' ').next()? {
             "Summary" => {
-                results.close(count(rest, &["passed", "failed"]), count(rest, &["skipped"]));
+                events.push(TestEvent::Summary {
+                    executed: count(rest, &["passed", "failed"]),
+                    skipped: count(rest, &["skipped"]),
+                });
                 return Some(());
             }
             "START" | "SLOW" => {
-                results.begin(name);
+                events.push(TestEvent::Started(name.to_owned()));
                 return Some(());
             }
             "PASS" | "LEAK" => Passed,
@@ -55,11 +60,11 @@ impl Nextest {
             word if word.starts_with("SIG") || word.contains("FAIL") => Failed,
             _ => return None,
         };
-        results.end(name, outcome, time.trim().parse().ok());
+        events.push(TestEvent::finished(name, outcome, time.trim().parse().ok()));
         (self.failed, self.panics) =
             ((outcome == Failed).then(|| name.to_owned()), Panics::default());
         if status.contains("TRY ") {
-            results.case(name)?.result.outcome = outcome;
+            events.push(TestEvent::Retried { name: name.to_owned(), outcome });
         }
         Some(())
     }

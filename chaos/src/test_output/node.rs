@@ -1,34 +1,40 @@
 //! The `spec` reporter of `node --test`. Older versions print TAP into a pipe.
 
 use super::Reader;
-use super::results::{Results, before_time, number};
+use super::events::TestEvent;
+use super::results::Results;
+use super::words::{before_time, number};
 use crate::notes::TestOutcome::{Passed, Skipped};
 
 #[derive(Default)]
 pub(super) struct Node {
-    /// By the summaries. A suite has a check mark too, even if it skipped all of its tests.
-    has_run: bool,
     is_listing: bool,
     failed: Option<String>,
 }
 
 impl Reader for Node {
-    fn line(&mut self, line: &str, results: &mut Results) -> Option<()> {
+    fn line(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
         match line.trim_start().split_once(' ')? {
             ("ℹ", total) => {
                 let (_, count) =
                     total.split_once(' ').filter(|it| matches!(it.0, "pass" | "fail"))?;
-                self.has_run |= number(count)? > 0;
-                results.close(0, 0);
-                results.has_run = self.has_run;
+                let executed = number(count)?;
+                // A suite has a check mark too, even if it skipped all of its tests.
+                events.extend([TestEvent::Retracted, TestEvent::Summary { executed, skipped: 0 }]);
             }
-            ("✔", test) => results.end(before_time(test)?, Passed, None),
-            ("﹣", test) => results.end(before_time(test.split(" # ").next()?)?, Skipped, None),
-            ("✖", "failing tests:") => self.is_listing = results.is_identified,
+            ("✔", test) => events.push(TestEvent::finished(before_time(test)?, Passed, None)),
+            ("﹣", test) => events.push(TestEvent::finished(
+                before_time(test.split(" # ").next()?)?,
+                Skipped,
+                None,
+            )),
+            ("✖", "failing tests:") => self.is_listing = known.is_identified(),
             ("✖", test) if self.is_listing => {
-                self.failed = Some(results.fail(before_time(test)?));
+                let name = before_time(test)?;
+                events.push(TestEvent::failed(name));
+                self.failed = Some(name.to_owned());
             }
-            _ => results.explain(&self.failed.take()?, line),
+            _ => events.push(TestEvent::message(&self.failed.take()?, line)),
         }
         Some(())
     }

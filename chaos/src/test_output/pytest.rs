@@ -1,7 +1,9 @@
 //! The summaries of `pytest -r`, for a pytest that has not loaded the reporter.
 
 use super::Reader;
-use super::results::{Results, count, number, outcome};
+use super::events::TestEvent;
+use super::results::Results;
+use super::words::{count, number, outcome};
 use crate::notes::TestOutcome::Skipped;
 
 #[derive(Default)]
@@ -10,11 +12,11 @@ pub(super) struct Pytest {
 }
 
 impl Reader for Pytest {
-    fn line(&mut self, line: &str, results: &mut Results) -> Option<()> {
+    fn line(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
         let title = line.trim_matches(['=', ' ']);
         if matches!(title, "test session starts" | "short test summary info") {
             self.is_listing = title.starts_with("short");
-            results.open();
+            events.push(TestEvent::Banner);
         } else if let Some((totals, time)) = title.rsplit_once(" in ")
             && number(time).is_some()
             && (number(totals).is_some() || totals.starts_with("no tests "))
@@ -23,8 +25,8 @@ impl Reader for Pytest {
             let is_idle = totals == "no tests ran"
                 || totals.ends_with(" collected")
                 || count(totals, &["skipped", "deselected"]) > 0;
-            if results.is_open || executed > 0 || is_idle {
-                results.close(executed, count(totals, &["skipped"]));
+            if known.is_open() || executed > 0 || is_idle {
+                events.push(TestEvent::Summary { executed, skipped: count(totals, &["skipped"]) });
                 self.is_listing = false;
             }
         }
@@ -36,8 +38,8 @@ impl Reader for Pytest {
             Skipped => (rest.split_once("] ")?.1, ""),
             _ => rest.split_once(" - ").unwrap_or((rest, "")),
         };
-        results.end(name, outcome, None);
-        results.explain(name, message);
+        events.push(TestEvent::finished(name, outcome, None));
+        events.push(TestEvent::message(name, message));
         Some(())
     }
 }

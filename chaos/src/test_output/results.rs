@@ -1,6 +1,8 @@
-//! What is known about the tests of one runner.
+//! Folds the events of one runner into the results of its tests.
 
-use crate::notes::TestOutcome::{self, Failed, Passed, Skipped};
+use super::events::{Evidence, TestEvent};
+use super::words::brief;
+use crate::notes::TestOutcome::{self, Failed, Skipped};
 use crate::notes::TestResult;
 use crate::text::shortened;
 use chaos_node::Nanos;
@@ -8,7 +10,6 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 const LONGEST_NAME: usize = 200;
-pub(super) const LONGEST_MESSAGE: usize = 300;
 /// Beyond so many tests only failures are kept, and as many of those.
 const MOST: usize = 100_000;
 pub(super) const MOST_RUNNING: usize = 1000;
@@ -19,25 +20,29 @@ pub(super) struct Case {
     pub(super) message: Option<String>,
 }
 
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    /// The output may be another program's, so nothing counts yet.
+    #[default]
+    Unidentified,
+    Identified,
+    /// Between the runner's banner and its summary.
+    Open,
+}
+
 #[derive(Default)]
 pub(super) struct Results {
-    /// Until then nothing here counts.
-    pub(super) is_identified: bool,
-    /// Whether the runner is between its banner and its summary.
-    pub(super) is_open: bool,
-    /// Whether `has_run` can be trusted if it is false.
-    pub(super) is_counted: bool,
-    pub(super) has_run: bool,
-    /// Whether a summary leaves that open.
-    pub(super) may_have_run: bool,
-    /// Whether the runner gave up because it found no test.
-    pub(super) has_found_nothing: bool,
-    /// Why some tests have not run, although the runner has neither skipped them nor failed.
-    pub(super) omission: Option<String>,
-    /// Whether there may be reports in JUnit XML.
-    pub(super) has_files: bool,
+    stage: Stage,
+    evidence: Evidence,
+    /// The evidence at the last summary.
+    confirmed: Evidence,
+    has_found_nothing: bool,
+    writes_reports: bool,
+    omission: Option<String>,
+    /// Says how many announced tests lack a result.
+    outstanding: Option<String>,
     /// The tests that have begun and have no result, oldest first.
-    pub(super) running: Vec<String>,
+    running: Vec<String>,
     cases: Vec<Case>,
     /// The worst case of each name.
     worst: BTreeMap<String, usize>,
@@ -48,38 +53,80 @@ pub(super) struct Results {
 }
 
 impl Results {
-    /// The runner's banner.
-    pub(super) fn open(&mut self) {
-        (self.is_identified, self.is_open) = (true, true);
+    pub(super) fn fold(&mut self, events: impl IntoIterator<Item = TestEvent>) {
+        for event in events {
+            self.apply(event);
+        }
     }
 
-    /// The runner's summary.
-    pub(super) fn close(&mut self, executed: usize, skipped: usize) {
-        (self.is_identified, self.is_open, self.is_counted) = (true, false, true);
-        self.has_run |= executed > 0;
+    fn apply(&mut self, event: TestEvent) {
+        match event {
+            TestEvent::Identified => self.stage = self.stage.max(Stage::Identified),
+            TestEvent::Banner => self.stage = Stage::Open,
+            TestEvent::Started(name) => self.begin(&name),
+            TestEvent::Paused(name) => self.pause(&name),
+            TestEvent::Idle => self.running.clear(),
+            TestEvent::Finished { name, outcome, time } => self.end(&name, outcome, time),
+            TestEvent::Retried { name, outcome } => {
+                if let Some(case) = self.case(&name) {
+                    case.result.outcome = outcome;
+                }
+            }
+            TestEvent::Message { name, text } => {
+                if let Some(case) = self.case(&name)
+                    && !text.trim().is_empty()
+                {
+                    case.message.get_or_insert_with(|| brief(&text));
+                }
+            }
+            TestEvent::Revised { name, text } => {
+                if let Some(case) = self.case(&name) {
+                    case.message = Some(brief(&text));
+                }
+            }
+            TestEvent::Crashed(name) => self.running = vec![name],
+            TestEvent::TimedOut => self.running.truncate(1),
+            TestEvent::Implied(evidence) => self.evidence = self.evidence.max(evidence),
+            TestEvent::Retracted => self.evidence = self.confirmed,
+            TestEvent::Summary { executed, skipped } => self.close(executed, skipped),
+            TestEvent::FoundNothing => {
+                self.close(0, 0);
+                self.has_found_nothing = true;
+            }
+            TestEvent::Outstanding(count) => {
+                self.outstanding = (count > 0).then(|| {
+                    format!("the TAP output lacks {count} of the tests that its plan announced")
+                });
+            }
+            TestEvent::Omitted(why) => self.omission = Some(why),
+            TestEvent::WritesReports => self.writes_reports = true,
+        }
+    }
+
+    fn close(&mut self, executed: usize, skipped: usize) {
+        let counted = if executed > 0 { Evidence::SomeRan } else { Evidence::NoneRan };
+        self.evidence = self.evidence.max(counted);
+        (self.stage, self.confirmed) = (Stage::Identified, self.evidence);
         self.skipped = self.skipped.saturating_add(skipped);
     }
 
-    pub(super) fn found_nothing(&mut self) {
-        self.close(0, 0);
-        self.has_found_nothing = true;
-    }
-
-    pub(super) fn begin(&mut self, name: &str) {
+    fn begin(&mut self, name: &str) {
         self.pause(name);
         if self.running.len() < MOST_RUNNING {
             self.running.push(key(name).into_owned());
         }
     }
 
-    pub(super) fn pause(&mut self, name: &str) {
+    fn pause(&mut self, name: &str) {
         let name = key(name);
         self.running.retain(|it| *it != name);
     }
 
-    pub(super) fn end(&mut self, name: &str, outcome: TestOutcome, time: Option<Nanos>) {
+    fn end(&mut self, name: &str, outcome: TestOutcome, time: Option<Nanos>) {
         self.pause(name);
-        self.has_run |= outcome != Skipped;
+        if outcome != Skipped {
+            self.evidence = Evidence::SomeRan;
+        }
         self.named_skips += usize::from(outcome == Skipped);
         let has_room = self.cases.len() < if outcome == Failed { 2 * MOST } else { MOST };
         if has_room && self.case(name).is_none_or(|known| known.result.outcome < outcome) {
@@ -89,21 +136,39 @@ impl Results {
         }
     }
 
-    pub(super) fn case(&mut self, name: &str) -> Option<&mut Case> {
+    fn case(&mut self, name: &str) -> Option<&mut Case> {
         self.worst.get(&*key(name)).map(|at| &mut self.cases[*at])
     }
 
-    /// Gives a test its message, unless it has one.
-    pub(super) fn explain(&mut self, name: &str, message: &str) {
-        if let Some(case) = self.case(name).filter(|_| !message.trim().is_empty()) {
-            case.message.get_or_insert_with(|| brief(message));
-        }
+    pub(super) fn is_identified(&self) -> bool {
+        self.stage != Stage::Unidentified
     }
 
-    /// Records a failure whose message follows, and returns its name.
-    pub(super) fn fail(&mut self, name: &str) -> String {
-        self.end(name, Failed, None);
-        name.to_owned()
+    pub(super) fn is_open(&self) -> bool {
+        self.stage == Stage::Open
+    }
+
+    pub(super) fn evidence(&self) -> Evidence {
+        self.evidence
+    }
+
+    pub(super) fn has_found_nothing(&self) -> bool {
+        self.has_found_nothing
+    }
+
+    pub(super) fn writes_reports(&self) -> bool {
+        self.writes_reports
+    }
+
+    pub(super) fn running(&self) -> &[String] {
+        &self.running
+    }
+
+    pub(super) fn omission(&self) -> Option<&str> {
+        match &self.outstanding {
+            Some(why) if self.evidence == Evidence::SomeRan => Some(why),
+            _ => self.omission.as_deref(),
+        }
     }
 
     pub(super) fn failures(&self) -> impl Iterator<Item = &Case> {
@@ -130,37 +195,4 @@ impl Results {
 
 fn key(name: &str) -> Cow<'_, str> {
     shortened(name.trim(), LONGEST_NAME)
-}
-
-/// A message in one short line.
-pub(super) fn brief(message: &str) -> String {
-    let words: Vec<_> = message.split_whitespace().take(LONGEST_MESSAGE).collect();
-    shortened(&words.join(" "), LONGEST_MESSAGE).into_owned()
-}
-
-/// `words` are a runner's for passed, failed and skipped.
-pub(super) fn outcome(word: &str, words: [&str; 3]) -> Option<TestOutcome> {
-    words.into_iter().zip([Passed, Failed, Skipped]).find(|it| it.0 == word).map(|it| it.1)
-}
-
-/// The sum of the numbers before these labels, as in `2 passed, 1 failed`.
-pub(super) fn count(summary: &str, labels: &[&str]) -> usize {
-    let words = summary.split([' ', ',', ';']);
-    let labelled = words.clone().zip(words.skip(1)).filter(|it| labels.contains(&it.1));
-    labelled.filter_map(|it| it.0.parse().ok()).fold(0, usize::saturating_add)
-}
-
-/// The number at the start of a text.
-pub(super) fn number(text: &str) -> Option<usize> {
-    text.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
-}
-
-pub(super) fn seconds(seconds: f64) -> Nanos {
-    Nanos((seconds * 1e9) as u64)
-}
-
-/// The name in `name (1.5ms)`.
-pub(super) fn before_time(text: &str) -> Option<&str> {
-    let (name, time) = text.strip_suffix("ms)")?.rsplit_once(" (")?;
-    number(time).map(|_| name)
 }

@@ -1,7 +1,9 @@
 //! The Test Anything Protocol, which a version line or a plan identifies.
 
 use super::Reader;
-use super::results::{Results, number};
+use super::events::{Evidence, TestEvent};
+use super::results::Results;
+use super::words::number;
 use crate::notes::TestOutcome::{Failed, Passed, Skipped};
 
 #[derive(Default)]
@@ -21,18 +23,18 @@ pub(super) struct Tap {
 }
 
 impl Reader for Tap {
-    fn line(&mut self, line: &str, results: &mut Results) -> Option<()> {
+    fn line(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
         let text = line.trim_start();
         if line.starts_with("TAP version ") {
-            self.expect(None, results);
-            results.open();
+            self.expect(None, events);
+            events.push(TestEvent::Banner);
         } else if let Some(plan) = line.strip_prefix("1..") {
             let planned: u64 = plan.split(" #").next()?.parse().ok()?;
-            self.expect(Some(planned.saturating_sub(self.seen)), results);
-            results.close(0, 0);
+            self.expect(Some(planned.saturating_sub(self.seen)), events);
+            events.push(TestEvent::END);
         } else if let Some(reason) = text.strip_prefix("Bail out!") {
-            let name = results.fail("Bail out!");
-            results.explain(&name, reason);
+            events.push(TestEvent::failed("Bail out!"));
+            events.push(TestEvent::message("Bail out!", reason));
         } else if let Some(rest) = text.strip_prefix("not ").unwrap_or(text).strip_prefix("ok")
             && (rest.is_empty() || rest.starts_with(' '))
         {
@@ -40,7 +42,7 @@ impl Reader for Tap {
             let name =
                 rest.trim_start().trim_start_matches(|c: char| c.is_ascii_digit()).trim_start();
             // After a stream, `prove -v` prints `ok` for the whole file.
-            let is_expected = results.is_identified && self.due != Some(0);
+            let is_expected = known.is_identified() && self.due != Some(0);
             (is_expected || number(rest.trim_start()).is_some()).then_some(())?;
             match &mut self.due {
                 _ if line != text => {}
@@ -59,22 +61,24 @@ impl Reader for Tap {
             };
             let is_suite = std::mem::replace(&mut self.depth, line.len() - text.len()) > self.depth;
             if !is_suite || outcome == Failed {
-                results.end(name, outcome, None);
+                events.push(TestEvent::finished(name, outcome, None));
             }
-            self.account(results);
+            self.account(events);
             (self.failed, self.is_block) = ((outcome == Failed).then(|| name.to_owned()), false);
         } else if line == "Result: NOTESTS" {
-            results.close(0, 0);
+            events.push(TestEvent::END);
         } else if let Some(passed) = line.strip_prefix("# pass ") {
-            results.has_run |= number(passed.trim())? > 0;
+            if number(passed.trim())? > 0 {
+                events.push(TestEvent::Implied(Evidence::SomeRan));
+            }
         } else if self.is_block {
-            results.explain(self.failed.as_ref()?, text);
+            events.push(TestEvent::message(self.failed.as_ref()?, text));
         } else if let ("error" | "message", message) = text.split_once(": ")? {
             self.is_block = message.starts_with(['|', '>']);
-            results.explain(
+            events.push(TestEvent::message(
                 self.failed.as_ref().filter(|_| !self.is_block)?,
                 message.trim_matches(['\'', '"']),
-            );
+            ));
         }
         Some(())
     }
@@ -82,16 +86,14 @@ impl Reader for Tap {
 
 impl Tap {
     /// Begins a stream, or reads its plan.
-    fn expect(&mut self, due: Option<u64>, results: &mut Results) {
+    fn expect(&mut self, due: Option<u64>, events: &mut Vec<TestEvent>) {
         self.lost = self.lost.saturating_add(self.due.unwrap_or(0));
         (self.due, self.seen) = (due, 0);
-        self.account(results);
+        self.account(events);
     }
 
-    fn account(&self, results: &mut Results) {
+    fn account(&self, events: &mut Vec<TestEvent>) {
         let missing = self.lost.saturating_add(self.due.unwrap_or(0));
-        results.omission = (missing > 0 && results.has_run).then(|| {
-            format!("the TAP output lacks {missing} of the tests that its plan announced")
-        });
+        events.push(TestEvent::Outstanding(missing));
     }
 }

@@ -1,7 +1,9 @@
 //! Python's unittest, which has only text. It names passes and skips with `-v`, and failures always.
 
 use super::Reader;
-use super::results::{Results, number};
+use super::events::TestEvent;
+use super::results::Results;
+use super::words::number;
 use crate::notes::TestOutcome::{Passed, Skipped};
 
 #[derive(Default)]
@@ -26,14 +28,16 @@ fn named(line: &str) -> Option<(&str, &str)> {
 }
 
 impl Reader for Unittest {
-    fn line(&mut self, line: &str, results: &mut Results) -> Option<()> {
+    fn line(&mut self, line: &str, _: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
         let is_rule = line.len() == 70 && line.bytes().all(|it| it == b'=');
         self.has_dots |=
             line.contains('.') && line.contains('s') && line.chars().all(|c| ".sx".contains(c));
         if std::mem::replace(&mut self.is_after_rule, is_rule) {
             let (word, rest) = line.split_once(": ")?;
             ["FAIL", "ERROR", "UNEXPECTED SUCCESS"].contains(&word).then_some(())?;
-            (self.failed, self.is_in_stack) = (Some(results.fail(named(rest)?.0)), false);
+            let (name, _) = named(rest)?;
+            events.push(TestEvent::failed(name));
+            (self.failed, self.is_in_stack) = (Some(name.to_owned()), false);
         } else if let Some(rest) = line.strip_prefix("Ran ")
             && (rest.contains(" tests in ") || rest.contains(" test in "))
         {
@@ -42,35 +46,38 @@ impl Reader for Unittest {
             self.ran.take_if(|_| ["OK", "FAILED", "NO TESTS"].iter().any(|it| line.starts_with(it)))
         {
             let skipped = line.split_once("skipped=").and_then(|it| number(it.1)).unwrap_or(0);
-            results.close(if self.has_dots { ran } else { ran.saturating_sub(skipped) }, skipped);
-            results.running.clear();
+            events.push(TestEvent::Summary {
+                executed: if self.has_dots { ran } else { ran.saturating_sub(skipped) },
+                skipped,
+            });
+            events.push(TestEvent::Idle);
             *self = Unittest::default();
         } else if let Some(test) = &self.failed {
             if std::mem::replace(&mut self.is_in_stack, line.starts_with("  ")) && !self.is_in_stack
             {
-                results.explain(test, line);
+                events.push(TestEvent::message(test, line));
             }
         } else {
-            self.progress(line, results)?;
+            self.progress(line, events)?;
         }
         Some(())
     }
 }
 
 impl Unittest {
-    fn progress(&mut self, line: &str, results: &mut Results) -> Option<()> {
+    fn progress(&mut self, line: &str, events: &mut Vec<TestEvent>) -> Option<()> {
         if let Some((name, rest)) = named(line)
             && (name.starts_with("test") || name.starts_with("setUp"))
             && (rest.is_empty() || rest.starts_with(" ..."))
         {
-            results.running.clear();
-            results.begin(name);
+            events.push(TestEvent::Idle);
+            events.push(TestEvent::Started(name.to_owned()));
             self.pending = Some(name.to_owned());
         }
         let name = self.pending.as_ref()?;
         let after = line.rsplit_once(" ...").map(|it| it.1.trim());
         if after.is_some() {
-            results.open();
+            events.push(TestEvent::Banner);
         }
         // A test may print `FAIL` or `ERROR`, so only its traceback makes it a failure.
         let outcome = match after.unwrap_or(line) {
@@ -78,7 +85,7 @@ impl Unittest {
             word if word.starts_with("skipped ") && !line.starts_with(' ') => Skipped,
             _ => return None,
         };
-        results.end(name, outcome, None);
+        events.push(TestEvent::finished(name, outcome, None));
         self.pending = None;
         Some(())
     }

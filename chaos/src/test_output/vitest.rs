@@ -1,7 +1,9 @@
 //! The text of a Vitest that has not loaded the reporter.
 
 use super::Reader;
-use super::results::{Results, count, number};
+use super::events::TestEvent;
+use super::results::Results;
+use super::words::{count, number};
 
 #[derive(Default)]
 pub(super) struct Vitest {
@@ -11,25 +13,26 @@ pub(super) struct Vitest {
 }
 
 impl Reader for Vitest {
-    fn line(&mut self, line: &str, results: &mut Results) -> Option<()> {
+    fn line(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
         if line.strip_prefix(" RUN  v").and_then(number).is_some() {
             *self = Vitest::default();
-            results.open();
+            events.push(TestEvent::Banner);
         }
-        results.is_open.then_some(())?;
+        known.is_open().then_some(())?;
         self.is_listing |= line.contains("⎯ Failed ");
         if line.starts_with("No test files found") {
-            results.close(0, 0);
-            results.has_found_nothing |= !line.ends_with("code 0");
+            let is_error = !line.ends_with("code 0");
+            events.push(if is_error { TestEvent::FoundNothing } else { TestEvent::END });
         } else if line.starts_with("      Tests  ") {
-            results.close(
-                count(line, &["passed", "failed", "expected"]),
-                count(line, &["skipped", "todo"]),
-            );
+            events.push(TestEvent::Summary {
+                executed: count(line, &["passed", "failed", "expected"]),
+                skipped: count(line, &["skipped", "todo"]),
+            });
         } else if let Some(name) = line.strip_prefix(" FAIL  ").filter(|_| self.is_listing) {
-            self.failed.get_or_insert(results.fail(name));
+            events.push(TestEvent::failed(name));
+            self.failed.get_or_insert_with(|| name.to_owned());
         } else {
-            results.explain(&self.failed.take()?, line);
+            events.push(TestEvent::message(&self.failed.take()?, line));
         }
         Some(())
     }

@@ -1,4 +1,4 @@
-"""A pytest plugin of `chaos test`. It writes the events of chaos/src/test_output/events.rs."""
+"""A pytest plugin of `chaos test`. It writes the events of chaos/src/test_output/reporter.rs."""
 
 import os
 from json import dumps

@@ -1,5 +1,5 @@
 // `chaos test` preloads this into Node.js. In Jest, Vitest and Mocha it writes the events of
-// chaos/src/test_output/events.rs, beside the user's reporters. In other programs it does nothing.
+// chaos/src/test_output/reporter.rs, beside the user's reporters. In other programs it does nothing.
 'use strict';
 /** @typedef {any} Foreign An object of a runner, whose types are not installed. */
 /** @typedef {(this: Foreign, ...args: Foreign[]) => void} Method */

@@ -1,0 +1,36 @@
+//! The JSON lines of the reporters that chaos adds to pytest, Jest, Vitest and Mocha.
+
+use super::Runner;
+use super::events::TestEvent;
+use super::words::seconds;
+use crate::crash_reports::without_colours;
+use crate::notes::TestOutcome;
+use serde::Deserialize;
+
+/// Without a name, the start of the runner. Without an outcome, the start of a test.
+#[derive(Deserialize)]
+struct Line {
+    runner: Runner,
+    name: Option<String>,
+    outcome: Option<TestOutcome>,
+    seconds: Option<f64>,
+    message: Option<String>,
+}
+
+pub(super) fn read(line: &str) -> Option<(Runner, Vec<TestEvent>)> {
+    let line: Line = serde_json::from_str(line).ok()?;
+    // A reporter names every test, so none has run unless it says so.
+    let mut events = vec![TestEvent::END];
+    match (line.name, line.outcome) {
+        (None, _) => {}
+        (Some(name), None) => events.push(TestEvent::Started(name)),
+        (Some(name), Some(outcome)) => {
+            events.push(TestEvent::finished(&name, outcome, line.seconds.map(seconds)));
+            events.push(TestEvent::message(
+                &name,
+                &without_colours(&line.message.unwrap_or_default()),
+            ));
+        }
+    }
+    Some((line.runner, events))
+}
