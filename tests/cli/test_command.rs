@@ -215,3 +215,26 @@ fn only_junit_xml_of_the_run_is_read() {
             .code(1);
     assert!(failed.out.contains("b failed in 2 of 2 runs\n  got 3"), "{failed}");
 }
+
+#[test(slow, needs(Namespaces, Program("cargo")))]
+fn tests_get_the_variables_that_cargo_adds_and_no_run_saves_them() {
+    let home = Home::new();
+    fs::create_dir(home.path().join(".cargo")).unwrap();
+    home.write(".cargo/config.toml", "[env]\nDB = \"it's hunter2\"\n");
+    home.write("Cargo.toml", "[package]\nname = 'a'\n[lib]\npath = 'a.rs'\n[workspace]\n");
+    home.write(
+        "a.rs",
+        r#"#[test] fn db() {
+            assert!(std::env::var("DB").unwrap() == "it's hunter2");
+            assert!(std::env::var("CHAOS_CACHE_MB").is_err(), "the tool only inherited it");
+        }"#,
+    );
+    let cargo = |flag| {
+        let line = format!("test -n 1 --real-time {flag} -- cargo test --target-dir=target");
+        home.uncached(&line, &[])
+    };
+    cargo("--keep").code(0);
+    let plan = fs::read_to_string(home.campaign("reports").join("runs/1/plan.json")).unwrap();
+    assert!(!plan.contains("hunter2"), "{plan}");
+    cargo("--env DB=other").code(1);
+}

@@ -1,4 +1,5 @@
-//! The files that `chaos test` makes for a campaign: its workload, and test programs that Go would delete.
+//! The files that `chaos test` makes for a campaign: its workload, the variables that a tool adds, and test
+//! programs that Go would delete.
 //!
 //! They are named by their hash, so a saved run finds the same file at the same path.
 

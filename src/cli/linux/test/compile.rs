@@ -1,7 +1,8 @@
 //! Turns a test command into one that compiles nothing.
 //!
 //! `go test` and `cargo test` can start their test programs through a runner. So they run once on the host with `chaos capture`
-//! as that runner, which only records each program with its arguments and directory. The tools interpret their own flags.
+//! as that runner, which only records each program with its arguments, directory and environment. The tools interpret their own
+//! flags and configuration.
 
 use super::cache;
 use crate::campaign::{Blame, Failure, quoted};
@@ -13,11 +14,12 @@ use anyhow::{Context, anyhow};
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{self, Command, Stdio};
-use std::{env, fs};
+use std::{env, fs, io};
 
-/// The variables that Cargo sets for tests. Its others may be secrets.
+/// The prefixes of variables that Cargo sets for tests, and that hold no secrets.
 const OF_CARGO: [&str; 6] = [
     "CARGO_MANIFEST_",
     "CARGO_PKG_",
@@ -26,6 +28,8 @@ const OF_CARGO: [&str; 6] = [
     "OUT_DIR",
     "LD_LIBRARY_PATH",
 ];
+/// These describe the one invocation of the tool: its shell, its job server, and a directory that Go deletes.
+const TRANSIENT: [&str; 6] = ["_", "PWD", "OLDPWD", "SHLVL", "CARGO_MAKEFLAGS", "GOCOVERDIR"];
 /// The longest that a run may take.
 const DAY: Nanos = Nanos::from_secs(24 * 3600);
 /// The flags with which a user selects Cargo's targets.
@@ -57,9 +61,7 @@ pub(in crate::cli) fn capture(
             .display()
             .to_string();
     }
-    let variables = crate::environment::variables()
-        .filter(|(name, _)| OF_CARGO.iter().any(|it| name.starts_with(it)))
-        .collect();
+    let variables = crate::environment::variables().collect();
     let directory = env::current_dir().unavailable()?.display().to_string();
     let record = serde_json::to_vec(&Captured { directory, command, variables }).unavailable()?;
     fs::write(records.join(process::id().to_string()), record).unavailable()?;
@@ -76,7 +78,8 @@ pub(super) struct Compiled {
     pub(super) is_verbose: bool,
 }
 
-pub(super) fn command(words: &[String]) -> Result<Compiled, Failure> {
+/// `stated` names the variables of `--env`, which win over those of a tool.
+pub(super) fn command(words: &[String], stated: &[&str]) -> Result<Compiled, Failure> {
     if let Err(error) = find_program(&words[0]) {
         return match words {
             [line] if line.contains(char::is_whitespace) => {
@@ -90,8 +93,8 @@ pub(super) fn command(words: &[String]) -> Result<Compiled, Failure> {
     }
     let program = Path::new(&words[0]).file_name().unwrap_or_default().to_string_lossy();
     let programs = match (&*program, after_subcommand(words)) {
-        ("go", Some(at)) => framed(&words[0], compiled(words, at, go)?),
-        ("cargo", Some(at)) => compiled(words, at, cargo)?,
+        ("go", Some(at)) => framed(&words[0], compiled(words, at, go, stated)?),
+        ("cargo", Some(at)) => compiled(words, at, cargo, stated)?,
         _ => {
             let mut command = words.to_vec();
             // A test program of Go names the tests that pass only on request.
@@ -107,10 +110,11 @@ pub(super) fn command(words: &[String]) -> Result<Compiled, Failure> {
             vec![Captured { directory: ".".to_owned(), command, variables: BTreeMap::new() }]
         }
     };
-    let line = match &programs[..] {
-        [only] => only.line(),
+    let lines: io::Result<Vec<_>> = programs.iter().map(Captured::line).collect();
+    let line = match &lines.context("cannot write to the cache").unavailable()?[..] {
+        [only] => only.clone(),
         all => {
-            all.iter().map(|it| format!("({}) || code=$?\n", it.line())).collect::<String>()
+            all.iter().map(|it| format!("({it}) || code=$?\n")).collect::<String>()
                 + "exit ${code:-0}"
         }
     };
@@ -202,8 +206,16 @@ fn cargo(chaos: &str, records: &str, arguments: &[String]) -> Result<Vec<String>
 }
 
 /// The tool gets its runner before the word at `at`.
-fn compiled(words: &[String], at: usize, runner: Runner) -> Result<Vec<Captured>, Failure> {
-    let (records, chaos) = (tempfile::tempdir().unavailable()?, env::current_exe().unavailable()?);
+fn compiled(
+    words: &[String],
+    at: usize,
+    runner: Runner,
+    stated: &[&str],
+) -> Result<Vec<Captured>, Failure> {
+    // The records have the user's whole environment.
+    let private = fs::Permissions::from_mode(0o700);
+    let records = tempfile::Builder::new().permissions(private).tempdir().unavailable()?;
+    let chaos = env::current_exe().unavailable()?;
     let (tool, arguments) = words.split_at(at);
     let name = tool.join(" ");
     complain(&format!("compiling the tests with `{name}`"));
@@ -232,20 +244,41 @@ fn compiled(words: &[String], at: usize, runner: Runner) -> Result<Vec<Captured>
     let mut programs: Vec<Captured> =
         fs::read_dir(records.path()).unavailable()?.flatten().filter_map(read).collect();
     programs.sort();
+    for program in &mut programs {
+        program.variables.retain(|name, value| !stated.contains(&&**name) && is_added(name, value));
+    }
     if programs.is_empty() { Err(anyhow!("`{name}` found no tests")).usage() } else { Ok(programs) }
 }
 
+fn is_of_cargo(name: &str) -> bool {
+    OF_CARGO.iter().any(|it| name.starts_with(it))
+}
+
+/// Whether the tool has set a variable, rather than inherited it from chaos.
+fn is_added(name: &str, value: &str) -> bool {
+    let is_inherited = env::var(name).is_ok_and(|own| own == value);
+    is_of_cargo(name) || !(is_inherited || TRANSIENT.contains(&name))
+}
+
 impl Captured {
-    fn line(&self) -> String {
-        let variables = self
-            .variables
-            .iter()
-            .map(|(name, value)| quoted(&format!("{name}={value}")).to_string());
-        let env =
-            (!self.variables.is_empty()).then(|| "env".to_owned()).into_iter().chain(variables);
-        let words: Vec<String> =
-            env.chain(self.command.iter().map(|word| quoted(word).to_string())).collect();
-        format!("cd {} || exit 127; exec {}", quoted(&self.directory), words.join(" "))
+    /// Each run saves this line. A tool's configuration may hold secrets, so a script in the cache sets its variables.
+    fn line(&self) -> io::Result<String> {
+        let (mut public, mut private) = (Vec::new(), Vec::new());
+        for (name, value) in &self.variables {
+            let list = if is_of_cargo(name) || name == "PATH" { &mut public } else { &mut private };
+            list.push(quoted(&format!("{name}={value}")).to_string());
+        }
+        let mut words = Vec::new();
+        if !private.is_empty() {
+            let script = format!("exec env {} \"$@\"\n", private.join(" "));
+            let script = cache::add("env.sh", script.as_bytes())?;
+            words.push(format!("sh {}", quoted(&script.to_string_lossy())));
+        }
+        if !public.is_empty() {
+            words.push(format!("env {}", public.join(" ")));
+        }
+        words.extend(self.command.iter().map(|word| quoted(word).to_string()));
+        Ok(format!("cd {} || exit 127; exec {}", quoted(&self.directory), words.join(" ")))
     }
 }
 

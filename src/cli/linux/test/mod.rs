@@ -122,7 +122,8 @@ fn workload(args: &TestArgs) -> Result<serde_json::Value, Failure> {
     if args.timeout == Some(Nanos::ZERO) {
         return Err(anyhow!("--timeout: expected a time above 0s")).usage();
     }
-    let compiled = compile::command(&args.command)?;
+    let stated: Vec<_> = args.env.iter().filter_map(|it| it.split('=').next()).collect();
+    let compiled = compile::command(&args.command, &stated)?;
     variables.extend(compiled.is_verbose.then(|| (IS_VERBOSE.to_owned(), "1".to_owned())));
     let timeouts = args
         .timeout
