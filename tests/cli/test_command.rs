@@ -238,3 +238,25 @@ fn tests_get_the_variables_that_cargo_adds_and_no_run_saves_them() {
     assert!(!plan.contains("hunter2"), "{plan}");
     cargo("--env DB=other").code(1);
 }
+
+#[test(needs(Namespaces))]
+fn a_cached_or_empty_result_is_unknown() {
+    for (output, words) in [
+        ("> Task :test FROM-CACHE", "pass `--rerun-tasks`"),
+        ("test: cache hit, replaying logs 56d65ec1", "pass `--force`"),
+        ("No tests were found!!!", "the command ran no test"),
+        ("✔ a.test.js (2ms)\nℹ pass 1", "the command ran no test"),
+    ] {
+        let ended = shell(&Home::new(), "--real-time", &format!("echo '{output}'")).code(2);
+        assert!(ended.words().contains(words), "{ended}");
+    }
+}
+
+#[test(slow, needs(Namespaces, Program("node")))]
+fn a_plain_script_is_a_test_of_node_but_a_file_without_tests_is_not() {
+    let home = Home::new();
+    home.write("plain.js", "require('node:assert').ok(true);");
+    home.write("empty.js", "require('node:test');");
+    shell(&home, "--real-time", "node --test --test-reporter=spec plain.js").code(0);
+    shell(&home, "--real-time", "node --test --test-reporter=spec empty.js").code(2);
+}

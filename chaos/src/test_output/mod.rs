@@ -18,6 +18,7 @@ mod mocha;
 mod newman;
 mod nextest;
 mod node;
+mod notices;
 mod pytest;
 mod reporter;
 mod results;
@@ -61,6 +62,8 @@ enum Runner {
     Mocha,
     Node,
     Newman,
+    /// A file that `node --test` runs, and that does not use `node:test`. Its exit code is its result.
+    Script,
 }
 
 /// Reads the text of one runner.
@@ -86,6 +89,10 @@ impl Text {
 pub struct TestScanner {
     texts: Vec<Text>,
     structured: BTreeMap<Runner, Results>,
+    /// What build tools have said around the runners.
+    notices: Results,
+    /// See [`notices::ending`].
+    ending: Option<&'static str>,
     crashes: CrashScanner,
 }
 
@@ -115,7 +122,13 @@ impl Default for TestScanner {
             Text::of::<newman::Newman>(Runner::Newman),
         ];
         let crashes = CrashScanner::new(&LoggedCrashes::default());
-        TestScanner { texts, structured: BTreeMap::new(), crashes }
+        TestScanner {
+            texts,
+            structured: BTreeMap::new(),
+            notices: Results::default(),
+            ending: None,
+            crashes,
+        }
     }
 }
 
@@ -127,6 +140,12 @@ impl TestScanner {
         self.crashes.line(Nanos::ZERO, line[start..].trim_end(), || false);
         let line = &*without_colours(line);
         let owner = self.texts.iter().position(|it| it.results.is_open());
+        if owner.is_none() {
+            self.notices.fold(notices::read(line));
+        }
+        if !line.trim().is_empty() {
+            self.ending = notices::ending(line.trim_end());
+        }
         for Text { runner, reader, results } in &mut self.texts[owner.unwrap_or(0)..] {
             let mut events = Vec::new();
             reader.line(line, results, &mut events);
@@ -168,7 +187,8 @@ impl TestScanner {
             has(runner) || (runner == Runner::Tap && (has(Runner::Mocha) || has(Runner::Vitest)))
         };
         let texts = self.texts.iter().filter(move |it| !is_replaced(it.runner));
-        self.structured.values().chain(texts.map(|it| &it.results)).filter(|it| it.is_identified())
+        let runners = self.structured.values().chain(texts.map(|it| &it.results));
+        runners.chain([&self.notices]).filter(|it| it.is_identified())
     }
 
     /// The results that [`TestScanner::line`] has not returned.
@@ -206,12 +226,16 @@ impl TestScanner {
 
     /// Whether no test ran, and a runner has given that as the reason for its exit code.
     pub fn has_found_nothing(&self) -> bool {
-        self.has_tested_nothing() && self.texts.iter().any(|it| it.results.has_found_nothing())
+        let mut all = self.texts.iter().map(|it| &it.results).chain([&self.notices]);
+        self.has_tested_nothing() && all.any(Results::has_found_nothing)
     }
 
     /// Why some tests have not run, although no runner has skipped them or failed.
     pub fn omission(&self) -> Option<&str> {
-        self.sources().find_map(|it| it.omission())
+        self.notices
+            .omission()
+            .or(self.ending)
+            .or_else(|| self.sources().find_map(Results::omission))
     }
 
     /// Whether any test has begun.

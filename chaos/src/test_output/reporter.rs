@@ -1,7 +1,7 @@
 //! The JSON lines of the reporters that chaos adds to pytest, Jest, Vitest and Mocha.
 
 use super::Runner;
-use super::events::TestEvent;
+use super::events::{Evidence, TestEvent};
 use super::words::seconds;
 use crate::crash_reports::without_colours;
 use crate::notes::TestOutcome;
@@ -22,6 +22,9 @@ pub(super) fn read(line: &str) -> Option<(Runner, Vec<TestEvent>)> {
     // A reporter names every test, so none has run unless it says so.
     let mut events = vec![TestEvent::END];
     match (line.name, line.outcome) {
+        (None, _) if line.runner == Runner::Script => {
+            events.push(TestEvent::Implied(Evidence::SomeRan))
+        }
         (None, _) => {}
         (Some(name), None) => events.push(TestEvent::Started(name)),
         (Some(name), Some(outcome)) => {

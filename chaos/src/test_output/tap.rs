@@ -2,6 +2,7 @@
 
 use super::Reader;
 use super::events::{Evidence, TestEvent};
+use super::node::is_file;
 use super::results::Results;
 use super::words::number;
 use crate::notes::TestOutcome::{Failed, Passed, Skipped};
@@ -20,6 +21,10 @@ pub(super) struct Tap {
     seen: u64,
     /// Those that were due when an earlier stream ended.
     lost: u64,
+    /// Whether `1..0` came since the last test point. Node.js then reports the file itself as a pass.
+    is_after_empty_plan: bool,
+    /// Such files since the last total.
+    empty_files: usize,
 }
 
 impl Reader for Tap {
@@ -30,7 +35,10 @@ impl Reader for Tap {
             events.push(TestEvent::Banner);
         } else if let Some(plan) = line.strip_prefix("1..") {
             let planned: u64 = plan.split(" #").next()?.parse().ok()?;
-            self.expect(Some(planned.saturating_sub(self.seen)), events);
+            self.is_after_empty_plan = planned == 0;
+            if planned > 0 || self.seen == 0 {
+                self.expect(Some(planned.saturating_sub(self.seen)), events);
+            }
             events.push(TestEvent::END);
         } else if let Some(reason) = text.strip_prefix("Bail out!") {
             events.push(TestEvent::failed("Bail out!"));
@@ -60,7 +68,9 @@ impl Reader for Tap {
                 _ => Passed,
             };
             let is_suite = std::mem::replace(&mut self.depth, line.len() - text.len()) > self.depth;
-            if !is_suite || outcome == Failed {
+            if std::mem::take(&mut self.is_after_empty_plan) && outcome == Passed && is_file(name) {
+                self.empty_files += 1;
+            } else if !is_suite || outcome == Failed {
                 events.push(TestEvent::finished(name, outcome, None));
             }
             self.account(events);
@@ -68,7 +78,7 @@ impl Reader for Tap {
         } else if line == "Result: NOTESTS" {
             events.push(TestEvent::END);
         } else if let Some(passed) = line.strip_prefix("# pass ") {
-            if number(passed.trim())? > 0 {
+            if number(passed.trim())? > std::mem::take(&mut self.empty_files) {
                 events.push(TestEvent::Implied(Evidence::SomeRan));
             }
         } else if self.is_block {

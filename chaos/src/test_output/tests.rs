@@ -116,6 +116,49 @@ fn tests_that_were_cached_or_only_planned_are_noticed() {
     }
 }
 
+/// With words of the reason, if tests were cached.
+const CACHES: [(&str, Option<&str>); 9] = [
+    ("> Task :test FROM-CACHE\nBUILD SUCCESSFUL in 4s", Some("Gradle did not run `:test`")),
+    ("> Task :a:test\n> Task :b:integrationTest UP-TO-DATE", Some(":b:integrationTest")),
+    ("> Task :compileTestJava FROM-CACHE\n> Task :cleanTest UP-TO-DATE\n> Task :test", None),
+    ("test: cache hit, replaying logs 56d65ec1", Some("Turborepo did not run `test`")),
+    ("web:test:unit: cache hit, suppressing logs 56d65ec1", Some("web:test:unit")),
+    ("test-utils:build: cache hit, replaying logs 56d65ec1\nweb:test: cache miss", None),
+    ("web:test: cache hit for user 7", None),
+    ("ok 1\n1..1\n  Time:    9ms >>> FULL TURBO\n\n", Some("ran no task")),
+    ("  Time:    9ms >>> FULL TURBO\n\nok 1\n1..1", None),
+];
+
+#[test]
+fn a_cached_test_task_is_noticed_although_its_report_is_restored() {
+    for (output, words) in CACHES {
+        let (_, mut scanner) = scan(output);
+        scanner.junit_xml(r#"<testcase name="a"/>"#);
+        assert_eq!(scanner.omission().is_some(), words.is_some(), "{output}");
+        assert!(scanner.omission().unwrap_or("").contains(words.unwrap_or("")), "{output}");
+    }
+}
+
+#[test]
+fn a_file_in_which_node_selected_nothing_is_no_test() {
+    for (output, is_empty) in [
+        ("✔ a.test.js (2ms)\n✔ test/b.mjs (2ms)\nℹ pass 2\nℹ fail 0", true),
+        ("TAP version 13\n1..0\nok 1 - a.js\n1..0\nok 2 - b.js\n1..2\n# pass 2", true),
+        ("✔ a.test.js (2ms)\n✔ runs on Node.js (2ms)\nℹ pass 2\nℹ fail 0", false),
+        ("▶ a.js\n  ✔ b.js (1ms)\n✔ a.js (2ms)\nℹ pass 1\nℹ fail 0", false),
+        ("TAP version 13\nok 1 - a\n1..0\nok 2 - b.js\n1..2\n# pass 2", false),
+    ] {
+        let (_, mut scanner) = scan(output);
+        assert_eq!(
+            (scanner.has_tested_nothing(), scanner.omission()),
+            (is_empty, None),
+            "{output}"
+        );
+        scanner.event(r#"{"runner":"script"}"#);
+        assert!(!scanner.has_tested_nothing(), "{output}");
+    }
+}
+
 #[test]
 fn a_tap_stream_that_bails_out_has_failed() {
     let (results, scanner) = scan("1..3\nok 1 - a\nBail out! no db");
@@ -217,7 +260,8 @@ fn the_log_has_no_framing() {
 
 /// Lines of all runners, some of them cut off.
 fn lines() -> impl Strategy<Value = String> {
-    let all: Vec<_> = RUNS.iter().flat_map(|it| it.0.lines()).collect();
+    let outputs = RUNS.iter().map(|it| it.0).chain(CACHES.iter().map(|it| it.0));
+    let all: Vec<_> = outputs.flat_map(str::lines).collect();
     let line = (prop::sample::select(all), 0..200_usize)
         .prop_map(|(line, end)| &line[..line.floor_char_boundary(end)]);
     prop::collection::vec(line, 0..60).prop_map(|lines| lines.join("\n"))

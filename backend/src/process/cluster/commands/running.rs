@@ -203,12 +203,12 @@ impl Running {
         };
         match (status.code(), scanner.failed()) {
             (Some(0), Some(test)) => Some(format!("{test} failed, but the command exited with 0")),
+            (Some(0), None) if let Some(why) = scanner.omission() => Some(why.to_owned()),
             (Some(code), _) if scanner.has_found_nothing()
                 || (code == 0 && self.is_verbose && !scanner.has_begun())
                 || (NO_TESTS.contains(&code) && scanner.has_tested_nothing()) => {
                 Some("the command ran no test: check its filter, and pass the variables that skipped tests need with `--env NAME`".to_owned())
             }
-            (Some(0), None) if let Some(why) = scanner.omission() => Some(why.to_owned()),
             (Some(0), None) if !scanner.has_begun() => {
                 let filter = last_filter(self.command.argv.last()?)?;
                 Some(format!(

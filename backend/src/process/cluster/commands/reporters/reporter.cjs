@@ -1,5 +1,6 @@
 // `chaos test` preloads this into Node.js. In Jest, Vitest and Mocha it writes the events of
-// chaos/src/test_output/reporter.rs, beside the user's reporters. In other programs it does nothing.
+// chaos/src/test_output/reporter.rs, beside the user's reporters. In other programs it does nothing,
+// except in the plain scripts of `node --test`.
 'use strict';
 /** @typedef {any} Foreign An object of a runner, whose types are not installed. */
 /** @typedef {(this: Foreign, ...args: Foreign[]) => void} Method */
@@ -174,4 +175,19 @@ attempt(() => {
   const main = realpathSync(process.argv[1]);
   const [, name] = main.match(/node_modules\/(jest|mocha|vitest)(-cli)?\/(bin\/|lib\/cli\/|vitest\.mjs)/) ?? [];
   [jest, mocha, vitest].find((hook) => hook.name === name)?.(main);
+});
+
+// `node --test` prints the same pass for a file without a selected test as for a plain script, which is a test itself.
+attempt(() => {
+  const path = process.env.CHAOS_TEST_EVENTS;
+  if (!path || !process.env.NODE_TEST_CONTEXT) return;
+  delete process.env.CHAOS_TEST_EVENTS;
+  // A filter is meant to select named tests, and the script may only be their helper.
+  if (process.execArgv.some((word) => /^--test-(name-pattern|only)/.test(word))) return;
+  process.on('exit', () =>
+    attempt(() => {
+      if (/** @type {Foreign} */ (process).moduleLoadList.includes('NativeModule test')) return;
+      writeSync(openSync(path, 'a'), '{"runner":"script"}\n');
+    }),
+  );
 });
