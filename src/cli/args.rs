@@ -158,6 +158,9 @@ pub(super) struct TestArgs {
     /// Set a variable for the command; with only a name, pass yours on without saving its value; can be repeated
     #[arg(short, long, value_name = "NAME[=VALUE]")]
     pub(super) env: Vec<String>,
+    /// Read the results from the JUnit XML that the command writes to this path or glob
+    #[arg(long, value_name = "GLOB", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub(super) test_results: Option<String>,
     /// Run in real time, where failures do not reproduce
     #[arg(long)]
     pub(super) real_time: bool,

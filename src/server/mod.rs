@@ -18,6 +18,7 @@ pub use roles::addresses_of;
 
 use crate::platform::antithesis;
 use crate::secrets;
+use chaos::plan::TargetPlan;
 use chaos::plan::server::{ClientRules, Mistake, NAME, ServerPlan, User};
 use chaos::plan::template::Templates;
 use chaos_node::behaviour::Api;
@@ -274,6 +275,9 @@ impl System for Server {
     fn check(&self, options: &Options, nodes: u16) -> Result<(), ConfigError> {
         match self.plan.client {
             ClientRules::Maelstrom => maelstrom::check_options(self.api, options, nodes),
+            _ if self.plan.test.is_some() || self.plan.tests.is_some() => {
+                options.known(&[TargetPlan::TEST_RESULTS])
+            }
             _ => options.known(&[]),
         }
     }

@@ -456,3 +456,26 @@ fn a_suite_finds_published_ports_on_localhost_or_runs_in_a_service() {
     let said = "the suite passes before the faults, and fails after web was down for 2 s";
     assert!(ended.words().contains(said), "{ended}");
 }
+
+#[test(slow, needs(Kernel, Namespaces, Mounts, Program(BUSYBOX)))]
+fn a_suite_in_a_service_names_its_tests_in_junit_xml() {
+    let project = Project::new(
+        "services: { web: { image: box, command: httpd -f -p 80, working_dir: /app } }",
+    );
+    project.home.write("w.yaml", r#"
+target:
+  compose: compose.yaml
+  setup: [{ in: web, run: echo hello > /dev/shm/page }]
+  test_results: '*.xml'
+  tests:
+    in: web
+    run: cat /dev/shm/page || f='<failure/>'; echo "<testcase name='has_page'>$f</testcase>" > r.xml; test -z "$f"
+recovery: 5s
+steps: [kill: { nodes: [web] }, wait: 2s, start: { nodes: [web] }]"#);
+    for mode in ["", " --exact"] {
+        let ended = project
+            .chaos(&format!("run w.yaml --images images --seed 1 --no-shrink{mode}"))
+            .code(1);
+        assert!(ended.words().contains("has_page"), "{ended}");
+    }
+}

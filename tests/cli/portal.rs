@@ -105,6 +105,7 @@ fn errors_in_the_keys_are_reported() {
         ("{ token:", "{ tokn:", "the variable `token` is not set"),
         ("{ /status: paid }", "'('", "not a regular expression"),
         ("${id}", "${order}", "unknown place `${order}`"),
+        ("  client:", "  test_results: r.xml\n  client:", "needs a command that writes them"),
         ("  client:", "  tests: make\n  client:", "they exclude `client`"),
     ] {
         says(&run(&home("", &ORDERS.replace(old, new), ""), &[]).code(64), said);
@@ -235,4 +236,15 @@ fn the_shop_of_the_guide_loses_an_order_until_it_is_fixed() {
     };
     says(&run("lost", 10).code(1), r#""status": "charging""#);
     run("fixed", 2).code(0);
+}
+
+#[test(slow, needs(Kernel, Namespaces, Mounts, Python))]
+fn each_execution_of_a_suite_must_write_its_own_report() {
+    let home =
+        home("", "\n  tests: test -e r.xml || cp good.xml r.xml\n  test_results: r.xml", CALM);
+    home.write("good.xml", r#"<testcase name="a"/>"#);
+    for ended in [run(&home, &[]), home.chaos(&["run", "w.yaml"])] {
+        says(&ended.code(2), "a second time: the command wrote no JUnit XML");
+    }
+    assert!(!home.path().join("r.xml").exists());
 }

@@ -233,7 +233,7 @@ fn tests_get_the_variables_that_cargo_adds_and_no_run_saves_them() {
         let line = format!("test -n 1 --real-time {flag} -- cargo test --target-dir=target");
         home.uncached(&line, &[])
     };
-    cargo("--keep").code(0);
+    cargo("--keep --seed 1").code(0);
     let plan = fs::read_to_string(home.campaign("reports").join("runs/1/plan.json")).unwrap();
     assert!(!plan.contains("hunter2"), "{plan}");
     cargo("--env DB=other").code(1);
@@ -259,4 +259,30 @@ fn a_plain_script_is_a_test_of_node_but_a_file_without_tests_is_not() {
     home.write("empty.js", "require('node:test');");
     shell(&home, "--real-time", "node --test --test-reporter=spec plain.js").code(0);
     shell(&home, "--real-time", "node --test --test-reporter=spec empty.js").code(2);
+}
+
+#[test(needs(Namespaces, Mounts))]
+fn any_runner_can_give_junit_xml() {
+    let home = Home::new();
+    home.write("good.xml", r#"<testsuite><testcase name="a"/></testsuite>"#);
+    home.write("bad.xml", r#"<testcase name="b"><failure message="got 3"/></testcase>"#);
+    home.write(
+        "dated.xml",
+        r#"<testsuite timestamp="2001-01-01T00:00:00Z"><testcase name="a"/></testsuite>"#,
+    );
+    for (pattern, script, code, words) in [
+        ("**/r*.xml", "mkdir -p x/y; ln -s .. x/up; cp good.xml x/y/r1.xml", 0, "a 0 2"),
+        ("./reports/r.xml", "cp good.xml reports/r.xml", 0, "a 0 2"),
+        ("*.xml", "cp bad.xml r.xml; false", 1, "b failed in 2 of 2 runs got 3"),
+        ("r.xml", "exit 3", 1, "exit status: 3"),
+        ("r.xml", "cp bad.xml r.xml", 2, "b failed, but the command exited with 0"),
+        ("r.xml", "cp dated.xml r.xml", 2, "is dated 2001"),
+        ("r.xml", "echo '<testsuite/>' > r.xml", 2, "wrote no JUnit XML"),
+        ("r.xml", "true", 2, "wrote no JUnit XML"),
+        ("good.xml", "true", 2, "wrote no JUnit XML"),
+    ] {
+        let ended =
+            shell(&home, &format!("--real-time --test-results {pattern}"), script).code(code);
+        assert!(ended.words().contains(words), "{script}: {ended}");
+    }
 }

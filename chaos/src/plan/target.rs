@@ -50,6 +50,14 @@ impl ServerPlan {
 }
 
 impl TargetPlan {
+    /// The option in which a plan stores the workload's key of this name.
+    pub const TEST_RESULTS: &str = "test_results";
+
+    /// The path or glob of the JUnit XML that its test command or suite writes.
+    pub fn test_results(&self) -> Option<&str> {
+        self.options.0.get(TargetPlan::TEST_RESULTS)?.as_text()
+    }
+
     pub fn kind(&self) -> TargetKind<'_> {
         match (&self.server, &self.program) {
             (Some(server), _) => server.kind(),

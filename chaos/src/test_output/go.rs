@@ -123,7 +123,7 @@ impl Go {
         match word {
             // A benchmark that passes prints no result.
             "RUN" if name.starts_with("Benchmark") => {
-                events.push(TestEvent::Implied(Evidence::SomeRan))
+                events.push(TestEvent::Implied(Evidence::SomeRan));
             }
             "RUN" | "CONT" => events.push(TestEvent::Started(top(name).to_owned())),
             "PAUSE" => events.push(TestEvent::Paused(name.to_owned())),

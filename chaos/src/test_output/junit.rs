@@ -81,10 +81,10 @@ impl Junit {
         if let Some(total) = line.strip_prefix("[ ").and_then(|it| it.strip_suffix(" ]")) {
             match total.trim().split_once(" tests ")? {
                 (count, "successful" | "failed") => {
-                    events.push(TestEvent::Summary { executed: number(count)?, skipped: 0 })
+                    events.push(TestEvent::Summary { executed: number(count)?, skipped: 0 });
                 }
                 (count, "skipped" | "aborted") => {
-                    events.push(TestEvent::Summary { executed: 0, skipped: number(count)? })
+                    events.push(TestEvent::Summary { executed: 0, skipped: number(count)? });
                 }
                 _ => self.is_listing = false,
             }

@@ -22,11 +22,11 @@ impl Reader for Mocha {
         let text = line.strip_prefix("  ")?;
         match number(text).zip(text.split_once(' ')) {
             Some((passed, (_, rest))) if rest.starts_with("passing (") => {
-                events.push(TestEvent::Summary { executed: passed, skipped: 0 })
+                events.push(TestEvent::Summary { executed: passed, skipped: 0 });
             }
             _ if !known.is_identified() => {}
             Some((skipped, (_, "pending"))) => {
-                events.push(TestEvent::Summary { executed: 0, skipped })
+                events.push(TestEvent::Summary { executed: 0, skipped });
             }
             Some((failing, (_, "failing"))) => self.failing = failing,
             Some((_, (index, title))) if index.ends_with(')') && self.failing > 0 => {

@@ -5,6 +5,7 @@
 //! * Each reader turns its format into typed `events`, and `results` folds those of one runner.
 //! * Structured results, from the [events](TestScanner::event) of an added reporter or from
 //!   [JUnit XML](TestScanner::junit_xml), replace the text of the same runner.
+//! * If the user [names the reports](TestScanner::with_reports), only those show that tests passed.
 //! * Text counts only if its runner has identified itself, by a banner or a summary. From the one to the other no other
 //!   reader sees the output, because tests may print anything.
 
@@ -39,6 +40,7 @@ use events::{Evidence, TestEvent};
 use results::{Case, Results};
 use serde::Deserialize;
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use words::brief;
 
 /// If this variable of a test command is 1, chaos adds its reporters to the command's runners.
@@ -93,6 +95,8 @@ pub struct TestScanner {
     notices: Results,
     /// See [`notices::ending`].
     ending: Option<&'static str>,
+    /// If the user has named the reports, what to say while they have no test.
+    missing_reports: Option<String>,
     crashes: CrashScanner,
 }
 
@@ -127,12 +131,21 @@ impl Default for TestScanner {
             structured: BTreeMap::new(),
             notices: Results::default(),
             ending: None,
+            missing_reports: None,
             crashes,
         }
     }
 }
 
 impl TestScanner {
+    /// For a command that must write JUnit XML to the files of this pattern.
+    pub fn with_reports(pattern: &str) -> TestScanner {
+        let missing = format!(
+            "the command wrote no JUnit XML with a test to `{pattern}`: check that path and the runner's filter. Older files do not count"
+        );
+        TestScanner { missing_reports: Some(missing), ..TestScanner::default() }
+    }
+
     /// Returns a result that nothing later can change. [`TestScanner::remaining`] has the others.
     pub fn line(&mut self, line: &str) -> Option<TestResult> {
         // It follows pytest's progress in the same line.
@@ -152,7 +165,8 @@ impl TestScanner {
             results.fold(events);
             if owner.is_some() || results.is_open() {
                 // These neither retry a test nor write a file.
-                return matches!(runner, Runner::Go | Runner::Libtest).then(|| results.take())?;
+                let is_final = matches!(runner, Runner::Go | Runner::Libtest);
+                return (is_final && self.missing_reports.is_none()).then(|| results.take())?;
             }
         }
         None
@@ -165,14 +179,19 @@ impl TestScanner {
         }
     }
 
-    /// Whether Maven or Gradle ran, which write JUnit XML.
+    /// Whether Maven or Gradle ran, which write JUnit XML, and the user has not named the files.
     pub fn expects_junit_xml(&self) -> bool {
-        self.texts.iter().any(|it| it.results.writes_reports())
+        self.missing_reports.is_none() && self.texts.iter().any(|it| it.results.writes_reports())
     }
 
     /// Reads a report that the command wrote.
     pub fn junit_xml(&mut self, xml: &str) {
-        self.structured.entry(Runner::Junit).or_default().fold(junit_xml::read(xml));
+        self.junit_xml_within(xml, &(i64::MIN..=i64::MAX));
+    }
+
+    /// The same for a command that ran in this period, in seconds since 1970. A report with another date was cached.
+    pub fn junit_xml_within(&mut self, xml: &str, period: &RangeInclusive<i64>) {
+        self.structured.entry(Runner::Junit).or_default().fold(junit_xml::read(xml, period));
     }
 
     /// Says that the command took too long. Unlike a crash, that is the fault of each test that still ran.
@@ -181,7 +200,23 @@ impl TestScanner {
         texts.chain(self.structured.values_mut()).for_each(|it| it.fold([TestEvent::TimedOut]));
     }
 
+    /// The results in the reports that the user has named, if they have any.
+    fn named_reports(&self) -> Option<&Results> {
+        self.missing_reports.as_ref()?;
+        self.structured.get(&Runner::Junit).filter(|it| it.is_identified())
+    }
+
+    /// Named reports replace all else, which has other names for the same tests. But they must not hide a failure.
     fn sources(&self) -> impl Iterator<Item = &Results> {
+        let has_failed = |it: &Results| it.failures().next().is_some() || !it.running().is_empty();
+        let named = self.named_reports();
+        let others = self
+            .recognized()
+            .filter(move |other| named.is_none_or(|it| !has_failed(it) && has_failed(other)));
+        named.into_iter().chain(others)
+    }
+
+    fn recognized(&self) -> impl Iterator<Item = &Results> {
         let has = |runner| self.structured.get(&runner).is_some_and(|it| it.is_identified());
         let is_replaced = move |runner| {
             has(runner) || (runner == Runner::Tap && (has(Runner::Mocha) || has(Runner::Vitest)))
@@ -232,10 +267,10 @@ impl TestScanner {
 
     /// Why some tests have not run, although no runner has skipped them or failed.
     pub fn omission(&self) -> Option<&str> {
-        self.notices
-            .omission()
-            .or(self.ending)
-            .or_else(|| self.sources().find_map(Results::omission))
+        let reported = self.recognized().find_map(Results::omission);
+        let missing =
+            if self.named_reports().is_none() { self.missing_reports.as_deref() } else { None };
+        self.notices.omission().or(self.ending).or(reported).or(missing)
     }
 
     /// Whether any test has begun.

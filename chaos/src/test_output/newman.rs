@@ -22,7 +22,7 @@ impl Reader for Newman {
             match (label.trim(), number(rest.trim_start())?) {
                 ("iterations", _) => self.has_table = true,
                 ("requests", executed) if self.has_table => {
-                    events.push(TestEvent::Summary { executed, skipped: 0 })
+                    events.push(TestEvent::Summary { executed, skipped: 0 });
                 }
                 _ => {}
             }

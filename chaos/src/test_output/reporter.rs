@@ -23,7 +23,7 @@ pub(super) fn read(line: &str) -> Option<(Runner, Vec<TestEvent>)> {
     let mut events = vec![TestEvent::END];
     match (line.name, line.outcome) {
         (None, _) if line.runner == Runner::Script => {
-            events.push(TestEvent::Implied(Evidence::SomeRan))
+            events.push(TestEvent::Implied(Evidence::SomeRan));
         }
         (None, _) => {}
         (Some(name), None) => events.push(TestEvent::Started(name)),

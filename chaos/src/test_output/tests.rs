@@ -252,6 +252,35 @@ fn junit_xml_is_read_up_to_an_error() {
     assert_eq!(scanner.diagnosis().message.as_deref(), Some("got <3>"));
 }
 
+const REPORT: &str = r#"<testsuite timestamp="1970-01-01T01:00:50+01:00"><testcase classname="a" name="a"/>
+    <testcase name="b" status="disabled"/><testcase classname="test" name="c.js"/></testsuite>"#;
+
+fn with_report(output: &str, xml: &str) -> TestScanner {
+    let mut scanner = TestScanner::with_reports("out.xml");
+    assert!(output.lines().all(|line| scanner.line(line).is_none()));
+    scanner.junit_xml_within(xml, &(50..=60));
+    scanner
+}
+
+#[test]
+fn named_reports_replace_passes_in_the_text_but_hide_no_failure() {
+    let passed = with_report("running 1 test\ntest x ... ok", REPORT);
+    let results: Vec<_> =
+        passed.remaining().iter().map(|it| format!("{}={:?}", it.name, it.outcome)).collect();
+    assert_eq!(results, ["a=Passed", "b=Skipped", "test.c.js=Skipped"]);
+    assert_eq!(passed.omission(), None);
+    assert_eq!(with_report("not ok 1 - x\n1..1", REPORT).failed(), Some("x"));
+    assert!(with_report("ok 1 - x\n1..1", "<testsuite/>").omission().is_some());
+}
+
+#[test]
+fn a_report_with_another_date_was_cached() {
+    for (time, is_cached) in [("00:49+01:00", true), ("01:01+01:00", true), ("00:49", false)] {
+        let scanner = with_report("", &REPORT.replace("00:50+01:00", time));
+        assert_eq!(scanner.omission().is_some(), is_cached, "{time}");
+    }
+}
+
 #[test]
 fn the_log_has_no_framing() {
     assert_eq!(&*without_framing(b"x\x16PASS\n"), b"xPASS\n");
@@ -275,6 +304,11 @@ proptest! {
         let (results, scanner) = scan(&output);
         let failed = format!("{}={:?}", scanner.failed().unwrap_or_default(), TestOutcome::Failed);
         prop_assert_eq!(results.contains(&failed), scanner.failed().is_some());
+    }
+
+    #[test]
+    fn a_report_that_is_cut_off_is_no_pass(output in lines(), end in 0..REPORT.len()) {
+        prop_assert!(with_report(&output, &REPORT[..end]).omission().is_some());
     }
 
     #[test]

@@ -69,6 +69,9 @@ pub(super) struct TargetSettings {
     /// Instead of `client`: the project's own tests, such as `pytest tests/e2e`. What passes twice before the faults
     /// must pass again after them. During the faults the command is the load.
     tests: Option<Spanned<Suite>>,
+    /// The JUnit XML that `tests` or `test` writes, for a runner that chaos does not know: a path or a glob, such as
+    /// `build/**/*.xml`. The command passes only if it has written a test there.
+    test_results: Option<Spanned<String>>,
     /// The client API of your server: `kv` by default, and `submit` if a rule has that name. `chaos list` prints all of them.
     api: Option<Spanned<String>>,
     /// A regular expression that matches the log line of a node of yours that becomes leader. Its
@@ -278,13 +281,21 @@ impl TargetReader<'_> {
         let Some(Spanned { value, place }) = raw.or(only) else {
             return Err(self.document.missing("target"));
         };
-        let raw = match value {
+        let mut raw = match value {
             TargetFile::Name(name) => {
                 let name = Some(Spanned { value: name, place });
                 TargetSettings { name, ..TargetSettings::default() }
             }
             TargetFile::Settings(settings) => *settings,
         };
+        if let Some(Spanned { value, place }) = raw.test_results.take() {
+            if raw.tests.is_none() && raw.test.is_none() {
+                let message = "`test_results` needs a command that writes them: add `tests`";
+                return Err(self.document.mistake(place, message.to_owned()));
+            }
+            let pattern = Spanned { value: Value::Text(value), place };
+            raw.options.insert(TargetPlan::TEST_RESULTS.to_owned(), pattern);
+        }
         let (name, server) = self.named_or_described(&raw, place)?;
         self.program(raw.program.as_ref())?;
         let choices = raw.options.iter().map(|(key, value)| self.choice(key, value));

@@ -25,6 +25,10 @@ impl Launcher for Commands {
     }
 
     fn prepare(&self, site: &mut Site) -> io::Result<()> {
+        // Concurrent runs would read each other's reports.
+        if site.spec.target.test_results().is_some() {
+            site.mount_view()?;
+        }
         for place in &mut site.places {
             place.first_port = self.server.port_of(place.node).unwrap_or(place.first_port);
         }

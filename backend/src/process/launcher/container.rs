@@ -271,6 +271,10 @@ impl Launcher for Containers {
         state(site, node).join("pid").exists()
     }
 
+    fn working_directory(&self, node: NodeId) -> Option<&Path> {
+        self.container(node).map(|it| Path::new(&it.directory))
+    }
+
     fn probing(&self) -> Probing {
         self.commands.probing()
     }

@@ -13,7 +13,7 @@ use chaos_system::{Place, Promise, Witness};
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// How nodes start.
 pub trait Launcher: Send + Sync {
@@ -96,6 +96,11 @@ pub trait Launcher: Send + Sync {
     /// Whether a node that runs has got far enough for [`Launcher::exec`].
     fn can_exec(&self, _site: &Site, _node: NodeId) -> bool {
         true
+    }
+
+    /// The working directory in the container of a node.
+    fn working_directory(&self, _node: NodeId) -> Option<&Path> {
+        None
     }
 
     /// The processes of a node, and how long the next node of a booting cluster waits.
@@ -224,12 +229,26 @@ pub struct Site {
     pub world: WorldKind,
     /// Before the arena, which removes their directories.
     pub mounts: Vec<Mounted>,
+    /// A copy-on-write view of the working directory, and that directory.
+    pub view: Option<(PathBuf, PathBuf)>,
     pub arena: Arena,
     /// n1 first.
     pub places: Vec<Place>,
 }
 
 impl Site {
+    /// Mounts [`Site::view`]. A guest has such a view of all files. If the host refuses it, commands still run.
+    pub(super) fn mount_view(&mut self) -> io::Result<()> {
+        let (view, here) = (self.places[0].data.with_extension("view"), std::env::current_dir()?);
+        if !self.world.is_deterministic()
+            && let Ok(mounted) = Mounted::overlay(&here, view.clone())
+        {
+            self.mounts.push(mounted);
+            self.view = Some((view, here));
+        }
+        Ok(())
+    }
+
     pub fn place(&self, node: NodeId) -> &Place {
         &self.places[usize::from(node.0) - 1]
     }

@@ -2,13 +2,12 @@
 
 use super::contract::{Group, Launcher, Site, Software, Start, Symptoms};
 use super::system::Installed;
-use crate::container::Mounted;
 use crate::process::{Kind, NodeCommand};
 use chaos::plan::ClusterSpec;
 use chaos::plan::template::TestPlan;
 use chaos_node::{Nanos, NodeId};
 use std::path::PathBuf;
-use std::{env, fs, io};
+use std::{fs, io};
 
 pub(super) struct Test {
     pub(super) system: Installed,
@@ -26,11 +25,7 @@ impl Launcher for Test {
     }
 
     fn prepare(&self, site: &mut Site) -> io::Result<()> {
-        // A guest has a copy-on-write view of all files. If the host refuses this one, the command still runs.
-        if !site.world.is_deterministic() {
-            let view = Mounted::overlay(&env::current_dir()?, beside(site, "view"));
-            site.mounts.extend(view.ok());
-        }
+        site.mount_view()?;
         fs::create_dir(beside(site, "empty"))
     }
 
@@ -49,7 +44,7 @@ impl Launcher for Test {
         command
             .env
             .extend(self.plan.variables.iter().map(|(name, value)| (name.into(), value.into())));
-        command.binds.extend(site.mounts.first().map(|_| (beside(site, "view"), here.clone())));
+        command.binds.extend(site.view.clone());
         let hidden = self.plan.hide.iter().filter_map(|path| here.join(path).canonicalize().ok());
         let hidden = hidden.filter(|path| path.is_dir() && !here.starts_with(path));
         command.binds.extend(hidden.map(|path| (beside(site, "empty"), path)));

@@ -131,9 +131,13 @@ fn workload(args: &TestArgs) -> Result<serde_json::Value, Failure> {
         .map_or(json!({}), |it| json!({ "attempt": it.to_string(), "operation": it.to_string() }));
     let first = args.command[0].split_whitespace().next().unwrap_or_default();
     let test = json!({ "run": compiled.line, "variables": variables, "hide": [args.out] });
+    let mut target = json!({ "test": test, "env": passed });
+    if let Some(pattern) = &args.test_results {
+        target["test_results"] = json!(pattern);
+    }
     Ok(json!({
         "name": Path::new(first).file_name().map_or("test".into(), |name| name.to_string_lossy()),
-        "target": { "test": test, "env": passed },
+        "target": target,
         "timeouts": timeouts,
     }))
 }

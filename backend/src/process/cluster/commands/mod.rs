@@ -11,19 +11,20 @@ use super::nodes::Nodes;
 use crate::antithesis::{self, Writer};
 use crate::process::launcher::{Site, on_host};
 use crate::process::localhost::Localhost;
-use crate::process::{Kind, NodeCommand, NodeProcess};
+use crate::process::{Kind, NodeCommand, NodeProcess, children};
 use chaos::diagnostic::Diagnostic;
 use chaos::notes::{CommandResult, Note};
 use chaos::plan::template::{CommandKind, TestCommand};
 use chaos::test_output::{IS_VERBOSE, REPORTERS};
 use chaos_node::{Nanos, NodeId};
 use chaos_property::Traced;
-use reporters::Reporters;
+use chaos_system::Place;
+use reporters::{NamedReports, Reporters, path_on_host};
 use running::Running;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 #[derive(Default)]
@@ -85,20 +86,12 @@ impl Commands {
         });
         self.count += 1;
         let id = self.count;
-        let output = match is_contained {
-            true => PathBuf::from(antithesis::IN_CONTAINER),
-            false => antithesis::directory(site.place(node)),
-        };
-        let env = antithesis::environment(&output, Writer::Command).into_iter().chain(env.clone());
-        // Reporters are files of the host, so pytest in a container names its tests in its text.
-        let names_tests =
-            if is_contained { ("PYTEST_ADDOPTS", "-rfEps") } else { (REPORTERS, "1") };
-        process.env.extend(
-            (command.kind == CommandKind::Suite)
-                .then(|| (names_tests.0.into(), names_tests.1.into())),
-        );
-        process.env.extend(env.map(|(name, value)| (name.into(), value.into())));
+        add_variables(&mut process, site.place(node), command, is_contained, env);
         let failed = |error| format!("cannot start `{}`: {error}", command.argv[0]);
+        if command.kind == CommandKind::Suite && !is_contained {
+            process.binds.extend(site.view.clone());
+        }
+        let reports = named_reports(context, nodes, command, &process);
         let directory = site.place(node).data.with_extension("reporters");
         let reporters = Reporters::add(&mut process, directory).map_err(failed)?;
         let is_verbose = process.env.iter().any(|(name, _)| name == IS_VERBOSE);
@@ -134,6 +127,9 @@ impl Commands {
         );
         (running.client, running.start) = (client, is_contained.then_some(start));
         (running.reporters, running.is_verbose) = (reporters, is_verbose);
+        if let Some((pattern, reports)) = reports {
+            running.expect_reports(&pattern, reports);
+        }
         self.running.insert(id, running);
         Ok(())
     }
@@ -241,6 +237,49 @@ impl Commands {
     pub(super) fn set_baseline(&mut self, baseline: SuiteBaseline) {
         self.baseline = Some(baseline);
     }
+}
+
+fn add_variables(
+    process: &mut NodeCommand,
+    place: &Place,
+    command: &TestCommand,
+    is_contained: bool,
+    env: &BTreeMap<String, String>,
+) {
+    let output = match is_contained {
+        true => PathBuf::from(antithesis::IN_CONTAINER),
+        false => antithesis::directory(place),
+    };
+    let env = antithesis::environment(&output, Writer::Command).into_iter().chain(env.clone());
+    // Reporters are files of the host, so pytest in a container names its tests in its text.
+    let names_tests = if is_contained { ("PYTEST_ADDOPTS", "-rfEps") } else { (REPORTERS, "1") };
+    process.env.extend(
+        (command.kind == CommandKind::Suite).then(|| (names_tests.0.into(), names_tests.1.into())),
+    );
+    process.env.extend(env.map(|(name, value)| (name.into(), value.into())));
+}
+
+/// The user's pattern for the reports of a command that is about to start, and where chaos finds them.
+fn named_reports(
+    context: &Context,
+    nodes: &Nodes,
+    command: &TestCommand,
+    process: &NodeCommand,
+) -> Option<(String, NamedReports)> {
+    let pattern = context.site.spec.target.test_results()?;
+    if command.kind == CommandKind::Setup {
+        return None;
+    }
+    let path = if let Some(node) = command.node
+        && let Some(directory) = context.launcher.working_directory(node)
+    {
+        // The leader is chaos itself. If the container has just died, the path leads nowhere.
+        let first = nodes[node].leaders().into_iter().flat_map(children).next().unwrap_or(0);
+        format!("/proc/{first}/root/{}", directory.join(pattern).display()).into()
+    } else {
+        path_on_host(process, Path::new(pattern))
+    };
+    Some((pattern.to_owned(), NamedReports::new(path)))
 }
 
 /// Other commands are in the network of the clients, where they reach all nodes by their addresses.

@@ -1,6 +1,6 @@
 //! A test command that runs: its output, its time limit, and what its exit means.
 
-use super::reporters::Reporters;
+use super::reporters::{NamedReports, Reporters};
 use super::time_limit::TimeLimit;
 use crate::container::runtime::NOT_STARTED;
 use crate::process::NodeProcess;
@@ -52,6 +52,7 @@ pub(super) struct Running {
     /// Whether it is known to name each test that it runs.
     pub(super) is_verbose: bool,
     process: Rc<NodeProcess>,
+    reports: Option<NamedReports>,
     limit: TimeLimit,
     exited: Option<Nanos>,
     stop: Option<Stop>,
@@ -84,6 +85,7 @@ impl Running {
             reporters: None,
             is_verbose: false,
             process,
+            reports: None,
             limit: TimeLimit::new(began, timeout, is_test),
             exited: None,
             stop: None,
@@ -91,6 +93,11 @@ impl Running {
             scanner: names_tests.then(TestScanner::default),
             results: Vec::new(),
         }
+    }
+
+    /// Takes its results from these reports, which the user has named by `pattern`.
+    pub(super) fn expect_reports(&mut self, pattern: &str, reports: NamedReports) {
+        (self.scanner, self.reports) = (Some(TestScanner::with_reports(pattern)), Some(reports));
     }
 
     /// What its lines begin with in the log of its node.
@@ -149,6 +156,9 @@ impl Running {
         let (name, mut tests) = (self.command.name.clone(), std::mem::take(&mut self.results));
         if let Some(scanner) = &mut self.scanner {
             self.reporters.iter().for_each(|it| it.read(scanner));
+            if let Some(reports) = &self.reports {
+                reports.read(scanner);
+            }
             if self.stop == Some(Stop::Timeout) {
                 scanner.timed_out();
             }

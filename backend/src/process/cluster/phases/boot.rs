@@ -26,8 +26,14 @@ pub fn prepare(
     launcher: Arc<dyn Launcher>,
     world: WorldKind,
 ) -> (Cluster, Result<(), String>) {
-    let mut site =
-        Site { places: arena.places(&spec.target.options), spec, world, mounts: Vec::new(), arena };
+    let mut site = Site {
+        places: arena.places(&spec.target.options),
+        spec,
+        world,
+        mounts: Vec::new(),
+        view: None,
+        arena,
+    };
     let prepared =
         launcher.prepare(&mut site).map_err(|error| format!("cannot prepare the nodes: {error}"));
     (Cluster::new(site, launcher), prepared)

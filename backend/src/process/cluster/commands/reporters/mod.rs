@@ -4,12 +4,15 @@
 //! them loses only the reporter, and then its text is read. Maven and Gradle write JUnit XML by themselves.
 //! Go gets `-count=1`, without which it repeats a cached result, and `-test.v`, which unlike `-v` only `go test` knows.
 
+mod files;
+
+pub(super) use files::{NamedReports, path_on_host};
+
 use crate::process::NodeCommand;
 use chaos::test_output::{REPORTERS, TestScanner};
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, Read};
-use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
@@ -69,19 +72,17 @@ impl Reporters {
         go_flags(command).iter().for_each(|it| flags.extend([" ".as_ref(), it.as_os_str()]));
         command.env.retain(|it| it.0 != "GOFLAGS");
         command.env.push(("GOFLAGS".into(), flags));
-        let here = command.folder.clone().unwrap_or_default();
-        let view = command.binds.iter().find(|it| it.1 == here).map(|it| it.0.clone());
-        Ok(Some(Reporters { directory, project: view.unwrap_or(here) }))
+        Ok(Some(Reporters { directory, project: path_on_host(command, Path::new("")) }))
     }
 
     /// Reads what the command has written.
     pub(super) fn read(&self, scanner: &mut TestScanner) {
         text(&self.directory.join(EVENTS)).lines().for_each(|line| scanner.event(line));
+        // Each execution writes that file anew.
         if scanner.expects_junit_xml()
-            && let Some(began) = modified(&self.directory.join(PACKAGE))
+            && let Some(began) = modified(&self.directory.join(PACKAGE).join("METADATA"))
         {
-            // The date of an exact run may lie before that of the user's old reports.
-            read_reports(&self.project, &(began..=SystemTime::now()), DEEPEST, scanner);
+            files::read_conventional(&self.project, began, DEEPEST, scanner);
         }
     }
 }
@@ -109,29 +110,4 @@ fn text(path: &Path) -> String {
         let _ = File::open(path).and_then(|file| file.take(LARGEST).read_to_end(&mut bytes));
     }
     String::from_utf8_lossy(&bytes).into_owned()
-}
-
-fn read_reports(
-    directory: &Path,
-    run: &RangeInclusive<SystemTime>,
-    depth: usize,
-    scanner: &mut TestScanner,
-) {
-    // The build copies fixtures into some of these.
-    const OTHERS: [&str; 5] = ["src", "node_modules", "classes", "test-classes", "resources"];
-    let mut entries: Vec<_> = fs::read_dir(directory).into_iter().flatten().flatten().collect();
-    entries.sort_by_key(fs::DirEntry::file_name);
-    for entry in entries {
-        let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
-        if entry.file_type().is_ok_and(|it| it.is_dir()) {
-            if depth > 0 && !name.starts_with('.') && !OTHERS.contains(&&*name) {
-                read_reports(&path, run, depth - 1, scanner);
-            }
-        } else if name.starts_with("TEST-")
-            && name.ends_with(".xml")
-            && modified(&path).is_some_and(|it| run.contains(&it))
-        {
-            scanner.junit_xml(&text(&path));
-        }
-    }
 }
