@@ -15,6 +15,18 @@
 /* So many in a row outlast any preemption, and are a delay loop. */
 #define MOST_PAUSES 300
 
+/*
+ * Where an int3 without a site may be ours, by the low bits of its address: at main.main, in a loop that a child has
+ * inherited, or in code that a mocking library has saved and restores. All others are the program's own.
+ */
+#define STRAYS SZ_64M
+static DECLARE_BITMAP(strays, STRAYS);
+
+void chaos_may_stray(unsigned long address)
+{
+	__set_bit(address % STRAYS, strays);
+}
+
 /* Null unless the process has its own copy of the page. */
 static u8 *own_byte(unsigned long address)
 {
@@ -175,8 +187,10 @@ static struct text *text_of(struct process *process, struct code *code)
 	chaos_read_elf(text, code->file, code->offset);
 	if (text->go && process->state == SCANNING && in_range(current->mm->start_code, code->start, code->end - code->start)) {
 		process->runtime = GO;
-		if (get_nr_threads(current) == 2 && (process->main = chaos_go_main(text)))
+		if (get_nr_threads(current) == 2 && (process->main = chaos_go_main(text))) {
+			chaos_may_stray(process->main);
 			force_byte(process->main, INT3);
+		}
 	}
 	return text;
 }
@@ -203,6 +217,7 @@ void chaos_scan(struct process *process, unsigned long from, unsigned long to)
 static void remove_site(struct site *site)
 {
 	chaos_disarm(site);
+	chaos_may_stray(site->address);
 	hash_del(&site->link);
 	list_del(&site->retired);
 	kfree(site);
@@ -280,14 +295,14 @@ void chaos_earn_traps(struct process *process, int count)
 	}
 }
 
-/* An int3 without a site is ours if the file has another byte there: at main.main, or restored by a mocking library. */
+/* Restores the file's byte, if an int3 without a site is ours. */
 static bool remove_stray(unsigned long address)
 {
 	struct code code;
 	u8 byte = INT3;
 	loff_t at;
 
-	if (current->ptrace || !find_code(address, address + 1, &code))
+	if (current->ptrace || !test_bit(address % STRAYS, strays) || !find_code(address, address + 1, &code))
 		return false;
 	at = address - code.start + code.offset;
 	kernel_read(code.file, &byte, 1, &at);

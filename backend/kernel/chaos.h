@@ -10,6 +10,7 @@ struct chaos_stub;
 struct hrtimer;
 struct mm_id;
 struct mm_struct;
+struct page;
 struct seq_file;
 struct sock;
 struct stub_data;
@@ -52,6 +53,16 @@ void chaos_fault_ahead(struct vm_area_struct *vma, unsigned long address);
 void chaos_place_memmap(void *start, unsigned long size);
 int chaos_refill(struct mm_id *mm, unsigned long address, int writes);
 
+/* blocks.c */
+struct page *chaos_next_page(unsigned int flags);
+unsigned long chaos_place_of(unsigned long pfn, unsigned long address);
+void chaos_fault_block(struct vm_area_struct *vma, unsigned long address, int writes);
+
+/* watchdog.c */
+void chaos_watch_call(struct uml_pt_regs *regs);
+void chaos_watch_slice(void);
+void chaos_watch_soon(void);
+
 /* events.c */
 extern struct chaos_settings chaos_settings;
 extern char chaos_log[];
@@ -92,6 +103,22 @@ void chaos_wake_stub(struct stub_data *data);
 int chaos_await_stub(struct mm_id *mm, int in_stub);
 void chaos_run(struct mm_id *mm, struct stub_data *data);
 
+/* stubs.c */
+void chaos_watch_stubs(void);
+void chaos_start_stub(struct mm_id *mm);
+void chaos_stop_stub(struct mm_id *mm);
+void chaos_without_stub(struct mm_id *mm);
+void chaos_clear_registers(unsigned long *general, void *vectors);
+unsigned long long chaos_used_by(struct mm_id *mm);
+unsigned long long chaos_used(void);
+
+/* limits.c */
+void chaos_host_failed(const char *format, ...) __attribute__((__noreturn__, __format__(__printf__, 1, 2)));
+void chaos_check_error(int error);
+void chaos_cache_file(int *fd);
+void chaos_forget_file(int fd);
+unsigned long chaos_cpu_limit(void);
+
 /* snapshot.c */
 #define CHAOS_PROGRAM 5
 #define CHAOS_PROGRAM_PATH "/proc/self/fd/5"
@@ -100,6 +127,7 @@ int chaos_is_program(const char *path);
 int chaos_memory(unsigned long long size);
 void chaos_send(const void *from, unsigned long size);
 void chaos_report_loop(const struct chaos_loop *loop);
+void chaos_report_overrun(int is_polling, unsigned long long used);
 unsigned long chaos_await_input(void);
 void chaos_receive(void *to, unsigned long size);
 

@@ -110,6 +110,13 @@ void chaos_log_point(u32 node, u64 previous, u64 time, u32 count, const char *cl
 	print("point %x %llx %llx %x %s\n", node, previous, time, count, class);
 }
 
+/* Replaces the log with the stack of this thread. */
+void chaos_log_only_thread(void)
+{
+	chaos_log_size = 0;
+	describe(current, "running", 0, 0, NULL);
+}
+
 void chaos_log_expired(u64 loop)
 {
 	print("expired %llx\n", loop);

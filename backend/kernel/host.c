@@ -86,16 +86,6 @@ __uml_setup("chaos.patience=", set_patience,
 /* The real time after which a thread is examined. */
 static unsigned long long wait = 30 * MS;
 
-static unsigned long long used_by(struct mm_id *mm)
-{
-	struct timespec time;
-	clockid_t clock;
-
-	if (clock_getcpuclockid(mm->pid, &clock) || clock_gettime(clock, &time))
-		return 0;
-	return time.tv_sec * 1000 * MS + time.tv_nsec;
-}
-
 void chaos_wake_stub(struct stub_data *data)
 {
 	chaos_store(data->futex, FUTEX_IN_CHILD);
@@ -175,6 +165,8 @@ static void resume(struct mm_id *mm, struct stub_data *data)
 	do
 		wait_stub_done_seccomp(mm, 0, 0);
 	while (refill(mm, data));
+	if (data->signal == SIGBUS && code(data) == BUS_ADRERR)
+		chaos_check_error(ENOMEM);
 	/* A program's signal handler must not learn whether the host had the page: after a fork it has none. */
 	if (data->signal == SIGSEGV && registers(data)[REG_TRAPNO] == PAGE_FAULT)
 		registers(data)[REG_ERR] &= ~FAULT_PRESENT;
@@ -293,13 +285,14 @@ static void run(struct mm_id *mm, struct stub_data *data)
 		mm->syscall_data_len = 0;
 		mm->syscall_fd_num = 0;
 
+		chaos_watch_soon();
 		if (!start)
-			start = used_by(mm);
-		else if (limit && used_by(mm) - start > limit * 1000 * MS)
+			start = chaos_used_by(mm);
+		else if (limit && chaos_used_by(mm) - start > limit * 1000 * MS)
 			chaos_give_up(limit);
 
 		thread = examine(mm, data, SHORT);
-		if (thread == COMPUTES && chaos_is_looping(used_by(mm) - start)) {
+		if (thread == COMPUTES && chaos_is_looping(chaos_used_by(mm) - start)) {
 			report_loop(mm, data);
 			break;
 		}

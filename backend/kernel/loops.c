@@ -60,6 +60,7 @@ void chaos_before_slice(void)
 			this_leader()->long_loops++;
 		} else if ((site = chaos_plant(loop->address, loop->code))) {
 			site->kind = LOOP;
+			chaos_may_stray(loop->address);
 			states[i].process = chaos_process(false);
 			states[i].thread = current->pid;
 			states[i].entries = this_thread()->noise;

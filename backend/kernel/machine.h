@@ -30,6 +30,8 @@ struct thread {
 	u32 noise, stalls, reads, points;
 	/* How often it was found spinning since its last system call, and has executed `pause`. */
 	u32 spins, pauses;
+	/* Its system calls in a row that have read its CPU time. */
+	u32 readings;
 	/* Until then it is not made to pause again. */
 	u64 busy_until;
 	/* The timeout of its system call, or 0. */
@@ -124,6 +126,7 @@ static inline struct page *page_at(struct mm_struct *mm, unsigned long address)
 /* events.c */
 bool chaos_allow(u64 number);
 void chaos_describe(const char *kind, u64 amount, pid_t other, struct file *file);
+void chaos_log_only_thread(void);
 void chaos_log_expired(u64 loop);
 void chaos_log_point(u32 node, u64 previous, u64 time, u32 count, const char *class);
 void chaos_delays(int more);
@@ -216,6 +219,7 @@ void chaos_preempt_call(long call);
 
 /* breakpoints.c */
 struct site *chaos_plant(unsigned long address, u8 byte);
+void chaos_may_stray(unsigned long address);
 void chaos_disarm(struct site *site);
 void chaos_scan(struct process *process, unsigned long from, unsigned long to);
 void chaos_earn_traps(struct process *process, int count);

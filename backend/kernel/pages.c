@@ -13,7 +13,7 @@
 #include <mem.h>
 #include <os.h>
 
-/* How many pages a stub gets at a time, at most. */
+/* How many pages a growing heap gets at a time, at most. */
 #define AROUND 32
 
 static bool is_writable(struct vm_area_struct *vma, unsigned long address)
@@ -58,27 +58,44 @@ static int granted(pte_t pte)
 	return UM_PROT_EXEC | UM_PROT_READ | (pte_write(pte) && pte_dirty(pte) ? UM_PROT_WRITE : 0);
 }
 
+static unsigned long place_of(pte_t *pte, unsigned long address)
+{
+	return chaos_place_of(pte_pfn(*pte), address);
+}
+
+/* Whether a page is in one mapping of the host with the page before it. */
+static bool continues(pte_t *pte, unsigned long address)
+{
+	return offset_in_page(pte) && granted(*pte) && granted(*pte) == granted(pte[-1]) &&
+	       place_of(pte, address) == place_of(pte - 1, address - PAGE_SIZE) + PAGE_SIZE;
+}
+
+/* Queues the run of pages that starts here. Returns their number. */
+static int map_run(struct mm_id *mm, pte_t *pte, unsigned long address)
+{
+	unsigned long long offset;
+	int count = 1, fd = phys_mapping(place_of(pte, address), &offset);
+
+	while (continues(pte + count, address + count * PAGE_SIZE))
+		count++;
+	map(mm, address, count * PAGE_SIZE, granted(*pte), fd, offset);
+	return count;
+}
+
 /*
- * The stubs of a fork start without pages, and Linux defers large batches, such as those of fork(). If that is the
+ * A stub starts without pages and may drop them, and Linux defers large batches, such as those of fork(). If that is the
  * reason for a fault, this queues the page and its neighbours, and Linux never hears of it. Otherwise it returns false.
  */
 int chaos_refill(struct mm_id *mm, unsigned long address, int writes)
 {
 	pte_t *pte = address < TASK_SIZE ? virt_to_pte(current->mm, address) : NULL;
-	unsigned long long offset;
-	int i, fd;
 
 	if (!pte || !(granted(*pte) & (writes ? UM_PROT_WRITE : UM_PROT_EXEC)))
 		return false;
-	pte -= (address >> PAGE_SHIFT) % AROUND;
-	address = round_down(address, AROUND * PAGE_SIZE);
+	for (address &= PAGE_MASK; continues(pte, address); address -= PAGE_SIZE)
+		pte--;
 	mm->syscall_data_len = 0;
-	for (i = 0; i < AROUND; i++) {
-		if (!granted(pte[i]))
-			continue;
-		fd = phys_mapping(pte_val(pte[i]) & PAGE_MASK, &offset);
-		map(mm, address + i * PAGE_SIZE, PAGE_SIZE, granted(pte[i]), fd, offset);
-	}
+	map_run(mm, pte, address);
 	return true;
 }
 

@@ -37,6 +37,7 @@
 /* The headers that are no length. */
 #define WAITING (~0UL)
 #define LOOP (~1UL)
+#define OVERRUN (~2UL)
 #define FORK (~0UL)
 #define SETTINGS (~1UL)
 #define LOG (~2UL)
@@ -52,6 +53,7 @@ static bool lacks_stubs;
 static long must(long result, const char *what)
 {
 	if (result == -1) {
+		chaos_check_error(errno);
 		os_warn("chaos: the kernel cannot %s: error %d\n", what, errno);
 		_exit(1);
 	}
@@ -114,6 +116,16 @@ void chaos_report_loop(const struct chaos_loop *loop)
 {
 	send_header(LOOP);
 	send_all(loop, sizeof(*loop));
+	_exit(0);
+}
+
+void chaos_report_overrun(int is_polling, unsigned long long used)
+{
+	send_header(OVERRUN);
+	send_header(is_polling);
+	send_header(used);
+	chaos_send(chaos_log, chaos_log_size);
+	send_header(WAITING);
 	_exit(0);
 }
 
@@ -246,24 +258,6 @@ static void await_input(void *result)
 	sigprocmask(SIG_SETMASK, &usual, NULL);
 }
 
-/*
- * All stubs start at once, although many never run: the exit of a stub is an interrupt for Linux. They have no
- * pages. What was queued for the old stub is in the page tables, where chaos_refill() finds it.
- */
-static void replace_stub(struct mm_id *mm)
-{
-	struct stub_data *data = (void *)mm->stack;
-
-	if (mm->pid <= 0)
-		return;
-	close(mm->sock);
-	mm->syscall_data_len = 0;
-	if (start_userspace(mm))
-		must(-1, "start a process");
-	unmap(mm, 0, STUB_START);
-	data->arch_data.sync = STUB_SYNC_FS_BASE | STUB_SYNC_GS_BASE;
-}
-
 /* Returns the length of the next input, in this machine or in a fork of it. */
 unsigned long chaos_await_input(void)
 {
@@ -271,7 +265,7 @@ unsigned long chaos_await_input(void)
 
 	initial_thread_cb(await_input, &size);
 	if (lacks_stubs)
-		chaos_each_mm(replace_stub);
+		chaos_each_mm(chaos_without_stub);
 	lacks_stubs = false;
 	return size;
 }

@@ -22,6 +22,7 @@ mod compose;
 mod deadlines;
 mod diagnostics;
 mod exact;
+mod exact_host;
 mod exact_inputs;
 mod exact_kernel;
 mod export;

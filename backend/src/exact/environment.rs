@@ -25,6 +25,9 @@ pub struct Environment {
     /// The names of the other variables. Their values always come from the caller.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub variables: BTreeSet<String>,
+    /// The host's CPU model. Programs see it through `cpuid`, and choose their code by it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cpu: Option<String>,
 }
 
 impl Environment {
@@ -33,6 +36,7 @@ impl Environment {
         Environment {
             path: path().to_owned(),
             variables: names(target).map(str::to_owned).collect(),
+            cpu: cpu().cloned(),
         }
     }
 
@@ -43,6 +47,12 @@ impl Environment {
         set_env([("PATH", &*self.path)]).expect("`PATH` is restored before a thread starts");
         PATH.set(self.path).expect("`PATH` is restored before its first use");
         differs
+    }
+
+    /// Says how this host's CPU differs from the recorded one.
+    pub fn cpu_change(&self) -> Option<String> {
+        let (saved, now) = (self.cpu.as_ref()?, cpu()?);
+        (saved != now).then(|| format!("the CPU is {now} instead of {}", saved.escape_debug()))
     }
 
     /// Whether the operating system accepts it. The file that it comes from may have been edited.
@@ -66,6 +76,21 @@ pub(super) fn variables(target: Option<&TargetPlan>) -> Vec<(String, String)> {
 
 fn names(target: &TargetPlan) -> impl Iterator<Item = &str> {
     target.server.iter().flat_map(ServerPlan::variables).filter(|name| *name != "PATH")
+}
+
+fn cpu() -> Option<&'static String> {
+    static CPU: OnceLock<Option<String>> = OnceLock::new();
+    let read = || {
+        let text = fs::read_to_string("/proc/cpuinfo").ok()?;
+        let field = |name: &str| {
+            let mut fields = text.lines().filter_map(|line| line.split_once(':'));
+            fields.find(|(key, _)| key.trim() == name).map(|(_, value)| value.trim())
+        };
+        // Hypervisors give several generations the same name.
+        let (name, family, model) = (field("model name")?, field("cpu family")?, field("model")?);
+        Some(format!("{name} (family {family}, model {model})"))
+    };
+    CPU.get_or_init(read).as_ref()
 }
 
 fn callers_path() -> String {

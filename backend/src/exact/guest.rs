@@ -2,7 +2,7 @@
 
 use super::chance::Chance;
 use super::channel::Channel;
-use super::inside::{settle, switch_off, tune_memory};
+use super::inside::{allow_more_files, settle, switch_off, tune_memory};
 use super::protocol::{Booted, Input, Order, Report, Run, Task, Time};
 use crate::process::cluster::{Activity, Change, Guest, Keys, Outcome, Question, Screen};
 use crate::process::launcher::launcher;
@@ -45,6 +45,7 @@ fn carry_out(targets: &Targets) -> anyhow::Result<()> {
         }
         Task::Boot(spec, pause) => {
             let arenas = enter(Isolation::Namespaces, None)?;
+            allow_more_files().context("raise the limit on open files")?;
             if spec.target.server.is_some() && !spec.target.is_test() {
                 tune_memory(arenas.files()).context("configure the memory")?;
             }

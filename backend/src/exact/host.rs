@@ -1,5 +1,6 @@
 //! What this computer gives to the machines of exact runs.
 
+use super::limits::{self, CPU_SECONDS};
 use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu};
 use nix::unistd::Pid;
 use std::env;
@@ -20,16 +21,21 @@ pub struct Host {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("{SNAPSHOT_MB} is `{0}`: set it to a number of megabytes, or to 0 for no snapshots")]
-pub struct BadLimit(String);
+pub enum BadLimit {
+    #[error("{SNAPSHOT_MB} is `{0}`: set it to a number of megabytes, or to 0 for no snapshots")]
+    Snapshots(String),
+    #[error("{CPU_SECONDS} is `{0}`: set it to a number of seconds, or to 0 for no limit")]
+    CpuTime(String),
+}
 
 impl Host {
     /// Looks at this computer. Running machines get half of its available memory, and snapshots a quarter. There are
     /// at most `jobs` CPUs, if given.
     ///
     /// # Errors
-    /// If the user's limit for snapshots is no number.
+    /// If the user's limit for snapshots or for CPU time is no number.
     pub fn look(jobs: Option<usize>) -> Result<Host, BadLimit> {
+        limits::cpu_time(false).map_err(BadLimit::CpuTime)?;
         let available = crate::memory::left();
         let room = usize::try_from(available / 2 / MACHINE).unwrap_or(usize::MAX);
         let mut processors = processors();
@@ -37,7 +43,9 @@ impl Host {
         let snapshots = match env::var_os(SNAPSHOT_MB).filter(|text| !text.is_empty()) {
             Some(text) => {
                 let text = text.to_string_lossy();
-                text.parse::<u64>().map_err(|_| BadLimit(text.to_string()))?.saturating_mul(1 << 20)
+                text.parse::<u64>()
+                    .map_err(|_| BadLimit::Snapshots(text.to_string()))?
+                    .saturating_mul(1 << 20)
             }
             None => available / 4,
         };

@@ -12,6 +12,7 @@ use crate::container::GUEST_FILES;
 use crate::sys::process::set_env;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sys::reboot::{RebootMode, reboot};
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::unistd::{chdir, pivot_root, sethostname};
 use std::fs;
 use std::io;
@@ -51,6 +52,8 @@ pub(super) fn settle(order: &Order) -> io::Result<Opened> {
     complete_devices(&root.join("dev"))?;
     // When a delay ends, all frames that it held arrive at once.
     fs::write(root.join("proc/sys/net/core/netdev_max_backlog"), "1000000")?;
+    // An OOM kill would be blamed on the program. After it this kernel may also spin for ever.
+    fs::write(root.join("proc/sys/vm/panic_on_oom"), "1")?;
     name_machine(&root)?;
     let opened = Opened::watch_root()?;
     chdir(&root)?;
@@ -65,15 +68,19 @@ pub(super) fn settle(order: &Order) -> io::Result<Opened> {
     Ok(opened)
 }
 
-/// Makes the memory the only limit of the user's servers, and its end that of the run. `files` is their tmpfs.
+/// Makes the memory the only limit of the user's servers. `files` is their tmpfs.
 pub(super) fn tune_memory(files: &Path) -> io::Result<()> {
-    // After an OOM kill this kernel spins for ever, and no time passes.
-    fs::write("/proc/sys/vm/panic_on_oom", "1")?;
     // Or the program would be blamed for an allocation that exceeds the whole memory.
     fs::write("/proc/sys/vm/overcommit_memory", "1")?;
     // As in Docker Desktop. Elasticsearch refuses to start with less.
     fs::write("/proc/sys/vm/max_map_count", "262144")?;
     Ok(mount(None::<&str>, files, None::<&str>, MsFlags::MS_REMOUNT, Some("size=100%"))?)
+}
+
+/// Lets programs raise their limit on open files. Linux's default hard limit is 4096, and an init system raises it.
+pub(super) fn allow_more_files() -> io::Result<()> {
+    let (soft, _) = getrlimit(Resource::RLIMIT_NOFILE)?;
+    Ok(setrlimit(Resource::RLIMIT_NOFILE, soft, 65_536)?)
 }
 
 /// Switches the machine off.

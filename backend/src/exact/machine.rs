@@ -5,6 +5,7 @@
 //! `kill -9` leaves nothing behind.
 
 use super::kernel::Kernel;
+use super::limits::{self, CPU_SECONDS, Overrun};
 use super::memory::Memory;
 use super::protocol::Order;
 use super::settings::Settings;
@@ -12,12 +13,14 @@ use crate::sys::process::{die_with_parent, pass_descriptors, pin_to_cpu, reap};
 use chaos::plan::{BusyLoop, Date};
 use chaos_node::Nanos;
 use nix::errno::Errno;
+use nix::libc::{SIGKILL, SIGXCPU};
 use nix::sched::{CpuSet, sched_setaffinity};
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signal::{Signal, killpg};
 use nix::sys::socket::{ControlMessage, MsgFlags, sendmsg};
 use nix::sys::wait::waitpid;
+use nix::time::{ClockId, clock_getcpuclockid};
 use nix::unistd::Pid;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -39,10 +42,18 @@ pub(super) const POLL: Duration = Duration::from_millis(10);
 
 /// The kernel's exit code when a program computes for so long that the run cannot go on.
 const GAVE_UP: i32 = 75;
+/// Its exit code when the host has refused something.
+const HOST_FAILED: i32 = 69;
+/// Its exit code when the host has killed one of its processes, plus the signal.
+const KILLED: i32 = 128;
+
+/// The CPU time beyond its limit in which a kernel must have stopped by itself.
+const GRACE: Duration = Duration::from_secs(30);
 
 /// The headers that are no length: from the machine, and to it.
 const WAITING: u64 = u64::MAX;
 const LOOP: u64 = u64::MAX - 1;
+const OVERRUN: u64 = u64::MAX - 2;
 const FORK: u64 = u64::MAX;
 const SETTINGS: u64 = u64::MAX - 1;
 const LOG: u64 = u64::MAX - 2;
@@ -54,6 +65,7 @@ pub(super) enum Stop {
     TimedOut,
     /// The run must start again, with this loop in its settings.
     Loop(BusyLoop),
+    Overrun(Overrun),
     /// The guest has used up its memory.
     OutOfMemory,
     /// The text says why, as far as the machine printed it.
@@ -62,7 +74,12 @@ pub(super) enum Stop {
 
 impl From<io::Error> for Stop {
     fn from(error: io::Error) -> Stop {
-        Stop::Failed(format!("cannot run a machine: {error}"))
+        let advice = match error.raw_os_error().map(Errno::from_raw) {
+            Some(Errno::EMFILE) => "; raise the host's `ulimit -n`, or use fewer `--jobs`",
+            Some(Errno::EAGAIN) => "; check the host's `ulimit -u` and the cgroup's `pids.max`",
+            _ => "",
+        };
+        Stop::Failed(format!("cannot run a machine: {error}{advice}"))
     }
 }
 
@@ -90,6 +107,8 @@ pub(super) struct Machine {
     console: File,
     memory: Memory,
     is_fork: bool,
+    /// Its limit, or zero.
+    cpu_time: Duration,
 }
 
 impl Machine {
@@ -99,15 +118,16 @@ impl Machine {
         order: &Order,
         root: Option<&Path>,
         cpu: usize,
+        cpu_time: Duration,
         watch: &Watch<'_>,
     ) -> Result<Machine, Stop> {
-        let (mut machine, socket) = Machine::without_processes(Memory::new()?)?;
+        let (mut machine, socket) = Machine::without_processes(Memory::new()?, cpu_time)?;
         let program = File::open(env::current_exe()?)?;
         let mut command = Command::new(&kernel.path);
         command.args(arguments(order, root.is_some())).current_dir(root.unwrap_or(Path::new("/")));
         command.process_group(0).stdin(Stdio::null());
         // The kernel finds the top of its address space by the address of a variable.
-        command.env_clear().env("HOME", "/");
+        command.env_clear().env("HOME", "/").env(CPU_SECONDS, cpu_time.as_secs().to_string());
         command.stdout(machine.console.try_clone()?).stderr(machine.console.try_clone()?);
         pass_descriptors(&mut command, &[socket.as_fd(), machine.memory.as_fd(), program.as_fd()])?;
         die_with_parent(&mut command);
@@ -124,7 +144,7 @@ impl Machine {
         // A fork that nobody waits for would stay a zombie, so only a machine that hangs is given up.
         const HANGS: Duration = Duration::from_secs(60);
         memory.copy_from(&self.memory)?;
-        let (mut fork, socket) = Machine::without_processes(memory)?;
+        let (mut fork, socket) = Machine::without_processes(memory, self.cpu_time)?;
         let files = [socket.as_fd(), fork.memory.as_fd(), fork.console.as_fd()];
         let (header, files) = (FORK.to_ne_bytes(), files.map(|file| file.as_raw_fd()));
         let (header, files) = ([IoSlice::new(&header)], [ControlMessage::ScmRights(&files)]);
@@ -141,11 +161,14 @@ impl Machine {
     }
 
     /// Also returns the kernel's end of the socket.
-    fn without_processes(memory: Memory) -> io::Result<(Machine, UnixStream)> {
+    fn without_processes(memory: Memory, cpu_time: Duration) -> io::Result<(Machine, UnixStream)> {
         let (socket, theirs) = UnixStream::pair()?;
         socket.set_read_timeout(Some(POLL))?;
         let console = memfd_create("chaos-console", MFdFlags::MFD_CLOEXEC)?.into();
-        Ok((Machine { processes: Group(None), socket, console, memory, is_fork: false }, theirs))
+        Ok((
+            Machine { processes: Group(None), socket, console, memory, is_fork: false, cpu_time },
+            theirs,
+        ))
     }
 
     /// Gives the machine its input, and returns what it writes until it waits for the next.
@@ -197,6 +220,10 @@ impl Machine {
             let (known, length) = (output.len(), self.header(watch)?);
             if length == WAITING {
                 return Ok(output);
+            } else if length == OVERRUN {
+                let is_polling = self.header(watch)? != 0;
+                let used = Duration::from_nanos(self.header(watch)?);
+                return Err(Stop::Overrun(Overrun { is_polling, used, log: self.output(watch)? }));
             } else if length == LOOP {
                 let mut word = || self.header(watch);
                 let (slice, address, stack, code) = (word()?, word()?, word()?, word()?);
@@ -226,9 +253,26 @@ impl Machine {
                 Ok(0) => return Err(self.exited()),
                 Ok(count) => to = &mut to[count..],
                 Err(error) if error.kind() == ConnectionReset => return Err(self.exited()),
-                Err(error) if matches!(error.kind(), WouldBlock | Interrupted) => watch.check()?,
+                Err(error) if matches!(error.kind(), WouldBlock | Interrupted) => {
+                    watch.check()?;
+                    self.check_cpu_time()?;
+                }
                 Err(error) => return Err(error.into()),
             }
+        }
+        Ok(())
+    }
+
+    /// The kernel checks its limit before it runs a program, so it does not notice a loop of its own.
+    fn check_cpu_time(&self) -> Result<(), Stop> {
+        let used =
+            self.processes.0.and_then(|pid| clock_getcpuclockid(pid).and_then(ClockId::now).ok());
+        if !self.cpu_time.is_zero() && used.map(Duration::from) > Some(self.cpu_time + GRACE) {
+            return Err(Stop::Overrun(Overrun {
+                is_polling: false,
+                used: self.cpu_time,
+                log: Vec::new(),
+            }));
         }
         Ok(())
     }
@@ -246,6 +290,9 @@ impl Machine {
             (Some(GAVE_UP), _) => {
                 format!("{said}, and virtual time does not advance while a program computes")
             }
+            (Some(HOST_FAILED), _) => said,
+            (Some(code), _) if code > KILLED => limits::killed(code - KILLED),
+            (None, Some(signal @ (SIGKILL | SIGXCPU))) => limits::killed(signal),
             (Some(code), _) => format!("the machine ended with exit code {code}: {said}"),
             (None, signal) => {
                 format!("the machine ended with signal {}: {said}", signal.unwrap_or_default())

@@ -27,6 +27,7 @@ mod host;
 mod inside;
 mod inventory;
 pub mod kernel;
+mod limits;
 mod machine;
 mod memory;
 mod opened;
@@ -42,4 +43,5 @@ mod world;
 
 pub use environment::Environment;
 pub use host::{BadLimit, Host};
+pub use limits::{Unfit, host_cpu_limit};
 pub use world::Exact;

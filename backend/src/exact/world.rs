@@ -5,6 +5,7 @@ use super::hidden::Visible;
 use super::host::Host;
 use super::inventory::Inventory;
 use super::kernel::Kernel;
+use super::limits::{self, Unfit};
 use super::machine::{Machine, Stop, Watch};
 use super::prefixes::{Prefix, Prefixes};
 use super::protocol::{Booted, Order, Report, Run, Task, Time};
@@ -135,11 +136,21 @@ impl Exact {
         Sizes::of(target, self.root(target).map(|root| &root.manifest))
     }
 
+    /// Checks the host's limits against what guests of these targets need.
+    ///
+    /// # Errors
+    /// If no run could start.
+    pub fn check_host(&self, targets: &[&TargetPlan]) -> Result<(), Unfit> {
+        let memory = targets.iter().map(|target| self.sizes(target).memory).max();
+        limits::prepare(memory.unwrap_or(Sizes::USUAL.memory))
+    }
+
     /// Starts a machine without a plan.
     ///
     /// # Errors
     /// Why this computer cannot run machines.
     pub fn rehearse(&self) -> Result<(), String> {
+        self.check_host(&[]).map_err(|error| error.to_string())?;
         self.print(Task::Nothing).map(drop)
     }
 
@@ -335,6 +346,12 @@ impl Exact {
                         loops.retain(|known| found.time > Nanos::ZERO || known.slice < found.slice);
                         loops.push(found);
                     }
+                    Err(Stop::Overrun(overrun)) if !plan.target.has_containers() => {
+                        return Err(Stop::Failed(overrun.explain(Some(&self.symbols))));
+                    }
+                    Err(Stop::OutOfMemory) if plan.target.is_test() => {
+                        return Err(Stop::Failed(self.sizes(&plan.target).test_out_of_memory()));
+                    }
                     Err(Stop::OutOfMemory) => {
                         return Err(Stop::Failed(self.sizes(&plan.target).out_of_memory()));
                     }
@@ -400,7 +417,10 @@ impl Exact {
     ) -> Result<(Machine, Report), Stop> {
         let root =
             order.task.target().filter(|it| it.is_self_contained()).and_then(|it| self.root(it));
-        let mut machine = Machine::boot(&self.kernel, order, root.map(Root::path), cpu, watch)?;
+        // `Host::look` has rejected an invalid limit.
+        let cpu_time = limits::cpu_time(self.run_timeout.is_some()).unwrap_or_default();
+        let mut machine =
+            Machine::boot(&self.kernel, order, root.map(Root::path), cpu, cpu_time, watch)?;
         let report = machine.exchange(order, watch)?;
         Ok((machine, report))
     }
@@ -425,6 +445,7 @@ impl Exact {
             Err(Stop::TimedOut) => Err(given_up(self.run_timeout.unwrap_or_default().into())),
             Err(Stop::Loop(_)) => Err("the guest reported a busy loop outside a run".to_owned()),
             Err(Stop::OutOfMemory) => Err("the guest ran out of memory".to_owned()),
+            Err(Stop::Overrun(overrun)) => Err(overrun.explain(None)),
             Err(Stop::Failed(why)) => Err(why),
         }
     }

@@ -68,11 +68,15 @@ fn namespaces() -> Finding {
 /// A cluster of five needs 12 descriptors for its wires and pipes, and some for its clients.
 fn files() -> Finding {
     const NAME: &str = "open files";
+    const LEAST: u64 = 1_024;
     const ENOUGH: u64 = 4_096;
     let (_, hard) = getrlimit(Resource::RLIMIT_NOFILE).unwrap_or_default();
     let detail = format!("at most {hard}");
     if hard >= ENOUGH {
         return good(NAME, detail);
+    }
+    if hard >= LEAST {
+        return good(NAME, format!("{detail}: many clusters at once in real time need {ENOUGH}"));
     }
     let remedy = Some(format!("`ulimit -Hn {ENOUGH}`, or run fewer clusters at once"));
     Finding { name: NAME, ok: false, detail, remedy }

@@ -49,6 +49,13 @@ impl Sizes {
         )
     }
 
+    pub fn test_out_of_memory(self) -> String {
+        format!(
+            "the command and its files need more than the {} of an exact run: run fewer tests at a time, or use `--real-time`",
+            Bytes(self.memory)
+        )
+    }
+
     pub fn out_of_space(self) -> String {
         let (size, more) = (Bytes(self.disk), Bytes(self.disk * 2));
         format!("its disk of {size} is full without a fault: add `disk: {more}` to the target")

@@ -162,6 +162,12 @@ pub fn reap(pid: Pid) -> (ExitStatus, Nanos) {
     (ExitStatus::from_raw(status), time(usage.ru_utime) + time(usage.ru_stime))
 }
 
+/// Whether the kernel has `close_range`, and no filter denies it.
+pub fn has_close_range() -> bool {
+    // SAFETY: the call takes numbers only, and no descriptor is that high.
+    unsafe { libc::syscall(libc::SYS_close_range, u32::MAX, u32::MAX, 0) == 0 }
+}
+
 /// The nice value of the calling thread.
 pub fn niceness() -> i32 {
     // SAFETY: the call takes numbers only.

@@ -3,7 +3,7 @@
 use crate::cli::exit::{ExitCode, Failure};
 use crate::cli::say::say;
 use crate::platform::exact::kernel::{self, KernelError};
-use crate::platform::exact::{Exact, Host};
+use crate::platform::exact::{Exact, Host, host_cpu_limit};
 use crate::platform::image::installed_engines;
 use crate::platform::process::{Finding, container_ids, diagnose};
 
@@ -45,7 +45,7 @@ fn exact() -> String {
         Ok(kernel) => {
             let version = format!("Linux {}", kernel.version);
             match boot(kernel) {
-                Ok(()) => told("ok", NAME, &version, None),
+                Ok(()) => told("ok", NAME, &version, None) + &cpu_time(),
                 Err(why) => failed(&why, None),
             }
         }
@@ -54,6 +54,13 @@ fn exact() -> String {
         }
         Err(error) => failed(&error.to_string(), None),
     }
+}
+
+/// Only long runs reach this limit, so a boot does not show it.
+fn cpu_time() -> String {
+    let Some(seconds) = host_cpu_limit() else { return String::new() };
+    let detail = format!("the host kills a process after {seconds} s of CPU time");
+    told("no", "long exact runs", &detail, Some("`ulimit -t unlimited`"))
 }
 
 fn told(mark: &str, name: &str, detail: &str, remedy: Option<&str>) -> String {

@@ -141,7 +141,9 @@ fn saved_exact_run(args: &ReplayArgs) -> Option<SavedRun> {
 /// Prints and returns the inputs of a saved run that have changed.
 fn name_changes(saved: &Exactness, args: &ReplayArgs, plan: &Plan, world: &Exact) -> Vec<String> {
     let changes = world.inventory.changes(saved, read_origin(&args.what).as_deref());
-    let changes: Vec<String> = changes.iter().map(ToString::to_string).collect();
+    let cpu = read_environment(&args.what).and_then(|it| it.cpu_change());
+    let changes: Vec<String> =
+        cpu.into_iter().chain(changes.iter().map(ToString::to_string)).collect();
     if !changes.is_empty() {
         complain(&format!("this replay may differ from the saved run: {}", listed(&changes)));
     }

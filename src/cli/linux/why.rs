@@ -146,7 +146,9 @@ fn difference(saved: &SavedRun, now: &Execution, world: &Exact, run: &Path) -> O
     }];
     if let Some(exact) = &saved.execution.exact {
         let changes = world.inventory.changes(exact, folder::read_origin(run).as_deref());
-        let changes: Vec<String> = changes.iter().map(ToString::to_string).collect();
+        let cpu = folder::read_environment(run).and_then(|it| it.cpu_change());
+        let changes: Vec<String> =
+            cpu.into_iter().chain(changes.iter().map(ToString::to_string)).collect();
         reasons.extend((!changes.is_empty()).then(|| listed(&changes)));
         if exact.repeat != Repeat::Alike {
             reasons.push("it was not deterministic when it was saved either".to_owned());

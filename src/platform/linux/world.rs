@@ -118,7 +118,10 @@ impl WorldNeeds<'_> {
         let kernel = kernel::find(None).unavailable()?;
         let host = Host::look(self.jobs.map(NonZeroUsize::get)).usage()?;
         let exact = Exact::new(kernel, host, &programs, self.run_timeout);
-        exact.with_images(&self.systems).context("cannot prepare the images").unavailable()
+        let exact =
+            exact.with_images(&self.systems).context("cannot prepare the images").unavailable()?;
+        exact.check_host(&self.systems).unavailable()?;
+        Ok(exact)
     }
 
     fn processes(

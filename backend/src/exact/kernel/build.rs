@@ -14,7 +14,7 @@ const HOOKS: &str = include_str!("../../../kernel/hooks.diff");
 const CONFIG: &str = include_str!("../../../kernel/config");
 
 /// Our files, and their places in the tree of Linux.
-const FILES: [(&str, &str); 22] = [
+const FILES: [(&str, &str); 26] = [
     ("arch/um/include/shared/chaos.h", include_str!("../../../kernel/chaos.h")),
     ("arch/um/include/shared/chaos_clock.h", include_str!("../../../kernel/clock.h")),
     ("arch/um/include/shared/chaos_disk.h", include_str!("../../../kernel/disk.h")),
@@ -35,8 +35,12 @@ const FILES: [(&str, &str); 22] = [
     ("arch/um/kernel/chaos_sites.c", include_str!("../../../kernel/sites.c")),
     ("arch/um/kernel/chaos_stores.c", include_str!("../../../kernel/stores.c")),
     ("arch/um/kernel/chaos_vary.c", include_str!("../../../kernel/vary.c")),
+    ("arch/um/kernel/chaos_blocks.c", include_str!("../../../kernel/blocks.c")),
+    ("arch/um/kernel/chaos_watchdog.c", include_str!("../../../kernel/watchdog.c")),
     ("arch/um/os-Linux/skas/chaos.c", include_str!("../../../kernel/host.c")),
     ("arch/um/os-Linux/skas/chaos_snapshot.c", include_str!("../../../kernel/snapshot.c")),
+    ("arch/um/os-Linux/skas/chaos_limits.c", include_str!("../../../kernel/limits.c")),
+    ("arch/um/os-Linux/skas/chaos_stubs.c", include_str!("../../../kernel/stubs.c")),
 ];
 
 /// Nine tenths of Linux are drivers and other machines. `make` reads their `Kconfig` files, but not these.
