@@ -264,15 +264,6 @@ pub struct CommandFailure {
     pub others: BTreeMap<String, String>,
 }
 
-impl CommandFailure {
-    /// What the summary of a test that failed says after its name, or nothing.
-    pub fn reason_of(&self, test: &str) -> &str {
-        let summary = self.others.get(test).unwrap_or(&self.summary);
-        let rest = summary.strip_prefix(test).unwrap_or_default();
-        rest.strip_prefix(" failed").unwrap_or(rest).trim_start_matches([':', ' '])
-    }
-}
-
 impl Note {
     #[inline]
     pub fn of(observation: &Observation) -> Option<Note> {

@@ -235,6 +235,17 @@ impl TestScanner {
         self.sources().flat_map(Results::failures).next()
     }
 
+    /// The message of each test that failed with one, by name.
+    pub fn messages(&self) -> BTreeMap<String, String> {
+        let mut all = BTreeMap::new();
+        for Case { result, message } in self.sources().flat_map(Results::failures) {
+            if let Some(message) = message {
+                all.entry(result.name.clone()).or_insert_with(|| message.clone());
+            }
+        }
+        all
+    }
+
     /// A sentence for each of the next tests that failed after the first, by name.
     pub fn other_failures(&self) -> BTreeMap<String, String> {
         const MOST: usize = 50;

@@ -35,6 +35,8 @@ pub struct Finished {
     pub end: CommandEnd,
     /// The results of tests that [`Running::printed`] has not returned.
     pub tests: Vec<TestResult>,
+    /// Why tests failed, by name, as far as that is known.
+    pub reasons: BTreeMap<String, String>,
     /// The end of its output.
     pub output: String,
     /// Whether it is a test or a suite that passed, although no runner reported a test.
@@ -164,6 +166,7 @@ impl Running {
             }
             tests.extend(scanner.remaining());
         }
+        let mut reasons = self.scanner.as_ref().map(TestScanner::messages).unwrap_or_default();
         let result = match self.stop {
             Some(Stop::Interrupt) => CommandResult::Interrupted,
             None if has_lost_container && !status.success() => CommandResult::Interrupted,
@@ -174,6 +177,7 @@ impl Running {
                 let others =
                     self.scanner.as_ref().map(TestScanner::other_failures).unwrap_or_default();
                 let diagnosis = self.scanner.take().map(TestScanner::diagnosis).unwrap_or_default();
+                reasons.extend(diagnosis.test.clone().zip(self.reason(&diagnosis, status)));
                 let test = diagnosis.test.clone().filter(|_| diagnosis.is_unfinished);
                 tests.extend(test.map(|name| TestResult {
                     name,
@@ -191,7 +195,7 @@ impl Running {
         let end = CommandEnd { command: name, client, is_setup, result };
         let is_unreported = end.result == CommandResult::Passed
             && self.scanner.as_ref().is_some_and(|it| !it.has_begun());
-        Finished { end, tests, output: self.output(), is_unreported }
+        Finished { end, tests, reasons, output: self.output(), is_unreported }
     }
 
     /// Why its exit is neither a pass nor a failure.
@@ -226,6 +230,18 @@ impl Running {
                 ))
             }
             _ => (is_unstarted && !scanner.has_begun()).then(|| unstarted("the command")),
+        }
+    }
+
+    /// Why the test of a diagnosis has failed.
+    fn reason(&self, diagnosis: &Diagnosis, status: ExitStatus) -> Option<String> {
+        let message = diagnosis.message.clone();
+        match (diagnosis.is_unfinished, &self.stop) {
+            (false, _) => message,
+            (true, Some(Stop::Timeout)) => {
+                Some(format!("did not finish within {}", self.limit.length))
+            }
+            (true, _) => Some(format!("({status}){}", self.cause(message))),
         }
     }
 

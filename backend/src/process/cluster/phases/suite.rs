@@ -166,13 +166,12 @@ fn sampled(finished: &Finished, node: NodeId) -> Vec<Sample> {
     let mut all = Vec::new();
     for result in [TestOutcome::Failed, TestOutcome::Skipped, TestOutcome::Passed] {
         for name in with(result, finished) {
-            let outcome = match (result, &finished.end.result) {
-                (TestOutcome::Passed, _) => Outcome::Works,
-                (TestOutcome::Skipped, _) => Outcome::Skipped,
-                (TestOutcome::Failed, CommandResult::Failed(all)) => {
-                    Outcome::Fails(all.reason_of(name).to_owned())
+            let outcome = match result {
+                TestOutcome::Passed => Outcome::Works,
+                TestOutcome::Skipped => Outcome::Skipped,
+                TestOutcome::Failed => {
+                    Outcome::Fails(finished.reasons.get(name).cloned().unwrap_or_default())
                 }
-                (TestOutcome::Failed, _) => Outcome::Fails(String::new()),
             };
             all.push(Sample { probe: Probe::Test(name.clone()), node, outcome });
         }
