@@ -7,6 +7,7 @@
 use crate::machine_log;
 use crate::notes::{LOGGED, Note};
 use crate::plan::Plan;
+use crate::probe::{self, Outcome, Samples};
 use chaos_checker::EventType;
 use chaos_node::Observation;
 use chaos_property::Execution;
@@ -138,6 +139,23 @@ pub fn hide(execution: &mut Execution, plan: &Plan, secrets: &[String]) {
     let never_logged: Vec<_> = never_logged.flat_map(Regex::new).collect();
     for traced in execution.trace.iter_mut().filter(|it| !is_compared(&it.observation)) {
         let Observation::Note { topic, text } = &mut traced.observation else { continue };
+        // A secret may equal a name in the samples, and a verdict depends on those.
+        if topic == probe::TOPIC
+            && let Ok(mut samples) = serde_json::from_str::<Samples>(text)
+        {
+            for sample in samples.before.iter_mut().chain(&mut samples.after) {
+                if let Outcome::Fails(reason) | Outcome::Refused { reason, .. } =
+                    &mut sample.outcome
+                {
+                    replace(reason, &[]);
+                }
+                if let probe::Probe::Test(name) = &mut sample.probe {
+                    replace(name, &[]);
+                }
+            }
+            traced.observation = samples.observation();
+            continue;
+        }
         match serde_json::from_str(text) {
             _ if topic == LOGGED => replace(text, &never_logged),
             Ok(mut json) => {
@@ -165,7 +183,10 @@ pub fn hide(execution: &mut Execution, plan: &Plan, secrets: &[String]) {
 fn is_compared(observation: &Observation) -> bool {
     observation.stance().is_some()
         || matches!(observation, Observation::Note { topic, .. } if topic == machine_log::TOPIC)
-        || matches!(Note::of(observation), Some(Note::Assertion(_)))
+        || matches!(
+            Note::of(observation),
+            Some(Note::Assertion(_) | Note::Overdue(_) | Note::Diagnostic(_))
+        )
 }
 
 /// Returns whether there was a secret. Numbers and keys stay, so that the note can still be read.

@@ -89,3 +89,12 @@ fn recorded_samples_get_their_verdicts() {
         );
     }
 }
+
+#[test]
+fn hiding_a_secret_hides_no_loss() {
+    let (stage, secret) = (super::Stage::Operations, "operations".to_owned());
+    let after = vec![Sample::new(Probe::Responds, NodeId(1), Err(secret.clone()))];
+    let mut execution = Samples::execution(stage, samples(&Probe::Responds, "+"), after, &[]);
+    crate::secrets::hide(&mut execution, &crate::testing::plan(), &[secret]);
+    assert_eq!(Samples::of(&execution, stage).unwrap().1.lost()[0].reason(), "***");
+}
