@@ -177,6 +177,11 @@ diagnostics! {
     => ("no log line matched `{pattern}`, so that promise was not checked"),
     fix: "Compare the pattern with a node's log, which `--keep` saves";
 
+    /// Accepted messages were never delivered, but for each a `dequeue` with an unknown outcome may have taken it.
+    Warning "losses-excused" LossesExcused { messages: u64 }
+    => ("excused {} that a `dequeue` without a response may have taken", count(*messages, "lost message")),
+    fix: "A queue with `ack` needs no such excuse (docs/HTTP.md)";
+
     /// No operation of a client succeeded.
     Warning "no-success" NoSuccess
     => ("no operation succeeded"),

@@ -16,7 +16,7 @@ use crate::report;
 use crate::sync::lock;
 use chaos::check::{
     Costs, Outcome, Property, Verdict, Violation, ViolationKind, before_drill, check_timeline,
-    diagnostics, foremost, noticed, recoveries,
+    diagnostics, excused_losses, foremost, noticed, recoveries,
 };
 use chaos::diagnostic::Diagnostic;
 use chaos::notes::{Note, SuiteResult};
@@ -315,6 +315,7 @@ impl Campaign {
             } else {
                 Vec::new()
             },
+            excused_losses: Some(excused_losses(plan, execution)).filter(|count| *count > 0),
             cluster_time: execution.phases.end,
             trace_hash: execution.trace_hash,
             logged_error: None,

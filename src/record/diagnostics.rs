@@ -118,6 +118,9 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
             all.push(Diagnostic::FewSuccesses { percent: (ok * 100 / (ok + fail + info)).max(1) });
         }
     }
+    if part.excused_losses > 0 {
+        all.push(Diagnostic::LossesExcused { messages: part.excused_losses });
+    }
     if workload.clientless
         && part.tally.valid > 0
         && runs.cases.assertions().iter().all(|it| it.held == 0)
@@ -153,4 +156,35 @@ fn of_faults(workload: &WorkloadStart, part: &Part) -> Option<Diagnostic> {
         return Some(Diagnostic::NoEffect);
     }
     (part.noticed == Some(false)).then_some(Diagnostic::FaultsUnnoticed)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Diagnostic;
+    use crate::report::sample;
+
+    #[test]
+    fn excuses_are_summed_and_one_valid_run_makes_up_for_missing_evidence() {
+        let mut end = sample::campaign();
+        sample::edit(&mut end, |runs| {
+            for run in runs.iter_mut() {
+                run.excused_losses = Some(2);
+                run.diagnostics = [Diagnostic::NothingRead, Diagnostic::NothingLogged].into();
+            }
+            runs[1].diagnostics.remove(&Diagnostic::NothingLogged);
+        });
+        let all: Vec<_> = end.diagnostics().into_iter().map(|it| it.diagnostic).collect();
+        assert_eq!(all, [Diagnostic::NothingRead, Diagnostic::LossesExcused { messages: 16 }]);
+    }
+
+    #[test]
+    fn the_sentences_that_an_older_release_stored_stay_warnings() {
+        let mut end = sample::campaign();
+        end.start.warnings = vec!["of the start".to_owned()];
+        sample::edit(&mut end, |runs| {
+            runs.iter_mut().for_each(|run| run.caveats = ["of runs".to_owned()].into())
+        });
+        let all: Vec<_> = end.diagnostics().iter().map(|it| it.diagnostic.to_string()).collect();
+        assert_eq!(all, ["of the start", "of runs"]);
+    }
 }

@@ -92,6 +92,9 @@ pub struct RunRecord {
     /// Messages and latency, if the system under test reports its messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub costs: Option<Costs>,
+    /// The lost messages that an indeterminate request explains, if there are any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub excused_losses: Option<u64>,
     /// How long a valid run took to recover from its faults.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recoveries: Vec<Recovery>,

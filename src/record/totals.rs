@@ -68,6 +68,7 @@ pub struct Part {
     pub in_any_run: BTreeSet<Diagnostic>,
     /// Runs with an error in the log of a node.
     pub logged_errors: Group<1>,
+    pub excused_losses: u64,
     pub services: Services,
     /// The faults that were attempted before the drill.
     pub attempted: u64,
@@ -352,6 +353,7 @@ impl Part {
     /// Keeps what the diagnostics of the workload follow from.
     fn add_doubts(&mut self, place: Place, shared: &Shared<'_>) {
         let run = shared.run;
+        self.excused_losses += run.excused_losses.unwrap_or(0);
         self.noticed = self.noticed.max(run.noticed);
         self.attempted += run.faults.attempted.saturating_sub(run.drill_faults);
         match run.not_injected {

@@ -157,6 +157,7 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
         tests: Vec::new(),
         assertions: Vec::new(),
         costs: None,
+        excused_losses: None,
         recoveries: Vec::new(),
         cluster_time: Nanos::from_millis(4_000 + seed * 10),
         trace_hash: None,
