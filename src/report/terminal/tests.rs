@@ -164,7 +164,7 @@ fn a_control_is_not_shown_as_the_run_that_was_cancelled() {
     let face = Face::Lines(Plain::new(Box::new(io::sink())));
     let mut terminal = Terminal::with(face, Paint::new(false), Box::new(io::sink()));
     for event in [
-        CampaignEvent::Started(start),
+        CampaignEvent::Started(Box::new(start)),
         CampaignEvent::RunStarted { workload: workload.clone(), seed: 3 },
         CampaignEvent::Controlling { workload, seed: 2 },
     ] {
