@@ -49,11 +49,13 @@ void chaos_stop_clock(struct chaos_clock *clock);
 void chaos_identify(struct chaos_stub *stub);
 
 /* pages.c */
-void chaos_fault_ahead(struct vm_area_struct *vma, unsigned long address);
 void chaos_place_memmap(void *start, unsigned long size);
 int chaos_refill(struct mm_id *mm, unsigned long address, int writes);
 
 /* blocks.c */
+void chaos_measures(struct mm_struct *mm);
+void chaos_allocated(struct page *page, int order);
+unsigned long chaos_pages_around(void);
 struct page *chaos_next_page(unsigned int flags);
 unsigned long chaos_place_of(unsigned long pfn, unsigned long address);
 void chaos_fault_block(struct vm_area_struct *vma, unsigned long address, int writes);
@@ -123,6 +125,7 @@ unsigned long chaos_cpu_limit(void);
 #define CHAOS_PROGRAM 5
 #define CHAOS_PROGRAM_PATH "/proc/self/fd/5"
 void chaos_make_private(void *start, unsigned long size);
+void chaos_make_huge(void *start, unsigned long size);
 int chaos_is_program(const char *path);
 int chaos_memory(unsigned long long size);
 void chaos_send(const void *from, unsigned long size);

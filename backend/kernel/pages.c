@@ -13,43 +13,6 @@
 #include <mem.h>
 #include <os.h>
 
-/* How many pages a growing heap gets at a time, at most. */
-#define AROUND 32
-
-static bool is_writable(struct vm_area_struct *vma, unsigned long address)
-{
-	pte_t *pte = virt_to_pte(vma->vm_mm, address);
-
-	return pte && pte_present(*pte) && pte_write(*pte);
-}
-
-static bool contains(struct vm_area_struct *vma, unsigned long address)
-{
-	return address >= vma->vm_start && address < vma->vm_end;
-}
-
-/*
- * Follows a program's write to a page that it did not have. Heaps fill from left to right, so if the program has written
- * the N pages before, it gets the N pages after. That at most doubles its memory.
- */
-void chaos_fault_ahead(struct vm_area_struct *vma, unsigned long address)
-{
-	unsigned long distance;
-
-	if (!vma_is_anonymous(vma))
-		return;
-	for (distance = PAGE_SIZE; distance < AROUND * PAGE_SIZE; distance += PAGE_SIZE) {
-		unsigned long behind = address - distance, ahead = address + distance;
-
-		if (!contains(vma, behind) || !contains(vma, ahead) || !is_writable(vma, behind) ||
-		    is_writable(vma, ahead))
-			return;
-		/* Without FAULT_FLAG_ALLOW_RETRY it keeps the lock. */
-		if (handle_mm_fault(vma, ahead, FAULT_FLAG_WRITE, NULL) & VM_FAULT_ERROR)
-			return;
-	}
-}
-
 /* What a stub may do with a page, if Linux believes that it has mapped it there. See update_pte_range(). */
 static int granted(pte_t pte)
 {

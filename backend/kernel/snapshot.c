@@ -75,6 +75,53 @@ int chaos_memory(unsigned long long size)
 void chaos_make_private(void *start, unsigned long size)
 {
 	must((long)mmap(start, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0), "map memory");
+	madvise(start, size, MADV_HUGEPAGE);
+}
+
+/*
+ * The used parts of the physical memory are huge pages of the host, which saves it a page fault for each 4 KiB. A host
+ * without them gives the same run.
+ */
+#define HUGE_PAGE (2UL << 20)
+/* MADV_COLLAPSE of Linux 6.1, which works even if `shmem_enabled` is `never`. */
+#define COLLAPSE 25
+/* Each attempt may compact the host's memory in vain. */
+#define MOST_FAILURES 8
+
+static bool is_used[65536];
+
+static void collapse(unsigned long index)
+{
+	volatile char *start = (char *)uml_physmem + index * HUGE_PAGE;
+	static int failures;
+
+	if (failures >= MOST_FAILURES)
+		return;
+	/* It needs one page that is no hole. */
+	(void)start[HUGE_PAGE - 1];
+	failures = madvise((void *)start, HUGE_PAGE, COLLAPSE) ? failures + 1 : 0;
+}
+
+void chaos_make_huge(void *start, unsigned long size)
+{
+	unsigned long offset = (unsigned long)start - uml_physmem, i;
+
+	for (i = offset / HUGE_PAGE; i * HUGE_PAGE < offset + size && i < ARRAY_SIZE(is_used); i++) {
+		if (is_used[i] || uml_physmem + (i + 1) * HUGE_PAGE > high_physmem)
+			continue;
+		is_used[i] = true;
+		collapse(i);
+	}
+}
+
+/* A new copy has small pages. This is free if chaos has overwritten the memory of an earlier fork. */
+static void collapse_copy(void)
+{
+	unsigned long i;
+
+	for (i = 0; i < ARRAY_SIZE(is_used); i++)
+		if (is_used[i])
+			collapse(i);
 }
 
 /*
@@ -264,8 +311,10 @@ unsigned long chaos_await_input(void)
 	unsigned long size;
 
 	initial_thread_cb(await_input, &size);
-	if (lacks_stubs)
+	if (lacks_stubs) {
+		collapse_copy();
 		chaos_each_mm(chaos_without_stub);
+	}
 	lacks_stubs = false;
 	return size;
 }

@@ -35,4 +35,7 @@ static inline __attribute__((always_inline)) int chaos_answer(struct chaos_stub 
 	return call == __NR_gettid ? stub->tid : stub->pid;
 }
 
+/* Whether the host fills its page tables at once. Otherwise it has a fault for each page that is written. */
+#define chaos_populates(call) ((call).length <= ((call).prot & PROT_WRITE ? 512 : 64) << 10 ? MAP_POPULATE : 0)
+
 #endif

@@ -65,7 +65,8 @@ fn an_ordinary_user_gets_the_same_run_with_few_files_and_dockers_seccomp_rule() 
     };
     let usual = output("");
     assert!(usual.contains("MemTotal"), "{usual}");
-    assert_eq!(output("ulimit -n 1024; ./deny personality"), usual);
+    // Without `madvise` the host has no huge pages.
+    assert_eq!(output("ulimit -n 1024; ./deny personality ./deny madvise"), usual);
 }
 
 #[test(slow, needs(Kernel, Program("cc")))]
@@ -140,7 +141,7 @@ fn a_replay_names_another_cpu() {
 
 #[test(slow, needs(Kernel, Program("cc")))]
 fn only_the_guests_memory_limits_scattered_data_in_c() {
-    let line = "./probe scattered && ./probe sparse";
+    let line = "./probe measured && ./probe scattered && ./probe sparse";
     let home = compiled();
     home.uncached(TEST, &["--", line]).code(0);
     let ended = home.uncached(TEST, &["--", "./probe", "exhaust"]).code(2);

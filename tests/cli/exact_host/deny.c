@@ -8,9 +8,10 @@
 #include <unistd.h>
 
 int main(int count, char **words) {
+    int call = !strcmp(words[1], "personality") ? SYS_personality : !strcmp(words[1], "madvise") ? SYS_madvise : SYS_close_range;
     struct sock_filter rules[] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, 0),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, strcmp(words[1], "personality") ? SYS_close_range : SYS_personality, 0, 1),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, call, 0, 1),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EPERM),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
     };

@@ -35,6 +35,14 @@ static void scattered(void) { fill(1500 * 256, 1); }
 /* No two pages can share a mapping of the host, and their blocks exceed the guest's memory. */
 static void sparse(void) { fill(70000, 16); }
 
+/* The memory limit of a container is compared with this figure. */
+static void measured(void) {
+    char text[4096] = "";
+    fill(2000, 16);
+    assert(read(open("/proc/self/smaps_rollup", O_RDONLY), text, sizeof text - 1) > 0);
+    assert(atol(strstr(text, "Pss_Anon:") + strlen("Pss_Anon:")) / 1000 == 8);
+}
+
 static void exhaust(void) { fill(3000 * 256, 1); }
 
 /* The files are read only when all are open. */
@@ -107,7 +115,7 @@ static void cpu(void) {
 int main(int count, char **words) {
     while (*++words) {
         CHECK(scattered) CHECK(sparse) CHECK(exhaust) CHECK(files) CHECK(spin)
-        CHECK(breakpoint) CHECK(smashed) CHECK(tick) CHECK(cpu)
+        CHECK(breakpoint) CHECK(smashed) CHECK(tick) CHECK(cpu) CHECK(measured)
         abort();
     }
 }
