@@ -114,7 +114,7 @@ pub struct SavedOptions {
     #[serde(default = "Sampling::first", skip_serializing_if = "Sampling::is_first")]
     pub sampling: Sampling,
     /// Whether its plans may have overtime. The campaigns of older releases keep their deadlines.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub overtime: bool,
     /// The directory in which the user's commands were started, if the workloads have any.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -415,7 +415,7 @@ mod tests {
         end.interrupted = true;
         assert_eq!(end.status(), Status::Unknown, "there was no time to find it");
         sample::edit(&mut end, Vec::clear);
-        assert_eq!((expectation(&end), end.status()), (None, Status::Valid));
+        assert_eq!((expectation(&end), end.status()), (None, Status::Unknown));
     }
 
     #[test]
@@ -425,8 +425,9 @@ mod tests {
             runs.retain(|run| run.violation().is_none() || violates(run, Property::LINEARIZABLE));
         });
         let quiet = WorkloadStart { name: "quiet".to_owned(), ..end.start.workloads[0].clone() };
+        assert_eq!(end.status(), Status::Valid);
         end.start.workloads.push(quiet);
-        assert_eq!(end.status(), Status::Valid, "no run of it, no violation in it");
+        assert_eq!(end.status(), Status::Unknown, "it has no run");
         let mut unknown = sample::runs(&sample::campaign())[6].clone();
         unknown.workload = "quiet".to_owned();
         sample::edit(&mut end, |runs| runs.push(unknown));

@@ -415,8 +415,11 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
     };
     match (runs, *invalid + *unknown) {
         (0, _) => paint.doubtful(&format!("no run has finished, {time}")),
-        // A violation can be the reason why no cluster served.
-        _ if *operations == OperationCounts::default() && *invalid + *valid == 0 => {
+        // A violation can be the reason why no cluster served. A guest that was stopped reports no time, and may have served.
+        _ if *operations == OperationCounts::default()
+            && *invalid + *valid == 0
+            && tally.mean > Nanos::ZERO =>
+        {
             let runs = words::count(runs, "run");
             let early = if of.is_empty() { "" } else { "stopped early, because " };
             paint.doubtful(&format!("{early}no cluster has served: {runs}{of} {time}"))
