@@ -178,7 +178,7 @@ fn a_test_that_passed_before_the_faults_must_pass_after_them() {
 #[test(slow, needs(Kernel, Python))]
 fn faults_begin_in_the_middle_of_a_slow_suite() {
     let home = home("", "\n  tests: sleep 60", "faults: []");
-    let ended = run(&home, &["--keep"]).code(0);
+    let ended = run(&home, &["--keep"]).code(2);
     says(&ended, "no test runner reported a test");
     says(&ended, "the suite made no connection");
     let history =

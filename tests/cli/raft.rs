@@ -166,7 +166,7 @@ fn a_fault_that_real_processes_cannot_have_is_named() {
         "target: raft\nnodes: 1\nduration: 1s\nswarm: false\nfaults: [disk: { kinds: [full], every: 100ms }]",
     );
     let real = home.chaos(&["run", "w.yaml", "--seed", "1"]);
-    assert!(real.out.contains("left out disk: full: only in the simulator\n"), "{real}");
+    assert!(real.out.contains("left out disk: full: only in the simulator."), "{real}");
     let simulated = home.chaos(&["run", "w.yaml", "--seed", "1", "--sim"]);
     assert!(!simulated.out.contains("left out"), "{simulated}");
 }

@@ -87,7 +87,9 @@ impl Trials<'_> {
         keys.retain(|key, _| !["steps", "calm", "variants", "expect"].contains(&key.as_str()));
         keys.extend([("faults".to_owned(), json!([])), ("duration".to_owned(), json!("1s"))]);
         // A wrong guess must not cost minutes.
-        keys.entry("recovery").or_insert(json!("30s"));
+        let has_containers =
+            keys.get("target").is_some_and(|it| !it["compose"].is_null() || !it["image"].is_null());
+        keys.entry("recovery").or_insert(json!(if has_containers { "30s" } else { "3s" }));
         fs::write(&file, workload.to_string())?;
         let mut command = Command::new(env::current_exe()?);
         command.arg("run").arg(file).args(["--seed", "1", "--no-shrink", "--format", "json"]);

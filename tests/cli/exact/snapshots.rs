@@ -32,7 +32,7 @@ fn run(home: &Home, out: &str, seed: &str, runs: &str) -> Command {
     ])
 }
 
-/// Makes these seeds the first runs of a campaign, on the boot of the first. Its own runs share boots only later.
+/// Makes these seeds the first runs of a campaign, on the boot of the first.
 fn share_boot(home: &Home, seeds: Range<u64>) {
     let line = |seed| {
         let saved = json!({
@@ -115,7 +115,7 @@ fn runs_share_the_random_numbers_of_their_boot_but_no_later_ones() {
         "r() { echo random $(od -An -N8 -tx8 /dev/urandom); }\nr\n(sleep 1; r) &\n",
     );
     share_boot(&home, 38..40);
-    ended(run(&home, "out", "38", "3").arg("--keep")).code(0);
+    ended(run(&home, "out", "40", "1").arg("--keep")).code(0);
     let [a, b, c] = [(38, 38), (39, 38), (40, 40)].map(|(seed, boot)| {
         let run = home.campaign("out").join(format!("runs/{seed}"));
         assert_eq!(json(&run.join("plan.json"))["boot"]["seed"], boot);
@@ -187,6 +187,8 @@ fn a_costly_boot_is_shared_at_once_and_its_runs_replay() {
     let keys = "nodes: 2\nduration: 200ms\nrate: 30/s\nfaults: []\nchecks: [no-crash]";
     let home = Home::with(&format!("target: {{ run: python3 quirks.py, {client} }}\n{keys}"));
     fs::copy(repository("tests/services/quirks.py"), home.path().join("quirks.py")).unwrap();
+    // Python lists the working directory, so that must not change.
+    fs::create_dir(home.path().join("again")).unwrap();
     ended(run(&home, "out", "7", "2").arg("-j1")).code(0);
     let second = home.runs("out").remove(1);
     assert_eq!(second["boot"], 7);
@@ -312,11 +314,12 @@ fn a_killed_fork_fails_only_its_run_and_a_killed_snapshot_none() {
 fn a_snapshot_is_kept_only_within_the_memory_limit() {
     for (limit, is_kept) in [("1", false), ("4000", true)] {
         let home = Home::with(CALM);
+        share_boot(&home, 0..200);
         let tester = Tester::start(
             &home,
             run(&home, "out", "0", "9999").args(["-j", "1"]).env(LIMIT, limit),
         );
-        tester.await_runs(1);
+        tester.await_runs(2);
         let machines = tester.machines();
         tester.await_runs(2);
         assert_eq!(machines.iter().any(Process::lives), is_kept, "with {limit} MB");

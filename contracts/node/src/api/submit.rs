@@ -37,6 +37,8 @@ const PAUSES: (Nanos, Nanos) = (Nanos::from_millis(200), Nanos::from_secs(10));
 /// Most rounds end after a few submissions that are not done, because asking for a whole backlog would keep the service
 /// from working it off. That number doubles while nothing gets done, so that lost ones hide no others.
 const MISSES: (usize, usize) = (2, 20);
+/// Its limit in a drain that was started again, which may last for minutes.
+const LATE_MISSES: usize = 4;
 
 /// Gives each `confirm` a submission that was acknowledged.
 #[derive(Default)]
@@ -57,6 +59,7 @@ struct Drain {
     round_began: Nanos,
     began: Nanos,
     misses: usize,
+    most_misses: usize,
     /// Whether the round asks for all, as the first does and any that may be the last.
     is_complete: bool,
     /// When a submission was last found done.
@@ -89,9 +92,13 @@ impl Drain {
         }
         self.round = std::mem::take(&mut self.undone).into();
         let has_progressed = self.progress >= self.round_began;
-        self.misses = if has_progressed { MISSES.0 } else { (self.misses * 2).min(MISSES.1) };
+        self.misses =
+            if has_progressed { MISSES.0 } else { (self.misses * 2).min(self.most_misses) };
         let left = (self.progress + turn.recovery).saturating_sub(turn.now);
-        let pause = ((turn.now - self.began) / FRACTION).min(left).clamp(PAUSES.0, PAUSES.1);
+        let pause = ((turn.now - self.began) / FRACTION)
+            .min(turn.recovery / 2)
+            .min(left)
+            .clamp(PAUSES.0, PAUSES.1);
         (self.node, self.round_began) = (NodeId(self.node.0 % turn.nodes + 1), turn.now + pause);
         self.is_complete = self.round_began >= self.progress + turn.recovery;
         Step::Wait(pause)
@@ -130,12 +137,14 @@ impl Workflow for Submissions {
     }
 
     fn drain(&mut self, turn: &mut Turn<'_>) -> Step {
+        let most_misses = if self.drain.is_some() { LATE_MISSES } else { MISSES.1 };
         let pending = self.drain.take().map_or_else(|| self.acknowledged.clone(), |it| it.undone);
         let drain = self.drain.insert(Drain {
             node: NodeId(1),
             round: pending.into(),
             began: turn.now,
             misses: MISSES.0,
+            most_misses,
             undone: Vec::new(),
             round_began: turn.now,
             is_complete: true,
