@@ -280,7 +280,8 @@ fn a_killed_fork_fails_only_its_run_and_a_killed_snapshot_none() {
     share_boot(&home, 0..999);
     let tester =
         Tester::start(&home, run(&home, "out", "0", "9999").args(["-j", "1"]).env(LIMIT, "4000"));
-    tester.await_runs(1);
+    // The second run of a boot leaves its snapshot.
+    tester.await_runs(2);
     let snapshot = tester.machines().remove(0);
     let mut kills = 0;
     while !tester.journal().contains("signal 9") {
@@ -353,6 +354,7 @@ fn a_killed_tester_leaves_no_machine_and_no_file() {
     // During the boot, and with a snapshot and forks.
     for (machines, runs) in [(1, 0), (2, 0), (2, 2)] {
         let (home, temporary) = (Home::with(CALM), Home::new());
+        share_boot(&home, 0..200);
         let mut command = run(&home, "out", "0", "9999");
         let tester =
             Tester::start(&home, command.env("TMPDIR", temporary.path()).env(LIMIT, "4000"));
@@ -365,7 +367,7 @@ fn a_killed_tester_leaves_no_machine_and_no_file() {
         drop(tester);
         eventually("its processes are gone", || !family.iter().any(Process::lives));
         assert_eq!(names(temporary.path()), Vec::<String>::new());
-        assert_eq!(names(home.path()), ["out", "w.yaml"]);
+        assert_eq!(names(home.path()), ["out", "regressions.jsonl", "w.yaml"]);
     }
 }
 
