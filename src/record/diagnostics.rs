@@ -182,7 +182,7 @@ mod tests {
         let mut end = sample::campaign();
         end.start.warnings = vec!["of the start".to_owned()];
         sample::edit(&mut end, |runs| {
-            runs.iter_mut().for_each(|run| run.caveats = ["of runs".to_owned()].into())
+            runs.iter_mut().for_each(|run| run.caveats = ["of runs".to_owned()].into());
         });
         let all: Vec<_> = end.diagnostics().iter().map(|it| it.diagnostic.to_string()).collect();
         assert_eq!(all, ["of the start", "of runs"]);
