@@ -7,7 +7,7 @@ use super::inventory::Inventory;
 use super::kernel::Kernel;
 use super::limits::{self, Unfit};
 use super::machine::{Machine, Stop, Watch};
-use super::prefixes::{Prefix, Prefixes};
+use super::prefixes::{Prefix, Prefixes, lock};
 use super::protocol::{Booted, Order, Report, Run, Task, Time};
 use super::root::Root;
 use super::schedule::Schedule;
@@ -30,7 +30,7 @@ use std::env;
 use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock};
 use std::thread;
 use std::thread::ThreadId;
 use std::time::{Duration, Instant};
@@ -542,10 +542,6 @@ impl Exact {
             job = if self.breakdown.get().is_some() { None } else { batch.next() };
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn out_of_turn() -> Stop {
