@@ -271,6 +271,9 @@ impl<'a> Driver<'a> {
         if let (Some(script), Some(number)) = (&mut self.script, index.checked_sub(reader + 1)) {
             script.completed(number, succeeded);
         }
+        if index == reader && succeeded {
+            self.renew_deadline();
+        }
         match (self.phase, self.backoff()) {
             (Phase::Recovery { .. }, pause)
                 if pause > Nanos::ZERO

@@ -72,6 +72,18 @@ impl Driver<'_> {
         Deadline { since: self.disturbed, usual, overtime }
     }
 
+    /// The reader has read a key. Keys that chaos has added must not use up the time that the workload allows.
+    pub(super) fn renew_deadline(&mut self) {
+        let done = self.clients[self.reader()].next;
+        if let Phase::Recovery { deadline, .. } = &mut self.phase
+            && self.plan.baseline.timed_keys.is_some()
+            && done >= self.plan.timed_reads()
+        {
+            self.served.get_or_insert(self.now);
+            *deadline = self.now + self.plan.settle + self.plan.time_to_recover();
+        }
+    }
+
     /// The least time between two attempts of the reader.
     pub(super) fn backoff(&self) -> Nanos {
         self.overdue(self.now).map_or(Nanos::ZERO, Overdue::pause)

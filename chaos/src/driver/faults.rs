@@ -101,7 +101,7 @@ impl Driver<'_> {
 
     /// The reader is done, so the cluster serves. The baseline is compared, or the next node of the drill dies.
     pub(super) fn recovered(&mut self, deadline: Nanos, deaths: usize) {
-        self.phases.recovered.get_or_insert(self.now);
+        self.phases.recovered.get_or_insert(self.served.unwrap_or(self.now));
         if self.survey.is_some() {
             self.phase = Phase::Quiescing;
             return;

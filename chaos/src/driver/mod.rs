@@ -146,6 +146,8 @@ pub struct Driver<'a> {
     phases: Phases,
     /// When the faults ended, or a node of the drill died.
     disturbed: Nanos,
+    /// When the [timed reads](Plan::timed_reads) were done, if more follow.
+    served: Option<Nanos>,
     /// The limit of the plan's overtime. It is 0 without one, and once waiting is pointless.
     overtime: Nanos,
     /// The leader of the newest term.
@@ -217,6 +219,7 @@ impl<'a> Driver<'a> {
             phase: Phase::Booted,
             phases: Phases::default(),
             disturbed: Nanos::ZERO,
+            served: None,
             overtime: plan.baseline.overtime.map_or(Nanos::ZERO, |it| it.limit),
             leader: None,
             nemesis: Nemesis::new(plan, cluster.limits),

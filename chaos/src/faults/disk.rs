@@ -11,8 +11,8 @@ use super::source::{Draw, Keys, Reader, Victims, keys, one_of};
 use super::strike::{Strike, Struck, Trouble};
 use super::{Kind, NodeSpec, Strikes};
 use crate::notation::Diagnostic;
-use crate::notation::Spanned;
 use crate::notation::units::Time;
+use crate::notation::{Location, Spanned};
 use chaos_node::Nanos;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -58,6 +58,15 @@ enum TroubleKind {
     BitFlip,
     /// Reads fail with EIO, unless the page is dirty or mapped. Only for third-party software. It selects exact runs.
     Unreadable,
+}
+
+impl DiskFile {
+    pub(super) fn without_corruption() -> DiskFile {
+        use TroubleKind::{Broken, Full, Slow, Unreadable};
+        let kinds =
+            Spanned { value: vec![Slow, Full, Broken, Unreadable], place: Location::UNKNOWN };
+        DiskFile { kinds: Some(kinds), ..DiskFile::default() }
+    }
 }
 
 impl Keys for DiskFile {

@@ -94,12 +94,15 @@ pub enum DefaultFaults {
     /// Those, `terminate`, `reset` and a `clock` that jumps back. With several nodes also `dns`, and `links` of 1MB/s.
     /// A Compose project also gets `recreate`, `http` and `split`.
     Extended,
+    /// Those of `extended`, `power-cut`, `slow`, and a `disk` that is slow, full, broken or unreadable. It selects exact
+    /// runs.
+    Thorough,
 }
 
 impl DefaultFaults {
     fn faults(self, nodes: u16) -> Vec<FaultFile> {
         let mut faults = FaultFile::defaults();
-        if self == DefaultFaults::Extended {
+        if self != DefaultFaults::Basic {
             faults.extend([
                 FaultFile::Terminate(terminate::TerminateFile::default()),
                 FaultFile::Reset(reset::ResetFile::default()),
@@ -111,6 +114,13 @@ impl DefaultFaults {
             ];
             faults.extend(between_nodes.into_iter().filter(|_| nodes > 1));
         }
+        if self == DefaultFaults::Thorough {
+            faults.extend([
+                FaultFile::PowerCut(power_cut::PowerCutFile::default()),
+                FaultFile::Disk(disk::DiskFile::without_corruption()),
+                FaultFile::Slow(slow::SlowFile::default()),
+            ]);
+        }
         faults
     }
 
@@ -118,7 +128,7 @@ impl DefaultFaults {
     fn of_compose(self) -> Vec<FaultFile> {
         match self {
             DefaultFaults::Basic => Vec::new(),
-            DefaultFaults::Extended => vec![
+            DefaultFaults::Extended | DefaultFaults::Thorough => vec![
                 FaultFile::Recreate(recreate::RecreateFile::rare()),
                 FaultFile::Http(http::HttpFile::default()),
                 FaultFile::Split(split::SplitFile::default()),

@@ -14,6 +14,10 @@ pub struct Baseline {
     pub operations: Vec<String>,
     /// They write numbers above this one, which no client of the plan reaches.
     pub values_above: u64,
+    /// If chaos has added keys, the number of the workload's own. The cluster has recovered when those are read, and
+    /// each further read gets the time to recover anew.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timed_keys: Option<usize>,
     /// How long the health checks of containers allow a start to take. It extends `recovery`.
     pub startup: Nanos,
     /// How long containers run without faults before their baseline is recorded, so that slow jobs can finish.
@@ -45,6 +49,12 @@ impl Baseline {
 }
 
 impl Plan {
+    /// How many of the last reads must succeed within the time to recover.
+    pub fn timed_reads(&self) -> usize {
+        let keys = self.final_reads.len().min(self.baseline.timed_keys.unwrap_or(usize::MAX));
+        keys * if self.read_each_node { self.serving().into() } else { 1 }
+    }
+
     /// Whether a recovery after the [time to recover](Plan::time_to_recover) is a violation.
     pub fn has_deadline(&self) -> bool {
         self.baseline.overtime.is_none_or(|overtime| overtime.has_deadline)

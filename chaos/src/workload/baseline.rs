@@ -15,8 +15,9 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
     let is_timed =
         plan.checks.iter().any(|check| check.definition().timed) || !workload.templates.is_empty();
     let overtime = if is_timed { workload.overtime } else { None };
+    let timed_keys = (workload.cold_keys > 0).then_some(workload.keys.into());
     if !workload.is_external || plan.target.is_clientless() {
-        return Baseline { startup, overtime, ..Baseline::default() };
+        return Baseline { timed_keys, startup, overtime, ..Baseline::default() };
     }
     let has_faults = !workload.faults.is_empty() || !plan.script.is_empty();
     let compares = has_faults && plan.checks.contains(&Property::RECOVERY);
@@ -29,6 +30,7 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
         keys: if may_have_data { plan.final_reads.clone() } else { Vec::new() },
         operations: if compares { operations(workload, plan.seed) } else { Vec::new() },
         values_above: (planned as u64 * VALUES_PER_OPERATION + 1).next_multiple_of(1000),
+        timed_keys,
         startup,
         observe: Nanos::ZERO,
         overtime,

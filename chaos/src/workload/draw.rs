@@ -2,17 +2,13 @@
 //!
 //! Each concern draws from a random stream of its own, so that one more fault changes no operation.
 
-use super::{Sampling, Workload, baseline, commands, long_fault, script, strikes, variants};
-use crate::faults::NodeSpec;
-use crate::plan::{
-    Baseline, ClientPlan, PLAN_VERSION, Plan, PlannedFault, PlannedOperation, Property, RULES,
-};
-use chaos_node::{Nanos, NodeId, Op, Rng, Value, Values};
-use std::sync::Arc;
+pub(crate) use super::sampling::possible_plans;
+pub use super::sampling::saved_plan;
 
-/// How often a client first asks a random node instead of the one that answered last, in millionths.
-/// It must sometimes return to nodes that clients left because they did not answer.
-const WANDER: u32 = 150_000;
+use super::{Workload, baseline, commands, long_fault, operations, script, strikes, variants};
+use crate::faults::NodeSpec;
+use crate::plan::{Baseline, PLAN_VERSION, Plan, PlannedFault, Property, RULES};
+use chaos_node::{NodeId, Rng, Value};
 
 /// How often an option that the workload does not set differs from its default, in millionths.
 const VARIED: u32 = 500_000;
@@ -24,10 +20,7 @@ const TOURS: u32 = 250_000;
 pub fn plan(workload: &Workload, seed: u64) -> Plan {
     let mut workload = choose(workload, seed);
     let mut faults = strikes::plan(&workload, seed);
-    let growth = match workload.sampling {
-        Sampling::V1 => Nanos::ZERO,
-        Sampling::V2 | Sampling::V3 => long_fault::lengthen(&workload, seed, &mut faults),
-    };
+    let growth = long_fault::lengthen(&workload, seed, &mut faults);
     let faults = faults.into_iter().map(|sampled| sampled.planned).collect();
     workload.duration += growth;
     with_faults(&workload, seed, faults)
@@ -58,18 +51,18 @@ pub(crate) fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFau
         leader_changes: workload.leader_changes,
         messages_per_operation: workload.messages_per_operation,
         timeouts: workload.timeouts,
-        clients: clients(workload, &mut Rng::stream(seed, "operations")),
+        clients: operations::clients(workload, &faults, seed),
         network: workload.network,
-        faults,
         script: script::unroll(workload, &mut Rng::stream(seed, "steps")),
         drill: match tour.is_empty() {
-            true => drill(workload, &mut Rng::stream(seed, "drill")),
+            true => drill(workload, &faults, &mut Rng::stream(seed, "drill")),
             false => Vec::new(),
         },
+        faults,
         tour,
         final_reads: match workload.read.keyless {
             true => vec![Value::Nil],
-            false => Values::new(workload.nodes, workload.keys).keys().collect(),
+            false => workload.all_keys(),
         },
         read: workload.read.f.to_owned(),
         write: workload.profile.write.map(str::to_owned),
@@ -84,22 +77,6 @@ pub(crate) fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFau
         template: None,
     };
     commands::add(Plan { baseline: baseline::of(&plan, workload), ..plan }, workload)
-}
-
-/// The plan of a seed that was saved with this fingerprint. None if the workload has changed.
-pub fn saved_plan(workload: &Workload, seed: u64, fingerprint: &str) -> Option<Plan> {
-    possible_plans(workload, seed).find(|plan| plan.fingerprint() == fingerprint)
-}
-
-/// The plans that a saved seed may have had: by the rules of each release, and before variants were added.
-pub(crate) fn possible_plans(workload: &Workload, seed: u64) -> impl Iterator<Item = Plan> {
-    let plain = Workload { variants: Arc::default(), ..workload.clone() };
-    let both = [workload.clone(), plain].into_iter();
-    let rules = |workload: Workload| {
-        [workload.sampling, Sampling::V2, Sampling::V1]
-            .map(|sampling| Workload { sampling, ..workload.clone() })
-    };
-    both.flat_map(rules).map(move |workload| plan(&workload, seed))
 }
 
 /// The checks without those that need an option of the target that is off.
@@ -121,7 +98,9 @@ pub(crate) fn choose(workload: &Workload, seed: u64) -> Workload {
     }
     let rng = &mut Rng::stream(seed, "configuration");
     let mut chosen = variants::sample(workload, &mut Rng::stream(seed, "variant"));
-    chosen.faults.retain(|source| !source.is_compose_default || workload.sampling == Sampling::V3);
+    chosen
+        .faults
+        .retain(|source| !source.is_compose_default || workload.sampling.has_compose_faults());
     let choices = std::mem::take(&mut chosen.choices);
     pick(&choices.nodes, &mut chosen.nodes, rng);
     pick(&choices.clients, &mut chosen.clients, rng);
@@ -137,11 +116,14 @@ pub(crate) fn choose(workload: &Workload, seed: u64) -> Workload {
         let value = rng.pick(values).filter(|_| rng.chance(VARIED));
         chosen.target.options.0.extend(value.map(|value| (name.clone(), value.clone())));
     }
+    if chosen.varies_load() && chosen.cold_write().is_some() {
+        pick(&operations::COLD_KEYS, &mut chosen.cold_keys, &mut Rng::stream(seed, "cold keys"));
+    }
     chosen
 }
 
 /// Draws the drill of a run.
-fn drill(workload: &Workload, rng: &mut Rng) -> Vec<NodeSpec> {
+fn drill(workload: &Workload, faults: &[PlannedFault], rng: &mut Rng) -> Vec<NodeSpec> {
     let (nodes, options) = (workload.target.serving(workload.nodes), &workload.target.options);
     // Without faults, nothing may go wrong at the end either.
     let wanted = workload.drill.unwrap_or(!workload.faults.is_empty());
@@ -150,6 +132,18 @@ fn drill(workload: &Workload, rng: &mut Rng) -> Vec<NodeSpec> {
         None if workload.drill == Some(true) => NodeSpec::Minority.count(nodes),
         Some(_) | None => 0,
     };
+    // If the faults hit only certain nodes, those are the ones that may have stopped taking part.
+    if spare > 0 && workload.is_external && workload.sampling.drill_needs_victims() {
+        let rules: Vec<_> =
+            faults.iter().map(|it| it.fault.clone().victims_mut().copied()).collect();
+        let mut others: Vec<_> = (1..=nodes).map(NodeId).map(NodeSpec::Node).collect();
+        others.retain(|node| !rules.contains(&Some(*node)));
+        if (spare..nodes).contains(&(others.len() as u16)) {
+            rng.shuffle(&mut others);
+            others.truncate(spare.into());
+            return others;
+        }
+    }
     let victims = if rng.chance(500_000) { NodeSpec::Leader } else { NodeSpec::One };
     vec![victims; usize::from(spare)]
 }
@@ -169,40 +163,6 @@ fn tour(workload: &Workload, rng: &mut Rng) -> Vec<Vec<NodeId>> {
     (0..=ring.len()).map(majority).collect()
 }
 
-/// The operations of each client. They start at random times and are dealt to the clients in turn.
-fn clients(workload: &Workload, rng: &mut Rng) -> Vec<ClientPlan> {
-    let mut values = Values::new(workload.nodes, workload.keys);
-    // Other targets keep the plans of their seeds. Their failed writes and appends cause mismatches.
-    if workload.target.server.is_some() && workload.sampling != Sampling::V1 {
-        values.include_stale();
-    }
-    let mut clients = vec![ClientPlan { operations: Vec::new() }; usize::from(workload.clients)];
-    if clients.is_empty() || workload.target.is_clientless() {
-        return Vec::new();
-    }
-    let serving = workload.target.serving(workload.nodes);
-    let mut at = Nanos::ZERO;
-    for turn in 0.. {
-        at += rng.time(Nanos::ZERO..=workload.every * 2);
-        if at >= workload.duration {
-            break;
-        }
-        if let Some(count) = workload.hot_keys {
-            values.move_on(count, at, workload.duration);
-        }
-        let key = values.next_key(rng);
-        let operation = weighted(&workload.operations, rng);
-        let value = (operation.argument)(&mut values, rng);
-        let key = if operation.keyless { Value::Nil } else { key };
-        let (op, once) = (Op { f: operation.f.to_owned(), key, value }, operation.once);
-        let first = (operation.anywhere || rng.chance(WANDER))
-            .then(|| NodeId(rng.within(1..=u64::from(serving)) as u16));
-        let client = turn % clients.len();
-        clients[client].operations.push(PlannedOperation { at, op, first, stays: false, once });
-    }
-    clients
-}
-
 /// Draws an item, with a probability in proportion to its weight.
 pub(super) fn weighted<'a, T>(mix: &[(&'a T, u32)], rng: &mut Rng) -> &'a T {
     let total: u64 = mix.iter().map(|(_, weight)| u64::from(*weight)).sum();
@@ -218,10 +178,10 @@ pub(super) fn weighted<'a, T>(mix: &[(&'a T, u32)], rng: &mut Rng) -> &'a T {
 
 #[cfg(test)]
 mod tests {
-    use super::{Sampling, plan, saved_plan};
+    use super::{plan, saved_plan};
     use crate::plan::Plan;
     use crate::targets::Targets;
-    use crate::workload::{Workload, load};
+    use crate::workload::{Sampling, Workload, load};
     use chaos_node::{Nanos, Value};
     use std::collections::BTreeSet;
 

@@ -50,10 +50,12 @@ pub(super) struct File {
     pub(super) clients: Option<Spanned<OneOf<String>>>,
     /// For how long clients work and faults are injected: by default 2500ms (8s with containers), plus the time of a long fault.
     pub(super) duration: Option<Spanned<Time>>,
-    /// The rate at which all clients together start operations: 150/s by default, and 30/s with containers.
+    /// The rate at which all clients together start operations: 150/s by default, and 30/s with containers. Without
+    /// this key, the clients of unmodified programs slow down during a long fault.
     #[schemars(with = "Option<OneOf<Rate>>")]
     pub(super) rate: Option<Spanned<OneOf<String>>>,
-    /// The number of keys that clients share: 1 to 10000, 3 by default.
+    /// The number of keys that clients share: 1 to 10000, 3 by default. Without this key, some runs of an unmodified
+    /// key-value store get up to 60 more, which are seldom overwritten.
     #[schemars(with = "Option<OneOf<u16>>")]
     pub(super) keys: Option<Spanned<OneOf<String>>>,
     /// How many of the keys clients use at a time: all by default. With fewer, they move from the first keys to the
@@ -212,6 +214,8 @@ impl Loader<'_> {
         let (document, names) = (self.document, &target.aliases());
         let faults = self.faults(&mut raw, (&target, &subject), nodes, (duration, place))?;
         let clients = self.clients(raw.clients, scripted && !target.is_clientless())?;
+        let has_default_rate = raw.rate.is_none();
+        let has_default_keys = raw.keys.is_none();
         let every = self.every(raw.rate, duration * u64::from(clients != [0]), place)?;
         let (keys, hot_keys) = self.keys(raw.keys, raw.hot_keys, &target, &checks)?;
         let operations = self.operations(raw.operations, &profile, &subject)?;
@@ -229,6 +233,9 @@ impl Loader<'_> {
             sampling: Sampling::CURRENT,
             every: every[0],
             keys: keys[0],
+            has_default_rate,
+            has_default_keys,
+            cold_keys: 0,
             hot_keys,
             operations: operations[0].clone(),
             timeouts: self.timeouts(&raw.timeouts)?,

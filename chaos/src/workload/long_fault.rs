@@ -1,4 +1,4 @@
-//! One fault of some runs outlasts the system's timeouts.
+//! Some runs have one fault that outlasts the system's timeouts, and others several of a medium length.
 //!
 //! Default faults last a few hundred milliseconds, so a system with an election timeout of 2 s would never fail
 //! over. No other fault begins during the long one, because a restart or a pause resets the timers that are to
@@ -18,26 +18,58 @@ const GAP: Nanos = Nanos::from_millis(100);
 /// Limits a long fault to a minute.
 const LONGEST_TIMEOUT: Nanos = Nanos::from_secs(20);
 
-/// Perhaps makes one of the faults long, and postpones those after it. Returns by how much the run grows.
+/// The most faults of a medium length in a run.
+const MOST_MEDIUM: usize = 3;
+
+/// Perhaps makes faults longer, and postpones those after them. Returns by how much the run grows.
 pub(super) fn lengthen(workload: &Workload, seed: u64, faults: &mut Vec<Sampled<'_>>) -> Nanos {
     let rng = &mut Rng::stream(seed, "long fault");
-    let Some(timeout) = longest_timeout(workload).filter(|_| workload.swarm && rng.chance(SHARE))
-    else {
-        return Nanos::ZERO;
-    };
+    let mut growth = Nanos::ZERO;
+    if !workload.swarm || !workload.sampling.has_long_faults() {
+        return growth;
+    }
+    let Some(timeout) = longest_timeout(workload) else { return growth };
     let candidates = candidates(workload, faults);
-    // In a run of fixed length the first one has the most room.
-    let chosen =
-        if workload.has_default_duration { rng.pick(&candidates) } else { candidates.first() };
-    let Some(&chosen) = chosen else { return Nanos::ZERO };
-    // From half of the timeout to three times it, shorter times more often.
-    let wanted = timeout * rng.within(100..=300) / (100 << rng.below(2));
+    if rng.chance(SHARE) {
+        // In a run of fixed length the first one has the most room.
+        let chosen =
+            if workload.has_default_duration { rng.pick(&candidates) } else { candidates.first() };
+        let Some(&chosen) = chosen else { return growth };
+        // From half of the timeout to three times it, shorter times more often.
+        let wanted = timeout * rng.within(100..=300) / (100 << rng.below(2));
+        growth = stretch(workload, faults, chosen, wanted, growth);
+    } else if workload.sampling.has_medium_faults() && rng.chance(SHARE) {
+        for chosen in candidates.into_iter().take(MOST_MEDIUM) {
+            // In a run of fixed length an earlier one may have displaced it.
+            if chosen < faults.len() {
+                growth += stretch(workload, faults, chosen, ladder(SHORT, timeout, rng), growth);
+            }
+        }
+    }
+    growth
+}
+
+/// A time between these two, with each doubling equally likely.
+pub(crate) fn ladder(least: Nanos, most: Nanos, rng: &mut Rng) -> Nanos {
+    let doublings = (most.0.saturating_sub(1) / least.0).max(1).ilog2();
+    let rung = least * (1 << rng.within(0..=doublings.into()));
+    rng.time(rung..=most.clamp(rung, rung * 2))
+}
+
+/// Makes one fault as long as wanted, as far as there is room in a run that has `grown` so much. Returns its growth.
+fn stretch(
+    workload: &Workload,
+    faults: &mut Vec<Sampled<'_>>,
+    chosen: usize,
+    wanted: Nanos,
+    grown: Nanos,
+) -> Nanos {
     // A node that an earlier fault still holds would be missing from the long one's record.
     let quiet = faults[..chosen].iter().map(|it| it.planned.at + it.planned.lasts + GAP).max();
-    let (end, long) = (end(workload), &mut faults[chosen].planned);
+    let (end, long) = (end(workload) + grown, &mut faults[chosen].planned);
     let wait = quiet.unwrap_or_default().saturating_sub(long.at);
     let room = match workload.has_default_duration {
-        true => (workload.every * MOST_OPERATIONS).saturating_sub(workload.duration),
+        true => (workload.every * MOST_OPERATIONS).saturating_sub(workload.duration + grown),
         false => end.saturating_sub(long.at),
     };
     let lasts = wanted.min(room.saturating_sub(wait));
@@ -106,6 +138,16 @@ mod tests {
         assert!((15..=60).contains(&longer_than(4, SLOW)));
         assert!((15..=60).contains(&longer_than(20, "target: raft\nrecovery: 10s")));
         assert_eq!(longer_than(2, "target: raft"), 0);
+    }
+
+    #[test]
+    fn the_lengths_of_faults_have_no_hole() {
+        let plans = plans("target: raft\nrate: 2/s\nrecovery: 15s");
+        let mut lengths: Vec<_> =
+            plans.iter().flat_map(|it| &it.faults).map(|it| it.lasts).collect();
+        lengths.retain(|length| *length > Nanos::from_millis(10));
+        lengths.sort_unstable();
+        assert!(lengths.windows(2).all(|pair| pair[1] < pair[0] * 5 / 4), "{lengths:?}");
     }
 
     #[test]

@@ -15,7 +15,9 @@ mod defaults;
 pub mod draw;
 mod file;
 mod long_fault;
+pub(crate) mod operations;
 mod possible;
+mod sampling;
 mod script;
 mod strikes;
 mod target;
@@ -26,6 +28,7 @@ pub use commands::TemplateFile;
 pub(crate) use file::MOST_OPERATIONS;
 pub use file::{load, schema};
 pub(crate) use long_fault::longest_timeout;
+pub use sampling::Sampling;
 pub use variants::Variant;
 
 use crate::diagnostic::Diagnostic;
@@ -35,7 +38,6 @@ use crate::plan::{Invariant, LoggedCrashes, Overtime, Property, Refusals, Target
 use crate::targets::OptionValues;
 use chaos_node::{Nanos, Operation, Profile};
 use script::Part;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -58,8 +60,14 @@ pub struct Workload {
     pub sampling: Sampling,
     /// The mean time between the starts of two operations, over all clients.
     pub every: Nanos,
+    /// Whether the workload leaves `rate` to chaos.
+    pub has_default_rate: bool,
     /// The number of keys.
     pub keys: u16,
+    /// Whether the workload leaves `keys` to chaos.
+    pub has_default_keys: bool,
+    /// The number of further keys, which are seldom overwritten. Each run samples it.
+    pub cold_keys: u16,
     /// How many of them clients use at a time, unless they use all.
     pub hot_keys: Option<u16>,
     /// The operations of clients.
@@ -123,32 +131,6 @@ pub struct Workload {
     pub variety: OptionValues,
     /// Each seed samples one of them. Empty if the file has none.
     pub variants: Arc<[Variant]>,
-}
-
-/// The rules by which a seed becomes a schedule of faults. Campaigns and `regressions.jsonl` store seeds, so the
-/// rules of every release stay available.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Sampling {
-    /// Faults are sampled independently, so a run may have none that finds a victim.
-    V1,
-    /// As `V1`, but victims are eligible, at most one run in ten is fault-free, and some faults are long.
-    V2,
-    /// Compose projects have more default faults.
-    V3,
-}
-
-impl Sampling {
-    pub const CURRENT: Sampling = Sampling::V3;
-
-    /// For stored data that names none.
-    pub fn first() -> Sampling {
-        Sampling::V1
-    }
-
-    pub fn is_first(&self) -> bool {
-        *self == Sampling::V1
-    }
 }
 
 /// Operations with their weights. At least one weight is not 0.

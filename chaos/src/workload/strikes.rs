@@ -4,7 +4,7 @@
 //! on and how hard they strike. Runs with few kinds of faults reach states that runs with all of them
 //! never do.
 
-use super::{Sampling, Workload};
+use super::Workload;
 use crate::faults::{Fault, SHORTEST, Source, When, idle, upgrade};
 use crate::plan::{Moment, PlannedFault};
 use chaos_node::{Nanos, NodeId, Rng};
@@ -68,7 +68,7 @@ pub(super) fn plan(workload: &Workload, seed: u64) -> Vec<Sampled<'_>> {
         }
     }
     let may_be_fault_free = workload.swarm && seed % FAULT_FREE_EVERY == FAULT_FREE_EVERY - 1;
-    if workload.sampling != Sampling::V1 && !may_be_fault_free {
+    if workload.sampling.ensures_faults() && !may_be_fault_free {
         ensure_one(workload, &mut faults, &mut Rng::stream(seed, "certain fault"));
     }
     faults.sort_by_key(|Sampled { planned, .. }| (planned.at, planned.draw));
@@ -161,7 +161,7 @@ fn strikes(workload: &Workload, source: &Source, first: Nanos, rng: &mut Rng) ->
         let lasts = lasts.min(end.saturating_sub(at));
         let mut fault = source.draw.fault(rng);
         let (when, draw) = (moment(source.when.clone(), rng), rng.next_u64());
-        if workload.sampling != Sampling::V1 && !fault.can_hit(&eligible) {
+        if workload.sampling.ensures_faults() && !fault.can_hit(&eligible) {
             // One that cannot hit stays in the plan, so that its record says why.
             fault = hitting(source, &eligible, &mut Rng::stream(draw, "victims")).unwrap_or(fault);
         }

@@ -119,6 +119,8 @@ pub(super) fn sample(workload: &Workload, rng: &mut Rng) -> Workload {
         variety: own.variety.clone(),
         duration: own.duration,
         has_default_duration: own.has_default_duration,
+        has_default_rate: own.has_default_rate,
+        has_default_keys: own.has_default_keys,
         timeouts: own.timeouts,
         faults: own.faults.clone(),
         script: own.script.clone(),

@@ -54,7 +54,7 @@ pub async fn run<'p>(
     source: Option<&mut Source<'_>>,
     driver: &mut Option<Driver<'p>>,
 ) -> Result<(), String> {
-    let reads = served.read_time * plan.last_reads().len() as u64;
+    let reads = served.read_time * plan.timed_reads() as u64;
     if reads > plan.recovery && plan.has_deadline() && plan.checks.contains(&Property::RECOVERY) {
         let (recovery, enough) = (plan.recovery, reads.as_millis().div_ceil(1_000) * 2);
         return Err(format!(
