@@ -1,0 +1,196 @@
+//! The totals of one workload: its verdicts by property, its failures by kind, and the evidence for its diagnostics.
+
+use super::chosen::{Group, Place, Shared};
+use super::tally::Tally;
+use super::times::Times;
+use crate::record::run::{RunRecord, Services};
+use chaos::check::{Property, Status, Verdict, Violation, ViolationKind, foremost};
+use chaos::diagnostic::Diagnostic;
+use chaos::machine_log::Feature;
+use chaos::notes::ServiceKind;
+use chaos::search::SWEEP;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A workload has at most this many kinds of failure, and as many reasons for unknown runs. Further
+/// ones are only counted.
+pub(super) const MOST_KINDS: usize = 1_000;
+const MOST_FEATURES: usize = 100_000;
+/// Records of each kind of failure.
+pub(super) const EACH_KIND: usize = 100;
+
+/// The runs of a workload.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Part {
+    pub(super) name: String,
+    pub tally: Tally,
+    pub properties: BTreeMap<Property, Findings>,
+    /// Whether any run [noticed](RunRecord::noticed) a fault.
+    pub noticed: Option<bool>,
+    /// The diagnostics of its runs, by whether they [need every run](Diagnostic::needs_every_run).
+    pub in_all_valid_runs: BTreeSet<Diagnostic>,
+    pub in_any_run: BTreeSet<Diagnostic>,
+    /// Runs with an error in the log of a node.
+    pub logged_errors: Group<1>,
+    pub excused_losses: u64,
+    pub services: Services,
+    /// The faults that were attempted before the drill.
+    pub attempted: u64,
+    /// Whether any run injected one of them, and the runs that failed to.
+    pub has_injected: bool,
+    pub not_injected: Group<1>,
+    /// The times to recover, by the kind of fault and the services of its victims.
+    pub recoveries: BTreeMap<(String, BTreeSet<String>), Times>,
+    /// The runs of the sweep that have a verdict.
+    pub swept: u64,
+    /// The id of the first run that reached each I/O point and assertion.
+    pub features: BTreeMap<Feature, u64>,
+    /// How many runs reached each mark.
+    pub reached: BTreeMap<String, u64>,
+    /// Failed runs by the [kind](Violation::kind) of their first violation.
+    pub(super) failures: BTreeMap<ViolationKind, Group<EACH_KIND>>,
+    /// Unknown runs by reason.
+    pub(super) reasons: BTreeMap<String, Group<1>>,
+}
+
+/// The verdicts on a property in all runs of a workload.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Findings {
+    pub runs: u64,
+    /// How much they checked, in the property's unit.
+    pub checked: u64,
+    /// The runs that reached a verdict although there was nothing to check.
+    pub vacuous: u64,
+    /// Violations by kind.
+    pub violations: BTreeMap<ViolationKind, Group<1>>,
+    pub unknown: Group<1>,
+}
+
+impl Part {
+    pub(super) fn add(&mut self, place: Place, shared: &Shared<'_>) {
+        let run = shared.run;
+        self.tally.add(run);
+        self.swept += u64::from(
+            run.status != Status::Unknown
+                && run.lineage.as_ref().is_some_and(|it| it.strategy == SWEEP),
+        );
+        for sighting in &run.feedback {
+            let first = self.features.entry(sighting.feature.clone()).or_insert(run.seed);
+            *first = run.seed.min(*first);
+            if self.features.len() > MOST_FEATURES {
+                self.features.pop_last();
+            }
+        }
+        self.add_doubts(place, shared);
+        self.add_recoveries(run);
+        for (name, own) in &run.services {
+            let service = self.services.entry(name.clone()).or_default();
+            service.is_job |= own.is_job;
+            // Older releases stored only that.
+            service.kind =
+                service.kind.max(if own.is_job { Some(ServiceKind::Job) } else { own.kind });
+            own.faults.iter().for_each(|(kind, count)| {
+                *service.faults.entry(kind.clone()).or_default() += count;
+            });
+        }
+        for mark in &run.reached {
+            match self.reached.get_mut(mark) {
+                Some(runs) => *runs += 1,
+                None => _ = self.reached.insert(mark.clone(), 1),
+            }
+        }
+        for outcome in &run.outcomes {
+            let findings = self.properties.entry(outcome.property).or_default();
+            findings.runs += 1;
+            findings.checked += outcome.checked.unwrap_or(0);
+            findings.vacuous +=
+                u64::from(outcome.checked == Some(0) && outcome.verdict == Verdict::Valid);
+            match &outcome.verdict {
+                Verdict::Valid => {}
+                Verdict::Unknown(_) => findings.unknown.add(place, shared),
+                Verdict::Invalid(violation) => {
+                    count(&mut findings.violations, violation.kind(), place, shared);
+                }
+            }
+        }
+        match run.status {
+            Status::Valid => {}
+            Status::Invalid => {
+                let kind = foremost(&run.outcomes).map(Violation::kind).unwrap_or_default();
+                count(&mut self.failures, kind, place, shared);
+                if !run.also_failed.is_empty() {
+                    for other in shared.get().other_failures() {
+                        let shared = Shared::new(&other);
+                        count(
+                            &mut self.failures,
+                            other.kind.clone().unwrap_or_default(),
+                            place,
+                            &shared,
+                        );
+                    }
+                }
+            }
+            Status::Unknown => {
+                let reason = run.unknown().unwrap_or("no reason given");
+                count(&mut self.reasons, reason.to_owned(), place, shared);
+            }
+        }
+    }
+
+    fn add_recoveries(&mut self, run: &RunRecord) {
+        for recovery in &run.recoveries {
+            let cause = (recovery.fault.clone(), recovery.services.clone());
+            self.recoveries.entry(cause).or_default().add(recovery.time);
+            if self.recoveries.len() > MOST_KINDS {
+                self.recoveries.pop_last();
+            }
+        }
+    }
+
+    /// Keeps what the diagnostics of the workload follow from.
+    fn add_doubts(&mut self, place: Place, shared: &Shared<'_>) {
+        let run = shared.run;
+        self.excused_losses += run.excused_losses.unwrap_or(0);
+        self.noticed = self.noticed.max(run.noticed);
+        self.attempted += run.faults.attempted.saturating_sub(run.drill_faults);
+        match run.not_injected {
+            Some(_) => self.not_injected.add(place, shared),
+            None => self.has_injected |= run.faults.applied > run.drill_faults,
+        }
+        if run.logged_error.is_some() {
+            self.logged_errors.add(place, shared);
+        }
+        let (lacking, others): (BTreeSet<_>, _) =
+            run.diagnostics().into_iter().partition(Diagnostic::needs_every_run);
+        match run.status {
+            Status::Valid if self.tally.valid == 1 => self.in_all_valid_runs = lacking,
+            Status::Valid => self.in_all_valid_runs.retain(|it| lacking.contains(it)),
+            Status::Unknown | Status::Invalid => {}
+        }
+        self.in_any_run.extend(others);
+        let is_late = |it: &Diagnostic| matches!(it, Diagnostic::LateRecovery { .. });
+        let slowest = self.in_any_run.extract_if(.., is_late).max();
+        self.in_any_run.extend(slowest);
+        while self.in_any_run.len() > MOST_KINDS {
+            self.in_any_run.pop_last();
+        }
+    }
+
+    /// The number of runs that violated a property.
+    pub fn violated(&self, property: Property) -> u64 {
+        let kinds = self.properties.get(&property).map(|findings| findings.violations.values());
+        kinds.into_iter().flatten().map(|group| group.runs).sum()
+    }
+}
+
+fn count<K: Ord, const MOST: usize>(
+    groups: &mut BTreeMap<K, Group<MOST>>,
+    key: K,
+    place: Place,
+    run: &Shared<'_>,
+) {
+    if !groups.contains_key(&key) && groups.len() == MOST_KINDS {
+        // The tally counts it all the same.
+        return;
+    }
+    groups.entry(key).or_default().add(place, run);
+}
