@@ -95,6 +95,7 @@ pub struct TestScanner {
     notices: Results,
     /// See [`notices::ending`].
     ending: Option<&'static str>,
+    ctest: notices::Ctest,
     /// If the user has named the reports, what to say while they have no test.
     missing_reports: Option<String>,
     crashes: CrashScanner,
@@ -131,6 +132,7 @@ impl Default for TestScanner {
             structured: BTreeMap::new(),
             notices: Results::default(),
             ending: None,
+            ctest: notices::Ctest::Absent,
             missing_reports: None,
             crashes,
         }
@@ -156,6 +158,7 @@ impl TestScanner {
         if owner.is_none() {
             self.notices.fold(notices::read(line));
         }
+        self.ctest = self.ctest.after(line);
         if !line.trim().is_empty() {
             self.ending = notices::ending(line.trim_end());
         }
@@ -281,7 +284,8 @@ impl TestScanner {
         let reported = self.recognized().find_map(Results::omission);
         let missing =
             if self.named_reports().is_none() { self.missing_reports.as_deref() } else { None };
-        self.notices.omission().or(self.ending).or(reported).or(missing)
+        let listed = if self.has_begun() { None } else { self.ctest.omission() };
+        self.notices.omission().or(self.ending).or(listed).or(reported).or(missing)
     }
 
     /// Whether any test has begun.

@@ -1,4 +1,4 @@
-//! The lines in which a build tool says that it ran no tests, because it found none or had cached their result.
+//! The lines in which a build tool says that it ran no tests, because it found none, only listed them, or had cached their result.
 //!
 //! A cache also restores the log and the reports of an earlier execution, which look like a pass. A cached build step is
 //! harmless, so a task counts only if its name says that it runs tests.
@@ -26,6 +26,32 @@ pub(super) fn read(line: &str) -> Option<TestEvent> {
 pub(super) fn ending(line: &str) -> Option<&'static str> {
     line.ends_with(">>> FULL TURBO")
         .then_some("Turborepo ran no task, because it had cached all results: pass `--force`")
+}
+
+/// How far CTest got in all its invocations. A script may list tests and also run them.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ctest {
+    Absent,
+    Started,
+    Listed,
+    Ran,
+}
+
+impl Ctest {
+    pub(super) fn after(self, line: &str) -> Ctest {
+        match self {
+            Ctest::Absent if line.starts_with("Test project ") => Ctest::Started,
+            // Without that banner, this may be the summary of another runner.
+            Ctest::Started if line.starts_with("Total Tests: ") => Ctest::Listed,
+            _ if line.starts_with("Total Test time (real) =") => Ctest::Ran,
+            _ => self,
+        }
+    }
+
+    pub(super) fn omission(self) -> Option<&'static str> {
+        (self == Ctest::Listed)
+            .then_some("CTest only listed its tests: remove `-N` or `--show-only`")
+    }
 }
 
 /// `> Task :app:integrationTest FROM-CACHE`

@@ -229,6 +229,24 @@ fn an_empty_selection_has_tested_nothing() {
 }
 
 #[test]
+fn a_listing_of_ctest_is_an_omission_unless_tests_also_ran() {
+    let listed = "Test project /b\n  Test #1: a\n\nTotal Tests: 1\n";
+    for output in [listed, "Test project /b\n\nTotal Tests: 0"] {
+        assert!(scan(output).1.omission().is_some_and(|why| why.contains("`-N`")), "{output}");
+    }
+    let ran = "Test project /b\n    Start 1: a\n1/1 Test #1: a ...   Passed    0.00 sec\n\n\
+               100% tests passed, 0 tests failed out of 1\n\nTotal Test time (real) =   0.00 sec\n";
+    for output in [
+        [listed, ran],
+        [ran, listed],
+        [listed, "running 1 test\ntest a ... ok"],
+        ["Total Tests: 1\n", "Passed: 1"],
+    ] {
+        assert_eq!(scan(&output.concat()).1.omission(), None, "{output:?}");
+    }
+}
+
+#[test]
 fn events_replace_the_text_of_their_runner() {
     let (_, mut scanner) = scan("FAIL t.js\n  ● printed\nTests:       1 failed, 1 total");
     scanner.event(r#"{"runner":"jest"}"#);
