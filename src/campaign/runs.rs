@@ -269,7 +269,10 @@ impl Campaign {
         world: &WorldOptions,
     ) -> RunRecord {
         let scheduled = before_drill(execution);
-        let diagnostics = diagnostics(plan, execution, Status::of(&outcomes));
+        let status = Status::of(&outcomes);
+        let recoveries =
+            if status == Status::Valid { recoveries(plan, execution) } else { Vec::new() };
+        let diagnostics = diagnostics(plan, execution, status, &recoveries);
         let lacking = diagnostics.iter().filter(|it| it.needs_every_run());
         RunRecord {
             workload: plan.workload.clone(),
@@ -281,9 +284,9 @@ impl Campaign {
             machine: plan
                 .machine
                 .as_deref()
-                .filter(|_| Status::of(&outcomes) != Status::Valid)
+                .filter(|_| status != Status::Valid)
                 .map(|it| Box::new(Machine { loops: None, ..it.clone() })),
-            status: Status::of(&outcomes),
+            status,
             operations: operations(execution),
             refusals: reasons(&execution.history, EventType::Fail),
             indeterminate: reasons(&execution.history, EventType::Info),
@@ -310,11 +313,7 @@ impl Campaign {
             assertions: cases::assertions(execution),
             // Simulated systems are compared by other means.
             costs: (world.kind() != WorldKind::Sim).then(|| Costs::of(plan, execution)).flatten(),
-            recoveries: if Status::of(&outcomes) == Status::Valid {
-                recoveries(plan, execution)
-            } else {
-                Vec::new()
-            },
+            recoveries,
             excused_losses: Some(excused_losses(plan, execution)).filter(|count| *count > 0),
             cluster_time: execution.phases.end,
             trace_hash: execution.trace_hash,

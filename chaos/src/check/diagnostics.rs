@@ -1,6 +1,6 @@
 //! The diagnostics of one run.
 
-use super::{Status, recoveries};
+use super::{Recovery, Status};
 use crate::client::INITIAL_STATE;
 use crate::diagnostic::Diagnostic;
 use crate::notes::Note;
@@ -11,8 +11,13 @@ use chaos_node::{Nanos, Observation, is_transaction};
 use chaos_property::{Execution, Run, Timeline};
 use std::collections::BTreeSet;
 
-/// Those that the backend has recorded, and those that follow from the execution.
-pub fn diagnostics(plan: &Plan, execution: &Execution, status: Status) -> BTreeSet<Diagnostic> {
+/// Those that the backend has recorded, and those that follow from the execution and its recoveries.
+pub fn diagnostics(
+    plan: &Plan,
+    execution: &Execution,
+    status: Status,
+    recoveries: &[Recovery],
+) -> BTreeSet<Diagnostic> {
     let observed = execution.trace.iter().map(|traced| &traced.observation);
     let mut all = BTreeSet::new();
     let planned = || plan.clients.iter().flat_map(|client| &client.operations);
@@ -28,10 +33,10 @@ pub fn diagnostics(plan: &Plan, execution: &Execution, status: Status) -> BTreeS
     all.extend(Note::diagnostics(execution));
     if status == Status::Valid
         && !plan.has_deadline()
-        && let Some(slowest) = recoveries(plan, execution).into_iter().max()
+        && let Some(slowest) = recoveries.iter().max()
         && slowest.time > plan.settle + plan.recovery
     {
-        all.insert(Diagnostic::LateRecovery { slowest });
+        all.insert(Diagnostic::LateRecovery { slowest: slowest.clone() });
     }
     if plan.invariants.iter().any(|it| it.never_logged.is_some())
         && execution.nodes.iter().all(|node| node.stderr.is_empty())
