@@ -16,6 +16,7 @@ pub mod exact;
 pub mod image;
 #[allow(clippy::disallowed_methods, reason = "an edge: it runs clusters of real processes")]
 pub mod process;
+mod sync;
 #[allow(clippy::disallowed_methods, reason = "an edge: it makes system calls")]
 pub mod sys;
 

@@ -7,9 +7,10 @@
 use super::machine::Machine;
 use super::memory::Memory;
 use super::snapshots::Cpu;
+use crate::sync::lock;
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 const MOST_SNAPSHOTS: usize = 12;
@@ -137,10 +138,6 @@ impl Trail<'_> {
             self.since = Instant::now();
         }
     }
-}
-
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

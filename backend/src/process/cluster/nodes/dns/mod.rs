@@ -12,7 +12,7 @@ mod zone;
 pub(super) use zone::Zone;
 
 use crate::process::Arena;
-use crate::process::stderr::lock;
+use crate::sync::lock;
 use chaos::faults::dns::DnsFailure;
 use chaos::network::Endpoint;
 use chaos::world::troubles::Harm;
