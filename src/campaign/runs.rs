@@ -25,7 +25,7 @@ use chaos::search::feedback;
 use chaos::shrink::{Interrupt, Trials};
 use chaos::story::Run;
 use chaos::targets::Targets;
-use chaos::world::{Batch, World, WorldKind};
+use chaos::world::{Batch, OpenedFiles, World, WorldKind};
 use chaos_checker::{Budget, EventType};
 use chaos_node::Nanos;
 use chaos_property::{Execution, FaultRecord, Timeline};
@@ -152,7 +152,7 @@ impl Batch for Runs<'_> {
         for (plan, execution) in held {
             if let Some((plan, execution)) = self.without_jobs(plan, execution) {
                 let doubt = self.refusal_without_faults(&plan, &execution);
-                self.finish(&plan, execution, doubt);
+                self.finish(&plan, execution, None, doubt);
             }
         }
         true
@@ -166,31 +166,51 @@ impl Batch for Runs<'_> {
     }
 
     fn ended(&self, _: usize, plan: Plan, execution: Execution) {
-        match self.may_blame_job(&plan, &execution) || self.refusal(&plan, &execution).is_some() {
-            true => lock(&self.held).push((plan, execution)),
-            false => self.finish(&plan, execution, None),
-        }
+        self.hold_or_finish(plan, execution, None);
+    }
+
+    fn ended_with_files(&self, _: usize, plan: Plan, execution: Execution, opened: OpenedFiles) {
+        self.hold_or_finish(plan, execution, Some(opened));
     }
 }
 
 impl Runs<'_> {
+    fn hold_or_finish(&self, plan: Plan, execution: Execution, opened: Option<OpenedFiles>) {
+        match self.may_blame_job(&plan, &execution) || self.refusal(&plan, &execution).is_some() {
+            true => lock(&self.held).push((plan, execution)),
+            false => self.finish(&plan, execution, opened, None),
+        }
+    }
+
     /// The execution as it is saved. A second one verifies the first run of each kind, which reports show, and all runs
     /// with `--keep`.
-    fn recorded(&self, plan: &Plan, execution: Execution, outcomes: &[Outcome]) -> Execution {
+    fn recorded(
+        &self,
+        plan: &Plan,
+        execution: Execution,
+        opened: Option<OpenedFiles>,
+        outcomes: &[Outcome],
+    ) -> Execution {
         let kind = (plan.workload.clone(), foremost(outcomes).map(Violation::kind));
         let first = *lock(&self.repeated)
             .entry(kind)
             .and_modify(|id| *id = plan.id().min(*id))
             .or_insert(plan.id());
-        let stop = || self.interrupt.is_set();
-        match first == plan.id() || self.campaign.options.keep {
-            true => self.world.record_unless(plan, execution, &stop),
-            false => self.world.record_once(plan, execution, &stop),
+        let is_verified = first == plan.id() || self.campaign.options.keep;
+        match opened {
+            Some(opened) if !is_verified => self.world.record_once(plan, execution, opened),
+            _ => self.world.record_unless(plan, execution, &|| self.interrupt.is_set()),
         }
     }
 
     /// Checks a run, saves it and reports it.
-    fn finish(&self, plan: &Plan, execution: Execution, doubt: Option<Doubt>) {
+    fn finish(
+        &self,
+        plan: &Plan,
+        execution: Execution,
+        opened: Option<OpenedFiles>,
+        doubt: Option<Doubt>,
+    ) {
         let began = Instant::now();
         let expired = || began.elapsed() > CHECK_TIMEOUT || self.is_stopped();
         let budget = Budget { expired: &expired, ..Budget::default() };
@@ -210,7 +230,8 @@ impl Runs<'_> {
         let logged_error = logged_error(plan, &execution);
         let folder = self.campaign.folders.choose(plan, status, logged_error.is_some());
         let saves = status == Status::Invalid || folder.is_some();
-        let execution = if saves { self.recorded(plan, execution, &outcomes) } else { execution };
+        let execution =
+            if saves { self.recorded(plan, execution, opened, &outcomes) } else { execution };
         let world = &self.campaign.options.world;
         let (mut run, unsaved) = self.campaign.save(plan, &execution, outcomes, folder, world);
         run.diagnostics.extend(doubt.and_then(|it| it.diagnostic));

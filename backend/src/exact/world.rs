@@ -22,7 +22,7 @@ use crate::sync::lock;
 use chaos::machine_log::MachineLog;
 use chaos::plan::{self, Boot, BusyLoop, ClusterSpec, Date, Plan, TargetPlan};
 use chaos::story::words::span;
-use chaos::world::{Batch, NOT_REPEATED, World, WorldKind};
+use chaos::world::{Batch, NOT_REPEATED, OpenedFiles, World, WorldKind};
 use chaos_node::Nanos;
 use chaos_property::{Execution, Repeat, given_up};
 use serde_json::value::to_raw_value;
@@ -33,7 +33,6 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock};
 use std::thread;
-use std::thread::ThreadId;
 use std::time::{Duration, Instant};
 
 /// Executes plans on real processes, each inside a Linux of its own, in virtual time.
@@ -59,8 +58,6 @@ pub struct Exact {
     sharing: Mutex<BTreeSet<String>>,
     /// Whether a run was saved, so that more probably will be. Only then are guests asked for the files that they opened.
     has_recorded: AtomicBool,
-    /// Those files, while a thread hands the execution to its batch.
-    opened: Mutex<Vec<(ThreadId, BTreeSet<PathBuf>)>>,
 }
 
 /// A machine that waits for a plan.
@@ -74,7 +71,7 @@ struct First {
     execution: Execution,
     /// The plan's time of the snapshot from which it resumed, or 0.
     resumed: Nanos,
-    opened: Option<BTreeSet<PathBuf>>,
+    opened: Option<OpenedFiles>,
 }
 
 impl Exact {
@@ -114,7 +111,6 @@ impl Exact {
             breakdown,
             sharing: Mutex::default(),
             has_recorded: AtomicBool::new(false),
-            opened: Mutex::default(),
         }
     }
 
@@ -295,7 +291,7 @@ impl Exact {
         &self,
         plan: &Plan,
         cancelled: &dyn Fn() -> bool,
-    ) -> Option<(Execution, BTreeSet<PathBuf>)> {
+    ) -> Option<(Execution, OpenedFiles)> {
         let ended = self.with_loops(plan, cancelled, |loops, cpu, watch| {
             let (head, mut schedule) = Schedule::of(plan, None);
             let mut machine = self.cluster(plan, true, cpu, watch)?.machine;
@@ -504,19 +500,13 @@ impl Exact {
         lock(&self.free)
     }
 
-    fn take_opened(&self) -> Option<BTreeSet<PathBuf>> {
-        let mut all = lock(&self.opened);
-        let place = all.iter().position(|(id, _)| *id == thread::current().id())?;
-        Some(all.swap_remove(place).1)
-    }
-
     /// Adds what an execution depends on.
     fn with_inputs(
         &self,
         plan: &Plan,
         execution: Execution,
         repeat: Repeat,
-        mut opened: BTreeSet<PathBuf>,
+        mut opened: OpenedFiles,
     ) -> Execution {
         // The manifest pins these.
         let root = self.root(&plan.target).and_then(|root| root.path().canonicalize().ok());
@@ -535,10 +525,10 @@ impl Exact {
                 if first.resumed > Nanos::ZERO {
                     batch.resumed(number);
                 }
-                lock(&self.opened)
-                    .extend(first.opened.map(|files| (thread::current().id(), files)));
-                batch.ended(number, plan, first.execution);
-                self.take_opened();
+                match first.opened {
+                    Some(opened) => batch.ended_with_files(number, plan, first.execution, opened),
+                    None => batch.ended(number, plan, first.execution),
+                }
             }
             job = if self.breakdown.get().is_some() { None } else { batch.next() };
         }
@@ -615,15 +605,7 @@ impl World for Exact {
         self.with_inputs(plan, execution, repeat, opened)
     }
 
-    fn record_once(
-        &self,
-        plan: &Plan,
-        mut execution: Execution,
-        stop: &dyn Fn() -> bool,
-    ) -> Execution {
-        let Some(opened) = self.take_opened() else {
-            return self.record_unless(plan, execution, stop);
-        };
+    fn record_once(&self, plan: &Plan, mut execution: Execution, opened: OpenedFiles) -> Execution {
         execution.reached.insert(NOT_REPEATED.to_owned());
         self.with_inputs(plan, execution, Repeat::Alike, opened)
     }

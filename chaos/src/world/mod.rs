@@ -12,11 +12,16 @@ pub use kind::{Storage, WorldKind};
 use crate::driver::Overdue;
 use crate::plan::Plan;
 use chaos_property::Execution;
+use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The entry of [`Execution::reached`] which says that an exact run was not executed twice, whatever its `repeat` is.
 /// That type is public, and can get no further variant.
 pub const NOT_REPEATED: &str = "chaos: not repeated";
+
+/// The files of the host that an exact run opened.
+pub type OpenedFiles = BTreeSet<PathBuf>;
 
 /// Executes plans.
 pub trait World: Sync {
@@ -72,9 +77,9 @@ pub trait World: Sync {
         self.record(plan, execution)
     }
 
-    /// The same from within [`Batch::ended`], without a second execution if that would only verify the first.
-    fn record_once(&self, plan: &Plan, execution: Execution, stop: &dyn Fn() -> bool) -> Execution {
-        self.record_unless(plan, execution, stop)
+    /// The same without a second execution, given the files from [`Batch::ended_with_files`].
+    fn record_once(&self, plan: &Plan, execution: Execution, _opened: OpenedFiles) -> Execution {
+        self.record(plan, execution)
     }
 }
 
@@ -94,6 +99,17 @@ pub trait Batch: Sync {
 
     /// Receives an execution, unless it was cancelled. May take long: others go on meanwhile.
     fn ended(&self, number: usize, plan: Plan, execution: Execution);
+
+    /// Replaces [`Batch::ended`] if the world knows which files the execution opened.
+    fn ended_with_files(
+        &self,
+        number: usize,
+        plan: Plan,
+        execution: Execution,
+        _opened: OpenedFiles,
+    ) {
+        self.ended(number, plan, execution);
+    }
 
     /// Precedes [`Batch::ended`] if the execution resumed from a snapshot inside an earlier run.
     fn resumed(&self, _number: usize) {}
