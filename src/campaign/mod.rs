@@ -351,9 +351,12 @@ impl Campaign {
         }
     }
 
+    fn sharers(&self, workload: usize) -> u64 {
+        self.sharers.get(&workload).copied().unwrap_or(1)
+    }
+
     fn assign_boot(&self, plan: Plan, turn: Turn) -> Plan {
-        let sharers = self.sharers.get(&turn.workload).copied().unwrap_or(1);
-        self.options.world.assign_shared_boot(plan, turn.number, sharers)
+        self.options.world.assign_shared_boot(plan, turn.number, self.sharers(turn.workload))
     }
 
     /// Executes the runs on this machine.

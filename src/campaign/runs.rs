@@ -143,6 +143,10 @@ impl Batch for Runs<'_> {
         Some((0, plan))
     }
 
+    fn shares_boot(&self, plan: &Plan) -> bool {
+        self.campaign.sharers(self.campaign.start.position(&plan.workload)) > 1
+    }
+
     fn continues(&self) -> bool {
         let mut held = std::mem::take(&mut *lock(&self.held));
         if held.is_empty() {

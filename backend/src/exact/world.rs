@@ -26,7 +26,7 @@ use chaos::world::{Batch, NOT_REPEATED, OpenedFiles, World, WorldKind};
 use chaos_node::Nanos;
 use chaos_property::{Execution, Repeat, given_up};
 use serde_json::value::to_raw_value;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::env;
 use std::io;
 use std::path::PathBuf;
@@ -54,8 +54,6 @@ pub struct Exact {
     roots: BTreeMap<String, Root>,
     /// Set by the first run that cannot start, and says why.
     breakdown: OnceLock<String>,
-    /// The workloads whose first runs already share boots.
-    sharing: Mutex<BTreeSet<String>>,
     /// Whether a run was saved, so that more probably will be. Only then are guests asked for the files that they opened.
     has_recorded: AtomicBool,
 }
@@ -65,6 +63,17 @@ struct Started {
     machine: Machine,
     booted: Booted,
     spec: ClusterSpec,
+}
+
+/// Which other executions need the same boot.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum BootUse {
+    /// Perhaps none, so it gets a snapshot only when another one asks for it.
+    Unknown,
+    /// Later runs do, so it gets a snapshot at once.
+    Shared,
+    /// Only second executions, which must not fork from the boot that they verify.
+    Second,
 }
 
 struct First {
@@ -109,7 +118,6 @@ impl Exact {
             visible,
             roots: BTreeMap::new(),
             breakdown,
-            sharing: Mutex::default(),
             has_recorded: AtomicBool::new(false),
         }
     }
@@ -184,7 +192,8 @@ impl Exact {
     ) -> Result<(), String> {
         let asked = self.with_loops(plan, &|| false, |loops, cpu, watch| {
             let ((head, mut schedule), pause) = (Schedule::of(plan, None), Time(at));
-            let Started { mut machine, booted, spec } = self.cluster(plan, false, cpu, watch)?;
+            let Started { mut machine, booted, spec } =
+                self.cluster(plan, BootUse::Unknown, cpu, watch)?;
             let mut report = Report::Booted(booted);
             if at < booted.at {
                 drop(machine);
@@ -229,7 +238,7 @@ impl Exact {
         end: Nanos,
         cancelled: &dyn Fn() -> bool,
     ) -> Option<Execution> {
-        Some(self.first(plan, Some(end), cancelled)?.execution)
+        Some(self.first(plan, Some(end), BootUse::Unknown, cancelled)?.execution)
     }
 
     /// The first execution of a plan, which resumes from a snapshot inside an earlier run if it can. None if it was
@@ -238,6 +247,7 @@ impl Exact {
         &self,
         plan: &Plan,
         end: Option<Nanos>,
+        usage: BootUse,
         cancelled: &dyn Fn() -> bool,
     ) -> Option<First> {
         let ended = self.with_loops(plan, cancelled, |loops, cpu, watch| {
@@ -262,7 +272,7 @@ impl Exact {
                 (machine, index) = resumed;
                 (trail, report) = (self.prefixes.trail(shared), Ok(Report::Checkpoint));
             } else {
-                (machine, index) = (self.cluster(plan, false, cpu, watch)?.machine, 0);
+                (machine, index) = (self.cluster(plan, usage, cpu, watch)?.machine, 0);
                 machine.set(&settings)?;
                 (trail, report) = (self.prefixes.trail(shared), machine.exchange(&run, watch));
             }
@@ -294,7 +304,7 @@ impl Exact {
     ) -> Option<(Execution, OpenedFiles)> {
         let ended = self.with_loops(plan, cancelled, |loops, cpu, watch| {
             let (head, mut schedule) = Schedule::of(plan, None);
-            let mut machine = self.cluster(plan, true, cpu, watch)?.machine;
+            let mut machine = self.cluster(plan, BootUse::Second, cpu, watch)?.machine;
             machine.set(&Settings::of(plan, loops))?;
             let mut report = machine.exchange(&Run::new(head, plan, Time::NEVER), watch);
             while let Ok(Report::Checkpoint) = report {
@@ -376,10 +386,14 @@ impl Exact {
     fn cluster(
         &self,
         plan: &Plan,
-        is_second: bool,
+        usage: BootUse,
         cpu: &mut Cpu,
         watch: &Watch<'_>,
     ) -> Result<Started, Stop> {
+        let is_second = usage == BootUse::Second;
+        let is_shared = !is_second
+            && !plan.has_startup_faults()
+            && (plan.target.is_test() || usage == BootUse::Shared);
         let mut boot = Boot::of(plan);
         loop {
             let spec = ClusterSpec::shared(plan, &boot);
@@ -391,9 +405,6 @@ impl Exact {
                 (machine, Report::Booted(booted)) => Ok((machine, booted)),
                 _ => Err(out_of_turn()),
             };
-            let is_shared = !is_second
-                && !plan.has_startup_faults()
-                && (plan.target.is_test() || lock(&self.sharing).contains(&plan.workload));
             let (machine, booted) =
                 self.snapshots.machine((&key, is_shared), cpu, watch, &start)?;
             self.prefixes.trim(self.snapshots.room());
@@ -520,7 +531,8 @@ impl Exact {
     fn work(&self, first: (usize, Plan), batch: &dyn Batch) {
         let mut job = Some(first);
         while let Some((number, plan)) = job {
-            if let Some(first) = self.first(&plan, None, &|| batch.is_cancelled(number)) {
+            let usage = if batch.shares_boot(&plan) { BootUse::Shared } else { BootUse::Unknown };
+            if let Some(first) = self.first(&plan, None, usage, &|| batch.is_cancelled(number)) {
                 let plan = plan.with_loops(MachineLog::of(&first.execution).loops);
                 if first.resumed > Nanos::ZERO {
                     batch.resumed(number);
@@ -562,18 +574,14 @@ impl World for Exact {
     }
 
     fn boot_work(&self, plan: &Plan, stop: &dyn Fn() -> bool) -> Option<u64> {
-        // So the first run finds the snapshot.
-        lock(&self.sharing).insert(plan.workload.clone());
         let booted = self.on_cpu(stop, |cpu, watch| {
-            let Started { machine, booted, .. } = self.cluster(plan, false, cpu, watch)?;
+            // The first run will find the snapshot.
+            let Started { machine, booted, .. } =
+                self.cluster(plan, BootUse::Shared, cpu, watch)?;
             cpu.recycle(machine);
             Ok(booted)
         });
-        let work = booted.ok().flatten().filter(|it| it.serves).map(|it| it.work);
-        if work.map_or(1, Boot::sharers) == 1 {
-            lock(&self.sharing).remove(&plan.workload);
-        }
-        work
+        booted.ok().flatten().filter(|it| it.serves).map(|it| it.work)
     }
 
     fn execute(&self, batch: &dyn Batch) {

@@ -88,6 +88,11 @@ pub trait Batch: Sync {
     /// The next plan, and a number to identify it. After `None` nothing more is started.
     fn next(&self) -> Option<(usize, Plan)>;
 
+    /// Whether other plans are known to have the boot of this one, so that a snapshot pays from its first use.
+    fn shares_boot(&self, _plan: &Plan) -> bool {
+        false
+    }
+
     /// Whether an execution is no longer needed. A world asks often while it executes the plan.
     fn is_cancelled(&self, number: usize) -> bool;
 
