@@ -302,14 +302,7 @@ impl Campaign {
         }
         match self.options.engine.engine(&self.start.out) {
             None => {
-                self.measure_boots(&*world, &interrupt);
-                results = self.execute(
-                    &*world,
-                    targets,
-                    Planner::new(&self, recalled, world.jobs()),
-                    &interrupt,
-                    results,
-                );
+                results = self.execute(&*world, targets, recalled, &interrupt, results);
             }
             Some((engine, shards)) => {
                 if let Err(failure) = self.follow(&*engine, shards, &interrupt, &mut results) {
@@ -346,7 +339,7 @@ impl Campaign {
                 let first =
                     self.options.world.assign_boot(draw::plan(workload, self.start.seed), 0);
                 let work = world.boot_work(&first, &|| interrupt.is_set());
-                self.sharers.extend(work.map(|work| (index, Boot::sharers(work))));
+                self.sharers.insert(index, work.map_or(1, Boot::sharers));
             }
         }
     }
@@ -360,21 +353,23 @@ impl Campaign {
     }
 
     /// Executes the runs on this machine.
-    fn execute<'a>(
-        &'a self,
+    fn execute(
+        &mut self,
         world: &dyn World,
         targets: &Targets,
-        planner: Planner<'a>,
+        recalled: BTreeMap<Turn, RunRecord>,
         interrupt: &Interrupt,
         results: Results,
     ) -> Results {
-        let budget = self.options.budget.map(Duration::from);
+        // An overflowing deadline means no deadline.
+        let budget = self.options.budget.and_then(|it| Instant::now().checked_add(it.into()));
+        self.measure_boots(world, interrupt);
         let runs = Runs {
             campaign: self,
             world,
-            planner: Mutex::new(planner),
-            // An overflowing deadline means no deadline.
-            budget: budget.and_then(|budget| Instant::now().checked_add(budget)),
+            planner: Mutex::new(Planner::new(self, recalled, world.jobs())),
+            budget,
+            owes_run: AtomicBool::new(!self.sharers.is_empty()),
             interrupt,
             failed: AtomicBool::new(results.is_full()),
             idle: Mutex::new(Some(0)),

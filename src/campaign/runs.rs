@@ -48,6 +48,8 @@ pub(super) struct Runs<'a> {
     pub(super) planner: Mutex<Planner<'a>>,
     /// When no more runs are started.
     pub(super) budget: Option<Instant>,
+    /// Whether boots were measured and no run has followed yet. One does, even if they took the whole budget.
+    pub(super) owes_run: AtomicBool,
     pub(super) interrupt: &'a Interrupt,
     /// Set by the first violation if that ends the campaign, and if no cluster serves.
     pub(super) failed: AtomicBool,
@@ -120,7 +122,8 @@ impl Runs<'_> {
 
     /// Whether no more runs start.
     fn is_over(&self) -> bool {
-        self.is_stopped() || self.budget.is_some_and(|end| Instant::now() >= end)
+        let is_spent = self.budget.is_some_and(|end| Instant::now() >= end);
+        self.is_stopped() || (is_spent && !self.owes_run.load(Ordering::Relaxed))
     }
 
     fn is_stopped(&self) -> bool {
@@ -134,6 +137,7 @@ impl Batch for Runs<'_> {
             return None;
         }
         let (turn, proposed) = lock(&self.planner).next()?;
+        self.owes_run.store(false, Ordering::Relaxed);
         let plan = self.world.complete(proposed.unwrap_or_else(|| self.campaign.plan(turn)));
         if !self.world.kind().is_quick() {
             // Simulated runs are over before anyone could read of their start.
