@@ -1,0 +1,82 @@
+//! Provides a machine with a booted cluster, from a snapshot or from scratch.
+
+use super::{Exact, out_of_turn};
+use crate::exact::limits;
+use crate::exact::machine::{Machine, Stop, Watch};
+use crate::exact::protocol::{Booted, Order, Report, Time};
+use crate::exact::root::Root;
+use crate::exact::snapshots::{Cpu, Key};
+use chaos::plan::{Boot, ClusterSpec, Plan};
+use std::io;
+
+/// A machine that waits for a plan.
+pub(super) struct Started {
+    pub(super) machine: Machine,
+    pub(super) booted: Booted,
+    pub(super) spec: ClusterSpec,
+}
+
+/// Which other executions need the same boot.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum BootUse {
+    /// Perhaps none, so it gets a snapshot only when another one asks for it.
+    Unknown,
+    /// Later runs do, so it gets a snapshot at once.
+    Shared,
+    /// Only second executions, which must not fork from the boot that they verify.
+    Second,
+}
+
+impl Exact {
+    /// A machine that waits for this plan. If the plan's boot does not serve, the run's own seed boots another
+    /// cluster. Otherwise one unlucky boot would fail all runs that share it.
+    pub(super) fn cluster(
+        &self,
+        plan: &Plan,
+        usage: BootUse,
+        cpu: &mut Cpu,
+        watch: &Watch<'_>,
+    ) -> Result<Started, Stop> {
+        let is_second = usage == BootUse::Second;
+        let is_shared = !is_second
+            && !plan.has_startup_faults()
+            && (plan.target.is_test() || usage == BootUse::Shared);
+        let mut boot = Boot::of(plan);
+        loop {
+            let spec = ClusterSpec::shared(plan, &boot);
+            let order = self.boot_order(plan, spec.clone(), Time::NEVER);
+            let bytes = serde_json::to_vec(&order).map_err(io::Error::from)?;
+            let (key, number) =
+                (Key { workload: plan.workload.clone(), order: bytes, is_second }, cpu.number);
+            let start = || match self.start(&order, number, watch)? {
+                (machine, Report::Booted(booted)) => Ok((machine, booted)),
+                _ => Err(out_of_turn()),
+            };
+            let (machine, booted) =
+                self.snapshots.machine((&key, is_shared), cpu, watch, &start)?;
+            self.prefixes.trim(self.snapshots.room());
+            if booted.serves || boot.seed == plan.seed {
+                return Ok(Started { machine, booted, spec });
+            }
+            cpu.recycle(machine);
+            boot.seed = plan.seed;
+        }
+    }
+
+    /// Boots a machine from scratch, and waits for its first report.
+    pub(super) fn start(
+        &self,
+        order: &Order,
+        cpu: usize,
+        watch: &Watch<'_>,
+    ) -> Result<(Machine, Report), Stop> {
+        let root =
+            order.task.target().filter(|it| it.is_self_contained()).and_then(|it| self.root(it));
+        // `Host::look` has rejected an invalid limit.
+        let cpu_time = limits::cpu_time(self.run_timeout.is_some()).unwrap_or_default();
+        let mut machine =
+            Machine::boot(&self.kernel, order, root.map(Root::path), cpu, cpu_time, watch)?;
+        let report = machine.exchange(order, watch)?;
+        Ok((machine, report))
+    }
+}

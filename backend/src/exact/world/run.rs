@@ -1,0 +1,178 @@
+//! One execution of a plan in a guest: the first, which may resume from a checkpoint, or the second, which verifies it.
+
+use super::boot::BootUse;
+use super::{Exact, out_of_turn};
+use crate::exact::events;
+use crate::exact::machine::{Machine, Stop, Watch};
+use crate::exact::prefixes::Prefix;
+use crate::exact::protocol::{Report, Run, Time};
+use crate::exact::schedule::Schedule;
+use crate::exact::settings::Settings;
+use crate::exact::snapshots::Cpu;
+use chaos::machine_log::MachineLog;
+use chaos::plan::{self, Boot, BusyLoop, ClusterSpec, Plan};
+use chaos::world::OpenedFiles;
+use chaos_node::Nanos;
+use chaos_property::Execution;
+use serde_json::value::to_raw_value;
+use std::io;
+use std::sync::atomic::Ordering;
+
+pub(super) struct First {
+    pub(super) execution: Execution,
+    /// The plan's time of the snapshot from which it resumed, or 0.
+    pub(super) resumed: Nanos,
+    pub(super) opened: Option<OpenedFiles>,
+}
+
+impl Exact {
+    /// Executes a plan only up to this time of the plan. None if it was cancelled.
+    pub fn until(
+        &self,
+        plan: &Plan,
+        end: Nanos,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Option<Execution> {
+        Some(self.first(plan, Some(end), BootUse::Unknown, cancelled)?.execution)
+    }
+
+    /// The first execution of a plan, which resumes from a snapshot inside an earlier run if it can. None if it was
+    /// cancelled.
+    pub(super) fn first(
+        &self,
+        plan: &Plan,
+        end: Option<Nanos>,
+        usage: BootUse,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Option<First> {
+        let ended = self.with_loops(plan, cancelled, |loops, cpu, watch| {
+            let (head, mut schedule) = Schedule::of(plan, end);
+            let (run, settings) = (Run::new(head, plan, Time::NEVER), Settings::of(plan, loops));
+            // These two also decide whether another cluster boots instead.
+            let spec = ClusterSpec::shared(plan, &Boot::of(plan));
+            let start = serde_json::to_vec(&(self.boot_order(plan, spec, Time::NEVER), &run));
+            let mut prefix =
+                Prefix::default().then(&start.map_err(io::Error::from)?).then(&settings.0);
+            let (mut prefixes, mut inputs) = (Vec::new(), Vec::new());
+            while !schedule.is_exhausted() {
+                let time = schedule.time();
+                let input = to_raw_value(&schedule.next()).map_err(io::Error::from)?;
+                prefixes.push(prefix);
+                prefix = prefix.then(input.get().as_bytes());
+                inputs.push((time, input));
+            }
+            let shared = self.prefixes.begin(&prefixes);
+            let (mut machine, mut index, mut trail, mut report);
+            if let Some(resumed) = self.prefixes.resume(&prefixes, cpu) {
+                (machine, index) = resumed;
+                (trail, report) = (self.prefixes.trail(shared), Ok(Report::Checkpoint));
+            } else {
+                (machine, index) = (self.cluster(plan, usage, cpu, watch)?.machine, 0);
+                machine.set(&settings)?;
+                (trail, report) = (self.prefixes.trail(shared), machine.exchange(&run, watch));
+            }
+            let resumed = inputs.get(index).map_or(Nanos::ZERO, |(time, _)| *time);
+            while let Ok(Report::Checkpoint) = report {
+                trail.pass(index, &machine, self.snapshots.room(), cpu);
+                report = match inputs.get(index) {
+                    Some((_, input)) => machine.exchange(input, watch),
+                    None => machine.exchange(&schedule.next(), watch),
+                };
+                index += 1;
+            }
+            let execution =
+                report.and_then(|it| self.executed(it, (plan, loops), &mut machine, watch));
+            let is_wanted = execution.is_ok() && self.has_recorded.load(Ordering::Relaxed);
+            let opened = if is_wanted { machine.exchange(&(), watch).ok() } else { None };
+            cpu.recycle(machine);
+            Ok((execution?, (resumed, opened)))
+        });
+        let (execution, (resumed, opened)) = self.explained(plan, ended)?;
+        Some(First { execution, resumed, opened })
+    }
+
+    /// Executes a plan from its start, on a boot of its own. Also returns the host files that it opened.
+    pub(super) fn second(
+        &self,
+        plan: &Plan,
+        cancelled: &dyn Fn() -> bool,
+    ) -> Option<(Execution, OpenedFiles)> {
+        let ended = self.with_loops(plan, cancelled, |loops, cpu, watch| {
+            let (head, mut schedule) = Schedule::of(plan, None);
+            let mut machine = self.cluster(plan, BootUse::Second, cpu, watch)?.machine;
+            machine.set(&Settings::of(plan, loops))?;
+            let mut report = machine.exchange(&Run::new(head, plan, Time::NEVER), watch);
+            while let Ok(Report::Checkpoint) = report {
+                report = machine.exchange(&schedule.next(), watch);
+            }
+            let ended = report
+                .and_then(|it| self.executed(it, (plan, loops), &mut machine, watch))
+                .and_then(|it| Ok((it, machine.exchange(&(), watch)?)));
+            cpu.recycle(machine);
+            ended
+        });
+        self.explained(plan, ended)
+    }
+
+    /// The execution in a guest's last report, with the log of its kernel.
+    fn executed(
+        &self,
+        report: Report,
+        (plan, loops): (&Plan, &[BusyLoop]),
+        machine: &mut Machine,
+        watch: &Watch<'_>,
+    ) -> Result<Execution, Stop> {
+        let Report::Executed(mut execution) = report else { return Err(out_of_turn()) };
+        let symbols = (!plan.target.has_containers()).then_some(&self.symbols);
+        let (log, expired) = events::read(&machine.log(watch)?, symbols);
+        // These have used up their time, and then ended by themselves.
+        if let Some(first) = (0..loops.len()).rev().take_while(|it| expired.contains(it)).last() {
+            return Err(Stop::Loop(BusyLoop { time: Nanos::ZERO, ..loops[first] }));
+        }
+        MachineLog { loops: loops.to_vec(), ..log }.add_to(&mut execution);
+        Ok(*execution)
+    }
+
+    /// Does the work of one run, and starts again for each busy loop that it finds.
+    pub(super) fn with_loops<T>(
+        &self,
+        plan: &Plan,
+        is_cancelled: &dyn Fn() -> bool,
+        mut work: impl FnMut(&[BusyLoop], &mut Cpu, &Watch<'_>) -> Result<T, Stop>,
+    ) -> Result<Option<T>, String> {
+        let mut loops = plan::Machine::of(plan).loops.unwrap_or_default();
+        self.on_cpu(is_cancelled, |cpu, watch| {
+            loop {
+                match work(&loops, cpu, watch) {
+                    Err(Stop::Loop(found)) => {
+                        loops.retain(|known| found.time > Nanos::ZERO || known.slice < found.slice);
+                        loops.push(found);
+                    }
+                    Err(Stop::Overrun(overrun)) if !plan.target.has_containers() => {
+                        return Err(Stop::Failed(overrun.explain(Some(&self.symbols))));
+                    }
+                    Err(Stop::OutOfMemory) if plan.target.is_test() => {
+                        return Err(Stop::Failed(self.sizes(&plan.target).test_out_of_memory()));
+                    }
+                    Err(Stop::OutOfMemory) => {
+                        return Err(Stop::Failed(self.sizes(&plan.target).out_of_memory()));
+                    }
+                    result => return result,
+                }
+            }
+        })
+    }
+
+    /// A run without a result is an execution that says why.
+    fn explained<T: Default>(
+        &self,
+        plan: &Plan,
+        ended: Result<Option<(Execution, T)>, String>,
+    ) -> Option<(Execution, T)> {
+        let (mut execution, more) = ended.unwrap_or_else(|trouble| {
+            Some((Execution { trouble: Some(trouble), ..Execution::default() }, T::default()))
+        })?;
+        self.name_hidden_path(&plan.target, &mut execution);
+        Some((execution, more))
+    }
+}
