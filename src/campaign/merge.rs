@@ -4,9 +4,8 @@ use super::failure::{Blame, Failure};
 use super::machine::MachineOptions;
 use super::options::ReportOptions;
 use super::regressions::RegressionSink;
-use super::{
-    CampaignOptions, Finished, ReplayCommand, SavedOptions, Shard, check_junit, folders, summaries,
-};
+use super::sinks::{check_junit, summaries};
+use super::{CampaignOptions, Finished, ReplayCommand, SavedOptions, Shard, folders};
 use crate::record::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, Runs, ShrunkRun, Sink};
 use crate::report::{IndexPage, Journal, RunsFile, Terminal, Took};
 use anyhow::{Context, anyhow};

@@ -7,7 +7,7 @@ use super::parcel::{Parcel, unpack};
 use super::pod::{self, Errand};
 use super::{Engine, ask, numbers, order, ranges};
 use crate::campaign::failure::{Blame, Failure};
-use crate::campaign::random_seed;
+use crate::campaign::prepare::random_seed;
 use crate::report::{ended, whole_lines};
 use anyhow::{Context, anyhow};
 use chaos::notation::{Document, Tree};

@@ -1,0 +1,240 @@
+//! The ways to get a campaign that is ready to run: new, resumed, as a shard, or as a replay.
+
+use super::engine::EngineOptions;
+use super::folders::RunFolders;
+use super::options::ReportOptions;
+use super::source::Source;
+use super::{
+    Blame, Campaign, CampaignOptions, Failure, Order, SavedOptions, Shard, Turn, engine, origin,
+    regressions, workloads,
+};
+use crate::platform;
+use crate::record::{CampaignStart, SavedFailure};
+use crate::report::folder::read_failure;
+use crate::report::{Journal, begun, is_running};
+use anyhow::anyhow;
+use chaos::plan::Plan;
+use chaos::targets::Targets;
+use chaos::workload::{Sampling, Workload, draw};
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU64;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::thread;
+use std::time::Duration;
+
+impl Campaign {
+    /// A new campaign.
+    pub fn new(options: &CampaignOptions, targets: &Targets) -> Result<Campaign, Failure> {
+        let mut workloads = workloads::read(&options.workloads)?;
+        workloads.iter_mut().try_for_each(|it| it.apply(options))?;
+        let mut saved = SavedOptions {
+            options: options.clone(),
+            workloads,
+            sampling: Sampling::CURRENT,
+            overtime: true,
+            origin: None,
+        };
+        let mut loaded = saved.load(targets)?;
+        saved.origin = origin::here(&loaded);
+        platform::suit(&mut saved.options.world, &loaded, targets)?;
+        saved.pin(&mut loaded)?;
+        let single = options.runs.is_none_or(|runs| runs.get() == 1)
+            && options.budget.is_none()
+            && !options.until_fail;
+        let random = || if single { eventful_seed(&loaded) } else { random_seed() };
+        let seed = options.seed.unwrap_or_else(random);
+        saved.options.seed = Some(seed);
+        let regressions = match saved.options.no_regressions {
+            true => Vec::new(),
+            false => regressions::known(&saved, &mut loaded, targets)?,
+        };
+        let start = CampaignStart {
+            workload: name(&saved.options, &loaded),
+            seed,
+            regressions,
+            recipe: Some(serde_json::to_value(&saved).usage()?),
+            ..CampaignStart::default()
+        };
+        let files = saved.files();
+        let source = Source::Workloads(loaded);
+        Ok(Campaign::of(saved.options, source, files, start, BTreeSet::new()))
+    }
+
+    /// The rest of an interrupted campaign. Only options that do not change its runs may be new.
+    pub fn resume(
+        folder: &Path,
+        options: &CampaignOptions,
+        targets: &Targets,
+    ) -> Result<Campaign, Failure> {
+        let (journal, file) = Journal::open(folder).usage()?;
+        let mut saved = SavedOptions::of(&journal.start, folder)?;
+        platform::check_world(&saved.options.world)?;
+        saved.options.jobs = options.jobs.or(saved.options.jobs);
+        saved.options.budget = options.budget.or(saved.options.budget);
+        saved.options.run_timeout = options.run_timeout.or(saved.options.run_timeout);
+        saved.options.verbose = options.verbose;
+        saved.options.keep_regressions |= options.keep_regressions;
+        saved.options.report.deny_warnings |= options.report.deny_warnings;
+        let recipe = Some(serde_json::to_value(&saved).usage()?);
+        let origin = saved.origin.clone().map(PathBuf::from);
+        let origin = origin.or_else(|| origin::above(folder, &journal.start.out));
+        let mut out = folder.to_owned();
+        // A Compose file is read with its workload.
+        if saved.workloads.iter().any(|own| own.pinned.is_some() && !own.file.exists()) {
+            origin.iter().try_for_each(|origin| origin::change_to(origin, &mut [&mut out]))?;
+        }
+        let mut loaded = saved.load(targets)?;
+        let systems: Vec<_> = loaded.iter().map(|own| &own.target).collect();
+        origin::enter_for(origin.as_deref(), &systems, &mut [&mut out])?;
+        saved.pin(&mut loaded)?;
+        let (source, files) = (Source::Workloads(loaded), saved.files());
+        let start = CampaignStart { out, recipe, ..journal.start.clone() };
+        if !saved.options.engine.is_local() {
+            // The journals of the shards have all runs.
+            return Ok(Campaign::of(saved.options, source, files, start, BTreeSet::new()));
+        }
+        let done = journal.runs().unavailable()?;
+        let done = done.map(|run| journal.start.turn(&run.workload, run.seed)).collect();
+        let campaign = Campaign::of(saved.options, source, files, start, done);
+        Ok(Campaign { resumed: Some((journal, file)), ..campaign })
+    }
+
+    /// A shard of a campaign that runs on several machines. Goes on if it was interrupted.
+    pub fn shard(folder: &Path, index: u64, targets: &Targets) -> Result<Campaign, Failure> {
+        let start = begun(folder).usage()?;
+        let SavedOptions { options, workloads, sampling, overtime, .. } =
+            SavedOptions::of(&start, folder)?;
+        platform::check_world(&options.world)?;
+        let of = options.engine.shards.map_or(1, NonZeroU64::get);
+        let shard = Shard::new(index, of).ok_or_else(|| anyhow!("shard {index} of {of}"));
+        let out = folder.join(engine::pod::folder(index));
+        if out.join("campaign.json").exists() {
+            // The cluster may have lost a machine that still works.
+            while is_running(&out) {
+                thread::sleep(Duration::from_secs(1));
+            }
+            let resumed = Campaign::resume(&out, &CampaignOptions::default(), targets)?;
+            return Ok(Campaign { is_job: true, ..resumed });
+        }
+        let options = CampaignOptions {
+            shard: Some(shard.usage()?),
+            engine: EngineOptions::default(),
+            report: ReportOptions::default(),
+            keep_regressions: false,
+            // That is done once, for all shards together.
+            no_shrink: true,
+            ..options
+        };
+        // A job starts in the directory that its cluster gives it.
+        let mut saved = SavedOptions { options, workloads, sampling, overtime, origin: None };
+        let recipe = Some(serde_json::to_value(&saved).usage()?);
+        let mut loaded = saved.load(targets)?;
+        saved.pin(&mut loaded)?;
+        let (source, files) = (Source::Workloads(loaded), saved.files());
+        let start = CampaignStart { out, recipe, ..start };
+        let campaign = Campaign::of(saved.options, source, files, start, BTreeSet::new());
+        Ok(Campaign { is_job: true, ..campaign })
+    }
+
+    /// Repeats a plan as often as the options say. `changes` are those of a saved exact run's inputs.
+    pub fn replay(plan: Plan, options: CampaignOptions, changes: Option<Vec<String>>) -> Campaign {
+        let workload = format!("replay-{}", plan.workload);
+        let repeats = options.workloads.first().and_then(|folder| read_failure(folder, &plan));
+        let repeats = repeats.map(|saved| Box::new(SavedFailure { changes, ..saved }));
+        let start =
+            CampaignStart { workload, seed: plan.id(), repeats, ..CampaignStart::default() };
+        let files = options.workloads.clone();
+        Campaign::of(options, Source::Plan(Box::new(plan)), files, start, BTreeSet::new())
+    }
+
+    fn of(
+        options: CampaignOptions,
+        source: Source,
+        files: Vec<PathBuf>,
+        start: CampaignStart,
+        done: BTreeSet<Turn>,
+    ) -> Campaign {
+        let mut workloads = source.workloads(&options);
+        // A campaign that continues does not read the saved failures again.
+        for (workload, earlier) in workloads.iter_mut().zip(&start.workloads) {
+            workload.diagnostics.extend(earlier.diagnostics.iter().cloned());
+        }
+        let mut start =
+            CampaignStart { workloads, deny_warnings: options.report.deny_warnings, ..start };
+        let order = start.order(&options, done);
+        start.runs = order.total();
+        let (keep, several) = (options.keep, start.workloads.len() > 1);
+        let folders =
+            RunFolders { keep, several, chosen: Mutex::default(), logged_errors: 0.into() };
+        Campaign {
+            options,
+            source,
+            files,
+            start,
+            order,
+            resumed: None,
+            folders,
+            is_job: false,
+            sharers: BTreeMap::new(),
+        }
+    }
+}
+
+impl CampaignStart {
+    /// The place of a run in the campaign.
+    pub(crate) fn turn(&self, workload: &str, seed: u64) -> Turn {
+        Turn { workload: self.position(workload), number: seed.wrapping_sub(self.seed) }
+    }
+
+    /// The order of the runs that the options ask for, saved failures first.
+    pub(crate) fn order(&self, options: &CampaignOptions, done: BTreeSet<Turn>) -> Order {
+        let known = self.regressions.iter().map(|tried| &tried.regression);
+        let first = known.map(|known| self.turn(&known.workload, known.seed));
+        let first = first.filter(|turn| turn.workload < self.workloads.len()).collect();
+        let unlimited = options.until_fail || options.budget.is_some();
+        Order {
+            workloads: self.workloads.len(),
+            runs: options.runs.map(NonZeroU64::get).or((!unlimited).then_some(1)),
+            // Without a number of runs, the second workload would never begin.
+            sequential: options.sequential && options.runs.is_some(),
+            first,
+            shard: options.shard.unwrap_or(Shard::WHOLE),
+            done,
+        }
+    }
+}
+
+/// A campaign has the name of its only workload, or of the folder of all workloads.
+fn name(options: &CampaignOptions, workloads: &[Workload]) -> String {
+    let folder = |path: &PathBuf| path.file_name().map(|name| name.to_string_lossy().into_owned());
+    match (workloads, &options.workloads[..]) {
+        ([workload], _) => workload.name.clone(),
+        (_, [path]) if path.is_dir() => folder(path).unwrap_or_else(|| "campaign".to_owned()),
+        _ => "campaign".to_owned(),
+    }
+}
+
+/// A new seed, short enough to be read aloud.
+pub(super) fn random_seed() -> u64 {
+    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
+    let nanos = now.map_or(1, |since| since.as_nanos() as u64);
+    chaos_node::Rng::new(nanos ^ u64::from(std::process::id())).below(1_000_000_000) * 1000
+}
+
+/// A random seed with which all faults of the workloads strike. Many seeds turn some of them off, so a
+/// single run would often show little.
+fn eventful_seed(workloads: &[Workload]) -> u64 {
+    const TRIES: u64 = 200;
+    let first = random_seed();
+    let missing = |seed: &u64| -> usize {
+        let kinds = |workload: &Workload| {
+            let plan = draw::plan(workload, *seed);
+            let kinds: BTreeSet<_> = plan.faults.iter().map(|fault| fault.fault.kind()).collect();
+            workload.fault_names().len().saturating_sub(kinds.len())
+        };
+        workloads.iter().filter(|workload| workload.script.is_empty()).map(kinds).sum()
+    };
+    let mut seeds = first..first + TRIES;
+    seeds.find(|seed| missing(seed) == 0).unwrap_or(first)
+}
