@@ -132,6 +132,16 @@ diagnostics! {
     => ("no fault caused a failed request, a retry or a leader change, so failure handling was not tested"),
     fix: "Set `lasts` of a fault above the system's timeouts, and `duration` above that";
 
+    /// The workload has several nodes, and faults that take one down, but no other ever took over.
+    Warning "no-failover" NoFailover
+    => ("no leader was ever replaced, so failover was not tested"),
+    fix: "Do more runs. Without `duration`, `every`, `lasts` and `swarm: false`, chaos keeps a leader down until another takes over";
+
+    /// Your server has three or more replicas, and no run required a bare majority of them to serve after the faults.
+    Warning "no-drill" NoDrill
+    => ("no run needed each replica after the faults, so one that is stuck would have passed"),
+    fix: "Add `drill: true` if any majority must serve, or else `drill: false`";
+
     /// The mode of the campaign cannot inject one of the workload's faults.
     Warning "fault-left-out" FaultLeftOut { fault: String }
     => ("left out {fault}"),
@@ -241,6 +251,16 @@ diagnostics! {
     Warning "older-release" OlderRelease { text: String }
     => ("{text}"),
     fix: "A new campaign gives the code of this warning";
+
+    /// Unmodified programs were restarted, but lost no power. A killed process keeps what it has written.
+    Note "fsync-untested" FsyncUntested
+    => ("fsync was not tested, because a kill loses nothing that was written"),
+    fix: "Add the fault `power-cut`, or use `default_faults: thorough`";
+
+    /// A pattern waited in vain for a reaction such as a failover. The workload does not promise it, so the run only ended early.
+    Note "reaction-missed" ReactionMissed { runs: u64, first: String }
+    => ("the system did not react in {}: {first}", count(*runs, "run")),
+    fix: "If it must, add `drill: true`, or `await` the reaction in `steps`";
 
     /// The slowest recovery took longer than 3 s, or 30 s with containers. The workload has no deadline, so it is valid.
     Note "late-recovery" LateRecovery { slowest: Recovery }

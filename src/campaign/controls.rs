@@ -39,8 +39,11 @@ impl Runs<'_> {
     ) -> Option<Doubt> {
         let refusal = self.refusal(plan, execution)?;
         let duration = plan.duration.min(execution.phases.healed? - execution.phases.ready?);
-        let control =
-            Plan { duration, checks: vec![Property::RECOVERY], ..control::without_faults(plan) };
+        let control = Plan {
+            duration,
+            checks: vec![Property::RECOVERY],
+            ..control::without_faults(&plan.as_executed(execution))
+        };
         let control = self.execute(&control)?;
         if control::refusal(&control).as_ref() == Some(&refusal) {
             let reason =

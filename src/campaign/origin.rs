@@ -31,7 +31,7 @@ pub fn enter(run: &mut PathBuf, out: &mut PathBuf) -> Result<(), Failure> {
     let (Some(origin), Ok(plan)) = (read_origin(run), read_plan(&run.join("plan.json"))) else {
         return Ok(());
     };
-    let of_faults = plan.faults.iter().flat_map(|planned| match &planned.fault {
+    let of_faults = plan.all_faults().flat_map(|fault| match fault {
         Fault::Command(command) => command.heal.iter().chain([&command.run]).collect(),
         _ => Vec::new(),
     });

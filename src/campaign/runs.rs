@@ -15,8 +15,8 @@ use crate::record::{
 use crate::report;
 use crate::sync::lock;
 use chaos::check::{
-    Costs, Outcome, Property, Verdict, Violation, ViolationKind, before_drill, check_timeline,
-    diagnostics, excused_losses, foremost, noticed, recoveries,
+    Costs, Outcome, Property, Reactions, Verdict, Violation, ViolationKind, before_drill,
+    check_timeline, diagnostics, excused_losses, foremost, missed_reaction, noticed, recoveries,
 };
 use chaos::diagnostic::Diagnostic;
 use chaos::notes::{Note, SuiteResult};
@@ -343,6 +343,15 @@ impl Campaign {
             // Simulated systems are compared by other means.
             costs: (world.kind() != WorldKind::Sim).then(|| Costs::of(plan, execution)).flatten(),
             recoveries,
+            reactions: match world.kind() {
+                WorldKind::Sim => Reactions::default(),
+                _ => Reactions::of(plan, execution, &Timeline::of(execution)),
+            },
+            missed_reaction: if status == Status::Valid {
+                missed_reaction(plan, execution)
+            } else {
+                None
+            },
             excused_losses: Some(excused_losses(plan, execution)).filter(|count| *count > 0),
             cluster_time: execution.phases.end,
             trace_hash: execution.trace_hash,

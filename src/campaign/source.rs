@@ -3,6 +3,7 @@
 use super::{Campaign, CampaignOptions, Turn, regressions};
 use crate::record::{RunRecord, WorkloadStart};
 use crate::report::folder::read_plan;
+use chaos::check::possible_gaps;
 use chaos::plan::{Boot, Plan, Property, TargetPlan};
 use chaos::search;
 use chaos::shrink::Interrupt;
@@ -35,15 +36,23 @@ impl Source {
                         && !own.checks.contains(&Property::SUITE),
                     test: own.target.is_test(),
                     diagnostics: own.diagnostics.clone(),
+                    // Neither the simulator nor older releases count reactions.
+                    possible_gaps: match own.sampling.has_patterns()
+                        && !options.world.kind().is_quick()
+                    {
+                        true => possible_gaps(own),
+                        false => BTreeSet::new(),
+                    },
                     allowed_warnings: own.allowed_warnings.clone(),
-                    sweep: Some(search::sweep_length(own)).filter(|it| it.0 > 0 && !options.random),
+                    sweep: Some(search::sweep_length(own, options.world.kind()))
+                        .filter(|it| it.0 > 0 && !options.random),
                 })
                 .collect(),
             // A replay asks whether a violation comes back, expected or not.
             Source::Plan(plan) => vec![WorkloadStart {
                 name: plan.workload.clone(),
                 target: plan.target.name.clone(),
-                faults: plan.faults.iter().map(|fault| fault.fault.kind().to_owned()).collect(),
+                faults: plan.all_faults().map(|fault| fault.kind().to_owned()).collect(),
                 clientless: plan.target.is_clientless() && plan.template.is_none(),
                 test: plan.target.is_test(),
                 ..WorkloadStart::default()

@@ -62,6 +62,14 @@ pub(super) fn all<'a>(
                 add(name, diagnostic, None);
             }
         }
+        if let Some(run) = part.missed_reactions.first() {
+            let first = run.missed_reaction.clone().unwrap_or_default();
+            add(
+                name,
+                Diagnostic::ReactionMissed { runs: part.missed_reactions.runs, first },
+                Some(run),
+            );
+        }
         if let Some(run) = part.logged_errors.first() {
             let first = run.logged_error.clone().unwrap_or_default();
             add(name, Diagnostic::LoggedErrors { runs: part.logged_errors.runs, first }, Some(run));
@@ -130,7 +138,12 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
     if part.tally.valid == 0 || part.tally.invalid > 0 {
         return all;
     }
-    all.extend(of_faults(workload, part));
+    match of_faults(workload, part) {
+        Some(diagnostic) => all.push(diagnostic),
+        None => {
+            all.extend(workload.possible_gaps.iter().filter(|it| part.reactions.leave(it)).cloned())
+        }
+    }
     if part.properties.is_empty() {
         all.push(Diagnostic::NoChecks);
     }

@@ -3,7 +3,8 @@
 use super::cases::AssertionResult;
 use chaos::check::control::Diagnosis;
 use chaos::check::{
-    Costs, Outcome, Property, Recovery, Status, Verdict, Violation, ViolationKind, foremost,
+    Costs, Outcome, Property, Reactions, Recovery, Status, Verdict, Violation, ViolationKind,
+    foremost,
 };
 use chaos::diagnostic::Diagnostic;
 use chaos::machine_log::Sighting;
@@ -95,6 +96,12 @@ pub struct RunRecord {
     /// The lost messages that an indeterminate request explains, if there are any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub excused_losses: Option<u64>,
+    /// Simulated runs do not count them.
+    #[serde(default, skip_serializing_if = "Reactions::is_empty")]
+    pub reactions: Reactions,
+    /// Why the patterns of a valid run ended early.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub missed_reaction: Option<String>,
     /// How long a valid run took to recover from its faults.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recoveries: Vec<Recovery>,

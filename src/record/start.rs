@@ -122,6 +122,9 @@ pub struct WorkloadStart {
     /// What was known about it before its first run.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub diagnostics: BTreeSet<Diagnostic>,
+    /// Those that hold unless its runs have the [reactions](chaos::check::Reactions::leave) that refute them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub possible_gaps: BTreeSet<Diagnostic>,
     /// The codes in its `allow_warnings`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub allowed_warnings: BTreeSet<String>,

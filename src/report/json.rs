@@ -10,6 +10,7 @@ use crate::record::{
     CampaignEnd, CampaignEvent, Cluster, MarkCount, Recurrence, Regression, Reported, RunRecord,
     Sink, Tally, Tried,
 };
+use chaos::check::Reactions;
 use chaos::diagnostic::Severity;
 use chaos::notes::{Assertion, ServiceKind};
 use chaos::plan::Property;
@@ -92,6 +93,8 @@ struct CampaignReport {
     diagnostics: Vec<DiagnosticReport>,
     /// The times to recover by fault and service, the slowest first.
     recovery: Vec<RecoveryReport>,
+    /// What the system went through in all runs. Simulated runs do not count.
+    reactions: Reactions,
     /// The rare paths that targets mark, and how many runs reached them.
     marks: Vec<MarkReport>,
     /// Known failures of `regressions.jsonl`, which were run first.
@@ -294,6 +297,7 @@ impl CampaignReport {
             warnings: warnings.map(|it| words::diagnostic(it, end)).collect(),
             diagnostics: diagnostics.iter().map(diagnostic).collect(),
             recovery: recoveries::all(end),
+            reactions: super::search::reactions(end),
             marks: end.marks().iter().map(mark).collect(),
             regressions: end.recurrences().into_iter().map(regression).collect(),
             tests: end.runs.cases.tests().into_iter().map(test).collect(),

@@ -158,6 +158,8 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
         assertions: Vec::new(),
         costs: None,
         excused_losses: None,
+        reactions: chaos::check::Reactions::default(),
+        missed_reaction: None,
         recoveries: Vec::new(),
         cluster_time: Nanos::from_millis(4_000 + seed * 10),
         trace_hash: None,

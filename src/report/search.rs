@@ -2,7 +2,30 @@
 
 use super::words;
 use crate::record::CampaignEnd;
+use chaos::check::Reactions;
 use std::collections::BTreeSet;
+
+pub(super) fn reactions(end: &CampaignEnd) -> Reactions {
+    let mut sum = Reactions::default();
+    for part in end.start.workloads.iter().filter_map(|it| end.runs.part(&it.name)) {
+        sum.add(part.reactions);
+    }
+    sum
+}
+
+/// What the system went through, if anything.
+pub(super) fn caused(end: &CampaignEnd) -> Option<String> {
+    let Reactions { failovers, catch_ups, restarts, drills } = reactions(end);
+    let all = [
+        (failovers, "failover"),
+        (catch_ups, "catch-up"),
+        (restarts, "restart"),
+        (drills, "drill"),
+    ];
+    let counts =
+        all.into_iter().filter(|it| it.0 > 0).map(|(count, noun)| words::count(count, noun));
+    counts.reduce(|all, next| format!("{all}, {next}"))
+}
 
 /// How much of the sweeps was run, if there are any.
 pub(super) fn sweep(end: &CampaignEnd) -> Option<String> {

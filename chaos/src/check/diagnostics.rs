@@ -20,9 +20,8 @@ pub fn diagnostics(
 ) -> BTreeSet<Diagnostic> {
     let observed = execution.trace.iter().map(|traced| &traced.observation);
     let mut all = BTreeSet::new();
-    let planned = || plan.clients.iter().flat_map(|client| &client.operations);
     // Reads that no client has planned only show that the cluster serves.
-    let has_reads = planned().any(|it| is_read(&it.op.f) || is_transaction(&it.op.f));
+    let has_reads = plan.operations().any(|it| is_read(&it.op.f) || is_transaction(&it.op.f));
     if has_reads && reads_nothing(&execution.history) {
         all.insert(Diagnostic::NothingRead);
     }

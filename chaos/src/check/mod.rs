@@ -6,6 +6,7 @@ mod diagnostics;
 mod kind;
 mod noticed;
 mod posix_only;
+mod reactions;
 mod recoveries;
 
 pub use crate::properties::Property;
@@ -16,6 +17,7 @@ pub use costs::{Costs, Span};
 pub use diagnostics::diagnostics;
 pub use kind::ViolationKind;
 pub use noticed::{before_drill, noticed};
+pub use reactions::{Reactions, missed_reaction, possible_gaps};
 pub use recoveries::{Recovery, recoveries};
 
 use crate::client::by_session;

@@ -22,7 +22,8 @@ pub fn before_drill(execution: &Execution) -> &[FaultRecord] {
 pub fn noticed(plan: &Plan, execution: &Execution) -> Option<bool> {
     let (faults, drill) = execution.faults.split_at(before_drill(execution).len());
     let has_effect = |fault: &&FaultRecord| fault.effect.is_some();
-    let is_telling = plan.script.is_empty() && !plan.target.is_clientless() && !faults.is_empty();
+    let is_telling =
+        !plan.has_written_steps() && !plan.target.is_clientless() && !faults.is_empty();
     let effective = execution.faults.iter().filter(has_effect);
     let first = effective.filter_map(|fault| fault.applied).min().filter(|_| is_telling)?;
     let during = first..drill.first().map_or(Nanos(u64::MAX), |fault| fault.attempted);

@@ -2,6 +2,7 @@
 
 use super::{Alarm, Command, Driver, Phase};
 use crate::client::{Completion, Session, Todo};
+use crate::nemesis::Response;
 use crate::plan::template::TestCommand;
 use crate::plan::{OPEN_ENDED, PlannedOperation, Property, Timeouts};
 use chaos_checker::EventType;
@@ -18,6 +19,8 @@ pub(super) struct Client<'a> {
     /// The index of the operation that is under way or comes next.
     pub(super) next: usize,
     state: ClientState,
+    /// When it sent its last operation.
+    began: Nanos,
     /// The workflow's operation, which is sent instead of the planned one.
     follow_up: Option<PlannedOperation>,
     /// Whether the first step for the planned operation succeeded.
@@ -41,6 +44,7 @@ impl<'a> Client<'a> {
             operations,
             next: 0,
             state: ClientState::Idle,
+            began: Nanos::ZERO,
             follow_up: None,
             succeeded: None,
         }
@@ -65,6 +69,11 @@ impl<'a> Driver<'a> {
         if let Some(planned) = self.clients[client].planned() {
             self.wake(self.now.max(self.ready() + planned.at), Alarm::Client(client));
         }
+    }
+
+    pub(super) fn disconnect_idle_clients(&mut self) {
+        let done = (0..self.plan.clients.len()).filter(|it| self.clients[*it].is_done());
+        self.commands.extend(done.map(|client| Command::Disconnect { client }));
     }
 
     pub(super) fn due(&mut self, index: usize) {
@@ -164,7 +173,8 @@ impl<'a> Driver<'a> {
         let command = self.test_command(index);
         let is_trial = self.is_trial(index);
         let is_recording = self.is_recording();
-        let Client { session, operations, next, follow_up, state, .. } = &mut self.clients[index];
+        let Client { session, operations, next, follow_up, state, began, .. } =
+            &mut self.clients[index];
         let mut planned = Cow::Borrowed(follow_up.as_ref().unwrap_or_else(|| &operations[*next]));
         if !self.deduplicates && !is_idempotent(&self.profile, &planned.op.f) {
             planned.to_mut().once = true;
@@ -173,7 +183,7 @@ impl<'a> Driver<'a> {
             let planned = planned.to_mut();
             (planned.first, planned.stays) = (command.node.or(Some(NodeId(1))), true);
         }
-        *state = ClientState::Sending;
+        (*state, *began) = (ClientState::Sending, self.now);
         if is_recording {
             self.recorder.invoked(self.now, index as u64, &planned.op);
         }
@@ -206,6 +216,14 @@ impl<'a> Driver<'a> {
         let op = &follow_up.as_ref().unwrap_or_else(|| &client.operations[client.next]).op;
         if is_recording {
             self.recorder.completed(self.now, index as u64, op, done);
+        }
+        if let Some(script) = &mut self.script
+            && done.kind == EventType::Ok
+        {
+            // A compare-and-set that returns false has changed nothing.
+            let has_written = done.value != Value::Bool(false)
+                && self.profile.operation(&op.f).is_some_and(|it| !it.reads);
+            script.succeeded(Response { began: client.began, node: done.node, has_written });
         }
         let note = done.note(index as u64, op).map(|note| (done.node, note));
         self.commands.push_back(Command::Completed {
@@ -264,12 +282,12 @@ impl<'a> Driver<'a> {
             false if is_open => client.next + 1,
             false => client.operations.len(),
         };
-        // A queue keeps a message for its consumer as long as that is connected.
-        if index != reader && client.is_done() && self.duration != OPEN_ENDED {
-            self.commands.push_back(Command::Disconnect { client: index });
-        }
-        if let (Some(script), Some(number)) = (&mut self.script, index.checked_sub(reader + 1)) {
-            script.completed(number, succeeded);
+        if index != reader && client.is_done() {
+            let gets_more = self.duration == OPEN_ENDED
+                || (self.phase == Phase::Faults && self.plan.has_patterns());
+            // A queue keeps a message for its consumer as long as that is connected.
+            self.commands.extend((!gets_more).then_some(Command::Disconnect { client: index }));
+            self.release(index, succeeded);
         }
         if index == reader && succeeded {
             self.renew_deadline();

@@ -1,10 +1,7 @@
 //! The faults of a run, from the first to the healing, the recovery and the drill.
 
-use super::clients::Client;
 use super::{Alarm, Command, Driver, Phase};
 use crate::faults::{Order, View};
-use crate::nemesis::Wish;
-use crate::network::Sent;
 use chaos_node::{Nanos, NodeId, Observation, Role};
 
 impl Driver<'_> {
@@ -34,6 +31,9 @@ impl Driver<'_> {
     }
 
     pub(super) fn inject(&mut self, orders: Vec<Order>) {
+        if let Some(script) = &mut self.script {
+            script.ordered(&orders);
+        }
         self.commands.extend(orders.into_iter().map(Command::Inject));
     }
 
@@ -43,41 +43,9 @@ impl Driver<'_> {
         }
     }
 
-    /// Lets the script continue as far as it can. The faults end with the script.
-    pub(super) fn play(&mut self, sent: Option<Sent>) {
-        let Some(script) = self.script.as_mut().filter(|_| self.phase == Phase::Faults) else {
-            return;
-        };
-        let before = script.next();
-        let wishes = script.act(self.now, sent);
-        let (next, is_over) = (script.next(), script.end().is_some());
-        for wish in wishes {
-            match wish {
-                Wish::Order(order) => self.commands.push_back(Command::Inject(order)),
-                Wish::Submit { operation, .. } => {
-                    let client = self.clients.len();
-                    self.clients.push(Client::new(
-                        self.sessions.open(client as u64),
-                        vec![operation].into(),
-                    ));
-                    self.wake(self.now, Alarm::Client(client));
-                }
-            }
-        }
-        if is_over {
-            self.heal();
-        } else if next != before {
-            self.wake(next, Alarm::Script);
-        }
-    }
-
     pub(super) fn heal(&mut self) {
         assert_eq!(self.phase, Phase::Faults, "faults end once");
-        let time = self.plan_time();
-        let orders = match &mut self.script {
-            Some(script) => script.heal(self.now),
-            None => self.nemesis.heal(time),
-        };
+        let orders = self.nemesis.heal(self.plan_time());
         self.inject(orders);
         self.phase = Phase::Healing;
         self.end_healing();

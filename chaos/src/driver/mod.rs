@@ -12,6 +12,7 @@ mod baseline;
 mod clients;
 mod deadline;
 mod faults;
+mod script;
 mod survey;
 #[cfg(test)]
 mod survey_tests;
@@ -55,6 +56,8 @@ pub enum Event<'a> {
     Executed { fault: usize, node: NodeId },
     /// A thread is held at the point of an [`Order::Arm`].
     Held { fault: usize },
+    /// The result of a [`Command::FindListener`], if there is one. This causes no command.
+    Listening(NodeId),
     /// Lets a script continue. It follows every other event, with the messages that nodes have sent, if the backend knows them.
     Poll(Option<Sent>),
 }
@@ -92,6 +95,8 @@ pub enum Command {
         client: usize,
     },
     Inject(Order),
+    /// Check whether this node listens on a TCP port.
+    FindListener(NodeId),
     /// End the run, which cannot be checked for this reason.
     GiveUp(String),
     /// Add this to the trace.
@@ -267,8 +272,7 @@ impl<'a> Driver<'a> {
         if let Some(ending) = part.ending {
             self.duration = ending.duration;
             self.wake(self.ready() + self.duration, Alarm::Heal);
-            let done = (0..self.plan.clients.len()).filter(|it| self.clients[*it].is_done());
-            self.commands.extend(done.map(|client| Command::Disconnect { client }));
+            self.disconnect_idle_clients();
         }
         if self.nemesis.next() != before {
             self.schedule_nemesis();
@@ -332,6 +336,11 @@ impl<'a> Driver<'a> {
                 self.inject(orders);
                 self.schedule_nemesis();
             }
+            Event::Listening(node) => {
+                if let Some(script) = &mut self.script {
+                    script.listens(node);
+                }
+            }
             Event::Poll(sent) if self.script.is_some() => self.play(sent),
             Event::Poll(_) => {}
         }
@@ -378,10 +387,7 @@ impl<'a> Driver<'a> {
     /// The history, the faults, the script's result and the phases. The backend adds the rest.
     pub fn finish(self, now: Nanos) -> Execution {
         let ready = self.ready();
-        let faults = match &self.script {
-            Some(script) => script.records().to_vec(),
-            None => self.nemesis.records().into_iter().map(|record| record.since(ready)).collect(),
-        };
+        let faults = self.nemesis.records().into_iter().map(|record| record.since(ready)).collect();
         Execution {
             history: self.recorder.into_history(),
             faults,

@@ -14,7 +14,7 @@
 //!    as "kill n2". They are the same in the simulator and on real processes; each world carries them
 //!    out. At the fault's end the nemesis takes back what its orders did, so no fault has code for that.
 //!
-//! A workload with `steps` has a [`Script`](crate::nemesis::Script) instead of a nemesis.
+//! A workload with `steps` has a [`Script`](crate::nemesis::Script), which passes its faults to the nemesis.
 
 mod between;
 pub mod clock;
@@ -227,6 +227,21 @@ impl Fault {
     /// Makes messages so many times later than the workload says, but by `most` at most.
     pub(crate) fn delay(&mut self, times: u64, most: Nanos) {
         self.strikes_mut().delay(times, most);
+    }
+
+    /// The same fault with this victim. None if it is aimed at links, or has another shape than an isolated node.
+    pub(crate) fn aimed_at(&self, node: NodeId) -> Option<Fault> {
+        let mut fault = self.clone();
+        match &mut fault {
+            Fault::Partition(it) if it.shape == partition::Shape::One => it.node = Some(node),
+            other => *other.victims_mut()? = NodeSpec::Node(node),
+        }
+        Some(fault)
+    }
+
+    /// Whether its victims must start again at its end.
+    pub(crate) fn kills(&self) -> bool {
+        self.facts().outage == Some(Outage::Killed)
     }
 
     /// Whether it can strike a cluster of so many nodes.

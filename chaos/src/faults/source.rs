@@ -226,6 +226,17 @@ impl Reader<'_> {
         Ok(sources)
     }
 
+    /// The fault of a step, which is injected once.
+    pub(crate) fn single(&mut self, written: Spanned<FaultFile>) -> Result<Source, Diagnostic> {
+        self.place = written.place;
+        let source = written.value.source(self)?;
+        if !source.has_default_interval || source.waits() {
+            let message = "a step injects its fault once and at once: remove `every` and `when`";
+            return Err(self.mistake(self.place, message.to_owned()));
+        }
+        Ok(source)
+    }
+
     fn possible(&self, source: Source) -> Source {
         let at_once = Some(When::Anytime).filter(|_| !self.leaders);
         Source { when: source.when.or(at_once), ..source }
@@ -299,6 +310,24 @@ impl Reader<'_> {
 }
 
 impl Source {
+    /// Whether the workload makes it wait for an event.
+    pub(crate) fn waits(&self) -> bool {
+        !matches!(self.when, None | Some(When::Anytime))
+    }
+
+    /// The different faults that it injects.
+    pub(crate) fn forms(&self) -> Vec<Fault> {
+        /// Enough to see each of them.
+        const SAMPLES: usize = 256;
+        let (mut rng, mut forms) = (Rng::new(0), Vec::new());
+        for fault in (0..SAMPLES).map(|_| self.draw.fault(&mut rng)) {
+            if !forms.contains(&fault) {
+                forms.push(fault);
+            }
+        }
+        forms
+    }
+
     pub(super) fn new(kind: &'static str, timing: Timing, pace: u64, draw: Draw) -> Source {
         let Timing { every, lasts, has_default_length, when } = timing;
         let has_default_interval = every.is_none();

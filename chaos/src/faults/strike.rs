@@ -263,7 +263,7 @@ impl Strike<'_> {
     }
 
     /// Kills nodes until the fault ends. Returns those that were up.
-    pub(super) fn kill(&mut self, nodes: &[NodeId]) -> Vec<NodeId> {
+    pub(crate) fn kill(&mut self, nodes: &[NodeId]) -> Vec<NodeId> {
         let killed = self.done.kill(nodes, self.fault);
         self.orders.extend(killed.iter().copied().map(Order::Kill));
         killed
@@ -341,13 +341,13 @@ impl Strike<'_> {
     }
 
     /// Cuts links until the fault ends.
-    pub(super) fn cut(&mut self, links: &[Link]) {
+    pub(crate) fn cut(&mut self, links: &[Link]) {
         let fault = self.lifted();
         self.orders.extend(links.iter().map(|&Link { from, to }| Order::Cut { fault, from, to }));
     }
 
     /// Makes links worse until the fault ends.
-    pub(super) fn degrade(&mut self, links: &[Link], params: LinkParams) {
+    pub(crate) fn degrade(&mut self, links: &[Link], params: LinkParams) {
         let fault = self.lifted();
         let degrade = |&Link { from, to }: &Link| Order::Degrade { fault, from, to, params };
         self.orders.extend(links.iter().map(degrade));

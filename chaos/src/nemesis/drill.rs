@@ -45,13 +45,18 @@ impl Drill {
         self.tour.extend(ending.tour.iter().cloned());
     }
 
+    pub(super) fn replace(&mut self, victims: &[NodeSpec]) {
+        self.victims = victims.iter().copied().collect();
+    }
+
     /// The next node to die: if the plan does not name the leader, any other one.
     fn next(&mut self, leader: Option<NodeId>) -> Option<NodeId> {
         let rule = self.victims.pop_front()?;
         let leader = leader.filter(|leader| self.alive.contains(leader));
         let followers = self.alive.iter().copied().filter(|node| Some(*node) != leader);
         let followers: Vec<NodeId> = followers.collect();
-        let chosen = rule.choose(&followers, leader, &mut self.rng).first().copied();
+        let eligible = if matches!(rule, NodeSpec::Node(_)) { &self.alive } else { &followers };
+        let chosen = rule.choose(eligible, leader, &mut self.rng).first().copied();
         let victim = chosen.or_else(|| self.rng.pick(&followers).copied())?;
         self.alive.retain(|node| *node != victim);
         Some(victim)

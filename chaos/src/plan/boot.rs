@@ -4,8 +4,8 @@
 //! the same random seeds. The boot stays, whatever shrinking removes from a plan.
 
 use super::Plan;
-use crate::faults::Trouble;
 use crate::faults::disk::DiskTrouble::{Broken, Slow};
+use crate::faults::{Fault, Trouble};
 use chaos_node::Value;
 use serde::{Deserialize, Serialize};
 
@@ -96,7 +96,7 @@ pub enum Disks {
 impl Disks {
     /// The least that the faults of a plan need.
     pub fn of(plan: &Plan) -> Disks {
-        let troubles = plan.faults.iter().filter_map(|planned| planned.fault.trouble());
+        let troubles = plan.all_faults().filter_map(Fault::trouble);
         troubles.map(Disks::needed_for).max().unwrap_or(Disks::Reliable)
     }
 

@@ -52,7 +52,7 @@ impl ClusterSpec {
             disks: Disks::of(plan),
             observe: plan.baseline.observe,
             faults: if plan.has_startup_faults() { plan.faults.clone() } else { Vec::new() },
-            is_scripted: !plan.script.is_empty(),
+            is_scripted: plan.has_written_steps(),
             counts_messages: plan.script.iter().any(|step| matches!(step.act, Act::Count)),
         }
     }

@@ -20,6 +20,7 @@ pub mod server;
 pub mod setup;
 mod target;
 pub mod template;
+mod timetable;
 
 use crate::faults::{Fault, NodeSpec};
 use crate::network::{LinkParams, Ppm};
@@ -391,10 +392,9 @@ impl Size {
     }
 
     pub fn of(plan: &Plan) -> Size {
-        let planned: usize = plan.clients.iter().map(|client| client.operations.len()).sum();
         Size {
-            operations: planned + plan.submitted(),
-            faults: plan.faults.len() + plan.drill.len() + plan.tour.len(),
+            operations: plan.operations().count() + plan.submitted(),
+            faults: plan.all_faults().count() + plan.drill.len() + plan.tour.len(),
             steps: plan.script.len(),
             nodes: plan.nodes,
             clients: plan.clients.len(),

@@ -1,6 +1,7 @@
 //! The steps of a script, as a plan has them.
 
-use crate::faults::NodeSpec;
+use super::{Plan, PlannedOperation};
+use crate::faults::{Fault, NodeSpec};
 use crate::network::LinkParams;
 use crate::notation::units::string_schema;
 use chaos_node::{Nanos, Op};
@@ -18,7 +19,7 @@ pub const MOST_SUBMITTED: usize = 20_000;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ScriptStep {
-    /// Its line in the workload.
+    /// Its line in the workload, or 0 in a pattern.
     pub line: u64,
     pub act: Act,
 }
@@ -28,31 +29,175 @@ pub struct ScriptStep {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Act {
-    AwaitLeader { within: Nanos, not: Vec<NodeRef>, name: Option<String> },
-    NoLeader { during: Nanos },
-    SameTerm { during: Nanos },
-    StepsDown { nodes: Vec<NodeRef>, within: Nanos },
-    Cut { nodes: Vec<NodeRef>, name: Option<String> },
-    Split { nodes: Vec<NodeRef>, name: Option<String> },
-    Reconnect { nodes: Vec<NodeRef> },
+    AwaitLeader {
+        within: Nanos,
+        not: Vec<NodeRef>,
+        name: Option<String>,
+    },
+    NoLeader {
+        during: Nanos,
+    },
+    SameTerm {
+        during: Nanos,
+    },
+    StepsDown {
+        nodes: Vec<NodeRef>,
+        within: Nanos,
+    },
+    Cut {
+        nodes: Vec<NodeRef>,
+        name: Option<String>,
+    },
+    Split {
+        nodes: Vec<NodeRef>,
+        name: Option<String>,
+    },
+    Reconnect {
+        nodes: Vec<NodeRef>,
+    },
     Heal,
-    Kill { nodes: Vec<NodeRef>, name: Option<String> },
-    Start { nodes: Vec<NodeRef> },
+    Kill {
+        nodes: Vec<NodeRef>,
+        name: Option<String>,
+    },
+    Start {
+        nodes: Vec<NodeRef>,
+    },
     KeepMajority,
-    Links { params: LinkParams },
-    Submit { to: Option<NodeRef>, operations: Vec<Op> },
-    Committed { within: Nanos },
-    NoCommit { during: Nanos },
-    Agree { within: Nanos },
-    Wait { time: Nanos },
+    Links {
+        params: LinkParams,
+    },
+    Submit {
+        to: Option<NodeRef>,
+        operations: Vec<Op>,
+    },
+    Committed {
+        within: Nanos,
+    },
+    NoCommit {
+        during: Nanos,
+    },
+    Agree {
+        within: Nanos,
+    },
+    Wait {
+        time: Nanos,
+    },
     Count,
-    Messages { most: u64 },
-    Bytes { most: u64 },
-    Log { most: u64 },
+    Messages {
+        most: u64,
+    },
+    Bytes {
+        most: u64,
+    },
+    Log {
+        most: u64,
+    },
+    /// Without `on`, the fault has its own victims. Without `lasts`, it stays until a step ends it.
+    Inject {
+        fault: Fault,
+        draw: u64,
+        on: Option<Selection>,
+        lasts: Option<Nanos>,
+        name: Option<String>,
+    },
+    End {
+        name: String,
+    },
+    /// Unless it is `optional`, the script fails if the time runs out.
+    Await {
+        condition: Condition,
+        of: Selection,
+        within: Nanos,
+        optional: bool,
+    },
+    /// Marks the beginning of a pattern, which ends all of its faults. Workloads have neither this step nor the next two.
+    Pattern {
+        name: String,
+    },
+    /// Replaces the operations that the plan's clients have yet to start. The time of each counts from the start of
+    /// the one before. With `retry`, reads are repeated until they succeed.
+    Load {
+        operations: Vec<PlannedOperation>,
+        to: Selection,
+        retry: bool,
+    },
+    /// Makes these nodes the victims of the drill. The steps before it have shown that the cluster serves without them.
+    Drill {
+        victims: Vec<NodeSpec>,
+    },
+}
+
+/// What a step awaits of some nodes. Only operations count that began during the step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Condition {
+    /// One of them reports that it leads. If the last leader is not known, it acknowledges a write instead.
+    Leader,
+    /// So many operations succeed at them.
+    Operations(u32),
+    Writes(u32),
+    /// Each of them runs, and listens on a TCP port.
+    Listening,
+    /// The operations of the last [`Act::Load`] are over.
+    Idle,
+}
+
+/// Some nodes, or all if it names none, without others.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Selection {
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<NodeRef>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub not: Vec<NodeRef>,
+}
+
+impl Plan {
+    /// Whether its script comes from the search, and not from the workload.
+    pub fn has_patterns(&self) -> bool {
+        self.script.first().is_some_and(|step| step.line == 0)
+    }
+
+    pub fn has_written_steps(&self) -> bool {
+        !self.script.is_empty() && !self.has_patterns()
+    }
+
+    /// The faults that have a time, and those of [`Act::Inject`].
+    pub fn all_faults(&self) -> impl Iterator<Item = &Fault> {
+        let injected = self.script.iter().filter_map(|step| match &step.act {
+            Act::Inject { fault, .. } => Some(fault),
+            _ => None,
+        });
+        self.faults.iter().map(|planned| &planned.fault).chain(injected)
+    }
+
+    /// The operations of its clients: those that have a time, and those of [`Act::Load`].
+    pub fn operations(&self) -> impl Iterator<Item = &PlannedOperation> {
+        let loads = self.script.iter().flat_map(|step| match &step.act {
+            Act::Load { operations, .. } => &operations[..],
+            _ => &[],
+        });
+        self.clients.iter().flat_map(|client| &client.operations).chain(loads)
+    }
 }
 
 impl Act {
-    /// The nodes that it refers to.
+    pub fn selection(&self) -> Option<&Selection> {
+        match self {
+            Act::Inject { on, .. } => on.as_ref(),
+            Act::Await { of: selection, .. } | Act::Load { to: selection, .. } => Some(selection),
+            _ => None,
+        }
+    }
+
+    /// All nodes that it mentions.
+    pub fn references(&self) -> impl Iterator<Item = &NodeRef> {
+        let selected = self.selection().into_iter().flat_map(|it| it.nodes.iter().chain(&it.not));
+        self.nodes().iter().chain(selected)
+    }
+
+    /// The nodes that it refers to, unless it has a selection.
     pub fn nodes(&self) -> &[NodeRef] {
         match self {
             Act::AwaitLeader { not: nodes, .. }
@@ -73,6 +218,7 @@ impl Act {
             Act::AwaitLeader { name, .. }
             | Act::Cut { name, .. }
             | Act::Split { name, .. }
+            | Act::Inject { name, .. }
             | Act::Kill { name, .. } => name.as_deref(),
             _ => None,
         }

@@ -40,6 +40,8 @@ impl Property {
     pub const RECOVERY: Property = Property(&super::recovery::PROPERTY);
     /// No node exits by itself.
     pub const NO_CRASH: Property = Property(&super::no_crash::PROPERTY);
+    /// Only targets with leaders check it.
+    pub(crate) const ELECTION_SAFETY: Property = Property(&super::election_safety::PROPERTY);
     /// Those that the drain decides.
     pub(crate) const OF_DRAIN: [Property; 2] =
         [Property(&super::confirmation::PROPERTY), Property(&super::queue::DELIVERY)];

@@ -1,12 +1,9 @@
 //! The faults that a strategy may aim: only such as the workload's own seeds could inject.
 
 use crate::faults::partition::{Partition, Shape};
-use crate::faults::{Fault, NodeSpec, Source, When};
+use crate::faults::{Fault, NodeSpec, Source};
 use crate::workload::Workload;
-use chaos_node::{NodeId, Rng};
-
-/// Enough to see each form of a fault.
-const SAMPLES: usize = 256;
+use chaos_node::NodeId;
 
 /// A fault of the workload, with all its forms.
 pub(super) struct Allowed {
@@ -16,27 +13,22 @@ pub(super) struct Allowed {
     exposed: Vec<NodeId>,
 }
 
-/// Empty where the user has decided what happens: by `steps`, `variants`, `swarm: false` or `when`. Protocols that
-/// chaos hosts report their events, at which their seeds aim already.
+/// Those of unmodified programs. Protocols that chaos hosts report their events, at which their seeds aim already.
 pub(super) fn all(workload: &Workload) -> Vec<Allowed> {
-    let is_open = workload.is_external && workload.swarm && workload.variants.is_empty();
+    if workload.is_external { of_any_target(workload) } else { Vec::new() }
+}
+
+/// Empty where the user has decided what happens: by `steps`, `variants`, `swarm: false` or `when`.
+pub(super) fn of_any_target(workload: &Workload) -> Vec<Allowed> {
+    let is_open = workload.swarm && workload.variants.is_empty();
     let allowed = |source: &Source| {
-        let (mut rng, mut forms) = (Rng::new(0), Vec::new());
-        for fault in (0..SAMPLES).map(|_| source.draw.fault(&mut rng)) {
-            if !forms.contains(&fault) {
-                forms.push(fault);
-            }
-        }
         let server = workload.target.server.as_ref();
         let nodes = (1..=workload.sizes().into_iter().min().unwrap_or(0)).map(NodeId);
         let exposed =
             nodes.filter(|node| server.is_none_or(|it| it.exposes(*node, source.kind))).collect();
-        Allowed { source: source.clone(), forms, exposed }
+        Allowed { source: source.clone(), forms: source.forms(), exposed }
     };
-    let sources = workload
-        .faults
-        .iter()
-        .filter(|it| is_open && matches!(it.when, None | Some(When::Anytime)));
+    let sources = workload.faults.iter().filter(|it| is_open && !it.waits());
     sources.map(allowed).collect()
 }
 
@@ -47,9 +39,14 @@ impl Allowed {
         aimed.filter(|fault| fault.can_hit(&self.exposed)).collect()
     }
 
+    /// Its forms with their own victims.
+    pub(super) fn forms(&self) -> impl Iterator<Item = &Fault> {
+        self.forms.iter().filter(|form| form.can_hit(&self.exposed))
+    }
+
     /// Its first form of this kind.
     pub(super) fn form(&self, is_it: &dyn Fn(&Fault) -> bool) -> Option<Fault> {
-        self.forms.iter().find(|form| is_it(form) && form.can_hit(&self.exposed)).cloned()
+        self.forms().find(|form| is_it(form)).cloned()
     }
 
     fn aim(&self, mut fault: Fault, victims: NodeSpec) -> Option<Fault> {

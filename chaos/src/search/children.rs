@@ -2,7 +2,7 @@
 //!
 //! A crash window between two system calls lasts microseconds, so a random time does not hit it. A child can be a
 //! parent, which puts a fault inside the recovery from another. Random seeds are better where windows are wide, so
-//! they keep every second run. That is most of the time, because a child ends soon after its fault.
+//! they keep as many runs. That is more time, because a child ends soon after its fault.
 
 use super::allowed::{self, Allowed};
 use super::{Slot, Strategy, ending};
@@ -30,6 +30,7 @@ const ENDINGS: u64 = 4;
 struct Children {
     workload: Workload,
     allowed: Vec<Allowed>,
+    shares_with_patterns: bool,
     /// By the first node of a role.
     archive: BTreeMap<(NodeId, Feature), Entry>,
 }
@@ -47,7 +48,12 @@ struct Entry {
 pub(super) fn open(workload: &Workload, world: WorldKind) -> Option<Box<dyn Strategy>> {
     let allowed = allowed::all(workload);
     (world == WorldKind::Exact && !allowed.is_empty()).then(|| {
-        Box::new(Children { workload: workload.clone(), allowed, archive: BTreeMap::new() }) as _
+        Box::new(Children {
+            workload: workload.clone(),
+            allowed,
+            shares_with_patterns: super::patterns::exist(workload, world),
+            archive: BTreeMap::new(),
+        }) as _
     })
 }
 
@@ -57,7 +63,7 @@ impl Strategy for Children {
     }
 
     fn claims(&self, slot: Slot) -> bool {
-        slot.index % 2 == 1
+        if self.shares_with_patterns { slot.index % 4 == 2 } else { slot.index % 2 == 1 }
     }
 
     fn observes(&self) -> bool {
@@ -66,7 +72,7 @@ impl Strategy for Children {
 
     fn observe(&mut self, plan: &Plan, reached: &[Sighting]) {
         let depth = plan.faults.iter().filter(|it| matches!(it.when, Moment::Point { .. })).count();
-        if depth >= DEEPEST || plan.has_startup_faults() {
+        if depth >= DEEPEST || plan.has_startup_faults() || plan.has_patterns() {
             return;
         }
         let plan = Arc::new(plan.clone());

@@ -8,6 +8,7 @@ mod allowed;
 mod children;
 mod ending;
 mod feedback;
+mod patterns;
 mod startup;
 mod sweep;
 #[cfg(test)]
@@ -25,7 +26,7 @@ use crate::world::{Batch, World, WorldKind};
 use std::collections::BTreeMap;
 
 /// Each returns None if it has nothing to try in a workload.
-const STRATEGIES: [Open; 3] = [sweep::open, startup::open, children::open];
+const STRATEGIES: [Open; 4] = [sweep::open, startup::open, patterns::open, children::open];
 
 type Open = fn(&Workload, WorldKind) -> Option<Box<dyn Strategy>>;
 

@@ -2,13 +2,14 @@
 //!
 //! Random faults overlap and are mostly short. So ten runs may never take the database down for longer than its
 //! clients retry. The sweep follows the first run, which keeps the plan of its seed. If all nodes are equal, seeds
-//! often take the right one down anyway, and cost less, so there the sweep gets only every fourth run.
+//! often take the right one down anyway, and cost less, so there the sweep gets only every fourth run, and none if the
+//! workload has patterns.
 
 use super::allowed::{self, Allowed};
-use super::{Slot, Strategy};
+use super::{Slot, Strategy, patterns};
 use crate::faults::http::Outcome;
 use crate::faults::{Fault, NodeSpec, kill, partition, pause, recreate};
-use crate::plan::{Moment, Plan, PlannedFault};
+use crate::plan::{Moment, Plan, PlannedFault, Property};
 use crate::workload::{MOST_OPERATIONS, Workload, draw, longest_timeout};
 use crate::world::WorldKind;
 use chaos_node::{Nanos, NodeId, Rng};
@@ -28,14 +29,14 @@ struct Sweep {
     steps: Vec<Vec<(Fault, Nanos)>>,
 }
 
-pub(super) fn open(workload: &Workload, _: WorldKind) -> Option<Box<dyn Strategy>> {
-    let steps = steps(workload);
+pub(super) fn open(workload: &Workload, world: WorldKind) -> Option<Box<dyn Strategy>> {
+    let steps = steps(workload, world);
     (!steps.is_empty()).then(|| Box::new(Sweep { workload: workload.clone(), steps }) as _)
 }
 
 /// The number of its runs, and how many runs of a campaign complete it.
-pub fn length(workload: &Workload) -> (u64, u64) {
-    let steps = steps(workload).len() as u64;
+pub fn length(workload: &Workload, world: WorldKind) -> (u64, u64) {
+    let steps = steps(workload, world).len() as u64;
     (steps, if has_roles(workload) { steps + 1 } else { steps * 4 })
 }
 
@@ -43,7 +44,10 @@ fn has_roles(workload: &Workload) -> bool {
     workload.target.server.as_ref().is_some_and(|server| server.roles.len() > 1)
 }
 
-fn steps(workload: &Workload) -> Vec<Vec<(Fault, Nanos)>> {
+fn steps(workload: &Workload, world: WorldKind) -> Vec<Vec<(Fault, Nanos)>> {
+    if !has_roles(workload) && patterns::exist(workload, world) {
+        return Vec::new();
+    }
     let mut allowed = allowed::all(workload);
     allowed.retain(|it| it.source.has_default_length);
     let brief = |kind: &str, victims| {
@@ -73,7 +77,22 @@ fn steps(workload: &Workload) -> Vec<Vec<(Fault, Nanos)>> {
     // After the long kills.
     let place = victims.len().min(steps.len());
     steps.splice(place..place, streams(&allowed));
+    if has_minutes(workload, world) {
+        steps.extend(
+            victims.iter().filter_map(|it| Some(vec![(brief(kill, *it)?.0, patterns::MINUTES)])),
+        );
+    }
     steps
+}
+
+/// Whether an outage of minutes is cheap. Test commands would run all the time.
+fn has_minutes(workload: &Workload, world: WorldKind) -> bool {
+    let has_commands = !workload.templates.is_empty() || workload.checks.contains(&Property::SUITE);
+    world == WorldKind::Exact
+        && workload.sampling.has_patterns()
+        && workload.has_default_duration
+        && has_roles(workload)
+        && !has_commands
 }
 
 /// One run in which TCP data arrives in pieces, and requests get errors before and after they took effect.
@@ -133,6 +152,8 @@ impl Strategy for Sweep {
         }
         let mut rng = Rng::stream(seed, NAME);
         let mut workload = draw::choose(&self.workload, seed);
+        // Whatever their rate, clients slow down in such an outage.
+        workload.has_default_rate |= step[0].1 >= patterns::MINUTES;
         let quarter = workload.duration.saturating_sub(workload.calm) / 4;
         let at = rng.time(quarter / 2..=quarter);
         if workload.has_default_duration {

@@ -2,13 +2,19 @@ use super::{Search, Slot, sweep_length};
 use crate::machine_log::{Feature, Sighting};
 use crate::plan::{Moment, Plan};
 use crate::targets::Targets;
-use crate::workload::{Workload, draw, load};
+use crate::workload::{Sampling, Workload, draw, load};
 use crate::world::WorldKind;
 use chaos_node::{Nanos, NodeId};
 
 fn workload(keys: &str) -> Workload {
     let loaded = load("w", &format!("target: raft\nnodes: 3\n{keys}"), &Targets::own()).unwrap();
-    Workload { is_external: true, assumed_timeout: Some(Nanos::from_secs(3)), ..loaded }
+    // These rules have no patterns, which have their own tests.
+    Workload {
+        sampling: Sampling::V3,
+        is_external: true,
+        assumed_timeout: Some(Nanos::from_secs(3)),
+        ..loaded
+    }
 }
 
 fn slot(number: u64) -> Slot {
@@ -82,7 +88,7 @@ fn strategies_stay_within_the_faults_of_the_workload() {
     for keys in ["swarm: false", "faults: []", "faults: [kill: { when: election }]"] {
         assert!(plans(&workload(keys), false).iter().all(|plan| plan.lineage.is_none()), "{keys}");
     }
-    assert_eq!(sweep_length(&workload("faults: [kill: { lasts: 10ms }]")).0, 0);
+    assert_eq!(sweep_length(&workload("faults: [kill: { lasts: 10ms }]"), WorldKind::Exact).0, 0);
     for plan in plans(&workload("faults: [kill: { victims: [n1] }]"), false) {
         assert!(
             plan.faults
@@ -91,4 +97,14 @@ fn strategies_stay_within_the_faults_of_the_workload() {
                     == r#"{"kill":{"victims":"n1"}}"#)
         );
     }
+}
+
+#[test]
+fn patterns_get_every_second_run_and_replace_the_sweep_of_equal_nodes() {
+    let workload = Workload { sampling: Sampling::CURRENT, ..workload("") };
+    let plans = plans(&workload, false);
+    assert!(plans == self::plans(&workload, true));
+    let names = plans.iter().map(|plan| plan.lineage.as_ref().map_or("seed", |it| &it.strategy));
+    let expected = "seed patterns child patterns seed patterns child patterns startup patterns";
+    assert_eq!(names.take(10).collect::<Vec<_>>().join(" "), expected);
 }

@@ -22,7 +22,7 @@ pub(super) fn simplify(search: &mut Search<'_>) {
 fn fewer_nodes(plan: &Plan) -> Vec<Plan> {
     // A script may need a node that it names.
     let named = |node: &NodeRef| matches!(node, NodeRef::Spec(NodeSpec::Node(_)));
-    if plan.script.iter().any(|step| step.act.nodes().iter().any(named)) {
+    if plan.script.iter().any(|step| step.act.references().any(named)) {
         return Vec::new();
     }
     (1..plan.nodes).step_by(2).map(|nodes| of(plan, nodes)).collect()

@@ -29,6 +29,7 @@ mod faults;
 mod guided;
 mod machine;
 mod operations;
+mod patterns;
 mod steps;
 mod time;
 #[allow(clippy::disallowed_methods, reason = "an edge: it measures how long trials take")]

@@ -50,9 +50,8 @@ pub(super) fn unused_keys(search: &mut Search<'_>) {
 }
 
 pub(super) fn without_unused_keys(plan: &Plan) -> Plan {
-    let operations = plan.clients.iter().flat_map(|client| &client.operations);
     let mut named: BTreeSet<&Value> = plan.final_reads.first().into_iter().collect();
-    for PlannedOperation { op, .. } in operations {
+    for PlannedOperation { op, .. } in plan.operations() {
         named.insert(&op.key);
         add_parts(&op.value, &mut named);
     }

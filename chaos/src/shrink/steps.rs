@@ -57,6 +57,10 @@ fn less(act: &Act) -> Option<Act> {
             let operations = operations[..operations.len() / 2].to_vec();
             Some(Act::Submit { to: to.clone(), operations })
         }
+        Act::Load { operations, to, retry } if operations.len() > 1 => {
+            let operations = operations[..operations.len() / 2].to_vec();
+            Some(Act::Load { operations, to: to.clone(), retry: *retry })
+        }
         Act::Wait { time } if *time / 2 >= SHORT => Some(Act::Wait { time: *time / 2 }),
         _ => None,
     }

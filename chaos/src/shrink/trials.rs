@@ -9,7 +9,8 @@
 use super::Deadline;
 use super::witness::Failed;
 use super::{
-    Failure, Oracle, Shrinker, Smallest, guided, identity, machine, reseeded, time, witness,
+    Failure, Oracle, Shrinker, Smallest, guided, identity, machine, patterns, reseeded, time,
+    witness,
 };
 use crate::check::{Verdict, ViolationKind, check};
 use crate::faults::disk::POSIX_ONLY;
@@ -325,6 +326,14 @@ impl Candidates<'_> {
         self.last.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn first_failed(
+        &self,
+        count: usize,
+        plan: &(dyn Fn(usize) -> Plan + Sync),
+    ) -> Option<(usize, Failed)> {
+        Some((self.first(count, plan)?.index, self.last().clone()))
+    }
+
     /// Shrinks the operations, the faults and the cluster.
     fn smallest(
         &self,
@@ -333,6 +342,13 @@ impl Candidates<'_> {
         in_overtime: &AtomicBool,
     ) -> Smallest {
         let kind = self.trials.world.kind();
+        let failed = self.last().clone();
+        let plan = &patterns::search(
+            plan,
+            failed,
+            &|count, plan| self.first_failed(count, plan),
+            progress,
+        );
         let start = match kind == WorldKind::Exact && plan.script.is_empty() {
             true => self.guided(plan, progress, in_overtime),
             false => self.witnessed(plan),
@@ -378,11 +394,13 @@ impl Candidates<'_> {
     ) -> Plan {
         progress(plan);
         let failed = self.last().clone();
-        let first = |count: usize, plan: &(dyn Fn(usize) -> Plan + Sync)| {
-            Some((self.first(count, plan)?.index, self.last().clone()))
-        };
         let hurried = time::hurried(plan, &failed, self.goal.kind.property());
-        let found = guided::search(&hurried, &failed, &first, progress);
+        let found = guided::search(
+            &hurried,
+            &failed,
+            &|count, plan| self.first_failed(count, plan),
+            progress,
+        );
         let patient = time::unhurried(&found, plan);
         if found == hurried || found == patient {
             return patient;

@@ -21,7 +21,7 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
     }
     let has_faults = !workload.faults.is_empty() || !plan.script.is_empty();
     let compares = has_faults && plan.checks.contains(&Property::RECOVERY);
-    let planned: usize = plan.clients.iter().map(|client| client.operations.len()).sum();
+    let planned = plan.operations().count();
     // Known systems start empty.
     let may_have_data = plan.target.server.is_some()
         && Api::of(&workload.profile).probe.is_some()

@@ -7,8 +7,9 @@ pub use super::sampling::saved_plan;
 
 use super::{Workload, baseline, commands, long_fault, operations, script, strikes, variants};
 use crate::faults::NodeSpec;
+use crate::plan::script::ScriptStep;
 use crate::plan::{Baseline, PLAN_VERSION, Plan, PlannedFault, Property, RULES};
-use chaos_node::{NodeId, Rng, Value};
+use chaos_node::{Nanos, NodeId, Rng, Value};
 
 /// How often an option that the workload does not set differs from its default, in millionths.
 const VARIED: u32 = 500_000;
@@ -77,6 +78,19 @@ pub(crate) fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFau
         template: None,
     };
     commands::add(Plan { baseline: baseline::of(&plan, workload), ..plan }, workload)
+}
+
+/// The plan of a seed in which steps inject the faults and give the clients their operations, for at most this time.
+pub(crate) fn with_script(
+    workload: &Workload,
+    seed: u64,
+    script: Vec<ScriptStep>,
+    duration: Nanos,
+) -> Plan {
+    let empty =
+        with_faults(&Workload { duration: Nanos::ZERO, ..workload.clone() }, seed, Vec::new());
+    let plan = Plan { duration, script, ..empty };
+    Plan { baseline: baseline::of(&plan, workload), ..plan }
 }
 
 /// The checks without those that need an option of the target that is off.
@@ -164,7 +178,7 @@ fn tour(workload: &Workload, rng: &mut Rng) -> Vec<Vec<NodeId>> {
 }
 
 /// Draws an item, with a probability in proportion to its weight.
-pub(super) fn weighted<'a, T>(mix: &[(&'a T, u32)], rng: &mut Rng) -> &'a T {
+pub(crate) fn weighted<'a, T>(mix: &[(&'a T, u32)], rng: &mut Rng) -> &'a T {
     let total: u64 = mix.iter().map(|(_, weight)| u64::from(*weight)).sum();
     let mut left = rng.below(total);
     for (operation, weight) in mix {

@@ -5,7 +5,7 @@
 
 use super::defaults::Defaults;
 use super::possible::known_model;
-use super::script::{self, Steps};
+use super::script::{self, Part, Steps};
 use super::target::{TargetFile, TargetReader};
 use super::variants::VariantFile;
 use super::{Choices, Mix, Sampling, Workload};
@@ -48,7 +48,8 @@ pub(super) struct File {
     /// The number of clients that work at once: 1 to 100, 5 by default.
     #[schemars(with = "Option<OneOf<u16>>")]
     pub(super) clients: Option<Spanned<OneOf<String>>>,
-    /// For how long clients work and faults are injected: by default 2500ms (8s with containers), plus the time of a long fault.
+    /// For how long clients work and faults are injected: by default 2500ms (8s with containers), plus the time of long faults.
+    /// With this key, a campaign has no patterns, which take as long as the system needs to react.
     pub(super) duration: Option<Spanned<Time>>,
     /// The rate at which all clients together start operations: 150/s by default, and 30/s with containers. Without
     /// this key, the clients of unmodified programs slow down during a long fault.
@@ -103,7 +104,8 @@ pub(super) struct File {
     /// Whether nodes die one after the other at the end of a run, until only a majority is left. The
     /// cluster must serve again within `recovery` after each death. So a node that no longer takes
     /// part is found. True by default for targets that promise it (Raft, Multi-Paxos, Paxos, ZAB), and
-    /// false for all others and without faults.
+    /// false without faults. Your own server gets a drill in runs that have shown that it serves without those nodes,
+    /// unless `recovery` is set.
     pub(super) drill: Option<Spanned<bool>>,
     /// Whether some runs end with a tour instead of the drill: one bare majority after the other must serve
     /// while all other nodes are cut off. So each node in turn must catch up, vote and lead. One run in four
@@ -211,8 +213,9 @@ impl Loader<'_> {
         let duration = self.duration(raw.duration.clone(), scripted)?;
         let conditions = checks::conditions(&raw, &subject);
         let checks = checks::properties(self.document, &raw, &profile, &target)?;
-        let (document, names) = (self.document, &target.aliases());
-        let faults = self.faults(&mut raw, (&target, &subject), nodes, (duration, place))?;
+        let document = self.document;
+        let (faults, script) =
+            self.faults(&mut raw, (&target, &subject), nodes, (duration, place))?;
         let clients = self.clients(raw.clients, scripted && !target.is_clientless())?;
         let has_default_rate = raw.rate.is_none();
         let has_default_keys = raw.keys.is_none();
@@ -244,7 +247,7 @@ impl Loader<'_> {
             templates: Vec::new(),
             network: raw.network.params(),
             faults,
-            script: script::read(self.document, raw.steps, nodes, names, profile.write)?,
+            script,
             swarm: raw.swarm.unwrap_or(true),
             drill: self.ending("drill", raw.drill, scripted, nodes, read)?,
             tour: self.ending("tour", raw.tour, scripted, serving, read)? == Some(true),
@@ -276,22 +279,25 @@ impl Loader<'_> {
         })
     }
 
-    /// `place` is that of the duration.
+    /// The random faults and the script. `place` is that of the duration.
     fn faults(
         &self,
         raw: &mut File,
         (target, subject): (&TargetPlan, &Subject),
         nodes: u16,
         (duration, place): (Nanos, Location),
-    ) -> Result<Vec<Source>, Diagnostic> {
+    ) -> Result<(Vec<Source>, Vec<Part>), Diagnostic> {
         let leaders = subject.system().is_none_or(|system| system.tells_leaders());
         let (document, pace, names) = (self.document, self.defaults.pace, &target.aliases());
         let mut reader = faults::Reader { document, nodes, names, duration, leaders, pace, place };
         let written =
             (raw.steps.is_some() || target.is_test()).then(Vec::new).or(raw.faults.take());
         let faults = reader.faults(written, raw.default_faults.unwrap_or(self.defaults.faults))?;
-        self.check_upgrade(&faults, target, nodes)?;
-        Ok(faults)
+        let has_clients = raw.clients.is_some() || target.is_clientless();
+        let script = script::read(reader, raw.steps.take(), profile(subject).write, has_clients)?;
+        let all: Vec<_> = faults.iter().chain(script::sources(&script)).collect();
+        self.check_upgrade(&all, target, nodes)?;
+        Ok((faults, script))
     }
 
     fn mistake(&self, location: Location, message: String) -> Diagnostic {
@@ -415,7 +421,7 @@ impl Loader<'_> {
     /// Rejects an upgrade that could never happen.
     fn check_upgrade(
         &self,
-        faults: &[Source],
+        faults: &[&Source],
         target: &TargetPlan,
         nodes: u16,
     ) -> Result<(), Diagnostic> {

@@ -27,7 +27,7 @@ pub use crate::notation::did_you_mean;
 pub use commands::TemplateFile;
 pub(crate) use file::MOST_OPERATIONS;
 pub use file::{load, schema};
-pub(crate) use long_fault::longest_timeout;
+pub(crate) use long_fault::{ladder, longest_timeout};
 pub use sampling::Sampling;
 pub use variants::Variant;
 
@@ -168,9 +168,10 @@ impl Workload {
     }
 
     /// The faults of all its runs.
-    fn sources(&self) -> impl Iterator<Item = &Source> {
+    pub(crate) fn sources(&self) -> impl Iterator<Item = &Source> {
         let own = self.faults.iter().filter(|_| self.variants.is_empty());
         own.chain(self.variants.iter().flat_map(Variant::faults))
+            .chain(script::sources(&self.script))
     }
 
     /// All numbers of nodes that its runs may have.

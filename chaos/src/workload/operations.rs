@@ -74,6 +74,10 @@ impl<'a> Generator<'a> {
         }
     }
 
+    pub(crate) fn hot_key(&mut self, rng: &mut Rng) -> Value {
+        self.values.next_key(rng)
+    }
+
     /// One of these operations, on a hot key.
     pub(crate) fn hot(&mut self, mix: &[(&Operation, u32)], rng: &mut Rng) -> PlannedOperation {
         let key = self.values.next_key(rng);

@@ -2,7 +2,7 @@
 //! because users may edit them.
 
 use crate::faults::NodeSpec;
-use crate::plan::script::{MOST_STEPS, MOST_SUBMITTED, NodeRef};
+use crate::plan::script::{Act, MOST_STEPS, MOST_SUBMITTED, NodeRef};
 use crate::plan::{MOST_NODES, NO_MODEL, Plan, Timeouts};
 use crate::targets::{Subject, Targets};
 use chaos_checker::Kind;
@@ -151,6 +151,19 @@ impl Plan {
         }
     }
 
+    fn check_act(&self, act: &Act) -> Result<(), String> {
+        match act {
+            Act::Inject { fault, .. } if !fault.is_possible(self.nodes) => {
+                Err(format!("this `{}` is impossible with {} nodes", fault.kind(), self.nodes))
+            }
+            Act::Drill { victims } => victims.iter().try_for_each(|it| it.check(self.nodes)),
+            Act::Load { .. } if self.clients.is_empty() || !self.has_patterns() => {
+                Err("`load` needs clients, and a script that begins with a pattern".to_owned())
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn check_script(&self) -> Result<(), String> {
         if self.script.len() > MOST_STEPS || self.submitted() > MOST_SUBMITTED {
             return Err(format!(
@@ -165,7 +178,8 @@ impl Plan {
                 NodeRef::Spec(spec @ NodeSpec::Node(_)) => spec.check(self.nodes),
                 _ => Ok(()),
             };
-            let checked = step.act.nodes().iter().try_for_each(check);
+            let checked =
+                step.act.references().try_for_each(check).and_then(|()| self.check_act(&step.act));
             checked.map_err(|mistake| format!("script[{index}]: {mistake}"))?;
         }
         Ok(())

@@ -40,11 +40,10 @@ impl Subject {
         if plan.checks.contains(&Property::LINEARIZABLE) {
             return None;
         }
-        let planned = || plan.clients.iter().flat_map(|client| &client.operations);
-        if planned().any(|planned| planned.op.f == TRANSFER.f) {
+        if plan.operations().any(|planned| planned.op.f == TRANSFER.f) {
             return Some(Subject::Invariant(Invariant::Bank { debts: true }));
         }
-        let transactions = planned().filter(|planned| is_transaction(&planned.op.f));
+        let transactions = plan.operations().filter(|planned| is_transaction(&planned.op.f));
         let mut steps = transactions.flat_map(|planned| list(&planned.op.value)).peekable();
         steps.peek()?;
         let names = steps.filter_map(|step| list(step).first()?.as_text());

@@ -147,7 +147,7 @@ fn name_changes(saved: &Exactness, args: &ReplayArgs, plan: &Plan, world: &Exact
     if !changes.is_empty() {
         complain(&format!("this replay may differ from the saved run: {}", listed(&changes)));
     }
-    let mut troubles = plan.faults.iter().filter_map(|planned| planned.fault.trouble());
+    let mut troubles = plan.all_faults().filter_map(chaos::faults::Fault::trouble);
     if !has_write_cache(&saved.kernel)
         && troubles.any(|trouble| matches!(trouble, Trouble::PowerCut | Trouble::Disk(_)))
     {

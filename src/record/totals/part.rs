@@ -4,7 +4,7 @@ use super::chosen::{Group, Place, Shared};
 use super::tally::Tally;
 use super::times::Times;
 use crate::record::run::{RunRecord, Services};
-use chaos::check::{Property, Status, Verdict, Violation, ViolationKind, foremost};
+use chaos::check::{Property, Reactions, Status, Verdict, Violation, ViolationKind, foremost};
 use chaos::diagnostic::Diagnostic;
 use chaos::machine_log::Feature;
 use chaos::notes::ServiceKind;
@@ -32,6 +32,8 @@ pub struct Part {
     /// Runs with an error in the log of a node.
     pub logged_errors: Group<1>,
     pub excused_losses: u64,
+    pub reactions: Reactions,
+    pub missed_reactions: Group<1>,
     pub services: Services,
     /// The faults that were attempted before the drill.
     pub attempted: u64,
@@ -155,6 +157,10 @@ impl Part {
         match run.not_injected {
             Some(_) => self.not_injected.add(place, shared),
             None => self.has_injected |= run.faults.applied > run.drill_faults,
+        }
+        self.reactions.add(run.reactions);
+        if run.missed_reaction.is_some() {
+            self.missed_reactions.add(place, shared);
         }
         if run.logged_error.is_some() {
             self.logged_errors.add(place, shared);

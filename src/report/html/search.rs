@@ -6,11 +6,12 @@ use maud::{Markup, html};
 use std::collections::BTreeMap;
 
 pub(super) fn section(end: &CampaignEnd) -> Markup {
-    let (sweep, reached) = (search::sweep(end), search::reached(end));
+    let (caused, sweep, reached) = (search::caused(end), search::sweep(end), search::reached(end));
     html! {
-        @if sweep.is_some() || reached.is_some() {
+        @if caused.is_some() || sweep.is_some() || reached.is_some() {
             section #search {
                 h2 { "Search" }
+                @if let Some(caused) = caused { p { "The system went through " (caused) "." } }
                 @if let Some(sweep) = sweep { p { "The sweep has run " (super::with_code(&sweep)) "." } }
                 @if let Some(reached) = reached {
                     p { "The runs reached " (reached) ". While the curve rises, a longer search is worthwhile." }

@@ -50,7 +50,11 @@ pub(super) fn summary(end: &CampaignEnd, verbose: bool, paint: Paint) -> String 
     never_reached(&mut out, end);
     refusals(&mut out, end, verbose);
     checked(&mut out, end, verbose);
-    for (label, text) in [("sweep", search::sweep(end)), ("reached", search::reached(end))] {
+    for (label, text) in [
+        ("caused", search::caused(end)),
+        ("sweep", search::sweep(end)),
+        ("reached", search::reached(end)),
+    ] {
         out.extend(text.map(|text| format!("{label:<9}{text}\n")));
     }
     let shown_recoveries = if verbose { usize::MAX } else { SLOWEST };

@@ -1,8 +1,8 @@
 //! The cluster as a script sees it.
 
-use crate::faults::Link;
+use crate::faults::{Link, Order};
 use chaos_node::{NodeId, Observation, Role};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A node as far as its observations show it.
 #[derive(Clone, Debug)]
@@ -26,6 +26,8 @@ pub(super) struct Cluster {
     seen: BTreeMap<NodeId, Seen>,
     /// The links that each fault of the script cuts.
     cuts: BTreeMap<usize, Vec<Link>>,
+    paused: BTreeSet<NodeId>,
+    elected: Option<NodeId>,
     committed: u64,
     term: u64,
     /// How often a node has become leader.
@@ -35,7 +37,15 @@ pub(super) struct Cluster {
 impl Cluster {
     pub(super) fn new(nodes: &[NodeId]) -> Cluster {
         let seen = nodes.iter().map(|node| (*node, Seen::NEW)).collect();
-        Cluster { seen, cuts: BTreeMap::new(), committed: 0, term: 0, elections: 0 }
+        Cluster {
+            seen,
+            cuts: BTreeMap::new(),
+            paused: BTreeSet::new(),
+            elected: None,
+            committed: 0,
+            term: 0,
+            elections: 0,
+        }
     }
 
     pub(super) fn observed(&mut self, node: NodeId, observation: &Observation) {
@@ -45,6 +55,10 @@ impl Cluster {
                 self.elections += u64::from(*role == Role::Leader && seen.role != Some(*role));
                 (seen.role, seen.term) = (Some(*role), *term);
                 self.term = self.term.max(*term);
+                let is_newer = |other| self.leads(other) && self.seen[&other].term > *term;
+                if *role == Role::Leader && !self.elected.is_some_and(is_newer) {
+                    self.elected = Some(node);
+                }
             }
             Observation::Restored { index, .. } | Observation::Installed { index, .. } => {
                 (seen.applied, seen.first, seen.last) = (*index, *index, *index);
@@ -79,12 +93,30 @@ impl Cluster {
         self.seen.get(&node).is_some_and(|seen| seen.up)
     }
 
-    pub(super) fn cut(&mut self, fault: usize, links: Vec<Link>) {
-        self.cuts.insert(fault, links);
+    pub(super) fn ordered(&mut self, orders: &[Order]) {
+        for order in orders {
+            match *order {
+                Order::Kill(node)
+                | Order::CutPower { node, .. }
+                | Order::Terminate { node, .. } => {
+                    self.paused.remove(&node);
+                    self.set_up(node, false);
+                }
+                Order::Start(node) => self.set_up(node, true),
+                Order::Pause(node) => _ = self.paused.insert(node),
+                Order::Resume(node) => _ = self.paused.remove(&node),
+                Order::Cut { fault, from, to } => {
+                    self.cuts.entry(fault).or_default().push(Link { from, to })
+                }
+                Order::Lift { fault } => _ = self.cuts.remove(&fault),
+                _ => {}
+            }
+        }
     }
 
-    pub(super) fn lift(&mut self, fault: usize) {
-        self.cuts.remove(&fault);
+    /// The node that became leader last. It may have stepped down or died since.
+    pub(super) fn elected(&self) -> Option<NodeId> {
+        self.elected
     }
 
     /// The highest index that any node reported as committed.
@@ -119,7 +151,8 @@ impl Cluster {
 
     fn linked(&self, one: NodeId, other: NodeId) -> bool {
         let cut = |link: &Link| link.touches(one) && link.touches(other);
-        one == other || !self.cuts.values().flatten().any(cut)
+        let is_paused = self.paused.contains(&one) || self.paused.contains(&other);
+        one == other || !(is_paused || self.cuts.values().flatten().any(cut))
     }
 
     /// The leader that reaches a majority, if no node that it reaches is in a newer term.

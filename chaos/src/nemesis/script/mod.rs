@@ -4,24 +4,47 @@
 //! them stopped by themselves ([`Script::stopped`]) and which submitted operations are over
 //! ([`Script::completed`]). After each report, and at the time of [`Script::next`], it calls
 //! [`Script::act`] and carries out the returned [`Wish`]es. The script is over after its last step, or
-//! after the first step that fails.
+//! after the first step that fails. Its faults are injected, ended and recorded by the [`Nemesis`].
 
 mod cluster;
+mod expectations;
+mod faults;
+mod load;
 
-use crate::faults::{Kind, Link, Order, kill, links, names, partition};
+pub use load::Response;
+
+use super::Nemesis;
+use crate::faults::{NodeSpec, Order};
 use crate::network::Sent;
-use crate::plan::script::{Act, NodeRef, ScriptStep};
+use crate::plan::script::{Act, Condition, NodeRef, ScriptStep, Selection};
 use crate::plan::{Plan, PlannedOperation};
 use chaos_node::{Nanos, NodeId, Observation, Op, Rng};
-use chaos_property::{FaultRecord, ScriptEnd, ScriptFailure};
+use chaos_property::{ScriptEnd, ScriptFailure};
 use cluster::Cluster;
+use faults::Held;
+use load::Load;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+
+/// The topic of the note that marks the beginning of a pattern.
+pub const PATTERN: &str = "pattern";
+
+/// The least time between two checks whether a node listens. It grows to a tenth of the wait.
+const POLL: Nanos = Nanos::from_millis(10);
 
 /// What a world must do for a script.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Wish {
     Order(Order),
+    Note(Observation),
+    /// Call [`Script::listens`] if this node listens on a port.
+    FindListener(NodeId),
+    /// Let an idle client of the plan begin this operation, with at least this pause between its attempts.
+    Assign {
+        client: usize,
+        operation: PlannedOperation,
+        pause: Nanos,
+    },
     /// Let a new client begin this operation, and pass its number to [`Script::completed`].
     Submit {
         number: usize,
@@ -54,12 +77,15 @@ pub struct Script {
     sent: Option<Sent>,
     /// The same at the last `count`.
     counted: Option<Sent>,
-    records: Vec<FaultRecord>,
-    /// What must be taken back, by the index of its record.
-    held: BTreeMap<usize, Hold>,
+    /// Its faults that have not ended, by their index in the nemesis.
+    held: BTreeMap<usize, Held>,
+    /// When it began. The times of the nemesis count from then.
+    origin: Nanos,
+    has_patterns: bool,
+    load: Load,
 }
 
-/// The state of the cluster when a step began.
+/// The state of the cluster when a step began, and what its nodes have done since.
 #[derive(Clone, Debug)]
 struct Start {
     time: Nanos,
@@ -68,15 +94,12 @@ struct Start {
     elections: u64,
     /// The nodes that the step refers to.
     nodes: Vec<NodeId>,
-}
-
-/// Something that a step did to the cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Hold {
-    Killed(NodeId),
-    Isolated(NodeId),
-    /// A change to the whole network.
-    Network,
+    /// Those that began during the step, and succeeded.
+    operations: u32,
+    writes: u32,
+    listening: BTreeSet<NodeId>,
+    /// When to check again who listens.
+    poll: Nanos,
 }
 
 /// The state of a step.
@@ -109,7 +132,9 @@ impl Script {
             acknowledged: BTreeSet::new(),
             sent: None,
             counted: None,
-            records: Vec::new(),
+            origin: Nanos::ZERO,
+            has_patterns: plan.has_patterns(),
+            load: Load::new(plan),
             held: BTreeMap::new(),
         })
     }
@@ -117,16 +142,47 @@ impl Script {
     /// The cluster serves. The first step begins with the next [`Script::act`].
     pub fn begin(&mut self, now: Nanos) {
         self.limit += now;
-        self.next = now;
+        (self.origin, self.next) = (now, now);
     }
 
     pub fn observed(&mut self, node: NodeId, observation: &Observation) {
         self.cluster.observed(node, observation);
     }
 
-    /// A node stopped by itself.
+    /// A node stopped by itself. Nothing restarts it, so patterns would wait for it in vain.
     pub fn stopped(&mut self, node: NodeId) {
         self.cluster.set_up(node, false);
+        if self.has_patterns {
+            self.place = self.steps.len();
+        }
+    }
+
+    /// The nemesis has given these orders by itself, because a fault has ended.
+    pub fn ordered(&mut self, orders: &[Order]) {
+        self.cluster.ordered(orders);
+    }
+
+    pub fn listens(&mut self, node: NodeId) {
+        if let Some(start) = &mut self.start {
+            start.listening.insert(node);
+        }
+    }
+
+    /// An operation of any client has succeeded.
+    pub fn succeeded(&mut self, response: Response) {
+        self.load.succeeded(response);
+        if let Some(start) = &mut self.start
+            && response.began >= start.time
+            && start.nodes.contains(&response.node)
+        {
+            start.operations += 1;
+            start.writes += u32::from(response.has_written);
+        }
+    }
+
+    /// A client is done with a [`Wish::Assign`], and all that followed from it.
+    pub fn released(&mut self, client: usize, is_failed_read: bool, now: Nanos) {
+        self.load.release(client, is_failed_read, now);
     }
 
     /// A submitted operation is over. `ok` if it was acknowledged.
@@ -146,13 +202,8 @@ impl Script {
         self.end.as_ref()
     }
 
-    /// Everything that it did to the cluster.
-    pub fn records(&self) -> &[FaultRecord] {
-        &self.records
-    }
-
     /// Takes as many steps as it can. `sent` is what nodes have sent so far, if the world counts it.
-    pub fn act(&mut self, now: Nanos, sent: Option<Sent>) -> Vec<Wish> {
+    pub fn act(&mut self, now: Nanos, sent: Option<Sent>, nemesis: &mut Nemesis) -> Vec<Wish> {
         self.sent = sent;
         let mut wishes = Vec::new();
         while self.end.is_none() {
@@ -160,14 +211,16 @@ impl Script {
                 self.end = Some(ScriptEnd::Passed);
                 break;
             };
-            let start = match self.start.take() {
+            let mut start = match self.start.take() {
                 Some(start) => start,
-                None => self.enter(&step.act, now, &mut wishes),
+                None => self.enter(&step.act, now, nemesis, &mut wishes),
             };
             match self.judge(&step.act, &start, now) {
                 Progress::Done => self.leave(&step.act),
                 Progress::Waiting(until) if now < self.limit => {
-                    self.next = until.min(self.limit);
+                    let due = self.load.dispatch(now, &mut wishes);
+                    let poll = self.poll(&step.act, &mut start, now, &mut wishes);
+                    self.next = due.into_iter().chain(poll).fold(until.min(self.limit), Nanos::min);
                     self.start = Some(start);
                     break;
                 }
@@ -184,9 +237,22 @@ impl Script {
         wishes
     }
 
-    /// Takes back everything that it did to the cluster.
-    pub fn heal(&mut self, now: Nanos) -> Vec<Order> {
-        self.release(|_| true, now)
+    /// Checks who listens, if the step awaits that. Returns when to do so again.
+    fn poll(
+        &self,
+        act: &Act,
+        start: &mut Start,
+        now: Nanos,
+        wishes: &mut Vec<Wish>,
+    ) -> Option<Nanos> {
+        let Act::Await { condition: Condition::Listening, .. } = act else { return None };
+        if now >= start.poll {
+            let is_awaited =
+                |node: &NodeId| self.cluster.is_up(*node) && !start.listening.contains(node);
+            wishes.extend(start.nodes.iter().copied().filter(is_awaited).map(Wish::FindListener));
+            start.poll = now + POLL.max((now - start.time) / 10);
+        }
+        Some(start.poll)
     }
 
     fn fail(&mut self, line: u64, start: &Start, (expected, seen): (String, String), time: Nanos) {
@@ -196,9 +262,17 @@ impl Script {
     }
 
     /// Begins a step: resolves its nodes and does what it says.
-    fn enter(&mut self, act: &Act, now: Nanos, wishes: &mut Vec<Wish>) -> Start {
-        let nodes: BTreeSet<NodeId> =
-            act.nodes().iter().flat_map(|node| self.resolve(node)).collect();
+    fn enter(
+        &mut self,
+        act: &Act,
+        now: Nanos,
+        nemesis: &mut Nemesis,
+        wishes: &mut Vec<Wish>,
+    ) -> Start {
+        let nodes = match act.selection() {
+            Some(selection) => self.select(selection),
+            None => act.nodes().iter().flat_map(|node| self.resolve(node)).collect(),
+        };
         let nodes: Vec<NodeId> = nodes.into_iter().collect();
         let start = Start {
             time: now,
@@ -206,16 +280,36 @@ impl Script {
             term: self.cluster.term(),
             elections: self.cluster.elections,
             nodes: nodes.clone(),
+            operations: 0,
+            writes: 0,
+            listening: BTreeSet::new(),
+            poll: now,
         };
         if let Some(name) = act.name().filter(|_| !matches!(act, Act::AwaitLeader { .. })) {
             self.names.insert(name.to_owned(), nodes.clone());
         }
-        if let Act::Submit { operations, to } = act {
-            // Without a matching node the clients ask any node.
-            let only = to.as_ref().and(nodes.first().copied());
-            self.submit(operations, only, wishes);
-        } else {
-            wishes.extend(self.perform(act, &nodes, now).into_iter().map(Wish::Order));
+        match act {
+            Act::Submit { operations, to } => {
+                // Without a matching node the clients ask any node.
+                let only = to.as_ref().and(nodes.first().copied());
+                self.submit(operations, only, wishes);
+            }
+            Act::Load { operations, retry, .. } => {
+                self.load.replace(operations, nodes, *retry, now)
+            }
+            Act::Pattern { name } => {
+                wishes.push(Wish::Note(Observation::Note {
+                    topic: PATTERN.to_owned(),
+                    text: name.clone(),
+                }));
+            }
+            Act::Drill { victims } => nemesis.drill.replace(victims),
+            Act::Count => self.counted = self.sent,
+            _ => {
+                let orders = self.perform(act, &nodes, now - self.origin, nemesis);
+                self.cluster.ordered(&orders);
+                wishes.extend(orders.into_iter().map(Wish::Order));
+            }
         }
         start
     }
@@ -225,6 +319,38 @@ impl Script {
         if let Act::AwaitLeader { name: Some(name), .. } = act {
             self.names.insert(name.clone(), self.cluster.leader().into_iter().collect());
         }
+    }
+
+    /// The node that says that it leads, or else the one that clients would take for the leader.
+    fn presumed_leader(&self) -> Option<NodeId> {
+        self.cluster.elected().filter(|node| self.cluster.leads(*node)).or(self.load.last_writer())
+    }
+
+    fn select(&mut self, Selection { nodes, not }: &Selection) -> BTreeSet<NodeId> {
+        let mut candidates = self.nodes.clone();
+        let excluded = self.choose(not, &candidates);
+        candidates.retain(|node| !excluded.contains(node));
+        if nodes.is_empty() {
+            candidates.into_iter().collect()
+        } else {
+            self.choose(nodes, &candidates)
+        }
+    }
+
+    fn choose(&mut self, references: &[NodeRef], candidates: &[NodeId]) -> BTreeSet<NodeId> {
+        let leader = self.presumed_leader().filter(|node| candidates.contains(node));
+        let mut followers = candidates.to_vec();
+        followers.retain(|node| Some(*node) != leader);
+        let resolve = |reference: &NodeRef| match reference {
+            NodeRef::Spec(NodeSpec::Leader) if leader.is_none() => {
+                NodeSpec::One.choose(candidates, None, &mut self.rng)
+            }
+            NodeRef::Spec(spec) => spec.choose(candidates, leader, &mut self.rng),
+            NodeRef::Follower => NodeSpec::One.choose(&followers, None, &mut self.rng),
+            NodeRef::Followers => followers.clone(),
+            NodeRef::Down | NodeRef::Named(_) => self.resolve(reference),
+        };
+        references.iter().flat_map(resolve).filter(|node| candidates.contains(node)).collect()
     }
 
     fn resolve(&mut self, node: &NodeRef) -> Vec<NodeId> {
@@ -254,221 +380,6 @@ impl Script {
                 operation: PlannedOperation { at, op, first: only, stays, once: false },
             }
         }));
-    }
-
-    /// Does to the cluster what a step says.
-    fn perform(&mut self, act: &Act, nodes: &[NodeId], now: Nanos) -> Vec<Order> {
-        match act {
-            Act::Cut { .. } => nodes.iter().flat_map(|node| self.isolate(*node, now)).collect(),
-            Act::Split { .. } => {
-                let what = format!("split off {}", names(nodes));
-                let fault = self.record(partition::KIND, what, nodes.to_vec(), now, Hold::Network);
-                self.cut(fault, |link| nodes.contains(&link.from) != nodes.contains(&link.to))
-            }
-            Act::Reconnect { .. } => {
-                let isolated = |hold| matches!(hold, Hold::Isolated(node) if nodes.contains(&node));
-                self.release(isolated, now)
-            }
-            Act::Heal => self.release(|hold| !matches!(hold, Hold::Killed(_)), now),
-            Act::Kill { .. } => nodes.iter().filter_map(|node| self.kill(*node, now)).collect(),
-            Act::Start { .. } => self.restart(nodes, now),
-            Act::KeepMajority if self.cluster.up() < self.cluster.majority() => {
-                let one = self.rng.pick(&self.cluster.down()).copied();
-                self.restart(one.as_slice(), now)
-            }
-            Act::Links { params } => {
-                let (params, what) = (*params, format!("all links: {params}"));
-                let fault = self.record(links::KIND, what, self.nodes.clone(), now, Hold::Network);
-                let degrade = |Link { from, to }| Order::Degrade { fault, from, to, params };
-                Link::between(&self.nodes).into_iter().map(degrade).collect()
-            }
-            Act::Count => {
-                self.counted = self.sent;
-                Vec::new()
-            }
-            _ => Vec::new(),
-        }
-    }
-
-    fn isolate(&mut self, node: NodeId, now: Nanos) -> Vec<Order> {
-        let (what, hold) = (format!("cut off {node}"), Hold::Isolated(node));
-        let fault = self.record(partition::KIND, what, vec![node], now, hold);
-        self.cut(fault, |link| link.touches(node))
-    }
-
-    fn cut(&mut self, fault: usize, which: impl Fn(&Link) -> bool) -> Vec<Order> {
-        let links: Vec<Link> = Link::between(&self.nodes).into_iter().filter(which).collect();
-        let orders =
-            links.iter().map(|&Link { from, to }| Order::Cut { fault, from, to }).collect();
-        self.cluster.cut(fault, links);
-        orders
-    }
-
-    fn kill(&mut self, node: NodeId, now: Nanos) -> Option<Order> {
-        self.cluster.is_up(node).then(|| {
-            self.cluster.set_up(node, false);
-            self.record(kill::KIND, format!("kill {node}"), vec![node], now, Hold::Killed(node));
-            Order::Kill(node)
-        })
-    }
-
-    fn restart(&mut self, nodes: &[NodeId], now: Nanos) -> Vec<Order> {
-        self.release(|hold| matches!(hold, Hold::Killed(node) if nodes.contains(&node)), now)
-    }
-
-    fn record(
-        &mut self,
-        kind: Kind,
-        what: String,
-        victims: Vec<NodeId>,
-        now: Nanos,
-        hold: Hold,
-    ) -> usize {
-        let index = self.records.len();
-        self.held.insert(index, hold);
-        self.records.push(FaultRecord {
-            index,
-            kind: kind.name.to_owned(),
-            what,
-            victims,
-            sides: Vec::new(),
-            cut: Vec::new(),
-            attempted: now,
-            applied: Some(now),
-            ended: None,
-            effect: None,
-        });
-        index
-    }
-
-    /// Takes back some of what it did.
-    fn release(&mut self, which: impl Fn(Hold) -> bool, now: Nanos) -> Vec<Order> {
-        let mut orders = Vec::new();
-        for (fault, hold) in std::mem::take(&mut self.held) {
-            if !which(hold) {
-                self.held.insert(fault, hold);
-                continue;
-            }
-            self.records[fault].ended = Some(now);
-            orders.push(match hold {
-                Hold::Killed(node) => {
-                    self.cluster.set_up(node, true);
-                    Order::Start(node)
-                }
-                Hold::Isolated(_) | Hold::Network => {
-                    self.cluster.lift(fault);
-                    Order::Lift { fault }
-                }
-            });
-        }
-        orders
-    }
-}
-
-/// Checks what steps expect.
-impl Script {
-    fn judge(&self, act: &Act, start: &Start, now: Nanos) -> Progress {
-        let cluster = &self.cluster;
-        // Something that must become true within a time.
-        let within = |limit: &Nanos, holds: bool| match holds {
-            true => Progress::Done,
-            false if now < start.time + *limit => Progress::Waiting(start.time + *limit),
-            false => Progress::Failed,
-        };
-        // Something that must stay true for a time.
-        let during = |time: &Nanos, holds: bool| match holds {
-            false => Progress::Failed,
-            true if now < start.time + *time => Progress::Waiting(start.time + *time),
-            true => Progress::Done,
-        };
-        let at_most = |most: &u64, found: Option<u64>| match found {
-            None => Progress::Unseen("the nodes do not report how many messages they send"),
-            Some(found) if found > *most => Progress::Failed,
-            Some(_) => Progress::Done,
-        };
-        match act {
-            Act::AwaitLeader { within: limit, .. } => {
-                let expected = |leader: NodeId| !start.nodes.contains(&leader);
-                within(limit, cluster.leader().is_some_and(expected))
-            }
-            Act::NoLeader { during: time } => during(time, cluster.elections == start.elections),
-            Act::SameTerm { during: time } => during(time, cluster.term() == start.term),
-            Act::StepsDown { within: limit, .. } => {
-                within(limit, !start.nodes.iter().any(|node| cluster.leads(*node)))
-            }
-            Act::Committed { within: limit } => within(limit, self.done() == self.batch.len()),
-            Act::NoCommit { during: time } => during(time, cluster.committed() == start.committed),
-            Act::Agree { within: limit } => within(limit, cluster.behind().is_empty()),
-            Act::Wait { time } => during(time, true),
-            Act::Messages { most } => at_most(most, self.since_count(|sent| sent.messages)),
-            Act::Bytes { most } => at_most(most, self.since_count(|sent| sent.bytes)),
-            Act::Log { most } => {
-                at_most(most, Some(cluster.longest_log().map_or(0, |(length, _)| length)))
-            }
-            _ => Progress::Done,
-        }
-    }
-
-    /// The expectation of a failed step, and the observation instead.
-    fn explain(&self, act: &Act, start: &Start) -> (String, String) {
-        let cluster = &self.cluster;
-        let sent = |most: &u64, what: &str, found: Option<u64>| {
-            (format!("at most {most} {what} between nodes"), found.unwrap_or(0).to_string())
-        };
-        match act {
-            Act::AwaitLeader { within, .. } => {
-                let other = match start.nodes.is_empty() {
-                    true => String::new(),
-                    false => format!(" other than {}", names(&start.nodes)),
-                };
-                (format!("a leader of a majority{other} within {within}"), cluster.describe())
-            }
-            Act::NoLeader { during } => (format!("no new leader for {during}"), cluster.describe()),
-            Act::SameTerm { during } => {
-                let expected = format!("no term above {} for {during}", start.term);
-                (expected, format!("term {}", cluster.term()))
-            }
-            Act::StepsDown { within, .. } => {
-                let expected = format!("{} to stop leading within {within}", names(&start.nodes));
-                (expected, cluster.describe())
-            }
-            Act::Committed { within } => {
-                let expected =
-                    format!("{} acknowledged operations within {within}", self.batch.len());
-                (expected, self.done().to_string())
-            }
-            Act::NoCommit { during } => {
-                let expected = format!("no commit above {} for {during}", start.committed);
-                (expected, format!("entry {} committed", cluster.committed()))
-            }
-            Act::Agree { within } => {
-                let at = |node: &NodeId| format!("{node} at {}", cluster.applied(*node));
-                let seen = cluster.behind().iter().map(at).collect::<Vec<_>>().join(", ");
-                let index = cluster.committed();
-                (format!("all nodes to apply entry {index} within {within}"), seen)
-            }
-            Act::Messages { most } => {
-                sent(most, "messages", self.since_count(|sent| sent.messages))
-            }
-            Act::Bytes { most } => sent(most, "bytes", self.since_count(|sent| sent.bytes)),
-            Act::Log { most } => {
-                let longest =
-                    cluster.longest_log().map(|(length, node)| format!("{length} in {node}"));
-                (format!("at most {most} entries in each log"), longest.unwrap_or_default())
-            }
-            _ => unreachable!("steps that only do something cannot fail"),
-        }
-    }
-
-    /// How many operations of the last `submit` are acknowledged.
-    fn done(&self) -> usize {
-        self.batch.clone().filter(|number| self.acknowledged.contains(number)).count()
-    }
-
-    /// How many messages or bytes were sent since the last `count`.
-    fn since_count(&self, of: impl Fn(&Sent) -> u64) -> Option<u64> {
-        let (now, then) = self.sent.as_ref().zip(self.counted.as_ref())?;
-        Some(of(now).saturating_sub(of(then)))
     }
 }
 

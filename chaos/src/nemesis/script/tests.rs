@@ -1,5 +1,6 @@
-use super::{Script, Wish};
-use crate::faults::Order;
+use super::{Response, Script, Wish};
+use crate::faults::{Order, no_limits};
+use crate::nemesis::Nemesis;
 use crate::network::Sent;
 use crate::targets::Targets;
 use crate::workload::{draw, load};
@@ -8,35 +9,45 @@ use chaos_property::ScriptEnd;
 
 const MS: fn(u64) -> Nanos = Nanos::from_millis;
 
-fn script(steps: &str) -> Script {
+/// A script with its nemesis.
+struct Played(Script, Nemesis);
+
+impl Played {
+    fn act(&mut self, now: Nanos, sent: Option<Sent>) -> Vec<Wish> {
+        self.0.act(now, sent, &mut self.1)
+    }
+}
+
+fn script(steps: &str) -> Played {
     let text = format!("target: raft\nnodes: 3\nsteps:\n{steps}");
     let workload = load("w.yaml", &text, &Targets::own()).expect("the test's workload is right");
-    let mut script = Script::new(&draw::plan(&workload, 1)).expect("there is a script");
+    let plan = draw::plan(&workload, 1);
+    let mut script = Script::new(&plan).expect("there is a script");
     script.begin(Nanos::ZERO);
-    script
+    Played(script, Nemesis::new(&plan, no_limits))
 }
 
-fn role(script: &mut Script, node: u16, role: Role, term: u64) {
-    script.observed(NodeId(node), &Observation::Role { role, term });
+fn role(script: &mut Played, node: u16, role: Role, term: u64) {
+    script.0.observed(NodeId(node), &Observation::Role { role, term });
 }
 
-fn applied(script: &mut Script, node: u16, index: u64) {
+fn applied(script: &mut Played, node: u16, index: u64) {
     let digest = Digest::EMPTY;
-    script.observed(NodeId(node), &Observation::Applied { index, term: 1, digest });
+    script.0.observed(NodeId(node), &Observation::Applied { index, term: 1, digest });
 }
 
 fn orders(wishes: &[Wish]) -> Vec<&Order> {
     fn order(wish: &Wish) -> Option<&Order> {
         match wish {
             Wish::Order(order) => Some(order),
-            Wish::Submit { .. } => None,
+            _ => None,
         }
     }
     wishes.iter().filter_map(order).collect()
 }
 
-fn failure(script: &Script) -> (usize, u64, &str, &str) {
-    match script.end() {
+fn failure(script: &Played) -> (usize, u64, &str, &str) {
+    match script.0.end() {
         Some(ScriptEnd::Failed(failure)) => {
             (failure.step, failure.line, &failure.expected, &failure.seen)
         }
@@ -50,16 +61,16 @@ fn a_leader_gets_a_name_and_is_cut_off() {
         "  - await-leader: { within: 1s, as: first }\n  - cut: { nodes: [first] }\n  - await-leader: { within: 1s, not: [first] }\n",
     );
     assert!(script.act(MS(0), None).is_empty());
-    assert_eq!(script.next(), MS(1000));
+    assert_eq!(script.0.next(), MS(1000));
     role(&mut script, 2, Role::Leader, 1);
     let wishes = script.act(MS(100), None);
     assert_eq!(orders(&wishes).len(), 4, "both ways, to two others");
-    assert!(script.end().is_none() && script.next() == MS(1100), "a leader without a majority");
+    assert!(script.0.end().is_none() && script.0.next() == MS(1100), "a leader without a majority");
     role(&mut script, 3, Role::Leader, 2);
     script.act(MS(300), None);
-    assert_eq!(script.end(), Some(&ScriptEnd::Passed));
-    assert_eq!(script.records().len(), 1);
-    assert_eq!(script.heal(MS(300)), [Order::Lift { fault: 0 }]);
+    assert_eq!(script.0.end(), Some(&ScriptEnd::Passed));
+    assert_eq!(script.1.records().len(), 1);
+    assert_eq!(script.1.heal(MS(300)), [Order::Lift { fault: 0 }]);
 }
 
 #[test]
@@ -90,7 +101,7 @@ fn a_forbidden_event_fails_the_step_at_once() {
     commits.act(MS(0), None);
     applied(&mut commits, 2, 4);
     commits.act(MS(10), None);
-    assert!(commits.end().is_none(), "another one learns what was committed before");
+    assert!(commits.0.end().is_none(), "another one learns what was committed before");
     applied(&mut commits, 2, 5);
     commits.act(MS(20), None);
     assert_eq!(failure(&commits).3, "entry 5 committed");
@@ -103,11 +114,11 @@ fn operations_must_be_acknowledged_in_time() {
     assert_eq!(wishes.len(), 2);
     let pinned = |wish: &Wish| match wish {
         Wish::Submit { operation, .. } => operation.stays && operation.first == Some(NodeId(2)),
-        Wish::Order(_) => false,
+        _ => false,
     };
     assert!(wishes.iter().all(pinned));
-    script.completed(0, true);
-    script.completed(1, false);
+    script.0.completed(0, true);
+    script.0.completed(1, false);
     script.act(MS(1000), None);
     assert_eq!(failure(&script).3, "1");
 }
@@ -124,10 +135,10 @@ fn nodes_agree_when_they_have_applied_every_committed_entry() {
         orders(&script.act(MS(0), None)),
         [&Order::Kill(NodeId(3)), &Order::Start(NodeId(3))]
     );
-    assert!(script.end().is_none(), "what it had applied before it died does not count");
+    assert!(script.0.end().is_none(), "what it had applied before it died does not count");
     applied(&mut script, 3, 2);
     script.act(MS(10), None);
-    assert_eq!(script.end(), Some(&ScriptEnd::Passed));
+    assert_eq!(script.0.end(), Some(&ScriptEnd::Passed));
 }
 
 #[test]
@@ -141,18 +152,18 @@ fn messages_are_counted_if_the_world_reports_them() {
     let mut few = script(steps);
     few.act(MS(0), sent(5));
     few.act(MS(1000), sent(15));
-    assert_eq!(few.end(), Some(&ScriptEnd::Passed));
+    assert_eq!(few.0.end(), Some(&ScriptEnd::Passed));
     let mut dark = script(steps);
     dark.act(MS(0), None);
     dark.act(MS(1000), None);
-    assert!(matches!(dark.end(), Some(ScriptEnd::Unseen(_))));
+    assert!(matches!(dark.0.end(), Some(ScriptEnd::Unseen(_))));
 }
 
 #[test]
 fn a_script_that_takes_too_long_fails() {
     let mut script = script("  - wait: 3m\n");
     script.act(MS(0), None);
-    assert_eq!(script.next(), Nanos::from_secs(120));
+    assert_eq!(script.0.next(), Nanos::from_secs(120));
     script.act(Nanos::from_secs(120), None);
     assert_eq!(failure(&script).2, "the script to be over by now");
 }
@@ -170,6 +181,66 @@ fn mistakes_have_their_place() {
     assert_eq!(mistake("cut: { nodes: [n1], as: leader }"), (Some((4, 29)), taken));
     let missing = "no node `n9`: the cluster has 3 nodes".to_owned();
     assert_eq!(mistake("kill: { nodes: [n9] }"), (Some((4, 21)), missing));
+    for (step, message) in [
+        ("end: old", "no earlier step injects a fault with `as: old`"),
+        ("inject: { fault: { pause: { every: 1s } } }", "remove `every`"),
+        ("inject: { fault: { links: {} }, nodes: [n1] }", "cannot be aimed"),
+        ("await: { for: writes, within: 1s }", "add `clients: 3`"),
+        ("await: { for: leader, count: 2, within: 1s }", "have a `count`"),
+    ] {
+        let (place, found) = mistake(step);
+        assert!(place.is_some_and(|it| it.0 == 4) && found.contains(message), "{step}: {found}");
+    }
     let many = "expected 1 to 1000 operations, found 0".to_owned();
     assert_eq!(mistake("submit: { count: 0 }"), (Some((4, 22)), many));
+}
+
+const FAILOVER: &str = "  - inject: { fault: { pause: {} }, nodes: [leader], as: old }
+  - await: { for: leader, not: [old], within: 1s }
+  - end: old
+clients: 1";
+
+fn wrote(script: &mut Played, node: u16, began: Nanos) {
+    script.0.succeeded(Response { began, node: NodeId(node), has_written: true });
+}
+
+#[test]
+fn a_fault_lasts_until_another_node_reports_that_it_leads() {
+    let mut script = script(FAILOVER);
+    role(&mut script, 2, Role::Leader, 1);
+    assert_eq!(orders(&script.act(MS(0), None)), [&Order::Pause(NodeId(2))]);
+    wrote(&mut script, 1, MS(5));
+    assert_eq!(script.act(MS(10), None), [], "a standby may serve before it leads");
+    role(&mut script, 3, Role::Leader, 1);
+    assert_eq!(orders(&script.act(MS(700), None)), [&Order::Resume(NodeId(2))]);
+}
+
+#[test]
+fn without_reports_a_new_write_at_another_node_is_the_failover() {
+    let mut script = script(FAILOVER);
+    wrote(&mut script, 3, MS(0));
+    assert_eq!(orders(&script.act(MS(10), None)), [&Order::Pause(NodeId(3))]);
+    wrote(&mut script, 1, MS(9));
+    wrote(&mut script, 3, MS(11));
+    assert_eq!(script.act(MS(20), None), []);
+    wrote(&mut script, 1, MS(21));
+    assert_eq!(orders(&script.act(MS(30), None)), [&Order::Resume(NodeId(3))]);
+}
+
+#[test]
+fn a_wait_that_runs_out_fails_unless_it_is_optional() {
+    let step = |keys| format!("  - await: {{ for: listening, not: [n1], within: 1s{keys} }}\n");
+    let mut script = script(&(step(", optional: true") + &step("")));
+    assert_eq!(script.act(MS(0), None), [2, 3].map(NodeId).map(Wish::FindListener));
+    script.act(MS(1000), None);
+    script.0.listens(NodeId(2));
+    script.act(MS(2000), None);
+    assert_eq!(failure(&script), (2, 5, "n2 n3 to listen within 1s", "no open port at n3"));
+}
+
+#[test]
+fn a_fault_with_a_length_ends_by_itself() {
+    let mut script = script("  - inject: { fault: { power-cut: { victims: [n1], lasts: 70ms } } }");
+    assert_eq!(orders(&script.act(MS(5), None)), [&Order::CutPower { fault: 0, node: NodeId(1) }]);
+    assert_eq!(script.1.next(), Some(MS(75)));
 }

@@ -39,7 +39,15 @@ impl Run<'_> {
             // Simulated nodes know no connections.
             Command::Disconnect { .. } => {}
             Command::Inject(order) => self.obey(order),
-            Command::Note(..) | Command::GiveUp(_) => {
+            Command::FindListener(node) => {
+                if self.machine(node).is_up()
+                    && let Some(driver) = &mut self.driver
+                {
+                    driver.on(self.now, crate::driver::Event::Listening(node));
+                }
+            }
+            Command::Note(node, note) => self.note(node, note),
+            Command::GiveUp(_) => {
                 unreachable!("a simulated run has no baseline")
             }
             Command::Completed { session, kind, note, .. } => {

@@ -71,6 +71,10 @@ pub async fn run<'p>(
         cluster.nodes.find_name_servers();
     }
     announce(cluster, &plan.faults, 0);
+    // A step comes with its index only later, but fsyncs are intercepted from the start.
+    if let Some(fault) = plan.all_faults().position(|it| it.trouble().is_some_and(affects_syncs)) {
+        cluster.nodes.iter().for_each(|node| node.disk.expect(fault));
+    }
     let transports = connect(cluster, plan, served).await?;
     let launcher = cluster.context.launcher.clone();
     let habits = launcher.software().habits();
@@ -294,8 +298,12 @@ impl Run<'_, '_> {
     /// Passes an event to the driver, unless it comes too late, and executes all commands.
     fn pass(&mut self, event: Event<'_>) -> Result<(), String> {
         let now = self.cluster.now();
+        let known = self.driver.faults().len();
         if !self.driver.is_over(now) {
             self.driver.on(now, event);
+        }
+        if self.driver.faults().len() > known {
+            announce(self.cluster, self.driver.faults(), known);
         }
         while let Some(command) = self.driver.command() {
             let (at, news) = match command {
@@ -333,6 +341,12 @@ impl Run<'_, '_> {
                 }
                 Command::Inject(order) => {
                     self.cluster.inject(self.driver.faults(), order, now)?;
+                    continue;
+                }
+                Command::FindListener(node) => {
+                    if template::listens(&self.cluster.nodes[node]) {
+                        self.driver.on(now, Event::Listening(node));
+                    }
                     continue;
                 }
                 Command::GiveUp(reason) => return Err(reason),

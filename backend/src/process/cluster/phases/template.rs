@@ -69,8 +69,11 @@ pub(super) fn exited_early(cluster: &mut Cluster) -> Option<String> {
 
 /// The number of nodes that listen on a port.
 pub(super) fn listening(cluster: &Cluster) -> usize {
-    let listens = |node: &&Node| node.leaders().iter().any(|pid| !listeners(*pid).is_empty());
-    cluster.nodes.iter().filter(listens).count()
+    cluster.nodes.iter().filter(|node| listens(node)).count()
+}
+
+pub(super) fn listens(node: &Node) -> bool {
+    node.leaders().iter().any(|pid| !listeners(*pid).is_empty())
 }
 
 /// Waits until so many nodes listen again, or the time is over.

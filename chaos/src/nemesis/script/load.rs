@@ -1,0 +1,115 @@
+//! The load of a pattern: a queue of operations, of which the next idle client takes the first.
+//!
+//! No operation has a fixed time, so a slow or absent system builds up no backlog.
+
+use super::Wish;
+use crate::plan::{Plan, PlannedOperation};
+use chaos_node::{Nanos, NodeId};
+use std::collections::{BTreeMap, VecDeque};
+
+/// Retries pause for this fraction of the time since the load began.
+const BACKOFF: u64 = 8;
+
+/// An operation that has succeeded.
+#[derive(Clone, Copy, Debug)]
+pub struct Response {
+    pub began: Nanos,
+    pub node: NodeId,
+    pub has_written: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Load {
+    serving: u16,
+    queue: VecDeque<PlannedOperation>,
+    /// The nodes that its operations go to first. Never empty while there are any.
+    nodes: Vec<NodeId>,
+    retry: bool,
+    began: Nanos,
+    /// When the last operation was started.
+    started: Nanos,
+    idle: VecDeque<usize>,
+    /// The operations of this load that are under way, by client.
+    pending: BTreeMap<usize, PlannedOperation>,
+    last_writer: Option<NodeId>,
+}
+
+impl Load {
+    pub(super) fn new(plan: &Plan) -> Load {
+        let is_free = |client: &usize| plan.clients[*client].operations.is_empty();
+        let idle = (0..plan.clients.len()).filter(is_free).collect();
+        Load { serving: plan.serving(), idle, ..Load::default() }
+    }
+
+    pub(super) fn replace(
+        &mut self,
+        operations: &[PlannedOperation],
+        mut nodes: Vec<NodeId>,
+        retry: bool,
+        now: Nanos,
+    ) {
+        nodes.retain(|node| node.0 <= self.serving);
+        if nodes.is_empty() {
+            nodes.extend((1..=self.serving).map(NodeId));
+        }
+        self.queue = operations.iter().cloned().collect();
+        self.pending.clear();
+        (self.nodes, self.retry, self.began, self.started) = (nodes, retry, now, now);
+    }
+
+    pub(super) fn is_over(&self) -> bool {
+        self.queue.is_empty() && self.pending.is_empty()
+    }
+
+    /// The node that acknowledged the last write.
+    pub(super) fn last_writer(&self) -> Option<NodeId> {
+        self.last_writer
+    }
+
+    pub(super) fn succeeded(&mut self, response: Response) {
+        if response.has_written {
+            self.last_writer = Some(response.node);
+        }
+    }
+
+    pub(super) fn release(&mut self, client: usize, is_failed_read: bool, now: Nanos) {
+        self.idle.push_back(client);
+        if let Some(read) = self.pending.remove(&client)
+            && is_failed_read
+            && self.retry
+        {
+            // The chosen nodes may refuse all reads, as followers do.
+            self.nodes = (1..=self.serving).map(NodeId).collect();
+            self.queue.push_back(PlannedOperation { at: self.pause(now), first: None, ..read });
+        }
+    }
+
+    /// Starts the operations that are due. Returns when the next one is, unless it waits for a client.
+    pub(super) fn dispatch(&mut self, now: Nanos, wishes: &mut Vec<Wish>) -> Option<Nanos> {
+        loop {
+            let due = self.started + self.queue.front()?.at;
+            if due > now {
+                return Some(due);
+            }
+            let (client, next) = (self.idle.pop_front()?, self.queue.pop_front()?);
+            let operation =
+                PlannedOperation { at: Nanos::ZERO, first: self.route(next.first), ..next };
+            self.started = now;
+            self.pending.insert(client, operation.clone());
+            wishes.push(Wish::Assign { client, operation, pause: self.pause(now) });
+        }
+    }
+
+    fn pause(&self, now: Nanos) -> Nanos {
+        (now - self.began) / BACKOFF
+    }
+
+    /// None leaves the choice to the client's session.
+    fn route(&self, wanted: Option<NodeId>) -> Option<NodeId> {
+        if wanted.is_none() && self.nodes.len() == usize::from(self.serving) {
+            return None;
+        }
+        let preferred = wanted.or(self.last_writer).filter(|node| self.nodes.contains(node));
+        Some(preferred.unwrap_or(self.nodes[self.queue.len() % self.nodes.len()]))
+    }
+}

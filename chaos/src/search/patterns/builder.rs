@@ -1,0 +1,310 @@
+//! The steps of which patterns consist.
+
+use super::faults::Faults;
+use crate::faults::{Fault, NodeSpec};
+use crate::plan::script::{Act, Condition, NodeRef, ScriptStep, Selection};
+use crate::plan::{Plan, PlannedOperation, Property};
+use crate::workload::operations::Generator;
+use crate::workload::{Mix, Workload, draw, ladder, longest_timeout};
+use crate::world::WorldKind;
+use chaos_node::{Nanos, NodeId, Operation, Rng, Value};
+use std::collections::BTreeSet;
+
+/// How long a pattern waits for a reaction, unless the system has longer timeouts.
+const REACTION: Nanos = Nanos::from_secs(30);
+/// The same in real time, for a server that does not report leaders, and so may have no failover at all.
+const BRIEF_REACTION: Nanos = Nanos::from_secs(9);
+/// A run ends after so many times that wait.
+const REACTIONS: u64 = 4;
+/// The least time between two probes. It grows to a sixth of the wait.
+const PROBE: Nanos = Nanos::from_millis(30);
+/// The name of a fault that lasts through a pattern.
+const MILD: &str = "mild";
+
+pub(super) const LEADER: NodeRef = NodeRef::Spec(NodeSpec::Leader);
+pub(super) const ONE: NodeRef = NodeRef::Spec(NodeSpec::One);
+
+pub(super) fn all() -> Selection {
+    Selection::default()
+}
+
+pub(super) fn only(name: &str) -> Selection {
+    Selection { nodes: vec![NodeRef::Named(name.to_owned())], not: Vec::new() }
+}
+
+pub(super) fn except<T: ToString>(names: &[T]) -> Selection {
+    Selection {
+        nodes: Vec::new(),
+        not: names.iter().map(|it| NodeRef::Named(it.to_string())).collect(),
+    }
+}
+
+pub(super) struct Builder<'a> {
+    pub(super) workload: &'a Workload,
+    pub(super) faults: Faults,
+    pub(super) rng: Rng,
+    /// Whether the next pattern begins at once, before the system has recovered.
+    pub(super) is_hurried: bool,
+    generator: Generator<'a>,
+    /// All operations if none only reads, as with transactions.
+    reads: Mix,
+    writes: Mix,
+    /// The mean time between two operations of this pattern.
+    every: Nanos,
+    reaction: Nanos,
+    /// The keys that may have been written since they were read back.
+    unread: BTreeSet<Value>,
+    has_mild_fault: bool,
+    steps: Vec<ScriptStep>,
+}
+
+impl<'a> Builder<'a> {
+    /// None if clients never write, so that they see no reaction.
+    pub(super) fn new(
+        workload: &'a Workload,
+        world: WorldKind,
+        faults: Faults,
+        seed: u64,
+    ) -> Option<Builder<'a>> {
+        let mix = |wanted: &dyn Fn(&Operation) -> bool| {
+            let mut mix = workload.operations.clone();
+            mix.retain(|(operation, weight)| *weight > 0 && wanted(operation));
+            (!mix.is_empty()).then_some(mix)
+        };
+        let has_leaders = workload.target.server.as_ref().is_none_or(|it| it.leader.is_some());
+        let least = if has_leaders || world.is_deterministic() { REACTION } else { BRIEF_REACTION };
+        Some(Builder {
+            workload,
+            faults,
+            rng: Rng::stream(seed, "pattern steps"),
+            is_hurried: false,
+            generator: Generator::new(workload),
+            reads: mix(&|it| it.reads && it.modelled).or_else(|| mix(&|_| true))?,
+            writes: mix(&|it| Some(it.f) == workload.profile.write)
+                .or_else(|| mix(&|it| !it.reads))?,
+            every: workload.every,
+            reaction: least.max(longest_timeout(workload).unwrap_or_default() * 3),
+            unread: BTreeSet::new(),
+            has_mild_fault: false,
+            steps: Vec::new(),
+        })
+    }
+
+    /// Begins the pattern with this index, and waits until operations are under way.
+    pub(super) fn begin(&mut self, name: &str, index: u64, patterns: u64) {
+        self.end_mild_fault();
+        self.push(Act::Pattern { name: name.to_owned() });
+        self.generator.advance(Nanos(index), Nanos(patterns));
+        // Then only the responses limit the rate.
+        let is_saturated = self.workload.has_default_rate && self.one_in(3);
+        self.every = if is_saturated { Nanos::ZERO } else { self.workload.every };
+        if std::mem::take(&mut self.is_hurried) {
+            return;
+        }
+        if index > 0 {
+            self.await_service(&all());
+        }
+        if self.one_in(3)
+            && let Some(fault) = self.rng.pick(&self.faults.mild).cloned()
+        {
+            self.inject(&fault, None, MILD);
+            self.has_mild_fault = true;
+        }
+        let (operations, count) = (self.mixed(24), self.rng.within(6..=14) as u32);
+        self.load(operations, all());
+        self.await_at_most(Condition::Operations(count), all(), self.reaction);
+    }
+
+    fn end_mild_fault(&mut self) {
+        if std::mem::take(&mut self.has_mild_fault) {
+            self.end(MILD);
+        }
+    }
+
+    pub(super) fn finish(mut self, seed: u64) -> Plan {
+        self.end_mild_fault();
+        let waits = self.steps.iter().filter_map(|step| match step.act {
+            Act::Wait { time } => Some(time),
+            _ => None,
+        });
+        let limit = self.reaction * REACTIONS + waits.sum::<Nanos>();
+        let has_drill = self.steps.iter().any(|step| matches!(step.act, Act::Drill { .. }));
+        let mut plan = draw::with_script(self.workload, seed, self.steps, limit);
+        // A drill leaves nodes dead.
+        plan.checks.retain(|check| !has_drill || *check != Property::HEALTH);
+        plan
+    }
+
+    pub(super) fn push(&mut self, act: Act) {
+        self.steps.push(ScriptStep { line: 0, act });
+    }
+
+    pub(super) fn one_in(&mut self, count: u64) -> bool {
+        self.rng.below(count) == 0
+    }
+
+    /// A time of any order of magnitude up to so many milliseconds.
+    pub(super) fn up_to(&mut self, millis: u64) -> Nanos {
+        ladder(Nanos::from_millis(millis) / 512, Nanos::from_millis(millis), &mut self.rng)
+    }
+}
+
+/// Faults.
+impl Builder<'_> {
+    pub(super) fn inject(&mut self, fault: &Fault, on: Option<Selection>, name: &str) {
+        let (fault, draw, name) = (fault.clone(), self.rng.next_u64(), Some(name.to_owned()));
+        self.push(Act::Inject { fault, draw, on, lasts: None, name });
+    }
+
+    /// Injects a fault into one of these replicas.
+    pub(super) fn hit(&mut self, fault: &Fault, victim: NodeRef, mut among: Selection, name: &str) {
+        among.nodes = vec![victim];
+        among.not.extend(self.nodes_where(|node| !self.faults.replicas.contains(&node)));
+        self.inject(fault, Some(among), name);
+    }
+
+    pub(super) fn end(&mut self, name: &str) {
+        self.push(Act::End { name: name.to_owned() });
+    }
+
+    fn nodes_where(&self, holds: impl Fn(NodeId) -> bool) -> Vec<NodeRef> {
+        let nodes = (1..=self.workload.nodes).map(NodeId).filter(|node| holds(*node));
+        nodes.map(NodeSpec::Node).map(NodeRef::Spec).collect()
+    }
+}
+
+/// Waits.
+impl Builder<'_> {
+    pub(super) fn wait(&mut self, time: Nanos) {
+        self.push(Act::Wait { time });
+    }
+
+    /// The script ends here unless this happens.
+    pub(super) fn require(&mut self, condition: Condition, of: Selection) {
+        self.push(Act::Await { condition, of, within: self.reaction, optional: false });
+    }
+
+    pub(super) fn await_at_most(&mut self, condition: Condition, of: Selection, within: Nanos) {
+        self.push(Act::Await { condition, of, within, optional: true });
+    }
+
+    /// Nodes without clients need not have a port.
+    pub(super) fn await_listening(&mut self, mut of: Selection) {
+        let serving = self.workload.target.serving(self.workload.nodes);
+        of.not.extend(self.nodes_where(|node| node.0 > serving));
+        self.require(Condition::Listening, of);
+    }
+
+    /// Waits for a response without overwriting anything.
+    pub(super) fn await_service(&mut self, of: &Selection) {
+        let key = self.hot_key();
+        self.probe(of, self.reaction, |builder, _| builder.read(&key));
+        self.require(Condition::Operations(1), of.clone());
+    }
+
+    /// Writes and reads a key in turn, until the condition holds.
+    pub(super) fn await_with_writes(&mut self, condition: Condition, key: &Value, of: &Selection) {
+        self.probe(
+            of,
+            self.reaction,
+            |it, turn| if turn % 3 == 1 { it.read(key) } else { it.write(key) },
+        );
+        self.require(condition, of.clone());
+    }
+}
+
+/// Operations.
+impl Builder<'_> {
+    pub(super) fn load(&mut self, operations: Vec<PlannedOperation>, to: Selection) {
+        self.push(Act::Load { operations, to, retry: false });
+    }
+
+    /// Sends operations, and waits until they are over or the system is plainly absent.
+    pub(super) fn work(&mut self, operations: Vec<PlannedOperation>, to: Selection) {
+        let each = self.every * 2 + self.workload.timeouts.attempt / 10;
+        let within = self.workload.timeouts.attempt + each * operations.len() as u64;
+        self.load(operations, to);
+        self.await_at_most(Condition::Idle, all(), within);
+    }
+
+    /// Sends ever fewer operations for this time, each to a random node.
+    pub(super) fn probe(
+        &mut self,
+        to: &Selection,
+        time: Nanos,
+        make: impl Fn(&mut Self, usize) -> PlannedOperation,
+    ) {
+        let serving = u64::from(self.workload.target.serving(self.workload.nodes));
+        let (mut operations, mut at, mut total) = (vec![make(self, 0)], Nanos::ZERO, Nanos::ZERO);
+        while total < time {
+            at = at.max(PROBE).max(self.every).max(total / 6);
+            total += at;
+            let first = Some(NodeId(self.rng.within(1..=serving) as u16));
+            operations.push(PlannedOperation { at, first, ..make(self, operations.len()) });
+        }
+        self.load(operations, to.clone());
+    }
+
+    /// Reads what may have been written since the last time, before anything overwrites it.
+    pub(super) fn read_back(&mut self, at: Selection) {
+        let keys = std::mem::take(&mut self.unread);
+        let reads = keys.iter().map(|key| self.read(key)).collect();
+        self.read_all(reads, at);
+    }
+
+    /// The script ends here unless each of these reads succeeds.
+    pub(super) fn read_all(&mut self, operations: Vec<PlannedOperation>, to: Selection) {
+        let within = self.reaction + self.every * 2 * operations.len() as u64;
+        self.push(Act::Load { operations, to, retry: true });
+        self.push(Act::Await { condition: Condition::Idle, of: all(), within, optional: false });
+    }
+
+    /// The workload's operations, and a few writes to cold keys.
+    pub(super) fn mixed(&mut self, count: u64) -> Vec<PlannedOperation> {
+        let one = |_| {
+            let cold = if self.one_in(8) { self.generator.cold() } else { None };
+            let operation = cold
+                .unwrap_or_else(|| self.generator.hot(&self.workload.operations, &mut self.rng));
+            self.paced(operation)
+        };
+        (0..count).map(one).collect()
+    }
+
+    /// Writes that no later one covers, if the run has cold keys.
+    pub(super) fn lasting_writes(&mut self, count: u64) -> Vec<PlannedOperation> {
+        let one = |_| {
+            let cold = self.generator.cold();
+            let operation = cold.unwrap_or_else(|| self.generator.hot(&self.writes, &mut self.rng));
+            self.paced(operation)
+        };
+        (0..count).map(one).collect()
+    }
+
+    pub(super) fn hot_key(&mut self) -> Value {
+        self.generator.hot_key(&mut self.rng)
+    }
+
+    pub(super) fn read(&mut self, key: &Value) -> PlannedOperation {
+        let read = self.generator.hot(&self.reads, &mut self.rng);
+        self.on_key(read, key)
+    }
+
+    pub(super) fn write(&mut self, key: &Value) -> PlannedOperation {
+        let write = self.generator.hot(&self.writes, &mut self.rng);
+        self.on_key(write, key)
+    }
+
+    fn on_key(&mut self, mut operation: PlannedOperation, key: &Value) -> PlannedOperation {
+        if operation.op.key != Value::Nil && *key != Value::Nil {
+            operation.op.key = key.clone();
+        }
+        self.paced(operation)
+    }
+
+    fn paced(&mut self, operation: PlannedOperation) -> PlannedOperation {
+        if self.workload.profile.operation(&operation.op.f).is_some_and(|it| !it.reads) {
+            self.unread.insert(operation.op.key.clone());
+        }
+        PlannedOperation { at: self.rng.time(Nanos::ZERO..=self.every * 2), ..operation }
+    }
+}

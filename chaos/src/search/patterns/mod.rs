@@ -1,0 +1,117 @@
+//! Patterns: sequences of faults that wait for the system's reaction.
+//!
+//! A timetable cannot know how long a failover or a restart takes, so it mostly ends a fault too early, or overwrites
+//! the damage before anybody reads it. A pattern is a piece of a [script](crate::plan::script). Runs take the patterns
+//! of [`DECK`] in turn. Each repeats its own a few times, and ends with another.
+//!
+//! A pattern demands nothing. If a reaction does not come, the script ends, and the run is checked like any other.
+
+mod builder;
+mod crashes;
+mod faults;
+mod replicas;
+#[cfg(test)]
+mod tests;
+
+use super::{Slot, Strategy};
+use crate::faults::upgrade;
+use crate::plan::Plan;
+use crate::workload::{Workload, draw};
+use crate::world::WorldKind;
+use builder::Builder;
+use chaos_node::{Nanos, Rng};
+use faults::Faults;
+
+const NAME: &str = "patterns";
+
+/// An outage that outlasts the usual leases, sessions and limits of retries.
+pub(super) const MINUTES: Nanos = Nanos::from_secs(8 * 60);
+/// One in so many exact runs with patterns has such an outage.
+const MINUTES_EVERY: u64 = 24;
+
+const COLD_KEYS: [u16; 3] = [20, 40, 60];
+
+const DECK: [&Pattern; 5] = [
+    &replicas::FAILOVER,
+    &crashes::DISK_ERROR,
+    &replicas::CATCH_UP,
+    &crashes::AFTER_ACKNOWLEDGEMENT,
+    &crashes::DURING_RECOVERY,
+];
+
+struct Pattern {
+    name: &'static str,
+    /// How often a run repeats it. Those that restart no node are cheap.
+    rounds: u64,
+    is_possible: fn(&Faults) -> bool,
+    /// Adds its steps. It starts under load, and ends all of its faults.
+    build: fn(&mut Builder<'_>),
+}
+
+struct Patterns {
+    workload: Workload,
+    world: WorldKind,
+}
+
+/// Whether a workload gets patterns. The simulator runs so many seeds that they reach these sequences by chance.
+pub(super) fn exist(workload: &Workload, world: WorldKind) -> bool {
+    let has_timetable = !workload.has_default_duration || workload.calm > Nanos::ZERO;
+    // A workload with a new version is about that version.
+    let upgrades = workload.faults.iter().any(|source| source.kind == upgrade::KIND.name);
+    let has_commands = workload.target.server.as_ref().is_some_and(|it| it.tests.is_some());
+    workload.sampling.has_patterns()
+        && world != WorldKind::Sim
+        && !(has_timetable || upgrades || has_commands || workload.target.is_clientless())
+        && !possible(&Faults::sample(workload, world, &mut Rng::new(0))).is_empty()
+}
+
+fn possible(faults: &Faults) -> Vec<&'static Pattern> {
+    DECK.into_iter().filter(|pattern| (pattern.is_possible)(faults)).collect()
+}
+
+pub(super) fn open(workload: &Workload, world: WorldKind) -> Option<Box<dyn Strategy>> {
+    exist(workload, world).then(|| Box::new(Patterns { workload: workload.clone(), world }) as _)
+}
+
+impl Strategy for Patterns {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    fn claims(&self, slot: Slot) -> bool {
+        slot.number % 2 == 1
+    }
+
+    fn propose(&mut self, Slot { number, seed, .. }: Slot) -> Option<(Plan, Option<u64>)> {
+        let (mut workload, rng) =
+            (draw::choose(&self.workload, seed), &mut Rng::stream(seed, NAME));
+        if workload.cold_write().is_some() {
+            workload.cold_keys = *rng.pick(&COLD_KEYS)?;
+        }
+        let faults = Faults::sample(&workload, self.world, rng);
+        let (deck, turn) = (possible(&faults), number / 2);
+        let mut own = deck[turn.checked_rem(deck.len() as u64)? as usize];
+        if self.world == WorldKind::Exact
+            && turn % MINUTES_EVERY == MINUTES_EVERY - 1
+            && (replicas::LONG_OUTAGE.is_possible)(&faults)
+        {
+            own = &replicas::LONG_OUTAGE;
+        }
+        let mut patterns = vec![own; own.rounds as usize];
+        if own.name == replicas::FAILOVER.name {
+            // This one hands the lead back.
+            patterns.insert(2, &replicas::CATCH_UP);
+        }
+        patterns.push(rng.pick(&deck)?);
+
+        let mut builder = Builder::new(&workload, self.world, faults, seed)?;
+        if own.name == replicas::CATCH_UP.name {
+            replicas::prepare_drill(&mut builder);
+        }
+        for (index, pattern) in (0..).zip(&patterns) {
+            builder.begin(pattern.name, index, patterns.len() as u64);
+            (pattern.build)(&mut builder);
+        }
+        Some((builder.finish(seed), None))
+    }
+}

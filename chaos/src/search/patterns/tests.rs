@@ -1,0 +1,159 @@
+//! The simulator executes these plans, because it is quick.
+
+use crate::check::{Reactions, Status, check, foremost};
+use crate::plan::script::Act;
+use crate::plan::{Overtime, Plan, Size};
+use crate::search::Slot;
+use crate::shrink::{Deadline, Interrupt, shrink};
+use crate::targets::Targets;
+use crate::workload::{Workload, load};
+use crate::world::WorldKind;
+use crate::world::sim::{Simulator, execute};
+use chaos_checker::Budget;
+use chaos_node::{Nanos, Profile};
+use chaos_property::{Execution, ScriptEnd, Timeline};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+const RAFT: &str = "target: raft\nnodes: 3";
+
+fn workload(text: &str) -> Workload {
+    load("w", text, &Targets::own()).unwrap()
+}
+
+fn plans(workload: &Workload, count: u64) -> Vec<Plan> {
+    let Some(mut patterns) = super::open(workload, WorldKind::Processes) else { return Vec::new() };
+    let slots = (0..count).map(|turn| Slot { number: 2 * turn + 1, index: 0, seed: turn });
+    slots.map(|slot| patterns.propose(slot).unwrap().0).collect()
+}
+
+fn run(plan: &Plan) -> Execution {
+    plan.check(&Targets::own()).unwrap();
+    execute(plan, &Targets::own())
+}
+
+#[test]
+fn a_correct_raft_reacts_to_all_patterns_and_is_valid() {
+    let workload = workload("target: raft\nnodes: [1, 3, 5]\ndefault_faults: thorough");
+    for plan in plans(&workload, 20).into_iter().chain(plans(&self::workload(RAFT), 40)) {
+        let execution = run(&plan);
+        let outcomes = check(&plan, &execution, &Budget::default());
+        assert_eq!(Status::of(&outcomes), Status::Valid, "seed {}: {outcomes:?}", plan.seed);
+        assert_eq!(execution.script, Some(ScriptEnd::Passed), "seed {}", plan.seed);
+        let stored: Plan = serde_json::from_str(&serde_json::to_string(&plan).unwrap()).unwrap();
+        assert_eq!(run(&stored).trace_hash, execution.trace_hash);
+    }
+}
+
+#[test]
+fn the_number_of_failovers_does_not_depend_on_the_election_timeout() {
+    for timeout in ["150ms", "2s"] {
+        let text = format!(
+            "target: {{ name: raft, options: {{ election_timeout: {timeout} }} }}\nnodes: 3"
+        );
+        let plan = &plans(&workload(&text), 1)[0];
+        let execution = run(plan);
+        let reactions = Reactions::of(plan, &execution, &Timeline::of(&execution));
+        assert!(reactions.failovers >= 4 && reactions.catch_ups >= 3, "{timeout}: {reactions:?}");
+    }
+}
+
+#[test]
+fn a_pair_without_failover_ends_its_patterns_and_is_valid() {
+    let plan = &plans(&workload("target: raft\nnodes: 2"), 1)[0];
+    let execution = run(plan);
+    assert!(
+        crate::check::missed_reaction(plan, &execution)
+            .unwrap()
+            .contains("expected a leader among")
+    );
+    assert_eq!(Status::of(&check(plan, &execution, &Budget::default())), Status::Valid);
+}
+
+#[test]
+fn what_a_workload_states_is_kept() {
+    let plans = |keys: &str| plans(&workload(&format!("{RAFT}\n{keys}")), 8);
+    for keys in ["duration: 3s", "calm: 1s", "swarm: false"] {
+        assert!(plans(keys).is_empty(), "{keys}");
+    }
+    for keys in ["lasts: 1s", "every: 1s", "when: election", "victims: [n1]"] {
+        assert!(plans(&format!("faults: [kill: {{ {keys} }}]")).is_empty(), "{keys}");
+    }
+    let stated =
+        plans("faults: [pause: {}]\nkeys: 2\nrate: 5/s\noperations: { append: 1, get: 1 }");
+    assert_eq!(stated.len(), 8);
+    for plan in stated {
+        assert!(
+            plan.all_faults().all(|fault| fault.kind() == "pause") && plan.final_reads.len() == 2
+        );
+        let names: BTreeSet<_> = plan.operations().map(|it| &*it.op.f).collect();
+        assert_eq!(names, ["append", "get"].into());
+        let time: Nanos = plan.operations().map(|it| it.at).sum();
+        assert!(time / plan.operations().count() as u64 >= Nanos::from_millis(180));
+    }
+}
+
+#[test]
+fn a_drill_that_is_not_promised_needs_its_control() {
+    let plain = workload(RAFT);
+    let overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
+    let server = Workload { overtime, profile: Profile { spare: None, ..plain.profile }, ..plain };
+    let is_drill = |act: &Act| matches!(act, Act::Drill { .. });
+    let with_drill = |workload| {
+        plans(workload, 4).into_iter().find(|it| it.script.iter().any(|it| is_drill(&it.act)))
+    };
+    let plan = with_drill(&server).unwrap();
+    assert!(run(&plan).phases.drilled.is_some());
+    assert_eq!(run(&Plan { duration: Nanos::from_millis(1), ..plan }).phases.drilled, None);
+    let declined = Workload { drill: Some(false), ..server.clone() };
+    assert!(with_drill(&declined).is_none());
+}
+
+#[test]
+fn a_failure_shrinks_to_a_short_timetable() {
+    let (targets, mut workload) =
+        (Targets::own(), workload(&format!("{RAFT}\nchecks: [linearizable]")));
+    workload.target.mutant = Some("deposed-leader-read".to_owned());
+    let failure =
+        |plan| Some((foremost(&check(&plan, &run(&plan), &Budget::default()))?.kind(), plan));
+    let (kind, plan) = plans(&workload, 20).into_iter().find_map(failure).unwrap();
+    let world = Simulator { targets: &targets, threads: 1, run_timeout: None };
+    let deadline = Deadline::after(Duration::MAX, &Interrupt::default());
+    let found = shrink(&plan, &kind, &world, &targets, &deadline, &mut |_| {}).plan;
+    assert!(found.script.is_empty() && Size::of(&found).is_readable(), "{}", Size::of(&found));
+}
+
+#[test]
+#[ignore = "TEMP"]
+fn temp_mutants() {
+    use chaos_node::Target;
+    let mut totals = [0; 4];
+    for mutant in chaos_raft::Raft.mutants() {
+        let mut w = workload(&format!(
+            "{RAFT}\ndrill: false\nchecks: [linearizable, election-safety, no-crash, recovery]"
+        ));
+        w.target.mutant = Some(mutant.name.to_owned());
+        let seeds = (0..40).map(|s| crate::workload::draw::plan(&w, s)).collect();
+        let r = [plans(&w, 40), seeds].map(|all: Vec<Plan>| {
+            let mut ops = 0;
+            (
+                all.iter()
+                    .filter(|p| {
+                        let e = run(p);
+                        ops += e.history.len();
+                        foremost(&check(p, &e, &Budget::default())).is_some()
+                    })
+                    .count(),
+                ops / 80,
+            )
+        });
+        if r[0].0 + r[1].0 > 0 {
+            println!("{:30} {r:?}", mutant.name);
+        } else {
+            print!("[{}] ", mutant.name)
+        }
+        totals[0] += usize::from(r[0].0 > 0);
+        totals[1] += usize::from(r[1].0 > 0);
+    }
+    println!("{totals:?}");
+}
