@@ -21,8 +21,9 @@ fn sdk(command: &str, file: &str, missed: &[&str]) {
         assert_eq!(never, missed, "{passed}");
         assert!(!passed.out.contains("no test runner"), "{passed}");
         assert!(all.iter().any(|it| it["message"] == "in stock" && it["held"] == 2), "{passed}");
-        let failed =
-            home.uncached(&format!("test -n 1 {world} -- {command} oversell"), &[]).code(1);
+        let failed = home
+            .uncached(&format!("test -n 1 --no-shrink {world} -- {command} oversell"), &[])
+            .code(1);
         let said = failed.words();
         assert!(
             said.contains("always \"in stock\" was false at") && said.contains(file),
@@ -57,7 +58,7 @@ fn the_python_sdk_reports_its_assertions() {
 fn an_exact_run_sees_the_assertions_of_a_program_without_its_environment() {
     let example = program().with_file_name("examples/sdk_assertions");
     let failed = Home::new()
-        .uncached("test -n 1 -- env -i", &[example.to_str().unwrap(), "oversell"])
+        .uncached("test -n 1 --no-shrink -- env -i", &[example.to_str().unwrap(), "oversell"])
         .code(1);
     assert!(failed.words().contains("always \"in stock\" was false at"), "{failed}");
 }
