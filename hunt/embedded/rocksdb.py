@@ -3,10 +3,14 @@
 import os
 import time
 from ctypes import CDLL, byref, c_char_p, c_size_t, c_void_p, string_at
+from glob import glob
+
+# Each opening replays all logs, so without a limit the cost of a run is quadratic in its writes.
+MOST_LOGS = 20
 
 
 class Rocksdb:
-    """It reopens the database after each write and keeps all logs, which makes a fault during their replay likely."""
+    """It reopens the database after each write and keeps many logs, which makes a fault during their replay likely."""
 
     def __init__(self) -> None:
         # The first directory of PATH is that of hunt/with.
@@ -46,6 +50,8 @@ class Rocksdb:
     def put(self, key: str, value: str) -> None:
         try:
             self.checked("put", self.database, self.writes, key.encode(), c_size_t(len(key)), value.encode(), c_size_t(len(value)))
+            if len(glob("db/*.log")) > MOST_LOGS:
+                self.checked("flush", self.database, self.call("flushoptions_create"))
         finally:
             self.call("close", self.database)
             self.open()

@@ -1,4 +1,7 @@
-"""Counters by HTTP: POST adds 1, and GET reads. A file has a byte for each addition, so they survive a kill."""
+"""Counters by HTTP: POST adds 1, and GET reads. A file has a byte for each addition.
+
+The client is under test, so the files are in the shared directory, which power cuts and disk errors spare.
+"""
 
 import os
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -9,7 +12,7 @@ class Handler(BaseHTTPRequestHandler):
     wbufsize = -1
 
     def do_GET(self) -> None:
-        with open(os.environ["CHAOS_DATA"] + self.path, "ab", buffering=0) as file:
+        with open(os.environ["CHAOS_SHARED"] + self.path, "ab", buffering=0) as file:
             file.write(b"+" * (self.command == "POST"))
             body = str(file.tell()).encode()
         self.send_response(200)
