@@ -97,6 +97,13 @@ fn a_search_goes_on_with_new_seeds() {
     assert!(ledger.contains(",4,3,0,0,") && ledger.contains(",7,3,0,0,"), "{ledger}");
 }
 
+#[test(needs(Python))]
+fn the_generic_benchmark_passes_its_tests() {
+    let mut python = Command::new("python3");
+    python.args(["-B", "-m", "unittest", "hunt.benchmark.test_generic"]);
+    Ended::from(python.current_dir(repository("")).output().expect("it starts")).code(0);
+}
+
 fn search(home: &Home, args: &[&str]) -> Ended {
     let mut search = Command::new(repository("hunt/search.py"));
     search.arg("--chaos").arg(program()).args(args).current_dir(home.path());

@@ -1,0 +1,56 @@
+"""Decides whether a failing run counts as a known bug.
+
+Another version is scheduled differently, so it may pass a plan by chance. A replay on the fixed version therefore rules
+out failures that the plan causes in any version, and the signature rules out other races.
+"""
+
+import json
+import subprocess
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from hunt.benchmark.bugs import ROOT, Bug, Fix, NotTried, command_with
+from hunt.benchmark.saved import Run, read, read_lines
+
+# A fix that waits for its fsync can be much slower, and must still have the time to read all keys.
+RECOVERY_NANOS = 300 * 10**9
+
+
+def rejection(bug: Bug, folder: Path, chaos: Path) -> str | None:
+    """Why the run does not count, or None if it does."""
+    if key := mismatch(bug, Run(folder)):
+        return f"`{key}` does not match"
+    return replay_fixed(bug, bug.fixed, folder, chaos) if bug.fixed else None
+
+
+def mismatch(bug: Bug, run: Run) -> str | None:
+    keys = [bug.signature.mismatch(failure) for failure in run.failures(bug.violates)]
+    if not keys:
+        return "violates"
+    if bug.logs and not any(bug.logs in log for log in run.logs.values()):
+        return "logs"
+    return keys[0] if all(keys) else None
+
+
+def replay_fixed(bug: Bug, fix: Fix, folder: Path, chaos: Path) -> str | None:
+    plan = read(folder / "plan.json")
+    plan["target"].setdefault("options", {}).update(fix.options)
+    if bug.violates != "recovery":
+        plan["recovery"] = max(plan["recovery"], RECOVERY_NANOS)
+    software = bug.software if fix.software is None else fix.software
+    with TemporaryDirectory() as out:
+        # A replay of the run's folder would use the saved PATH, and so the version with the bug.
+        file = Path(out, "plan.json")
+        file.write_text(json.dumps(plan))
+        command = command_with(software, chaos, "replay", file, "--exact", "--out", out)
+        ended = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
+        journal = next(Path(out).glob("*/runs.jsonl"), None)
+        if not journal or not (entries := read_lines(journal)):
+            raise NotTried(f"cannot replay `{folder}` on the fixed version: {ended.stderr.strip()}")
+        entry = entries[0]
+        verdict = next((it["verdict"] for it in entry["outcomes"] if it["property"] == bug.violates), "unknown")
+        if not entry["operations"]["ok"] or (verdict != "valid" and "invalid" not in verdict):
+            return "the fixed version is inconclusive"
+        if verdict != "valid" and not mismatch(bug, Run(journal.parent / entry["folder"])):
+            return "the fixed version fails too"
+    return None
