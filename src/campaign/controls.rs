@@ -3,7 +3,7 @@
 use super::Campaign;
 use super::results::Results;
 use super::runs::Runs;
-use crate::record::{CampaignEvent, Control, RunRecord};
+use crate::record::{CampaignEvent, Control, OperationCounts, RunRecord};
 use chaos::check::control::{Cause, Diagnosis};
 use chaos::check::{Verdict, check, control};
 use chaos::diagnostic::Diagnostic;
@@ -91,6 +91,11 @@ impl Campaign {
         let mut plan = control::plan(&failed, property);
         // The duration of a script is only a limit.
         plan.duration = plan.duration.min(run.cluster_time);
+        // So is the number of operations in patterns.
+        if failed.has_patterns() {
+            let OperationCounts { ok, fail, info } = run.operations;
+            plan.clients[0].operations.truncate((ok + fail + info) as usize);
+        }
         let diagnose = |plan: &Plan, execution: &_| match check(plan, execution, &Budget::default())
             .pop()?
             .verdict

@@ -107,6 +107,7 @@ pub struct Session {
     retries: u32,
     /// Before it asks the next node.
     least_pause: Nanos,
+    avoided: Vec<NodeId>,
     rng: Rng,
     sequence: u64,
     /// The node to ask next.
@@ -176,6 +177,7 @@ impl Session {
             timeouts,
             retries: 0,
             least_pause: Nanos::ZERO,
+            avoided: Vec::new(),
             rng,
             sequence: 0,
             node,
@@ -211,6 +213,12 @@ impl Session {
 
     pub fn set_least_pause(&mut self, pause: Nanos) {
         self.least_pause = pause;
+    }
+
+    /// It no longer tries these nodes when another fails, nor follows a redirect to them.
+    pub fn avoid(&mut self, nodes: Vec<NodeId>) {
+        assert!(nodes.len() < usize::from(self.nodes), "a node is left");
+        self.avoided = nodes;
     }
 
     /// Starts an operation.
@@ -317,7 +325,7 @@ impl Session {
     }
 
     fn knows(&self, node: NodeId) -> bool {
-        (1..=self.nodes).contains(&node.0)
+        (1..=self.nodes).contains(&node.0) && !self.avoided.contains(&node)
     }
 
     fn attempt(&mut self, now: Nanos) -> Todo {
@@ -363,6 +371,9 @@ impl Session {
             return;
         }
         self.node = NodeId(self.node.0 % self.nodes + 1);
+        if !self.knows(self.node) {
+            self.advance();
+        }
     }
 
     fn give_up(&mut self) -> Todo {

@@ -45,7 +45,8 @@ impl Driver<'_> {
                 self.clients.push(Client::new(session, vec![operation].into()));
                 self.wake(self.now, Alarm::Client(client));
             }
-            Wish::Assign { client, operation, pause } => {
+            Wish::Assign { client, operation, pause, avoid } => {
+                self.clients[client].session.avoid(avoid);
                 // The operation must still have the time to ask each node.
                 let most = self.sessions.timeouts.attempt / u64::from(self.sessions.nodes);
                 self.clients[client].session.set_least_pause(pause.min(most));

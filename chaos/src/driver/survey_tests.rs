@@ -47,7 +47,12 @@ fn execute(plan: &Plan, quirk: Quirk<'_>) -> Execution {
                 trace.push(Traced { time: now, node, clock: now, observation });
                 continue;
             }
-            Some(Command::Completed { .. } | Command::Inject(_) | Command::Disconnect { .. }) => {
+            Some(
+                Command::Completed { .. }
+                | Command::Inject(_)
+                | Command::FindListener(_)
+                | Command::Disconnect { .. },
+            ) => {
                 continue;
             }
             Some(Command::GiveUp(reason)) => {

@@ -6,7 +6,7 @@
 use super::Workload;
 use super::draw::weighted;
 use crate::plan::{ClientPlan, PlannedFault, PlannedOperation};
-use chaos_node::{KEY_VALUE, Nanos, NodeId, Op, Operation, Rng, Value, Values};
+use chaos_node::{KEY_VALUE, Nanos, NodeId, Op, Operation, Rng, Value, Values, is_transaction};
 
 /// How often a client first asks a random node instead of the one that responded last, in millionths.
 /// It must sometimes return to nodes that clients left because they did not respond.
@@ -34,6 +34,13 @@ impl Workload {
         used.find(|operation| Some(operation.f) == self.profile.write)
     }
 
+    /// Whether its transactions may move on through cold keys, so that they often race for the first write of one.
+    pub(crate) fn may_move_on(&self) -> bool {
+        self.has_default_keys
+            && self.hot_keys.is_none()
+            && self.operations.iter().any(|(it, weight)| *weight > 0 && is_transaction(it.f))
+    }
+
     /// The hot keys, and then the cold ones.
     pub(crate) fn all_keys(&self) -> Vec<Value> {
         Values::new(self.nodes, self.keys + self.cold_keys).keys().collect()
@@ -51,11 +58,17 @@ pub(crate) struct Generator<'a> {
     values: Values,
     cold_keys: Vec<Value>,
     cold_writes: usize,
+    /// The number of operations so far, if the hot keys move on with it.
+    moves: Option<u64>,
 }
 
 impl<'a> Generator<'a> {
     pub(crate) fn new(workload: &'a Workload) -> Generator<'a> {
-        let mut values = Values::new(workload.nodes, workload.keys);
+        let moves_on = workload.cold_keys > 0 && workload.may_move_on();
+        let mut values = Values::new(
+            workload.nodes,
+            workload.keys + if moves_on { workload.cold_keys } else { 0 },
+        );
         // Other targets keep the plans of their seeds. Their failed writes and appends cause mismatches.
         if workload.target.server.is_some() && workload.sampling.has_stale_comparisons() {
             values.include_stale();
@@ -64,7 +77,7 @@ impl<'a> Generator<'a> {
             0 => Vec::new(),
             _ => workload.all_keys().split_off(workload.keys.into()),
         };
-        Generator { workload, values, cold_keys, cold_writes: 0 }
+        Generator { workload, values, cold_keys, cold_writes: 0, moves: moves_on.then_some(0) }
     }
 
     /// Moves `hot_keys` to where they are after this part of the run.
@@ -80,6 +93,10 @@ impl<'a> Generator<'a> {
 
     /// One of these operations, on a hot key.
     pub(crate) fn hot(&mut self, mix: &[(&Operation, u32)], rng: &mut Rng) -> PlannedOperation {
+        if let Some(moves) = &mut self.moves {
+            *moves += 1;
+            self.values.move_on(self.workload.keys, Nanos(*moves), Nanos(SPREAD));
+        }
         let key = self.values.next_key(rng);
         let operation = weighted(mix, rng);
         let value = (operation.argument)(&mut self.values, rng);

@@ -25,6 +25,8 @@ pub(super) struct Load {
     /// The nodes that its operations go to first. Never empty while there are any.
     nodes: Vec<NodeId>,
     retry: bool,
+    /// The nodes that they never go to.
+    avoid: Vec<NodeId>,
     began: Nanos,
     /// When the last operation was started.
     started: Nanos,
@@ -54,7 +56,13 @@ impl Load {
         }
         self.queue = operations.iter().cloned().collect();
         self.pending.clear();
+        self.avoid.clear();
         (self.nodes, self.retry, self.began, self.started) = (nodes, retry, now, now);
+    }
+
+    /// A request to a silent node would keep its client busy, and cost it the connection.
+    pub(super) fn avoid_others(&mut self) {
+        self.avoid = (1..=self.serving).map(NodeId).filter(|it| !self.nodes.contains(it)).collect();
     }
 
     pub(super) fn is_over(&self) -> bool {
@@ -96,7 +104,12 @@ impl Load {
                 PlannedOperation { at: Nanos::ZERO, first: self.route(next.first), ..next };
             self.started = now;
             self.pending.insert(client, operation.clone());
-            wishes.push(Wish::Assign { client, operation, pause: self.pause(now) });
+            wishes.push(Wish::Assign {
+                client,
+                operation,
+                pause: self.pause(now),
+                avoid: self.avoid.clone(),
+            });
         }
     }
 

@@ -44,6 +44,7 @@ pub enum Wish {
         client: usize,
         operation: PlannedOperation,
         pause: Nanos,
+        avoid: Vec<NodeId>,
     },
     /// Let a new client begin this operation, and pass its number to [`Script::completed`].
     Submit {
@@ -294,8 +295,11 @@ impl Script {
                 let only = to.as_ref().and(nodes.first().copied());
                 self.submit(operations, only, wishes);
             }
-            Act::Load { operations, retry, .. } => {
-                self.load.replace(operations, nodes, *retry, now)
+            Act::Load { operations, retry, to } => {
+                self.load.replace(operations, nodes, *retry, now);
+                if to.nodes.is_empty() {
+                    self.load.avoid_others();
+                }
             }
             Act::Pattern { name } => {
                 wishes.push(Wish::Note(Observation::Note {

@@ -9,6 +9,9 @@ use chaos_node::Nanos;
 
 const CRASHED: &str = "crashed";
 const FAULTY: &str = "faulty";
+const SILENT: &str = "silent";
+/// Longer than the usual period of flushes in the background.
+const BACKGROUND: Nanos = Nanos::from_millis(1500);
 const DOWNTIME: Nanos = Nanos::from_millis(10);
 
 pub(super) const AFTER_ACKNOWLEDGEMENT: Pattern = Pattern {
@@ -30,7 +33,7 @@ pub(super) const DISK_ERROR: Pattern = Pattern {
 pub(super) const DURING_RECOVERY: Pattern = Pattern {
     name: "fault during a recovery",
     rounds: 3,
-    is_possible: |it| it.crash.is_some(),
+    is_possible: |it| it.crash().is_some(),
     build: during_recovery,
 };
 
@@ -58,16 +61,14 @@ fn disk_error(builder: &mut Builder<'_>) {
     for _ in 0..builder.rng.within(1..=most) {
         builder.hit(&error, victim, all(), FAULTY);
         victim = NodeRef::Named(FAULTY.to_owned());
-        // The longer ones also hit what runs in the background, such as a checkpoint.
-        let count = builder.rng.within(1..=3);
-        let operations = if builder.one_in(3) {
-            builder.mixed(count * 16)
-        } else {
-            builder.lasting_writes(count)
-        };
-        builder.work(operations, all());
+        provoke_error(builder);
         builder.end(FAULTY);
         builder.await_listening(only(FAULTY));
+        if builder.one_in(3) {
+            // Another write might repair the damage, while a retry in the background may hide it.
+            builder.wait(BACKGROUND);
+            continue;
+        }
         // A store may refuse all writes until its restart.
         let (key, time) = (builder.hot_key(), builder.workload.timeouts.operation);
         builder.probe(&all(), time, |it, _| it.write(&key));
@@ -78,6 +79,25 @@ fn disk_error(builder: &mut Builder<'_>) {
     crash_and_read(builder, victim);
 }
 
+/// Makes the node with the faulty disk use it: for an election, for a few writes, or in the background.
+fn provoke_error(builder: &mut Builder<'_>) {
+    if let Some(outage) = builder.faults.outage(&mut builder.rng)
+        && builder.one_in(3)
+    {
+        builder.load(Vec::new(), all());
+        builder.hit(&outage, LEADER, except(&[FAULTY]), SILENT);
+        builder.await_at_most(Condition::Leader, except(&[SILENT]), BACKGROUND * 2);
+        return builder.end(SILENT);
+    } else if builder.one_in(4) {
+        builder.load(Vec::new(), all());
+        return builder.wait(BACKGROUND);
+    }
+    let count = builder.rng.within(1..=3);
+    let operations =
+        if builder.one_in(3) { builder.mixed(count * 16) } else { builder.lasting_writes(count) };
+    builder.work(operations, all());
+}
+
 /// The kinds take turns, so that a short campaign has each.
 fn next_disk_error(builder: &mut Builder<'_>) -> Fault {
     builder.faults.disk_errors.rotate_left(1);
@@ -85,7 +105,7 @@ fn next_disk_error(builder: &mut Builder<'_>) -> Fault {
 }
 
 fn during_recovery(builder: &mut Builder<'_>) {
-    let Some(crash) = builder.faults.crash.clone() else { return };
+    let Some(crash) = builder.faults.crash() else { return };
     builder.hit(&crash, ONE, all(), CRASHED);
     builder.wait(DOWNTIME);
     if builder.faults.spare() > 0 {
@@ -128,8 +148,8 @@ fn during_recovery(builder: &mut Builder<'_>) {
 
 /// Crashes this node or all.
 fn crash_and_read(builder: &mut Builder<'_>, victim: NodeRef) {
-    match (builder.faults.crash.clone(), builder.faults.crash_of_all.clone()) {
-        (one, Some(of_all)) if one.is_none() || builder.one_in(2) => {
+    match (builder.faults.crash(), builder.faults.crash_of_all()) {
+        (one, Some(of_all)) if one.is_none() || !builder.one_in(3) => {
             builder.inject(&of_all, None, CRASHED)
         }
         (Some(one), _) => builder.hit(&one, victim, all(), CRASHED),

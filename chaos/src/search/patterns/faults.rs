@@ -1,6 +1,6 @@
 //! The faults of one run with patterns, by the purpose that they serve.
 //!
-//! A run has one fault for each purpose (swarm testing). So a system that fails after every power cut still has runs
+//! A run has one kind of crash (swarm testing). So a system that fails after every power cut still has runs
 //! that show its other bugs.
 
 use crate::faults::disk::DiskTrouble::{Broken, Full, Slow, Unreadable};
@@ -14,14 +14,13 @@ use chaos_node::{NodeId, Rng};
 pub(super) struct Faults {
     /// The nodes that patterns aim at: all, or those of one role.
     pub(super) replicas: Vec<NodeId>,
-    /// Makes any one of them unreachable.
-    pub(super) outage: Option<Fault>,
-    /// Kills any one of them.
-    pub(super) crash: Option<Fault>,
-    /// Kills all nodes.
-    pub(super) crash_of_all: Option<Fault>,
-    /// The plain kill of any one, as a drill has it.
-    pub(super) kill: Option<Fault>,
+    /// All that may hit any one of them, and all that may hit all nodes at once.
+    of_any: Vec<Fault>,
+    of_all: Vec<Fault>,
+    /// The kind of the run's crashes.
+    crash: Option<&'static str>,
+    /// Whether outages may be crashes. A node that keeps running costs no restart, and still believes that it leads.
+    has_restarts: bool,
     pub(super) disk_errors: Vec<Fault>,
     /// Those that widen windows without taking a node down. They have their own victims.
     pub(super) mild: Vec<Fault>,
@@ -55,9 +54,10 @@ impl Faults {
             let own = on(NodeSpec::Node(node));
             of_any.retain(|fault| fault.aimed_at(node).is_some_and(|it| own.contains(&it)));
         }
-        let crash = pick(&of_any, as_crash, rng);
-        let mut of_all = on(NodeSpec::All);
-        of_all.retain(|fault| crash.as_ref().is_none_or(|it| it.kind() == fault.kind()));
+        let of_all = on(NodeSpec::All);
+        let crash = pick(of_any.iter().chain(&of_all), as_crash, rng).map(|it| it.kind());
+        let has_restarts =
+            rng.below(3) == 0 || !of_any.iter().any(|it| as_outage(it) > 0 && !it.kills());
         let mut mild = Vec::new();
         for source in &allowed {
             let forms: Vec<_> = source.forms().filter(|it| works(it) && is_mild(it)).collect();
@@ -66,19 +66,41 @@ impl Faults {
         let mut disk_errors: Vec<_> =
             of_any.iter().filter(|it| is_disk_error(it)).cloned().collect();
         rng.shuffle(&mut disk_errors);
-        Faults {
-            outage: if nodes.len() > 1 { pick(&of_any, as_outage, rng) } else { None },
-            crash,
-            crash_of_all: pick(&of_all, as_crash, rng),
-            kill: of_any.iter().find(|fault| matches!(fault, Fault::Kill(_))).cloned(),
-            replicas: nodes,
-            disk_errors,
-            mild,
-        }
+        Faults { replicas: nodes, of_any, of_all, crash, has_restarts, disk_errors, mild }
+    }
+
+    pub(super) fn prefer_power_cut(&mut self) {
+        let mut all = self.of_any.iter().chain(&self.of_all);
+        self.crash =
+            all.find(|it| matches!(it, Fault::PowerCut(_))).map(Fault::kind).or(self.crash);
+    }
+
+    /// Makes any one replica unreachable for the others.
+    pub(super) fn outage(&self, rng: &mut Rng) -> Option<Fault> {
+        let is_on = |it: &&Fault| self.replicas.len() > 1 && (self.has_restarts || !it.kills());
+        pick(self.of_any.iter().filter(is_on), as_outage, rng)
+    }
+
+    pub(super) fn has_outage(&self) -> bool {
+        self.outage(&mut Rng::new(0)).is_some()
+    }
+
+    /// Kills any one replica.
+    pub(super) fn crash(&self) -> Option<Fault> {
+        self.of_any.iter().find(|it| Some(it.kind()) == self.crash).cloned()
+    }
+
+    pub(super) fn crash_of_all(&self) -> Option<Fault> {
+        self.of_all.iter().find(|it| Some(it.kind()) == self.crash).cloned()
     }
 
     pub(super) fn can_crash(&self) -> bool {
-        self.crash.is_some() || self.crash_of_all.is_some()
+        self.crash.is_some()
+    }
+
+    /// The plain kill of any one replica, as a drill has it.
+    pub(super) fn kill(&self) -> Option<Fault> {
+        self.of_any.iter().find(|fault| matches!(fault, Fault::Kill(_))).cloned()
     }
 
     /// How many replicas may be missing from a majority.
@@ -87,17 +109,20 @@ impl Faults {
     }
 }
 
-fn pick(faults: &[Fault], weight: fn(&Fault) -> u32, rng: &mut Rng) -> Option<Fault> {
-    let weights: Vec<_> = faults.iter().map(|it| (it, weight(it))).filter(|it| it.1 > 0).collect();
+fn pick<'a>(
+    faults: impl Iterator<Item = &'a Fault>,
+    weight: fn(&Fault) -> u32,
+    rng: &mut Rng,
+) -> Option<Fault> {
+    let weights: Vec<_> = faults.map(|it| (it, weight(it))).filter(|it| it.1 > 0).collect();
     (!weights.is_empty()).then(|| weighted(&weights, rng).clone())
 }
 
-/// A node that keeps running costs no restart, and still believes that it leads.
 fn as_outage(fault: &Fault) -> u32 {
     match fault {
         Fault::Partition(_) => 6,
-        Fault::Pause(_) => 4,
-        Fault::Kill(_) => 3,
+        Fault::Pause(_) => 5,
+        Fault::Kill(_) => 6,
         Fault::PowerCut(_) | Fault::Terminate(_) => 1,
         _ => 0,
     }

@@ -33,9 +33,9 @@ const COLD_KEYS: [u16; 3] = [20, 40, 60];
 
 const DECK: [&Pattern; 5] = [
     &replicas::FAILOVER,
-    &crashes::DISK_ERROR,
-    &replicas::CATCH_UP,
     &crashes::AFTER_ACKNOWLEDGEMENT,
+    &replicas::CATCH_UP,
+    &crashes::DISK_ERROR,
     &crashes::DURING_RECOVERY,
 ];
 
@@ -85,10 +85,10 @@ impl Strategy for Patterns {
     fn propose(&mut self, Slot { number, seed, .. }: Slot) -> Option<(Plan, Option<u64>)> {
         let (mut workload, rng) =
             (draw::choose(&self.workload, seed), &mut Rng::stream(seed, NAME));
-        if workload.cold_write().is_some() {
+        if workload.cold_write().is_some() || workload.may_move_on() {
             workload.cold_keys = *rng.pick(&COLD_KEYS)?;
         }
-        let faults = Faults::sample(&workload, self.world, rng);
+        let mut faults = Faults::sample(&workload, self.world, rng);
         let (deck, turn) = (possible(&faults), number / 2);
         let mut own = deck[turn.checked_rem(deck.len() as u64)? as usize];
         if self.world == WorldKind::Exact
@@ -96,6 +96,10 @@ impl Strategy for Patterns {
             && (replicas::LONG_OUTAGE.is_possible)(&faults)
         {
             own = &replicas::LONG_OUTAGE;
+        }
+        // Only a power cut can lose what was just written, so this pattern has it first.
+        if own.name == crashes::AFTER_ACKNOWLEDGEMENT.name && turn < deck.len() as u64 {
+            faults.prefer_power_cut();
         }
         let mut patterns = vec![own; own.rounds as usize];
         if own.name == replicas::FAILOVER.name {

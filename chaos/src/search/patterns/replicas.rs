@@ -1,9 +1,10 @@
 //! The patterns in which some replicas must do without another.
 
 use super::builder::{Builder, LEADER, ONE, all, except, only};
+use super::faults::Faults;
 use super::{MINUTES, Pattern};
 use crate::faults::{Fault, NodeSpec};
-use crate::plan::script::{Act, Condition, NodeRef};
+use crate::plan::script::{Act, Condition, NodeRef, Selection};
 use crate::plan::{PlannedOperation, Property};
 use chaos_node::{Nanos, Op, Value};
 
@@ -13,19 +14,24 @@ const SECOND: &str = "second";
 
 /// The leader is silent until it is replaced, and then gets reads and writes.
 pub(super) const FAILOVER: Pattern =
-    Pattern { name: "failover", rounds: 4, is_possible: |it| it.outage.is_some(), build: failover };
+    Pattern { name: "failover", rounds: 5, is_possible: Faults::has_outage, build: failover };
 
 /// A replica falls behind, returns, and is then part of the only majority.
 pub(super) const CATCH_UP: Pattern =
-    Pattern { name: "catch-up", rounds: 2, build: catch_up, ..FAILOVER };
+    Pattern { name: "catch-up", rounds: 3, build: catch_up, ..FAILOVER };
 
 pub(super) const LONG_OUTAGE: Pattern =
     Pattern { name: "long outage", rounds: 1, build: long_outage, ..FAILOVER };
 
 fn failover(builder: &mut Builder<'_>) {
-    let Some(outage) = builder.faults.outage.clone() else { return };
+    let Some(outage) = builder.faults.outage(&mut builder.rng) else { return };
     let (others, key) = (except(&[OLD]), builder.hot_key());
     let is_isolated = matches!(outage, Fault::Partition(_));
+    if matches!(outage, Fault::Pause(_)) && builder.one_in(2) {
+        // Then no request is under way, and each client keeps a connection to the leader.
+        let reads = read_by_each(builder, &key);
+        builder.work(reads, Selection { nodes: vec![LEADER], not: Vec::new() });
+    }
     builder.hit(&outage, LEADER, all(), OLD);
     if is_isolated {
         // Its log gets entries that the next leader lacks.
@@ -62,9 +68,13 @@ fn failover(builder: &mut Builder<'_>) {
     builder.read_back(only(OLD));
 }
 
+fn read_by_each(builder: &mut Builder<'_>, key: &Value) -> Vec<PlannedOperation> {
+    (0..builder.workload.clients).map(|_| builder.read(key)).collect()
+}
+
 fn ask_old(builder: &mut Builder<'_>, key: &Value) {
-    let mut operations = vec![builder.read(key), builder.read(key)];
-    operations.extend(builder.lasting_writes(1));
+    let mut operations = read_by_each(builder, key);
+    operations.insert(operations.len().min(2), builder.lasting_writes(1).remove(0));
     send_to_old(builder, operations);
 }
 
@@ -82,7 +92,7 @@ fn send_to_old(builder: &mut Builder<'_>, mut operations: Vec<PlannedOperation>)
 /// A voter has a disk error while it votes, or crashes just after it has.
 fn disturb_election(builder: &mut Builder<'_>) {
     let faults: Vec<_> =
-        builder.faults.disk_errors.iter().chain(&builder.faults.crash).cloned().collect();
+        builder.faults.disk_errors.iter().chain(&builder.faults.crash()).cloned().collect();
     let Some(fault) = builder.rng.pick(&faults) else { return };
     let (others, key) = (except(&[OLD]), builder.hot_key());
     let time = builder.rng.time(Nanos::from_millis(100)..=Nanos::from_secs(3));
@@ -100,8 +110,8 @@ fn disturb_election(builder: &mut Builder<'_>) {
 
 /// After a failover among three replicas, only the first leader has all writes in the end, so it must lead again.
 fn catch_up(builder: &mut Builder<'_>) {
-    let Some(outage) = builder.faults.outage.clone() else { return };
-    let crash = if builder.one_in(3) { builder.faults.crash.clone() } else { None };
+    let Some(outage) = builder.faults.outage(&mut builder.rng) else { return };
+    let crash = if builder.one_in(3) { builder.faults.crash() } else { None };
     let among = if builder.faults.spare() > 0 { except(&[OLD]) } else { all() };
     builder.hit(crash.as_ref().unwrap_or(&outage), NodeRef::Follower, among, BEHIND);
     let (others, key) = (except(&[BEHIND]), builder.hot_key());
@@ -129,7 +139,22 @@ fn needs(builder: &mut Builder<'_>, outage: &Fault, name: &str) {
         builder.hit(outage, victim.clone(), except(&names), &next);
         names.push(next);
     }
-    let (left, key) = (except(&names[1..]), builder.hot_key());
+    let key = builder.hot_key();
+    if builder.faults.spare() > 0 && builder.one_in(3) {
+        // Before it has caught up, its majority loses the new leader and regains another node.
+        let left = except(&names[1..]);
+        builder.await_with_writes(Condition::Leader, &key, &left);
+        builder.hit(outage, LEADER, except(&names), "successor");
+        if let Some(crash) = builder.faults.crash()
+            && !builder.one_in(3)
+        {
+            builder.inject(&crash, Some(only(name)), SECOND);
+            builder.wait(Nanos::from_millis(10));
+            builder.end(SECOND);
+        }
+        builder.end(&std::mem::replace(&mut names[1], "successor".to_owned()));
+    }
+    let left = except(&names[1..]);
     builder.await_with_writes(Condition::Writes(1), &key, &left);
     builder.read_back(only(name));
     let operations = builder.mixed(10);
@@ -141,7 +166,7 @@ fn needs(builder: &mut Builder<'_>, outage: &Fault, name: &str) {
 }
 
 fn long_outage(builder: &mut Builder<'_>) {
-    let Some(outage) = builder.faults.outage.clone() else { return };
+    let Some(outage) = builder.faults.outage(&mut builder.rng) else { return };
     builder.hit(&outage, ONE, all(), BEHIND);
     let key = builder.hot_key();
     builder.probe(&except(&[BEHIND]), MINUTES, |it, _| it.write(&key));
@@ -167,7 +192,7 @@ pub(super) fn prepare_drill(builder: &mut Builder<'_>) {
         && workload.profile.write.is_some_and(is_used)
         && builder.faults.replicas.len() == usize::from(workload.nodes)
         && builder.faults.spare() > 0;
-    let (true, Some(kill)) = (is_suitable, builder.faults.kill.clone()) else { return };
+    let (true, Some(kill)) = (is_suitable, builder.faults.kill()) else { return };
 
     let mut victims: Vec<_> = builder.faults.replicas.iter().copied().map(NodeSpec::Node).collect();
     builder.rng.shuffle(&mut victims);

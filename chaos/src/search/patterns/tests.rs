@@ -122,38 +122,3 @@ fn a_failure_shrinks_to_a_short_timetable() {
     let found = shrink(&plan, &kind, &world, &targets, &deadline, &mut |_| {}).plan;
     assert!(found.script.is_empty() && Size::of(&found).is_readable(), "{}", Size::of(&found));
 }
-
-#[test]
-#[ignore = "TEMP"]
-fn temp_mutants() {
-    use chaos_node::Target;
-    let mut totals = [0; 4];
-    for mutant in chaos_raft::Raft.mutants() {
-        let mut w = workload(&format!(
-            "{RAFT}\ndrill: false\nchecks: [linearizable, election-safety, no-crash, recovery]"
-        ));
-        w.target.mutant = Some(mutant.name.to_owned());
-        let seeds = (0..40).map(|s| crate::workload::draw::plan(&w, s)).collect();
-        let r = [plans(&w, 40), seeds].map(|all: Vec<Plan>| {
-            let mut ops = 0;
-            (
-                all.iter()
-                    .filter(|p| {
-                        let e = run(p);
-                        ops += e.history.len();
-                        foremost(&check(p, &e, &Budget::default())).is_some()
-                    })
-                    .count(),
-                ops / 80,
-            )
-        });
-        if r[0].0 + r[1].0 > 0 {
-            println!("{:30} {r:?}", mutant.name);
-        } else {
-            print!("[{}] ", mutant.name)
-        }
-        totals[0] += usize::from(r[0].0 > 0);
-        totals[1] += usize::from(r[1].0 > 0);
-    }
-    println!("{totals:?}");
-}
