@@ -1,9 +1,10 @@
-//! A dependency responds with an error, or late, as it does behind a load balancer, a rate limiter or a service mesh.
+//! A dependency responds with an error, late or in part, as it does behind a load balancer or a service mesh.
 //!
 //! A request in plain HTTP/1 from one node to another **may** get an error status without reaching the server, or get
 //! a 5xx in the place of the server's response. The connection is then closed. A request or its response **may** be
-//! late. A 4xx **never** follows a request that took effect. The fault **never** touches other protocols, TLS, or
-//! the requests of clients.
+//! late. The connection **may** be closed with a FIN in the middle of a response's body, but **never** where the caller
+//! could not notice, because only the close marks the body's end. A 4xx **never** follows a request that took effect.
+//! The fault **never** touches other protocols, TLS, or the requests of clients.
 
 use super::source::{Draw, Keys, Reader, keys, one_of};
 use super::strike::{Strike, Struck, Tampering, Trouble};
@@ -18,7 +19,7 @@ use std::fmt;
 
 pub(crate) const KIND: Kind = Kind {
     name: "http",
-    about: "requests between nodes get 429, 500 or 503, or are late, before or after they took effect",
+    about: "requests between nodes get 429, 500 or 503, or are late, before or after they took effect, or their responses end early",
     by_default: false,
     outage: None,
 };
@@ -49,11 +50,13 @@ enum HttpKind {
     DelayBefore,
     /// The server handles it at once, and the response is late.
     DelayAfter,
+    /// The server handles it, and the connection is closed in the middle of the response's body.
+    Truncate,
 }
 
 impl Keys for HttpFile {
     fn read(self, reader: &Reader<'_>) -> Result<Draw, Diagnostic> {
-        use HttpKind::{DelayAfter, DelayBefore, ErrorAfter, ErrorBefore};
+        use HttpKind::{DelayAfter, DelayBefore, ErrorAfter, ErrorBefore, Truncate};
         let error = |message: &str| Err(reader.mistake(reader.place, message.to_owned()));
         let between = self.between(reader)?.unwrap_or_default();
         let statuses = reader.list("statuses", self.statuses, &[429, 500, 503])?;
@@ -64,33 +67,40 @@ impl Keys for HttpFile {
         }
         let delay = Outcome::Delay(self.delay.map_or(Nanos::from_secs(2), |time| time.0));
         let forms = |kind: &HttpKind| -> Vec<Failure> {
-            let is_after = matches!(kind, ErrorAfter | DelayAfter);
+            let is_after = matches!(kind, ErrorAfter | DelayAfter | Truncate);
             let errors = statuses.iter().map(|status| Outcome::Status(*status));
-            let all = if matches!(kind, ErrorBefore | ErrorAfter) {
-                errors.collect()
-            } else {
-                vec![delay]
+            let all = match kind {
+                ErrorBefore | ErrorAfter => errors.collect(),
+                DelayBefore | DelayAfter => vec![delay],
+                Truncate => vec![Outcome::Truncated],
             };
             all.into_iter()
                 .map(|outcome| Failure { outcome, is_after })
                 .filter(|it| it.is_possible())
                 .collect()
         };
+        let has_default_kinds = self.kinds.is_none();
         let kinds = reader.list(
             "kinds",
             self.kinds,
-            &[ErrorBefore, ErrorAfter, DelayBefore, DelayAfter],
+            &[ErrorBefore, ErrorAfter, DelayBefore, DelayAfter, Truncate],
         )?;
         let failures: Vec<Failure> = kinds.iter().flat_map(forms).collect();
         if failures.is_empty() {
             return error("a 4xx says that the request had no effect: add a 5xx to `statuses`");
         }
         let share = self.share.map_or(Ppm(300_000), |share| share.0);
-        Ok(Draw::new(move |rng| Http {
-            between: between.clone(),
-            failure: one_of(&failures, rng),
-            share,
-        }))
+        let draw = |failures: Vec<Failure>| {
+            let between = between.clone();
+            Draw::new(move |rng| Http {
+                between: between.clone(),
+                failure: one_of(&failures, rng),
+                share,
+            })
+        };
+        let mut earlier = failures.clone();
+        earlier.retain(|it| !has_default_kinds || it.outcome != Outcome::Truncated);
+        Ok(draw(failures).with_earlier(draw(earlier)))
     }
 }
 
@@ -115,12 +125,18 @@ pub struct Failure {
 pub enum Outcome {
     Status(u16),
     Delay(Nanos),
+    /// The response ends early.
+    Truncated,
 }
 
 impl Failure {
     fn is_possible(self) -> bool {
         let least = if self.is_after { 500 } else { 400 };
-        !matches!(self.outcome, Outcome::Status(status) if !(least..600).contains(&status))
+        match self.outcome {
+            Outcome::Status(status) => (least..600).contains(&status),
+            Outcome::Delay(_) => true,
+            Outcome::Truncated => self.is_after,
+        }
     }
 }
 
@@ -149,7 +165,8 @@ impl Strikes for Http {
 
     fn milder(&self) -> Vec<Fault> {
         let before = Http { failure: Failure { is_after: false, ..self.failure }, ..self.clone() };
-        self.failure.is_after.then(|| before.into()).into_iter().collect()
+        let is_milder = self.failure.is_after && before.failure.is_possible();
+        is_milder.then(|| before.into()).into_iter().collect()
     }
 }
 
@@ -159,6 +176,42 @@ impl fmt::Display for Failure {
         match self.outcome {
             Outcome::Status(status) => write!(f, "{status} {stage} they take effect"),
             Outcome::Delay(delay) => write!(f, "a delay of {delay} {stage} they take effect"),
+            Outcome::Truncated => f.write_str("responses that end early"),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Fault, Outcome};
+    use crate::plan::Plan;
+    use crate::search::{Search, Slot};
+    use crate::targets::Targets;
+    use crate::workload::{Sampling, Workload, draw, load};
+    use crate::world::WorldKind;
+
+    fn workload(keys: &str, sampling: Sampling) -> Workload {
+        let text = format!("target: raft\nnodes: 3\nfaults: [http: {{ {keys} }}]");
+        Workload { sampling, is_external: true, ..load("w", &text, &Targets::own()).unwrap() }
+    }
+
+    fn truncates(plan: &Plan) -> bool {
+        let mut faults = plan.faults.iter().map(|it| &it.fault);
+        faults.any(|it| matches!(it, Fault::Http(it) if it.failure.outcome == Outcome::Truncated))
+    }
+
+    #[test]
+    fn the_sweep_and_new_seeds_truncate_responses_and_old_seeds_keep_their_plans() {
+        let plans = |keys, sampling| -> Vec<Plan> {
+            let workload = workload(keys, sampling);
+            (0..20).map(|seed| draw::plan(&workload, seed)).collect()
+        };
+        let earlier = "kinds: [error-before, error-after, delay-before, delay-after]";
+        assert_eq!(plans("", Sampling::V3), plans(earlier, Sampling::V3));
+        assert!(plans("", Sampling::CURRENT).iter().any(truncates));
+        let mut search = Search::new(&workload("", Sampling::CURRENT), WorldKind::Sim);
+        let mut aimed =
+            (0..16).filter_map(|it| search.propose(Slot { number: it, index: it, seed: it }));
+        assert!(aimed.any(|plan| truncates(&plan)));
     }
 }

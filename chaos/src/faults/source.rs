@@ -53,10 +53,14 @@ pub enum When {
     Event(String),
 }
 
+type Sample = Arc<dyn Fn(&mut Rng) -> Fault + Send + Sync>;
+
 /// Draws a strike, with its victims and its form.
 #[derive(Clone)]
 pub(crate) struct Draw {
-    sample: Arc<dyn Fn(&mut Rng) -> Fault + Send + Sync>,
+    sample: Sample,
+    /// The same without the default forms that earlier releases lack.
+    earlier: Option<Sample>,
     /// Whether a workload with it selects exact runs for unmodified programs.
     pub(crate) needs_exact: bool,
 }
@@ -65,7 +69,18 @@ impl Draw {
     pub(super) fn new<F: Into<Fault>>(
         draw: impl Fn(&mut Rng) -> F + Send + Sync + 'static,
     ) -> Draw {
-        Draw { sample: Arc::new(move |rng| draw(rng).into()), needs_exact: false }
+        Draw { sample: Arc::new(move |rng| draw(rng).into()), earlier: None, needs_exact: false }
+    }
+
+    pub(super) fn with_earlier(self, earlier: Draw) -> Draw {
+        Draw { earlier: Some(earlier.sample), ..self }
+    }
+
+    /// From now on it samples as earlier releases did.
+    pub(crate) fn use_earlier(&mut self) {
+        if let Some(earlier) = self.earlier.take() {
+            self.sample = earlier;
+        }
     }
 
     pub(super) fn needing_exact(self, needs_exact: bool) -> Draw {

@@ -95,7 +95,8 @@ fn has_minutes(workload: &Workload, world: WorldKind) -> bool {
         && !has_commands
 }
 
-/// One run in which TCP data arrives in pieces, and requests get errors before and after they took effect.
+/// One run in which TCP data arrives in pieces, requests get errors before and after they took effect, and responses end
+/// early. That lasts longest, because it only hits the requests that get no error.
 fn streams(allowed: &[Allowed]) -> Option<Vec<(Fault, Nanos)>> {
     let is_error = |fault: &Fault, is_after| match fault {
         Fault::Http(it) => {
@@ -103,10 +104,16 @@ fn streams(allowed: &[Allowed]) -> Option<Vec<(Fault, Nanos)>> {
         }
         _ => false,
     };
-    let wanted: [&dyn Fn(&Fault) -> bool; 3] =
-        [&|it| matches!(it, Fault::Split(_)), &|it| is_error(it, false), &|it| is_error(it, true)];
-    let find = |is_it| allowed.iter().find_map(|it| Some((it.form(is_it)?, it.source.lasts * 2)));
-    Some(wanted.into_iter().filter_map(find).collect::<Vec<_>>()).filter(|all| !all.is_empty())
+    let find = |is_it: &dyn Fn(&Fault) -> bool, times: u64| {
+        allowed.iter().find_map(|it| Some((it.form(is_it)?, it.source.lasts * times)))
+    };
+    let found = [
+        find(&|it| matches!(it, Fault::Split(_)), 2),
+        find(&|it| is_error(it, false), 2),
+        find(&|it| is_error(it, true), 2),
+        find(&|it| matches!(it, Fault::Http(it) if it.failure.outcome == Outcome::Truncated), 4),
+    ];
+    Some(found.into_iter().flatten().collect::<Vec<_>>()).filter(|all| !all.is_empty())
 }
 
 /// The first node of each role, those that others depend on first. Among equals the leader matters most.

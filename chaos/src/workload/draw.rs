@@ -115,6 +115,11 @@ pub(crate) fn choose(workload: &Workload, seed: u64) -> Workload {
     chosen
         .faults
         .retain(|source| !source.is_compose_default || workload.sampling.has_compose_faults());
+    if !workload.sampling.has_truncated_responses() {
+        for source in &mut chosen.faults {
+            source.draw.use_earlier();
+        }
+    }
     let choices = std::mem::take(&mut chosen.choices);
     pick(&choices.nodes, &mut chosen.nodes, rng);
     pick(&choices.clients, &mut chosen.clients, rng);

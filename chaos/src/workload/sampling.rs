@@ -47,6 +47,10 @@ impl Sampling {
         self >= Sampling::V3
     }
 
+    pub(super) fn has_truncated_responses(self) -> bool {
+        self >= Sampling::V4
+    }
+
     pub(super) fn has_medium_faults(self) -> bool {
         self >= Sampling::V4
     }

@@ -87,12 +87,15 @@ fn an_error_of_a_dependency_is_taken_for_success_and_shrinks() {
 }
 
 #[test(slow, needs(Kernel, Python, Program(BUSYBOX), Program("redis-server")))]
-fn one_recv_returns_a_part_of_a_response() {
-    finds(
-        &[("hasty", "linearizable")],
-        "split: { from: store, every: 500ms, share: 100% }",
-        &["segments split"],
-    );
+fn a_part_of_a_response_is_taken_for_the_whole() {
+    let split = "split: { from: store, every: 500ms, share: 100% }";
+    let truncate = "http: { kinds: [truncate], every: 500ms, share: 50% }";
+    let effects = ["segments split", "requests from web to store"];
+    let project = finds(&[], &format!("{split}, {truncate}"), &effects);
+    for fault in [split, truncate] {
+        let ended = project.with_flaw("hasty", &only(fault), "--exact").code(1);
+        assert!(ended.out.contains("✗ linearizable"), "{ended}");
+    }
 }
 
 #[test(slow, needs(Kernel, Python, Program(BUSYBOX), Program("redis-server")))]

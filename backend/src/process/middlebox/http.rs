@@ -2,7 +2,7 @@
 //!
 //! An error takes the connection over: the caller gets a whole response and a FIN, and the server an RST. So no sequence
 //! number has to be translated. Only the first transmission of a request is hit, since the server may already have
-//! what is retransmitted.
+//! what is retransmitted. A truncation does the same, with the first part of the real response.
 
 use super::segment::{ACK, FIN, RST, SYN, Segment};
 use super::{Delivery, Link};
@@ -10,6 +10,7 @@ use chaos::faults::http::{Failure, Outcome};
 use chaos_node::Nanos;
 use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
+use std::num::NonZeroUsize;
 
 /// By the addresses of the caller and of the server.
 #[derive(Debug, Default)]
@@ -27,6 +28,17 @@ struct Connection {
     held: [Nanos; 2],
     /// The sequence number after the forged response.
     forged: Option<u32>,
+    truncation: Option<Truncation>,
+}
+
+/// A response that is under way, and will end early.
+#[derive(Debug)]
+struct Truncation {
+    fault: usize,
+    /// The sequence number of the first byte that has not passed.
+    next: u32,
+    /// How many more may pass.
+    left: usize,
 }
 
 /// What becomes of a segment.
@@ -39,7 +51,10 @@ impl Connections {
     /// The segments of links without the fault are not seen, so what is known of them would get stale.
     pub(super) fn lift(&mut self, fault: usize, is_watched: impl Fn(Link) -> bool) {
         self.0.retain(|_, connection| is_watched(connection.link));
-        self.0.values_mut().for_each(|it| _ = it.awaited.take_if(|awaited| awaited.0 == fault));
+        for connection in self.0.values_mut() {
+            connection.awaited.take_if(|it| it.0 == fault);
+            connection.truncation.take_if(|it| it.fault == fault);
+        }
     }
 
     /// A segment from a server, if a request of its connection was hit. Also returns the fault that it triggers.
@@ -49,7 +64,8 @@ impl Connections {
         at: Nanos,
     ) -> Option<(Verdict, Option<usize>)> {
         let connection = self.0.get_mut(&[segment.packet.to, segment.packet.from])?;
-        if connection.awaited.is_none() && connection.forged.is_none() && at >= connection.held[1] {
+        let is_awaited = connection.awaited.is_some() || connection.truncation.is_some();
+        if !is_awaited && connection.forged.is_none() && at >= connection.held[1] {
             return None;
         }
         let (caller, server) = connection.link;
@@ -62,6 +78,7 @@ impl Connections {
         let awaited =
             connection.awaited.take_if(|it| segment.has_data() && it.2 == segment.sequence);
         let awaited = awaited.filter(|_| is_final_response(segment.data));
+        let mut triggered = None;
         match awaited {
             Some((fault, Outcome::Status(status), _)) => {
                 let response = connection.forge(segment.sequence, status);
@@ -71,10 +88,20 @@ impl Connections {
                     Some(fault),
                 ));
             }
-            Some((_, Outcome::Delay(delay), _)) => connection.held[1] = at + delay,
+            Some((fault, Outcome::Delay(delay), _)) => {
+                (connection.held[1], triggered) = (at + delay, Some(fault))
+            }
+            Some((fault, Outcome::Truncated, next)) => {
+                connection.truncation =
+                    middle_of_body(segment.data).map(|left| Truncation { fault, next, left });
+            }
             None => {}
         }
-        Some((Verdict::Passes(at.max(connection.held[1])), awaited.map(|it| it.0)))
+        if let Some((fault, frame)) = connection.truncate(segment) {
+            let last = Delivery { to: caller, at, frame };
+            return Some((Verdict::Replaced(vec![last, reset()]), Some(fault)));
+        }
+        Some((Verdict::Passes(at.max(connection.held[1])), triggered))
     }
 
     /// A segment that may be from a caller. `sample` decides about a new request. Also returns the fault that it triggers.
@@ -86,7 +113,14 @@ impl Connections {
         sample: impl FnOnce() -> Option<(usize, Failure)>,
     ) -> (Verdict, Option<usize>) {
         let (key, unsent) = ([segment.packet.from, segment.packet.to], segment.end());
-        let new = Connection { link, unsent, awaited: None, held: [Nanos::ZERO; 2], forged: None };
+        let new = Connection {
+            link,
+            unsent,
+            awaited: None,
+            held: [Nanos::ZERO; 2],
+            forged: None,
+            truncation: None,
+        };
         let connection = self.0.entry(key).or_insert(new);
         let reply = |sequence, flags, data: &[u8]| Delivery {
             to: caller,
@@ -102,7 +136,14 @@ impl Connections {
         connection.unsent = if is_unsent(unsent) { unsent } else { connection.unsent };
         let mut triggered = None;
         match is_new.then(sample).flatten() {
-            Some((fault, Failure { outcome, is_after: true })) => {
+            // The response has a length, but no body.
+            Some((_, Failure { outcome: Outcome::Truncated, .. }))
+                if segment.data.starts_with(b"HEAD ") || segment.data.starts_with(b"CONNECT ") => {}
+            Some((
+                fault,
+                Failure { outcome, is_after: true }
+                | Failure { outcome: outcome @ Outcome::Truncated, .. },
+            )) => {
                 connection.awaited = Some((fault, outcome, segment.acknowledged));
             }
             Some((fault, Failure { outcome: Outcome::Status(status), .. })) => {
@@ -128,6 +169,21 @@ impl Connections {
 }
 
 impl Connection {
+    /// The fault and the last frame of the response, if that ends in this segment.
+    fn truncate(&mut self, segment: &Segment<'_>) -> Option<(usize, Vec<u8>)> {
+        let Truncation { fault, next, left } = self.truncation.take_if(|_| segment.has_data())?;
+        // After a lost segment the response is spared: a server that is reset would never fill the gap.
+        let repeated = usize::try_from(next.wrapping_sub(segment.sequence).cast_signed()).ok()?;
+        let new = segment.data.len().saturating_sub(repeated);
+        if new <= left {
+            self.truncation =
+                Some(Truncation { fault, next: next.wrapping_add(new as u32), left: left - new });
+            return None;
+        }
+        self.forged = Some(next.wrapping_add(left as u32 + 1));
+        Some((fault, segment.closing(repeated + left)))
+    }
+
     fn forge(&mut self, sequence: u32, status: u16) -> String {
         let reason = match status {
             429 => "Too Many Requests\r\nRetry-After: 1",
@@ -151,6 +207,20 @@ fn is_request(data: &[u8]) -> bool {
         }
         _ => false,
     }
+}
+
+/// An offset within the body of the response that begins with this data. None unless the data has the whole head, and
+/// that announces a body whose end the caller can recognize.
+fn middle_of_body(data: &[u8]) -> Option<usize> {
+    let start = data.windows(4).position(|it| it == b"\r\n\r\n")? + 4;
+    let head = String::from_utf8_lossy(&data[..start]).to_ascii_lowercase();
+    let header = |name: &str| head.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
+    let length = match header("transfer-encoding:") {
+        _ if matches!(head.get(9..12), Some("204" | "304")) => return None,
+        Some(codings) => codings.ends_with("chunked").then_some(data.len() - start)?,
+        None => header("content-length:")?.parse::<NonZeroUsize>().ok()?.get(),
+    };
+    Some(start + length / 2)
 }
 
 /// After a 1xx the request has not taken effect, or another protocol follows.

@@ -116,6 +116,13 @@ impl<'a> Segment<'a> {
         frame
     }
 
+    /// The frame with only so many bytes of its data, and a FIN.
+    pub(super) fn closing(&self, length: usize) -> Vec<u8> {
+        let mut frame = self.piece(0..length);
+        frame[self.packet.start + 13] |= FIN;
+        frame
+    }
+
     /// A segment for its receiver, in its place.
     pub(super) fn replacement(&self, flags: u8, data: &[u8]) -> Vec<u8> {
         self.forge(

@@ -98,6 +98,45 @@ fn an_error_replaces_a_final_response() {
     }
 }
 
+/// What the caller has of the body at a FIN, if the server sends a head and then these parts, each with its offset.
+fn truncated(request: &str, head: &str, parts: &[(u32, &str)]) -> Option<String> {
+    let (mut middlebox, mut body) = (failing(Outcome::Truncated, true), String::new());
+    let head = format!("HTTP/1.1 {head}");
+    send(&mut middlebox, CALLER, [100, 500], ACK, request);
+    let start = head.find("\r\n\r\n").unwrap() + 4;
+    let parts = parts.iter().map(|(offset, part)| (start as u32 + offset, *part));
+    for (offset, part) in [(0, &*head)].into_iter().chain(parts) {
+        let sent = send(&mut middlebox, SERVER, [500 + offset, 119], ACK, part);
+        body.truncate(offset as usize);
+        body += &sent[0].4;
+        if sent[0].3 == ACK | FIN {
+            assert_eq!((sent[1].0, sent[1].3, middlebox.hits(0).count()), (SERVER, RST, 1));
+            return Some(body.split_off(start));
+        }
+    }
+    assert_eq!(middlebox.hits(0).count(), 0);
+    None
+}
+
+#[test]
+fn a_response_ends_early_only_where_the_caller_can_notice() {
+    let sized = "200 OK\r\ncontent-LENGTH: 6\r\n\r\n";
+    for (head, parts, expected) in [
+        (sized, &[(0, "abcdef")][..], Some("abc")),
+        (sized, &[(0, "abc"), (3, "def")], Some("abc")),
+        (sized, &[(0, "ab"), (0, "ab"), (0, "abcdef")], Some("abc")),
+        (sized, &[(2, "cdef"), (0, "abcdef")], None),
+        ("200 OK\r\nContent-Length: 1\r\n\r\na", &[], Some("")),
+        ("200 OK\r\nTransfer-Encoding: chunked\r\n\r\n6\r\nabcdef\r\n", &[], Some("6\r\nab")),
+        ("200 OK\r\nConnection: close\r\n\r\nabcdef", &[], None),
+        ("200 OK\r\nContent-Length: 0\r\n\r\n", &[(0, "HTTP/1.1")], None),
+        ("304 Not Modified\r\nContent-Length: 6\r\n\r\n", &[(0, "HTTP/1.1")], None),
+    ] {
+        assert_eq!(truncated(REQUEST, head, parts).as_deref(), expected, "{head} {parts:?}");
+    }
+    assert_eq!(truncated("HEAD / HTTP/1.1\r\n\r\n", sized, &[(0, "HTTP/1.1")]), None);
+}
+
 #[test]
 fn a_delay_holds_back_retransmissions_too() {
     for is_after in [false, true] {
