@@ -31,13 +31,18 @@ static void print_hex(const u8 *bytes, size_t size)
 		print("%*phN", (int)min(size - at, 64), bytes + at);
 }
 
-static void print_path(struct file *file)
+static void print_text(const char *text)
+{
+	print_hex(text, strlen(text));
+}
+
+/* Valid until the next call. */
+static const char *path_of(struct file *file)
 {
 	static char buffer[PATH_MAX];
-	char *path = d_path(file_user_path(file), buffer, sizeof(buffer));
+	char *path = file ? d_path(file_user_path(file), buffer, sizeof(buffer)) : NULL;
 
-	if (!IS_ERR(path))
-		print_hex(path, strlen(path));
+	return IS_ERR_OR_NULL(path) ? "" : path;
 }
 
 /* All that the host needs to unwind it. */
@@ -54,7 +59,7 @@ static void print_stack(struct task_struct *task)
 		if (!vma->vm_file || !(vma->vm_flags & VM_EXEC))
 			continue;
 		print("map %lx %lx %lx ", vma->vm_start, vma->vm_end, vma->vm_pgoff << PAGE_SHIFT);
-		print_path(vma->vm_file);
+		print_text(path_of(vma->vm_file));
 		print("\n");
 	}
 	print("stack %lx %lx %lx ", PT_REGS_IP(regs), sp, PT_REGS_BP(regs));
@@ -63,15 +68,14 @@ static void print_stack(struct task_struct *task)
 	print("\n");
 }
 
-static void describe(struct task_struct *task, const char *kind, u64 amount, pid_t other, struct file *file)
+static void describe(struct task_struct *task, const char *kind, u64 amount, pid_t other, const char *path)
 {
 	struct pid_namespace *space = task_active_pid_ns(task);
 
 	print("event %s %llx %x %x %x ", kind, amount, task_tgid_nr_ns(task, space), task_pid_nr_ns(task, space), other);
-	print_hex(task->group_leader->comm, strlen(task->group_leader->comm));
+	print_text(task->group_leader->comm);
 	print(" ");
-	if (file)
-		print_path(file);
+	print_text(path);
 	print("\n");
 	print_stack(task);
 }
@@ -95,26 +99,37 @@ bool chaos_allow(u64 number)
 	return true;
 }
 
-/* Follows an event of this thread. `other` is a thread that ran meanwhile. */
-void chaos_describe(const char *kind, u64 amount, pid_t other, struct file *file)
+static bool wants_description(void)
 {
 	static unsigned long count;
 
 	/* A directory has the same id each time that it is listed. */
-	if (chaos_settings.has_list && chaos_settings.list_size <= DESCRIBED && current->mm && count++ < 4 * DESCRIBED)
-		describe(current, kind, amount, other, file);
+	return chaos_settings.has_list && chaos_settings.list_size <= DESCRIBED && current->mm && count++ < 4 * DESCRIBED;
 }
 
-void chaos_log_point(u32 node, u64 previous, u64 time, u32 count, const char *class)
+/* Follows an event of this thread. `other` is a thread that ran meanwhile. */
+void chaos_describe(const char *kind, u64 amount, pid_t other, struct file *file)
 {
-	print("point %x %llx %llx %x %s\n", node, previous, time, count, class);
+	if (wants_description())
+		describe(current, kind, amount, other, path_of(file));
+}
+
+void chaos_describe_path(const char *kind, u64 amount, const char *path)
+{
+	if (wants_description())
+		describe(current, kind, amount, 0, path);
+}
+
+void chaos_log_point(u32 node, u32 occurrence, u64 time, u32 count, const char *class)
+{
+	print("point %x %x %llx %x %s\n", node, occurrence, time, count, class);
 }
 
 /* Replaces the log with the stack of this thread. */
 void chaos_log_only_thread(void)
 {
 	chaos_log_size = 0;
-	describe(current, "running", 0, 0, NULL);
+	describe(current, "running", 0, 0, "");
 }
 
 void chaos_log_expired(u64 loop)
@@ -155,7 +170,7 @@ static int describe_threads(const char *text, const struct kernel_param *param)
 
 		/* Neither the tester's watchdog nor a shell that waits for its child explains anything. */
 		if (task->mm && is_node(task) && !is_child_reaper(task_tgid(task)) && call != __NR_wait4 && count++ < MOST_THREADS)
-			describe(task, call < 0 ? "running" : "waiting", 0, 0, NULL);
+			describe(task, call < 0 ? "running" : "waiting", 0, 0, "");
 	}
 	return 0;
 }

@@ -54,6 +54,12 @@ struct thread {
 	bool peeks;
 	/* There too: how many of its loops have used up their time. */
 	u8 long_loops;
+	/* `operation` in a legacy class: see points.c. */
+	char legacy_operation[OPERATION_SIZE];
+	/* How many random numbers it has used at file operations. */
+	u32 files;
+	/* Whether its present system call, or its last file operation, is a truncation. */
+	bool truncates, has_truncated;
 };
 
 /* chaos.c */
@@ -126,10 +132,28 @@ static inline struct page *page_at(struct mm_struct *mm, unsigned long address)
 /* events.c */
 bool chaos_allow(u64 number);
 void chaos_describe(const char *kind, u64 amount, pid_t other, struct file *file);
+void chaos_describe_path(const char *kind, u64 amount, const char *path);
 void chaos_log_only_thread(void);
 void chaos_log_expired(u64 loop);
-void chaos_log_point(u32 node, u64 previous, u64 time, u32 count, const char *class);
+void chaos_log_point(u32 node, u32 occurrence, u64 time, u32 count, const char *class);
 void chaos_delays(int more);
+
+enum io_kind { IO_NONE, IO_OPEN, IO_CREATE, IO_TRUNCATE, IO_WRITE, IO_RESIZE, IO_SYNC, IO_RENAME, IO_REMOVE, IO_SEND };
+
+struct io {
+	/* Whether to report IO_OPEN: an open that changes nothing, of a file that the run writes. */
+	bool wants_opens;
+	/* By its effect, and by its arguments alone. */
+	enum io_kind kind, legacy;
+	/* The file is created as by mkstemp(): exclusively, and for its owner alone. */
+	bool is_temporary;
+	/* For a descriptor the name of its file, nothing for a directory, or the size of a message in a word. */
+	char path[256];
+};
+
+/* io.c */
+extern const char *const chaos_io_names[];
+void chaos_decode_io(struct io *io, struct uml_pt_regs *regs);
 
 /* points.c */
 bool chaos_io_point(struct uml_pt_regs *regs);
@@ -216,6 +240,8 @@ bool chaos_has_preempted(void);
 void chaos_point(struct point point);
 void chaos_preempt_exit(void);
 void chaos_preempt_call(long call);
+bool chaos_preempt_before_io(struct uml_pt_regs *regs);
+void chaos_preempt_after_io(struct uml_pt_regs *regs);
 
 /* breakpoints.c */
 struct site *chaos_plant(unsigned long address, u8 byte);

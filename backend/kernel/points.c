@@ -2,23 +2,27 @@
 /*
  * Exact runs: I/O points, the moments before a node changes a file or sends a message.
  *
- * The class of a point is its operation and the thread's previous one, without numbers: `sync:log.#>rename:log.#`. A
- * sample of the points is logged, which takes no time. The tester can arm a class. The next thread that reaches it is
- * held, and the tester injects a fault meanwhile.
+ * The class of a point is its operation and the thread's previous one, with `#` for numbers and `*` for random names:
+ * `sync:log.#>rename:log.#`. A sample of the points is logged, which takes no time. The tester can arm a class from its
+ * nth occurrence on. The next thread that reaches it is held, and the tester injects a fault meanwhile.
+ *
+ * Plans without an occurrence may name a *legacy* class, which masks only words with digits, and takes each open with
+ * O_CREAT or O_TRUNC for a creation. Saved regressions have them.
  */
 
 #include <linux/ctype.h>
 #include <linux/file.h>
 #include <linux/jhash.h>
-#include <linux/magic.h>
 #include <linux/moduleparam.h>
 #include <linux/nsproxy.h>
-#include <linux/socket.h>
-#include <linux/uio.h>
 #include "chaos_machine.h"
 
 #define CLASS_SIZE (2 * OPERATION_SIZE)
 #define MOST_LOGGED 8192
+/* The XXXXXX of mkstemp(). */
+#define SHORTEST_RANDOM 6
+/* How many names of one shape are told apart. */
+#define MOST_ALIKE 4
 /* Longer than the tester needs to inject a fault. */
 #define HOLD (5 * NSEC_PER_MSEC)
 
@@ -29,19 +33,19 @@ static struct inode *tester;
 static u64 start;
 /* By the number of the node. */
 static struct net *networks[32];
+static struct thread *last_to_truncate[ARRAY_SIZE(networks)];
 
 static struct arm {
 	/* 0 if it is free. */
 	u32 node;
 	u32 fault;
+	/* 0 for any. */
+	u32 occurrence;
 	char class[CLASS_SIZE];
 } arms[32];
 
-/* By a hash of node and class, since a thread was last held. */
-static struct count {
-	u32 hits;
-	u64 last;
-} counts[16384];
+/* By a hash of node and class: its points since the start, and since a thread was last held. */
+static u32 occurrences[16384], recent[ARRAY_SIZE(occurrences)];
 
 static int add_node(u32 node, pid_t pid)
 {
@@ -68,7 +72,7 @@ static int control(const char *text, const struct kernel_param *param)
 		start = now();
 		return 0;
 	}
-	if (sscanf(text, "arm %u %u %95s", &arm.fault, &arm.node, arm.class) != 3)
+	if (sscanf(text, "arm %u %u %u %95s", &arm.fault, &arm.node, &arm.occurrence, arm.class) != 4)
 		return -EINVAL;
 	for (i = 0; i < ARRAY_SIZE(arms) && arms[i].node; i++)
 		;
@@ -79,95 +83,78 @@ static int control(const char *text, const struct kernel_param *param)
 }
 module_param_call(control, control, NULL, NULL, 0200);
 
-/* Each word with a digit becomes `#`, because it is a counter or random. */
-static bool named(char *to, const char *operation, const char *name)
+static u32 hash_of(const char *text, u32 seed)
 {
-	int size = sprintf(to, "%s:", operation), word = size;
-	bool has_digit = false;
+	return jhash(text, strlen(text), seed);
+}
 
-	for (; size < OPERATION_SIZE - 2; name++) {
-		if (isascii(*name) && isalnum(*name)) {
-			has_digit |= isdigit(*name);
-			size = has_digit ? word : size;
-			to[size++] = has_digit ? '#' : *name;
-		} else if (*name) {
-			to[size++] = strchr(".-", *name) ? *name : '_';
-			word = size;
-			has_digit = false;
+/* What is replaced in a name. Each includes those before it. */
+enum mask {
+	/* Words with a digit. */
+	DIGITS,
+	/* Beside those, words that are hexadecimal, as in a UUID. */
+	NUMBERS,
+	/* All between dots and dashes that is long enough to be random. */
+	LONG_PARTS,
+};
+
+static void format(char *to, enum io_kind kind, const char *name, enum mask mask)
+{
+	bool may_be_hex = mask >= NUMBERS && strpbrk(name, "0123456789");
+	int size = sprintf(to, "%s:", chaos_io_names[kind]), length;
+
+	for (; *name && size < OPERATION_SIZE - 2; name += length) {
+		bool has_digit = false, is_hex = may_be_hex;
+
+		for (length = 0; isascii(name[length]) && isalnum(name[length]); length++) {
+			has_digit |= isdigit(name[length]);
+			is_hex &= isxdigit(name[length]);
+		}
+		if (mask == LONG_PARTS && strcspn(name, ".-") >= SHORTEST_RANDOM) {
+			length = strcspn(name, ".-");
+			to[size++] = '*';
+		} else if (has_digit || (is_hex && length >= 4)) {
+			to[size++] = '#';
+		} else if (length) {
+			size += scnprintf(to + size, OPERATION_SIZE - 1 - size, "%.*s", length, name);
 		} else {
-			break;
+			length = 1;
+			to[size++] = strchr(".-", *name) ? *name : '_';
 		}
 	}
 	to[size] = 0;
+}
+
+/* Whether the node has already created several other names of this length that differ only in their long parts. */
+static bool is_one_of_many(u32 node, const char *name)
+{
+	static u32 shapes[4096][MOST_ALIKE];
+	char text[OPERATION_SIZE];
+	u32 *alike, hash;
+	int i;
+
+	format(text, IO_CREATE, name, LONG_PARTS);
+	alike = shapes[hash_of(text, node << 8 | strlen(name)) % ARRAY_SIZE(shapes)];
+	format(text, IO_CREATE, name, NUMBERS);
+	hash = hash_of(text, 0);
+	for (i = 0; i < MOST_ALIKE; i++) {
+		alike[i] = alike[i] ?: hash;
+		if (alike[i] == hash)
+			return false;
+	}
 	return true;
 }
 
-static bool on_path(char *to, const char *operation, unsigned long address)
+/* Its letters do not show that a name is random, so that is decided when the file is created. */
+static bool is_random(u32 node, struct io *io)
 {
-	char path[256];
-	long size = strncpy_from_user(path, (void __user *)address, sizeof(path));
+	static u32 known[16384];
+	const char *name = kbasename(io->path);
+	u32 hash = hash_of(name, node), *slot = &known[hash % ARRAY_SIZE(known)];
 
-	return size > 0 && size < sizeof(path) && !strstarts(path, "/dev/") && !strstr(path, "__pycache__") &&
-	       named(to, operation, kbasename(path));
-}
-
-static bool on_file(char *to, const char *operation, int descriptor, unsigned long size)
-{
-	CLASS(fd, held)(descriptor);
-	struct file *file = fd_file(held);
-	unsigned long magic = file ? file_inode(file)->i_sb->s_magic : 0;
-
-	if (magic == SOCKFS_MAGIC)
-		return named(to, "send", size < 32 ? "tiny" : size < 256 ? "small" : size < 2048 ? "medium" : "large");
-	if ((magic != EXT4_SUPER_MAGIC && magic != TMPFS_MAGIC && magic != OVERLAYFS_SUPER_MAGIC) || !file_inode(file)->i_nlink ||
-	    !strcmp(file->f_path.dentry->d_parent->d_name.name, "__pycache__"))
-		return false;
-	if (d_is_dir(file->f_path.dentry))
-		return named(to, operation, "");
-	return d_is_reg(file->f_path.dentry) && named(to, operation, file->f_path.dentry->d_name.name);
-}
-
-static unsigned long size_of_parts(struct iovec __user *parts, unsigned long count)
-{
-	unsigned long sum = 0, size, i;
-
-	for (i = 0; i < min(count, 8UL) && !get_user(size, &parts[i].iov_len); i++)
-		sum += size;
-	return sum;
-}
-
-/* Returns false if the system call is no point. */
-static bool classify(char *to, struct uml_pt_regs *regs)
-{
-	unsigned long first = UPT_SYSCALL_ARG1(regs), second = UPT_SYSCALL_ARG2(regs), third = UPT_SYSCALL_ARG3(regs);
-	struct user_msghdr message;
-
-	switch (UPT_SYSCALL_NR(regs)) {
-	case __NR_write: case __NR_pwrite64: case __NR_sendto:
-		return on_file(to, "write", first, third);
-	case __NR_writev: case __NR_pwritev: case __NR_pwritev2:
-		return on_file(to, "write", first, size_of_parts((void __user *)second, third));
-	case __NR_sendmsg:
-		return !copy_from_user(&message, (void __user *)second, sizeof(message)) &&
-		       on_file(to, "write", first, size_of_parts(message.msg_iov, message.msg_iovlen));
-	case __NR_fsync: case __NR_fdatasync:
-		return on_file(to, "sync", first, 0);
-	case __NR_ftruncate: case __NR_fallocate:
-		return on_file(to, "resize", first, 0);
-	case __NR_open:
-		return second & (O_CREAT | O_TRUNC) && on_path(to, "create", first);
-	case __NR_openat:
-		return third & (O_CREAT | O_TRUNC) && on_path(to, "create", second);
-	case __NR_rename:
-		return on_path(to, "rename", first);
-	case __NR_renameat: case __NR_renameat2:
-		return on_path(to, "rename", second);
-	case __NR_unlink:
-		return on_path(to, "remove", first);
-	case __NR_unlinkat:
-		return on_path(to, "remove", second);
-	}
-	return false;
+	if (io->kind == IO_CREATE && (io->is_temporary || is_one_of_many(node, name)))
+		*slot = hash;
+	return io->kind != IO_SEND && *slot == hash;
 }
 
 /* 0 for clients, and for chaos itself when it starts a container. */
@@ -180,46 +167,83 @@ static u32 this_node(void)
 	return node && file_inode(rcu_dereference_raw(current->mm->exe_file)) != tester ? node : 0;
 }
 
-static void sample(u32 node, const char *class)
+/* The thread whose last operation precedes this one. In a pool, one thread truncates a file and another writes it. */
+static struct thread *predecessor(u32 node, enum io_kind kind, const char *operation)
 {
-	static u32 logged;
-	struct count *count = &counts[jhash(class, strlen(class), node) % ARRAY_SIZE(counts)];
+	struct thread *other = last_to_truncate[node];
 
-	if (is_power_of_2(++count->hits) && logged++ < MOST_LOGGED)
-		chaos_log_point(node, count->last, now() - start, count->hits, class);
-	count->last = now() - start;
+	if (kind == IO_WRITE && other && strstarts(other->operation, "truncate:") &&
+	    !strcmp(strchr(other->operation, ':'), strchr(operation, ':')))
+		return other;
+	return this_thread();
 }
 
-static void hold(struct arm *arm)
+/* Holds the thread for each fault that waits for this point. Returns whether it has a signal after that. */
+static bool hold(u32 node, const char *class, u32 occurrence)
 {
+	struct arm *arm;
 	char line[16];
 
-	arm->node = 0;
-	memset(counts, 0, sizeof(counts));
-	kernel_write(to_tester, line, sprintf(line, "%u\n", arm->fault), NULL);
-	sleep_until(now() + HOLD);
+	for (arm = arms; arm < arms + ARRAY_SIZE(arms); arm++) {
+		if (arm->node != node || arm->occurrence > occurrence || strcmp(arm->class, class))
+			continue;
+		arm->node = 0;
+		memset(recent, 0, sizeof(recent));
+		kernel_write(to_tester, line, sprintf(line, "%u\n", arm->fault), NULL);
+		sleep_until(now() + HOLD);
+		if (signal_pending(current))
+			return true;
+	}
+	return false;
+}
+
+/* Returns false if a signal interrupts it. */
+static bool pass(u32 node, struct io *io)
+{
+	char operation[OPERATION_SIZE], class[CLASS_SIZE];
+	struct thread *previous;
+	static u32 logged;
+	u32 index;
+
+	format(operation, io->kind, kbasename(io->path), is_random(node, io) ? LONG_PARTS : NUMBERS);
+	previous = predecessor(node, io->kind, operation);
+	sprintf(class, "%s>%s", previous->operation, operation);
+	index = hash_of(class, node) % ARRAY_SIZE(occurrences);
+	if (hold(node, class, occurrences[index] + 1))
+		return false;
+	occurrences[index]++;
+	if (is_power_of_2(++recent[index]) && logged++ < MOST_LOGGED)
+		chaos_log_point(node, occurrences[index], now() - start, recent[index], class);
+	strscpy(previous->operation, operation);
+	strscpy(this_thread()->operation, operation);
+	if (io->kind == IO_TRUNCATE)
+		last_to_truncate[node] = this_thread();
+	return true;
+}
+
+static bool pass_legacy(u32 node, struct io *io)
+{
+	char operation[OPERATION_SIZE], class[CLASS_SIZE];
+
+	format(operation, io->legacy, kbasename(io->path), DIGITS);
+	sprintf(class, "%s>%s", this_thread()->legacy_operation, operation);
+	if (hold(node, class, 0))
+		return false;
+	strscpy(this_thread()->legacy_operation, operation);
+	return true;
 }
 
 /* Precedes each system call. Returns true if a signal comes first: the call is then restarted. */
 bool chaos_io_point(struct uml_pt_regs *regs)
 {
-	char operation[OPERATION_SIZE], class[CLASS_SIZE], *previous = this_thread()->operation;
 	u32 node = to_tester ? this_node() : 0;
-	int i;
+	struct io io = {};
 
-	if (!node || !classify(operation, regs))
+	if (!node)
 		return false;
-	sprintf(class, "%s>%s", previous, operation);
-	for (i = 0; i < ARRAY_SIZE(arms); i++) {
-		if (arms[i].node != node || strcmp(arms[i].class, class))
-			continue;
-		hold(&arms[i]);
-		if (signal_pending(current)) {
-			UPT_AX(regs) = -ERESTARTNOINTR;
-			return true;
-		}
-	}
-	sample(node, class);
-	strscpy(previous, operation, OPERATION_SIZE);
-	return false;
+	chaos_decode_io(&io, regs);
+	if ((!io.legacy || pass_legacy(node, &io)) && (!io.kind || pass(node, &io)))
+		return false;
+	UPT_AX(regs) = -ERESTARTNOINTR;
+	return true;
 }

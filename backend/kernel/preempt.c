@@ -6,8 +6,13 @@
  * store of JIT code (stores.c). Points follow from the program's execution and the seed, never from real time. At a
  * point a thread gets a rank, and waits until all others are blocked or wait with a lower one. No way to rank finds
  * all races, so consecutive seeds take turns among the strategies. Each wait is bounded, so none can cause a hang.
+ *
+ * Processes race through files. So where there are several, the moment before a file operation is a point too. After
+ * a truncation it is the end of that call, so that the report names the line that is to blame.
  */
 
+#include <linux/jhash.h>
+#include <linux/nsproxy.h>
 #include <linux/sched/stat.h>
 #include <linux/xarray.h>
 #include "chaos_machine.h"
@@ -60,7 +65,7 @@ static const struct strategy *strategy(void)
 	return &strategies[chaos_settings.strategy % ARRAY_SIZE(strategies)];
 }
 
-enum choice { DENSITY = 1, SPREAD, FREQUENCY, GATHERING, LIBRARIES };
+enum choice { DENSITY = 1, SPREAD, FREQUENCY, GATHERING, LIBRARIES, FILE_SLEEPS };
 
 /* A number below `count` that holds for the whole run. */
 static int chosen(enum choice choice, int count)
@@ -75,6 +80,8 @@ static struct node {
 	struct list_head waiting;
 	u64 active_at;
 	u32 turns;
+	/* Not that of a thread, because a script starts a process for each step. */
+	struct budget file_waits;
 } nodes[256];
 
 struct waiter {
@@ -328,6 +335,73 @@ void chaos_preempt_exit(void)
 	this_thread()->skips = 0;
 	if (chaos_process(false) && !thread_group_empty(current))
 		chaos_point((struct point){ .number = next_random(points), .is_exit = true });
+}
+
+/* Whether the node has another process, apart from the tester's watchdog and parents that wait for a child. */
+static bool has_rival_process(void)
+{
+	struct task_struct *task;
+
+	guard(rcu)();
+	for_each_process(task) {
+		if (!task->nsproxy || !is_node(task) || task->nsproxy->net_ns != current->nsproxy->net_ns ||
+		    same_thread_group(task, current) || is_child_reaper(task_tgid(task)))
+			continue;
+		if (task_is_running(task) || UPT_SYSCALL_NR(&task_pt_regs(task)->regs) != __NR_wait4)
+			return true;
+	}
+	return false;
+}
+
+/* The first operations of a kind on a file are preferred. Otherwise a log would get all preemptions. */
+static void preempt_at_file(const char *kind, const char *path)
+{
+	static u8 seen[4096];
+	struct point point = { .number = next_random(files), .place = mix(chaos_seed(), jhash(kind, strlen(kind), 0)) };
+	u8 *count = &seen[jhash(path, strlen(path), point.place + current->tgid) % sizeof(seen)];
+	struct node *node = this_node();
+	u64 start = now();
+
+	*count += *count < 32;
+	if ((u32)point.number % (1 + *count) || spent(&node->file_waits) >= BURST || !chaos_allow(point.number))
+		return;
+	chaos_delays(1);
+	/* A process that polls is mostly blocked, so it would get no turn. */
+	if (!chosen(FILE_SLEEPS, 3))
+		sleep_until(start + (LONGEST >> mix(point.number, 2) % 6));
+	else
+		await_turn(node, &point, start + LONGEST);
+	spend(&node->file_waits, now() - start);
+	chaos_delays(-1);
+	chaos_describe_path(kind, now() - start, path);
+}
+
+/* Precedes each system call of a node. Returns true if the thread was killed meanwhile. */
+bool chaos_preempt_before_io(struct uml_pt_regs *regs)
+{
+	struct thread *thread = this_thread();
+	struct io io = { .wants_opens = true };
+
+	if (!chaos_settings.preempts || !has_rival_process())
+		return false;
+	chaos_decode_io(&io, regs);
+	if (io.kind == IO_NONE || io.kind == IO_SEND || io.kind == IO_SYNC)
+		return false;
+	if (!thread->has_truncated || io.kind != IO_WRITE)
+		preempt_at_file(chaos_io_names[io.kind], io.path);
+	thread->truncates = thread->has_truncated = io.kind == IO_TRUNCATE;
+	return fatal_signal_pending(current);
+}
+
+void chaos_preempt_after_io(struct uml_pt_regs *regs)
+{
+	if (this_thread()->truncates && !IS_ERR_VALUE(UPT_AX(regs))) {
+		struct io io = {};
+
+		chaos_decode_io(&io, regs);
+		preempt_at_file(UPT_SYSCALL_NR(regs) == __NR_ftruncate ? "truncated" : "emptied", io.path);
+	}
+	this_thread()->truncates = false;
 }
 
 /* A process gets its points with its second thread. A debugger must not see them. */

@@ -1,6 +1,6 @@
 //! What the kernel of an exact run has injected and seen, and where threads were when a command timed out.
 
-use crate::plan::{BusyLoop, IoPoint};
+use crate::plan::{BusyLoop, Io, IoPoint};
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{Execution, Traced};
 use serde::{Deserialize, Serialize};
@@ -29,14 +29,25 @@ pub enum Feature {
     Assertion(String),
 }
 
+impl Feature {
+    /// Whether a file has just lost data, which a crash here would not restore.
+    pub(crate) fn follows_truncation(&self) -> bool {
+        matches!(self, Feature::Point(IoPoint { after: Some(it), .. }) if it.io == Io::Truncate)
+    }
+}
+
 /// Times are those of the plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sighting {
     #[serde(flatten)]
     pub feature: Feature,
     pub node: NodeId,
-    /// When the node reached it the last time before, or 0.
-    pub previous: Nanos,
+    /// Its number among the node's points of this class. 0 for assertions, and in campaigns of earlier releases.
+    #[serde(default)]
+    pub occurrence: u32,
+    /// Only in those campaigns: when the node reached it the last time before.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previous: Option<Nanos>,
     pub at: Nanos,
     /// About how often the node reached it.
     pub count: u64,
@@ -60,6 +71,12 @@ pub enum EventKind {
         length: Nanos,
         to: Option<u64>,
     },
+    /// Other processes ran meanwhile.
+    FileSwitch {
+        length: Nanos,
+        moment: FileMoment,
+        path: String,
+    },
     Stall(Nanos),
     /// The directory was listed in another order.
     Directory(String),
@@ -70,6 +87,21 @@ pub enum EventKind {
     Waiting,
     /// At a timeout, it was not.
     Running,
+}
+
+/// Where a process is preempted among its file operations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum FileMoment {
+    BeforeOpen,
+    BeforeCreate,
+    BeforeTruncate,
+    BeforeWrite,
+    BeforeResize,
+    BeforeRename,
+    BeforeRemove,
+    AfterTruncate,
+    AfterTruncatingOpen,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -41,6 +41,16 @@ fn a_race_is_explained_by_its_line_and_reproduces() {
 }
 
 #[test(slow, needs(Kernel, Program("cc")))]
+fn a_race_between_processes_is_explained_by_the_open_that_truncates() {
+    let home = compiled(include_str!("machine/processes.c"));
+    let flags = "--no-vary slow,stalls,clock,directories,reads,ports --fail-fast -j 1";
+    let failed = test(&home, &format!("-n 60 {flags} -- ./a")).code(1);
+    let cause = "at a.c:9 (save), after the open that truncates `settings`";
+    assert!(failed.words().contains(cause) && !failed.out.contains("differed"), "{failed}");
+    test(&home, &format!("-n 12 {flags} -- ./a renames")).code(0);
+}
+
+#[test(slow, needs(Kernel, Program("cc")))]
 fn a_deadlock_shows_where_each_thread_waits() {
     let failed =
         test(&compiled(THREADS), "-n 100 --fail-fast -j 1 --timeout 1s -- ./a deadlock").code(1);

@@ -72,6 +72,38 @@ fn a_kill_between_two_renames_is_found_and_kept_as_a_regression() {
 }
 
 #[test(slow, needs(Kernel, Python))]
+fn the_first_child_kills_after_a_truncation_among_random_names_and_appends() {
+    const WRITE: &str = r#"
+            temporary = data + "." + "".join(chr(97 + it % 26) for it in os.urandom(8))
+            os.close(os.open(temporary, os.O_CREAT | os.O_EXCL, 0o600))
+            os.remove(temporary)
+            with open(data + ".log", "ab") as file: file.write(value)
+            with open(data, "wb") as file: file.write(value)
+        "#;
+    let home = home(false);
+    let (start, end) = (SERVER.find("with open").unwrap(), SERVER.find("found =").unwrap());
+    home.write("server.py", &[&SERVER[..start], WRITE, &SERVER[end..]].concat());
+    run(&home, "--seed 1 -n 40 -j 1 --fail-fast --no-shrink --out out").code(1);
+    let runs = home.runs("out");
+    let classes = runs[0]["feedback"].to_string();
+    assert!(classes.contains("create:data.*>remove:data.*"), "{classes}");
+    assert!(classes.contains("remove:data.*>write:data.log"), "{classes}");
+    let child = runs.iter().find(|it| it["lineage"]["strategy"] == "child").unwrap();
+    let saved = home.campaign("out").join(format!("runs/{}/plan.json", child["seed"]));
+    let plan = fs::read_to_string(saved).unwrap();
+    let point = plan.split('"').find(|it| it.starts_with("truncate:data>write:data@")).unwrap();
+
+    // The class that earlier releases saved, and an occurrence that never comes.
+    for (other, is_hit) in
+        [("create:data>write:data", true), ("truncate:data>write:data@999", false)]
+    {
+        home.write("edited.json", &plan.replace(point, other));
+        let ended = home.uncached("replay edited.json --exact", &[]);
+        assert_eq!(ended.out.contains("✗ linearizable"), is_hit, "{ended}");
+    }
+}
+
+#[test(slow, needs(Kernel, Python))]
 fn derived_runs_are_the_same_for_any_number_of_jobs_after_a_resume_and_in_a_replay() {
     let home = home(true);
     let runs = |out: &str| -> BTreeMap<u64, [Value; 3]> {

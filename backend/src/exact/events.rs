@@ -1,7 +1,7 @@
 //! Reads the kernel's log of events. `backend/kernel/README.md` has its format.
 
 use super::symbols::{Mapping, Symbols, Thread};
-use chaos::machine_log::{Event, EventKind, Feature, MachineLog, Sighting};
+use chaos::machine_log::{Event, EventKind, Feature, FileMoment, MachineLog, Sighting};
 use chaos_node::{Nanos, NodeId};
 use std::collections::BTreeSet;
 
@@ -36,10 +36,11 @@ impl Reader<'_> {
     fn line(&mut self, words: &[&str]) -> Option<()> {
         match *words {
             ["id", id] => self.log.ids.push(number(id)?.try_into().ok()?),
-            ["point", node, previous, at, count, class] => self.log.points.push(Sighting {
+            ["point", node, occurrence, at, count, class] => self.log.points.push(Sighting {
                 feature: Feature::Point(class.to_owned().try_into().ok()?),
                 node: NodeId(number(node)?.try_into().ok()?),
-                previous: Nanos(number(previous)?),
+                occurrence: number(occurrence)?.try_into().ok()?,
+                previous: None,
                 at: Nanos(number(at)?),
                 count: number(count)?,
             }),
@@ -55,7 +56,11 @@ impl Reader<'_> {
                     "port" => EventKind::Port,
                     "waiting" => EventKind::Waiting,
                     "running" => EventKind::Running,
-                    _ => return None,
+                    _ => EventKind::FileSwitch {
+                        length: Nanos(amount),
+                        moment: file_moment(kind)?,
+                        path: text(path)?,
+                    },
                 };
                 let thread = counted(thread).or(number(thread))?;
                 self.log.events.push(Event {
@@ -85,6 +90,21 @@ impl Reader<'_> {
         }
         Some(())
     }
+}
+
+fn file_moment(kind: &str) -> Option<FileMoment> {
+    Some(match kind {
+        "open" => FileMoment::BeforeOpen,
+        "create" => FileMoment::BeforeCreate,
+        "truncate" => FileMoment::BeforeTruncate,
+        "write" => FileMoment::BeforeWrite,
+        "resize" => FileMoment::BeforeResize,
+        "rename" => FileMoment::BeforeRename,
+        "remove" => FileMoment::BeforeRemove,
+        "truncated" => FileMoment::AfterTruncate,
+        "emptied" => FileMoment::AfterTruncatingOpen,
+        _ => return None,
+    })
 }
 
 fn number(hex: &str) -> Option<u64> {

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use std::num::NonZeroU32;
 
 /// The kernel's limit for a name.
 const LONGEST: usize = 42;
@@ -15,10 +16,11 @@ pub enum Io {
     Rename,
     Remove,
     Send,
+    Truncate,
 }
 
 /// In the order of [`Io`], with their names in plans and in sentences.
-const ALL: [(Io, &str, &str); 7] = [
+const ALL: [(Io, &str, &str); 8] = [
     (Io::Create, "create", "the creation of"),
     (Io::Write, "write", "a write to"),
     (Io::Resize, "resize", "a change of the size of"),
@@ -26,28 +28,32 @@ const ALL: [(Io, &str, &str); 7] = [
     (Io::Rename, "rename", "the rename of"),
     (Io::Remove, "remove", "the removal of"),
     (Io::Send, "send", "sending"),
+    (Io::Truncate, "truncate", "the truncation of"),
 ];
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct IoOperation {
     pub io: Io,
-    /// A file's name with `#` for numbers, nothing for a directory, or the size of a message in a word.
+    /// A file's name with `#` for numbers and `*` for random parts, nothing for a directory, or the size of a message in a word.
     object: String,
 }
 
-/// Written as `sync:log>rename:log`.
+/// Written as `sync:log>rename:log`, or with an occurrence as `sync:log>rename:log@17`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct IoPoint {
     /// None for a thread's first operation.
     pub after: Option<IoOperation>,
     pub before: IoOperation,
+    /// A fault skips the node's points of this class before this one, counted from 1 since the plan's start. 0 in a
+    /// mere class, and in plans of earlier releases, whose classes the kernel then also matches.
+    pub occurrence: u32,
 }
 
 impl IoOperation {
     fn parse(text: &str) -> Option<IoOperation> {
         let (name, object) = text.split_once(':')?;
-        let is_plain = object.bytes().all(|it| it.is_ascii_alphabetic() || b"#._-".contains(&it));
+        let is_plain = object.bytes().all(|it| it.is_ascii_alphabetic() || b"#*._-".contains(&it));
         let (io, ..) =
             ALL.into_iter().find(|it| it.1 == name && is_plain && object.len() <= LONGEST)?;
         Some(IoOperation { io, object: object.to_owned() })
@@ -60,7 +66,11 @@ impl TryFrom<String> for IoPoint {
     fn try_from(text: String) -> Result<IoPoint, String> {
         let parsed = text.split_once('>').and_then(|(after, before)| {
             let after = if after.is_empty() { None } else { Some(IoOperation::parse(after)?) };
-            Some(IoPoint { after, before: IoOperation::parse(before)? })
+            let (before, occurrence) = match before.split_once('@') {
+                Some((before, number)) => (before, number.parse::<NonZeroU32>().ok()?.get()),
+                None => (before, 0),
+            };
+            Some(IoPoint { after, before: IoOperation::parse(before)?, occurrence })
         });
         parsed.ok_or_else(|| {
             format!("expected an I/O point such as `sync:log.#>rename:log.#`, found `{text}`")
@@ -68,10 +78,20 @@ impl TryFrom<String> for IoPoint {
     }
 }
 
+impl IoPoint {
+    /// As the kernel writes it.
+    pub fn class(&self) -> String {
+        let text = |it: &IoOperation| format!("{}:{}", ALL[it.io as usize].1, it.object);
+        format!("{}>{}", self.after.as_ref().map(text).unwrap_or_default(), text(&self.before))
+    }
+}
+
 impl From<IoPoint> for String {
     fn from(point: IoPoint) -> String {
-        let text = |it: IoOperation| format!("{}:{}", ALL[it.io as usize].1, it.object);
-        format!("{}>{}", point.after.map(text).unwrap_or_default(), text(point.before))
+        match point.occurrence {
+            0 => point.class(),
+            occurrence => format!("{}@{occurrence}", point.class()),
+        }
     }
 }
 
@@ -108,6 +128,10 @@ mod tests {
             "between the rename of `a.#` and an fsync of a directory"
         );
         assert_eq!(phrase(">send:tiny"), "before sending a tiny message");
+        assert_eq!(
+            phrase("truncate:a>write:a@3"),
+            "between the truncation of `a` and a write to `a`"
+        );
     }
 
     #[test]
@@ -115,7 +139,9 @@ mod tests {
         let (mut rng, mut accepted) = (Rng::new(1), 0);
         for _ in 0..5000 {
             let text: String = (0..4)
-                .map(|_| *rng.pick(&["sync:", ">remove:", ">", "a.#", " ", "7", "é"]).unwrap())
+                .map(|_| {
+                    *rng.pick(&["sync:", ">remove:", ">", "*.#", "@7", "@", " ", "7", "é"]).unwrap()
+                })
                 .collect();
             if let Ok(point) = IoPoint::try_from(text.clone()) {
                 assert!(String::from(point) == text && !text.contains(' '), "{text}");

@@ -3,13 +3,15 @@
 //! A crash window between two system calls lasts microseconds, so a random time does not hit it. A child can be a
 //! parent, which puts a fault inside the recovery from another. Random seeds are better where windows are wide, so
 //! they keep as many runs. That is more time, because a child ends soon after its fault.
+//!
+//! The times of a child drift once it has read its new fault. So the fault names the occurrence of its point.
 
 use super::allowed::{self, Allowed};
 use super::{Slot, Strategy, ending};
 use crate::faults::disk::DiskTrouble;
-use crate::faults::{Fault, NodeSpec};
+use crate::faults::{Fault, NodeSpec, kill};
 use crate::machine_log::{Feature, Sighting};
-use crate::plan::{Io, Moment, Plan, PlannedFault};
+use crate::plan::{Io, IoPoint, Moment, Plan, PlannedFault};
 use crate::workload::{Workload, draw};
 use crate::world::WorldKind;
 use chaos_node::{Nanos, NodeId, Rng};
@@ -27,12 +29,14 @@ const DRIFT: Nanos = Nanos::from_millis(50);
 /// One child in so many has the ending that reveals damage.
 const ENDINGS: u64 = 4;
 
+/// The node is the first of its role.
+type Key = (NodeId, Feature);
+
 struct Children {
     workload: Workload,
     allowed: Vec<Allowed>,
     shares_with_patterns: bool,
-    /// By the first node of a role.
-    archive: BTreeMap<(NodeId, Feature), Entry>,
+    archive: BTreeMap<Key, Entry>,
 }
 
 #[derive(Default)]
@@ -98,7 +102,10 @@ impl Strategy for Children {
 
     fn propose(&mut self, slot: Slot) -> Option<(Plan, Option<u64>)> {
         let rng = &mut Rng::stream(slot.seed, NAME);
-        let (parent, sighting, index) = self.pick(rng)?;
+        let urgent = self.untried_truncation();
+        let is_urgent = urgent.is_some();
+        let (key, index) = urgent.or_else(|| self.pick(rng))?;
+        let (parent, sighting) = self.attempt(&key, index, rng)?;
         let (source, faults) =
             (&self.allowed[index].source, self.faults(index, &sighting, rng.below(5) == 0));
         // A system may tolerate faults only as far apart as its workload says.
@@ -109,15 +116,22 @@ impl Strategy for Children {
         if !source.has_default_interval && parent.faults.iter().any(is_recent) {
             return None;
         }
-        let tenths = if source.has_default_length { *rng.pick(&[1, 10, 30])? } else { 10 };
-        let (at, when) = match sighting.feature {
-            Feature::Point(point) => {
-                let lead = DRIFT.min(sighting.at.saturating_sub(sighting.previous) / 2);
-                (sighting.at - lead, Moment::Point { node: sighting.node, point })
-            }
-            Feature::Assertion(_) => (sighting.at, Moment::Anytime),
-        };
+        let tenths =
+            if source.has_default_length && !is_urgent { *rng.pick(&[1, 10, 30])? } else { 10 };
         let lasts = source.lasts * tenths * rng.within(50..=150) / 1000;
+        let (at, when, lasts) = match sighting.feature {
+            Feature::Point(point) => {
+                let point = IoPoint { occurrence: sighting.occurrence, ..point };
+                let when = Moment::Point { node: sighting.node, point };
+                if let Some(previous) = sighting.previous {
+                    (sighting.at - DRIFT.min(sighting.at.saturating_sub(previous) / 2), when, lasts)
+                } else {
+                    let lead = DRIFT.min(sighting.at);
+                    (sighting.at - lead, when, lead + lasts)
+                }
+            }
+            Feature::Assertion(_) => (sighting.at, Moment::Anytime, lasts),
+        };
         let fault = PlannedFault {
             at,
             when,
@@ -126,7 +140,8 @@ impl Strategy for Children {
             draw: rng.next_u64(),
         };
         let mut plan = self.child(&parent, fault, sighting.at);
-        if rng.below(ENDINGS) == 0 && ending::suits(&plan) && self.workload.calm == Nanos::ZERO {
+        let wants_ending = is_urgent || rng.below(ENDINGS) == 0;
+        if wants_ending && ending::suits(&plan) && self.workload.calm == Nanos::ZERO {
             let mut all = self.allowed.iter().flat_map(|it| it.on(NodeSpec::All));
             ending::add(
                 &mut plan,
@@ -139,8 +154,20 @@ impl Strategy for Children {
 }
 
 impl Children {
-    /// A rare feature with a fault that was seldom tried there, and a run that reached it early.
-    fn pick(&mut self, rng: &mut Rng) -> Option<(Arc<Plan>, Sighting, usize)> {
+    /// A truncation that no kill has followed yet. It goes first however frequent it is, because a file that is rewritten
+    /// in place seldom survives that.
+    fn untried_truncation(&self) -> Option<(Key, usize)> {
+        let is_kill = |index: usize| self.allowed[index].source.kind == kill::KIND.name;
+        self.archive.iter().filter(|(key, _)| key.1.follows_truncation()).find_map(
+            |(key, entry)| {
+                let (index, tried) = entry.tried.iter().find(|(index, _)| is_kill(**index))?;
+                (*tried == 0).then(|| (key.clone(), *index))
+            },
+        )
+    }
+
+    /// A rare feature with a fault that was seldom tried there.
+    fn pick(&self, rng: &mut Rng) -> Option<(Key, usize)> {
         let choices = self.archive.iter().flat_map(|(key, entry)| {
             let weight = |tried: u64| {
                 (1 << 40) / (1 + tried.min(100)).pow(4) / entry.seen.max(1).isqrt() + 1
@@ -151,12 +178,14 @@ impl Children {
         let mut choices = choices;
         let (key, index, _) = choices
             .find(|(.., weight)| left.checked_sub(*weight).map(|rest| left = rest).is_none())?;
-        let key = key.clone();
-        let entry = self.archive.get_mut(&key)?;
+        Some((key.clone(), index))
+    }
+
+    /// Counts a try of this fault, and returns a run that reached the feature early.
+    fn attempt(&mut self, key: &Key, index: usize, rng: &mut Rng) -> Option<(Arc<Plan>, Sighting)> {
+        let entry = self.archive.get_mut(key)?;
         *entry.tried.get_mut(&index)? += 1;
-        let (plan, sighting) =
-            (0..2).filter_map(|_| rng.pick(&entry.parents)).min_by_key(|it| it.1.at)?.clone();
-        Some((plan, sighting, index))
+        (0..2).filter_map(|_| rng.pick(&entry.parents)).min_by_key(|it| it.1.at).cloned()
     }
 
     /// The forms of an allowed fault that matter at a sighting: for its node or for all, whichever is allowed.

@@ -3,7 +3,7 @@
 use crate::machine_log::{Feature, MachineLog, Sighting};
 use crate::notes::{AssertionKind, Note};
 use crate::plan::Plan;
-use chaos_node::{Nanos, Rng};
+use chaos_node::Rng;
 use chaos_property::Execution;
 use std::collections::BTreeMap;
 
@@ -31,7 +31,8 @@ pub fn feedback(plan: &Plan, execution: &Execution) -> Vec<Sighting> {
         (is_rare && hit.holds).then_some(Sighting {
             feature,
             node: traced.node,
-            previous: Nanos::ZERO,
+            occurrence: 0,
+            previous: None,
             at,
             count: 1,
         })
@@ -44,10 +45,10 @@ pub fn feedback(plan: &Plan, execution: &Execution) -> Vec<Sighting> {
     let mut rng = Rng::stream(plan.id(), "feedback");
     let one = |same: Vec<Sighting>| {
         let any = rng.pick(&same)?.clone();
-        Some(Sighting { count: same.last()?.count, previous: any.previous.max(from), ..any })
+        Some(Sighting { count: same.last()?.count, ..any })
     };
     let mut kept: Vec<Sighting> = all.into_values().filter_map(one).collect();
-    kept.sort_by_key(|it| it.count);
+    kept.sort_by_key(|it| (!it.feature.follows_truncation(), it.count));
     kept.truncate(MOST);
     kept
 }

@@ -32,7 +32,8 @@ fn plans(workload: &Workload, are_late: bool) -> Vec<Plan> {
                     Sighting {
                         feature: Feature::Point(class.to_owned().try_into().unwrap()),
                         node: NodeId(2),
-                        previous: Nanos::ZERO,
+                        occurrence: 3,
+                        previous: None,
                         at: Nanos::from_millis(400 + observed),
                         count,
                     }
@@ -78,7 +79,7 @@ fn a_child_repeats_its_parent_and_prefers_the_rare_point() {
         let past = |plan: &Plan| plan.split().1.before(Nanos::from_millis(340));
         assert_eq!((child.seed, past(child)), (parent.seed, past(parent)));
         let last = child.faults.iter().rfind(|it| matches!(it.when, Moment::Point { .. })).unwrap();
-        rare += usize::from(serde_json::to_string(last).unwrap().contains("rename"));
+        rare += usize::from(serde_json::to_string(last).unwrap().contains("rename:b@3"));
     }
     assert!((11..20).contains(&rare), "{rare} of 20");
 }

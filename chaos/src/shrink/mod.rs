@@ -30,6 +30,7 @@ mod guided;
 mod machine;
 mod operations;
 mod patterns;
+mod points;
 mod steps;
 mod time;
 #[allow(clippy::disallowed_methods, reason = "an edge: it measures how long trials take")]

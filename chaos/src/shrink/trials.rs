@@ -9,8 +9,8 @@
 use super::Deadline;
 use super::witness::Failed;
 use super::{
-    Failure, Oracle, Shrinker, Smallest, guided, identity, machine, patterns, reseeded, time,
-    witness,
+    Failure, Oracle, Shrinker, Smallest, guided, identity, machine, patterns, points, reseeded,
+    time, witness,
 };
 use crate::check::{Verdict, ViolationKind, check};
 use crate::faults::disk::POSIX_ONLY;
@@ -349,6 +349,8 @@ impl Candidates<'_> {
             &|count, plan| self.first_failed(count, plan),
             progress,
         );
+        let injections = points::injections(&self.last().execution);
+        let plan = &points::by_time(plan.clone(), &injections, self);
         let start = match kind == WorldKind::Exact && plan.script.is_empty() {
             true => self.guided(plan, progress, in_overtime),
             false => self.witnessed(plan),

@@ -1,7 +1,7 @@
 //! What a failure needs of its machine, in words.
 
 use super::words::span;
-use crate::machine_log::{Event, EventKind, Frame, MachineLog};
+use crate::machine_log::{Event, EventKind, FileMoment, Frame, MachineLog};
 use crate::plan::{Date, Dimension, Machine, Moment, Plan, PlannedFault};
 use chaos_node::Nanos;
 use chaos_property::Execution;
@@ -92,7 +92,9 @@ fn list(head: &str, mut items: Vec<String>) -> Vec<String> {
 /// Of one injected event, and of several.
 fn name(kind: &EventKind) -> Option<(&'static str, &'static str)> {
     Some(match kind {
-        EventKind::Switch { .. } => ("one context switch", "context switches"),
+        EventKind::Switch { .. } | EventKind::FileSwitch { .. } => {
+            ("one context switch", "context switches")
+        }
         EventKind::Stall(_) => ("one stall", "stalls"),
         EventKind::Directory(_) => {
             ("another order of directory entries", "directories in another order")
@@ -107,15 +109,18 @@ pub fn event(event: &Event, names_program: bool) -> String {
     let of = if names_program { format!(" of {}", event.program) } else { String::new() };
     let who = format!("thread {}{of}", event.thread);
     let at = event.frame().map(|frame| format!(" at {frame}")).unwrap_or_default();
+    let stops = |length: Nanos| {
+        let long =
+            if length >= LONG_SWITCH { format!(" for {}", span(length)) } else { String::new() };
+        format!("{who} stops{long}{at}")
+    };
     match &event.kind {
         EventKind::Switch { length, to } => {
-            let long = if *length >= LONG_SWITCH {
-                format!(" for {}", span(*length))
-            } else {
-                String::new()
-            };
             let other = to.map(|to| format!(" while thread {to} runs")).unwrap_or_default();
-            format!("{who} stops{long}{at}{other}")
+            format!("{}{other}", stops(*length))
+        }
+        EventKind::FileSwitch { length, moment, path } => {
+            format!("{}, {} `{path}`, while other processes run", stops(*length), phrase(*moment))
         }
         EventKind::Stall(length) => format!("{who} stalls for {}{at}", span(*length)),
         EventKind::Directory(path) => format!("{who} lists `{path}`"),
@@ -125,6 +130,20 @@ pub fn event(event: &Event, names_program: bool) -> String {
         EventKind::Port => format!("{who} gets the port that was just released{at}"),
         EventKind::Waiting => format!("{who} waits{at}"),
         EventKind::Running => format!("{who} runs{at}"),
+    }
+}
+
+fn phrase(moment: FileMoment) -> &'static str {
+    match moment {
+        FileMoment::BeforeOpen => "before it opens",
+        FileMoment::BeforeCreate => "before it creates",
+        FileMoment::BeforeTruncate => "before it truncates",
+        FileMoment::BeforeWrite => "before it writes to",
+        FileMoment::BeforeResize => "before it resizes",
+        FileMoment::BeforeRename => "before it renames",
+        FileMoment::BeforeRemove => "before it removes",
+        FileMoment::AfterTruncate => "after it truncates",
+        FileMoment::AfterTruncatingOpen => "after the open that truncates",
     }
 }
 

@@ -14,7 +14,7 @@ const HOOKS: &str = include_str!("../../../kernel/hooks.diff");
 const CONFIG: &str = include_str!("../../../kernel/config");
 
 /// Our files, and their places in the tree of Linux.
-const FILES: [(&str, &str); 26] = [
+const FILES: [(&str, &str); 27] = [
     ("arch/um/include/shared/chaos.h", include_str!("../../../kernel/chaos.h")),
     ("arch/um/include/shared/chaos_clock.h", include_str!("../../../kernel/clock.h")),
     ("arch/um/include/shared/chaos_disk.h", include_str!("../../../kernel/disk.h")),
@@ -29,6 +29,7 @@ const FILES: [(&str, &str); 26] = [
     ("arch/um/kernel/chaos_breakpoints.c", include_str!("../../../kernel/breakpoints.c")),
     ("arch/um/kernel/chaos_cpus.c", include_str!("../../../kernel/cpus.c")),
     ("arch/um/kernel/chaos_events.c", include_str!("../../../kernel/events.c")),
+    ("arch/um/kernel/chaos_io.c", include_str!("../../../kernel/io.c")),
     ("arch/um/kernel/chaos_loops.c", include_str!("../../../kernel/loops.c")),
     ("arch/um/kernel/chaos_points.c", include_str!("../../../kernel/points.c")),
     ("arch/um/kernel/chaos_preempt.c", include_str!("../../../kernel/preempt.c")),

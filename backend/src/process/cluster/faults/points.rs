@@ -29,10 +29,11 @@ pub fn watch_points(context: &mut Context, nodes: &Nodes) -> io::Result<()> {
 
 pub(super) fn arm(context: &Context, fault: usize, planned: &PlannedFault) -> Result<(), String> {
     match &planned.when {
-        Moment::Point { node, point } if has_points(context) => {
-            fs::write(CONTROL, format!("arm {fault} {} {}", node.0, String::from(point.clone())))
-                .map_err(|error| format!("cannot wait for an I/O point: {error}"))
-        }
+        Moment::Point { node, point } if has_points(context) => fs::write(
+            CONTROL,
+            format!("arm {fault} {} {} {}", node.0, point.occurrence, point.class()),
+        )
+        .map_err(|error| format!("cannot wait for an I/O point: {error}")),
         _ => Err("the plan has a fault at an I/O point: add --exact".to_owned()),
     }
 }
