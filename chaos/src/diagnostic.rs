@@ -197,7 +197,7 @@ diagnostics! {
     => ("no operation succeeded"),
     fix: "Check the client against the errors in a run's history";
 
-    /// Fewer than half of the operations succeeded, and nothing was violated.
+    /// Fewer than half of the operations outside the sweep succeeded, and nothing was violated.
     Warning "few-successes" FewSuccesses { percent: u64 }
     => ("only {percent} % of the operations succeeded, so this proves little"),
     fix: "`--keep` saves the histories of valid runs too; if nodes began too early, `ready:` in the workload makes clients wait";

@@ -3,7 +3,8 @@
 use super::Campaign;
 use super::results::Results;
 use super::runs::Runs;
-use crate::record::{CampaignEvent, Control, OperationCounts, RunRecord};
+use crate::record::{CampaignEvent, Control, RunRecord};
+use crate::report::folder::read_without_messages;
 use chaos::check::control::{Cause, Diagnosis};
 use chaos::check::{Verdict, check, control};
 use chaos::diagnostic::Diagnostic;
@@ -75,6 +76,16 @@ impl Campaign {
         }
     }
 
+    /// The operations of patterns have no times, and only some of them were sent.
+    fn timetable_of(&self, run: &RunRecord) -> Option<Plan> {
+        let plan = self.plan_of(run)?;
+        if !plan.has_patterns() {
+            return Some(plan);
+        }
+        let saved = read_without_messages(&self.start.out.join(run.folder.as_ref()?)).ok()?;
+        Some(plan.as_executed(&saved.execution))
+    }
+
     /// None if the control does not violate the same property.
     fn control(
         &self,
@@ -82,7 +93,7 @@ impl Campaign {
         trials: Trials<'_>,
         results: &mut Results,
     ) -> Option<Control> {
-        let (failed, property) = (self.plan_of(run)?, run.violation()?.property);
+        let (failed, property) = (self.timetable_of(run)?, run.violation()?.property);
         // Other clients are not the user's description.
         let client = &failed.target.server.as_ref()?.client;
         matches!(client, ClientRules::Http(_) | ClientRules::Program(_)).then_some(())?;
@@ -91,11 +102,6 @@ impl Campaign {
         let mut plan = control::plan(&failed, property);
         // The duration of a script is only a limit.
         plan.duration = plan.duration.min(run.cluster_time);
-        // So is the number of operations in patterns.
-        if failed.has_patterns() {
-            let OperationCounts { ok, fail, info } = run.operations;
-            plan.clients[0].operations.truncate((ok + fail + info) as usize);
-        }
         let diagnose = |plan: &Plan, execution: &_| match check(plan, execution, &Budget::default())
             .pop()?
             .verdict

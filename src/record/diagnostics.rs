@@ -118,9 +118,9 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
         return vec![Diagnostic::NoRun];
     }
     let mut all = Vec::new();
-    let OperationCounts { ok, fail, info } = part.tally.operations;
+    let OperationCounts { ok, fail, info } = part.ordinary_operations;
     if ok < fail + info && !workload.test {
-        if ok == 0 {
+        if part.tally.operations.ok == 0 {
             all.push(Diagnostic::NoSuccess);
         } else if part.tally.invalid == 0 {
             all.push(Diagnostic::FewSuccesses { percent: (ok * 100 / (ok + fail + info)).max(1) });

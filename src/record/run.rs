@@ -238,6 +238,14 @@ pub struct OperationCounts {
     pub info: u64,
 }
 
+impl OperationCounts {
+    pub fn add(&mut self, other: OperationCounts) {
+        self.ok += other.ok;
+        self.fail += other.fail;
+        self.info += other.info;
+    }
+}
+
 /// How far faults got.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultCounts {

@@ -45,6 +45,7 @@ mod ordinary_user;
 mod outputs;
 mod pages;
 mod parts;
+mod patterns;
 mod portal;
 mod promises;
 mod raft;

@@ -8,7 +8,6 @@ use crate::notes::Exchange;
 use crate::plan::{Baseline, ClientPlan, Plan, PlannedOperation, Property};
 use crate::probe::{Outcome, Probe, Samples, Stage};
 use chaos_checker::Value;
-use chaos_node::Nanos;
 use chaos_property::{Evidence, Execution, Operation, Timeline};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
@@ -20,13 +19,15 @@ const SMALLEST_PAGE: usize = 5;
 
 /// The client stays with one node while that responds, so replication lag is no part of the control.
 pub fn plan(failed: &Plan, property: Property) -> Plan {
-    let failed = &without_faults(failed);
     let all = failed.clients.iter().flat_map(|client| &client.operations);
     let mut operations: Vec<_> =
         all.map(|it| PlannedOperation { first: None, stays: false, ..it.clone() }).collect();
     operations.sort_by_key(|operation| operation.at);
-    let mut plan =
-        Plan { clients: vec![ClientPlan { operations }], checks: vec![property], ..failed.clone() };
+    let mut plan = Plan {
+        clients: vec![ClientPlan { operations }],
+        checks: vec![property],
+        ..without_faults(failed)
+    };
     if property != Property::RECOVERY {
         plan.baseline.operations.clear();
     }
@@ -53,17 +54,9 @@ pub fn refusal(execution: &Execution) -> Option<Diagnostic> {
     first
 }
 
-/// The same clients on a cluster that nothing disturbs. They do the operations of patterns as fast as they can.
+/// The same clients on a cluster that nothing disturbs.
 pub fn without_faults(plan: &Plan) -> Plan {
-    let mut clients = plan.clients.clone();
-    if plan.has_patterns() {
-        for (client, operation) in (0..clients.len()).cycle().zip(plan.operations()) {
-            let operation = PlannedOperation { at: Nanos::ZERO, stays: false, ..operation.clone() };
-            clients[client].operations.push(operation);
-        }
-    }
     Plan {
-        clients,
         faults: Vec::new(),
         script: Vec::new(),
         drill: Vec::new(),

@@ -40,6 +40,9 @@ impl Property {
     pub const RECOVERY: Property = Property(&super::recovery::PROPERTY);
     /// No node exits by itself.
     pub const NO_CRASH: Property = Property(&super::no_crash::PROPERTY);
+    /// They limit averages over a run, which depend on its load and on how dense its faults are.
+    pub(crate) const OF_RATES: [Property; 2] =
+        [Property(&super::stability::PROPERTY), Property(&super::efficiency::PROPERTY)];
     /// Only targets with leaders check it.
     pub(crate) const ELECTION_SAFETY: Property = Property(&super::election_safety::PROPERTY);
     /// Those that the drain decides.

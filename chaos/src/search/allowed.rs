@@ -22,11 +22,15 @@ pub(super) fn all(workload: &Workload) -> Vec<Allowed> {
 pub(super) fn of_any_target(workload: &Workload) -> Vec<Allowed> {
     let is_open = workload.swarm && workload.variants.is_empty();
     let allowed = |source: &Source| {
+        let mut source = source.clone();
+        if !workload.sampling.has_truncated_responses() {
+            source.draw.use_earlier();
+        }
         let server = workload.target.server.as_ref();
         let nodes = (1..=workload.sizes().into_iter().min().unwrap_or(0)).map(NodeId);
         let exposed =
             nodes.filter(|node| server.is_none_or(|it| it.exposes(*node, source.kind))).collect();
-        Allowed { source: source.clone(), forms: source.forms(), exposed }
+        Allowed { forms: source.forms(), source, exposed }
     };
     let sources = workload.faults.iter().filter(|it| is_open && !it.waits());
     sources.map(allowed).collect()

@@ -2,8 +2,8 @@
 //!
 //! Random faults overlap and are mostly short. So ten runs may never take the database down for longer than its
 //! clients retry. The sweep follows the first run, which keeps the plan of its seed. If all nodes are equal, seeds
-//! often take the right one down anyway, and cost less, so there the sweep gets only every fourth run, and none if the
-//! workload has patterns.
+//! often take the right one down anyway, and cost less, so there the sweep gets only every fourth run, and leaves
+//! the outages to patterns.
 
 use super::allowed::{self, Allowed};
 use super::{Slot, Strategy, patterns};
@@ -45,9 +45,6 @@ fn has_roles(workload: &Workload) -> bool {
 }
 
 fn steps(workload: &Workload, world: WorldKind) -> Vec<Vec<(Fault, Nanos)>> {
-    if !has_roles(workload) && patterns::exist(workload, world) {
-        return Vec::new();
-    }
     let mut allowed = allowed::all(workload);
     allowed.retain(|it| it.source.has_default_length);
     let brief = |kind: &str, victims| {
@@ -77,7 +74,11 @@ fn steps(workload: &Workload, world: WorldKind) -> Vec<Vec<(Fault, Nanos)>> {
     // After the long kills.
     let place = victims.len().min(steps.len());
     steps.splice(place..place, streams(&allowed));
-    if has_minutes(workload, world) {
+    if !has_roles(workload) && patterns::exist(workload, world) {
+        steps.retain(|step| {
+            matches!(step[0].0, Fault::Recreate(_) | Fault::Http(_) | Fault::Split(_))
+        });
+    } else if has_minutes(workload, world) {
         steps.extend(
             victims.iter().filter_map(|it| Some(vec![(brief(kill, *it)?.0, patterns::MINUTES)])),
         );
@@ -93,6 +94,7 @@ fn has_minutes(workload: &Workload, world: WorldKind) -> bool {
         && workload.has_default_duration
         && has_roles(workload)
         && !has_commands
+        && !workload.checks_rates()
 }
 
 /// One run in which TCP data arrives in pieces, requests get errors before and after they took effect, and responses end

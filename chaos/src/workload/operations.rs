@@ -5,7 +5,7 @@
 
 use super::Workload;
 use super::draw::weighted;
-use crate::plan::{ClientPlan, PlannedFault, PlannedOperation};
+use crate::plan::{ClientPlan, PlannedFault, PlannedOperation, Property};
 use chaos_node::{KEY_VALUE, Nanos, NodeId, Op, Operation, Rng, Value, Values, is_transaction};
 
 /// How often a client first asks a random node instead of the one that responded last, in millionths.
@@ -21,13 +21,21 @@ const SPREAD: u64 = 400;
 const SLOWDOWN: u64 = 100;
 
 impl Workload {
-    /// The operation that overwrites a key, if runs may have cold keys. Other models forget no write, and the user's
-    /// own rules may depend on the number of keys.
-    pub(crate) fn cold_write(&self) -> Option<&'static Operation> {
+    /// The user's own rules may depend on the number of keys.
+    fn may_have_cold_keys(&self) -> bool {
         let has_rules =
             !self.refusals.is_empty() || self.invariants.iter().any(|it| it.check.is_some());
-        let is_open = self.has_default_keys && self.keys > 1 && self.hot_keys.is_none();
-        if !is_open || has_rules || Some(&*self.model) != KEY_VALUE.model {
+        self.has_default_keys && self.keys > 1 && self.hot_keys.is_none() && !has_rules
+    }
+
+    /// Whether its checks assume the load and the density of faults that it states.
+    pub(crate) fn checks_rates(&self) -> bool {
+        self.checks.iter().any(|check| Property::OF_RATES.contains(check))
+    }
+
+    /// The operation that overwrites a key, if runs may have cold keys. Other models forget no write.
+    pub(crate) fn cold_write(&self) -> Option<&'static Operation> {
+        if !self.may_have_cold_keys() || Some(&*self.model) != KEY_VALUE.model {
             return None;
         }
         let mut used = self.operations.iter().filter(|(_, weight)| *weight > 0).map(|it| it.0);
@@ -36,8 +44,7 @@ impl Workload {
 
     /// Whether its transactions may move on through cold keys, so that they often race for the first write of one.
     pub(crate) fn may_move_on(&self) -> bool {
-        self.has_default_keys
-            && self.hot_keys.is_none()
+        self.may_have_cold_keys()
             && self.operations.iter().any(|(it, weight)| *weight > 0 && is_transaction(it.f))
     }
 
@@ -127,7 +134,8 @@ pub(super) fn clients(workload: &Workload, faults: &[PlannedFault], seed: u64) -
         return Vec::new();
     }
     let (rng, mut generator) = (&mut Rng::stream(seed, "operations"), Generator::new(workload));
-    let slows_down = workload.varies_load() && workload.has_default_rate;
+    let slows_down =
+        workload.varies_load() && workload.has_default_rate && !workload.checks_rates();
     let is_long = |fault: &&PlannedFault| slows_down && fault.lasts > workload.every * SLOWDOWN;
     let mut long = faults.iter().filter(is_long).peekable();
     let mut at = Nanos::ZERO;

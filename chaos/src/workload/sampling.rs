@@ -47,7 +47,7 @@ impl Sampling {
         self >= Sampling::V3
     }
 
-    pub(super) fn has_truncated_responses(self) -> bool {
+    pub(crate) fn has_truncated_responses(self) -> bool {
         self >= Sampling::V4
     }
 

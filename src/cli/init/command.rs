@@ -50,9 +50,8 @@ impl Commands {
   # Variables of your environment that nodes need.
   # env: [TOKEN]
 {keys}{nodes}rate: 50/s
-duration: 5s
-# How soon after the last fault it must serve again.
-recovery: 10s
+# How soon after the last fault it must serve again, if there is a limit.
+# recovery: 10s
 default_faults: extended
 # When it is valid without faults, remove this line: then nodes are killed, terminated, paused and cut off.
 faults: []

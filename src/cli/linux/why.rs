@@ -119,7 +119,7 @@ fn keep(args: &WhyArgs, plan: &Plan) -> Result<Option<Keep>, Failure> {
     });
     if !plan.script.is_empty() && keep.is_some_and(|keep| keep != Keep::All) {
         return Err(anyhow!(
-            "the futures of a run with `steps` keep all of them: leave --keep out"
+            "the futures of a run with `steps` or patterns keep all of them: leave --keep out"
         ))
         .usage();
     }

@@ -3,7 +3,7 @@
 use super::chosen::{Group, Place, Shared};
 use super::tally::Tally;
 use super::times::Times;
-use crate::record::run::{RunRecord, Services};
+use crate::record::run::{OperationCounts, RunRecord, Services};
 use chaos::check::{Property, Reactions, Status, Verdict, Violation, ViolationKind, foremost};
 use chaos::diagnostic::Diagnostic;
 use chaos::machine_log::Feature;
@@ -42,6 +42,8 @@ pub struct Part {
     pub not_injected: Group<1>,
     /// The times to recover, by the kind of fault and the services of its victims.
     pub recoveries: BTreeMap<(String, BTreeSet<String>), Times>,
+    /// Those outside the sweep, whose runs are mostly an outage.
+    pub ordinary_operations: OperationCounts,
     /// The runs of the sweep that have a verdict.
     pub swept: u64,
     /// The id of the first run that reached each I/O point and assertion.
@@ -71,10 +73,11 @@ impl Part {
     pub(super) fn add(&mut self, place: Place, shared: &Shared<'_>) {
         let run = shared.run;
         self.tally.add(run);
-        self.swept += u64::from(
-            run.status != Status::Unknown
-                && run.lineage.as_ref().is_some_and(|it| it.strategy == SWEEP),
-        );
+        if run.lineage.as_ref().is_some_and(|it| it.strategy == SWEEP) {
+            self.swept += u64::from(run.status != Status::Unknown);
+        } else {
+            self.ordinary_operations.add(run.operations);
+        }
         for sighting in &run.feedback {
             let first = self.features.entry(sighting.feature.clone()).or_insert(run.seed);
             *first = run.seed.min(*first);

@@ -43,9 +43,7 @@ impl Tally {
             Status::Invalid => self.invalid += 1,
             Status::Unknown => self.unknown += 1,
         }
-        self.operations.ok += run.operations.ok;
-        self.operations.fail += run.operations.fail;
-        self.operations.info += run.operations.info;
+        self.operations.add(run.operations);
         self.faults.attempted += run.faults.attempted;
         self.faults.applied += run.faults.applied;
         self.faults.effective += run.faults.effective;

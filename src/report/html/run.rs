@@ -455,14 +455,19 @@ fn node(run: &Run<'_>, id: NodeId, record: &NodeRecord) -> Markup {
 }
 
 fn about_run(run: &Run<'_>) -> Markup {
-    let plan = run.plan;
+    let (plan, phases) = (run.plan, run.execution.phases);
+    // The duration of a script is only a limit.
+    let duration = match (phases.ready, phases.healed) {
+        (Some(ready), Some(healed)) if !plan.script.is_empty() => healed.saturating_sub(ready),
+        _ => plan.duration,
+    };
     let facts = [
         ("workload", text::one_line(&plan.workload).into_owned()),
         ("seed", plan.seed.to_string()),
         ("target", target(run)),
         ("nodes", plan.nodes.to_string()),
         ("clients", plan.clients.len().to_string()),
-        ("faults for", words::span(plan.duration)),
+        ("faults for", words::span(duration)),
         ("world", text::one_line(run.world).into_owned()),
         ("chaos", env!("CARGO_PKG_VERSION").to_owned()),
         ("machine", format!("{}, {}", std::env::consts::OS, std::env::consts::ARCH)),

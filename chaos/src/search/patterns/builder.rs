@@ -3,7 +3,7 @@
 use super::faults::Faults;
 use crate::faults::{Fault, NodeSpec};
 use crate::plan::script::{Act, Condition, NodeRef, ScriptStep, Selection};
-use crate::plan::{Plan, PlannedOperation, Property};
+use crate::plan::{Plan, PlannedOperation};
 use crate::workload::operations::Generator;
 use crate::workload::{Mix, Workload, draw, ladder, longest_timeout};
 use crate::world::WorldKind;
@@ -14,8 +14,8 @@ use std::collections::BTreeSet;
 const REACTION: Nanos = Nanos::from_secs(30);
 /// The same in real time, for a server that does not report leaders, and so may have no failover at all.
 const BRIEF_REACTION: Nanos = Nanos::from_secs(9);
-/// A run ends after so many times that wait.
-const REACTIONS: u64 = 4;
+/// Each wait has its own bound, and the first that runs out ends the run. So this limit is seldom reached.
+const LONGEST: Nanos = Nanos::from_secs(20 * 60);
 /// The least time between two probes. It grows to a sixth of the wait.
 const PROBE: Nanos = Nanos::from_millis(30);
 /// The name of a fault that lasts through a pattern.
@@ -73,6 +73,7 @@ impl<'a> Builder<'a> {
         };
         let has_leaders = workload.target.server.as_ref().is_none_or(|it| it.leader.is_some());
         let least = if has_leaders || world.is_deterministic() { REACTION } else { BRIEF_REACTION };
+        let restart = workload.recovery.max(workload.startup.unwrap_or_default());
         Some(Builder {
             workload,
             faults,
@@ -83,7 +84,7 @@ impl<'a> Builder<'a> {
             writes: mix(&|it| Some(it.f) == workload.profile.write)
                 .or_else(|| mix(&|it| !it.reads))?,
             every: workload.every,
-            reaction: least.max(longest_timeout(workload).unwrap_or_default() * 3),
+            reaction: least.max(longest_timeout(workload).unwrap_or_default() * 3).max(restart),
             unread: BTreeSet::new(),
             has_mild_fault: false,
             steps: Vec::new(),
@@ -123,16 +124,12 @@ impl<'a> Builder<'a> {
 
     pub(super) fn finish(mut self, seed: u64) -> Plan {
         self.end_mild_fault();
-        let waits = self.steps.iter().filter_map(|step| match step.act {
-            Act::Wait { time } => Some(time),
+        let bounds = self.steps.iter().filter_map(|step| match step.act {
+            Act::Wait { time } | Act::Await { within: time, .. } => Some(time),
             _ => None,
         });
-        let limit = self.reaction * REACTIONS + waits.sum::<Nanos>();
-        let has_drill = self.steps.iter().any(|step| matches!(step.act, Act::Drill { .. }));
-        let mut plan = draw::with_script(self.workload, seed, self.steps, limit);
-        // A drill leaves nodes dead.
-        plan.checks.retain(|check| !has_drill || *check != Property::HEALTH);
-        plan
+        let limit = bounds.sum::<Nanos>().min(LONGEST);
+        draw::with_script(self.workload, seed, self.steps, limit)
     }
 
     pub(super) fn push(&mut self, act: Act) {

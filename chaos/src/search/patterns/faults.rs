@@ -27,7 +27,13 @@ pub(super) struct Faults {
 }
 
 impl Faults {
-    pub(super) fn sample(workload: &Workload, world: WorldKind, rng: &mut Rng) -> Faults {
+    /// For the role of the node `first`.
+    pub(super) fn sample(
+        workload: &Workload,
+        world: WorldKind,
+        first: NodeId,
+        rng: &mut Rng,
+    ) -> Faults {
         let mut allowed = allowed::of_any_target(workload);
         // A system may tolerate faults only as long and as far apart as its workload says.
         allowed.retain(|it| it.source.has_default_length && it.source.has_default_interval);
@@ -45,9 +51,6 @@ impl Faults {
         };
         let mut nodes: Vec<NodeId> = (1..=workload.nodes).map(NodeId).collect();
         let role = |node| workload.target.server.as_ref()?.role_of(node);
-        let exposed: Vec<_> =
-            nodes.iter().filter(|it| !on(NodeSpec::Node(**it)).is_empty()).collect();
-        let first = rng.pick(&exposed).map_or(NodeId(1), |node| **node);
         nodes.retain(|node| role(*node) == role(first));
         let mut of_any = on(NodeSpec::Node(first));
         for &node in &nodes {

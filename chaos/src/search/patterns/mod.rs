@@ -19,7 +19,7 @@ use crate::plan::Plan;
 use crate::workload::{Workload, draw};
 use crate::world::WorldKind;
 use builder::Builder;
-use chaos_node::{Nanos, Rng};
+use chaos_node::{Nanos, NodeId, Rng};
 use faults::Faults;
 
 const NAME: &str = "patterns";
@@ -55,14 +55,24 @@ struct Patterns {
 
 /// Whether a workload gets patterns. The simulator runs so many seeds that they reach these sequences by chance.
 pub(super) fn exist(workload: &Workload, world: WorldKind) -> bool {
-    let has_timetable = !workload.has_default_duration || workload.calm > Nanos::ZERO;
+    let has_timetable =
+        !workload.has_default_duration || workload.calm > Nanos::ZERO || workload.checks_rates();
     // A workload with a new version is about that version.
     let upgrades = workload.faults.iter().any(|source| source.kind == upgrade::KIND.name);
     let has_commands = workload.target.server.as_ref().is_some_and(|it| it.tests.is_some());
     workload.sampling.has_patterns()
         && world != WorldKind::Sim
         && !(has_timetable || upgrades || has_commands || workload.target.is_clientless())
-        && !possible(&Faults::sample(workload, world, &mut Rng::new(0))).is_empty()
+        && workload.operations.iter().any(|(operation, weight)| *weight > 0 && !operation.reads)
+        && sample(workload, world, &mut Rng::new(0)).is_some()
+}
+
+/// The faults for one role that has patterns. Each node is equally likely to be among their victims.
+fn sample(workload: &Workload, world: WorldKind, rng: &mut Rng) -> Option<Faults> {
+    let mut nodes: Vec<NodeId> = (1..=workload.nodes).map(NodeId).collect();
+    rng.shuffle(&mut nodes);
+    let mut all = nodes.into_iter().map(|node| Faults::sample(workload, world, node, rng));
+    all.find(|faults| !possible(faults).is_empty())
 }
 
 fn possible(faults: &Faults) -> Vec<&'static Pattern> {
@@ -79,18 +89,18 @@ impl Strategy for Patterns {
     }
 
     fn claims(&self, slot: Slot) -> bool {
-        slot.number % 2 == 1
+        slot.index % 2 == 1
     }
 
-    fn propose(&mut self, Slot { number, seed, .. }: Slot) -> Option<(Plan, Option<u64>)> {
+    fn propose(&mut self, Slot { index, seed, .. }: Slot) -> Option<(Plan, Option<u64>)> {
         let (mut workload, rng) =
             (draw::choose(&self.workload, seed), &mut Rng::stream(seed, NAME));
         if workload.cold_write().is_some() || workload.may_move_on() {
             workload.cold_keys = *rng.pick(&COLD_KEYS)?;
         }
-        let mut faults = Faults::sample(&workload, self.world, rng);
-        let (deck, turn) = (possible(&faults), number / 2);
-        let mut own = deck[turn.checked_rem(deck.len() as u64)? as usize];
+        let mut faults = sample(&workload, self.world, rng)?;
+        let (deck, turn) = (possible(&faults), index / 2);
+        let mut own = deck[turn as usize % deck.len()];
         if self.world == WorldKind::Exact
             && turn % MINUTES_EVERY == MINUTES_EVERY - 1
             && (replicas::LONG_OUTAGE.is_possible)(&faults)

@@ -80,11 +80,12 @@ fn ask_old(builder: &mut Builder<'_>, key: &Value) {
 
 /// It does not wait for responses, which may never come.
 fn send_to_old(builder: &mut Builder<'_>, mut operations: Vec<PlannedOperation>) {
+    // The majority gets no requests meanwhile, which must not look like an outage.
+    let time = (builder.workload.timeouts.attempt / 3).min(Nanos::from_millis(200));
+    let most = time / 2 / operations.len() as u64;
     for operation in &mut operations {
-        (operation.stays, operation.once) = (true, true);
+        (operation.at, operation.stays, operation.once) = (operation.at.min(most), true, true);
     }
-    let time =
-        operations.iter().map(|it| it.at).sum::<Nanos>() + builder.workload.timeouts.attempt / 6;
     builder.load(operations, only(OLD));
     builder.await_at_most(Condition::Idle, all(), time);
 }
@@ -187,6 +188,8 @@ pub(super) fn prepare_drill(builder: &mut Builder<'_>) {
     let asks_each_node = workload.read.own_state || workload.checks.contains(&Property::EVENTUAL);
     let is_suitable = is_open
         && can_wait
+        // A drill leaves nodes dead.
+        && !workload.checks.contains(&Property::HEALTH)
         && !asks_each_node
         && is_used(workload.read.f)
         && workload.profile.write.is_some_and(is_used)

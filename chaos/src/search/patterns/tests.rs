@@ -23,7 +23,7 @@ fn workload(text: &str) -> Workload {
 
 fn plans(workload: &Workload, count: u64) -> Vec<Plan> {
     let Some(mut patterns) = super::open(workload, WorldKind::Processes) else { return Vec::new() };
-    let slots = (0..count).map(|turn| Slot { number: 2 * turn + 1, index: 0, seed: turn });
+    let slots = (0..count).map(|turn| Slot { number: 0, index: 2 * turn + 1, seed: turn });
     slots.map(|slot| patterns.propose(slot).unwrap().0).collect()
 }
 
@@ -35,7 +35,10 @@ fn run(plan: &Plan) -> Execution {
 #[test]
 fn a_correct_raft_reacts_to_all_patterns_and_is_valid() {
     let workload = workload("target: raft\nnodes: [1, 3, 5]\ndefault_faults: thorough");
-    for plan in plans(&workload, 20).into_iter().chain(plans(&self::workload(RAFT), 40)) {
+    for plan in plans(&workload, 20)
+        .into_iter()
+        .chain(plans(&self::workload(&format!("{RAFT}\nrate: [2/s, 150/s]")), 40))
+    {
         let execution = run(&plan);
         let outcomes = check(&plan, &execution, &Budget::default());
         assert_eq!(Status::of(&outcomes), Status::Valid, "seed {}: {outcomes:?}", plan.seed);
@@ -73,7 +76,13 @@ fn a_pair_without_failover_ends_its_patterns_and_is_valid() {
 #[test]
 fn what_a_workload_states_is_kept() {
     let plans = |keys: &str| plans(&workload(&format!("{RAFT}\n{keys}")), 8);
-    for keys in ["duration: 3s", "calm: 1s", "swarm: false"] {
+    for keys in [
+        "duration: 3s",
+        "calm: 1s",
+        "checks: [stability]",
+        "operations: { get: 1 }",
+        "swarm: false",
+    ] {
         assert!(plans(keys).is_empty(), "{keys}");
     }
     for keys in ["lasts: 1s", "every: 1s", "when: election", "victims: [n1]"] {
