@@ -16,6 +16,9 @@ use std::fmt;
 /// The pause after a node that could not answer, before the next one is asked.
 const BACK_OFF: std::ops::RangeInclusive<Nanos> = Nanos::from_millis(10)..=Nanos::from_millis(40);
 
+/// A [patient](PlannedOperation::patient) operation has so many times the usual timeouts.
+const PATIENT: u64 = 16;
+
 /// The next task of the caller.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Todo {
@@ -119,6 +122,8 @@ pub struct Session {
 struct Operation {
     op: Op,
     deadline: Nanos,
+    /// The timeout of each attempt.
+    attempt: Nanos,
     /// Ask no other node.
     stays: bool,
     /// Do not retry once a node may have executed it.
@@ -229,9 +234,11 @@ impl Session {
         assert!(self.operation.is_none(), "a session does one operation at a time");
         self.sequence += 1;
         self.node = planned.first.unwrap_or(self.node);
+        let factor = if planned.patient { PATIENT } else { 1 };
         self.operation = Some(Operation {
             op: planned.op.clone(),
-            deadline: now + self.timeouts.operation,
+            deadline: now + self.timeouts.operation * factor,
+            attempt: self.timeouts.attempt * factor,
             stays: planned.stays,
             once: planned.once,
             is_direct: false,
@@ -329,7 +336,7 @@ impl Session {
     }
 
     fn attempt(&mut self, now: Nanos) -> Todo {
-        let (id, sequence, attempt) = (self.id, self.sequence, self.timeouts.attempt);
+        let (id, sequence, attempt) = (self.id, self.sequence, self.current().attempt);
         let operation = self.current();
         if operation.once && std::mem::take(&mut operation.is_unanswered) {
             let Some(left) = operation.retries.checked_sub(1) else { return self.give_up() };
@@ -410,8 +417,14 @@ mod tests {
         let timeouts = Timeouts { attempt: MS(100), operation: MS(250) };
         let mut session = Session::new(7, 3, timeouts, Rng::new(1));
         let op = Op { f: "get".into(), key: "x".into(), value: Value::Nil };
-        let planned =
-            PlannedOperation { at: MS(0), op, first: Some(NodeId(3)), stays: false, once: false };
+        let planned = PlannedOperation {
+            at: MS(0),
+            op,
+            first: Some(NodeId(3)),
+            stays: false,
+            once: false,
+            patient: false,
+        };
         let todo = session.begin(MS(0), &planned);
         (session, todo)
     }
@@ -450,7 +463,8 @@ mod tests {
         let mut session = Session::new(7, 3, timeouts, Rng::new(1));
         let op = Op { f: "write".into(), key: "x".into(), value: Value::Nil };
         let first = Some(NodeId(3));
-        let planned = PlannedOperation { at: MS(0), op, first, stays: false, once: true };
+        let planned =
+            PlannedOperation { at: MS(0), op, first, stays: false, once: true, patient: false };
         session.begin(MS(0), &planned);
         session.broken(MS(1), false);
         assert_eq!(asked(&session.elapsed(MS(40))), (NodeId(1), 1));
@@ -488,7 +502,14 @@ mod tests {
         let Todo::Done(refused) = session.refused("not now".into()) else { panic!("not over") };
         assert_eq!((refused.kind, refused.node), (EventType::Fail, NodeId(3)));
         let op = Op { f: "get".into(), key: "x".into(), value: Value::Nil };
-        let next = PlannedOperation { at: MS(5), op, first: None, stays: false, once: false };
+        let next = PlannedOperation {
+            at: MS(5),
+            op,
+            first: None,
+            stays: false,
+            once: false,
+            patient: false,
+        };
         assert_eq!(asked(&session.begin(MS(5), &next)), (NodeId(1), 2));
     }
 
@@ -499,7 +520,14 @@ mod tests {
         assert_eq!(asked(&session.elapsed(MS(2))), (NodeId(2), 1));
         session.answered(MS(3), Reply::Ok(Value::Nil));
         let op = Op { f: "get".into(), key: "x".into(), value: Value::Nil };
-        let next = PlannedOperation { at: MS(5), op, first: None, stays: false, once: false };
+        let next = PlannedOperation {
+            at: MS(5),
+            op,
+            first: None,
+            stays: false,
+            once: false,
+            patient: false,
+        };
         assert_eq!(asked(&session.begin(MS(5), &next)), (NodeId(2), 2));
     }
 
@@ -516,8 +544,14 @@ mod tests {
         let timeouts = Timeouts { attempt: second, operation: second };
         let mut session = Session::new(7, 1, timeouts, Rng::new(1)).with_retries(2);
         let op = Op { f: "add".to_owned(), key: Value::Nil, value: Value::Nil };
-        let planned =
-            PlannedOperation { at: Nanos::ZERO, op, first: None, stays: false, once: true };
+        let planned = PlannedOperation {
+            at: Nanos::ZERO,
+            op,
+            first: None,
+            stays: false,
+            once: true,
+            patient: false,
+        };
         let (mut todo, mut sent) = (session.begin(Nanos::ZERO, &planned), Vec::new());
         while let Todo::Send { request, until, .. } = todo {
             sent.push(request.id());

@@ -230,6 +230,9 @@ pub struct PlannedOperation {
     /// Do not retry once a node may have begun it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub once: bool,
+    /// Wait much longer than the timeouts say, so that a response after a failover is still seen.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub patient: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -318,7 +321,14 @@ impl Plan {
     /// The operation that reads a key.
     pub fn read_of(&self, key: &Value) -> PlannedOperation {
         let op = Op { f: self.read.clone(), key: key.clone(), value: Value::Nil };
-        PlannedOperation { at: Nanos::ZERO, op, first: None, stays: false, once: false }
+        PlannedOperation {
+            at: Nanos::ZERO,
+            op,
+            first: None,
+            stays: false,
+            once: false,
+            patient: false,
+        }
     }
 
     /// The reads that show whether the cluster serves again, and what it knows then.

@@ -43,6 +43,8 @@ impl Property {
     /// They limit averages over a run, which depend on its load and on how dense its faults are.
     pub(crate) const OF_RATES: [Property; 2] =
         [Property(&super::stability::PROPERTY), Property(&super::efficiency::PROPERTY)];
+    /// It blames the cluster for any client that waits.
+    pub(crate) const AVAILABILITY: Property = Property(&super::availability::PROPERTY);
     /// Only targets with leaders check it.
     pub(crate) const ELECTION_SAFETY: Property = Property(&super::election_safety::PROPERTY);
     /// Those that the drain decides.

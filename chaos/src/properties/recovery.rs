@@ -8,7 +8,7 @@ use crate::notes::Exchange;
 use crate::probe::{Probe, Samples, Stage};
 use crate::text::shortened;
 use chaos_checker::EventType;
-use chaos_node::{Nanos, NodeId, Observation};
+use chaos_node::{Nanos, NodeId, Observation, Role};
 use chaos_property::{
     Definition, Evidence, Fact, FaultRecord, OVERLOADED, RoleSpan, Run, Timeline, Verdict,
 };
@@ -204,7 +204,10 @@ fn standing(run: &Run<'_>, node: NodeId, since: Nanos) -> Option<Fact> {
 fn behind(roles: &BTreeMap<NodeId, &RoleSpan>) -> String {
     let latest = roles.values().map(|span| span.term).max();
     match roles.values().min_by_key(|span| span.term) {
-        Some(span) if Some(span.term) < latest => {
+        // A server that only logs its elections says nothing about the terms in which it followed.
+        Some(span)
+            if Some(span.term) < latest && roles.values().any(|it| it.role != Role::Leader) =>
+        {
             format!("; {} was last heard of in term {}", span.node, span.term)
         }
         _ => String::new(),

@@ -112,7 +112,7 @@ impl<'a> Generator<'a> {
         let serving = self.workload.target.serving(self.workload.nodes);
         let first = (operation.anywhere || rng.chance(WANDER))
             .then(|| NodeId(rng.within(1..=u64::from(serving)) as u16));
-        PlannedOperation { at: Nanos::ZERO, op, first, stays: false, once }
+        PlannedOperation { at: Nanos::ZERO, op, first, stays: false, once, patient: false }
     }
 
     /// A write to the cold key that was written longest ago, if there are any.
@@ -122,7 +122,14 @@ impl<'a> Generator<'a> {
         self.cold_writes += 1;
         let op =
             Op { f: write.f.to_owned(), key, value: Value::Text(self.values.fresh().to_string()) };
-        Some(PlannedOperation { at: Nanos::ZERO, op, first: None, stays: false, once: write.once })
+        Some(PlannedOperation {
+            at: Nanos::ZERO,
+            op,
+            first: None,
+            stays: false,
+            once: write.once,
+            patient: false,
+        })
     }
 }
 

@@ -381,7 +381,14 @@ impl Script {
             let (op, at, stays) = (op.clone(), Nanos::ZERO, only.is_some());
             Wish::Submit {
                 number,
-                operation: PlannedOperation { at, op, first: only, stays, once: false },
+                operation: PlannedOperation {
+                    at,
+                    op,
+                    first: only,
+                    stays,
+                    once: false,
+                    patient: false,
+                },
             }
         }));
     }

@@ -18,8 +18,9 @@ const BRIEF_REACTION: Nanos = Nanos::from_secs(9);
 const LONGEST: Nanos = Nanos::from_secs(20 * 60);
 /// The least time between two probes. It grows to a sixth of the wait.
 const PROBE: Nanos = Nanos::from_millis(30);
-/// The name of a fault that lasts through a pattern.
+/// The name of a fault that accompanies a pattern. It ends in time, because it may keep the system from reacting.
 const MILD: &str = "mild";
+const MILD_LASTS: Nanos = Nanos::from_secs(4);
 
 pub(super) const LEADER: NodeRef = NodeRef::Spec(NodeSpec::Leader);
 pub(super) const ONE: NodeRef = NodeRef::Spec(NodeSpec::One);
@@ -108,7 +109,8 @@ impl<'a> Builder<'a> {
         if self.one_in(3)
             && let Some(fault) = self.rng.pick(&self.faults.mild).cloned()
         {
-            self.inject(&fault, None, MILD);
+            let (draw, name) = (self.rng.next_u64(), Some(MILD.to_owned()));
+            self.push(Act::Inject { fault, draw, on: None, lasts: Some(MILD_LASTS), name });
             self.has_mild_fault = true;
         }
         let (operations, count) = (self.mixed(24), self.rng.within(6..=14) as u32);
@@ -251,7 +253,8 @@ impl Builder<'_> {
 
     /// The script ends here unless each of these reads succeeds.
     pub(super) fn read_all(&mut self, operations: Vec<PlannedOperation>, to: Selection) {
-        let within = self.reaction + self.every * 2 * operations.len() as u64;
+        let paced = self.every * 2 * operations.len() as u64;
+        let within = self.reaction + Nanos::from_secs(paced.as_millis() / 1000);
         self.push(Act::Load { operations, to, retry: true });
         self.push(Act::Await { condition: Condition::Idle, of: all(), within, optional: false });
     }

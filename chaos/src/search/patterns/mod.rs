@@ -112,14 +112,15 @@ impl Strategy for Patterns {
             faults.prefer_power_cut();
         }
         let mut patterns = vec![own; own.rounds as usize];
-        if own.name == replicas::FAILOVER.name {
+        let is_failover = own.name == replicas::FAILOVER.name;
+        if is_failover {
             // This one hands the lead back.
             patterns.insert(2, &replicas::CATCH_UP);
         }
         patterns.push(rng.pick(&deck)?);
 
         let mut builder = Builder::new(&workload, self.world, faults, seed)?;
-        if own.name == replicas::CATCH_UP.name {
+        if own.name == replicas::CATCH_UP.name || (is_failover && turn > 0 && rng.below(2) == 0) {
             replicas::prepare_drill(&mut builder);
         }
         for (index, pattern) in (0..).zip(&patterns) {

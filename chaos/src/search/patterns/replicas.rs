@@ -5,7 +5,7 @@ use super::faults::Faults;
 use super::{MINUTES, Pattern};
 use crate::faults::{Fault, NodeSpec};
 use crate::plan::script::{Act, Condition, NodeRef, Selection};
-use crate::plan::{PlannedOperation, Property};
+use crate::plan::{PlannedOperation, Property, Timeouts};
 use chaos_node::{Nanos, Op, Value};
 
 const OLD: &str = "old";
@@ -74,7 +74,12 @@ fn read_by_each(builder: &mut Builder<'_>, key: &Value) -> Vec<PlannedOperation>
 
 fn ask_old(builder: &mut Builder<'_>, key: &Value) {
     let mut operations = read_by_each(builder, key);
-    operations.insert(operations.len().min(2), builder.lasting_writes(1).remove(0));
+    // It may acknowledge this write when it learns of another one at the same place of its log.
+    let workload = builder.workload;
+    let patient = workload.timeouts == Timeouts::DEFAULT
+        && workload.clients > 1
+        && !workload.checks.contains(&Property::AVAILABILITY);
+    operations.insert(1, PlannedOperation { patient, ..builder.lasting_writes(1).remove(0) });
     send_to_old(builder, operations);
 }
 
@@ -119,7 +124,8 @@ fn catch_up(builder: &mut Builder<'_>) {
     builder.await_with_writes(Condition::Writes(1), &key, &others);
     // Far enough for a snapshot, in some runs.
     let count = 8 << builder.rng.within(0..=5);
-    let mut operations = builder.mixed(count);
+    let mut operations = builder.mixed(count / 4);
+    operations.extend((count / 4..count).map(|_| builder.write(&key)));
     operations.extend(builder.lasting_writes(3));
     builder.work(operations, others);
     builder.end(BEHIND);
