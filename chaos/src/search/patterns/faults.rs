@@ -59,8 +59,7 @@ impl Faults {
         }
         let of_all = on(NodeSpec::All);
         let crash = pick(of_any.iter().chain(&of_all), as_crash, rng).map(|it| it.kind());
-        let has_restarts =
-            rng.below(3) == 0 || !of_any.iter().any(|it| as_outage(it) > 0 && !it.kills());
+        let has_restarts = rng.below(3) == 0;
         let mut mild = Vec::new();
         for source in &allowed {
             let forms: Vec<_> = source.forms().filter(|it| works(it) && is_mild(it)).collect();
@@ -72,6 +71,10 @@ impl Faults {
         Faults { replicas: nodes, of_any, of_all, crash, has_restarts, disk_errors, mild }
     }
 
+    pub(super) fn avoid_restarts(&mut self) {
+        self.has_restarts = false;
+    }
+
     pub(super) fn prefer_power_cut(&mut self) {
         let mut all = self.of_any.iter().chain(&self.of_all);
         self.crash =
@@ -80,8 +83,11 @@ impl Faults {
 
     /// Makes any one replica unreachable for the others.
     pub(super) fn outage(&self, rng: &mut Rng) -> Option<Fault> {
-        let is_on = |it: &&Fault| self.replicas.len() > 1 && (self.has_restarts || !it.kills());
-        pick(self.of_any.iter().filter(is_on), as_outage, rng)
+        if self.replicas.len() == 1 {
+            return None;
+        }
+        let preferred = self.of_any.iter().filter(|it| self.has_restarts || !it.kills());
+        pick(preferred, as_outage, rng).or_else(|| pick(self.of_any.iter(), as_outage, rng))
     }
 
     pub(super) fn has_outage(&self) -> bool {

@@ -111,6 +111,10 @@ impl Strategy for Patterns {
         if own.name == crashes::AFTER_ACKNOWLEDGEMENT.name && turn < deck.len() as u64 {
             faults.prefer_power_cut();
         }
+        // A restart may cost more than all else in a run, and a short campaign should get far.
+        if turn < deck.len() as u64 {
+            faults.avoid_restarts();
+        }
         let mut patterns = vec![own; own.rounds as usize];
         let is_failover = own.name == replicas::FAILOVER.name;
         if is_failover {
