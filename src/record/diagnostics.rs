@@ -141,7 +141,9 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
     match of_faults(workload, part) {
         Some(diagnostic) => all.push(diagnostic),
         None => {
-            all.extend(workload.possible_gaps.iter().filter(|it| part.reactions.leave(it)).cloned())
+            all.extend(
+                workload.possible_gaps.iter().filter(|it| part.reactions.leave(it)).cloned(),
+            );
         }
     }
     if part.properties.is_empty() {

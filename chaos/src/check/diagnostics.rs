@@ -28,7 +28,9 @@ pub fn diagnostics(
     if status == Status::Unknown && was_overloaded(plan, execution) {
         all.insert(Diagnostic::Overloaded);
     }
-    let Some(server) = &plan.target.server else { return all };
+    if plan.target.server.is_none() && plan.has_deadline() {
+        return all;
+    }
     all.extend(Note::diagnostics(execution));
     if status == Status::Valid
         && !plan.has_deadline()
@@ -37,6 +39,7 @@ pub fn diagnostics(
     {
         all.insert(Diagnostic::LateRecovery { slowest: slowest.clone() });
     }
+    let Some(server) = &plan.target.server else { return all };
     if plan.invariants.iter().any(|it| it.never_logged.is_some())
         && execution.nodes.iter().all(|node| node.stderr.is_empty())
     {

@@ -1,7 +1,7 @@
 //! Decides what the baseline of a plan has.
 
 use super::Workload;
-use crate::notation::Spanned;
+use super::file::File;
 use crate::plan::{Baseline, Overtime, Plan, Property, TargetPlan};
 use chaos_node::behaviour::Api;
 use chaos_node::{Nanos, Operation, Rng, is_compare_and_set};
@@ -37,14 +37,13 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
     }
 }
 
-/// Built-in targets have no overtime, because chaos sets their timeouts. Nor has a workload that expects a missed deadline.
-pub(super) fn overtime(
-    target: &TargetPlan,
-    expect: Option<&Spanned<Property>>,
-    has_deadline: bool,
-) -> Option<Overtime> {
-    let is_expected = expect.is_some_and(|property| property.value.definition().timed);
-    (target.server.is_some() && !target.is_test() && !is_expected)
+/// Protocols that chaos hosts have no overtime, because it knows their timeouts. Nor has a workload that expects a missed deadline.
+pub(super) fn overtime(file: &File, target: &TargetPlan, is_external: bool) -> Option<Overtime> {
+    let is_expected =
+        file.expect.as_ref().is_some_and(|property| property.value.definition().timed);
+    let has_deadline = file.recovery.is_some();
+    let waits = target.server.is_some() || (is_external && !has_deadline);
+    (waits && !target.is_test() && !is_expected)
         .then_some(Overtime { limit: Overtime::LIMIT, has_deadline })
 }
 

@@ -97,14 +97,14 @@ pub(super) struct File {
     /// The operation that reads a key at the end, and shows that the cluster serves: the target's own
     /// by default.
     read: Option<Spanned<String>>,
-    /// How soon after the last fault the cluster must serve again. Without this key, your own servers and containers
-    /// have no deadline: chaos waits for up to 6 minutes, and reports the time. Other targets, and the defaults that
+    /// How soon after the last fault the cluster must serve again. Without this key, unmodified programs
+    /// have no deadline: chaos waits for up to 6 minutes, and reports the time. Rust protocols, and the defaults that
     /// derive from this key, use 3s, or 30s with containers.
-    recovery: Option<Time>,
+    pub(super) recovery: Option<Time>,
     /// Whether nodes die one after the other at the end of a run, until only a majority is left. The
     /// cluster must serve again within `recovery` after each death. So a node that no longer takes
     /// part is found. True by default for targets that promise it (Raft, Multi-Paxos, Paxos, ZAB), and
-    /// false without faults. Your own server gets a drill in runs that have shown that it serves without those nodes,
+    /// false without faults. An unmodified program gets a drill in runs that have shown that it serves without those nodes,
     /// unless `recovery` is set.
     pub(super) drill: Option<Spanned<bool>>,
     /// Whether some runs end with a tour instead of the drill: one bare majority after the other must serve
@@ -120,7 +120,7 @@ pub(super) struct File {
     failover: Option<Time>,
     /// A property that the workload violates on purpose, to demonstrate a known weakness. The campaign
     /// fails if no run violates it.
-    expect: Option<Spanned<Property>>,
+    pub(super) expect: Option<Spanned<Property>>,
     /// The codes of warnings that are accepted for this workload, such as `fault-left-out`. Reports list them as
     /// notes, and `--deny-warnings` ignores them.
     #[serde(default)]
@@ -154,6 +154,12 @@ pub(super) struct File {
     leader_changes: Option<u32>,
     /// The most messages that nodes may send to each other for an operation, on average. With this key, the property `efficiency` is checked.
     pub(super) messages_per_operation: Option<u32>,
+}
+
+impl File {
+    fn place_of_duration(&self) -> Location {
+        self.duration.as_ref().map_or(Location::UNKNOWN, |time| time.place)
+    }
 }
 
 /// The timeouts of clients.
@@ -205,27 +211,24 @@ impl Loader<'_> {
         let sizes = self.sizes(raw.nodes.clone(), raw.target.as_ref())?;
         // The smallest cluster limits what is possible.
         let nodes = sizes.iter().copied().min().unwrap_or(1);
-        let reader = TargetReader { document: self.document, targets: self.targets };
-        let (target, subject, options) = reader.target(raw.target.take(), &sizes)?;
+        let (target, subject, options) = self.target_reader().target(raw.target.take(), &sizes)?;
         self.check_script(&raw).and_then(|()| self.check_clientless(&raw, &target))?;
         let (profile, scripted) = (profile(&subject), raw.steps.is_some());
-        let place = raw.duration.as_ref().map_or(Location::UNKNOWN, |time| time.place);
         let duration = self.duration(raw.duration.clone(), scripted)?;
         let conditions = checks::conditions(&raw, &subject);
         let checks = checks::properties(self.document, &raw, &profile, &target)?;
-        let document = self.document;
-        let (faults, script) =
-            self.faults(&mut raw, (&target, &subject), nodes, (duration, place))?;
-        let clients = self.clients(raw.clients, scripted && !target.is_clientless())?;
-        let has_default_rate = raw.rate.is_none();
-        let has_default_keys = raw.keys.is_none();
-        let every = self.every(raw.rate, duration * u64::from(clients != [0]), place)?;
-        let (keys, hot_keys) = self.keys(raw.keys, raw.hot_keys, &target, &checks)?;
-        let operations = self.operations(raw.operations, &profile, &subject)?;
-        let read = self.read(raw.read, &profile)?;
+        let (document, is_external) = (self.document, subject.system().is_some());
+        let (faults, script) = self.faults(&mut raw, (&target, &subject), nodes, duration)?;
+        let clients = self.clients(raw.clients.take(), scripted && !target.is_clientless())?;
+        let every = self.every(&raw, duration * u64::from(clients != [0]))?;
+        let (keys, hot_keys) =
+            self.keys(raw.keys.clone(), raw.hot_keys.take(), &target, &checks)?;
+        let operations = self.operations(raw.operations.take(), &profile, &subject)?;
+        let read = self.read(raw.read.take(), &profile)?;
         let recovery = raw.recovery.map_or(self.defaults.recovery, |Time(nanos)| nanos);
-        let (model, serving) = (self.model(raw.model, &profile)?, target.serving(nodes));
+        let (model, serving) = (self.model(raw.model.take(), &profile)?, target.serving(nodes));
         Ok(Workload {
+            overtime: baseline::overtime(&raw, &target, is_external),
             name: raw.name.unwrap_or_else(|| stem(self.document.name)),
             about: raw.about.unwrap_or_default(),
             nodes: sizes[0],
@@ -236,8 +239,8 @@ impl Loader<'_> {
             sampling: Sampling::CURRENT,
             every: every[0],
             keys: keys[0],
-            has_default_rate,
-            has_default_keys,
+            has_default_rate: raw.rate.is_none(),
+            has_default_keys: raw.keys.is_none(),
             cold_keys: 0,
             hot_keys,
             operations: operations[0].clone(),
@@ -255,8 +258,7 @@ impl Loader<'_> {
             read,
             recovery,
             startup: raw.recovery.is_none().then_some(Nanos::ZERO),
-            overtime: baseline::overtime(&target, raw.expect.as_ref(), raw.recovery.is_some()),
-            is_external: subject.system().is_some(),
+            is_external,
             requested: raw.checks.unwrap_or_default(),
             settle: raw.settle.map_or(default_settle(read, &checks, recovery), |Time(nanos)| nanos),
             failover: raw.failover.map(|Time(nanos)| nanos),
@@ -279,14 +281,15 @@ impl Loader<'_> {
         })
     }
 
-    /// The random faults and the script. `place` is that of the duration.
+    /// The random faults and the script.
     fn faults(
         &self,
         raw: &mut File,
         (target, subject): (&TargetPlan, &Subject),
         nodes: u16,
-        (duration, place): (Nanos, Location),
+        duration: Nanos,
     ) -> Result<(Vec<Source>, Vec<Part>), Diagnostic> {
+        let place = raw.place_of_duration();
         let leaders = subject.system().is_none_or(|system| system.tells_leaders());
         let (document, pace, names) = (self.document, self.defaults.pace, &target.aliases());
         let mut reader = faults::Reader { document, nodes, names, duration, leaders, pace, place };
@@ -298,6 +301,10 @@ impl Loader<'_> {
         let all: Vec<_> = faults.iter().chain(script::sources(&script)).collect();
         self.check_upgrade(&all, target, nodes)?;
         Ok((faults, script))
+    }
+
+    fn target_reader(&self) -> TargetReader<'_> {
+        TargetReader { document: self.document, targets: self.targets }
     }
 
     fn mistake(&self, location: Location, message: String) -> Diagnostic {
@@ -463,15 +470,10 @@ impl Loader<'_> {
         numbers.into_iter().map(number).collect()
     }
 
-    /// The mean times between two operations, at least one. `place` is that of the duration.
-    fn every(
-        &self,
-        written: Option<Spanned<OneOf<String>>>,
-        duration: Nanos,
-        place: Location,
-    ) -> Result<Vec<Nanos>, Diagnostic> {
-        let (all, place) = match written {
-            None => (vec![Nanos::from_secs(1) / self.defaults.rate], place),
+    /// The mean times between two operations, at least one.
+    fn every(&self, raw: &File, duration: Nanos) -> Result<Vec<Nanos>, Diagnostic> {
+        let (all, place) = match raw.rate.clone() {
+            None => (vec![Nanos::from_secs(1) / self.defaults.rate], raw.place_of_duration()),
             Some(Spanned { value: OneOf(rates), place }) => {
                 let every = |text: &String| text.parse().map(|Rate { every }| every);
                 let all = rates.iter().map(every).collect::<Result<_, _>>();

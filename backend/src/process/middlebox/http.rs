@@ -89,7 +89,7 @@ impl Connections {
                 ));
             }
             Some((fault, Outcome::Delay(delay), _)) => {
-                (connection.held[1], triggered) = (at + delay, Some(fault))
+                (connection.held[1], triggered) = (at + delay, Some(fault));
             }
             Some((fault, Outcome::Truncated, next)) => {
                 connection.truncation =

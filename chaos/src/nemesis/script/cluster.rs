@@ -106,7 +106,7 @@ impl Cluster {
                 Order::Pause(node) => _ = self.paused.insert(node),
                 Order::Resume(node) => _ = self.paused.remove(&node),
                 Order::Cut { fault, from, to } => {
-                    self.cuts.entry(fault).or_default().push(Link { from, to })
+                    self.cuts.entry(fault).or_default().push(Link { from, to });
                 }
                 Order::Lift { fault } => _ = self.cuts.remove(&fault),
                 _ => {}

@@ -72,14 +72,14 @@ impl Script {
                 for &node in nodes.iter().filter(|node| self.cluster.is_up(**node)) {
                     let fault = Kill { victims: NodeSpec::Node(node) };
                     force(fault.into(), format!("kill {node}"), &[node], &|it| {
-                        _ = it.kill(&[node])
+                        _ = it.kill(&[node]);
                     });
                 }
             }
             &Act::Links { params } => {
                 let (fault, all) = (Links { params, between: None }, Link::between(&self.nodes));
                 force(fault.into(), format!("all links: {params}"), &self.nodes, &|it| {
-                    it.degrade(&all, params)
+                    it.degrade(&all, params);
                 });
             }
             Act::Inject { fault, draw, on, lasts, .. } => {

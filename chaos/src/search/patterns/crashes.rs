@@ -150,7 +150,7 @@ fn during_recovery(builder: &mut Builder<'_>) {
 fn crash_and_read(builder: &mut Builder<'_>, victim: NodeRef) {
     match (builder.faults.crash(), builder.faults.crash_of_all()) {
         (one, Some(of_all)) if one.is_none() || !builder.one_in(3) => {
-            builder.inject(&of_all, None, CRASHED)
+            builder.inject(&of_all, None, CRASHED);
         }
         (Some(one), _) => builder.hit(&one, victim, all(), CRASHED),
         (None, _) => return,
