@@ -474,7 +474,11 @@ mod tests {
     /// When the reader is done after the faults, if each response takes this long.
     fn recovery_with_responses_after(delay: Nanos, has_slow_reads: bool) -> Option<Nanos> {
         let plan = Plan { recovery: Nanos::from_secs(30), clients: Vec::new(), ..plan() };
-        let mut driver = Driver { has_slow_reads, ..started(&plan, Nanos::ZERO) };
+        recovery_of(&plan, delay, has_slow_reads)
+    }
+
+    fn recovery_of(plan: &Plan, delay: Nanos, has_slow_reads: bool) -> Option<Nanos> {
+        let mut driver = Driver { has_slow_reads, ..started(plan, Nanos::ZERO) };
         let mut now = Nanos::ZERO;
         while !driver.is_over(now) {
             let event;
@@ -500,6 +504,16 @@ mod tests {
         assert_eq!(recovery_with_responses_after(at(2), false), None);
         assert!(recovery_with_responses_after(at(2), true).is_some_and(|took| took < at(20)));
         assert_eq!(recovery_with_responses_after(at(8), true), None);
+    }
+
+    #[test]
+    fn keys_that_chaos_has_added_do_not_count_against_the_deadline() {
+        let (final_reads, delay) = ((0..40).map(Value::Int).collect(), Nanos::from_millis(200));
+        let mut plan =
+            Plan { final_reads, recovery: Nanos::from_secs(1), clients: Vec::new(), ..plan() };
+        assert_eq!(recovery_of(&plan, delay, false), None);
+        plan.baseline.timed_keys = Some(3);
+        assert_eq!(recovery_of(&plan, delay, false), Some(delay * 3));
     }
 
     #[test]

@@ -78,6 +78,8 @@ fn ask_old(builder: &mut Builder<'_>, key: &Value) {
     let workload = builder.workload;
     let patient = workload.timeouts == Timeouts::DEFAULT
         && workload.clients > 1
+        // Other checks may need all writes to be over soon after the faults.
+        && workload.checks.contains(&Property::LINEARIZABLE)
         && !workload.checks.contains(&Property::AVAILABILITY);
     operations.insert(1, PlannedOperation { patient, ..builder.lasting_writes(1).remove(0) });
     send_to_old(builder, operations);

@@ -179,6 +179,8 @@ impl Nodes {
             }
             Output::Reached(mark) => context.recorder.reach(mark),
             Output::Sent(sent) => context.recorder.count_sent(id, start, sent),
+            // A kill may cut the last line off, as when a restarted node reports its whole log.
+            Output::Unreadable(..) if !node.is_at(start) && !line.ends_with(b"\n") => {}
             Output::Unreadable(what, why) => {
                 context.inconclusive(format!("{id} printed an unreadable {what}: {why}"));
             }
