@@ -175,3 +175,22 @@ pub fn missed_reaction(plan: &Plan, execution: &Execution) -> Option<String> {
     plan.target.names().apply(&mut text);
     Some(text)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{Execution, FaultRecord, Nanos, Reactions, Timeline};
+    use crate::testing::{Trace, fault, plan};
+
+    #[test]
+    fn a_change_of_leader_is_a_failover_only_after_the_first_fault() {
+        let failovers = |faults: Vec<FaultRecord>| {
+            let mut trace = Trace::new();
+            trace.leads(1, 1).leads(2, 2);
+            let mut execution = Execution { faults, ..trace.execution(3) };
+            execution.phases.ready = Some(Nanos::ZERO);
+            Reactions::of(&plan(), &execution, &Timeline::of(&execution)).failovers
+        };
+        let kill = |at| vec![fault("kill", (at, at), &[1], &[])];
+        assert_eq!([Vec::new(), kill(0), kill(60_000)].map(failovers), [0, 1, 0]);
+    }
+}

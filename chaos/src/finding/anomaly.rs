@@ -1,7 +1,8 @@
 //! Names the anomalies of a history that is not linearizable, where the history proves them.
 //!
 //! A read that lacks an acknowledged write is *stale* if a later read has that write. The write is *lost* if the final
-//! read of its key lacks it, or if a single server lacks it after a restart. If another write has covered it by then, the history does not say which.
+//! read of its key lacks it, or if a single server lacks it after a restart. If another write has replaced it by then,
+//! the history does not say which.
 
 use crate::faults::{Outage, outage};
 use chaos_checker::Value;
@@ -20,7 +21,6 @@ pub(super) enum Anomaly {
     StaleRead,
     LostWrite,
     Duplicate,
-    Corruption,
 }
 
 /// In ids.
@@ -38,7 +38,15 @@ impl Anomaly {
             Anomaly::LostWrite if model == "counter" => (lost_update, "Lost update"),
             Anomaly::LostWrite => (lost_write, "Lost write"),
             Anomaly::Duplicate => (duplicate, "Duplicate write"),
-            Anomaly::Corruption => (NEVER_WRITTEN, "Read of a value that was never written"),
+        }
+    }
+
+    /// What is wrong with the read that proves it.
+    pub(super) fn defect(self) -> &'static str {
+        match self {
+            Anomaly::StaleRead => "lacks an acknowledged write that a later read has",
+            Anomaly::LostWrite => "lacks an acknowledged write, as all later reads do",
+            Anomaly::Duplicate => "has one write twice",
         }
     }
 }
@@ -57,29 +65,16 @@ pub(super) fn proofs<'a>(
     seen: Nanos,
     serving: u16,
 ) -> Proofs<'a> {
-    let mut keys: BTreeMap<Value, Key<'a>> = BTreeMap::new();
-    let mut examined = Vec::new();
-    for operation in Timeline::of(execution).operations {
-        let key = keys.entry(operation.key()).or_default();
-        key.is_counter = model == "counter";
-        if !["get", "read"].contains(&&*operation.call.f) {
-            if !operation.failed() && result(&operation) != &Value::Bool(false) {
-                key.has_appends |= operation.call.f == "append";
-                key.writes.push(operation);
-            }
-        } else if operation.ok().is_some() && operation.call.value.is_nil() {
-            key.reads.push(operation);
-            if ended(&operation) >= seen && examined.len() < READS {
-                examined.push(operation);
-            }
-        }
-    }
+    let operations = Timeline::of(execution).operations;
+    let keys = by_key(model, &operations);
+    let examined =
+        operations.iter().filter(|it| is_whole_read(it) && ended(it) >= seen).take(READS);
     let is_final =
         |read: &Operation<'_>| execution.phases.healed.is_some_and(|it| read.call.time.0 >= it.0);
     let last: Vec<_> =
         keys.values().filter_map(|key| key.reads.last().copied()).filter(is_final).collect();
     let mut proofs = Proofs::new();
-    for read in examined.iter().chain(&last) {
+    for read in examined.chain(&last) {
         let key = &keys[&read.key()];
         if key.has_duplicate(read) {
             proofs.entry(Anomaly::Duplicate).or_insert(*read);
@@ -98,10 +93,40 @@ pub(super) fn proofs<'a>(
     if let Some(read) = loss.min_by_key(ended) {
         proofs.entry(Anomaly::LostWrite).or_insert(read);
     }
-    if let Some(read) = keys.values().filter_map(Key::corruption).min_by_key(ended) {
-        proofs.insert(Anomaly::Corruption, read);
-    }
     proofs
+}
+
+/// The first read of a value that no client wrote.
+pub(super) fn corrupt_read<'a>(model: &str, execution: &'a Execution) -> Option<Operation<'a>> {
+    let keys = by_key(model, &Timeline::of(execution).operations);
+    keys.values().filter_map(Key::corruption).min_by_key(ended)
+}
+
+fn by_key<'a>(model: &str, operations: &[Operation<'a>]) -> BTreeMap<Value, Key<'a>> {
+    let mut keys: BTreeMap<Value, Key<'a>> = BTreeMap::new();
+    for operation in operations {
+        let key = keys.entry(operation.key()).or_default();
+        key.is_counter = model == "counter";
+        if is_whole_read(operation) {
+            key.reads.push(*operation);
+        } else if !is_read(operation)
+            && !operation.failed()
+            && result(operation) != &Value::Bool(false)
+        {
+            key.has_appends |= operation.call.f == "append";
+            key.writes.push(*operation);
+        }
+    }
+    keys
+}
+
+fn is_read(operation: &Operation<'_>) -> bool {
+    ["get", "read"].contains(&&*operation.call.f)
+}
+
+/// Whether it is a successful read of all that its key holds.
+fn is_whole_read(operation: &Operation<'_>) -> bool {
+    is_read(operation) && operation.ok().is_some() && operation.call.value.is_nil()
 }
 
 fn has_restarted(execution: &Execution, write: &Operation<'_>, read: &Operation<'_>) -> bool {
@@ -223,7 +248,7 @@ impl<'a> Key<'a> {
     ) -> Option<Operation<'a>> {
         let lacks = |read: &&Operation<'_>| self.missed(read).is_some();
         let mut lacking: Vec<_> = self.reads.iter().rev().take(READS).take_while(lacks).collect();
-        // An earlier read may lack another write, which came back.
+        // An earlier read may lack another write, which a later read has. `READS` bounds these pairs.
         while let Some((first, later)) = lacking.split_last()
             && !self.is_counter
             && self

@@ -1,7 +1,7 @@
 //! The symptoms of a run. A check reports only its first violation, so this adds the others: each crash, anomaly, test,
 //! assertion, invariant and unhealthy service.
 
-use super::anomaly::{self, Anomaly};
+use super::anomaly;
 use super::needs::service;
 use super::{Id, Title, title};
 use crate::check::{Outcome, Property, Verdict, Violation, check, terms};
@@ -124,15 +124,12 @@ fn crashes(plan: &Plan, execution: &Execution) -> Vec<Symptom> {
 
 fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Symptom> {
     let seen = first.time.unwrap_or_default();
-    let named = |anomaly, mut violation: Violation| {
-        let (name, headline) = Anomaly::names(anomaly, &plan.model);
+    let by_read = |read: &Operation<'_>, defect| {
+        let mut violation = by_read(first, read, defect);
         plan.target.names().apply(&mut violation.summary);
-        Symptom::named(violation, &[name], headline.to_owned())
+        violation
     };
-    let mut proofs = anomaly::proofs(&plan.model, execution, seen, plan.serving());
-    // It never explains an ambiguous first violation, so it is handled apart.
-    let corruption = proofs.remove(&Anomaly::Corruption);
-    let mut proofs = Vec::from_iter(proofs);
+    let mut proofs = Vec::from_iter(anomaly::proofs(&plan.model, execution, seen, plan.serving()));
     proofs.sort_by_key(|(_, read)| anomaly::ended(read));
     let is_explained = proofs.first().is_some_and(|(_, read)| anomaly::ended(read) <= seen);
     let mut all = Vec::new();
@@ -143,31 +140,31 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
     }
     for (anomaly, read) in proofs {
         // The checker's counterexample stands for the first anomaly.
-        let violation = if all.is_empty() { first.clone() } else { by_read(first, anomaly, &read) };
-        all.push(named(anomaly, violation));
+        let violation =
+            if all.is_empty() { first.clone() } else { by_read(&read, anomaly.defect()) };
+        let (name, headline) = anomaly.names(&plan.model);
+        all.push(Symptom::named(violation, &[name], headline.to_owned()));
     }
-    if let Some(read) = corruption.filter(|it| anomaly::ended(it) > seen) {
-        all.push(named(Anomaly::Corruption, by_read(first, Anomaly::Corruption, &read)));
+    if let Some(read) = anomaly::corrupt_read(&plan.model, execution)
+        && anomaly::ended(&read) > seen
+    {
+        let mut violation = by_read(&read, "no client wrote");
+        violation.flaw = anomaly::NEVER_WRITTEN.to_owned();
+        all.push(Symptom::plain(violation));
     }
     all
 }
 
-fn by_read(first: &Violation, anomaly: Anomaly, read: &Operation<'_>) -> Violation {
+fn by_read(first: &Violation, read: &Operation<'_>, defect: &str) -> Violation {
     let (call, end) = (read.call, read.end.unwrap_or(read.call));
     let summary = format!(
-        "{} {} by client {} returned {} at {:.3} s{}, which {}",
+        "{} {} by client {} returned {} at {:.3} s{}, which {defect}",
         call.f,
         bare(&read.key()),
         call.process,
         shortened(&end.value.to_string(), 100),
         anomaly::ended(read).as_secs_f64(),
         end.node.as_ref().map(|node| format!(" (served by {node})")).unwrap_or_default(),
-        match anomaly {
-            Anomaly::StaleRead => "lacks an acknowledged write that a later read has",
-            Anomaly::LostWrite => "lacks an acknowledged write, as all later reads do",
-            Anomaly::Duplicate => "has one write twice",
-            Anomaly::Corruption => "no client wrote",
-        }
     );
     let (flaw, time, events) =
         (first.flaw.clone(), Some(anomaly::ended(read)), vec![call.index, end.index]);

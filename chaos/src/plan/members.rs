@@ -190,6 +190,7 @@ impl Directory {
         }
     }
 
+    /// The node that a program means by a name, a number, an address or a URL.
     pub fn find(&self, text: &str) -> Option<NodeId> {
         let by = |is_it: &dyn Fn(&Member) -> bool| {
             self.members.iter().find(|it| is_it(it)).map(|it| it.id)
@@ -200,13 +201,17 @@ impl Directory {
         let authority = text.split_once("://").map_or(text, |(_, rest)| rest).split('/').next()?;
         let (host, port) = authority.rsplit_once(':').unwrap_or((authority, authority));
         let owner = self.local_ports.iter().find(|(own, _)| port.parse() == Ok(*own));
-        by(&|it| self.has_names && it.name == text)
-            .or_else(|| by(&|it| Some(it.number - 1) == index))
-            .or_else(|| by(&|it| it.name == text))
-            .or(owner.map(|(_, node)| *node))
-            .or_else(|| by(&|it| it.name == host || it.id.to_string() == host))
-            .or_else(|| by(&|it| !it.ip.is_loopback() && it.ip.to_string() == host))
-            .or_else(|| self.roles.iter().find(|(name, _)| name == host).map(|(_, node)| *node))
+        // The first reading that fits wins.
+        let readings = [
+            by(&|it| self.has_names && it.name == text),
+            by(&|it| Some(it.number - 1) == index),
+            by(&|it| it.name == text),
+            owner.map(|(_, node)| *node),
+            by(&|it| it.name == host || it.id.to_string() == host),
+            by(&|it| !it.ip.is_loopback() && it.ip.to_string() == host),
+            self.roles.iter().find(|(name, _)| name == host).map(|(_, node)| *node),
+        ];
+        readings.into_iter().flatten().next()
     }
 
     /// Whether the workload says how the program numbers or names its nodes.
@@ -233,6 +238,11 @@ mod tests {
             ("names: 's${index}'", "s0", Some(1)),
             ("localhost: [81, [82, 92], 83]", "localhost:92", Some(2)),
             ("localhost: [81, 82, 83]", "127.0.0.1", None),
+            (
+                "names: [a, b, c]\nroles: [{ name: db }, { name: api, nodes: 2 }]",
+                "api-2:80",
+                Some(3),
+            ),
         ] {
             let plan: ServerPlan =
                 serde_saphyr::from_str(&format!("api: kv\npatience: 1\n{keys}")).unwrap();
