@@ -3,19 +3,19 @@
 //! Both take trials, and a trial that fails takes the place of the run. So the run's record has the whole result, and
 //! shards, `--resume` and `--fail-fast` need to know nothing about it.
 
-use super::Campaign;
 use super::coverage::coverage;
 use super::runs::{Checked, Runs};
 use super::saved::SavedOptions;
+use super::workloads::WorkloadText;
+use super::{Campaign, CampaignOptions, Failure};
 use crate::record::{CampaignEvent, SavedFinding, Status};
-use crate::report::begun;
+use crate::report::start_of;
 use chaos::finding::{Case, Examiner, Id, Rate, Signature};
 use chaos::plan::{Lineage, Plan};
 use chaos::shrink::Trials;
+use chaos::targets::Targets;
 use chaos_property::Timeline;
-use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -26,19 +26,28 @@ const ON_REQUEST: Duration = Duration::from_secs(600);
 const THOROUGH: Duration = Duration::from_secs(20);
 
 /// The findings that do not count while a fix is verified: those that the workload file of this run accepts now. One of
-/// the same property may be the same bug in a new form, so it counts. None if the file is not found.
+/// the same property may be the same bug in a new form, so it counts. Without its campaign or that file, a run accepts
+/// nothing.
 pub(super) fn accepted_beside(
     finding: &SavedFinding,
     run: &Path,
     workload: &str,
-) -> Option<BTreeMap<Id, String>> {
-    let (folder, start) = run.ancestors().find_map(|it| Some((it, begun(it).ok()?)))?;
-    let saved = SavedOptions::of(&start, folder).ok()?;
-    let text = fs::read_to_string(&saved.workloads.get(start.position(workload))?.file).ok()?;
-    let keys: serde_json::Value = serde_saphyr::from_str(&text).ok()?;
-    let mut accepted = BTreeMap::<Id, String>::deserialize(keys.get("accept")?).ok()?;
+    targets: &Targets,
+) -> Result<BTreeMap<Id, String>, Failure> {
+    let campaign = run.ancestors().find_map(|folder| {
+        let start = start_of(folder).ok()?;
+        Some((SavedOptions::of(&start, folder).ok()?, start.position(workload)))
+    });
+    let Some((saved, position)) = campaign else { return Ok(BTreeMap::new()) };
+    let Some(stored) = saved.workloads.get(position).filter(|it| it.file.is_file()) else {
+        return Ok(BTreeMap::new());
+    };
+    let mut current = WorkloadText::read(stored.file.clone())?;
+    current.apply(&saved.options)?;
+    let CampaignOptions { mutant, node_args, .. } = &saved.options;
+    let mut accepted = current.load(mutant.as_deref(), node_args, targets)?.accepted;
     accepted.retain(|id, _| id.property() != finding.id.property());
-    Some(accepted)
+    Ok(accepted)
 }
 
 impl Campaign {

@@ -144,13 +144,16 @@ impl Campaign {
         options: CampaignOptions,
         changes: Option<Vec<String>>,
         verifies: Option<SavedFinding>,
-    ) -> Campaign {
+        targets: &Targets,
+    ) -> Result<Campaign, Failure> {
         let workload = format!("replay-{}", plan.workload);
         let repeats = options.workloads.first().and_then(|folder| read_failure(folder, &plan));
         let repeats = repeats.map(|saved| Box::new(SavedFailure { changes, ..saved }));
         let accepted = match (&verifies, options.workloads.first()) {
-            (Some(finding), Some(run)) => known::accepted_beside(finding, run, &plan.workload),
-            _ => None,
+            (Some(finding), Some(run)) => {
+                known::accepted_beside(finding, run, &plan.workload, targets)?
+            }
+            _ => BTreeMap::new(),
         };
         let start = CampaignStart {
             workload,
@@ -162,8 +165,8 @@ impl Campaign {
         let files = options.workloads.clone();
         let mut campaign =
             Campaign::of(options, Source::Plan(Box::new(plan)), files, start, BTreeSet::new());
-        campaign.start.workloads[0].accepted = accepted.unwrap_or_default();
-        campaign
+        campaign.start.workloads[0].accepted = accepted;
+        Ok(campaign)
     }
 
     fn of(

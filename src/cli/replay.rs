@@ -98,5 +98,5 @@ pub(super) fn repeat(
         world: args.world,
         ..CampaignOptions::default()
     };
-    Campaign::replay(plan, options, changes, finding).run(targets, trace)
+    Campaign::replay(plan, options, changes, finding, targets)?.run(targets, trace)
 }

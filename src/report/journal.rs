@@ -247,6 +247,14 @@ pub fn begun(folder: &Path) -> Result<CampaignStart, FolderError> {
     }
 }
 
+/// The same for reading only, so any version may have written it.
+///
+/// # Errors
+/// If the file is missing or malformed.
+pub fn start_of(folder: &Path) -> Result<CampaignStart, FolderError> {
+    Ok(campaign(&folder.join("campaign.json"))?.start)
+}
+
 fn campaign(path: &Path) -> Result<CampaignFile, FolderError> {
     #[derive(Deserialize)]
     struct Version {

@@ -29,7 +29,7 @@ pub use file::FolderError;
 pub use folder::SavedRun;
 pub use github::GitHub;
 pub use index::IndexPage;
-pub use journal::{Journal, RunsFile, Took, begun, ended, is_running, whole_lines};
+pub use journal::{Journal, RunsFile, Took, begun, ended, is_running, start_of, whole_lines};
 pub use json::{Json, schema};
 pub use junit::JunitFile;
 pub use regressions::{REGRESSIONS, read as read_regressions, write as write_regressions};

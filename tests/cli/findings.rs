@@ -140,6 +140,8 @@ fn an_accepted_finding_does_not_fail_the_verification_of_another() {
     let verify = || home.uncached(&format!("{replay} --verify"), &[]);
     home.write("bugs", "volatile");
     verify().code(1);
+    home.write("w.yaml", &format!("{workload}accept: [{STORE}"));
+    assert!(verify().code(64).err.contains("w.yaml"));
     home.write("w.yaml", &format!("{workload}accept: {{ '{STORE}': by design }}"));
     // The failure was not shrunk, so its rate is unknown.
     verify().code(3);
