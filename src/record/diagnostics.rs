@@ -178,7 +178,7 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
         }
     }
     for (&property, verdicts) in &part.properties {
-        if verdicts.masked > 0 && verdicts.masked.max(verdicts.vacuous) == verdicts.runs {
+        if verdicts.masked > 0 && verdicts.examined == 0 {
             all.push(Diagnostic::Masked { property });
         }
     }

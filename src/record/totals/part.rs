@@ -83,6 +83,8 @@ pub struct Verdicts {
     pub vacuous: u64,
     /// The runs in which an accepted failure of another property kept it from being checked.
     pub masked: u64,
+    /// The runs that are neither of those two.
+    pub examined: u64,
     /// Violations by kind.
     pub violations: BTreeMap<ViolationKind, Group<1>>,
     pub unknown: Group<1>,
@@ -139,13 +141,19 @@ impl Part {
             let verdicts = self.properties.entry(outcome.property).or_default();
             verdicts.runs += 1;
             verdicts.checked += outcome.checked.unwrap_or(0);
-            verdicts.masked += u64::from(shared.run.masks(outcome));
-            match &outcome.verdict {
-                Verdict::Valid => verdicts.vacuous += u64::from(outcome.checked == Some(0)),
+            let is_masked = shared.run.masks(outcome);
+            let is_vacuous = match outcome.verdict {
+                Verdict::Valid => outcome.checked == Some(0),
                 // An accepted crash leaves open whether the system would have served in time.
-                Verdict::Unknown(_) if shared.run.is_accepted() && outcome.property.is_timed() => {
-                    verdicts.vacuous += 1;
-                }
+                Verdict::Unknown(_) => shared.run.is_accepted() && outcome.property.is_timed(),
+                Verdict::Invalid(_) => false,
+            };
+            verdicts.masked += u64::from(is_masked);
+            verdicts.vacuous += u64::from(is_vacuous);
+            verdicts.examined += u64::from(!is_masked && !is_vacuous);
+            match &outcome.verdict {
+                Verdict::Valid => {}
+                Verdict::Unknown(_) if is_vacuous => {}
                 Verdict::Unknown(reason) => {
                     verdicts.unknown.add(place, shared);
                     undecided.get_or_insert(reason);
