@@ -298,6 +298,11 @@ diagnostics! {
     => ("some runs stopped waiting early, because the same kind of failure lasted for all {} in another execution, in real or virtual time", span(*limit)),
     fix: "With `--exact`, every run gets the whole time";
 
+    /// A cluster served only after its deadline, and waits for a CPU could explain the delay. The second execution has the verdict.
+    Note "repeated-alone" RepeatedAlone
+    => ("some runs recovered late while they waited for a CPU, so they were repeated alone"),
+    fix: "With fewer clusters at once (`-j`), that is rarely needed";
+
     /// A test of `chaos test` passed in no exact run. The guest has its own kernel, clock and environment, and no network.
     Note "always-fails" AlwaysFails { tests: Vec<String> }
     => ("{} failed in every run, so the cause may be the guest of exact runs", if tests.is_empty() { "the command".to_owned() } else { quoted(tests, '`') }),

@@ -5,6 +5,7 @@
 
 use crate::diagnostic::Diagnostic;
 use crate::probe::{self, Probe, Sample, Stage};
+use crate::story::words::span;
 use crate::{capture, log_times, machine_log};
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{Execution, Traced};
@@ -23,6 +24,7 @@ pub const SETUP: &str = "setup";
 
 const DIAGNOSTIC: &str = "diagnostic";
 const OVERDUE: &str = "overdue";
+const STALLED: &str = "waited-for-cpu";
 const SUITE: &str = "suite";
 const COMPARISON: &str = "compared";
 const EXCHANGE: &str = "exchange";
@@ -44,6 +46,8 @@ pub enum Note {
     Diagnostic(Diagnostic),
     /// The usual time of this stage is over, and the run keeps waiting.
     Overdue(Stage),
+    /// The cluster served only after its deadline, but had waited up to this long for a CPU.
+    Stalled(Nanos),
 }
 
 /// The project's suite was run again after the faults.
@@ -294,6 +298,7 @@ impl Note {
             SERVICE => serde_json::from_str(text).map(Note::Service).ok(),
             DIAGNOSTIC => serde_json::from_str(text).map(Note::Diagnostic).ok(),
             OVERDUE => serde_json::from_str(text).map(Note::Overdue).ok(),
+            STALLED => serde_json::from_str(text).map(Note::Stalled).ok(),
             SUITE => serde_json::from_str(text).map(Note::Suite).ok(),
             _ => None,
         }
@@ -321,6 +326,13 @@ impl Note {
         })
     }
 
+    /// How long the cluster waited for a CPU, if it served only after a deadline.
+    pub fn stalled(execution: &Execution) -> Option<Nanos> {
+        let is_stalled = |it: &&Observation| it.event() == STALLED;
+        let observation = execution.trace.iter().map(|it| &it.observation).find(is_stalled)?;
+        if let Note::Stalled(time) = Note::of(observation)? { Some(time) } else { None }
+    }
+
     pub fn observation(&self) -> Observation {
         let topic = match self {
             Note::Assertion(_) => ASSERTION,
@@ -331,6 +343,7 @@ impl Note {
             Note::Service(_) => SERVICE,
             Note::Suite(_) => SUITE,
             Note::Overdue(_) => OVERDUE,
+            Note::Stalled(_) => STALLED,
             Note::Diagnostic(_) => DIAGNOSTIC,
         };
         let text = serde_json::to_string(self).expect("a note is plain data");
@@ -344,7 +357,11 @@ impl Note {
             Note::Command(end) => matches!(end.result, CommandResult::Failed(_)),
             Note::Comparison(comparison) => comparison.loss.is_some(),
             Note::Suite(result) => result.failure.is_some(),
-            Note::Exchange(_) | Note::Service(_) | Note::Diagnostic(_) | Note::Overdue(_) => false,
+            Note::Exchange(_)
+            | Note::Service(_)
+            | Note::Diagnostic(_)
+            | Note::Overdue(_)
+            | Note::Stalled(_) => false,
         }
     }
 }
@@ -413,6 +430,9 @@ impl fmt::Display for Note {
             Note::Comparison(_) => f.write_str("all that worked before the faults works again"),
             Note::Exchange(exchange) => exchange.fmt(f),
             Note::Overdue(stage) => write!(f, "still waiting for {}", stage.awaited()),
+            Note::Stalled(time) => {
+                write!(f, "served after the deadline, but waited up to {} for a CPU", span(*time))
+            }
             Note::Diagnostic(diagnostic) => diagnostic.fmt(f),
             Note::Suite(SuiteResult { failure: None, .. }) => f.write_str("the suite passes again"),
             Note::Suite(_) => f.write_str("the suite no longer passes"),

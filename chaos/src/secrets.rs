@@ -198,7 +198,7 @@ fn is_compared(observation: &Observation) -> bool {
         || matches!(observation, Observation::Note { topic, .. } if topic == machine_log::TOPIC)
         || matches!(
             Note::of(observation),
-            Some(Note::Assertion(_) | Note::Overdue(_) | Note::Diagnostic(_))
+            Some(Note::Assertion(_) | Note::Overdue(_) | Note::Stalled(_) | Note::Diagnostic(_))
         )
 }
 

@@ -1,4 +1,5 @@
-//! Runs the [control](chaos::check::control) of each workload whose server returned wrong data or stopped serving.
+//! Runs the [control](chaos::check::control) of each workload whose server returned wrong data or stopped serving,
+//! and repeats the runs that a busy machine has made late.
 
 use super::Campaign;
 use super::results::Results;
@@ -6,13 +7,14 @@ use super::runs::Runs;
 use crate::record::{CampaignEvent, Control, RunRecord};
 use crate::report::folder::read_without_messages;
 use chaos::check::control::{Cause, Diagnosis};
-use chaos::check::{Verdict, check, control};
+use chaos::check::{Verdict, check, control, foremost};
 use chaos::diagnostic::Diagnostic;
+use chaos::notes::Note;
 use chaos::plan::server::ClientRules;
 use chaos::plan::{Plan, Property};
 use chaos::shrink::Trials;
 use chaos_checker::Budget;
-use chaos_property::Execution;
+use chaos_property::{Execution, Timeline};
 use std::collections::BTreeSet;
 
 /// What makes the `recovery` of a run unknown.
@@ -22,6 +24,20 @@ pub(super) struct Doubt {
 }
 
 impl Runs<'_> {
+    /// Executes a plan once more, alone, if its cluster served late for lack of a CPU and nothing else was violated.
+    pub(super) fn repeat_if_stalled(
+        &self,
+        plan: &Plan,
+        execution: Execution,
+    ) -> Option<(Execution, Option<Diagnostic>)> {
+        if Note::stalled(&execution).is_none()
+            || foremost(&self.outcomes(plan, &execution, &Timeline::of(&execution))).is_some()
+        {
+            return Some((execution, None));
+        }
+        Some((self.execute(plan)?, Some(Diagnostic::RepeatedAlone)))
+    }
+
     /// The refusal that would violate `recovery`, and so needs a control before the run has a verdict.
     pub(super) fn refusal(&self, plan: &Plan, execution: &Execution) -> Option<Diagnostic> {
         let workload =

@@ -162,9 +162,11 @@ impl Batch for Runs<'_> {
         }
         held.sort_by_key(|(plan, _)| plan.id());
         for (plan, execution) in held {
-            if let Some((plan, execution)) = self.without_jobs(plan, execution) {
+            if let Some((execution, note)) = self.repeat_if_stalled(&plan, execution)
+                && let Some((plan, execution)) = self.without_jobs(plan, execution)
+            {
                 let doubt = self.refusal_without_faults(&plan, &execution);
-                self.check(plan, execution, None, doubt);
+                self.check(plan, execution, None, doubt, note);
             }
         }
         let mut suspected = std::mem::take(&mut *lock(&self.suspected));
@@ -199,10 +201,25 @@ impl Batch for Runs<'_> {
 
 impl Runs<'_> {
     fn hold_or_check(&self, plan: Plan, execution: Execution, opened: Option<OpenedFiles>) {
-        match self.may_blame_job(&plan, &execution) || self.refusal(&plan, &execution).is_some() {
+        let is_held = self.may_blame_job(&plan, &execution)
+            || self.refusal(&plan, &execution).is_some()
+            || (self.world.kind() == WorldKind::Processes && Note::stalled(&execution).is_some());
+        match is_held {
             true => lock(&self.held).push((plan, execution)),
-            false => self.check(plan, execution, opened, None),
+            false => self.check(plan, execution, opened, None, None),
         }
+    }
+
+    pub(super) fn outcomes(
+        &self,
+        plan: &Plan,
+        execution: &Execution,
+        timeline: &Timeline<'_>,
+    ) -> Vec<Outcome> {
+        let began = Instant::now();
+        let expired = || began.elapsed() > CHECK_TIMEOUT || self.is_stopped();
+        let budget = Budget { expired: &expired, ..Budget::default() };
+        check_timeline(plan, execution, timeline, &budget)
     }
 
     /// The execution as it is saved. A second one verifies the first run of each kind, which reports show, and all runs
@@ -232,12 +249,10 @@ impl Runs<'_> {
         execution: Execution,
         opened: Option<OpenedFiles>,
         doubt: Option<Doubt>,
+        note: Option<Diagnostic>,
     ) {
-        let began = Instant::now();
-        let expired = || began.elapsed() > CHECK_TIMEOUT || self.is_stopped();
-        let budget = Budget { expired: &expired, ..Budget::default() };
         let timeline = Timeline::of(&execution);
-        let mut outcomes = check_timeline(&plan, &execution, &timeline, &budget);
+        let mut outcomes = self.outcomes(&plan, &execution, &timeline);
         if let Some(Doubt { reason, .. }) = &doubt
             && let Some(outcome) = outcomes.iter_mut().find(|it| it.property == Property::RECOVERY)
         {
@@ -253,7 +268,7 @@ impl Runs<'_> {
                 failure.is_accepted = false;
             }
         }
-        let diagnostic = doubt.and_then(|it| it.diagnostic);
+        let diagnostic = doubt.and_then(|it| it.diagnostic).or(note);
         let checked = Checked { case, coverage, opened, diagnostic, verification: None };
         match checked.case.may_be_accepted(&accepted) || self.missing(&checked.case).is_some() {
             true => lock(&self.suspected).push(checked),

@@ -327,6 +327,11 @@ impl Arena {
         self.slot().links.take_late()
     }
 
+    /// For how long at least one frame of this run has waited for the tester since the last call.
+    pub fn take_stalled(&self) -> Nanos {
+        self.slot().links.take_stalled()
+    }
+
     /// Where a node listens and reaches the others. They hold until the arena is dropped.
     ///
     /// # Panics

@@ -3,6 +3,7 @@
 use super::cluster::{Overtime, execute_with};
 use super::launcher::Launcher;
 use super::{Arenas, Recording, Throttle};
+use chaos::notes::Note;
 use chaos::plan::{Plan, TargetPlan};
 use chaos::world::{Batch, World, WorldKind};
 use chaos_property::Execution;
@@ -94,7 +95,8 @@ impl Processes {
             match tokio::time::timeout(POLL, tasks.join_next()).await {
                 Ok(None) => return,
                 Ok(Some(Ok(Some(mut run)))) => {
-                    self.throttle().ended(run.execution.lag);
+                    let stalled = Note::stalled(&run.execution).unwrap_or_default();
+                    self.throttle().ended(run.execution.lag.max(stalled));
                     let (done, checked) = oneshot::channel();
                     scope.spawn(move || {
                         run.recording.add_to(&mut run.execution);

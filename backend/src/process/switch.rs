@@ -55,6 +55,9 @@ pub(super) struct SharedLinks {
     number: AtomicU64,
     lost: AtomicU64,
     late: AtomicU64,
+    /// For how long at least one frame has waited for the tester, and when the last of those waits ended.
+    stalled: AtomicU64,
+    stalled_until: AtomicU64,
     /// Set if the kernel carries the frames.
     offload: OnceLock<Offload>,
 }
@@ -146,8 +149,15 @@ impl SharedLinks {
         Nanos(self.late.swap(0, Ordering::Relaxed))
     }
 
-    fn was_late(&self, by: Nanos) {
+    /// For how long frames have waited since the last call. Waits that overlap count once.
+    pub(super) fn take_stalled(&self) -> Nanos {
+        Nanos(self.stalled.swap(0, Ordering::Relaxed))
+    }
+
+    fn was_late(&self, by: Nanos, now: Nanos) {
         self.late.fetch_max(by.0, Ordering::Relaxed);
+        let uncounted = now.0.saturating_sub(self.stalled_until.swap(now.0, Ordering::Relaxed));
+        self.stalled.fetch_add(by.0.min(uncounted), Ordering::Relaxed);
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Run>> {
@@ -327,7 +337,7 @@ impl Machine {
         let mut out = Express::new();
         let mut run = port.links.lock();
         if let Some(run) = run.as_mut() {
-            port.links.was_late(self.batch.waited());
+            port.links.was_late(self.batch.waited(), now);
             let tapped = port.taps().nth(tap).and_then(|(_, device)| device);
             for (device, frame) in self.batch.frames() {
                 let device = tapped.unwrap_or(device);
@@ -369,7 +379,7 @@ impl Machine {
         let number = port.links.number();
         let mut out = Express::new();
         for held in frames.iter().filter(|held| held.run == number) {
-            port.links.was_late(now.saturating_sub(held.at));
+            port.links.was_late(now.saturating_sub(held.at), now);
             out.push(held.device, &held.frame);
         }
         out.send(port);
@@ -599,8 +609,18 @@ fn prefer_this_thread() {
 
 #[cfg(test)]
 mod tests {
-    use super::HeldFrames;
+    use super::{HeldFrames, SharedLinks};
     use chaos_node::Nanos;
+
+    #[test]
+    fn short_waits_of_frames_add_up_unless_they_overlap() {
+        let links = SharedLinks::default();
+        for (by, now) in [(10, 100), (8, 100), (10, 105), (10, 200)] {
+            links.was_late(Nanos(by), Nanos(now));
+        }
+        assert_eq!((links.take_late(), links.take_stalled()), (Nanos(10), Nanos(25)));
+        assert_eq!(links.take_stalled(), Nanos::ZERO);
+    }
 
     #[test]
     fn frames_leave_by_time_and_then_by_arrival() {

@@ -75,6 +75,11 @@ impl Waits {
         self.threads.values_mut().for_each(|thread| thread.recent.clear());
     }
 
+    /// How long all threads together have waited between the last two looks.
+    pub fn latest(&self) -> Nanos {
+        self.threads.values().filter_map(|thread| thread.recent.back().copied()).sum()
+    }
+
     fn update(&mut self, totals: impl Iterator<Item = (i32, Nanos)>) -> Nanos {
         let mut before = std::mem::take(&mut self.threads);
         let mut latest = Nanos::ZERO;
@@ -125,6 +130,7 @@ mod tests {
     fn a_long_wait_and_many_short_ones_count() {
         let waits = &mut Waits::every(Nanos::from_millis(250));
         assert_eq!(look(waits, &[(1, 100), (2, 50)]), 100);
+        assert_eq!(waits.latest().as_millis(), 150);
         assert_eq!(look(waits, &[(1, 100), (2, 140)]), 90, "half of 50 and 90 is less");
         assert_eq!(look(waits, &[(1, 100), (2, 240)]), 120, "half of 50, 90 and 100");
         assert_eq!(look(waits, &[(1, 100), (3, 7)]), 50, "2 has ended, 3 is new");

@@ -56,7 +56,8 @@ pub fn diagnostics(
 /// Whether the lag is too long for the shortest time that a property may allow.
 fn was_overloaded(plan: &Plan, execution: &Execution) -> bool {
     let (timeline, budget) = (&Timeline::default(), &Budget::default());
-    Run { execution, timeline, terms: super::terms(plan), budget }.were_clients_late(Nanos::ZERO)
+    let run = Run { execution, timeline, terms: super::terms(plan), budget };
+    run.were_clients_late(Nanos::ZERO) || Note::stalled(execution).is_some()
 }
 
 /// Whether a promise has the words of its template, in which groups such as `$1` stand for any text.

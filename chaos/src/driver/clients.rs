@@ -305,6 +305,7 @@ impl<'a> Driver<'a> {
         }
         match self.phase {
             Phase::Recovery { deadline, deaths } if self.clients[reader].is_done() => {
+                self.note_grace(deadline);
                 self.recovered(deadline, deaths);
             }
             Phase::Drain { is_overdue: false }

@@ -2,14 +2,20 @@
 //!
 //! Each [`Stage`] has a usual time, which follows from `recovery`. A plan with [overtime](crate::plan::Overtime) then
 //! keeps waiting, with growing pauses. So a cluster that recovers promptly is treated alike with and without it.
+//!
+//! A stated deadline is extended by the time that the cluster has waited for a CPU. A catch-up of hundreds of round trips
+//! is slow on a busy machine although no single wait is long, and only more time distinguishes it from a dead cluster.
 
-use super::{Driver, Phase};
+use super::{Command, Driver, Phase};
+use crate::notes::Note;
 use crate::probe::Stage;
-use chaos_node::Nanos;
+use chaos_node::{Nanos, NodeId};
 
 /// In overtime a pause is this fraction of the wait so far, which is also the error of a time to recover.
 const FRACTION: u64 = 10;
 const LONGEST_PAUSE: Nanos = Nanos::from_secs(10);
+/// Waits for a CPU extend a deadline by at most this multiple of `recovery`.
+const MOST_GRACE: u64 = 4;
 
 /// The times of a wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,6 +78,15 @@ impl Driver<'_> {
         Deadline { since: self.disturbed, usual, overtime }
     }
 
+    /// How long the final reads may exceed a stated deadline before the run ends.
+    #[inline]
+    pub(super) fn grace(&self) -> Nanos {
+        match self.plan.has_deadline() {
+            true => self.stalled.min(self.plan.time_to_recover() * MOST_GRACE),
+            false => Nanos::ZERO,
+        }
+    }
+
     /// The reader has read a key. Keys that chaos has added must not use up the time that the workload allows.
     pub(super) fn renew_deadline(&mut self) {
         let done = self.clients[self.reader()].next;
@@ -80,7 +95,17 @@ impl Driver<'_> {
             && done >= self.plan.timed_reads()
         {
             self.served.get_or_insert(self.now);
-            *deadline = self.now + self.plan.settle + self.plan.time_to_recover();
+            let renewed = self.now + self.plan.settle + self.plan.time_to_recover();
+            let passed = std::mem::replace(deadline, renewed);
+            self.note_grace(passed);
+        }
+    }
+
+    /// The reader has made progress. Records it if that took the grace.
+    pub(super) fn note_grace(&mut self, deadline: Nanos) {
+        if self.now > deadline && self.grace() > Nanos::ZERO {
+            let note = Note::Stalled(self.stalled).observation();
+            self.commands.push_back(Command::Note(NodeId(1), note));
         }
     }
 

@@ -66,7 +66,7 @@ impl Driver<'_> {
     }
 
     fn recover(&mut self, deaths: usize, reads: Nanos) {
-        self.disturbed = self.now;
+        (self.disturbed, self.stalled) = (self.now, Nanos::ZERO);
         self.phase = Phase::Recovery {
             deadline: self.now + self.plan.settle + self.plan.time_to_recover(),
             deaths,

@@ -60,6 +60,8 @@ pub enum Event<'a> {
     Quiet { until: Nanos },
     /// The result of a [`Command::FindListener`], if there is one. This causes no command.
     Listening(NodeId),
+    /// In real time, nodes or their messages have waited at most so long for a CPU. This causes no command.
+    Stalled(Nanos),
     /// Lets a script continue. It follows every other event, with the messages that nodes have sent, if the backend knows them.
     Poll(Option<Sent>),
 }
@@ -155,6 +157,8 @@ pub struct Driver<'a> {
     phases: Phases,
     /// When the faults ended, or a node of the drill died.
     disturbed: Nanos,
+    /// How long the cluster has waited for a CPU since then.
+    stalled: Nanos,
     /// When the [timed reads](Plan::timed_reads) were done, if more follow.
     served: Option<Nanos>,
     /// The limit of the plan's overtime. It is 0 without one, and once waiting is pointless.
@@ -230,6 +234,7 @@ impl<'a> Driver<'a> {
             phase: Phase::Booted,
             phases: Phases::default(),
             disturbed: Nanos::ZERO,
+            stalled: Nanos::ZERO,
             served: None,
             overtime: plan.baseline.overtime.map_or(Nanos::ZERO, |it| it.limit),
             leader: None,
@@ -356,6 +361,7 @@ impl<'a> Driver<'a> {
                     script.listens(node);
                 }
             }
+            Event::Stalled(time) => self.stalled += time,
             Event::Poll(sent) if self.script.is_some() => self.play(sent),
             Event::Poll(_) => {}
         }
@@ -378,7 +384,7 @@ impl<'a> Driver<'a> {
     #[inline]
     pub fn is_over(&self, now: Nanos) -> bool {
         match self.phase {
-            Phase::Recovery { deadline, .. } => now > self.deadline(deadline).last(),
+            Phase::Recovery { deadline, .. } => now > self.deadline(deadline).last() + self.grace(),
             Phase::Stragglers { deadline: Some(deadline) } => now > deadline,
             phase => phase == Phase::Over,
         }
@@ -445,6 +451,7 @@ impl<'a> Driver<'a> {
 mod tests {
     use super::*;
     use crate::faults::{NodeSpec, no_limits};
+    use crate::notes::Note;
     use crate::testing::plan;
     use chaos_node::{Role, Value};
 
@@ -608,6 +615,37 @@ mod tests {
             }
             assert_eq!(course(&plan, Some(Keep::Nothing)), course(&less, None));
         }
+    }
+
+    #[test]
+    fn waits_for_a_cpu_extend_a_deadline_and_a_recovery_that_needed_them_is_noted() {
+        let (plan, at) = (plan(), Nanos::from_secs);
+        let deadline = at(50) + plan.recovery;
+        let recover = |stalled, responds| {
+            let mut driver = started(&plan, at(1));
+            driver.on(at(2), Event::Stalled(at(1)));
+            driver.on(at(50), Event::Alarm(Alarm::Heal));
+            driver.on(at(51), Event::Stalled(stalled));
+            let extension = (0..).find(|it| driver.is_over(deadline + at(*it) + Nanos(1)));
+            let mut notes = Vec::new();
+            while let Some(command) = driver.command() {
+                let attempt = Attempt::Answered(Reply::Ok(Value::Nil));
+                match command {
+                    Command::Wake { alarm: Alarm::Heal, .. } => {}
+                    Command::Wake { alarm, .. } => driver.on(responds, Event::Alarm(alarm)),
+                    Command::Send { client, .. } => {
+                        driver.on(responds, Event::Attempt { client, attempt });
+                    }
+                    Command::Note(_, note) => notes.extend(Note::of(&note)),
+                    _ => {}
+                }
+            }
+            (at(extension.unwrap()), notes)
+        };
+        assert_eq!(recover(Nanos::ZERO, deadline), (Nanos::ZERO, vec![]));
+        assert_eq!(recover(at(1), deadline), (at(1), vec![]));
+        assert_eq!(recover(at(1), deadline + Nanos(1)), (at(1), vec![Note::Stalled(at(1))]));
+        assert_eq!(recover(at(900), deadline).0, plan.recovery * 4);
     }
 
     #[test]

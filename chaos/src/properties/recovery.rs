@@ -4,7 +4,7 @@
 //! other, and the cluster has the same time after each death to answer these reads and a write.
 
 use super::evidence::{At, last_roles, named, role};
-use crate::notes::Exchange;
+use crate::notes::{Exchange, Note};
 use crate::probe::{Probe, Samples, Stage};
 use crate::text::shortened;
 use chaos_checker::EventType;
@@ -36,11 +36,15 @@ pub(crate) fn check(has_deadline: bool, run: &Run<'_>) -> Verdict {
         }
     };
     match judge(run, &allowed_since) {
-        Verdict::Invalid(_) if run.were_clients_late(allowed) => {
-            Verdict::Unknown(format!("the cluster did not serve in time, but {OVERLOADED}"))
-        }
+        // No phase shows that a drill was late, so the verdict may be valid.
+        _ if Note::stalled(run.execution).is_some() => overloaded(),
+        Verdict::Invalid(_) if run.were_clients_late(allowed) => overloaded(),
         verdict => verdict,
     }
+}
+
+fn overloaded() -> Verdict {
+    Verdict::Unknown(format!("the cluster did not serve in time, but {OVERLOADED}"))
 }
 
 fn judge(run: &Run<'_>, allowed_since: &dyn Fn(Nanos) -> Nanos) -> Verdict {
@@ -255,11 +259,11 @@ fn list(keys: &BTreeSet<String>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::PROPERTY;
+    use super::{Note, PROPERTY};
     use crate::testing::{Clients, Trace, invalid, is_unknown, is_valid, judge, plan};
     use chaos_checker::{EventType, Value};
     use chaos_node::{Nanos, NodeId};
-    use chaos_property::{Crash, Execution, FaultRecord, Phases, Verdict};
+    use chaos_property::{Crash, Execution, FaultRecord, Phases, Traced, Verdict};
 
     fn check(execution: &Execution) -> Verdict {
         judge(&PROPERTY, &plan(), execution)
@@ -384,6 +388,16 @@ mod tests {
         let reason = "the cluster did not serve in time, but the machine was overloaded";
         is_unknown(&check(&busy), reason);
         is_valid(&check(&Execution { lag: busy.lag, ..run(Some(1500), 3000) }));
+    }
+
+    #[test]
+    fn a_recovery_that_waited_for_a_cpu_beyond_its_deadline_decides_nothing() {
+        for mut late in [run(Some(3500), 3600), drill(Some(3900), 3900)] {
+            let (time, observation) = (late.phases.end, Note::Stalled(Nanos(1)).observation());
+            late.trace.push(Traced { time, node: NodeId(1), clock: time, observation });
+            let reason = "the cluster did not serve in time, but the machine was overloaded";
+            is_unknown(&check(&late), reason);
+        }
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! How late the tester, a frame or a node was for lack of a CPU.
 
-use super::context::{Context, TICK, Timer};
+use super::context::{Context, News, TICK, Timer};
 use super::nodes::{Node, Nodes};
 use crate::process::Waits;
 use chaos_node::Nanos;
@@ -11,7 +11,7 @@ pub(super) struct Lag {
     waits: Waits,
     /// The time between two samples of the waits.
     interval: Nanos,
-    next_sample: Nanos,
+    last_sample: Nanos,
 }
 
 impl Lag {
@@ -21,7 +21,7 @@ impl Lag {
         let interval = Nanos::from_millis(if forks { 250 } else { 100 });
         let waits = Waits::every(interval);
         let waits = if forks { waits } else { waits.of_main_threads() };
-        Lag { longest: Nanos::ZERO, is_frozen: false, waits, interval, next_sample: Nanos::ZERO }
+        Lag { longest: Nanos::ZERO, is_frozen: false, waits, interval, last_sample: Nanos::ZERO }
     }
 
     pub(super) fn longest(&self) -> Nanos {
@@ -40,13 +40,19 @@ impl Lag {
     }
 
     /// Records how late frames were and how long nodes waited for a CPU.
-    pub(super) fn measure(&mut self, context: &Context, nodes: &Nodes) {
+    pub(super) fn measure(&mut self, context: &mut Context, nodes: &Nodes) {
         self.record(context.site.arena.take_late());
-        let now = context.now();
-        if now >= self.next_sample {
-            self.next_sample = now + self.interval;
-            let wait = self.waits.look(&waiting(context, nodes));
-            self.record(wait);
+        let elapsed = context.now().saturating_sub(self.last_sample);
+        if elapsed < self.interval {
+            return;
+        }
+        self.last_sample += elapsed;
+        let wait = self.waits.look(&waiting(context, nodes));
+        self.record(wait);
+        if !context.site.world.is_deterministic() {
+            // An upper bound, because nodes may wait at the same time.
+            let stalled = context.site.arena.take_stalled() + self.waits.latest();
+            context.events.announce(News::Stalled(stalled.min(elapsed)));
         }
     }
 

@@ -269,6 +269,8 @@ impl Run<'_, '_> {
                     });
                 }
                 News::Alarm(alarm) => self.pass(Event::Alarm(alarm))?,
+                // Even after the deadline, which it may extend.
+                News::Stalled(time) => self.driver.on(self.cluster.now(), Event::Stalled(time)),
                 News::Held { fault } => self.pass(Event::Held { fault })?,
                 News::Quiet { until } => self.pass(Event::Quiet { until })?,
                 News::Slept { client } => {
