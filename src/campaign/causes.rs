@@ -122,7 +122,8 @@ impl Campaign {
         for mut subject in subjects {
             let Some(plan) = self.plan_for(&subject) else { continue };
             results.emit(&CampaignEvent::Measuring(Box::new(subject.run.clone())));
-            subject.cause.rate = measure(&plan, &subject.signature, trials, Duration::ZERO);
+            let examiner = Examiner { trials, accepted: &self.accepted(&plan.workload) };
+            subject.cause.rate = measure(&plan, &subject.signature, examiner, Duration::ZERO);
             subject.cause.plan = Some(Box::new(plan));
             results.examined(subject.cause);
         }
@@ -133,13 +134,13 @@ impl Campaign {
 pub fn measure(
     plan: &Plan,
     signature: &Signature,
-    trials: Trials<'_>,
+    Examiner { trials, accepted }: Examiner<'_>,
     shrinking: Duration,
 ) -> Option<Rate> {
     let least = Duration::from_secs(if trials.world.kind().is_quick() { 2 } else { 12 });
     let began = Instant::now();
     let time = least.max(shrinking / 3);
     let stop = &|| (trials.stop)() || began.elapsed() > time.max(MEASURING);
-    let examiner = Examiner { trials: Trials { stop, ..trials }, accepted: &BTreeSet::new() };
+    let examiner = Examiner { trials: Trials { stop, ..trials }, accepted };
     Some(examiner.measure(plan, signature, &|| began.elapsed() < time)).filter(|rate| rate.of > 0)
 }

@@ -8,7 +8,7 @@ use crate::record::{CampaignEvent, SavedFinding, ShrunkRun, State};
 use crate::report::folder::{SHRUNK, link_shrunk};
 use crate::report::reproducer::Reproducer;
 use chaos::check::check;
-use chaos::finding::{Case, Rate};
+use chaos::finding::{Case, Examiner, Rate};
 use chaos::plan::{Plan, Size};
 use chaos::shrink::{self, Deadline, Goal, Interrupt, Shrunk, Trials};
 use chaos::story::machine::explanation;
@@ -95,9 +95,10 @@ impl Campaign {
         if let Some(folder) = &shrunk.folder
             && !results.so_far().is_expected(&run.workload)
         {
+            let examiner = Examiner { trials, accepted: &self.accepted(&run.workload) };
             results.emit(&CampaignEvent::Measuring(run));
             let reproducer =
-                reproducer(&subject, small, elsewhere.is_none().then_some(plan), trials, took);
+                reproducer(&subject, small, elsewhere.is_none().then_some(plan), examiner, took);
             shrunk.rate = reproducer.finding.before;
             unsaved = unsaved.or(reproducer.write(&self.start.out.join(folder)).err());
             if elsewhere.is_none() {
@@ -176,18 +177,18 @@ fn reproducer(
     subject: &Subject,
     small: Plan,
     original: Option<Plan>,
-    trials: Trials<'_>,
+    examiner: Examiner<'_>,
     shrinking: Duration,
 ) -> Reproducer {
     const FEW_PASSES: u64 = 50;
     let passes = |rate: Option<Rate>| rate.and_then(Rate::passes_needed).unwrap_or(u64::MAX);
     let Subject { signature, cause, .. } = subject;
-    let (mut before, mut plan) = (measure(&small, signature, trials, shrinking), small);
+    let (mut before, mut plan) = (measure(&small, signature, examiner, shrinking), small);
     if let Some(original) = original
         && original != plan
         && passes(before) > FEW_PASSES
     {
-        let rate = measure(&original, signature, trials, shrinking);
+        let rate = measure(&original, signature, examiner, shrinking);
         if passes(rate) < passes(before) {
             (before, plan) = (rate, original);
         }

@@ -12,7 +12,7 @@ use crate::report::folder;
 use crate::report::reproducer::Reproducer;
 use anyhow::anyhow;
 use chaos::check::{check, foremost};
-use chaos::finding::failures;
+use chaos::finding::{Examiner, failures};
 use chaos::plan::{Plan, Size};
 use chaos::shrink::{self, Deadline, Goal, Trials};
 use chaos::story::Run;
@@ -88,7 +88,8 @@ pub(super) fn shrink(
     let summary = save(&found.plan, execution, world, &out, &replay, &deadline)?;
     if let Some(((file, workload), failure)) = keeper.zip(failures.first()) {
         let trials = Trials { world, targets, stop: &|| deadline.is_interrupted() };
-        let before = measure(&found.plan, &failure.signature(), trials, took.into());
+        let examiner = Examiner { trials, accepted: &BTreeSet::new() };
+        let before = measure(&found.plan, &failure.signature(), examiner, took.into());
         Reproducer { finding: SavedFinding::of(failure, before), plan: found.plan.clone() }
             .write(&out)
             .unavailable()?;

@@ -144,6 +144,15 @@ impl<'a> Finding<'a> {
             .unwrap_or(&self.failure.summary)
     }
 
+    /// Why [verifying](Finding::verify) cannot succeed, if it cannot.
+    pub fn verify_caveat(&self) -> Option<String> {
+        let rate = self.shrunk?.rate.filter(|it| it.passes_needed().is_none())?;
+        Some(format!(
+            "{} of {} other schedules fail, too few to verify a fix",
+            rate.failed, rate.of
+        ))
+    }
+
     /// The command that verifies a fix, if it was measured how often the counterexample fails.
     pub fn verify(&self) -> Option<String> {
         self.counterexample()

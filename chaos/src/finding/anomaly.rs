@@ -29,6 +29,11 @@ pub(super) const UNCLASSIFIED: &str = "unclassified";
 /// The checker's flaw for a corrupt value. An unclassified history cannot be this, so it is not among the names.
 pub(super) const NEVER_WRITTEN: &str = "value-never-written";
 
+pub(super) fn lacks_write(name: &str) -> bool {
+    let [stale_read, lost_write, lost_update, _] = NAMES;
+    [stale_read, lost_write, lost_update].contains(&name)
+}
+
 impl Anomaly {
     /// Its name and its headline.
     pub(super) fn names(self, model: &str) -> (&'static str, &'static str) {

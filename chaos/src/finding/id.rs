@@ -45,6 +45,12 @@ impl Id {
         self.is_ambiguous() && other.anomaly().is_some_and(|it| anomaly::NAMES.contains(&it))
     }
 
+    /// Whether both are a read that lacks a write. That it is stale or lost may only depend on which read came last.
+    pub(super) fn is_sibling_of(&self, other: &Id) -> bool {
+        let lacks_write = |id: &Id| id.anomaly().is_some_and(anomaly::lacks_write);
+        lacks_write(self) && lacks_write(other)
+    }
+
     #[must_use]
     pub fn unclassified(&self) -> Id {
         Id::new(Property::LINEARIZABLE, &[UNCLASSIFIED]).with_needs_of(self)

@@ -40,6 +40,13 @@ fn history(model: &str, operations: &str) -> (Plan, Execution) {
 }
 
 #[test]
+fn only_anomalies_that_lack_a_write_are_siblings() {
+    let others = ["linearizable/lost-write", "linearizable/duplicate", "recovery/lost-write"];
+    let stale = id("linearizable/stale-read@restart:db");
+    assert_eq!(others.map(|it| id(it).is_sibling_of(&stale)), [true, false, false]);
+}
+
+#[test]
 fn an_anomaly_is_named_only_if_the_history_proves_it() {
     for (model, operations, expected) in [
         ("kv", "put=a put=b get=b", ""),

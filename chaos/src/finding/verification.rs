@@ -128,9 +128,9 @@ impl Examiner<'_> {
             rate.failed >= ENOUGH_FAILURES / 2 || rate.of >= FEWEST_PASSES * (rate.failed + 1)
         };
         self.sample(plan, signature, &|it| {
-            it.rate.is_reliable() || (is_settled(it.rate) && !has_time())
+            it.baseline().is_reliable() || (is_settled(it.baseline()) && !has_time())
         })
-        .rate
+        .baseline()
     }
 
     /// Executes neighbours until one fails, or until a fix is verified. While it `has_time`, it tries more than that needs,
@@ -196,6 +196,8 @@ impl Examiner<'_> {
 #[derive(Default)]
 struct Sample {
     rate: Rate,
+    /// The neighbours that showed only its [sibling](super::Id::is_sibling_of).
+    siblings: u64,
     differs: bool,
     example: Option<Case>,
     counted: usize,
@@ -204,12 +206,21 @@ struct Sample {
 }
 
 impl Sample {
+    /// The rate to which a fix is compared. A sibling fails a verification too, so it counts if the finding is rare.
+    fn baseline(&self) -> Rate {
+        match self.rate.passes_needed().is_some_and(|needed| needed <= THOROUGH) {
+            true => self.rate,
+            false => Rate { failed: self.rate.failed + self.siblings, ..self.rate },
+        }
+    }
+
     fn count(&mut self, (trial, case): (Trial, Option<Case>)) {
         self.counted += 1;
         self.rate.of += u64::from(trial != Trial::Inconclusive);
         self.rate.failed += u64::from(trial == Trial::Failed);
-        self.differs |= trial == Trial::Differs;
-        if self.example.is_none() || matches!(trial, Trial::Failed | Trial::Differs) {
+        self.siblings += u64::from(trial == Trial::Sibling);
+        self.differs |= matches!(trial, Trial::Sibling | Trial::Differs);
+        if self.example.is_none() || !matches!(trial, Trial::Passed | Trial::Inconclusive) {
             self.example = case;
         }
     }
@@ -218,6 +229,7 @@ impl Sample {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Trial {
     Failed,
+    Sibling,
     Differs,
     Passed,
     Inconclusive,
@@ -228,6 +240,7 @@ impl Trial {
     fn of(case: &Case, signature: &Signature) -> Trial {
         let property = signature.id.property();
         let is_other = |it: &Failure| !it.is_accepted && it.id.property() == property;
+        let is_sibling = |it: &Failure| !it.is_accepted && it.id.is_sibling_of(&signature.id);
         let outcome = case.outcomes.iter().find(|it| it.property.name() == property);
         let was_checked = outcome
             .is_some_and(|it| !matches!(it.verdict, Verdict::Unknown(_)) && it.checked != Some(0));
@@ -238,9 +251,39 @@ impl Trial {
         match test {
             _ if case.find(signature).is_some() => Trial::Failed,
             Some(TestOutcome::Passed) => Trial::Passed,
+            _ if case.failures.iter().any(is_sibling) => Trial::Sibling,
             _ if case.failures.iter().any(is_other) => Trial::Differs,
             None if was_checked => Trial::Passed,
             _ => Trial::Inconclusive,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Rate, Sample, Trial};
+
+    #[test]
+    fn siblings_count_only_for_a_finding_that_is_too_rare_by_itself() {
+        let baseline = |trials: &[(Trial, usize)]| {
+            let mut sample = Sample::default();
+            for (trial, times) in trials {
+                (0..*times).for_each(|_| sample.count((*trial, None)));
+            }
+            assert!(sample.differs);
+            sample.baseline()
+        };
+        assert_eq!(
+            baseline(&[(Trial::Failed, 8), (Trial::Sibling, 2)]),
+            Rate { failed: 8, of: 10 }
+        );
+        assert_eq!(
+            baseline(&[(Trial::Failed, 1), (Trial::Sibling, 9)]),
+            Rate { failed: 10, of: 10 }
+        );
+        assert_eq!(
+            baseline(&[(Trial::Failed, 1), (Trial::Differs, 9)]),
+            Rate { failed: 1, of: 10 }
+        );
     }
 }

@@ -92,6 +92,7 @@ fn details(finding: &Finding<'_>) -> Markup {
         }
         pre.command { code { (text::one_line(finding.replay())) } }
         @if finding.verify().is_some() { p { "After a fix, add " code { "--verify" } " to this command." } }
+        @if let Some(caveat) = finding.verify_caveat() { p.caveat { (caveat) "." } }
     }
 }
 

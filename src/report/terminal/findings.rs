@@ -130,17 +130,8 @@ fn commands(out: &mut String, finding: &Finding<'_>, end: &CampaignEnd) {
     field(out, "replay", finding.replay());
     if let Some(command) = finding.verify() {
         field(out, "verify", &command);
-        if let Some(rate) = finding.shrunk.and_then(|it| it.rate)
-            && rate.passes_needed().is_none()
-        {
-            field(
-                out,
-                "",
-                &format!(
-                    "only {} of {} other schedules fail, too few to verify a fix",
-                    rate.failed, rate.of
-                ),
-            );
+        if let Some(caveat) = finding.verify_caveat() {
+            field(out, "", &caveat);
         }
     }
     if let Some(folder) = folder
