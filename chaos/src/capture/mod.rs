@@ -135,6 +135,13 @@ impl Capture {
     }
 }
 
+/// Whether a message only opened or closed a connection, and was received.
+pub(crate) fn is_handshake(message: &MessageRecord) -> bool {
+    let is_received = message.dropped.is_none() && !message.unheard;
+    let text = message.text.as_deref().unwrap_or_default();
+    is_received && message.size == 0 && payload::HANDSHAKE.contains(&text)
+}
+
 impl Packet {
     /// A switch records no reason. It is taken to be a fault that cut the link then, or else the only one that
     /// could drop a packet of these nodes.

@@ -12,6 +12,8 @@ const SYN: u8 = 2;
 const RST: u8 = 4;
 const ACK: u8 = 16;
 
+/// How the segments that open and close a TCP connection are described.
+pub(super) const HANDSHAKE: [&str; 3] = ["SYN", "SYN-ACK", "FIN"];
 /// The characters of a description.
 const LONGEST: usize = 200;
 

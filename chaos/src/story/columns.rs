@@ -5,6 +5,7 @@
 //! else one below the other. Texts of nodes and clients are escaped and shortened.
 
 use super::{Operation, Run, words};
+use crate::capture::is_handshake;
 use crate::check::{Fact, Verdict, Violation};
 use crate::log_times::{self, OUTPUT};
 use crate::notes::{Note, is_hidden};
@@ -52,6 +53,8 @@ impl Default for Look {
 
 /// The topics of messages, which are too many to show by default.
 const MESSAGES: [&str; 2] = ["send", "receive"];
+/// The topic of the packets that open and close connections. They would bury the messages, so it must be named.
+const HANDSHAKE: &str = "handshake";
 /// The topic of logs without times. It also selects those with times.
 const STDERR: &str = "stderr";
 /// The topic of violations, which are always shown.
@@ -63,6 +66,7 @@ impl Look {
             topics.iter().any(|it| *it == item.topic || (it == STDERR && item.topic == OUTPUT))
         };
         let topic = match self.topics.is_empty() {
+            true if item.topic == HANDSHAKE => false,
             true => self.messages || !MESSAGES.contains(&item.topic.as_str()),
             false => named(&self.topics),
         };
@@ -305,13 +309,14 @@ fn messages(execution: &Execution, names: &Names, items: &mut Vec<Item>) {
         let (from, to) = (message.from, message.to);
         let (said, sent) = (content(message), sent(message, names));
         let tone = if message.dropped.is_some() { Tone::Doubtful } else { Tone::Plain };
-        items.push(Item::new(message.time, Place::Node(from), "send", tone, &sent));
+        let [send, receive] = if is_handshake(message) { [HANDSHAKE; 2] } else { MESSAGES };
+        items.push(Item::new(message.time, Place::Node(from), send, tone, &sent));
         for (copy, at) in message.arrived.iter().enumerate() {
             let again = if copy > 0 { "duplicate: " } else { "" };
             let late = if message.overtaken && copy == 0 { "overtaken: " } else { "" };
             let down = if message.unheard { "not received: " } else { "" };
             let arrived = format!("←{} {again}{late}{down}{said}", names.of(from));
-            items.push(Item::new(*at, Place::Node(to), "receive", Tone::Plain, &arrived));
+            items.push(Item::new(*at, Place::Node(to), receive, Tone::Plain, &arrived));
         }
     }
 }

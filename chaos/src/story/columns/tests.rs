@@ -26,6 +26,19 @@ fn messages_are_shown_on_request() {
 }
 
 #[test]
+fn a_handshake_is_among_the_messages_only_if_it_was_dropped() {
+    let mut sample = testing::stale_read();
+    for message in &mut sample.execution.messages.as_mut().unwrap().sent {
+        (message.size, message.text) = (0, Some("SYN".to_owned()));
+    }
+    let story = |look| lines(&sample.run(), &Look { width: 400, ..look }).join("\n");
+    let messages = story(Look { messages: true, ..Look::default() });
+    assert!(messages.contains("dropped by fault") && !messages.contains("→n2 SYN"), "{messages}");
+    let named = story(Look { topics: vec!["handshake".to_owned()], ..Look::default() });
+    assert!(named.contains("→n2 SYN") && !named.contains("dropped by fault"), "{named}");
+}
+
+#[test]
 fn violations_are_always_shown() {
     let topics = vec!["role".to_owned()];
     let story = story(&Look { topics, ..Look::default() });
