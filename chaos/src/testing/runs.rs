@@ -26,7 +26,8 @@ impl Sample {
         Run { plan, execution, outcomes, replay: REPLAY, world }
     }
 
-    fn judged(plan: Plan, execution: Execution) -> Sample {
+    /// Checks this execution.
+    pub fn judged(plan: Plan, execution: Execution) -> Sample {
         let outcomes = check(&plan, &execution, &Budget::default());
         Sample { plan, execution, outcomes }
     }

@@ -68,7 +68,10 @@ pub(super) fn counterexample(
         None => violation.start.as_deref(),
     };
     let any_start = attempts.is_some() && start.is_none();
-    let context = if any_start { Vec::new() } else { context(operations, &all, culprit) };
+    let context = match any_start {
+        true => cited(operations, &all, violation),
+        false => context(operations, &all, culprit),
+    };
     let mut shown = all.clone();
     shown.sort_by_key(|op| (op.index != culprit.index, Reverse(op.call)));
     shown.truncate(MOST);
@@ -148,13 +151,22 @@ fn lost_update(
 }
 
 /// The operation with the inexplicable result: it completed when the violation became visible.
-pub(super) fn culprit<'a>(
-    operations: &[&'a Operation],
-    violation: &Violation,
-) -> Option<&'a Operation> {
+fn culprit<'a>(operations: &[&'a Operation], violation: &Violation) -> Option<&'a Operation> {
     let completed = |op: &&&Operation| op.ret == violation.time && op.outcome == Outcome::Ok;
     let last = || operations.iter().max_by_key(|op| op.ret);
     operations.iter().find(completed).or_else(last).copied()
+}
+
+/// The last of the earlier operations that the violation cites. The attempts may do without the write that its sentence names.
+fn cited<'a>(
+    operations: &'a [Operation],
+    all: &[&Operation],
+    violation: &Violation,
+) -> Vec<&'a Operation> {
+    let first = all.iter().map(|op| op.call).min();
+    let is_before = |op: &&Operation| op.outcome == Outcome::Ok && op.ret < first;
+    let cited = operations.iter().filter(|op| violation.events.contains(&op.index));
+    Vec::from_iter(cited.filter(is_before).max_by_key(|op| op.ret))
 }
 
 /// Earlier operations on the key: the write whose value the culprit read, or else the last writes.

@@ -1,7 +1,7 @@
 //! The page of one run: the violation, the command that reproduces it, the evidence, the timeline, and then
 //! all details.
 
-use super::counterexample::{counterexample, culprit};
+use super::counterexample::counterexample;
 use super::data::Data;
 use super::{Stage, machine, page};
 use crate::record::Status;
@@ -51,7 +51,7 @@ pub fn run_page(run: &Run<'_>) -> String {
     let guilty: BTreeSet<u64> =
         violation.map_or(BTreeSet::new(), |v| run.blamed(v, &operations).into_iter().collect());
     let about: Vec<_> = operations.iter().filter(|op| guilty.contains(&op.index)).collect();
-    let window = window(run, violation, violation.and_then(|v| culprit(&about, v)));
+    let window = window(run, violation, &about);
     let data = Data::of(run, &operations, window.clone(), end(run));
     let names = run.names();
     story::name_nodes(&mut operations, &names);
@@ -81,12 +81,8 @@ pub fn run_page(run: &Run<'_>) -> String {
     page(&format!("{what} · {workload} · {}", run.plan.name()), Stage::Ended, &content)
 }
 
-/// The part of a run to show first: around the violation, with its facts if they are near.
-fn window(
-    run: &Run<'_>,
-    violation: Option<&Violation>,
-    culprit: Option<&Operation>,
-) -> Range<Nanos> {
+/// The part of a run to show first: around the violation, with those of its facts and operations that are near.
+fn window(run: &Run<'_>, violation: Option<&Violation>, blamed: &[&Operation]) -> Range<Nanos> {
     const BEFORE: Nanos = Nanos::from_millis(300);
     const AFTER: Nanos = Nanos::from_millis(100);
     const FARTHEST: Nanos = Nanos::from_millis(1_500);
@@ -97,8 +93,8 @@ fn window(
     }
     let moment = violation.and_then(|violation| violation.time).unwrap_or(end);
     let facts = || violation.into_iter().flat_map(|v| &v.facts).map(|fact| fact.time);
-    let first = facts().chain(culprit.map(|operation| operation.call)).min();
-    let near = first.filter(|first| moment.saturating_sub(*first) <= FARTHEST);
+    let times = facts().chain(blamed.iter().map(|operation| operation.call));
+    let near = times.filter(|time| moment.saturating_sub(*time) <= FARTHEST).min();
     let from = near.unwrap_or(moment).min(moment).saturating_sub(BEFORE);
     let to = facts().max().unwrap_or(moment).max(moment) + AFTER;
     from..to.min(end).max(from + Nanos(1))

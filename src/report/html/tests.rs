@@ -4,6 +4,7 @@ use crate::report::sample;
 use chaos::check::Verdict;
 use chaos::plan::Property;
 use chaos::testing::{self};
+use chaos_checker::EventType;
 use std::fs;
 use std::path::PathBuf;
 
@@ -49,6 +50,29 @@ fn the_counterexample_names_nodes_and_whole_faults() {
     let (figure, _) = figure.split_once("</svg>").unwrap();
     assert!(figure.contains(&format!(">{what}</text>")), "{figure}");
     assert!(figure.contains(", served by n"), "{figure}");
+}
+
+#[test]
+fn the_diagram_and_the_timeline_have_the_write_that_the_headline_names() {
+    let mut sample = testing::stale_read();
+    let mut event = sample.execution.history[0].clone();
+    sample.execution.history.clear();
+    let steps = [(100, "put", 1), (200, "put", 2), (900, "get", 2), (1_500, "get", 1)];
+    for (millis, f, value) in steps {
+        for (kind, delay) in [(EventType::Invoke, 0), (EventType::Ok, 10)] {
+            let has_value = (f == "put") == (kind == EventType::Invoke);
+            event.value = has_value.then(|| value.into()).unwrap_or_default();
+            (event.kind, event.f) = (kind, f.to_owned());
+            event.time.0 = (millis + delay + 1_000) * 1_000_000;
+            event.index = sample.execution.history.len() as u64;
+            sample.execution.history.push(event.clone());
+        }
+    }
+    let page = run_page(&testing::Sample::judged(sample.plan, sample.execution).run());
+    let (_, figure) = page.split_once("id=\"counterexample\"").unwrap();
+    let (figure, rest) = figure.split_once("</svg>").unwrap();
+    assert!(figure.contains("Outlined") && figure.contains(">put "), "{figure}");
+    assert!(rest.contains("From 0.900 s to 2.610 s"), "{rest}");
 }
 
 #[test]
