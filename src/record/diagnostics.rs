@@ -71,6 +71,10 @@ pub(super) fn all<'a>(
             {
                 continue;
             }
+            // Whether faults sufficed for a verification is decided by its rate before the fix.
+            if start.verifies.is_some() && diagnostic == Diagnostic::FaultsUnnoticed {
+                continue;
+            }
             if !has_shown || diagnostic.code().severity < Severity::Unknown {
                 add(name, diagnostic, None);
             }
@@ -217,6 +221,19 @@ mod tests {
         });
         let all: Vec<_> = end.diagnostics().into_iter().map(|it| it.diagnostic).collect();
         assert_eq!(all, [Diagnostic::NothingRead, Diagnostic::LossesExcused { messages: 16 }]);
+    }
+
+    #[test]
+    fn a_verification_needs_no_reaction_to_its_faults() {
+        let mut end = sample::campaign();
+        let finding = end.findings()[0].saved();
+        sample::edit(&mut end, |runs| {
+            runs.truncate(1);
+            runs[0].noticed = Some(false);
+        });
+        assert_eq!(end.diagnostics()[0].diagnostic, Diagnostic::FaultsUnnoticed);
+        end.start.verifies = Some(Box::new(finding));
+        assert_eq!(end.diagnostics(), []);
     }
 
     #[test]
