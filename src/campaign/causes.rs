@@ -84,6 +84,9 @@ impl Campaign {
                     subject.learn(failure, accepted);
                     subject.cause.plan = Some(Box::new(case.plan));
                 }
+                if (trials.stop)() {
+                    return;
+                }
                 results.examined(subject.cause);
             }
         }

@@ -86,6 +86,12 @@ impl<'a> Finding<'a> {
         (self.has_ambiguous && !self.id.is_ambiguous()).then(|| self.id.unclassified())
     }
 
+    /// Whether its id only lists the faults of one run, as after an interruption.
+    pub fn is_provisional(&self) -> bool {
+        let is_narrowed = self.shrunk.is_some() || self.cause.is_some();
+        self.state == State::New && self.id.size() > 0 && !is_narrowed
+    }
+
     pub fn saved(&self) -> SavedFinding {
         let before = self.cause.and_then(|it| it.rate);
         SavedFinding {

@@ -11,6 +11,9 @@ pub(crate) use chaos::story::words::{at, count, fault, grouped, note, role, span
 use chaos::text;
 use chaos::world::WorldKind;
 
+pub(crate) const PROVISIONAL: &str =
+    "provisional: it may name faults that the failure does not need";
+
 /// A run's name: its seed, with the workload if there are several.
 pub(crate) fn run(workload: &str, seed: u64, several: bool) -> String {
     match several {

@@ -68,6 +68,7 @@ fn entry(finding: &Finding<'_>, end: &CampaignEnd) -> Markup {
                 p { "Reason: " (text::one_line(reason)) }
             } @else {
                 (details(finding))
+                @if finding.is_provisional() { p.caveat { "Its id is " (words::PROVISIONAL) "." } }
             }
             p.seeds {
                 "Runs: "

@@ -37,6 +37,9 @@ pub(super) fn findings(out: &mut String, end: &CampaignEnd, paint: Paint) {
         // A replay does not examine which faults are needed.
         if finding.state != State::Expected && end.start.repeats.is_none() {
             field(out, "id", &finding.id.to_string());
+            if finding.is_provisional() {
+                field(out, "", words::PROVISIONAL);
+            }
             if let Some(id) = finding.ambiguous_id() {
                 field(out, "", &format!("{id} for its runs that prove less; `accept` needs both"));
             }

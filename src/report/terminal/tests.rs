@@ -50,6 +50,20 @@ fn failures_come_first_with_their_commands() {
 }
 
 #[test]
+fn an_id_is_provisional_until_its_faults_are_examined() {
+    let mut end = sample::campaign();
+    let mut failure = end.findings()[0].failure.clone();
+    failure.id = "linearizable/stale-read@network+restart".parse().unwrap();
+    sample::edit(&mut end, |runs| {
+        runs.retain(|run| run.seed == 17);
+        runs[0].failures = vec![failure];
+    });
+    assert!(!tell(&[CampaignEvent::Ended(Box::new(end.clone()))]).1.contains("provisional"));
+    end.shrunk.clear();
+    assert!(tell(&[CampaignEvent::Ended(Box::new(end))]).1.contains("provisional"));
+}
+
+#[test]
 fn shrinking_that_ran_out_of_time_names_the_command_that_continues() {
     let mut end = sample::campaign();
     end.shrunk.iter_mut().for_each(|shrunk| shrunk.unfinished = true);
