@@ -4,7 +4,7 @@ use crate::report::sample;
 use chaos::check::Verdict;
 use chaos::plan::Property;
 use chaos::testing::{self};
-use chaos_checker::EventType;
+use chaos_checker::{EventType, Value};
 use std::fs;
 use std::path::PathBuf;
 
@@ -61,7 +61,7 @@ fn the_diagram_and_the_timeline_have_the_write_that_the_headline_names() {
     for (millis, f, value) in steps {
         for (kind, delay) in [(EventType::Invoke, 0), (EventType::Ok, 10)] {
             let has_value = (f == "put") == (kind == EventType::Invoke);
-            event.value = has_value.then(|| value.into()).unwrap_or_default();
+            event.value = if has_value { value.into() } else { Value::Nil };
             (event.kind, event.f) = (kind, f.to_owned());
             event.time.0 = (millis + delay + 1_000) * 1_000_000;
             event.index = sample.execution.history.len() as u64;
