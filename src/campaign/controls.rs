@@ -132,3 +132,91 @@ impl Campaign {
         Some(Control { workload: plan.workload, property, diagnosis })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::campaign::CampaignOptions;
+    use crate::record::Status;
+    use crate::sync::lock;
+    use chaos::shrink::Interrupt;
+    use chaos::targets::Targets;
+    use chaos::world::sim::execute;
+    use chaos::world::{Batch, World, WorldKind};
+    use chaos_node::{Nanos, NodeId};
+    use chaos_property::Traced;
+    use std::collections::BTreeMap;
+    use std::sync::Mutex;
+
+    /// Stands in for real processes on a busy machine: so many executions serve late, and the others in time.
+    struct Busy<'a> {
+        targets: &'a Targets,
+        late: usize,
+        executed: Mutex<Vec<u64>>,
+    }
+
+    impl World for Busy<'_> {
+        fn kind(&self) -> WorldKind {
+            WorldKind::Processes
+        }
+
+        fn jobs(&self) -> usize {
+            1
+        }
+
+        fn execute(&self, batch: &dyn Batch) {
+            while let Some((number, plan)) = batch.next() {
+                let mut execution = execute(&plan, self.targets);
+                if lock(&self.executed).len() < self.late {
+                    let time = execution.phases.end;
+                    let observation = Note::Stalled(Nanos::from_secs(1)).observation();
+                    execution.trace.push(Traced {
+                        time,
+                        node: NodeId(1),
+                        clock: time,
+                        observation,
+                    });
+                }
+                lock(&self.executed).push(plan.id());
+                batch.ended(number, plan, execution);
+            }
+        }
+
+        fn record(&self, _plan: &Plan, execution: Execution) -> Execution {
+            execution
+        }
+    }
+
+    /// The seeds that a campaign of two runs executes, and the status of its first run with whether it has the note.
+    fn campaign(late: usize) -> (Vec<u64>, Status, bool) {
+        let (folder, targets) = (tempfile::tempdir().unwrap(), crate::targets::builtin());
+        let workload = folder.path().join("raft.yaml");
+        std::fs::write(&workload, "target: raft\nnodes: 3\nduration: 1s\nfaults: []\n").unwrap();
+        let mut options = CampaignOptions {
+            workloads: vec![workload],
+            runs: 2.try_into().ok(),
+            seed: Some(1),
+            ..CampaignOptions::default()
+        };
+        options.world.sim = true;
+        let mut campaign = Campaign::new(&options, &targets).unwrap();
+        campaign.start.out = folder.path().to_owned();
+
+        let world = Busy { targets: &targets, late, executed: Mutex::default() };
+        let results = Results::new(campaign.start.clone(), Vec::new());
+        let interrupt = Interrupt::default();
+        let results = campaign.execute(&world, &targets, BTreeMap::new(), &interrupt, results);
+        let runs = results.so_far().runs.shown();
+        assert_eq!(runs.len(), 2);
+        let first = runs.iter().find(|run| run.seed == 1).unwrap();
+        let is_noted = first.diagnostics.contains(&Diagnostic::RepeatedAlone);
+        (world.executed.into_inner().unwrap(), first.status, is_noted)
+    }
+
+    #[test]
+    fn a_late_run_is_repeated_once_before_another_starts() {
+        assert_eq!(campaign(0), (vec![1, 2], Status::Valid, false));
+        assert_eq!(campaign(1), (vec![1, 1, 2], Status::Valid, true));
+        assert_eq!(campaign(2), (vec![1, 1, 2], Status::Unknown, true));
+    }
+}
