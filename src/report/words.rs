@@ -109,7 +109,7 @@ pub(super) fn state(state: State<'_>) -> &'static str {
 
 pub(super) fn consequences(finding: &Finding<'_>) -> Option<String> {
     let names: Vec<_> = finding.consequences.iter().map(|it| it.name()).collect();
-    (!names.is_empty()).then(|| format!("violated after that: {}", names.join(", ")))
+    (!names.is_empty()).then(|| format!("later violations in such runs: {}", names.join(", ")))
 }
 
 /// The result of shrinking a failure.

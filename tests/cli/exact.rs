@@ -50,7 +50,8 @@ fn the_same_seed_gives_the_same_bytes_for_real_processes() {
 #[test(slow, needs(Kernel))]
 fn a_failure_comes_back() {
     let home = Home::with(FORGETFUL);
-    let args = ["run", "w.yaml", "--exact", "--seed", "1", "--until-fail", "--no-shrink"];
+    // A concurrent run could fail too, and add its later violations to the finding.
+    let args = ["run", "w.yaml", "--exact", "--seed", "1", "--until-fail", "--no-shrink", "-j1"];
     let found = home.chaos(&args).code(1);
     let again = home.shell(found.replay()).code(1);
     // From the violation to the commands that repeat it.
