@@ -41,6 +41,7 @@ mod tests {
     use super::builtin;
     use crate::report::sample;
     use chaos::check::{Property, Status, check};
+    use chaos::facts::Recorded;
     use chaos::plan::Plan;
     use chaos::testing::{Trace, plan};
     use chaos_checker::{Budget, Kind};
@@ -61,7 +62,7 @@ mod tests {
         };
         let mut trace = Trace::new();
         trace.reports(1, Observation::Note { topic: "log".to_owned(), text: "hello".to_owned() });
-        let mut execution = Execution { phases, ..trace.execution(3) };
+        let mut execution = Recorded::from(Execution { phases, ..trace.execution(3) });
         execution.nodes.fill(NodeRecord::default());
         for property in Property::all() {
             let plan = Plan { checks: vec![*property], final_reads: Vec::new(), ..plan() };

@@ -1,21 +1,20 @@
 //! When each line of a node's log was printed.
 //!
-//! The log itself stays plain text. Its times are a note in the trace, and count lines from the end, because a long log
+//! The log itself stays plain text. Its times are a fact of the run, and count lines from the end, because a long log
 //! loses its beginning. A time is that at which chaos read the line, so output that a program buffers is late.
 
 use crate::crash_reports::without_colours;
-use crate::notes::attach;
+use crate::facts::{Payload, Recorded};
 use chaos_node::{Nanos, NodeId, Observation};
-use chaos_property::{Execution, Traced};
+use chaos_property::Traced;
 use serde::{Deserialize, Serialize};
 use std::iter::repeat_n;
 
-pub(crate) const TOPIC: &str = "log-times";
 /// The topic under which reports show the lines.
 pub const OUTPUT: &str = "output";
 
 /// Microseconds of the run, each with the number of lines that began then.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogTimes(Vec<(u64, usize)>);
 
 impl LogTimes {
@@ -33,32 +32,27 @@ impl LogTimes {
         self.0.drain(..self.0.len().saturating_sub(lines));
     }
 
-    pub fn add_to(&self, execution: &mut Execution, node: NodeId) {
+    pub fn add_to(self, execution: &mut Recorded, node: NodeId) {
         if !self.0.is_empty() {
-            attach(execution, node, TOPIC, self);
+            execution.attach(node, Payload::LogTimes(self));
         }
     }
 }
 
-pub(crate) fn is_note(observation: &Observation) -> bool {
-    matches!(observation, Observation::Note { topic, .. } if topic == TOPIC)
-}
-
 /// Whether [`lines`] has the log of this node. Rust nodes and runs of earlier releases have no times.
-pub fn has_times(execution: &Execution, node: NodeId) -> bool {
+pub fn has_times(execution: &Recorded, node: NodeId) -> bool {
     times(execution, node).is_some()
 }
 
-fn times(execution: &Execution, node: NodeId) -> Option<LogTimes> {
-    let mut own = execution.trace.iter().rev().filter(|traced| traced.node == node);
-    own.find_map(|traced| match &traced.observation {
-        Observation::Note { topic, text } if topic == TOPIC => serde_json::from_str(text).ok(),
+fn times(execution: &Recorded, node: NodeId) -> Option<&LogTimes> {
+    execution.facts.entries.iter().rev().find_map(|(stamp, payload)| match payload {
+        Payload::LogTimes(times) if stamp.node == node => Some(times),
         _ => None,
     })
 }
 
 /// The lines of all logs that are not blank, as notes with the topic [`OUTPUT`], in order of time.
-pub fn lines(execution: &Execution) -> Vec<Traced> {
+pub fn lines(execution: &Recorded) -> Vec<Traced> {
     let mut all = Vec::new();
     for (node, record) in (1..).map(NodeId).zip(&execution.nodes) {
         let Some(LogTimes(times)) = times(execution, node) else { continue };

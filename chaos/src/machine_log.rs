@@ -1,13 +1,9 @@
 //! What the kernel of an exact run has injected and seen, and where threads were when a command timed out.
 
-use crate::notes::attach;
+use crate::facts::{Payload, Recorded};
 use crate::plan::{BusyLoop, Io, IoPoint};
-use chaos_node::{Nanos, NodeId, Observation};
-use chaos_property::Execution;
+use chaos_node::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
-
-/// The topic of its note in the trace.
-pub(crate) const TOPIC: &str = "machine";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MachineLog {
@@ -124,17 +120,17 @@ pub enum Origin {
 }
 
 impl MachineLog {
-    pub fn of(execution: &Execution) -> MachineLog {
-        let log = execution.trace.iter().rev().find_map(|traced| match &traced.observation {
-            Observation::Note { topic, text } if topic == TOPIC => serde_json::from_str(text).ok(),
+    pub fn of(execution: &Recorded) -> MachineLog {
+        let log = execution.facts.entries.iter().rev().find_map(|(_, payload)| match payload {
+            Payload::MachineLog(log) => Some(log.clone()),
             _ => None,
         });
         log.unwrap_or_default()
     }
 
-    pub fn add_to(&self, execution: &mut Execution) {
-        if *self != MachineLog::default() {
-            attach(execution, NodeId(1), TOPIC, self);
+    pub fn add_to(self, execution: &mut Recorded) {
+        if self != MachineLog::default() {
+            execution.attach(NodeId(1), Payload::MachineLog(self));
         }
     }
 }

@@ -1,14 +1,12 @@
 //! What a run records besides its history: assertions, tests, test commands, requests and baselines.
 //!
-//! The public types of an execution cannot get new fields. So these are stored as JSON in the notes of the trace, and
-//! only this module reads and writes that.
+//! They are part of the [facts](crate::facts) of a run.
 
 use crate::diagnostic::Diagnostic;
-use crate::probe::{self, Probe, Sample, Stage};
+use crate::facts::{Payload, Recorded, Stamp};
+use crate::probe::{Probe, Sample, Stage};
 use crate::story::words::span;
-use crate::{capture, log_times, machine_log};
-use chaos_node::{Nanos, NodeId, Observation};
-use chaos_property::{Execution, Traced};
+use chaos_node::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -22,19 +20,7 @@ pub const BASELINE: &str = "baseline";
 /// The topic of a step of `setup`.
 pub const SETUP: &str = "setup";
 
-const DIAGNOSTIC: &str = "diagnostic";
-const OVERDUE: &str = "overdue";
-const STALLED: &str = "waited-for-cpu";
-const SUITE: &str = "suite";
-const COMPARISON: &str = "compared";
-const EXCHANGE: &str = "exchange";
-const SERVICE: &str = "service";
-const ASSERTION: &str = "assertion";
-const TEST: &str = "test";
-const COMMAND: &str = "command";
-
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged)]
 pub enum Note {
     Assertion(Hit),
     Test(TestResult),
@@ -71,9 +57,9 @@ pub struct SuiteFailure {
 }
 
 impl SuiteResult {
-    pub fn of(execution: &Execution) -> Option<(&Traced, SuiteResult)> {
-        Note::all(execution).find_map(|(traced, note)| match note {
-            Note::Suite(result) => Some((traced, result)),
+    pub fn of(execution: &Recorded) -> Option<(&Stamp, SuiteResult)> {
+        Note::all(execution).find_map(|(stamp, note)| match note {
+            Note::Suite(result) => Some((stamp, result)),
             _ => None,
         })
     }
@@ -136,13 +122,12 @@ pub enum ServiceKind {
 
 impl Exchange {
     /// Those of a run, by their event.
-    pub fn all(execution: &Execution) -> BTreeMap<u64, Exchange> {
-        let notes = execution.trace.iter().filter_map(|traced| Note::of(&traced.observation));
-        notes
-            .filter_map(
-                |note| if let Note::Exchange(it) = note { Some((it.event, it)) } else { None },
-            )
-            .collect()
+    pub fn all(execution: &Recorded) -> BTreeMap<u64, Exchange> {
+        let exchanges = execution.facts.entries.iter().filter_map(|(_, payload)| match payload {
+            Payload::Note(Note::Exchange(exchange)) => Some((exchange.event, exchange.clone())),
+            _ => None,
+        });
+        exchanges.collect()
     }
 }
 
@@ -169,39 +154,13 @@ impl ServiceState {
         self.programs.values().sum()
     }
 
-    pub fn all(execution: &Execution) -> BTreeMap<NodeId, ServiceState> {
-        let state = |(traced, note): (&Traced, Note)| match note {
-            Note::Service(state) => Some((traced.node, state)),
+    pub fn all(execution: &Recorded) -> BTreeMap<NodeId, ServiceState> {
+        let state = |(stamp, note): (&Stamp, Note)| match note {
+            Note::Service(state) => Some((stamp.node, state)),
             _ => None,
         };
         Note::all(execution).filter_map(state).collect()
     }
-}
-
-/// Whether an observation is too frequent for the log of its node.
-#[inline]
-pub fn is_hidden(observation: &Observation) -> bool {
-    observation.is_bookkeeping() || is_exchange(observation) || is_attachment(observation)
-}
-
-/// Whether a note is no event, but carries data about the whole run.
-#[inline]
-pub fn is_attachment(observation: &Observation) -> bool {
-    const TOPICS: [&str; 4] = [machine_log::TOPIC, probe::TOPIC, log_times::TOPIC, capture::TOPIC];
-    matches!(observation, Observation::Note { topic, .. } if TOPICS.contains(&topic.as_str()))
-}
-
-/// Adds such a note at the end of the trace.
-pub(crate) fn attach(execution: &mut Execution, node: NodeId, topic: &str, data: &impl Serialize) {
-    let text = serde_json::to_string(data).expect("an attachment is plain data");
-    let observation = Observation::Note { topic: topic.to_owned(), text };
-    let time = execution.trace.last().map_or(Nanos::ZERO, |it| it.time);
-    execution.trace.push(Traced { time, node, clock: time, observation });
-}
-
-#[inline]
-fn is_exchange(observation: &Observation) -> bool {
-    matches!(observation, Observation::Note { topic, .. } if topic == EXCHANGE)
 }
 
 /// An assertion of an Antithesis SDK. Its message identifies it.
@@ -286,32 +245,17 @@ pub struct CommandFailure {
 }
 
 impl Note {
-    #[inline]
-    pub fn of(observation: &Observation) -> Option<Note> {
-        let Observation::Note { topic, text } = observation else { return None };
-        match topic.as_str() {
-            ASSERTION => serde_json::from_str(text).map(Note::Assertion).ok(),
-            TEST => serde_json::from_str(text).map(Note::Test).ok(),
-            COMMAND => serde_json::from_str(text).map(Note::Command).ok(),
-            COMPARISON => serde_json::from_str(text).map(Note::Comparison).ok(),
-            EXCHANGE => serde_json::from_str(text).map(Note::Exchange).ok(),
-            SERVICE => serde_json::from_str(text).map(Note::Service).ok(),
-            DIAGNOSTIC => serde_json::from_str(text).map(Note::Diagnostic).ok(),
-            OVERDUE => serde_json::from_str(text).map(Note::Overdue).ok(),
-            STALLED => serde_json::from_str(text).map(Note::Stalled).ok(),
-            SUITE => serde_json::from_str(text).map(Note::Suite).ok(),
-            _ => None,
-        }
-    }
-
     /// In order of time, without the many [exchanges](Exchange::all).
-    pub fn all(execution: &Execution) -> impl Iterator<Item = (&Traced, Note)> {
-        let rare = execution.trace.iter().filter(|traced| !is_exchange(&traced.observation));
-        rare.filter_map(|traced| Some((traced, Note::of(&traced.observation)?)))
+    pub fn all(execution: &Recorded) -> impl Iterator<Item = (&Stamp, Note)> {
+        execution.facts.entries.iter().filter_map(|(stamp, payload)| match payload {
+            Payload::Note(Note::Exchange(_)) => None,
+            Payload::Note(note) => Some((stamp, note.clone())),
+            _ => None,
+        })
     }
 
     /// Those that the backend has recorded.
-    pub fn diagnostics(execution: &Execution) -> impl Iterator<Item = Diagnostic> {
+    pub fn diagnostics(execution: &Recorded) -> impl Iterator<Item = Diagnostic> {
         Note::all(execution).filter_map(|(_, note)| match note {
             Note::Diagnostic(diagnostic) => Some(diagnostic),
             _ => None,
@@ -319,35 +263,19 @@ impl Note {
     }
 
     /// The stages that went into overtime, and when.
-    pub fn overdue(execution: &Execution) -> impl Iterator<Item = (Nanos, Stage)> {
-        Note::all(execution).filter_map(|(traced, note)| match note {
-            Note::Overdue(stage) => Some((traced.time, stage)),
+    pub fn overdue(execution: &Recorded) -> impl Iterator<Item = (Nanos, Stage)> {
+        Note::all(execution).filter_map(|(stamp, note)| match note {
+            Note::Overdue(stage) => Some((stamp.time, stage)),
             _ => None,
         })
     }
 
     /// How long the cluster waited for a CPU, if it served only after a deadline.
-    pub fn stalled(execution: &Execution) -> Option<Nanos> {
-        let is_stalled = |it: &&Observation| it.event() == STALLED;
-        let observation = execution.trace.iter().map(|it| &it.observation).find(is_stalled)?;
-        if let Note::Stalled(time) = Note::of(observation)? { Some(time) } else { None }
-    }
-
-    pub fn observation(&self) -> Observation {
-        let topic = match self {
-            Note::Assertion(_) => ASSERTION,
-            Note::Test(_) => TEST,
-            Note::Command(_) => COMMAND,
-            Note::Comparison(_) => COMPARISON,
-            Note::Exchange(_) => EXCHANGE,
-            Note::Service(_) => SERVICE,
-            Note::Suite(_) => SUITE,
-            Note::Overdue(_) => OVERDUE,
-            Note::Stalled(_) => STALLED,
-            Note::Diagnostic(_) => DIAGNOSTIC,
-        };
-        let text = serde_json::to_string(self).expect("a note is plain data");
-        Observation::Note { topic: topic.to_owned(), text }
+    pub fn stalled(execution: &Recorded) -> Option<Nanos> {
+        Note::all(execution).find_map(|(_, note)| match note {
+            Note::Stalled(time) => Some(time),
+            _ => None,
+        })
     }
 
     pub fn is_failure(&self) -> bool {
@@ -367,13 +295,8 @@ impl Note {
 }
 
 impl Assertion {
-    /// The entry of [`Execution::reached`] which says that a program has this assertion.
-    pub fn declaration(&self) -> String {
-        serde_json::to_string(self).expect("an assertion is plain data")
-    }
-
-    pub fn declared(execution: &Execution) -> impl Iterator<Item = Assertion> {
-        execution.reached.iter().filter_map(|mark| serde_json::from_str(mark).ok())
+    pub fn declared(execution: &Recorded) -> impl Iterator<Item = Assertion> {
+        execution.facts.declared.iter().cloned()
     }
 }
 
@@ -471,10 +394,10 @@ pub fn flaw(name: &str) -> String {
 }
 
 #[cfg(test)]
-pub(crate) fn execution(notes: &[Note]) -> Execution {
-    let traced = |(note, second): (&Note, u64)| {
-        let time = Nanos::from_secs(second);
-        Traced { time, node: chaos_node::NodeId(1), clock: time, observation: note.observation() }
-    };
-    Execution { trace: notes.iter().zip(1..).map(traced).collect(), ..Execution::default() }
+pub(crate) fn execution(notes: &[Note]) -> Recorded {
+    let mut execution = Recorded::default();
+    for (note, second) in notes.iter().zip(1..) {
+        execution.record(Nanos::from_secs(second), NodeId(1), note.clone());
+    }
+    execution
 }

@@ -4,13 +4,15 @@
 //! percent-encoded, as in a form, escaped by backslashes (JSON, also nested, and quoted headers), or as an HTML
 //! character reference.
 
-use crate::notes::{LOGGED, Note};
+use crate::facts::{Payload, Recorded};
+use crate::notes::{
+    CommandEnd, CommandFailure, CommandResult, Comparison, Exchange, LOGGED, Loss, Note,
+    SuiteFailure, SuiteResult, TestResult,
+};
 use crate::plan::Plan;
-use crate::probe::{self, Outcome, Samples};
-use crate::{log_times, machine_log};
+use crate::probe::{Outcome, Probe};
 use chaos_checker::EventType;
 use chaos_node::Observation;
-use chaos_property::Execution;
 use regex_lite::Regex;
 use serde_json::Value as Json;
 use std::ops::Range;
@@ -130,10 +132,11 @@ fn strip_reference(text: &str, c: char) -> Option<&str> {
 ///
 /// The verdict must not change. So the results of operations, promises and assertions stay, and so does a text that
 /// a pattern of `refusals` or `never_logged` would match differently without its secret.
-pub fn hide(execution: &mut Execution, plan: &Plan, secrets: &[String]) {
+pub fn hide(recorded: &mut Recorded, plan: &Plan, secrets: &[String]) {
     if secrets.is_empty() {
         return;
     }
+    let Recorded { execution, facts } = recorded;
     let replace = |text: &mut String, patterns: &[Regex]| {
         let new = hidden(text, secrets);
         if new != *text && patterns.iter().all(|it| it.is_match(text) == it.is_match(&new)) {
@@ -149,25 +152,9 @@ pub fn hide(execution: &mut Execution, plan: &Plan, secrets: &[String]) {
     }
     let never_logged = plan.invariants.iter().filter_map(|it| it.never_logged.as_deref());
     let never_logged: Vec<_> = never_logged.flat_map(Regex::new).collect();
-    for traced in execution.trace.iter_mut().filter(|it| !is_compared(&it.observation)) {
+    for traced in execution.trace.iter_mut().filter(|traced| traced.observation.stance().is_none())
+    {
         let Observation::Note { topic, text } = &mut traced.observation else { continue };
-        // A secret may equal a name in the samples, and a verdict depends on those.
-        if topic == probe::TOPIC
-            && let Ok(mut samples) = serde_json::from_str::<Samples>(text)
-        {
-            for sample in samples.before.iter_mut().chain(&mut samples.after) {
-                if let Outcome::Fails(reason) | Outcome::Refused { reason, .. } =
-                    &mut sample.outcome
-                {
-                    replace(reason, &[]);
-                }
-                if let probe::Probe::Test(name) = &mut sample.probe {
-                    replace(name, &[]);
-                }
-            }
-            traced.observation = samples.observation();
-            continue;
-        }
         match serde_json::from_str(text) {
             _ if topic == LOGGED => replace(text, &never_logged),
             Ok(mut json) => {
@@ -186,20 +173,76 @@ pub fn hide(execution: &mut Execution, plan: &Plan, secrets: &[String]) {
     for fault in &mut execution.faults {
         texts.extend(fault.effect.iter_mut().chain([&mut fault.what]));
     }
+    for (_, payload) in &mut facts.entries {
+        hide_in_fact(payload, secrets);
+    }
     for text in texts {
         replace(text, &[]);
     }
 }
 
-/// Whether checks or the search identify something by the text of an observation.
-fn is_compared(observation: &Observation) -> bool {
-    observation.stance().is_some()
-        || log_times::is_note(observation)
-        || matches!(observation, Observation::Note { topic, .. } if topic == machine_log::TOPIC)
-        || matches!(
-            Note::of(observation),
-            Some(Note::Assertion(_) | Note::Overdue(_) | Note::Stalled(_) | Note::Diagnostic(_))
+/// A secret may equal a name by which checks or the search identify something. Such names stay.
+fn hide_in_fact(payload: &mut Payload, secrets: &[String]) {
+    let mut texts = Vec::new();
+    match payload {
+        Payload::Samples(samples) => {
+            for sample in samples.before.iter_mut().chain(&mut samples.after) {
+                if let Outcome::Fails(reason) | Outcome::Refused { reason, .. } =
+                    &mut sample.outcome
+                {
+                    texts.push(reason);
+                }
+                if let Probe::Test(name) = &mut sample.probe {
+                    texts.push(name);
+                }
+            }
+        }
+        Payload::Note(Note::Test(TestResult { name, outcome: _, time: _ })) => texts.push(name),
+        Payload::Note(Note::Command(CommandEnd { command, result, client: _, is_setup: _ })) => {
+            texts.push(command);
+            match result {
+                CommandResult::Failed(CommandFailure { kind, summary, output, others }) => {
+                    texts.extend([kind, summary, output]);
+                    texts.extend(others.values_mut());
+                }
+                CommandResult::Inconclusive(reason) => texts.push(reason),
+                CommandResult::Passed | CommandResult::Interrupted | CommandResult::Skipped => {}
+            }
+        }
+        Payload::Note(Note::Comparison(Comparison { loss, operations: _ })) => {
+            if let Some(Loss { probe, reason, node: _ }) = loss {
+                texts.push(reason);
+                if let Probe::Succeeds(name) | Probe::Process(name) | Probe::Test(name) = probe {
+                    texts.push(name);
+                }
+            }
+        }
+        Payload::Note(Note::Exchange(Exchange { request, response, event: _ })) => {
+            texts.push(request);
+            texts.extend(response);
+        }
+        Payload::Note(Note::Suite(SuiteResult { excluded, failure, required: _ })) => {
+            *excluded = excluded.iter().map(|test| hidden(test, secrets)).collect();
+            if let Some(SuiteFailure { test, message, output }) = failure {
+                texts.extend(test);
+                texts.extend([message, output]);
+            }
+        }
+        Payload::Note(
+            Note::Assertion(_)
+            | Note::Service(_)
+            | Note::Diagnostic(_)
+            | Note::Overdue(_)
+            | Note::Stalled(_),
         )
+        | Payload::MachineLog(_)
+        | Payload::LogTimes(_) => {}
+        // `Capture::add_to` hides its secrets.
+        Payload::Capture(_) => {}
+    }
+    for text in texts {
+        *text = hidden(text, secrets);
+    }
 }
 
 /// Returns whether there was a secret. Numbers and keys stay, so that the note can still be read.
@@ -220,6 +263,7 @@ fn hide_in_strings(json: &mut Json, secrets: &[String]) -> bool {
 mod tests {
     use super::{hidden, hide};
     use crate::check::{Property, Status, check};
+    use crate::facts::Recorded;
     use crate::notes::{self, Exchange, Note};
     use crate::plan::Plan;
     use crate::testing::{Clients, plan};
@@ -273,9 +317,9 @@ mod tests {
         ] {
             let refusals = serde_json::from_value(json!({ pattern: "transient" })).unwrap();
             let plan = Plan { checks: vec![Property::REFUSALS], refusals, ..plan() };
-            let mut execution = Clients::execution(|clients| {
+            let mut execution = Recorded::from(Clients::execution(|clients| {
                 clients.did(0, (1, 2), ("put", "x", 1.into()), Err(EventType::Fail));
-            });
+            }));
             execution.history[1].error = Some("tenant-17 is full".to_owned());
             hide(&mut execution, &plan, &["tenant-17".to_owned()]);
             assert_eq!(Status::of(&check(&plan, &execution, &Budget::default())), status);

@@ -9,12 +9,13 @@ use crate::report::folder::read_without_messages;
 use chaos::check::control::{Cause, Diagnosis};
 use chaos::check::{Verdict, check, control, foremost};
 use chaos::diagnostic::Diagnostic;
+use chaos::facts::Recorded;
 use chaos::notes::Note;
 use chaos::plan::server::ClientRules;
 use chaos::plan::{Plan, Property};
 use chaos::shrink::Trials;
 use chaos_checker::Budget;
-use chaos_property::{Execution, Timeline};
+use chaos_property::Timeline;
 use std::collections::BTreeSet;
 
 /// What makes the `recovery` of a run unknown.
@@ -28,8 +29,8 @@ impl Runs<'_> {
     pub(super) fn repeat_if_stalled(
         &self,
         plan: &Plan,
-        execution: Execution,
-    ) -> Option<(Execution, Option<Diagnostic>)> {
+        execution: Recorded,
+    ) -> Option<(Recorded, Option<Diagnostic>)> {
         if Note::stalled(&execution).is_none()
             || foremost(&self.outcomes(plan, &execution, &Timeline::of(&execution))).is_some()
         {
@@ -39,7 +40,7 @@ impl Runs<'_> {
     }
 
     /// The refusal that would violate `recovery`, and so needs a control before the run has a verdict.
-    pub(super) fn refusal(&self, plan: &Plan, execution: &Execution) -> Option<Diagnostic> {
+    pub(super) fn refusal(&self, plan: &Plan, execution: &Recorded) -> Option<Diagnostic> {
         let workload =
             self.campaign.start.workloads.get(self.campaign.start.position(&plan.workload))?;
         if plan.target.server.is_none() || workload.expect == Some(Property::RECOVERY) {
@@ -52,7 +53,7 @@ impl Runs<'_> {
     pub(super) fn refusal_without_faults(
         &self,
         plan: &Plan,
-        execution: &Execution,
+        execution: &Recorded,
     ) -> Option<Doubt> {
         let refusal = self.refusal(plan, execution)?;
         let duration = plan.duration.min(execution.phases.healed? - execution.phases.ready?);
@@ -69,7 +70,7 @@ impl Runs<'_> {
         }
         let reason = format!(
             "an operation was refused after the faults, and its control is inconclusive: {}",
-            control.trouble?
+            control.execution.trouble?
         );
         Some(Doubt { reason, diagnostic: None })
     }
@@ -144,7 +145,6 @@ mod tests {
     use chaos::world::sim::execute;
     use chaos::world::{Batch, World, WorldKind};
     use chaos_node::{Nanos, NodeId};
-    use chaos_property::Traced;
     use std::collections::BTreeMap;
     use std::sync::Mutex;
 
@@ -169,20 +169,14 @@ mod tests {
                 let mut execution = execute(&plan, self.targets);
                 if lock(&self.executed).len() < self.late {
                     let time = execution.phases.end;
-                    let observation = Note::Stalled(Nanos::from_secs(1)).observation();
-                    execution.trace.push(Traced {
-                        time,
-                        node: NodeId(1),
-                        clock: time,
-                        observation,
-                    });
+                    execution.record(time, NodeId(1), Note::Stalled(Nanos::from_secs(1)));
                 }
                 lock(&self.executed).push(plan.id());
                 batch.ended(number, plan, execution);
             }
         }
 
-        fn record(&self, _plan: &Plan, execution: Execution) -> Execution {
+        fn record(&self, _plan: &Plan, execution: Recorded) -> Recorded {
             execution
         }
     }

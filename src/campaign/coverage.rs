@@ -4,6 +4,7 @@
 //! counted by its kind and by the leader just before, as far as nodes report their roles.
 
 use crate::record::{Coverage, Marks, Service, Services, VictimRoles};
+use chaos::facts::Recorded;
 use chaos::notes::{ServiceKind, ServiceState};
 use chaos::plan::{Plan, TargetPlan};
 use chaos::targets::Targets;
@@ -39,7 +40,7 @@ pub(super) fn coverage(execution: &Execution, timeline: &Timeline<'_>) -> Covera
 }
 
 /// The services or roles of the user's own system, with the faults that took effect on each.
-pub(super) fn services(plan: &Plan, execution: &Execution) -> Services {
+pub(super) fn services(plan: &Plan, execution: &Recorded) -> Services {
     let Some(server) = plan.target.server.as_ref().filter(|it| !it.roles.is_empty()) else {
         return Services::new();
     };

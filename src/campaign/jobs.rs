@@ -10,6 +10,7 @@ use crate::record::CampaignEvent;
 use crate::sync::lock;
 use chaos::check::control::without_faults;
 use chaos::check::{Property, check};
+use chaos::facts::Recorded;
 use chaos::finding::failures;
 use chaos::notes::{ServiceKind, ServiceState};
 use chaos::plan::Plan;
@@ -24,7 +25,7 @@ pub(super) type States = BTreeMap<NodeId, ServiceState>;
 
 impl Runs<'_> {
     /// Whether a run blames something that is a job, or is not yet known to be none.
-    pub(super) fn may_blame_job(&self, plan: &Plan, execution: &Execution) -> bool {
+    pub(super) fn may_blame_job(&self, plan: &Plan, execution: &Recorded) -> bool {
         // A saved plan is repeated as it is.
         if self.campaign.options.seed.is_none() || plan.baseline.observe > Nanos::ZERO {
             return false;
@@ -40,7 +41,7 @@ impl Runs<'_> {
         }
     }
 
-    fn announce_watch(&self, plan: &Plan, execution: &Execution, time: Nanos) {
+    fn announce_watch(&self, plan: &Plan, execution: &Recorded, time: Nanos) {
         let checked = Plan { checks: vec![Property::NO_CRASH, Property::HEALTH], ..plan.clone() };
         let failures =
             failures(plan, execution, &check(&checked, execution, &Budget::default()), &|_| false);
@@ -60,8 +61,8 @@ impl Runs<'_> {
     pub(super) fn without_jobs(
         &self,
         mut plan: Plan,
-        execution: Execution,
-    ) -> Option<(Plan, Execution)> {
+        execution: Recorded,
+    ) -> Option<(Plan, Recorded)> {
         let time = plan.target.server.as_ref().map_or(Nanos::ZERO, |server| server.patience);
         if self.may_blame_job(&plan, &execution)
             && !lock(&self.watched).contains_key(&plan.workload)
@@ -101,7 +102,7 @@ fn has_crashed(execution: &Execution, node: NodeId) -> bool {
 }
 
 /// The broken containers that may be jobs because they have no port, or that may have one among their processes.
-fn suspects(plan: &Plan, execution: &Execution) -> States {
+fn suspects(plan: &Plan, execution: &Recorded) -> States {
     if !plan.target.has_containers() {
         return States::new();
     }

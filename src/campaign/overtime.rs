@@ -12,6 +12,7 @@ use crate::sync::lock;
 use chaos::check::misses_time_limit;
 use chaos::diagnostic::Diagnostic;
 use chaos::driver::Overdue;
+use chaos::facts::Recorded;
 use chaos::notes::Note;
 use chaos::plan::{Overtime, Plan};
 use chaos::probe::Stage;
@@ -21,7 +22,6 @@ use chaos::targets::Targets;
 use chaos::text;
 use chaos::world::{Batch, World, WorldKind};
 use chaos_node::Nanos;
-use chaos_property::Execution;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, Weak};
 use std::thread::{self, Scope};
@@ -81,7 +81,7 @@ impl<'t> RealTime<'t> {
     }
 
     /// Takes note of how the last wait of an execution ended.
-    fn learn(&self, plan: &Plan, execution: &Execution) {
+    fn learn(&self, plan: &Plan, execution: &Recorded) {
         let (Some(overtime), Some(healed)) = (plan.baseline.overtime, execution.phases.healed)
         else {
             return;
@@ -102,7 +102,7 @@ impl<'t> RealTime<'t> {
     }
 
     /// Whether a run would be blamed although its plan never got the whole time.
-    fn is_undecided(&self, plan: &Plan, execution: &Execution) -> bool {
+    fn is_undecided(&self, plan: &Plan, execution: &Recorded) -> bool {
         if plan.has_deadline() || !was_shortened(execution) {
             return false;
         }
@@ -126,7 +126,7 @@ impl<'t> RealTime<'t> {
         let schedule =
             |index: usize| Plan { seed: plan.seed.wrapping_add(index as u64), ..plan.clone() };
         let is_overdue =
-            |_: &Plan, execution: &Execution| Note::overdue(execution).find(|(_, it)| *it == stage);
+            |_: &Plan, execution: &Recorded| Note::overdue(execution).find(|(_, it)| *it == stage);
         let trials =
             Trials { world: &*world, targets: self.targets, stop: &|| run.strong_count() == 0 };
         if let Some(found) = trials.first(SCHEDULES, &schedule, &is_overdue) {
@@ -135,7 +135,7 @@ impl<'t> RealTime<'t> {
     }
 }
 
-fn was_shortened(execution: &Execution) -> bool {
+fn was_shortened(execution: &Recorded) -> bool {
     Note::diagnostics(execution).any(|it| matches!(it, Diagnostic::WaitShortened { .. }))
 }
 
@@ -164,7 +164,7 @@ impl World for RealTime<'_> {
         thread::scope(|scope| self.world.execute(&Watched { world: self, batch, scope }));
     }
 
-    fn record(&self, plan: &Plan, execution: Execution) -> Execution {
+    fn record(&self, plan: &Plan, execution: Recorded) -> Recorded {
         self.world.record(plan, execution)
     }
 }
@@ -207,7 +207,7 @@ impl Batch for Watched<'_, '_> {
         decision != Decision::Stop
     }
 
-    fn ended(&self, number: usize, plan: Plan, mut execution: Execution) {
+    fn ended(&self, number: usize, plan: Plan, mut execution: Recorded) {
         self.world.learn(&plan, &execution);
         if self.world.is_undecided(&plan, &execution) {
             let reason = "it had not recovered yet, like another run that never did, so chaos stopped waiting";

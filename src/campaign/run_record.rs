@@ -11,6 +11,7 @@ use chaos::check::{
     missed_reaction, noticed, recoveries,
 };
 use chaos::diagnostic::Diagnostic;
+use chaos::facts::Recorded;
 use chaos::notes::SuiteResult;
 use chaos::plan::{Machine, Plan};
 use chaos::story::Run;
@@ -28,7 +29,7 @@ impl Campaign {
     pub(super) fn save(
         &self,
         plan: &Plan,
-        execution: &Execution,
+        execution: &Recorded,
         outcomes: Vec<Outcome>,
         folder: Option<PathBuf>,
         world: &WorldOptions,
@@ -49,7 +50,7 @@ impl Campaign {
     fn record(
         &self,
         plan: &Plan,
-        execution: &Execution,
+        execution: &Recorded,
         outcomes: Vec<Outcome>,
         folder: Option<PathBuf>,
         world: &WorldOptions,
@@ -125,7 +126,7 @@ impl Campaign {
     fn write(
         &self,
         plan: &Plan,
-        execution: &Execution,
+        execution: &Recorded,
         outcomes: &[Outcome],
         folder: &Path,
         world: &WorldOptions,

@@ -13,6 +13,7 @@ use chaos::check::{
     Outcome, Property, Verdict, Violation, ViolationKind, check_timeline, foremost,
 };
 use chaos::diagnostic::Diagnostic;
+use chaos::facts::Recorded;
 use chaos::finding::{Case, Verification};
 use chaos::notes::Note;
 use chaos::plan::Plan;
@@ -22,7 +23,7 @@ use chaos::targets::Targets;
 use chaos::world::{Batch, OpenedFiles, World, WorldKind};
 use chaos_checker::Budget;
 use chaos_node::Nanos;
-use chaos_property::{Execution, Timeline};
+use chaos_property::Timeline;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -51,7 +52,7 @@ pub(super) struct Runs<'a> {
     pub(super) idle: Mutex<Option<usize>>,
     pub(super) results: Mutex<Results>,
     /// The runs whose verdict needs another execution. No run starts until they have it.
-    pub(super) held: Mutex<Vec<(Plan, Execution)>>,
+    pub(super) held: Mutex<Vec<(Plan, Recorded)>>,
     /// The same for checked runs that may show a [known](super::known) finding.
     pub(super) suspected: Mutex<Vec<Checked>>,
     /// By workload, its containers after a long time without faults.
@@ -75,7 +76,7 @@ impl Runs<'_> {
     }
 
     /// Whether more runs would be in vain: no cluster has ever served, in several runs or because its setup fails.
-    fn is_useless(&self, plan: &Plan, execution: &Execution) -> bool {
+    fn is_useless(&self, plan: &Plan, execution: &Recorded) -> bool {
         // Containers get a minute for each boot.
         let enough = if plan.target.has_containers() { 2 } else { 5 };
         if self.world.kind().is_quick() {
@@ -110,17 +111,14 @@ impl Runs<'_> {
     }
 
     /// Executes a plan for a run that is held. None if the campaign has stopped.
-    pub(super) fn execute(&self, plan: &Plan) -> Option<Execution> {
+    pub(super) fn execute(&self, plan: &Plan) -> Option<Recorded> {
         let trials =
             Trials { world: self.world, targets: self.targets, stop: &|| self.is_stopped() };
         match trials.first(1, &|_| plan.clone(), &|_, _| Some(())) {
             Some(found) => Some(found.execution),
             None if self.is_stopped() => None,
             // The held run must not vanish.
-            None => Some(Execution {
-                trouble: Some("the run could not be repeated".to_owned()),
-                ..Execution::default()
-            }),
+            None => Some(Recorded::inconclusive("the run could not be repeated".to_owned())),
         }
     }
 
@@ -190,17 +188,17 @@ impl Batch for Runs<'_> {
         self.is_stopped()
     }
 
-    fn ended(&self, _: usize, plan: Plan, execution: Execution) {
+    fn ended(&self, _: usize, plan: Plan, execution: Recorded) {
         self.hold_or_check(plan, execution, None);
     }
 
-    fn ended_with_files(&self, _: usize, plan: Plan, execution: Execution, opened: OpenedFiles) {
+    fn ended_with_files(&self, _: usize, plan: Plan, execution: Recorded, opened: OpenedFiles) {
         self.hold_or_check(plan, execution, Some(opened));
     }
 }
 
 impl Runs<'_> {
-    fn hold_or_check(&self, plan: Plan, execution: Execution, opened: Option<OpenedFiles>) {
+    fn hold_or_check(&self, plan: Plan, execution: Recorded, opened: Option<OpenedFiles>) {
         let is_held = self.may_blame_job(&plan, &execution)
             || self.refusal(&plan, &execution).is_some()
             || (self.world.kind() == WorldKind::Processes && Note::stalled(&execution).is_some());
@@ -213,7 +211,7 @@ impl Runs<'_> {
     pub(super) fn outcomes(
         &self,
         plan: &Plan,
-        execution: &Execution,
+        execution: &Recorded,
         timeline: &Timeline<'_>,
     ) -> Vec<Outcome> {
         let began = Instant::now();
@@ -227,10 +225,10 @@ impl Runs<'_> {
     fn recorded(
         &self,
         plan: &Plan,
-        execution: Execution,
+        execution: Recorded,
         opened: Option<OpenedFiles>,
         outcomes: &[Outcome],
-    ) -> Execution {
+    ) -> Recorded {
         let kind = (plan.workload.clone(), foremost(outcomes).map(Violation::kind));
         let first = *lock(&self.repeated)
             .entry(kind)
@@ -246,7 +244,7 @@ impl Runs<'_> {
     fn check(
         &self,
         plan: Plan,
-        execution: Execution,
+        execution: Recorded,
         opened: Option<OpenedFiles>,
         doubt: Option<Doubt>,
         note: Option<Diagnostic>,

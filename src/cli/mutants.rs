@@ -12,6 +12,7 @@ use crate::campaign::{ReplayCommand, WorldNeeds, folders, interrupt_on_signals, 
 use crate::output::print_raw;
 use anyhow::anyhow;
 use chaos::check::{Violation, ViolationKind, check, foremost};
+use chaos::facts::Recorded;
 use chaos::plan::{Plan, Size};
 use chaos::shrink::{Deadline, Interrupt, Trials, shrink};
 use chaos::targets::Targets;
@@ -19,7 +20,6 @@ use chaos::workload::{Workload, draw, load};
 use chaos::world::World;
 use chaos_checker::Budget;
 use chaos_node::Nanos;
-use chaos_property::Execution;
 use own::Named;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -149,7 +149,7 @@ impl Hunt<'_> {
     /// The first run that violates something.
     fn first(&self, plan: &(dyn Fn(usize) -> Plan + Sync)) -> Option<(Plan, usize, Violation)> {
         let stop = || self.interrupt.is_set();
-        let judge = |plan: &Plan, execution: &Execution| {
+        let judge = |plan: &Plan, execution: &Recorded| {
             let budget = Budget { expired: &stop, ..Budget::default() };
             foremost(&check(plan, execution, &budget)).cloned()
         };

@@ -12,6 +12,7 @@ use crate::report::folder;
 use crate::report::reproducer::Reproducer;
 use anyhow::anyhow;
 use chaos::check::{check, foremost};
+use chaos::facts::Recorded;
 use chaos::finding::{Examiner, failures};
 use chaos::plan::{Plan, Size};
 use chaos::shrink::{self, Deadline, Goal, Trials};
@@ -22,7 +23,6 @@ use chaos::text::one_line;
 use chaos::world::{World, WorldKind};
 use chaos_checker::Budget;
 use chaos_node::Nanos;
-use chaos_property::Execution;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -168,10 +168,10 @@ fn violation(
     world: &dyn World,
     targets: &Targets,
     deadline: &Deadline,
-) -> Option<(Goal, Execution)> {
+) -> Option<(Goal, Recorded)> {
     let attempts = if world.kind().is_deterministic() { 1 } else { ATTEMPTS };
     let stop = || deadline.is_over();
-    let judge = |plan: &Plan, execution: &Execution| {
+    let judge = |plan: &Plan, execution: &Recorded| {
         let outcomes = check(plan, execution, &Budget { expired: &stop, ..Budget::default() });
         let goal = Goal::new(foremost(&outcomes)?.kind(), log.cloned());
         goal.is_logged(execution).then_some(goal)
@@ -196,7 +196,7 @@ fn progress() -> impl FnMut(&Plan) {
 /// Saves a run, and returns its violation with its cause.
 pub(super) fn save(
     plan: &Plan,
-    execution: Execution,
+    execution: Recorded,
     world: &dyn World,
     folder: &Path,
     replay: &str,

@@ -1,11 +1,11 @@
 //! The user's own tests and assertions: their results in a run, and their sums in a campaign.
 
+use chaos::facts::Recorded;
 use chaos::notes::{
     Assertion, AssertionKind, CommandEnd, CommandResult, Note, TestOutcome, TestResult, flaw,
 };
 use chaos::plan::Plan;
 use chaos_node::Nanos;
-use chaos_property::Execution;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ pub struct AssertionResult {
 }
 
 /// The worst result of each test, or of each command of a template. A command that was always killed counts as skipped.
-pub fn tests(plan: &Plan, execution: &Execution) -> Vec<TestResult> {
+pub fn tests(plan: &Plan, execution: &Recorded) -> Vec<TestResult> {
     if plan.target.server.is_none() && plan.template.is_none() {
         return Vec::new();
     }
@@ -49,7 +49,7 @@ pub fn tests(plan: &Plan, execution: &Execution) -> Vec<TestResult> {
 }
 
 /// The summaries of the tests that failed after the first. A plan with a focus is about one test.
-pub fn also_failed(plan: &Plan, execution: &Execution) -> BTreeMap<String, String> {
+pub fn also_failed(plan: &Plan, execution: &Recorded) -> BTreeMap<String, String> {
     let others = |(_, note)| match note {
         Note::Command(CommandEnd { result: CommandResult::Failed(failure), .. }) => {
             Some(failure.others)
@@ -60,7 +60,7 @@ pub fn also_failed(plan: &Plan, execution: &Execution) -> BTreeMap<String, Strin
     is_wanted.then(|| Note::all(execution).find_map(others)).flatten().unwrap_or_default()
 }
 
-pub fn assertions(execution: &Execution) -> Vec<AssertionResult> {
+pub fn assertions(execution: &Recorded) -> Vec<AssertionResult> {
     let unevaluated = |assertion: Assertion| {
         (
             (assertion.message.clone(), assertion.kind),

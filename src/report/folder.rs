@@ -27,15 +27,15 @@ use crate::why::Finding;
 use chaos::capture::Capture;
 use chaos::check::{Outcome, foremost};
 use chaos::client::{Clients, by_session};
+use chaos::facts::{Recorded, compat};
 use chaos::plan::{PLAN_VERSION, Plan};
 use chaos::story::Run;
-use chaos::world::NOT_REPEATED;
 use chaos::world::WorldKind;
 use chaos_checker::Event;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::{
     Crash, Exactness, Execution, MessageRecord, Messages, NodeRecord, Phases, ScriptEnd, TraceHash,
-    Traced, Traffic,
+    Traffic,
 };
 use chaos_property::{ProgramFile, Repeat};
 use serde::de::DeserializeOwned;
@@ -61,7 +61,7 @@ pub const SHRUNK: &str = "shrunk";
 #[derive(Clone, Debug)]
 pub struct SavedRun {
     pub plan: Plan,
-    pub execution: Execution,
+    pub execution: Recorded,
     pub outcomes: Vec<Outcome>,
     /// The command that reproduces it.
     pub replay: String,
@@ -179,7 +179,9 @@ fn write_files(folder: &Path, run: &Run<'_>) -> Result<(), FolderError> {
             json_lines(out, &lines.collect::<Vec<_>>())
         }),
         put(folder, "faults.jsonl", |out| json_lines(out, &execution.faults)),
-        put(folder, "trace.jsonl", |out| json_lines(out, &execution.trace)),
+        put(folder, "trace.jsonl", |out| {
+            json_lines(out, &Vec::from_iter(compat::trace(execution)))
+        }),
     ];
     written.extend(execution.messages.iter().map(|messages| {
         put(folder, "messages.jsonl", |out| {
@@ -192,7 +194,7 @@ fn write_files(folder: &Path, run: &Run<'_>) -> Result<(), FolderError> {
         let own = folder.join("nodes").join(id.to_string());
         create(&own)?;
         put(&own, "stderr.log", |out| out.write_all(node.stderr.as_bytes()))?;
-        put(&own, "notes.log", |out| notes(out, id, &execution.trace))
+        put(&own, "notes.log", |out| notes(out, id, execution))
     }));
     written.push(put(folder, PAGE, |out| out.write_all(html::run_page(run).as_bytes())));
     written.into_iter().collect()
@@ -272,10 +274,10 @@ fn verdict(run: &Run<'_>) -> VerdictFile {
         script: run.execution.script.clone(),
         lag: run.execution.lag,
         lost: run.execution.lost,
-        reached: run.execution.reached.clone(),
+        reached: compat::reached(run.execution),
         trace_hash: run.execution.trace_hash,
         exact: run.execution.exact.clone().map(|Exactness { repeat, kernel, programs }| {
-            let repeat = (!run.execution.reached.contains(NOT_REPEATED)).then_some(repeat);
+            let repeat = (!run.execution.facts.is_unrepeated).then_some(repeat);
             ExactFile { repeat, kernel, programs }
         }),
         node_cpu: run.execution.node_cpu,
@@ -295,8 +297,11 @@ fn clients(plan: &Plan, verdict: &VerdictFile) -> u64 {
     })
 }
 
-fn notes(out: &mut dyn Write, node: NodeId, trace: &[Traced]) -> io::Result<()> {
-    let mut own = trace.iter().filter(|traced| traced.node == node).filter_map(words::note);
+fn notes(out: &mut dyn Write, node: NodeId, execution: &Recorded) -> io::Result<()> {
+    let mut own = execution
+        .log()
+        .filter(|line| line.traced.node == node)
+        .filter_map(|line| words::note(&line));
     own.try_for_each(|line| writeln!(out, "{line}"))
 }
 
@@ -351,7 +356,7 @@ pub fn read_without_messages(folder: &Path) -> Result<SavedRun, FolderError> {
         node_cpu: verdict.node_cpu,
     };
     let VerdictFile { outcomes, replay, world, chaos, .. } = verdict;
-    Ok(SavedRun { plan, execution, outcomes, replay, world, chaos })
+    Ok(SavedRun { plan, execution: compat::from_public(execution), outcomes, replay, world, chaos })
 }
 
 /// Reads the world of a run, or nothing if the folder is not that of a run.

@@ -14,13 +14,13 @@ use crate::platform::exact::Exact;
 use crate::sync::lock;
 use chaos::check::{Property, Verdict, Violation, ViolationKind, check};
 use chaos::driver::Keep;
+use chaos::facts::Recorded;
 use chaos::plan::{Noise, Plan};
 use chaos::search;
 use chaos::shrink::{Deadline, Interrupt};
 use chaos::world::Batch;
 use chaos_checker::Budget;
 use chaos_node::{Nanos, NodeId, Rng};
-use chaos_property::Execution;
 use curve::{Curve, Search};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -30,7 +30,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 pub struct Why<'a> {
     pub world: &'a Exact,
     pub plan: &'a Plan,
-    pub execution: &'a Execution,
+    pub execution: &'a Recorded,
     pub violation: &'a Violation,
     /// The most futures of a moment.
     pub futures: u32,
@@ -118,7 +118,7 @@ impl Why<'_> {
         let until = |moment: Nanos| {
             let cut =
                 self.world.until(self.plan, moment - self.ready(), &|| self.interrupt.is_set());
-            cut.map(|cut| cut.nodes).filter(|nodes| !nodes.is_empty())
+            cut.map(|cut| cut.execution.nodes).filter(|nodes| !nodes.is_empty())
         };
         let logs = until(from)?.into_iter().zip(until(to)?);
         let logs = logs.map(|(before, after)| added(&before.stderr, &after.stderr).to_owned());
@@ -159,7 +159,7 @@ impl Batch for Round<'_> {
         self.count(index, |it| &mut it.resumed);
     }
 
-    fn ended(&self, index: usize, plan: Plan, execution: Execution) {
+    fn ended(&self, index: usize, plan: Plan, execution: Recorded) {
         let expired = || self.is_cancelled(index);
         let plan = Plan { checks: vec![self.why.violation.property], ..plan };
         for outcome in check(&plan, &execution, &Budget { expired: &expired, ..Budget::default() })

@@ -1,6 +1,7 @@
 //! Processes and their files.
 
 use crate::stage::{Ear, beacons, cast, eventually, links};
+use chaos::facts::Recorded;
 use chaos::plan::Plan;
 use chaos::workload::{draw, load};
 use chaos_cli::process::cluster::execute;
@@ -9,7 +10,6 @@ use chaos_cli::process::{Arena, Arenas, Kind, NodeCommand, Signalled};
 use chaos_cli::targets::builtin;
 use chaos_node::KEY_VALUE;
 use chaos_node::{Nanos, NodeId};
-use chaos_property::Execution;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
@@ -111,7 +111,7 @@ pub(crate) fn a_run_given_up_ends_all(arenas: &Arenas) {
 const MOMENT: Nanos = Nanos::from_millis(300);
 
 /// Runs a shell script as the only node of a cluster without clients.
-fn run_script(arenas: &Arenas, duration: Nanos, script: &str) -> Execution {
+fn run_script(arenas: &Arenas, duration: Nanos, script: &str) -> Recorded {
     run_alone(arenas, duration, json!([]), "/bin/sh".into(), &["-c", script])
 }
 
@@ -122,7 +122,7 @@ pub(crate) fn run_alone(
     faults: Value,
     path: PathBuf,
     args: &[&str],
-) -> Execution {
+) -> Recorded {
     let workload = "target: raft\nnodes: 1\nfaults: []\nchecks: [no-crash]\n";
     let workload = load("w.yaml", workload, &builtin()).expect("a workload");
     let plan = draw::plan(&workload, 1);

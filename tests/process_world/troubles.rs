@@ -1,14 +1,14 @@
 //! Faults inside the machine of a node, in runs of a node that prints all the time.
 
 use crate::processes::run_alone;
+use chaos::facts::Recorded;
 use chaos_cli::process::Arenas;
 use chaos_node::Nanos;
-use chaos_property::Execution;
 use serde_json::{Value, json};
 
 /// Runs a node that prints a note with the true time, and with the real-time clock as its own, every
 /// millisecond. The last fault must end within four seconds.
-fn run(arenas: &Arenas, faults: Value) -> Execution {
+fn run(arenas: &Arenas, faults: Value) -> Recorded {
     let program = std::env::current_exe().expect("a test knows its program");
     let execution = run_alone(arenas, Nanos::from_secs(6), faults, program, &["node", "beats"]);
     assert_eq!(execution.trouble, None);

@@ -17,9 +17,9 @@
 
 use super::chance::Chance;
 use crate::process::cluster::{Change, Screen};
+use chaos::facts::Recorded;
 use chaos::plan::{ClusterSpec, Plan, TargetPlan};
 use chaos_node::Nanos;
-use chaos_property::Execution;
 use serde::{Deserialize, Serialize};
 use std::num::ParseIntError;
 use std::path::PathBuf;
@@ -124,7 +124,7 @@ pub(super) enum Report {
     Booted(Booted),
     Checkpoint,
     Paused,
-    Executed(Box<Execution>),
+    Executed(Box<Recorded>),
     Screen(Screen),
     /// A version.
     Printed(Vec<u8>),

@@ -22,11 +22,12 @@ use crate::process::Sizes;
 use crate::sync::lock;
 use boot::{BootUse, Started};
 use chaos::capture::Capture;
+use chaos::facts::Recorded;
 use chaos::machine_log::MachineLog;
 use chaos::plan::{Boot, Plan, TargetPlan};
-use chaos::world::{Batch, NOT_REPEATED, OpenedFiles, World, WorldKind};
+use chaos::world::{Batch, OpenedFiles, World, WorldKind};
 use chaos_node::Nanos;
-use chaos_property::{Execution, Repeat, given_up};
+use chaos_property::{Repeat, given_up};
 use std::collections::BTreeMap;
 use std::env;
 use std::io;
@@ -187,17 +188,17 @@ impl Exact {
     fn with_inputs(
         &self,
         plan: &Plan,
-        execution: Execution,
+        mut execution: Recorded,
         repeat: Repeat,
         mut opened: OpenedFiles,
-    ) -> Execution {
+    ) -> Recorded {
         // The manifest pins these.
         let root = self.root(&plan.target).and_then(|root| root.path().canonicalize().ok());
         let is_image = |path: &PathBuf| root.as_ref().is_some_and(|root| path.starts_with(root));
         opened.retain(|path| !plan.target.is_self_contained() && !is_image(path));
         self.inventory.keep_build();
-        let exact = self.inventory.record(repeat, &opened);
-        Execution { exact: Some(exact), ..execution }
+        execution.exact = Some(self.inventory.record(repeat, &opened));
+        execution
     }
 
     fn work(&self, first: (usize, Plan), batch: &dyn Batch) {
@@ -265,7 +266,7 @@ impl World for Exact {
         });
     }
 
-    fn record(&self, plan: &Plan, execution: Execution) -> Execution {
+    fn record(&self, plan: &Plan, execution: Recorded) -> Recorded {
         self.record_unless(plan, execution, &|| false)
     }
 
@@ -273,9 +274,9 @@ impl World for Exact {
     fn record_unless(
         &self,
         plan: &Plan,
-        mut execution: Execution,
+        mut execution: Recorded,
         stop: &dyn Fn() -> bool,
-    ) -> Execution {
+    ) -> Recorded {
         if execution.phases.ready.is_none() || is_replaced() {
             return execution;
         }
@@ -283,7 +284,7 @@ impl World for Exact {
         self.has_recorded.store(true, Ordering::Relaxed);
         // It may have been recorded before.
         Capture::take(&mut execution);
-        let repeat = Repeat::of(&execution, &again);
+        let repeat = execution.compare(&again);
         // The packets of another execution would mislead.
         if repeat == Repeat::Alike {
             recording.add_to(&mut execution);
@@ -291,8 +292,8 @@ impl World for Exact {
         self.with_inputs(plan, execution, repeat, opened)
     }
 
-    fn record_once(&self, plan: &Plan, mut execution: Execution, opened: OpenedFiles) -> Execution {
-        execution.reached.insert(NOT_REPEATED.to_owned());
+    fn record_once(&self, plan: &Plan, mut execution: Recorded, opened: OpenedFiles) -> Recorded {
+        execution.facts.is_unrepeated = true;
         self.with_inputs(plan, execution, Repeat::Alike, opened)
     }
 }

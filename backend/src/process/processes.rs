@@ -3,10 +3,10 @@
 use super::cluster::{Overtime, execute_with};
 use super::launcher::Launcher;
 use super::{Arenas, Recording, Throttle};
+use chaos::facts::Recorded;
 use chaos::notes::Note;
 use chaos::plan::{Plan, TargetPlan};
 use chaos::world::{Batch, World, WorldKind};
-use chaos_property::Execution;
 use std::io;
 use std::path::PathBuf;
 use std::rc::Rc;
@@ -43,7 +43,7 @@ struct Running {
 struct Run {
     number: usize,
     plan: Plan,
-    execution: Execution,
+    execution: Recorded,
     recording: Recording,
 }
 
@@ -158,7 +158,7 @@ impl World for Processes {
         thread::scope(|scope| tasks.block_on(&self.runtime, self.drive(batch, scope)));
     }
 
-    fn record(&self, _: &Plan, execution: Execution) -> Execution {
+    fn record(&self, _: &Plan, execution: Recorded) -> Recorded {
         execution
     }
 }

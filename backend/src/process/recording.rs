@@ -5,10 +5,10 @@ use super::addresses::{ETHERNET, VNET_HEADER};
 use super::middlebox::{Delivery, Link, is_unchanged};
 use crate::container::Manifest;
 use chaos::capture::{Capture, Packet, SNAP_LENGTH};
+use chaos::facts::Recorded;
 use chaos::network::Endpoint;
 use chaos::secret_names::in_variable;
 use chaos_node::{Nanos, NodeId};
-use chaos_property::Execution;
 use serde::{Deserialize, Serialize};
 
 /// The capture of a finished run. It still has its secrets, and the times of the machine's clock.
@@ -43,7 +43,7 @@ impl Recording {
     }
 
     /// This takes too long for the thread that drives clusters.
-    pub(crate) fn add_to(self, execution: &mut Execution) {
+    pub(crate) fn add_to(self, execution: &mut Recorded) {
         self.capture.add_to(execution, self.epoch, &self.secrets);
     }
 }

@@ -9,9 +9,9 @@ mod redaction;
 #[cfg(test)]
 mod tests;
 
+use crate::facts::{Payload, Recorded};
 use crate::faults::{http, links, reset};
-use crate::notes::attach;
-use chaos_node::{Nanos, NodeId, Observation};
+use chaos_node::{Nanos, NodeId};
 use chaos_property::{
     Drop, Execution, FaultRecord, MessageRecord, Messages, Outage, OutageKind, Timeline,
 };
@@ -19,7 +19,6 @@ use payload::Transport;
 use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
 
-pub(crate) const TOPIC: &str = "packet-capture";
 /// The bytes that are kept of a packet. `struct chaos_packet` in `backend/kernel/chaos.h` has as many.
 pub const SNAP_LENGTH: usize = 576;
 /// The memory of one capture.
@@ -41,7 +40,7 @@ pub struct Packet {
     pub bytes: Vec<u8>,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Capture {
     /// In the order in which they were sent.
     pub packets: Vec<Packet>,
@@ -75,7 +74,7 @@ impl Capture {
     }
 
     /// `epoch` is the start of the run, by the clock of the packets.
-    pub fn add_to(mut self, execution: &mut Execution, epoch: Nanos, secrets: &[String]) {
+    pub fn add_to(mut self, execution: &mut Recorded, epoch: Nanos, secrets: &[String]) {
         self.packets.retain(|it| it.sent.saturating_sub(epoch) <= execution.phases.end);
         for packet in &mut self.packets {
             for time in packet.arrived.iter_mut().chain([&mut packet.sent]) {
@@ -84,19 +83,20 @@ impl Capture {
             redaction::hide_known(packet.payload_mut(), secrets);
         }
         if !self.packets.is_empty() {
-            attach(execution, NodeId(1), TOPIC, &self);
+            execution.attach(NodeId(1), Payload::Capture(self));
         }
     }
 
-    pub fn is_in(execution: &Execution) -> bool {
-        execution.trace.iter().any(|it| it.observation.event() == TOPIC)
+    pub fn is_in(execution: &Recorded) -> bool {
+        execution.facts.entries.iter().any(|(_, payload)| matches!(payload, Payload::Capture(_)))
     }
 
     /// Removes the capture from an execution.
-    pub fn take(execution: &mut Execution) -> Option<Capture> {
-        let mut notes = execution.trace.extract_if(.., |it| it.observation.event() == TOPIC);
-        let Observation::Note { text, .. } = notes.next()?.observation else { return None };
-        let mut capture: Capture = serde_json::from_str(&text).ok()?;
+    pub fn take(execution: &mut Recorded) -> Option<Capture> {
+        let entries = &mut execution.facts.entries;
+        let mut captures =
+            entries.extract_if(.., |(_, payload)| matches!(payload, Payload::Capture(_)));
+        let (_, Payload::Capture(mut capture)) = captures.next()? else { return None };
         for packet in &mut capture.packets {
             redaction::hide_likely(packet.payload_mut());
         }

@@ -21,15 +21,15 @@ fn capture(packets: impl IntoIterator<Item = Packet>) -> Capture {
 
 /// What a report gets.
 fn saved(packets: impl IntoIterator<Item = Packet>) -> Capture {
-    let mut execution = Execution::default();
+    let mut execution = Recorded::default();
     capture(packets).add_to(&mut execution, Nanos::ZERO, &["known-XXX-value".to_owned()]);
     let taken = Capture::take(&mut execution).unwrap();
-    assert!(execution.trace.is_empty());
+    assert!(!Capture::is_in(&execution));
     taken
 }
 
 fn texts(capture: &Capture) -> Vec<String> {
-    capture.messages(&Execution::default()).sent.into_iter().filter_map(|it| it.text).collect()
+    capture.messages(&Recorded::default()).sent.into_iter().filter_map(|it| it.text).collect()
 }
 
 #[test]

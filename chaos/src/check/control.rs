@@ -3,12 +3,13 @@
 //! Few servers fail that. If one does, its workload more likely describes it wrongly, and the history says how.
 
 use crate::diagnostic::Diagnostic;
+use crate::facts::Recorded;
 use crate::network::LinkParams;
 use crate::notes::Exchange;
 use crate::plan::{Baseline, ClientPlan, Plan, PlannedOperation, Property};
 use crate::probe::{Outcome, Probe, Samples, Stage};
 use chaos_checker::Value;
-use chaos_property::{Evidence, Execution, Operation, Timeline};
+use chaos_property::{Evidence, Operation, Timeline};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -36,7 +37,7 @@ pub fn plan(failed: &Plan, property: Property) -> Plan {
 
 /// What a run says if its control has the same: an operation succeeded in the baseline, and was refused at the end.
 /// None if anything else was lost too, apart from the visibility of the writes that were refused.
-pub fn refusal(execution: &Execution) -> Option<Diagnostic> {
+pub fn refusal(execution: &Recorded) -> Option<Diagnostic> {
     let (_, samples) = Samples::of(execution, Stage::Operations)?;
     let mut first = None;
     for loss in samples.lost() {
@@ -90,7 +91,7 @@ pub struct Diagnosis {
 }
 
 /// None if the violation involves more than one node, because the replicas may really differ.
-pub fn diagnose(plan: &Plan, execution: &Execution, evidence: &Evidence) -> Option<Diagnosis> {
+pub fn diagnose(plan: &Plan, execution: &Recorded, evidence: &Evidence) -> Option<Diagnosis> {
     let (operations, exchanges) = (Timeline::of(execution).operations, Exchange::all(execution));
     let involved: Vec<_> =
         operations.iter().filter(|it| evidence.events.contains(&it.call.index)).collect();

@@ -3,18 +3,19 @@
 use super::{Recovery, Status};
 use crate::client::INITIAL_STATE;
 use crate::diagnostic::Diagnostic;
+use crate::facts::Recorded;
 use crate::notes::Note;
 use crate::plan::Plan;
 use chaos_checker::transactions::reads_a_value;
 use chaos_checker::{Budget, Event, EventType, Value};
 use chaos_node::{Nanos, Observation, is_transaction};
-use chaos_property::{Execution, Run, Timeline};
+use chaos_property::{Run, Timeline};
 use std::collections::BTreeSet;
 
 /// Those that the backend has recorded, and those that follow from the execution and its recoveries.
 pub fn diagnostics(
     plan: &Plan,
-    execution: &Execution,
+    execution: &Recorded,
     status: Status,
     recoveries: &[Recovery],
 ) -> BTreeSet<Diagnostic> {
@@ -54,7 +55,7 @@ pub fn diagnostics(
 }
 
 /// Whether the lag is too long for the shortest time that a property may allow.
-fn was_overloaded(plan: &Plan, execution: &Execution) -> bool {
+fn was_overloaded(plan: &Plan, execution: &Recorded) -> bool {
     let (timeline, budget) = (&Timeline::default(), &Budget::default());
     let run = Run { execution, timeline, terms: super::terms(plan), budget };
     run.were_clients_late(Nanos::ZERO) || Note::stalled(execution).is_some()

@@ -22,11 +22,12 @@ pub use recoveries::{Recovery, recoveries};
 
 use crate::client::by_session;
 use crate::election::{missing_evidence, presumes_leaders};
+use crate::facts::{Recorded, RecordedRun};
 use crate::plan::{Names, Plan};
 use crate::properties::{assertions, consistency, invariants, linearizable, refusals};
 use chaos_checker::{Budget, Retold};
 use chaos_node::Nanos;
-use chaos_property::{Definition, Execution, Run, Terms, Timeline};
+use chaos_property::{Definition, Execution, Terms, Timeline};
 use serde::{Deserialize, Serialize};
 use std::ops::{Deref, DerefMut};
 
@@ -104,18 +105,18 @@ impl Status {
 ///
 /// An execution with a [trouble](Execution::trouble) is never `Valid`: what it does not refute is
 /// `Unknown` for that reason.
-pub fn check(plan: &Plan, execution: &Execution, budget: &Budget<'_>) -> Vec<Outcome> {
+pub fn check(plan: &Plan, execution: &Recorded, budget: &Budget<'_>) -> Vec<Outcome> {
     check_timeline(plan, execution, &Timeline::of(execution), budget)
 }
 
 /// Like [`check`], for a caller that needs the execution's timeline too.
 pub fn check_timeline(
     plan: &Plan,
-    execution: &Execution,
+    execution: &Recorded,
     timeline: &Timeline<'_>,
     budget: &Budget<'_>,
 ) -> Vec<Outcome> {
-    let run = Run { execution, timeline, terms: terms(plan), budget };
+    let run = RecordedRun::new(execution, timeline, terms(plan), budget);
     let names = plan.target.names();
     let outcome = |property: &Property| {
         let verdict = named(judge(*property, plan, &run), &names);
@@ -160,8 +161,9 @@ pub fn retold(plan: &Plan, execution: &Execution) -> Option<(Vec<u64>, Retold)> 
     linearizable::retold(&terms(plan), execution)
 }
 
-fn judge(property: Property, plan: &Plan, run: &Run<'_>) -> Verdict {
-    let Definition { timed, check, .. } = property.definition();
+fn judge(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
+    let Definition { timed, .. } = property.definition();
+    let check = |run| crate::properties::check(property.definition(), run);
     let server = plan.target.server.as_ref();
     let found = if let Some(advice) = server.and_then(|it| missing_evidence(property, it)) {
         chaos_property::Verdict::Unknown(advice.to_owned())
@@ -205,7 +207,7 @@ fn judge(property: Property, plan: &Plan, run: &Run<'_>) -> Verdict {
 }
 
 /// Whether a property with a time limit is not valid.
-pub fn misses_time_limit(plan: &Plan, execution: &Execution) -> bool {
+pub fn misses_time_limit(plan: &Plan, execution: &Recorded) -> bool {
     let mut plan = plan.clone();
     plan.checks.retain(|check| check.definition().timed);
     Status::of(&check(&plan, execution, &Budget::default())) != Status::Valid
@@ -250,7 +252,7 @@ mod tests {
 
     #[test]
     fn a_good_run_is_valid_by_all_properties_of_the_plan_in_its_order() {
-        let outcomes = check(&plan(), &good(), &Budget::default());
+        let outcomes = check(&plan(), &good().into(), &Budget::default());
         let properties: Vec<_> = outcomes.iter().map(|outcome| outcome.property.name()).collect();
         assert_eq!(properties, RAFT);
         assert_eq!(Status::of(&outcomes), Status::Valid, "{outcomes:?}");
@@ -262,7 +264,7 @@ mod tests {
         trace.restored(1).applies(1, &[1]).applies(2, &[2]).appends(1, &[1]);
         trace.commits(1, 1, 1).leads(1, 3).leads(2, 3);
         let execution = Execution { trace: trace.done().to_vec(), ..good() };
-        let outcomes = check(&plan(), &execution, &Budget::default());
+        let outcomes = check(&plan(), &execution.into(), &Budget::default());
         let property = foremost(&outcomes).map(|violation| violation.property.name());
         assert_eq!(property, Some("state-machine-safety"), "{outcomes:?}");
         assert_eq!(foremost(&[]), None);
@@ -276,7 +278,7 @@ mod tests {
         execution.phases.recovered = None;
         execution.phases.end = Nanos::from_secs(60);
         let verdict = |execution: &Execution, name: &str| {
-            let outcomes = check(&plan(), execution, &Budget::default());
+            let outcomes = check(&plan(), &execution.clone().into(), &Budget::default());
             outcomes.into_iter().find(|outcome| outcome.property.name() == name).unwrap().verdict
         };
         assert!(matches!(verdict(&execution, "recovery"), Verdict::Invalid(_)));
@@ -294,7 +296,7 @@ mod tests {
         execution.trouble = Some("the machine stood still".to_owned());
         execution.phases.recovered = None;
         execution.phases.end = Nanos::from_secs(60);
-        let outcomes = check(&plan(), &execution, &Budget::default());
+        let outcomes = check(&plan(), &execution.into(), &Budget::default());
         for outcome in &outcomes {
             let invalid = matches!(outcome.verdict, Verdict::Invalid(_));
             assert_eq!(invalid, outcome.property.name() == "election-safety", "{outcome:?}");
@@ -309,7 +311,7 @@ mod tests {
         let kind = |nodes: [u16; 2], term| {
             let mut trace = Trace::new();
             trace.leads(nodes[0], term).leads(nodes[1], term);
-            let outcomes = check(&plan(), &trace.execution(5), &Budget::default());
+            let outcomes = check(&plan(), &trace.execution(5).into(), &Budget::default());
             foremost(&outcomes).map(super::Violation::kind)
         };
         assert_eq!(

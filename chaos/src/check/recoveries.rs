@@ -4,6 +4,7 @@
 //! that the run had to wait for works again. chaos only samples, so each time is an upper bound.
 
 use super::before_drill;
+use crate::facts::Recorded;
 use crate::notes::Note;
 use crate::plan::Plan;
 use crate::probe::{Samples, Stage};
@@ -41,7 +42,7 @@ impl Recovery {
 }
 
 /// Those of a valid run. A fault has none if another one outlasts it, or begins before the cluster has recovered.
-pub fn recoveries(plan: &Plan, execution: &Execution) -> Vec<Recovery> {
+pub fn recoveries(plan: &Plan, execution: &Recorded) -> Vec<Recovery> {
     let period = |fault: &FaultRecord| fault.applied.zip(fault.ended.or(execution.phases.healed));
     let effective = before_drill(execution).iter().filter(|fault| fault.effect.is_some());
     let mut faults: Vec<_> = effective.filter_map(|fault| Some((period(fault)?, fault))).collect();
@@ -83,7 +84,7 @@ fn next_success(plan: &Plan, execution: &Execution, since: Nanos) -> Option<Nano
     successes_since(execution, since).find(has_passed).map(|event| Nanos(event.time.0))
 }
 
-fn fully_recovered(plan: &Plan, execution: &Execution, since: Nanos) -> Option<Nanos> {
+fn fully_recovered(plan: &Plan, execution: &Recorded, since: Nanos) -> Option<Nanos> {
     let (healed, read) = (execution.phases.healed?, execution.phases.recovered?);
     let mut served = next_success(plan, execution, since);
     if read > healed + plan.settle + PROMPT {
@@ -112,7 +113,7 @@ fn last_work(execution: &Execution, since: Nanos) -> Option<Nanos> {
 }
 
 /// The verdict on a drain that has a deadline. Work that was done in overtime is not lost, but late.
-pub(super) fn in_time(verdict: Verdict, plan: &Plan, execution: &Execution) -> Verdict {
+pub(super) fn in_time(verdict: Verdict, plan: &Plan, execution: &Recorded) -> Verdict {
     let overdue = Note::overdue(execution).find(|(_, stage)| *stage == Stage::Drain);
     let (Verdict::Valid, Some((due, _)), Some(healed)) =
         (&verdict, overdue, execution.phases.healed)
@@ -140,13 +141,14 @@ pub(super) fn in_time(verdict: Verdict, plan: &Plan, execution: &Execution) -> V
 
 #[cfg(test)]
 mod tests {
-    use super::{Execution, Nanos, recoveries};
+    use super::{Nanos, recoveries};
+    use crate::facts::Recorded;
     use serde_json::{from_value, json};
 
     /// Each fault has its start and its end, and all times are seconds.
     fn times(faults: &[(&str, u64, u64)], successes: &[u64]) -> Vec<(String, u64)> {
         let at = Nanos::from_secs;
-        let mut execution = Execution::default();
+        let mut execution = Recorded::default();
         for &(kind, from, to) in faults {
             let fault = json!({ "index": 0, "kind": kind, "what": "", "victims": [], "attempted": at(from), "applied": at(from), "ended": at(to), "effect": "" });
             execution.faults.push(from_value(fault).unwrap());

@@ -150,9 +150,10 @@ impl Driver<'_> {
             self.end_overtime();
         }
         let node = loss.as_ref().map_or(NodeId(1), |loss| loss.node);
-        let summary = Note::Comparison(Comparison { operations, loss }).observation();
-        self.commands
-            .extend([summary, samples.observation()].map(|note| Command::Note(node, note)));
+        let summary = Note::Comparison(Comparison { operations, loss });
+        self.commands.extend(
+            [summary.into(), samples.into()].map(|fact| Command::Record(node, Box::new(fact))),
+        );
         self.set_reads(Vec::new());
         self.recovered(deadline, 0);
     }

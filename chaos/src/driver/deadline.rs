@@ -104,8 +104,8 @@ impl Driver<'_> {
     /// The reader has made progress. Records it if that took the grace.
     pub(super) fn note_grace(&mut self, deadline: Nanos) {
         if self.now > deadline && self.grace() > Nanos::ZERO {
-            let note = Note::Stalled(self.stalled).observation();
-            self.commands.push_back(Command::Note(NodeId(1), note));
+            let note = Note::Stalled(self.stalled);
+            self.commands.push_back(Command::Record(NodeId(1), Box::new(note.into())));
         }
     }
 

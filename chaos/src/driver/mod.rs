@@ -18,6 +18,7 @@ mod survey;
 mod survey_tests;
 
 use crate::client::{Attempt, Gate, Recorder, Sessions};
+use crate::facts::Payload;
 use crate::faults::{Limits, Order};
 use crate::nemesis::{LogStep, Nemesis, Script};
 use crate::network::Sent;
@@ -105,6 +106,8 @@ pub enum Command {
     GiveUp(String),
     /// Add this to the trace.
     Note(NodeId, Observation),
+    /// Add this to the facts. The box keeps the frequent commands small.
+    Record(NodeId, Box<Payload>),
     /// An operation is over. The note is for the trace of its node.
     Completed {
         client: usize,
@@ -636,7 +639,7 @@ mod tests {
                     Command::Send { client, .. } => {
                         driver.on(responds, Event::Attempt { client, attempt });
                     }
-                    Command::Note(_, note) => notes.extend(Note::of(&note)),
+                    Command::Record(_, payload) => notes.push(*payload),
                     _ => {}
                 }
             }
@@ -644,7 +647,7 @@ mod tests {
         };
         assert_eq!(recover(Nanos::ZERO, deadline), (Nanos::ZERO, vec![]));
         assert_eq!(recover(at(1), deadline), (at(1), vec![]));
-        assert_eq!(recover(at(1), deadline + Nanos(1)), (at(1), vec![Note::Stalled(at(1))]));
+        assert_eq!(recover(at(1), deadline + Nanos(1)), (at(1), vec![Note::Stalled(at(1)).into()]));
         assert_eq!(recover(at(900), deadline).0, plan.recovery * 4);
     }
 

@@ -3,6 +3,7 @@
 use super::{Booted, Command, Driver, Event};
 use crate::check::{Property, check, foremost};
 use crate::client::{Attempt, Sessions};
+use crate::facts::{Facts, Recorded};
 use crate::faults::{NodeSpec, no_limits};
 use crate::plan::{Baseline, Overtime, Plan};
 use chaos_checker::Budget;
@@ -28,7 +29,7 @@ fn plan() -> Plan {
 }
 
 /// The key `y` has a value from the start.
-fn execute(plan: &Plan, quirk: Quirk<'_>) -> Execution {
+fn execute(plan: &Plan, quirk: Quirk<'_>) -> Recorded {
     let booted = Booted {
         sessions: Sessions::of(plan),
         limits: no_limits,
@@ -39,10 +40,15 @@ fn execute(plan: &Plan, quirk: Quirk<'_>) -> Execution {
     };
     let (mut driver, mut now, mut trace) = (Driver::new(plan, &booted), Nanos::ZERO, Vec::new());
     let mut store = BTreeMap::from([(Value::from("y"), Value::from("seeded"))]);
+    let mut facts = Facts::default();
     driver.record_baseline(now);
     loop {
         let event;
         (now, event) = match driver.command() {
+            Some(Command::Record(node, payload)) => {
+                facts.push(&trace, now, node, *payload);
+                continue;
+            }
             Some(Command::Note(node, observation)) => {
                 trace.push(Traced { time: now, node, clock: now, observation });
                 continue;
@@ -56,9 +62,11 @@ fn execute(plan: &Plan, quirk: Quirk<'_>) -> Execution {
                 continue;
             }
             Some(Command::GiveUp(reason)) => {
-                return Execution { trouble: Some(reason), ..driver.finish(now) };
+                return Execution { trouble: Some(reason), ..driver.finish(now) }.into();
             }
-            _ if driver.is_over(now) => return Execution { trace, ..driver.finish(now) },
+            _ if driver.is_over(now) => {
+                return Recorded { execution: Execution { trace, ..driver.finish(now) }, facts };
+            }
             None => {
                 driver.start(now);
                 continue;
@@ -257,5 +265,8 @@ fn what_never_recovers_is_violated_after_few_requests() {
 #[test]
 fn overtime_changes_nothing_in_a_run_that_recovers_promptly() {
     let [old, new] = [plan(), with_overtime(false)].map(|plan| execute(&plan, &mut |_, _, _| None));
-    assert_eq!((old.history, old.trace, old.phases), (new.history, new.trace, new.phases));
+    assert_eq!(
+        (&old.history, &old.trace, &old.facts, old.phases),
+        (&new.history, &new.trace, &new.facts, new.phases)
+    );
 }

@@ -116,7 +116,7 @@ fn a_followed_node_that_is_silent_since_its_restart_may_lead() {
     for (keys, status) in [("follows: I follow (.*)", Status::Unknown), (LOG, Status::Invalid)] {
         let mut plan = Plan { checks: vec![Property::TERMINATION], ..plan() };
         plan.target.server = Some(server(keys));
-        let outcomes = crate::check::check(&plan, &execution, &Budget::default());
+        let outcomes = crate::check::check(&plan, &execution.clone().into(), &Budget::default());
         assert_eq!(Status::of(&outcomes), status, "{outcomes:?}");
     }
 }

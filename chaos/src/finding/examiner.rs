@@ -3,19 +3,19 @@
 use super::needs::{Classifier, Needs, strongest};
 use super::{Failure, Id, Signature, failures};
 use crate::check::{Outcome, Status, check};
+use crate::facts::Recorded;
 use crate::plan::{Noise, Plan};
 use crate::search::Trials;
 use crate::world::WorldKind;
 use chaos_checker::Budget;
 use chaos_node::{Nanos, Rng};
-use chaos_property::Execution;
 use std::collections::BTreeSet;
 
 /// A checked execution.
 #[derive(Clone)]
 pub struct Case {
     pub plan: Plan,
-    pub execution: Execution,
+    pub execution: Recorded,
     pub outcomes: Vec<Outcome>,
     pub failures: Vec<Failure>,
 }
@@ -24,7 +24,7 @@ impl Case {
     /// Accepts the failures that need no further execution for that: their run has had no other faults.
     pub fn new(
         plan: Plan,
-        execution: Execution,
+        execution: Recorded,
         outcomes: Vec<Outcome>,
         accepted: &BTreeSet<Id>,
     ) -> Case {
@@ -63,7 +63,7 @@ impl Case {
 }
 
 /// The needs of all faults of a run, also of those after the failure.
-fn injected(plan: &Plan, execution: &Execution, failure: &Failure) -> Needs {
+fn injected(plan: &Plan, execution: &Recorded, failure: &Failure) -> Needs {
     let classifier = Classifier { plan, crashed: failure.crashed };
     classifier.suspects(execution, None).into_iter().flat_map(|it| classifier.of(it)).collect()
 }
@@ -203,12 +203,12 @@ impl Examiner<'_> {
             plan
         };
         let judge =
-            |plan: &Plan, execution: &Execution| Some(self.check(plan, execution)).filter(shows);
+            |plan: &Plan, execution: &Recorded| Some(self.check(plan, execution)).filter(shows);
         let found = self.trials.first(plans.len() * schedules, &nth, &judge)?;
         Some((found.index, found.what))
     }
 
-    pub fn check(&self, plan: &Plan, execution: &Execution) -> Case {
+    pub fn check(&self, plan: &Plan, execution: &Recorded) -> Case {
         let outcomes =
             check(plan, execution, &Budget { expired: self.trials.stop, ..Budget::default() });
         Case::new(plan.clone(), execution.clone(), outcomes, self.accepted)

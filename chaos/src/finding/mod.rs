@@ -22,9 +22,10 @@ pub use title::Title;
 pub use verification::{Rate, Verification, neighbour};
 
 use crate::check::{Outcome, Property, Violation, ViolationKind};
+use crate::facts::Recorded;
 use crate::plan::Plan;
 use chaos_node::NodeId;
-use chaos_property::{Execution, Timeline};
+use chaos_property::Timeline;
 use needs::Classifier;
 use serde::{Deserialize, Serialize};
 use violations::Symptom;
@@ -101,7 +102,7 @@ impl Signature {
     pub fn violation(
         &self,
         plan: &Plan,
-        execution: &Execution,
+        execution: &Recorded,
         outcomes: &[Outcome],
     ) -> Option<Violation> {
         let mut all = violations::symptoms(plan, execution, outcomes).into_iter();
@@ -113,7 +114,7 @@ impl Signature {
 /// it cannot hide there. Only a crash always explains that its node is down.
 pub fn failures(
     plan: &Plan,
-    execution: &Execution,
+    execution: &Recorded,
     outcomes: &[Outcome],
     is_accepted: &dyn Fn(&Id) -> bool,
 ) -> Vec<Failure> {

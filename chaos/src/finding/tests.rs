@@ -7,13 +7,14 @@ use crate::plan::{Moment, PlannedFault};
 use crate::testing::{Clients, fault, plan};
 use chaos_checker::{Budget, Value};
 use chaos_node::{Nanos, Rng};
-use chaos_property::{Crash, FaultRecord, NodeRecord};
+use chaos_property::{Crash, Execution, FaultRecord, NodeRecord};
 
 fn id(text: &str) -> Id {
     text.parse().unwrap()
 }
 
 fn case(plan: Plan, execution: Execution, accepted: &[&str]) -> Case {
+    let execution = Recorded::from(execution);
     let outcomes = check(&plan, &execution, &Budget::default());
     Case::new(plan, execution, outcomes, &accepted.iter().map(|it| id(it)).collect())
 }

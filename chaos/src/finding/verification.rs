@@ -5,11 +5,11 @@
 
 use super::{Case, Examiner, Failure, Signature};
 use crate::check::Verdict;
+use crate::facts::Recorded;
 use crate::notes::{Note, TestOutcome, flaw};
 use crate::plan::{Dimension, Machine, Moment, Plan};
 use crate::search::Trials;
 use chaos_node::{Nanos, Rng};
-use chaos_property::Execution;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -163,7 +163,7 @@ impl Examiner<'_> {
         let lock = || sample.lock().unwrap_or_else(PoisonError::into_inner);
         let is_over = |it: &Sample| is_enough(it) || (it.rate.of == 0 && it.counted >= HOPELESS);
         let stop = || (self.trials.stop)() || is_over(&lock());
-        let ended = |number, plan: &Plan, execution: &Execution| {
+        let ended = |number, plan: &Plan, execution: &Recorded| {
             let case = self.check(plan, execution);
             let (trial, has_failed) = (Trial::of(&case, signature), case.open().next().is_some());
             let sample = &mut *lock();

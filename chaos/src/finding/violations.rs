@@ -6,6 +6,7 @@ use super::needs::service;
 use super::{Id, Title, title};
 use crate::check::{Outcome, Property, Verdict, Violation, check, terms};
 use crate::crash_reports::{OOM_KILLED, STILL_RUNNING};
+use crate::facts::{Recorded, RecordedRun};
 use crate::notes::{CommandEnd, CommandResult, Note, flaw};
 use crate::plan::Plan;
 use crate::probe::{Samples, Stage};
@@ -14,7 +15,7 @@ use crate::stack_trace::CrashCause;
 use crate::text::{bare, shortened};
 use chaos_checker::Budget;
 use chaos_node::{Nanos, NodeId};
-use chaos_property::{Evidence, Execution, Operation, Run, Timeline};
+use chaos_property::{Evidence, Execution, Operation, Timeline};
 use std::collections::BTreeSet;
 
 pub(super) struct Symptom {
@@ -71,7 +72,7 @@ impl Symptom {
 }
 
 /// In order of time, each once.
-pub(super) fn symptoms(plan: &Plan, execution: &Execution, outcomes: &[Outcome]) -> Vec<Symptom> {
+pub(super) fn symptoms(plan: &Plan, execution: &Recorded, outcomes: &[Outcome]) -> Vec<Symptom> {
     let mut all = Vec::new();
     for outcome in outcomes {
         let Verdict::Invalid(first) = &outcome.verdict else { continue };
@@ -190,7 +191,7 @@ fn unhealthy(first: &Violation, plan: &Plan) -> Vec<Symptom> {
 }
 
 /// The violations of a property that consists of several checks. They may repeat the first.
-fn others(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Evidence> {
+fn others(first: &Violation, plan: &Plan, execution: &Recorded) -> Vec<Evidence> {
     let (mut all, property) = (Vec::new(), first.property);
     let mut add = |name: &str, summary: String, time: Nanos| {
         all.push(Evidence { flaw: flaw(name), summary, time: Some(time), ..Evidence::default() });
@@ -226,12 +227,12 @@ fn others(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Evidence
     }
     if property == Property::CONFIRMATION {
         let (timeline, budget) = (&Timeline::of(execution), &Budget::default());
-        all.extend(confirmation::violations(&Run {
+        all.extend(confirmation::violations(&RecordedRun::new(
             execution,
             timeline,
-            terms: terms(plan),
+            terms(plan),
             budget,
-        }));
+        )));
     }
     if property == Property::INVARIANTS {
         for invariant in

@@ -1,19 +1,16 @@
 //! What worked before the faults must work after them.
 //!
 //! A [`Probe`] is something that can work at a node: an operation, a port, a process, a health check or a test. The
-//! driver and the backend take [`Sample`]s of them, and record those in the trace. [`lost`] is the only comparison.
+//! driver and the backend take [`Sample`]s of them, and record those as facts. [`lost`] is the only comparison.
 //! They call it to know when to stop waiting, and the properties call it for the verdict.
 
 #[cfg(test)]
 mod tests;
 
-use chaos_node::{Nanos, NodeId, Observation};
-use chaos_property::{Execution, Traced};
+use crate::facts::{Payload, Recorded, Stamp};
+use chaos_node::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The topic of the notes that hold [`Samples`].
-pub const TOPIC: &str = "samples";
 
 /// The loss of an earlier one explains that of later ones.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -188,26 +185,19 @@ pub struct Samples {
 }
 
 impl Samples {
-    pub fn all(execution: &Execution) -> impl Iterator<Item = (&Traced, Samples)> {
-        execution.trace.iter().filter_map(|traced| match &traced.observation {
-            Observation::Note { topic, text } if topic == TOPIC => {
-                Some((traced, serde_json::from_str(text).ok()?))
-            }
+    pub fn all(execution: &Recorded) -> impl Iterator<Item = (&Stamp, Samples)> {
+        execution.facts.entries.iter().filter_map(|(stamp, payload)| match payload {
+            Payload::Samples(samples) => Some((stamp, samples.clone())),
             _ => None,
         })
     }
 
-    pub fn of(execution: &Execution, stage: Stage) -> Option<(&Traced, Samples)> {
+    pub fn of(execution: &Recorded, stage: Stage) -> Option<(&Stamp, Samples)> {
         Samples::all(execution).find(|(_, samples)| samples.stage == stage)
     }
 
     pub fn lost(&self) -> Vec<&Sample> {
         lost(&self.before, &self.after)
-    }
-
-    pub fn observation(&self) -> Observation {
-        let text = serde_json::to_string(self).expect("samples are plain data");
-        Observation::Note { topic: TOPIC.to_owned(), text }
     }
 
     /// A run whose faults ended at 1 s, and that recorded these samples at 4 s.
@@ -217,7 +207,7 @@ impl Samples {
         before: Vec<Sample>,
         after: Vec<Sample>,
         unfinished: &[NodeId],
-    ) -> Execution {
+    ) -> Recorded {
         let (began, time) = (Nanos::from_secs(1), Nanos::from_secs(4));
         let samples = Samples {
             stage,
@@ -227,14 +217,9 @@ impl Samples {
             after,
             unfinished: unfinished.iter().copied().collect(),
         };
-        let mut execution = Execution::default();
+        let mut execution = Recorded::default();
         execution.phases.healed = Some(began);
-        execution.trace.push(Traced {
-            time,
-            node: NodeId(1),
-            clock: time,
-            observation: samples.observation(),
-        });
+        execution.record(time, NodeId(1), samples);
         execution
     }
 }

@@ -4,9 +4,10 @@
 
 use super::settled;
 use crate::election::STEADY;
+use crate::facts::{RecordedRun, compat};
 use crate::probe::{Samples, Stage};
 use chaos_node::{NodeId, Observation};
-use chaos_property::{Definition, Fact, Run, Traced, Verdict};
+use chaos_property::{Definition, Fact, Traced, Verdict};
 use std::collections::BTreeMap;
 
 pub(super) static PROPERTY: Definition = Definition {
@@ -16,10 +17,10 @@ pub(super) static PROPERTY: Definition = Definition {
         follow the same leader.",
     source: "Garcia-Molina 1982, assertion 1",
     timed: true,
-    check,
+    check: |run| compat::check(run, check),
 };
 
-fn check(run: &Run<'_>) -> Verdict {
+pub(super) fn check(run: &RecordedRun<'_>) -> Verdict {
     let view = match settled::view(run) {
         Ok(view) => view,
         Err(reason) => return Verdict::Unknown(reason),

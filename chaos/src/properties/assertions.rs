@@ -1,8 +1,9 @@
 //! The assertions that the user's programs make with an Antithesis SDK.
 
+use crate::facts::{Recorded, compat};
 use crate::notes::{Note, flaw};
 use crate::text::shortened;
-use chaos_property::{Definition, Execution, Verdict};
+use chaos_property::{Definition, Verdict};
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "assertions",
@@ -11,15 +12,15 @@ pub(super) static PROPERTY: Definition = Definition {
         reached.",
     source: "",
     timed: false,
-    check: |run| check(run.execution),
+    check: |run| compat::check(run, |run| check(run.execution)),
 };
 
 /// Whether any program of the run had an assertion.
-pub(crate) fn exist(execution: &Execution) -> bool {
+pub(crate) fn exist(execution: &Recorded) -> bool {
     crate::notes::Assertion::declared(execution).next().is_some()
 }
 
-fn check(execution: &Execution) -> Verdict {
+pub(super) fn check(execution: &Recorded) -> Verdict {
     let failed = Note::all(execution).find_map(|(traced, note)| match note {
         Note::Assertion(hit) if hit.is_violation() => Some((traced, hit)),
         _ => None,
@@ -41,16 +42,19 @@ fn check(execution: &Execution) -> Verdict {
 #[cfg(test)]
 mod tests {
     use super::check;
+    use crate::facts::Recorded;
     use crate::notes::{Assertion, AssertionKind, Hit, Note, execution};
     use crate::testing::{invalid, is_unknown, is_valid};
-    use chaos_property::{Execution, Verdict};
+    use chaos_property::Verdict;
 
     fn after(kind: AssertionKind, holds: bool) -> Verdict {
         let assertion =
             Assertion { message: "in stock".to_owned(), kind, location: "a.py:3".to_owned() };
-        let reached = [assertion.declaration()].into();
+        let declared = vec![assertion.clone()];
         let hit = Note::Assertion(Hit { assertion, holds, details: r#"{"left":-1}"#.to_owned() });
-        check(&Execution { reached, ..execution(&[hit]) })
+        let mut execution = execution(&[hit]);
+        execution.facts.declared = declared;
+        check(&execution)
     }
 
     #[test]
@@ -62,6 +66,6 @@ mod tests {
         assert_eq!(violation.summary, r#"always "in stock" was false at a.py:3: {"left":-1}"#);
         assert_eq!(violation.flaw, "in-stock");
         assert!(invalid(after(AssertionKind::Unreachable, false)).summary.contains("was reached"));
-        is_unknown(&check(&Execution::default()), "no program made an assertion");
+        is_unknown(&check(&Recorded::default()), "no program made an assertion");
     }
 }

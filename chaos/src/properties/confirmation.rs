@@ -4,6 +4,7 @@
 //! an id that is returned twice is a loss too.
 
 use super::evidence::{At, described};
+use crate::facts::{RecordedRun, compat};
 use crate::faults::was_injected;
 use crate::notes::Exchange;
 use crate::story::words::count;
@@ -21,7 +22,7 @@ pub(super) static PROPERTY: Definition = Definition {
         find it undone or missing. No two submissions may get the same id.",
     source: "",
     timed: true,
-    check,
+    check: |run| compat::check(run, check),
 };
 
 struct Submission<'a> {
@@ -30,7 +31,7 @@ struct Submission<'a> {
     confirms: Vec<&'a Operation<'a>>,
 }
 
-fn check(run: &Run<'_>) -> Verdict {
+pub(super) fn check(run: &RecordedRun<'_>) -> Verdict {
     let all = submissions(&run.timeline.operations);
     if all.is_empty() {
         return Verdict::Unknown("no `submit` was acknowledged".to_owned());
@@ -40,7 +41,7 @@ fn check(run: &Run<'_>) -> Verdict {
 }
 
 /// One of each flaw. Work that was undone does not also count as never done.
-pub(crate) fn violations(run: &Run<'_>) -> Vec<Evidence> {
+pub(crate) fn violations(run: &RecordedRun<'_>) -> Vec<Evidence> {
     let mut all = submissions(&run.timeline.operations);
     let earlier = [reused_id(&all, run), all.iter().find_map(|it| it.undone(run))];
     all.retain(|it| !it.confirms.iter().any(|confirm| is(true, confirm)));
@@ -71,7 +72,7 @@ fn ended(operation: &Operation<'_>) -> Nanos {
 }
 
 /// The request and the response, or else the error, as the end of a sentence.
-fn response(confirm: &Operation<'_>, run: &Run<'_>) -> String {
+fn response(confirm: &Operation<'_>, run: &RecordedRun<'_>) -> String {
     let exchange = confirm.end.and_then(|end| Exchange::all(run.execution).remove(&end.index));
     let text = exchange.map(|it| it.to_string()).or_else(|| confirm.end?.error.clone());
     text.map(|text| format!(": {text}")).unwrap_or_default()
@@ -104,7 +105,7 @@ fn faults_between(first: &Operation<'_>, last: &Operation<'_>, run: &Run<'_>) ->
     }
 }
 
-fn reused_id(all: &[Submission<'_>], run: &Run<'_>) -> Option<Verdict> {
+fn reused_id(all: &[Submission<'_>], run: &RecordedRun<'_>) -> Option<Verdict> {
     let mut owners = BTreeMap::new();
     all.iter().find_map(|Submission { submit, .. }| {
         let id =
@@ -122,7 +123,7 @@ fn reused_id(all: &[Submission<'_>], run: &Run<'_>) -> Option<Verdict> {
 }
 
 impl Submission<'_> {
-    fn undone(&self, run: &Run<'_>) -> Option<Verdict> {
+    fn undone(&self, run: &RecordedRun<'_>) -> Option<Verdict> {
         let done = self.confirms.iter().filter(|it| is(true, it)).min_by_key(|it| ended(it))?;
         let later = self.confirms.iter().find(|it| is(false, it) && done.is_before(it))?;
         let done = self.confirms.iter().rfind(|it| is(true, it) && it.is_before(later))?;
@@ -136,7 +137,7 @@ impl Submission<'_> {
     }
 }
 
-fn unconfirmed(all: &[Submission<'_>], run: &Run<'_>) -> Verdict {
+fn unconfirmed(all: &[Submission<'_>], run: &RecordedRun<'_>) -> Verdict {
     let phases = run.execution.phases;
     let Some(healed) = phases.healed.filter(|_| phases.recovered.is_some()) else {
         return Verdict::Unknown(

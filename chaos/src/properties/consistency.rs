@@ -313,7 +313,7 @@ mod tests {
         let summary = |last| {
             let history =
                 history(&[(0, "put", "1"), (0, "put", "2"), (0, "get", "1"), (1, "get", last)]);
-            foremost(&check(&plan, &history, &Budget::default())).unwrap().summary.clone()
+            foremost(&check(&plan, &history.into(), &Budget::default())).unwrap().summary.clone()
         };
         assert!(summary("2").contains("`consistency: monotonic-reads`"));
         assert!(!summary("1").contains("consistency"));

@@ -5,6 +5,7 @@
 //! It is over once all nodes have been dead at the same time. That is known only for the HTTP requests of chaos itself,
 //! because a client program, or the simulated network, may hold a request for longer.
 
+use crate::facts::Recorded;
 use crate::notes::Exchange;
 use chaos_checker::Event;
 use chaos_node::{Nanos, NodeId};
@@ -29,7 +30,7 @@ struct Excuse {
 }
 
 impl Excuses {
-    pub(super) fn new(dequeues: &[Operation<'_>], execution: &Execution) -> Excuses {
+    pub(super) fn new(dequeues: &[Operation<'_>], execution: &Recorded) -> Excuses {
         let (restarts, exchanges) = (full_restarts(execution), Exchange::all(execution));
         let over = |dequeue: &Operation<'_>| {
             let end = dequeue.end.filter(|end| exchanges.contains_key(&end.index))?;

@@ -3,8 +3,9 @@
 //! The backend samples their processes, ports, traffic and health checks, and [`crate::probe`] compares those.
 
 use super::evidence::At;
+use crate::facts::{RecordedRun, compat};
 use crate::probe::{Samples, Stage};
-use chaos_property::{Definition, Fact, OVERLOADED, Run, Verdict, is_late};
+use chaos_property::{Definition, Fact, OVERLOADED, Verdict, is_late};
 
 /// The topic of a note about a healthy node.
 pub const HEALTHY: &str = "healthy";
@@ -20,10 +21,10 @@ pub(super) static PROPERTY: Definition = Definition {
         and run, listen and poll as it did before the faults.",
     source: "",
     timed: true,
-    check,
+    check: |run| compat::check(run, check),
 };
 
-fn check(run: &Run<'_>) -> Verdict {
+pub(super) fn check(run: &RecordedRun<'_>) -> Verdict {
     let Some(healed) = run.execution.phases.healed else {
         return Verdict::Unknown("the faults never ended".to_owned());
     };
@@ -55,19 +56,20 @@ fn check(run: &Run<'_>) -> Verdict {
 #[cfg(test)]
 mod tests {
     use super::PROPERTY;
+    use crate::facts::Recorded;
     use crate::probe::{Probe, Sample, Samples, Stage};
     use crate::testing::{invalid, is_unknown, is_valid, judge, plan};
     use chaos_node::{Nanos, NodeId};
     use chaos_property::{Execution, OVERLOADED};
 
-    fn ended(check: Result<(), String>, unfinished: &[NodeId]) -> Execution {
+    fn ended(check: Result<(), String>, unfinished: &[NodeId]) -> Recorded {
         let sample = |result| vec![Sample::new(Probe::HealthCheck, NodeId(2), result)];
         Samples::execution(Stage::Services, sample(Ok(())), sample(check), unfinished)
     }
 
     #[test]
     fn every_node_must_be_healthy_after_the_faults() {
-        let check = |execution: Execution| judge(&PROPERTY, &plan(), &execution);
+        let check = |execution: Recorded| judge(&PROPERTY, &plan(), &execution);
         is_valid(&check(ended(Ok(()), &[])));
         let early = ended(Err(String::new()), &[NodeId(2)]);
         is_unknown(&check(early), "the health of some nodes was not checked");
@@ -75,7 +77,8 @@ mod tests {
         let summary = invalid(check(sick.clone())).summary;
         assert!(summary.starts_with("n2 was not healthy"), "{summary}");
         assert!(summary.ends_with("its check failed"), "{summary}");
-        let late = check(Execution { lag: Nanos::from_secs(9), ..sick });
+        let execution = Execution { lag: Nanos::from_secs(9), ..sick.execution };
+        let late = check(Recorded { execution, ..sick });
         is_unknown(&late, &format!("n2 was not healthy in time, but {OVERLOADED}"));
     }
 }

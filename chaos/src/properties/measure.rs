@@ -2,6 +2,7 @@
 
 use super::health::{HEALTHY, UNHEALTHY};
 use crate::client::INITIAL_STATE;
+use crate::facts::RecordedRun;
 use crate::notes::{CommandResult, Note, SuiteResult};
 use chaos_checker::{Event, EventType};
 use chaos_node::{Observation, Role};
@@ -64,7 +65,7 @@ impl Measure {
         }
     }
 
-    pub(crate) fn of(self, run: &Run<'_>) -> u64 {
+    pub(crate) fn of(self, run: &RecordedRun<'_>) -> u64 {
         use Observation::{Appended, Applied, Chosen, Committed, Installed, Lease, Restored};
         let execution = run.execution;
         let observed = || execution.trace.iter().map(|traced| &traced.observation);
@@ -95,7 +96,10 @@ impl Measure {
             Measure::Scripts => usize::from(execution.script.is_some()),
             Measure::Events => {
                 let lines: usize = execution.nodes.iter().map(|it| it.stderr.lines().count()).sum();
-                execution.history.len() + execution.trace.len() + lines
+                execution.history.len()
+                    + execution.trace.len()
+                    + execution.facts.entries.len()
+                    + lines
             }
         };
         count as u64
@@ -117,7 +121,7 @@ fn succeeded<'a>(run: &Run<'a>) -> impl Iterator<Item = &'a Event> {
     ends.filter(|event| event.node.as_deref() != Some(INITIAL_STATE))
 }
 
-fn recovery_operations(run: &Run<'_>) -> u64 {
+fn recovery_operations(run: &RecordedRun<'_>) -> u64 {
     let compared = Note::all(run.execution).map(|(_, note)| match note {
         Note::Comparison(comparison) => comparison.operations,
         _ => 0,

@@ -2,7 +2,8 @@
 //!
 //! One property is one file: its `PROPERTY` has the name, what it demands and the paper that
 //! defines it, and its check stands below. To add one, write such a file and add it to the two
-//! lists here. A property that only makes sense for one system belongs to that system's crate; see
+//! lists here, and to `WITH_FACTS` if it reads [facts](crate::facts).
+//! A property that only makes sense for one system belongs to that system's crate; see
 //! [`chaos_property`] for the contract.
 
 mod agreement;
@@ -54,7 +55,8 @@ mod validity;
 
 pub use property::Property;
 
-use chaos_property::Definition;
+use crate::facts::{RecordedRun, compat};
+use chaos_property::{Definition, Run, Verdict};
 use measure::Measure;
 
 /// The general properties, in the order in which they are reported, with what each reads.
@@ -100,3 +102,31 @@ const GENERAL: &[(&Definition, Measure)] = &[
     (&consistency::MONOTONIC_READS, Measure::Operations),
     (&suite::PROPERTY, Measure::Tests),
 ];
+
+type TypedCheck = fn(&RecordedRun<'_>) -> Verdict;
+
+/// The checks that read facts. Their `Definition::check` finds those only in a public execution.
+const WITH_FACTS: &[(&Definition, TypedCheck)] = &[
+    (&agreement::PROPERTY, agreement::check),
+    (&assertions::PROPERTY, |run| assertions::check(run.execution)),
+    (&confirmation::PROPERTY, confirmation::check),
+    (&health::PROPERTY, health::check),
+    (&queue::DELIVERY, queue::delivery),
+    (&queue::ORDER, queue::order),
+    (&recovery::PROPERTY, |run| recovery::check(true, run)),
+    (&suite::PROPERTY, suite::check),
+    (&termination::PROPERTY, |run| termination::check(false, run)),
+    (&test_commands::PROPERTY, |run| test_commands::check(None, run)),
+    (&validity::PROPERTY, validity::check),
+];
+
+/// Applies a property's check. That of a user or a target gets the public execution.
+pub(crate) fn check(property: &Definition, run: &RecordedRun<'_>) -> Verdict {
+    if let Some((_, check)) = WITH_FACTS.iter().find(|(known, _)| std::ptr::eq(*known, property)) {
+        check(run)
+    } else if GENERAL.iter().any(|(known, _)| std::ptr::eq(*known, property)) {
+        (property.check)(run)
+    } else {
+        (property.check)(&Run { execution: &compat::to_public(run.execution), ..**run })
+    }
+}

@@ -6,12 +6,11 @@
 
 use super::evidence::At;
 use super::excuses::Excuses;
+use crate::facts::{Recorded, RecordedRun, compat};
 use crate::plan::Plan;
 use chaos_checker::Value;
 use chaos_node::Nanos;
-use chaos_property::{
-    Definition, Execution, OVERLOADED, Operation, Run, Timeline, Verdict, is_late,
-};
+use chaos_property::{Definition, OVERLOADED, Operation, Run, Timeline, Verdict, is_late};
 use std::collections::BTreeMap;
 
 pub(super) static DELIVERY: Definition = Definition {
@@ -21,7 +20,7 @@ pub(super) static DELIVERY: Definition = Definition {
         message that it delivers must have been sent.",
     source: "",
     timed: true,
-    check: |run| each(run, |queue| queue.made_up().or_else(|| queue.lost(run))),
+    check: |run| compat::check(run, delivery),
 };
 
 pub(super) static ONCE: Definition = Definition {
@@ -39,7 +38,7 @@ pub(super) static ORDER: Definition = Definition {
     demands: "A message must not be delivered while one that was accepted earlier has never been delivered.",
     source: "",
     timed: false,
-    check: |run| each(run, |queue| queue.overtaken(run.execution)),
+    check: |run| compat::check(run, order),
 };
 
 #[derive(Default)]
@@ -70,12 +69,20 @@ struct Missing<'q, 'a> {
 
 /// How many accepted messages were never delivered, and do not violate `queue-delivery` only because a dequeue with an
 /// unknown outcome may have taken them.
-pub fn excused_losses(plan: &Plan, execution: &Execution) -> u64 {
+pub fn excused_losses(plan: &Plan, execution: &Recorded) -> u64 {
     if plan.checks.iter().all(|property| property.name() != DELIVERY.name) {
         return 0;
     }
     let queues = queues(&Timeline::of(execution).operations);
     queues.values().map(|queue| queue.missing(execution).excused as u64).sum()
+}
+
+pub(super) fn delivery(run: &RecordedRun<'_>) -> Verdict {
+    each(run, |queue| queue.made_up().or_else(|| queue.lost(run)))
+}
+
+pub(super) fn order(run: &RecordedRun<'_>) -> Verdict {
+    each(run, |queue| queue.overtaken(run.execution))
 }
 
 /// The worst verdict on any queue. `judge` returns `None` for a valid one.
@@ -143,7 +150,7 @@ impl<'a> Queue<'a> {
         })
     }
 
-    fn missing(&self, execution: &Execution) -> Missing<'_, 'a> {
+    fn missing(&self, execution: &Recorded) -> Missing<'_, 'a> {
         let mut lost: Vec<_> =
             self.accepted().filter(|(_, it)| self.removals(it).is_empty()).collect();
         lost.sort_by_key(|(enqueue, _)| enqueue.call.index);
@@ -155,7 +162,7 @@ impl<'a> Queue<'a> {
         Missing { excused: all - lost.len(), lost }
     }
 
-    fn lost(&self, run: &Run<'_>) -> Option<Verdict> {
+    fn lost(&self, run: &RecordedRun<'_>) -> Option<Verdict> {
         let Missing { lost, excused } = self.missing(run.execution);
         let (enqueue, message) = lost.first()?;
         let due = run.execution.phases.healed.map(|healed| healed + run.terms.recovery);
@@ -211,7 +218,7 @@ impl<'a> Queue<'a> {
         })
     }
 
-    fn overtaken(&self, execution: &Execution) -> Option<Verdict> {
+    fn overtaken(&self, execution: &Recorded) -> Option<Verdict> {
         let ended = |operation: &Operation<'_>| operation.end.map_or(u64::MAX, |end| end.index);
         let delivered =
             self.messages.values().filter_map(|it| it.enqueue.as_ref().zip(it.deliveries.first()));
@@ -258,6 +265,7 @@ fn end(operation: &Operation<'_>) -> At {
 #[cfg(test)]
 mod tests {
     use super::{DELIVERY, ONCE, ORDER, excused_losses};
+    use crate::facts::Recorded;
     use crate::notes::{self, Exchange, Note};
     use crate::plan::Plan;
     use crate::testing::{Clients, fault, invalid, is_valid, judge, plan};
@@ -268,7 +276,7 @@ mod tests {
     /// HTTP requests that follow each other: `+a` enqueues, `-a` dequeues, `=a` acknowledges, and `-.` finds
     /// the queue empty. A `?` behind a step makes its outcome unknown, and a `!` makes it fail. A word is a fault
     /// of the only node.
-    fn execution(steps: &str) -> Execution {
+    fn execution(steps: &str) -> Recorded {
         let mut faults = Vec::new();
         let mut execution = Clients::execution(|clients| {
             for (at, step) in (5_000..).step_by(10).zip(steps.split(' ')) {
@@ -293,9 +301,9 @@ mod tests {
         let exchange =
             |event| Note::Exchange(Exchange { event, request: String::new(), response: None });
         let exchanges: Vec<_> = execution.history.iter().map(|it| exchange(it.index)).collect();
-        execution.trace = notes::execution(&exchanges).trace;
         execution.phases.healed = Some(Nanos::from_secs(1));
-        Execution { faults, nodes: vec![NodeRecord::default()], ..execution }
+        let execution = Execution { faults, nodes: vec![NodeRecord::default()], ..execution };
+        Recorded { execution, ..notes::execution(&exchanges) }
     }
 
     fn verdict(property: &Definition, steps: &str) -> String {
@@ -354,8 +362,9 @@ mod tests {
     fn a_dequeue_may_survive_a_kill_at_another_node_or_in_a_client_program() {
         let lost = execution("-.? kill +a -.");
         let nodes = vec![NodeRecord::default(); 2];
-        is_valid(&judge(&DELIVERY, &plan(), &Execution { nodes, ..lost.clone() }));
-        is_valid(&judge(&DELIVERY, &plan(), &Execution { trace: Vec::new(), ..lost }));
+        let execution = Execution { nodes, ..lost.execution.clone() };
+        is_valid(&judge(&DELIVERY, &plan(), &Recorded { execution, ..lost.clone() }));
+        is_valid(&judge(&DELIVERY, &plan(), &lost.execution));
     }
 
     #[test]

@@ -4,6 +4,7 @@
 //! other, and the cluster has the same time after each death to answer these reads and a write.
 
 use super::evidence::{At, last_roles, named, role};
+use crate::facts::{RecordedRun, compat};
 use crate::notes::{Exchange, Note};
 use crate::probe::{Probe, Samples, Stage};
 use crate::text::shortened;
@@ -22,11 +23,11 @@ pub(super) static PROPERTY: Definition = Definition {
         must also serve after each death of a node.",
     source: "",
     timed: true,
-    check: |run| check(true, run),
+    check: |run| compat::check(run, |run| check(true, run)),
 };
 
 /// Without a deadline, the cluster has had all the time until the run ended.
-pub(crate) fn check(has_deadline: bool, run: &Run<'_>) -> Verdict {
+pub(crate) fn check(has_deadline: bool, run: &RecordedRun<'_>) -> Verdict {
     let allowed = run.terms.settle + run.terms.recovery;
     let allowed_since = |time| {
         if has_deadline {
@@ -47,7 +48,7 @@ fn overloaded() -> Verdict {
     Verdict::Unknown(format!("the cluster did not serve in time, but {OVERLOADED}"))
 }
 
-fn judge(run: &Run<'_>, allowed_since: &dyn Fn(Nanos) -> Nanos) -> Verdict {
+fn judge(run: &RecordedRun<'_>, allowed_since: &dyn Fn(Nanos) -> Nanos) -> Verdict {
     let phases = run.execution.phases;
     let Some(healed) = phases.healed else {
         // A cluster that never served at all, although it had the time, does not recover either.
@@ -119,7 +120,7 @@ fn last_error(run: &Run<'_>, healed: Nanos) -> String {
 }
 
 /// The violation, if something of the baseline no longer works.
-fn compared(run: &Run<'_>, healed: Nanos) -> Option<Verdict> {
+fn compared(run: &RecordedRun<'_>, healed: Nanos) -> Option<Verdict> {
     let (traced, samples) = Samples::of(run.execution, Stage::Operations)?;
     let loss = *samples.lost().first()?;
     let (probe, node, reason) = (&loss.probe, loss.node, loss.reason());
@@ -141,7 +142,7 @@ fn compared(run: &Run<'_>, healed: Nanos) -> Option<Verdict> {
 }
 
 /// The request by which an operation first succeeded at a node.
-fn request(run: &Run<'_>, node: NodeId, probe: &Probe) -> Option<Exchange> {
+fn request(run: &RecordedRun<'_>, node: NodeId, probe: &Probe) -> Option<Exchange> {
     let Probe::Succeeds(f) = probe else { return None };
     let mut ends = run.execution.history.iter().filter(|it| it.kind == EventType::Ok && it.f == *f);
     Exchange::all(run.execution).remove(&ends.find(|it| it.node == Some(node.to_string()))?.index)
@@ -260,12 +261,13 @@ fn list(keys: &BTreeSet<String>) -> String {
 #[cfg(test)]
 mod tests {
     use super::{Note, PROPERTY};
+    use crate::facts::Recorded;
     use crate::testing::{Clients, Trace, invalid, is_unknown, is_valid, judge, plan};
     use chaos_checker::{EventType, Value};
     use chaos_node::{Nanos, NodeId};
-    use chaos_property::{Crash, Execution, FaultRecord, Phases, Traced, Verdict};
+    use chaos_property::{Crash, Execution, FaultRecord, Phases, Verdict};
 
-    fn check(execution: &Execution) -> Verdict {
+    fn check(execution: &(impl Clone + Into<Recorded>)) -> Verdict {
         judge(&PROPERTY, &plan(), execution)
     }
 
@@ -392,9 +394,9 @@ mod tests {
 
     #[test]
     fn a_recovery_that_waited_for_a_cpu_beyond_its_deadline_decides_nothing() {
-        for mut late in [run(Some(3500), 3600), drill(Some(3900), 3900)] {
-            let (time, observation) = (late.phases.end, Note::Stalled(Nanos(1)).observation());
-            late.trace.push(Traced { time, node: NodeId(1), clock: time, observation });
+        for mut late in [run(Some(3500), 3600), drill(Some(3900), 3900)].map(Recorded::from) {
+            let time = late.phases.end;
+            late.record(time, NodeId(1), Note::Stalled(Nanos(1)));
             let reason = "the cluster did not serve in time, but the machine was overloaded";
             is_unknown(&check(&late), reason);
         }

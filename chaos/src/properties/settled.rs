@@ -3,9 +3,10 @@
 
 use super::evidence::Said;
 use crate::election::{STATUS_LOST, STATUS_RESTORED, UNKNOWN_LEADER, unknown_leader};
+use crate::facts::RecordedRun;
 use crate::probe::{Samples, Stage};
 use chaos_node::{Nanos, NodeId, Observation, Role};
-use chaos_property::{Fact, OVERLOADED, OutageKind, RoleSpan, Run, is_late};
+use chaos_property::{Fact, OVERLOADED, OutageKind, RoleSpan, is_late};
 use std::collections::BTreeMap;
 
 /// What a live node reported last.
@@ -24,7 +25,7 @@ pub(super) struct View<'a> {
 }
 
 /// The view, or why there is none.
-pub(super) fn view<'a>(run: &Run<'a>) -> Result<View<'a>, String> {
+pub(super) fn view<'a>(run: &RecordedRun<'a>) -> Result<View<'a>, String> {
     let (execution, timeline) = (run.execution, run.timeline);
     let waited = Samples::of(execution, Stage::Election);
     let time = match &waited {

@@ -1,10 +1,11 @@
 //! What passed of the project's own suite before the faults passes again after them.
 
 use super::evidence::described;
+use crate::facts::{RecordedRun, compat};
 use crate::faults::was_injected;
 use crate::notes::{SuiteResult, flaw};
 use crate::probe::{Samples, Stage};
-use chaos_property::{Definition, Evidence, OVERLOADED, Run, Verdict, is_late};
+use chaos_property::{Definition, Evidence, OVERLOADED, Verdict, is_late};
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "suite",
@@ -13,10 +14,10 @@ pub(super) static PROPERTY: Definition = Definition {
         During the faults it may fail.",
     source: "",
     timed: true,
-    check,
+    check: |run| compat::check(run, check),
 };
 
-fn check(run: &Run<'_>) -> Verdict {
+pub(super) fn check(run: &RecordedRun<'_>) -> Verdict {
     let Some((traced, samples)) = Samples::of(run.execution, Stage::Suite) else {
         return Verdict::Unknown("the suite did not run after the faults".to_owned());
     };

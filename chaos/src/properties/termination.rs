@@ -2,8 +2,9 @@
 //! without candidates (Garcia-Molina 1982, assertion 2).
 
 use super::settled;
+use crate::facts::{RecordedRun, compat};
 use chaos_node::{NodeId, Role};
-use chaos_property::{Definition, Fact, RoleSpan, Run, Verdict};
+use chaos_property::{Definition, Fact, RoleSpan, Verdict};
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "termination",
@@ -11,11 +12,11 @@ pub(super) static PROPERTY: Definition = Definition {
     demands: "Every election must end within the stated time after the last fault, with a leader.",
     source: "Garcia-Molina 1982, assertion 2",
     timed: true,
-    check: |run| check(false, run),
+    check: |run| compat::check(run, |run| check(false, run)),
 };
 
 /// If `winners_are_silent`, only its followers show that a node leads.
-pub(crate) fn check(winners_are_silent: bool, run: &Run<'_>) -> Verdict {
+pub(crate) fn check(winners_are_silent: bool, run: &RecordedRun<'_>) -> Verdict {
     let view = match settled::view(run) {
         Ok(view) => view,
         Err(reason) => return Verdict::Unknown(reason),

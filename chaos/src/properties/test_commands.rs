@@ -1,7 +1,8 @@
 //! The user's test commands pass. The backend notes how each ended.
 
+use crate::facts::{RecordedRun, compat};
 use crate::notes::{CommandEnd, CommandResult, Note, flaw};
-use chaos_property::{Definition, Evidence, Operation, Run, Verdict};
+use chaos_property::{Definition, Evidence, Operation, Verdict};
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "tests",
@@ -9,11 +10,11 @@ pub(super) static PROPERTY: Definition = Definition {
     demands: "The command of `chaos test`, and each command of a test template, must exit with 0 unless chaos kills it.",
     source: "",
     timed: false,
-    check: |run| check(None, run),
+    check: |run| compat::check(run, |run| check(None, run)),
 };
 
 /// Reports the test with the flaw `focus` if it has failed, and otherwise the first.
-pub(crate) fn check(focus: Option<&str>, run: &Run<'_>) -> Verdict {
+pub(crate) fn check(focus: Option<&str>, run: &RecordedRun<'_>) -> Verdict {
     let (mut has_passed, mut inconclusive) = (false, None);
     for (traced, note) in Note::all(run.execution) {
         let Note::Command(CommandEnd { client, is_setup, result, .. }) = note else { continue };

@@ -2,8 +2,9 @@
 //! other (Garcia-Molina 1982; Chang & Roberts 1979).
 
 use super::settled;
+use crate::facts::{RecordedRun, compat};
 use crate::story::words::term;
-use chaos_property::{Definition, Fact, RoleSpan, Run, Verdict};
+use chaos_property::{Definition, Fact, RoleSpan, Verdict};
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "validity",
@@ -12,10 +13,10 @@ pub(super) static PROPERTY: Definition = Definition {
         highest id must lead, and no other.",
     source: "Garcia-Molina 1982; Chang & Roberts 1979",
     timed: true,
-    check,
+    check: |run| compat::check(run, check),
 };
 
-fn check(run: &Run<'_>) -> Verdict {
+pub(super) fn check(run: &RecordedRun<'_>) -> Verdict {
     let view = match settled::view(run) {
         Ok(view) => view,
         Err(reason) => return Verdict::Unknown(reason),

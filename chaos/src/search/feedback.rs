@@ -1,17 +1,17 @@
 //! What a run has reached, for the strategies that build on it.
 
+use crate::facts::Recorded;
 use crate::machine_log::{Feature, MachineLog, Sighting};
 use crate::notes::{AssertionKind, Note};
 use crate::plan::Plan;
 use chaos_node::Rng;
-use chaos_property::Execution;
 use std::collections::BTreeMap;
 
 /// The rarest features of a run that are kept. A campaign stores them, so that it can be resumed.
 const MOST: usize = 200;
 
 /// One sighting of each feature at each node. A child has only those after its new fault.
-pub fn feedback(plan: &Plan, execution: &Execution) -> Vec<Sighting> {
+pub fn feedback(plan: &Plan, execution: &Recorded) -> Vec<Sighting> {
     let ready = execution.phases.ready.unwrap_or_default();
     let from = match plan.lineage.as_ref().and_then(|it| it.parent) {
         None => Some(ready),

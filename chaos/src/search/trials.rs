@@ -1,9 +1,9 @@
 //! Tries a list of plans until one shows something. Shrinking, controls and the search for mutants are built on it.
 
+use crate::facts::Recorded;
 use crate::plan::Plan;
 use crate::targets::Targets;
 use crate::world::{Batch, World};
-use chaos_property::Execution;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
@@ -19,13 +19,13 @@ pub struct Trials<'a> {
 pub struct Found<T> {
     /// The number of its plan.
     pub index: usize,
-    pub execution: Execution,
+    pub execution: Recorded,
     pub what: T,
 }
 
 /// What is looked for in an execution of a plan.
-type Judge<'a, T> = dyn Fn(&Plan, &Execution) -> Option<T> + Sync + 'a;
-type NumberedJudge<'a, T> = dyn Fn(usize, &Plan, &Execution) -> Option<T> + Sync + 'a;
+type Judge<'a, T> = dyn Fn(&Plan, &Recorded) -> Option<T> + Sync + 'a;
+type NumberedJudge<'a, T> = dyn Fn(usize, &Plan, &Recorded) -> Option<T> + Sync + 'a;
 
 impl Trials<'_> {
     /// Executes `count` plans until `judge` finds something. Returns the first finding in the order of
@@ -54,7 +54,7 @@ impl Trials<'_> {
         &self,
         count: usize,
         plan: &(dyn Fn(usize) -> Plan + Sync),
-        ended: &(dyn Fn(usize, &Plan, &Execution) + Sync),
+        ended: &(dyn Fn(usize, &Plan, &Recorded) + Sync),
     ) {
         self.run::<()>(count, &|index| Some(plan(index)), &|index, plan, execution| {
             ended(index, plan, execution);
@@ -105,7 +105,7 @@ impl<T: Send> Batch for FirstOf<'_, T> {
         index >= self.end.load(Ordering::Relaxed) || (self.trials.stop)()
     }
 
-    fn ended(&self, index: usize, plan: Plan, execution: Execution) {
+    fn ended(&self, index: usize, plan: Plan, execution: Recorded) {
         let Some(what) = (self.judge)(index, &plan, &execution) else { return };
         let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
         if self.end.fetch_min(index, Ordering::Relaxed) > index {

@@ -1,4 +1,5 @@
 use super::{Failure, Oracle, Shrinker, Smallest, Trials, search};
+use crate::facts::Recorded;
 use crate::faults::Fault;
 use crate::faults::links::Links;
 use crate::plan::script::Act;
@@ -7,7 +8,6 @@ use crate::targets::Targets;
 use crate::workload::{draw, load};
 use crate::world::{Batch, World, WorldKind};
 use chaos_node::Nanos;
-use chaos_property::Execution;
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -32,7 +32,7 @@ impl<F: Fn(&Plan) -> bool + Sync> Oracle for Parallel<F> {
     fn first(&self, count: usize, plan: &(dyn Fn(usize) -> Plan + Sync)) -> Option<Failure> {
         let (world, targets) = (Threads(self.threads), Targets::own());
         let trials = Trials { world: &world, targets: &targets, stop: &|| false };
-        let fails = |plan: &Plan, _: &Execution| (self.fails)(plan).then_some(());
+        let fails = |plan: &Plan, _: &Recorded| (self.fails)(plan).then_some(());
         trials.first(count, plan, &fails).map(|found| failure(found.index, &plan(found.index)))
     }
 }
@@ -56,13 +56,13 @@ impl World for Threads {
     fn execute(&self, batch: &dyn Batch) {
         let work = || {
             while let Some((number, plan)) = batch.next() {
-                batch.ended(number, plan, Execution::default());
+                batch.ended(number, plan, Recorded::default());
             }
         };
         thread::scope(|scope| (0..self.0).for_each(|_| drop(scope.spawn(work))));
     }
 
-    fn record(&self, _: &Plan, execution: Execution) -> Execution {
+    fn record(&self, _: &Plan, execution: Recorded) -> Recorded {
         execution
     }
 }

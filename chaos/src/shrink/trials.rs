@@ -13,6 +13,7 @@ use super::{
     time, witness,
 };
 use crate::check::{ViolationKind, check, foremost};
+use crate::facts::Recorded;
 use crate::faults::disk::POSIX_ONLY;
 use crate::faults::power_cut::UNSYNCED;
 use crate::finding::Signature;
@@ -59,7 +60,7 @@ pub struct Replays {
 pub struct Shrunk {
     pub plan: Plan,
     /// An execution of the plan that shows the violation. None if the original never failed again.
-    pub execution: Option<Execution>,
+    pub execution: Option<Recorded>,
     /// How often the plan failed when it was repeated. None in the simulator, where it always fails, and
     /// if there was no time.
     pub replays: Option<Replays>,
@@ -119,7 +120,7 @@ pub fn shrink(
 
 /// Shrinks a plan that shows the goal. In a deterministic world, an execution of the plan saves the first trial.
 pub fn shrink_to(
-    (plan, known): (&Plan, Option<Execution>),
+    (plan, known): (&Plan, Option<Recorded>),
     goal: &Goal,
     world: &dyn World,
     targets: &Targets,
@@ -219,7 +220,7 @@ pub fn another_seed(
         let boot = plan.boot.clone().map(|boot| Boot { seed, ..boot });
         Plan { seed: reseeded(plan.seed, 0, index), boot, ..plan.clone() }
     };
-    let fails = |plan: &Plan, execution: &Execution| evidence(plan, execution, goal, &budget);
+    let fails = |plan: &Plan, execution: &Recorded| evidence(plan, execution, goal, &budget);
     let found = Trials { world, targets, stop: &stop }.first(MOST_SEEDS, &reseeded, &fails)?;
     Some(reseeded(found.index))
 }
@@ -244,7 +245,7 @@ fn replays(
     targets: &Targets,
     deadline: &Deadline,
     enough: usize,
-) -> (Replays, Option<Execution>) {
+) -> (Replays, Option<Recorded>) {
     let (failed, of) = (AtomicUsize::new(0), AtomicUsize::new(0));
     let failing = Mutex::new(None);
     let stop = || deadline.is_over();
@@ -277,7 +278,7 @@ fn tries(replays: Replays) -> usize {
 /// What shows the goal in an execution, if anything does. Other properties are not checked.
 fn evidence(
     plan: &Plan,
-    execution: &Execution,
+    execution: &Recorded,
     goal: &Goal,
     budget: &Budget<'_>,
 ) -> Option<Evidence> {
@@ -454,7 +455,7 @@ impl Candidates<'_> {
         };
         let passed =
             || self.passed.as_ref().map(|it| it.lock().unwrap_or_else(PoisonError::into_inner));
-        let fails = |plan: &Plan, execution: &Execution| {
+        let fails = |plan: &Plan, execution: &Recorded| {
             self.executed.fetch_add(1, Ordering::Relaxed);
             let evidence = evidence(plan, execution, self.goal, &budget);
             if let (None, Some(mut passed)) = (&evidence, passed()) {
@@ -476,6 +477,7 @@ mod tests {
     use super::super::{Deadline, Interrupt};
     use super::{MAX_TRIES, REPLAYS, Replays, Trials, shrink, tries};
     use crate::check::{ViolationKind, check, foremost};
+    use crate::facts::Recorded;
     use crate::plan::{Boot, Plan};
     use crate::targets::Targets;
     use crate::workload::{draw, load};
@@ -483,7 +485,6 @@ mod tests {
     use crate::world::{Batch, World, WorldKind};
     use chaos_checker::Budget;
     use chaos_node::{ConfigError, Node, NodeConfig, Target};
-    use chaos_property::Execution;
     use std::sync::atomic::{AtomicU64, Ordering};
     use std::time::Duration;
 
@@ -520,7 +521,7 @@ mod tests {
             self.simulator.execute(&Counted { world: self, batch });
         }
 
-        fn record(&self, _: &Plan, execution: Execution) -> Execution {
+        fn record(&self, _: &Plan, execution: Recorded) -> Recorded {
             execution
         }
     }
@@ -539,7 +540,7 @@ mod tests {
             self.batch.is_cancelled(number)
         }
 
-        fn ended(&self, number: usize, plan: Plan, execution: Execution) {
+        fn ended(&self, number: usize, plan: Plan, execution: Recorded) {
             self.batch.ended(number, plan, execution);
             let left = self.world.left.fetch_sub(1, Ordering::Relaxed);
             assert!(left > 0, "a plan was executed after the interrupt");
@@ -608,7 +609,7 @@ mod tests {
             self.0.execute(batch);
         }
 
-        fn record(&self, _: &Plan, execution: Execution) -> Execution {
+        fn record(&self, _: &Plan, execution: Recorded) -> Recorded {
             execution
         }
     }

@@ -3,6 +3,7 @@
 //! Delta debugging needs many trials to remove hundreds of operations. So the first
 //! candidates keep only the operations of the evidence, each at the time and the node at which it happened.
 
+use crate::facts::Recorded;
 use crate::plan::{ClientPlan, Plan, PlannedOperation};
 use chaos_node::behaviour::Api;
 use chaos_node::{Nanos, NodeId};
@@ -11,7 +12,7 @@ use chaos_property::{Evidence, Execution, Operation, Timeline};
 /// An execution that shows the violation.
 #[derive(Clone)]
 pub(super) struct Failed {
-    pub(super) execution: Execution,
+    pub(super) execution: Recorded,
     pub(super) evidence: Evidence,
 }
 

@@ -7,8 +7,9 @@
 use super::{Operation, Run, words};
 use crate::capture::is_handshake;
 use crate::check::{Fact, Verdict, Violation};
+use crate::facts::LogLine;
 use crate::log_times::{self, OUTPUT};
-use crate::notes::{Note, is_hidden};
+use crate::notes::Note;
 use crate::plan::Names;
 use crate::text::{self, Paint};
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation, Role};
@@ -174,14 +175,6 @@ impl Item {
     }
 }
 
-fn note<'a>(topic: &'a str, text: &str, observation: &Observation) -> (&'a str, Tone, String) {
-    match Note::of(observation) {
-        Some(note) if note.is_failure() => (topic, Tone::Bad, note.to_string()),
-        Some(note) => (topic, Tone::Plain, note.to_string()),
-        None => (topic, Tone::Plain, text.to_owned()),
-    }
-}
-
 /// All items in order of time.
 fn items(run: &Run<'_>) -> Vec<Item> {
     let execution = run.execution;
@@ -200,9 +193,10 @@ fn items(run: &Run<'_>) -> Vec<Item> {
             &line(&observation).text,
         ));
     }
-    let shown = execution.trace.iter().filter(|traced| !is_hidden(&traced.observation));
-    items.extend(shown.map(|traced| {
+    let shown = execution.log().filter(|line| !line.is_hidden());
+    items.extend(shown.map(|LogLine { traced, note }| {
         let Line { topic, text, tone } = named_line(&traced.observation, &names);
+        let tone = if note.is_some_and(Note::is_failure) { Tone::Bad } else { tone };
         let text = match &traced.observation {
             Observation::Note { .. } => format!("{topic}: {text}"),
             _ => text,
@@ -399,7 +393,7 @@ pub fn line(observation: &Observation) -> Line<'_> {
         Observation::Lease(LeaseFact::Mutated { resource, epoch, serial, .. }) => {
             ("apply", Tone::Plain, format!("apply #{serial} to {resource}@{epoch}"))
         }
-        Observation::Note { topic, text } => note(topic, text, observation),
+        Observation::Note { topic, text } => (topic.as_str(), Tone::Plain, text.clone()),
         Observation::Ballot { decree, ballot } => {
             ("ballot", Tone::Doubtful, format!("starts ballot {ballot} for {}", decree.plain()))
         }

@@ -1,6 +1,7 @@
 //! What a failure needs of its machine, in words.
 
 use super::words::span;
+use crate::facts::Recorded;
 use crate::machine_log::{Event, EventKind, FileMoment, Frame, MachineLog};
 use crate::plan::{Date, Dimension, Machine, Moment, Plan, PlannedFault};
 use chaos_node::Nanos;
@@ -15,7 +16,7 @@ const MOST_LINES: usize = 12;
 
 /// The cause of a shrunk failure, faults at I/O points, and the threads of a command that hangs. Lines that belong to the one before are
 /// indented.
-pub fn explanation(plan: &Plan, execution: &Execution) -> Vec<String> {
+pub fn explanation(plan: &Plan, execution: &Recorded) -> Vec<String> {
     let Some(machine) = plan.machine.as_deref() else { return aimed_faults(plan, execution) };
     let log = MachineLog::of(execution);
     let programs: BTreeSet<_> = log.events.iter().map(|event| &event.program).collect();
@@ -229,7 +230,7 @@ mod tests {
             frame("main.go:2", Origin::Project),
         ];
         let kind = EventKind::Switch { length: Nanos(5), to: Some(3) };
-        let mut execution = Execution::default();
+        let mut execution = Recorded::default();
         MachineLog {
             ids: vec![7],
             loops: vec![],

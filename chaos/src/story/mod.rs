@@ -6,6 +6,7 @@ pub mod machine;
 pub mod words;
 
 use crate::check::{Outcome as Judged, Status, Violation, foremost};
+use crate::facts::Recorded;
 use crate::plan::{Names, Plan};
 use crate::text::{self, bare};
 use chaos_checker::transactions::in_words;
@@ -20,7 +21,7 @@ use std::ops::Range;
 #[derive(Clone, Copy, Debug)]
 pub struct Run<'a> {
     pub plan: &'a Plan,
-    pub execution: &'a Execution,
+    pub execution: &'a Recorded,
     pub outcomes: &'a [Judged],
     /// The command that reproduces it.
     pub replay: &'a str,

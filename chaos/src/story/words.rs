@@ -1,10 +1,10 @@
 //! Phrases that reports share.
 
 use crate::check::Status;
-use crate::notes::{Note, is_hidden};
+use crate::facts::LogLine;
 use crate::text;
 use chaos_node::{Nanos, Observation, Role};
-use chaos_property::{FaultRecord, Traced};
+use chaos_property::FaultRecord;
 
 pub fn role(role: Role) -> &'static str {
     match role {
@@ -53,14 +53,11 @@ pub fn fault(fault: &FaultRecord) -> String {
 }
 
 /// A note or a role of a node, as a line of its `notes.log`.
-pub fn note(traced: &Traced) -> Option<String> {
+pub fn note(line: &LogLine<'_>) -> Option<String> {
+    let traced = &line.traced;
     let (topic, said) = match &traced.observation {
-        observation if is_hidden(observation) => return None,
-        Observation::Note { topic, text } => {
-            let typed = Note::of(&traced.observation).map(|note| note.to_string());
-            let said = text::one_line(typed.as_ref().unwrap_or(text)).into_owned();
-            (text::one_line(topic), std::borrow::Cow::<str>::Owned(said))
-        }
+        _ if line.is_hidden() => return None,
+        Observation::Note { topic, text } => (text::one_line(topic), text::one_line(text)),
         Observation::Role { role: now, term } => {
             ("role".into(), format!("{} in term {term}", role(*now)).into())
         }

@@ -6,17 +6,24 @@ mod runs;
 pub use runs::{Sample, hostile, spoil, stale_read, two_leaders};
 
 use crate::check::Property;
+use crate::facts::{Recorded, RecordedRun};
 use crate::network::LinkParams;
 use crate::plan::{ClientPlan, PLAN_VERSION, Plan, TargetPlan, Timeouts};
 use chaos_checker::Budget;
 use chaos_node::{Nanos, NodeId, Options};
 pub use chaos_property::testing::{Clients, Trace, digest, invalid, is_unknown, is_valid};
-use chaos_property::{Definition, Execution, FaultRecord, Run, Timeline, Verdict};
+use chaos_property::{Definition, FaultRecord, Timeline, Verdict};
 
 /// Judges an execution of a plan by one property.
-pub fn judge(property: &Definition, plan: &Plan, execution: &Execution) -> Verdict {
+pub fn judge(
+    property: &Definition,
+    plan: &Plan,
+    execution: &(impl Clone + Into<Recorded>),
+) -> Verdict {
+    let execution = &execution.clone().into();
     let (timeline, budget) = (&Timeline::of(execution), &Budget::default());
-    (property.check)(&Run { execution, timeline, terms: crate::check::terms(plan), budget })
+    let run = RecordedRun::new(execution, timeline, crate::check::terms(plan), budget);
+    crate::properties::check(property, &run)
 }
 
 /// A fault of this kind that struck from one time to another, in milliseconds, and the links that it cut.

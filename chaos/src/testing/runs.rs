@@ -2,6 +2,7 @@
 
 use super::plan;
 use crate::check::{Outcome, Verdict, check};
+use crate::facts::Recorded;
 use crate::plan::Plan;
 use crate::story::Run;
 use chaos_checker::{Budget, Event, EventType, Value};
@@ -13,7 +14,7 @@ use std::collections::BTreeMap;
 
 pub struct Sample {
     pub plan: Plan,
-    pub execution: Execution,
+    pub execution: Recorded,
     pub outcomes: Vec<Outcome>,
 }
 
@@ -27,7 +28,8 @@ impl Sample {
     }
 
     /// Checks this execution.
-    pub fn judged(plan: Plan, execution: Execution) -> Sample {
+    pub fn judged(plan: Plan, execution: impl Into<Recorded>) -> Sample {
+        let execution = execution.into();
         let outcomes = check(&plan, &execution, &Budget::default());
         Sample { plan, execution, outcomes }
     }

@@ -10,15 +10,11 @@ pub mod troubles;
 pub use kind::{Storage, WorldKind};
 
 use crate::driver::Overdue;
+use crate::facts::Recorded;
 use crate::plan::Plan;
-use chaos_property::Execution;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
-
-/// The entry of [`Execution::reached`] which says that an exact run was not executed twice, whatever its `repeat` is.
-/// That type is public, and can get no further variant.
-pub const NOT_REPEATED: &str = "chaos: not repeated";
 
 /// The files of the host that an exact run opened.
 pub type OpenedFiles = BTreeSet<PathBuf>;
@@ -65,20 +61,20 @@ pub trait World: Sync {
     fn execute(&self, batch: &dyn Batch);
 
     /// Returns the execution as it is saved: the simulator adds the messages between nodes.
-    fn record(&self, plan: &Plan, execution: Execution) -> Execution;
+    fn record(&self, plan: &Plan, execution: Recorded) -> Recorded;
 
     /// The same, but gives up what takes long when `stop` says so.
     fn record_unless(
         &self,
         plan: &Plan,
-        execution: Execution,
+        execution: Recorded,
         _stop: &dyn Fn() -> bool,
-    ) -> Execution {
+    ) -> Recorded {
         self.record(plan, execution)
     }
 
     /// The same without a second execution, given the files from [`Batch::ended_with_files`].
-    fn record_once(&self, plan: &Plan, execution: Execution, _opened: OpenedFiles) -> Execution {
+    fn record_once(&self, plan: &Plan, execution: Recorded, _opened: OpenedFiles) -> Recorded {
         self.record(plan, execution)
     }
 }
@@ -103,14 +99,14 @@ pub trait Batch: Sync {
     }
 
     /// Receives an execution, unless it was cancelled. May take long: others go on meanwhile.
-    fn ended(&self, number: usize, plan: Plan, execution: Execution);
+    fn ended(&self, number: usize, plan: Plan, execution: Recorded);
 
     /// Replaces [`Batch::ended`] if the world knows which files the execution opened.
     fn ended_with_files(
         &self,
         number: usize,
         plan: Plan,
-        execution: Execution,
+        execution: Recorded,
         _opened: OpenedFiles,
     ) {
         self.ended(number, plan, execution);

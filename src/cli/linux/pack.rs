@@ -23,7 +23,7 @@ pub(super) fn pack(args: &PackArgs) -> Result<ExitCode, Failure> {
     let saved = read_without_messages(&args.run).usage()?;
     let not_exact =
         || anyhow!("{run} is not an exact run: save one with `chaos replay {run} --exact`");
-    let exact = saved.execution.exact.ok_or_else(not_exact).usage()?;
+    let exact = saved.execution.exact.clone().ok_or_else(not_exact).usage()?;
     let advice = format!("run `chaos replay {run}`, and pack the run that it saves");
     let build =
         Build::of(&exact).map_err(|part| anyhow!("{}: {advice}", missing(part))).unavailable()?;

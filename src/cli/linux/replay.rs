@@ -212,7 +212,7 @@ fn ask(args: &ReplayArgs, at: Nanos, targets: &Targets) -> Result<ExitCode, Fail
     let question = question(node, &args.node_args, plan.target.has_containers())?;
     pin(&mut plan, args)?;
     let world = needs(args, &plan).exact(targets)?;
-    if let Some(exact) = saved_exact_run(args).and_then(|saved| saved.execution.exact) {
+    if let Some(exact) = saved_exact_run(args).and_then(|saved| saved.execution.exact.clone()) {
         name_changes(&exact, args, &plan, &world);
     }
     let mut user = User::new(&question, plan.target.names().of(node), at);

@@ -13,6 +13,7 @@ use crate::why::{Finding, Why};
 use anyhow::anyhow;
 use chaos::check::{Status, foremost};
 use chaos::driver::Keep;
+use chaos::facts::Recorded;
 use chaos::plan::Plan;
 use chaos::shrink::{Deadline, Interrupt, Trials};
 use chaos::story::words;
@@ -20,7 +21,7 @@ use chaos::targets::Targets;
 use chaos::text;
 use chaos::text::listed;
 use chaos::world::WorldKind;
-use chaos_property::{Execution, Repeat};
+use chaos_property::Repeat;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -144,14 +145,14 @@ fn execute(
     world: &Exact,
     targets: &Targets,
     interrupt: &Interrupt,
-) -> Option<Execution> {
+) -> Option<Recorded> {
     let trials = Trials { world, targets, stop: &|| interrupt.is_set() };
     trials.first(1, &|_| plan.clone(), &|_, _| Some(())).map(|found| found.execution)
 }
 
 /// How an execution differs from the saved one, and what may be the reason.
-fn difference(saved: &SavedRun, now: &Execution, world: &Exact, run: &Path) -> Option<String> {
-    let Repeat::Differs { at, .. } = Repeat::of(&saved.execution, now) else { return None };
+fn difference(saved: &SavedRun, now: &Recorded, world: &Exact, run: &Path) -> Option<String> {
+    let Repeat::Differs { at, .. } = saved.execution.compare(now) else { return None };
     let mut reasons = vec![match now.trouble.as_ref().filter(|_| now.phases.ready.is_none()) {
         Some(trouble) => trouble.clone(),
         None => format!("it differs from {} on", words::at(at)),

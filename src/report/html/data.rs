@@ -12,7 +12,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use chaos::check::{self, Violation};
 use chaos::client::Clients;
-use chaos::notes::is_attachment;
+use chaos::facts::LogLine;
 use chaos::story::{
     Operation, Outcome, elections, followed, leases, nodes, outage_name, outages, roles,
 };
@@ -531,9 +531,10 @@ impl Logs {
     fn of(run: &Run<'_>, nodes: u16, focus: Nanos, texts: &mut Texts) -> Logs {
         let (execution, names) = (run.execution, &run.names());
         let (printed, sent) = (log_times::lines(execution), payloads(run));
-        let events = execution.trace.iter().filter(|traced| !is_attachment(&traced.observation));
-        let known = events.filter(|traced| (1..=nodes).contains(&traced.node.0));
-        let (frequent, rare): (Vec<_>, Vec<_>) = known.partition(|traced| is_frequent(traced));
+        let known = execution.log().filter(|line| (1..=nodes).contains(&line.traced.node.0));
+        let (frequent, rare): (Vec<_>, Vec<_>) = known.partition(is_frequent);
+        let [frequent, rare] =
+            [&frequent, &rare].map(|lines| Vec::from_iter(lines.iter().map(|line| &*line.traced)));
         let near = |lines: &[&Traced], room| nearest(lines, |traced| traced.time, focus, room);
         let mut kept = rare[near(&rare, MOST_LOG_LINES)].to_vec();
         for lines in [&printed, &sent] {
@@ -573,10 +574,10 @@ fn payloads(run: &Run<'_>) -> Vec<Traced> {
 }
 
 /// Whether nodes report this for every operation.
-fn is_frequent(traced: &Traced) -> bool {
-    chaos::notes::is_hidden(&traced.observation)
+fn is_frequent(line: &LogLine<'_>) -> bool {
+    line.is_hidden()
         || matches!(
-            traced.observation,
+            line.traced.observation,
             Observation::Appended { .. }
                 | Observation::Applied { .. }
                 | Observation::Committed { .. }

@@ -11,7 +11,6 @@ use chaos::plan::{Names, Property};
 use chaos::story::Run;
 use chaos::story::{self, Operation, nodes, outages, roles};
 use chaos::text;
-use chaos::world::NOT_REPEATED;
 use chaos_node::{Nanos, NodeId, Role};
 use chaos_property::{FaultRecord, NodeRecord, Repeat, Timeline};
 use maud::{Markup, PreEscaped, html};
@@ -103,7 +102,7 @@ fn window(run: &Run<'_>, violation: Option<&Violation>, blamed: &[&Operation]) -
 /// The time of the last event of a run.
 fn end(run: &Run<'_>) -> Nanos {
     let history = run.execution.history.last().map(|event| Nanos(event.time.0));
-    let trace = run.execution.trace.last().map(|traced| traced.time);
+    let trace = run.execution.last_time();
     run.execution.phases.end.max(history.max(trace).unwrap_or(Nanos::ZERO))
 }
 
@@ -148,7 +147,7 @@ fn header(run: &Run<'_>, violation: Option<&Violation>) -> Markup {
                 p { "Properties that are not violated are unknown: " (text::one_line(trouble)) "." }
             }
             pre.command { code { (text::one_line(run.replay)) } }
-            @if run.execution.reached.contains(NOT_REPEATED) {
+            @if run.execution.facts.is_unrepeated {
                 p { "This run was executed once. Only the first run of its kind was executed twice." }
             } @else if let Some(exact) = &run.execution.exact { p { (repeated(&exact.repeat)) } }
             (PreEscaped(LINK))
@@ -433,8 +432,8 @@ fn checks(outcomes: &[Outcome], headline: Option<&Violation>) -> Markup {
 }
 
 fn node(run: &Run<'_>, id: NodeId, record: &NodeRecord) -> Markup {
-    let own = run.execution.trace.iter().filter(|traced| traced.node == id);
-    let notes: Vec<String> = own.filter_map(words::note).collect();
+    let own = run.execution.log().filter(|line| line.traced.node == id);
+    let notes: Vec<String> = own.filter_map(|line| words::note(&line)).collect();
     let (stderr, cut) = text::tail(&record.stderr, MOST_STDERR);
     let earlier = |file: &str| format!("(earlier lines are in nodes/{id}/{file})\n");
     html! {

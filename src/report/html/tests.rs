@@ -2,6 +2,7 @@ use super::{index_page, run_page};
 use crate::record::{RunRecord, Status, WorkloadStart};
 use crate::report::sample;
 use chaos::check::Verdict;
+use chaos::facts::Recorded;
 use chaos::plan::Property;
 use chaos::testing::{self};
 use chaos_checker::{EventType, Value};
@@ -119,7 +120,7 @@ fn empty_runs_have_pages() {
     is_closed(&run_page(&sample.run()));
     sample.outcomes.clear();
     is_closed(&run_page(&sample.run()));
-    sample.execution = chaos_property::Execution::default();
+    sample.execution = Recorded::default();
     sample.plan.clients.clear();
     is_closed(&run_page(&sample.run()));
     let mut end = sample::campaign();

@@ -130,9 +130,9 @@ fn events(run: &Run<'_>, finding: &Finding, jump: Interval) -> Markup {
             op.answered()
         )
     });
-    let notes = run.execution.trace.iter().filter(|traced| (from..=to).contains(&traced.time));
+    let notes = run.execution.log().filter(|line| (from..=to).contains(&line.traced.time));
     let notes =
-        notes.filter_map(|traced| Some(format!("{} {}", traced.node, words::note(traced)?)));
+        notes.filter_map(|line| Some(format!("{} {}", line.traced.node, words::note(&line)?)));
     html! {
         (lines("Faults injected in this interval", &injected(run.execution, jump).map(story::words::fault).collect::<Vec<_>>()))
         (lines("Faults under way", &earlier.map(story::words::fault).collect::<Vec<_>>()))

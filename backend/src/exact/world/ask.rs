@@ -58,7 +58,7 @@ impl Exact {
                     Report::Printed(_) => return Err(out_of_turn()),
                     Report::Executed(execution) => {
                         let over = format!("the run is over after {}", span(execution.phases.end));
-                        return Err(Stop::Failed(execution.trouble.unwrap_or(over)));
+                        return Err(Stop::Failed(execution.execution.trouble.unwrap_or(over)));
                     }
                 };
             }

@@ -10,17 +10,17 @@ use crate::exact::schedule::Schedule;
 use crate::exact::settings::Settings;
 use crate::exact::snapshots::Cpu;
 use crate::process::Recording;
+use chaos::facts::Recorded;
 use chaos::machine_log::MachineLog;
 use chaos::plan::{self, Boot, BusyLoop, ClusterSpec, Plan};
 use chaos::world::OpenedFiles;
 use chaos_node::Nanos;
-use chaos_property::Execution;
 use serde_json::value::to_raw_value;
 use std::io;
 use std::sync::atomic::Ordering;
 
 pub(super) struct First {
-    pub(super) execution: Execution,
+    pub(super) execution: Recorded,
     /// The plan's time of the snapshot from which it resumed, or 0.
     pub(super) resumed: Nanos,
     pub(super) opened: Option<OpenedFiles>,
@@ -28,12 +28,7 @@ pub(super) struct First {
 
 impl Exact {
     /// Executes a plan only up to this time of the plan. None if it was cancelled.
-    pub fn until(
-        &self,
-        plan: &Plan,
-        end: Nanos,
-        cancelled: &dyn Fn() -> bool,
-    ) -> Option<Execution> {
+    pub fn until(&self, plan: &Plan, end: Nanos, cancelled: &dyn Fn() -> bool) -> Option<Recorded> {
         Some(self.first(plan, Some(end), BootUse::Unknown, cancelled)?.execution)
     }
 
@@ -97,7 +92,7 @@ impl Exact {
         &self,
         plan: &Plan,
         cancelled: &dyn Fn() -> bool,
-    ) -> Option<(Execution, (OpenedFiles, Recording))> {
+    ) -> Option<(Recorded, (OpenedFiles, Recording))> {
         let ended = self.with_loops(plan, cancelled, |loops, cpu, watch| {
             let (head, mut schedule) = Schedule::of(plan, None);
             let mut machine = self.cluster(plan, BootUse::Second, cpu, watch)?.machine;
@@ -126,7 +121,7 @@ impl Exact {
         (plan, loops): (&Plan, &[BusyLoop]),
         machine: &mut Machine,
         watch: &Watch<'_>,
-    ) -> Result<Execution, Stop> {
+    ) -> Result<Recorded, Stop> {
         let Report::Executed(mut execution) = report else { return Err(out_of_turn()) };
         let symbols = (!plan.target.has_containers()).then_some(&self.symbols);
         let (log, expired) = events::read(&machine.log(watch)?, symbols);
@@ -172,11 +167,10 @@ impl Exact {
     fn explained<T: Default>(
         &self,
         plan: &Plan,
-        ended: Result<Option<(Execution, T)>, String>,
-    ) -> Option<(Execution, T)> {
-        let (mut execution, more) = ended.unwrap_or_else(|trouble| {
-            Some((Execution { trouble: Some(trouble), ..Execution::default() }, T::default()))
-        })?;
+        ended: Result<Option<(Recorded, T)>, String>,
+    ) -> Option<(Recorded, T)> {
+        let (mut execution, more) = ended
+            .unwrap_or_else(|trouble| Some((Recorded::inconclusive(trouble), T::default())))?;
         self.name_hidden_path(&plan.target, &mut execution);
         Some((execution, more))
     }

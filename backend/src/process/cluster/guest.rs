@@ -9,11 +9,11 @@ use super::state::Cluster;
 use crate::process::addresses::local_ports;
 use crate::process::launcher::Launcher;
 use crate::process::{ArenaError, Arenas, Recording};
+use chaos::facts::Recorded;
 use chaos::network::LinkParams;
 use chaos::plan::{ClusterSpec, Plan};
 use chaos::world::WorldKind;
 use chaos_node::Nanos;
-use chaos_property::Execution;
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ pub struct Guest {
 
 /// How a run has ended.
 pub enum Outcome {
-    Executed(Box<Execution>, Recording),
+    Executed(Box<Recorded>, Recording),
     Paused(Box<Guest>),
 }
 

@@ -36,6 +36,7 @@ pub use phases::checkpoints::Change;
 use crate::process::addresses::local_ports;
 use crate::process::launcher::Launcher;
 use crate::process::{Arenas, Recording};
+use chaos::facts::Recorded;
 use chaos::plan::{ClusterSpec, Plan};
 use chaos::world::WorldKind;
 use chaos_property::{Execution, given_up};
@@ -51,7 +52,7 @@ pub async fn execute(
     arenas: &Arenas,
     launcher: Arc<dyn Launcher>,
     limit: Option<Duration>,
-) -> Execution {
+) -> Recorded {
     execute_with(plan, arenas, launcher, limit, Rc::default()).await.0
 }
 
@@ -62,7 +63,7 @@ pub(super) async fn execute_with(
     launcher: Arc<dyn Launcher>,
     limit: Option<Duration>,
     overtime: Rc<Overtime>,
-) -> (Execution, Recording) {
+) -> (Recorded, Recording) {
     let spec = ClusterSpec::of(plan);
     let arena = match arenas.acquire_with(
         spec.links(),
@@ -72,7 +73,7 @@ pub(super) async fn execute_with(
         Ok(arena) => arena,
         Err(error) => {
             let trouble = Some(error.to_string());
-            return (Execution { trouble, ..Execution::default() }, Recording::default());
+            return (Execution { trouble, ..Execution::default() }.into(), Recording::default());
         }
     };
     // Rust nodes send many packets, and the simulator shows their messages better.

@@ -11,6 +11,7 @@ use super::surroundings::Surroundings;
 use crate::process::launcher::{Launcher, Site};
 use chaos::diagnostic::Diagnostic;
 use chaos::driver::{Deadline, Overdue};
+use chaos::facts::Payload;
 use chaos::faults::Order;
 use chaos::notes::Note;
 use chaos::plan::PlannedFault;
@@ -69,12 +70,16 @@ impl Cluster {
         self.context.note(node, observation);
     }
 
+    pub(super) fn record(&mut self, node: NodeId, payload: impl Into<Payload>) {
+        self.context.record(node, payload);
+    }
+
     pub(super) fn inconclusive(&mut self, reason: String) {
         self.context.inconclusive(reason);
     }
 
     pub(super) fn diagnose(&mut self, diagnostic: Diagnostic) {
-        self.note(NodeId(1), Note::Diagnostic(diagnostic).observation());
+        self.record(NodeId(1), Note::Diagnostic(diagnostic));
     }
 
     /// Records whether the run is in overtime.
@@ -83,7 +88,7 @@ impl Cluster {
         if let Some(Overdue { stage, .. }) = overdue
             && before != Some(stage)
         {
-            self.note(NodeId(1), Note::Overdue(stage).observation());
+            self.record(NodeId(1), Note::Overdue(stage));
             self.lag.freeze();
         }
     }

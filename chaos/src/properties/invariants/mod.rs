@@ -7,7 +7,7 @@ mod rule;
 pub use rule::Invariant;
 
 use crate::client::Completion;
-use crate::notes::{BASELINE, LOGGED, Note, flaw, is_attachment};
+use crate::notes::{BASELINE, LOGGED, flaw};
 use crate::text::shortened;
 use chaos_checker::Event;
 use chaos_node::Observation;
@@ -59,8 +59,7 @@ fn logged(name: &str, pattern: &str, are_notes_logged: bool, run: &Run<'_>) -> V
             || (are_notes_logged && !Completion::TOPICS.contains(&topic) && topic != BASELINE)
     };
     let found = run.execution.trace.iter().find_map(|traced| match &traced.observation {
-        observation if observation.is_bookkeeping() || Note::of(observation).is_some() => None,
-        observation if is_attachment(observation) => None,
+        observation if observation.is_bookkeeping() => None,
         Observation::Note { topic, text } if is_log(topic) && pattern.is_match(text) => {
             Some((traced, text))
         }
@@ -114,7 +113,7 @@ mod tests {
         let trace = [("log", "stock is -1"), ("refusal", "sold out")].map(note).into();
         let execution = Execution { history: clients.done(), trace, ..Execution::default() };
         let plan = Plan { invariants, checks: vec![Property::INVARIANTS], ..plan() };
-        check(&plan, &execution, &Budget::default()).remove(0).verdict
+        check(&plan, &execution.into(), &Budget::default()).remove(0).verdict
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! The simulator executes these plans, because it is quick.
 
 use crate::check::{Reactions, Status, check, foremost};
+use crate::facts::Recorded;
 use crate::plan::script::Act;
 use crate::plan::{Overtime, Plan, Size};
 use crate::search::Slot;
@@ -11,7 +12,7 @@ use crate::world::WorldKind;
 use crate::world::sim::{Simulator, execute};
 use chaos_checker::Budget;
 use chaos_node::{Nanos, Profile};
-use chaos_property::{Execution, ScriptEnd, Timeline};
+use chaos_property::{ScriptEnd, Timeline};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -27,7 +28,7 @@ fn plans(workload: &Workload, count: u64) -> Vec<Plan> {
     slots.map(|slot| patterns.propose(slot).unwrap().0).collect()
 }
 
-fn run(plan: &Plan) -> Execution {
+fn run(plan: &Plan) -> Recorded {
     plan.check(&Targets::own()).unwrap();
     execute(plan, &Targets::own())
 }

@@ -67,7 +67,10 @@ fn torn_log(plan: &Plan, writes: usize) -> Option<Failed> {
         Some(2 * lost as u64)
     })?;
     let (events, time) = (vec![lost, lost + 1], Some(plan.duration));
-    Some(Failed { execution, evidence: Evidence { events, time, ..Evidence::default() } })
+    Some(Failed {
+        execution: execution.into(),
+        evidence: Evidence { events, time, ..Evidence::default() },
+    })
 }
 
 /// Whether a plan is one of about every `n`th, by chance.
@@ -161,7 +164,7 @@ fn a_failure_that_only_its_own_run_shows_is_cut_off_after_the_violation() {
     };
     let fails = |it: &Plan| {
         (start(it) == start(&plan))
-            .then(|| Failed { execution: execute(it).0, evidence: evidence.clone() })
+            .then(|| Failed { execution: execute(it).0.into(), evidence: evidence.clone() })
     };
     let found = shrunk(&plan, &fails(&plan).unwrap(), 0, &fails).plan;
     assert_eq!(Size::of(&found).operations, start(&plan).2.len());
@@ -173,7 +176,7 @@ fn a_fault_that_hit_a_later_leader_hits_the_first_one_when_it_is_alone() {
     let kills = || execute(&plan).0.faults.into_iter().filter(|it| it.kind == "kill");
     let kill = kills().rfind(|it| it.applied.is_some() && it.victims != [NodeId(1)]).unwrap();
     let evidence = Evidence { time: kill.applied, ..Evidence::default() };
-    let mut failed = Failed { execution: execute(&plan).0, evidence };
+    let mut failed = Failed { execution: execute(&plan).0.into(), evidence };
     let elected = |time, node, term| Traced {
         clock: time,
         time,

@@ -47,6 +47,7 @@ impl Run<'_> {
                 }
             }
             Command::Note(node, note) => self.note(node, note),
+            Command::Record(node, payload) => self.record(node, *payload),
             Command::GiveUp(_) => {
                 unreachable!("a simulated run has no baseline")
             }

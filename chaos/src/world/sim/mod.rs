@@ -2,7 +2,7 @@
 //!
 //! A run is a **discrete-event simulation** on one thread. Events happen in the order of their
 //! virtual times, and in the order in which they were scheduled if their times are equal. So the
-//! whole [`Execution`] is a pure function of the program and the plan: the same plan gives the same
+//! whole execution is a pure function of the program and the plan: the same plan gives the same
 //! bytes, and a hash of all events proves it.
 //!
 //! What is simulated:
@@ -31,16 +31,16 @@ mod tests;
 
 pub use simulator::Simulator;
 
+use crate::facts::Recorded;
 use crate::plan::{ClusterSpec, Plan};
 use crate::targets::Targets;
-use chaos_property::Execution;
 use run::Run;
 
 /// Runs the plan's cluster in virtual time.
 ///
 /// # Panics
 /// If the plan does not pass [`Plan::check`].
-pub fn execute(plan: &Plan, targets: &Targets) -> Execution {
+pub fn execute(plan: &Plan, targets: &Targets) -> Recorded {
     execute_unless(plan, targets, &|| false).expect("it is never stopped")
 }
 
@@ -48,7 +48,7 @@ pub fn execute(plan: &Plan, targets: &Targets) -> Execution {
 ///
 /// # Panics
 /// If the plan does not pass [`Plan::check`].
-pub fn execute_recorded(plan: &Plan, targets: &Targets) -> Execution {
+pub fn execute_recorded(plan: &Plan, targets: &Targets) -> Recorded {
     boot_and_run(plan, targets, true, &|| false).expect("it is never stopped")
 }
 
@@ -57,11 +57,7 @@ pub fn execute_recorded(plan: &Plan, targets: &Targets) -> Execution {
 ///
 /// # Panics
 /// If the plan does not pass [`Plan::check`].
-pub fn execute_unless(
-    plan: &Plan,
-    targets: &Targets,
-    stop: &dyn Fn() -> bool,
-) -> Option<Execution> {
+pub fn execute_unless(plan: &Plan, targets: &Targets, stop: &dyn Fn() -> bool) -> Option<Recorded> {
     boot_and_run(plan, targets, false, stop)
 }
 
@@ -70,7 +66,7 @@ fn boot_and_run(
     targets: &Targets,
     records_messages: bool,
     stop: &dyn Fn() -> bool,
-) -> Option<Execution> {
+) -> Option<Recorded> {
     let target = targets.find(&plan.target.name).and_then(|target| target.hosted());
     let target = target.expect("the simulator gets plans of targets that chaos hosts");
     Run::boot(ClusterSpec::of(plan), target, records_messages, stop)?.execute(plan, stop)

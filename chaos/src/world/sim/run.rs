@@ -12,6 +12,7 @@ use super::messages::MessageRecorder;
 use super::queue::{CLIENT_WIRE, Event, Queue};
 use crate::client::{Attempt, Session};
 use crate::driver::{self, Booted, Driver};
+use crate::facts::{Facts, Payload, Recorded};
 
 use crate::network::{Endpoint, Fate, LinkParams, Links, Sent};
 use crate::plan::{ClusterSpec, Plan};
@@ -60,6 +61,7 @@ pub(super) struct Run<'a> {
     traffic: Sent,
     messages: Option<MessageRecorder>,
     trace: Vec<Traced>,
+    facts: Facts,
     pub(super) hash: FxHasher,
     trouble: Option<String>,
     /// Empty, and absent during a step.
@@ -90,6 +92,7 @@ impl<'a> Run<'a> {
             traffic: Sent::default(),
             messages: records_messages.then(MessageRecorder::new),
             trace: Vec::new(),
+            facts: Facts::default(),
             hash: FxHasher::default(),
             trouble: None,
             actions: None,
@@ -103,7 +106,7 @@ impl<'a> Run<'a> {
     }
 
     /// Runs a plan, if the cluster serves. None if it was stopped.
-    pub(super) fn execute(mut self, plan: &'a Plan, stop: &dyn Fn() -> bool) -> Option<Execution> {
+    pub(super) fn execute(mut self, plan: &'a Plan, stop: &dyn Fn() -> bool) -> Option<Recorded> {
         if self.serves {
             let operations: usize = plan.clients.iter().map(|client| client.operations.len()).sum();
             self.trace.reserve((OBSERVATIONS_AN_OPERATION * operations).min(MOST_ROOM));
@@ -165,7 +168,7 @@ impl<'a> Run<'a> {
         Some(())
     }
 
-    fn finish(mut self) -> Execution {
+    fn finish(mut self) -> Recorded {
         self.machines.iter_mut().for_each(|machine| machine.implied.end(&mut self.trace));
         let unserved = Execution {
             phases: Phases { end: self.now, ..Phases::default() },
@@ -173,7 +176,7 @@ impl<'a> Run<'a> {
         };
         let driven = self.driver.map_or(unserved, |driver| driver.finish(self.now));
         let reached = self.machines.iter().flat_map(|machine| &machine.reached);
-        Execution {
+        let execution = Execution {
             trace: self.trace,
             reached: reached.map(|mark| (*mark).to_owned()).collect(),
             messages: self.messages.map(MessageRecorder::into_messages),
@@ -183,7 +186,8 @@ impl<'a> Run<'a> {
             trace_hash: Some(TraceHash(self.hash.finish())),
             trouble: self.trouble,
             ..driven
-        }
+        };
+        Recorded { execution, facts: self.facts }
     }
 
     pub(super) fn machine(&mut self, node: NodeId) -> &mut Machine {
@@ -313,6 +317,11 @@ impl<'a> Run<'a> {
 
     pub(super) fn end_implications(&mut self, node: NodeId) {
         self.machines[usize::from(node.0) - 1].implied.end(&mut self.trace);
+    }
+
+    #[cold]
+    pub(super) fn record(&mut self, node: NodeId, payload: Payload) {
+        self.facts.push(&self.trace, self.now, node, payload);
     }
 
     /// Adds to the trace what has no part in the course of the run.

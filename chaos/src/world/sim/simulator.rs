@@ -1,10 +1,11 @@
 //! The simulator as a [`World`]: each thread executes one plan at a time.
 
 use super::{execute_recorded, execute_unless};
+use crate::facts::Recorded;
 use crate::plan::Plan;
 use crate::targets::Targets;
 use crate::world::{Batch, World, WorldKind};
-use chaos_property::{Execution, given_up};
+use chaos_property::given_up;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -28,13 +29,13 @@ impl Simulator<'_> {
     }
 
     /// Returns nothing if the run is cancelled.
-    fn run(&self, plan: &Plan, cancelled: &dyn Fn() -> bool) -> Option<Execution> {
+    fn run(&self, plan: &Plan, cancelled: &dyn Fn() -> bool) -> Option<Recorded> {
         let began = Instant::now();
         let timeout = || self.run_timeout.filter(|limit| began.elapsed() >= *limit);
         let ended = execute_unless(plan, self.targets, &|| timeout().is_some() || cancelled());
         ended.or_else(|| {
             let trouble = given_up(timeout().filter(|_| !cancelled())?.into());
-            Some(Execution { trouble: Some(trouble), ..Execution::default() })
+            Some(Recorded::inconclusive(trouble))
         })
     }
 }
@@ -65,7 +66,7 @@ impl World for Simulator<'_> {
     /// # Panics
     /// If the second execution differs: either the simulator or the node is not deterministic, and
     /// the run could not be replayed.
-    fn record(&self, plan: &Plan, execution: Execution) -> Execution {
+    fn record(&self, plan: &Plan, execution: Recorded) -> Recorded {
         if execution.trace_hash.is_none() {
             // It did not come to its end.
             return execution;

@@ -1,6 +1,7 @@
 //! What faults inside machines do to a node that ticks.
 
 use super::{execute, execute_recorded, execute_unless};
+use crate::facts::Recorded;
 use crate::faults::clock::{Clock, Skew};
 use crate::faults::disk::{Disk, DiskTrouble};
 use crate::faults::kill::Kill;
@@ -14,7 +15,7 @@ use chaos_node::{
     ConfigError, Context, Mark, Nanos, Node, NodeConfig, NodeId, Observation, Reply, Request,
     Target, Ticket, Timer, Value,
 };
-use chaos_property::{Execution, MessageRecord};
+use chaos_property::MessageRecord;
 use std::collections::BTreeSet;
 
 /// Every 10 ms by its own clock, it writes a byte, syncs it and notes `tick`. At its start it notes
@@ -76,7 +77,7 @@ fn calm(targets: &Targets) -> Plan {
 }
 
 /// A second of one node with these faults: each with its start and its length in milliseconds.
-fn run_with(faults: &[(u64, u64, Fault)]) -> Execution {
+fn run_with(faults: &[(u64, u64, Fault)]) -> Recorded {
     let targets = Targets::own().with(&[&Tickers]);
     let planned = |(draw, (at, lasts, fault)): (usize, &(u64, u64, Fault))| PlannedFault {
         at: Nanos::from_millis(*at),
@@ -92,11 +93,11 @@ fn run_with(faults: &[(u64, u64, Fault)]) -> Execution {
 }
 
 /// With one fault, for half of the time.
-fn run(fault: Fault) -> Execution {
+fn run(fault: Fault) -> Recorded {
     run_with(&[(200, 500, fault)])
 }
 
-fn notes<'a>(execution: &'a Execution, wanted: &str) -> Vec<(Nanos, &'a str)> {
+fn notes<'a>(execution: &'a Recorded, wanted: &str) -> Vec<(Nanos, &'a str)> {
     let note = |one: &'a chaos_property::Traced| match &one.observation {
         Observation::Note { topic, text } if topic == wanted => Some((one.time, text.as_str())),
         _ => None,
@@ -105,14 +106,14 @@ fn notes<'a>(execution: &'a Execution, wanted: &str) -> Vec<(Nanos, &'a str)> {
 }
 
 /// The number of ticks during the fault.
-fn ticks(execution: &Execution) -> usize {
+fn ticks(execution: &Recorded) -> usize {
     let ready = execution.phases.ready.expect("it serves");
     let (from, to) = (ready + Nanos::from_millis(200), ready + Nanos::from_millis(700));
     let within = notes(execution, "tick").into_iter().filter(|(at, _)| (from..to).contains(at));
     within.count()
 }
 
-fn effect(execution: &Execution) -> &str {
+fn effect(execution: &Recorded) -> &str {
     execution.faults[0].effect.as_deref().unwrap_or("nothing")
 }
 
@@ -135,7 +136,7 @@ fn a_node_that_refuses_its_configuration_is_reported() {
     }
     let targets = Targets::own().with(&[&Picky]);
     let execution = execute(&Plan { nodes: 3, ..calm(&targets) }, &targets);
-    let trouble = execution.trouble.expect("the run cannot be judged");
+    let trouble = execution.execution.trouble.expect("the run cannot be judged");
     assert!(trouble.starts_with("n2 cannot start: unknown mutant `n2`"), "{trouble}");
 }
 
@@ -229,7 +230,7 @@ fn messages_have_varying_delays_by_default() {
             "target: ticker\nnodes: 5\nduration: 1s\nrate: 1/s\nchecks: [no-crash]\n{network}\n"
         );
         let plan = draw::plan(&load("w.yaml", &text, &targets).expect("a right workload"), 1);
-        let sent = execute_recorded(&plan, &targets).messages.expect("recorded").sent;
+        let sent = execute_recorded(&plan, &targets).execution.messages.expect("recorded").sent;
         let took = |one: &MessageRecord| one.arrived.first().map(|at| *at - one.time);
         let times: BTreeSet<Nanos> = sent.iter().filter_map(took).collect();
         assert!(sent.len() >= 20 && times.len() > sent.len() / 2, "{network}: {times:?}");
@@ -243,7 +244,7 @@ fn a_storm_of_messages_is_stopped() {
     let mut plan = Plan { nodes: 2, ..calm(&targets) };
     assert_eq!(execute(&plan, &targets).trouble, None);
     plan.target.mutant = Some("loud".to_owned());
-    let trouble = execute(&plan, &targets).trouble.expect("a storm");
+    let trouble = execute(&plan, &targets).execution.trouble.expect("a storm");
     assert!(trouble.starts_with("a storm: "), "{trouble}");
 }
 
@@ -260,7 +261,7 @@ fn a_stopped_run_has_no_result() {
 
 #[test]
 fn marks_of_all_starts_count() {
-    let marks = |faults: &[_]| run_with(faults).reached.into_iter().collect::<Vec<_>>();
+    let marks = |faults: &[_]| run_with(faults).execution.reached.into_iter().collect::<Vec<_>>();
     assert!(marks(&[]).is_empty());
     assert_eq!(marks(&[(200, 50, Fault::Kill(Kill { victims: N1 }))]), ["restarted"]);
 }

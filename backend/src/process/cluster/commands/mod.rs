@@ -164,7 +164,7 @@ impl Commands {
         }
         for result in results {
             nodes.charge(node, size_of::<Traced>() + result.name.len());
-            context.note(node, Note::Test(result).observation());
+            context.record(node, Note::Test(result));
         }
         nodes.within_limits(node)
     }
@@ -195,8 +195,8 @@ impl Commands {
             let is_unreported = finished.is_unreported && !context.assertions.has_sdk();
             let warning = is_unreported.then_some(Note::Diagnostic(Diagnostic::ExitCodeOnly));
             let notes = tests.chain([Note::Command(finished.end.clone())]);
-            for note in notes.chain(warning).map(|it| it.observation()).filter(|_| is_noted) {
-                context.note(node, note);
+            for note in notes.chain(warning).filter(|_| is_noted) {
+                context.record(node, note);
             }
             self.last = Some(finished);
         }

@@ -93,8 +93,8 @@ impl Assertions {
         self.is_set_up
     }
 
-    pub fn declarations(&self) -> impl Iterator<Item = String> {
-        self.declared.values().map(Assertion::declaration)
+    pub fn declared(&self) -> Vec<Assertion> {
+        self.declared.values().cloned().collect()
     }
 
     /// A test command has exited, and its records were read.

@@ -11,6 +11,7 @@ pub(super) use output::{Event, Source};
 
 use crate::process::launcher::{Launcher, Site};
 use assertions::Assertions;
+use chaos::facts::Payload;
 use chaos::notes::Note;
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::Traced;
@@ -55,6 +56,11 @@ impl Context {
         self.recorder.observe(Traced { time, node, clock: time, observation });
     }
 
+    /// Adds to the facts of the run.
+    pub fn record(&mut self, node: NodeId, payload: impl Into<Payload>) {
+        self.recorder.record(self.now(), node, payload.into());
+    }
+
     pub fn inconclusive(&mut self, reason: String) {
         self.recorder.inconclusive(reason);
     }
@@ -67,8 +73,7 @@ impl Context {
     pub fn read_assertions(&mut self) {
         let mut hits = Vec::new();
         self.assertions.read(&mut hits).unwrap_or_else(|reason| self.inconclusive(reason));
-        hits.into_iter()
-            .for_each(|(node, hit)| self.note(node, Note::Assertion(hit).observation()));
+        hits.into_iter().for_each(|(node, hit)| self.record(node, Note::Assertion(hit)));
         for (node, length) in std::mem::take(&mut self.assertions.quiet) {
             let text = format!("asked for {length} without faults");
             self.note(node, Observation::Note { topic: "quiet".to_owned(), text });

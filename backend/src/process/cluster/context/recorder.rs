@@ -1,14 +1,15 @@
 //! What nodes and chaos have observed in a run so far.
 
+use chaos::facts::{Payload, Recorded};
 use chaos::network::Sent;
-use chaos_node::NodeId;
+use chaos_node::{Nanos, NodeId};
 use chaos_property::{Execution, Traced};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 #[derive(Default)]
 pub struct Recorder {
-    trace: Vec<Traced>,
-    reached: BTreeSet<String>,
+    /// Only its trace, marks and facts.
+    recorded: Recorded,
     /// By node and start.
     sent: BTreeMap<(NodeId, u32), Sent>,
     /// The first reason why the run cannot be checked.
@@ -17,15 +18,19 @@ pub struct Recorder {
 
 impl Recorder {
     pub fn observe(&mut self, traced: Traced) {
-        self.trace.push(traced);
+        self.recorded.trace.push(traced);
+    }
+
+    pub fn record(&mut self, time: Nanos, node: NodeId, payload: Payload) {
+        self.recorded.record(time, node, payload);
     }
 
     pub fn trace(&self) -> &[Traced] {
-        &self.trace
+        &self.recorded.trace
     }
 
     pub fn reach(&mut self, mark: String) {
-        self.reached.insert(mark);
+        self.recorded.reached.insert(mark);
     }
 
     pub fn count_sent(&mut self, node: NodeId, start: u32, sent: Sent) {
@@ -42,9 +47,10 @@ impl Recorder {
     }
 
     /// Adds the record to the driver's part of an execution.
-    pub fn complete(mut self, driven: Execution) -> Execution {
+    pub fn complete(mut self, driven: Execution) -> Recorded {
         // The observations of different nodes came through different pipes.
-        self.trace.sort_by_key(|traced| (traced.time, traced.node));
-        Execution { trace: self.trace, reached: self.reached, trouble: self.trouble, ..driven }
+        self.recorded.sort();
+        let Recorded { execution: Execution { trace, reached, .. }, facts } = self.recorded;
+        Recorded { execution: Execution { trace, reached, trouble: self.trouble, ..driven }, facts }
     }
 }

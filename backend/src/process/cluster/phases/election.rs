@@ -69,7 +69,7 @@ pub(super) async fn settle(
     let (settled, before, after) = (since.unwrap_or(cluster.now()), Vec::new(), Vec::new());
     let samples =
         Samples { stage: Stage::Election, began, settled, before, after, unfinished: outsiders };
-    cluster.note(NodeId(1), samples.observation());
+    cluster.record(NodeId(1), samples);
     Ok(())
 }
 

@@ -54,7 +54,7 @@ pub(super) async fn recover(cluster: &mut Cluster, mut deadline: Deadline) -> Re
     }
     record(
         cluster,
-        &Samples {
+        Samples {
             stage: Stage::Services,
             began,
             settled: healthy_since,
@@ -67,7 +67,7 @@ pub(super) async fn recover(cluster: &mut Cluster, mut deadline: Deadline) -> Re
 }
 
 /// Also adds a line to the log of each node.
-fn record(cluster: &mut Cluster, samples: &Samples) {
+fn record(cluster: &mut Cluster, samples: Samples) {
     let lost = samples.lost();
     for id in cluster.context.site.spec.node_ids() {
         let (topic, text) = match lost.iter().find(|sample| sample.node == id) {
@@ -77,7 +77,7 @@ fn record(cluster: &mut Cluster, samples: &Samples) {
         };
         cluster.note(id, Observation::Note { topic: topic.to_owned(), text: text.to_owned() });
     }
-    cluster.note(NodeId(1), samples.observation());
+    cluster.record(NodeId(1), samples);
 }
 
 /// What shows that a service is healthy.

@@ -12,6 +12,7 @@ use crate::process::cluster::state::Cluster;
 use chaos::client::Attempt;
 use chaos::diagnostic::Diagnostic;
 use chaos::driver::{Alarm, Booted, Command, Driver, Event, Task};
+use chaos::facts::Recorded;
 use chaos::notes::{Exchange, Note};
 use chaos::plan::template::{CommandKind, Template};
 use chaos::plan::{Plan, PlannedFault, Property};
@@ -355,6 +356,10 @@ impl Run<'_, '_> {
                     continue;
                 }
                 Command::GiveUp(reason) => return Err(reason),
+                Command::Record(node, payload) => {
+                    self.cluster.record(node, *payload);
+                    continue;
+                }
                 Command::Note(node, note) => {
                     self.cluster.note(node, note);
                     continue;
@@ -375,8 +380,7 @@ impl Run<'_, '_> {
     fn note_exchange(&mut self, client: usize, event: Option<u64>) {
         let transcript = self.transports.get_mut(&client).and_then(|it| it.transcript.take());
         if let Some((event, (node, (request, response)))) = event.zip(transcript) {
-            self.cluster
-                .note(node, Note::Exchange(Exchange { event, request, response }).observation());
+            self.cluster.record(node, Note::Exchange(Exchange { event, request, response }));
         }
     }
 
@@ -392,7 +396,7 @@ pub fn finish(
     mut cluster: Cluster,
     plan: &Plan,
     driver: Option<Driver<'_>>,
-) -> (Execution, Recording) {
+) -> (Recorded, Recording) {
     let end = cluster.now();
     let unserved =
         Execution { phases: Phases { end, ..Phases::default() }, ..Execution::default() };
@@ -403,9 +407,7 @@ pub fn finish(
     let context = &mut cluster.context;
     let faults = cluster.faults.effects(context, &mut cluster.nodes, &planned, driven.faults);
     cluster.nodes.record_forbidden_lines(context);
-    for declaration in context.assertions.declarations() {
-        context.recorder.reach(declaration);
-    }
+    let declared = context.assertions.declared();
     cluster.lag.record(context.events.overdue(end));
     let node_cpu = nodes.iter().map(|end| end.cpu).sum();
     let (nodes, log_times): (_, Vec<_>) =
@@ -420,6 +422,7 @@ pub fn finish(
         lost: cluster.context.site.arena.lost(),
         ..driven
     });
+    execution.facts.declared = declared;
     if execution.trouble.is_none() && !cluster.context.site.spec.has_template {
         execution.trouble = cluster.context.launcher.software().doubt(&execution);
     }

@@ -172,7 +172,7 @@ fn record_baseline(cluster: &mut Cluster, earlier: &[Processes]) -> Result<(), S
         let node = &mut cluster.nodes[id];
         let state = cluster.services.state(node, earlier & &inspect::processes(node));
         node.service.iter_mut().for_each(|service| service.booted(state.clone()));
-        cluster.note(id, Note::Service(state).observation());
+        cluster.record(id, Note::Service(state));
     }
     let allowed = cluster.context.site.spec.logged_crashes.allowed().unwrap_or_default();
     for node in

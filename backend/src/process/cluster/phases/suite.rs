@@ -95,7 +95,7 @@ pub(super) async fn repeat(
             cluster.diagnose(Diagnostic::SuiteUnconnected);
         }
         if has_passed || is_last {
-            note(cluster, node, finished, &samples);
+            note(cluster, node, finished, samples);
             break;
         }
         // One execution begins when the usual time is over.
@@ -116,22 +116,22 @@ fn baseline(cluster: &Cluster) -> &SuiteBaseline {
 }
 
 /// Records the last execution.
-fn note(cluster: &mut Cluster, node: NodeId, finished: Finished, samples: &Samples) {
+fn note(cluster: &mut Cluster, node: NodeId, finished: Finished, samples: Samples) {
     let SuiteBaseline { passed, excluded, .. } = baseline(cluster);
     let (required, excluded) = (passed.len().max(1) as u64, excluded.clone());
     if finished.is_unreported {
         cluster.diagnose(Diagnostic::ExitCodeOnly);
     }
     for test in finished.tests.into_iter().filter(|it| !excluded.contains(&it.name)) {
-        cluster.note(node, Note::Test(test).observation());
+        cluster.record(node, Note::Test(test));
     }
     let failure = samples.lost().first().map(|loss| SuiteFailure {
         test: loss.test().map(str::to_owned),
         message: loss.reason().to_owned(),
         output: finished.output,
     });
-    cluster.note(node, Note::Suite(SuiteResult { required, excluded, failure }).observation());
-    cluster.note(node, samples.observation());
+    cluster.record(node, Note::Suite(SuiteResult { required, excluded, failure }));
+    cluster.record(node, samples);
 }
 
 /// How many connections have led to the nodes. Those of a suite inside a service are not seen.

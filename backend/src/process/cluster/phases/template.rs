@@ -106,7 +106,7 @@ pub(super) async fn run(
     if kind == CommandKind::Finally && cluster.commands.has_unfinished() {
         let (name, result) = (command.name.clone(), CommandResult::Skipped);
         let end = CommandEnd { command: name, client: None, is_setup: false, result };
-        cluster.note(command.node.unwrap_or(NodeId(1)), Note::Command(end).observation());
+        cluster.record(command.node.unwrap_or(NodeId(1)), Note::Command(end));
         return Ok(());
     }
 
