@@ -1,5 +1,6 @@
 //! What a runner has reported, whatever its format. [`Results`](super::results::Results) folds these events.
 
+use super::scope::Scope;
 use chaos::notes::TestOutcome;
 use chaos_node::Nanos;
 
@@ -9,6 +10,22 @@ pub(super) enum TestEvent {
     Identified,
     /// All output up to the next summary is this runner's.
     Banner,
+    /// A test program has begun that always says when it is [done](TestEvent::Concluded).
+    Launched,
+    /// The test program is over, and its results explain its exit.
+    Concluded,
+    /// The test program is over, and no result explains that.
+    Died,
+    /// A reporter has begun. Several may write at once.
+    Attached,
+    /// A reporter has seen the end of its runner.
+    Detached,
+    /// What the test program printed last, in case it dies.
+    LastWords(String),
+    /// The runner leaves out the remaining tests.
+    StoppedEarly,
+    /// The following results and messages are of tests in this scope.
+    Entered(Scope),
     Started(String),
     /// A test no longer runs, and has no result.
     Paused(String),

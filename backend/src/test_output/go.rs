@@ -40,6 +40,14 @@ pub(super) struct Go {
     blamed: BTreeMap<String, String>,
     /// After a panic, the number of goroutines whose stacks have begun.
     stacks: Option<usize>,
+    /// Whether the stacks are those of a timeout, in which the test that hangs is yet to be found.
+    seeks_hang: bool,
+    /// Whether the present stack is that of a test that waits for its turn.
+    is_waiting: bool,
+    /// Whether a test has failed since the last conclusion.
+    has_failure: bool,
+    /// The programs whose failure a test explains, and whose package has no summary yet.
+    explained: usize,
 }
 
 #[derive(Deserialize)]
@@ -82,7 +90,13 @@ impl Reader for Go {
 impl Go {
     fn json(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
         let Event { action, test, output, elapsed } = serde_json::from_str(line).ok()?;
-        let Some(test) = test else { return package(output.trim_end(), false, events) };
+        let Some(test) = test else {
+            self.exit(output.trim_end(), events);
+            return package(output.trim_end(), false, events);
+        };
+        if action == "run" {
+            self.launch(known, events);
+        }
         events.push(TestEvent::Identified);
         self.is_verbose = true;
         self.current.clone_from(&test);
@@ -97,10 +111,12 @@ impl Go {
         if let Some(rest) = line.strip_prefix("=== ") {
             let (word, name) = rest.split_once(' ').filter(|it| is_test(it.1.trim()))?;
             self.switch(word, name.trim(), events)?;
+            self.launch(known, events);
             events.push(TestEvent::Banner);
         } else if matches!(line, "PASS" | "FAIL") && known.is_open() {
             // Without framing, a child process of a test may have printed it.
             if self.is_framed || known.running().is_empty() {
+                self.conclude(events);
                 events.push(TestEvent::END);
                 self.is_framed = false;
             }
@@ -112,11 +128,44 @@ impl Go {
             let is_first = !known.is_open() && line.starts_with("--- ");
             (is_test(name) && (self.is_framed || has_begun || is_first)).then_some(())?;
             if is_first {
+                self.launch(known, events);
                 events.push(TestEvent::Identified);
             }
             self.result(word, name, time, events)?;
         }
         Some(())
+    }
+
+    fn launch(&mut self, known: &Results, events: &mut Vec<TestEvent>) {
+        if !known.is_in_program() {
+            // Another package may use the same names.
+            if known.running().is_empty() {
+                self.blamed.clear();
+                self.logged.clear();
+            }
+            self.stacks = None;
+            events.push(TestEvent::Launched);
+        }
+    }
+
+    fn conclude(&mut self, events: &mut Vec<TestEvent>) {
+        self.explained += usize::from(std::mem::take(&mut self.has_failure));
+        events.push(TestEvent::Concluded);
+    }
+
+    /// A program that reaches its end prints `PASS` or `FAIL`, before `go test` sums up its package.
+    fn exit(&mut self, line: &str, events: &mut Vec<TestEvent>) {
+        if matches!(line, "PASS" | "FAIL") || line.starts_with("ok  \t") {
+            self.conclude(events);
+        } else if line.starts_with("FAIL\t") && !line.ends_with(" failed]") {
+            match self.explained.checked_sub(1) {
+                Some(rest) => self.explained = rest,
+                None => {
+                    self.has_failure = false;
+                    events.push(TestEvent::Died);
+                }
+            }
+        }
     }
 
     fn switch(&mut self, word: &str, name: &str, events: &mut Vec<TestEvent>) -> Option<()> {
@@ -145,6 +194,7 @@ impl Go {
         if name == top(name) || outcome == Skipped {
             events.push(TestEvent::finished(name, outcome, time.parse().ok()));
         }
+        self.has_failure |= outcome == Failed;
         name.clone_into(&mut self.current);
         if outcome != Failed || self.blamed.len() == MOST_RUNNING {
             self.logged.remove(name);
@@ -166,6 +216,9 @@ impl Go {
     }
 
     fn output(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
+        if !self.is_framed {
+            self.exit(line, events);
+        }
         if line == "testing: warning: no tests to run" && known.running().is_empty() {
             // A test passes although none of its subtests was selected.
             events.extend([TestEvent::Retracted, TestEvent::END]);
@@ -199,7 +252,15 @@ impl Go {
 
     /// Of several tests that ran, the one in the first stack has crashed.
     fn crash(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
+        let is_panic = line.starts_with("panic: ") || line.starts_with("fatal error: ");
+        let is_own =
+            !line.is_empty() && !line.starts_with("exit status ") && !line.starts_with("=== ");
+        if is_panic || (is_own && self.stacks.is_none()) {
+            events.push(TestEvent::LastWords(brief(line)));
+        }
         if line.starts_with("panic: test timed out") {
+            // The first stack is that of the timer, so it counts as read.
+            (self.stacks, self.seeks_hang) = (Some(2), !self.is_verbose && self.has_failure);
             events.push(TestEvent::TimedOut);
         } else if line.starts_with("panic: ") && line.contains(" [recovered") {
             self.logged.insert(
@@ -207,10 +268,32 @@ impl Go {
                 brief(line),
             );
             self.explain(events);
-        } else if line.starts_with("panic: ") || line.starts_with("fatal error: ") {
+            // The test has just failed. `-json` may hold its result back.
+            let test = top(&self.current);
+            if known.running().iter().any(|name| name == test) {
+                events.push(TestEvent::Crashed(test.to_owned()));
+            } else {
+                events.push(TestEvent::Idle);
+            }
+            self.has_failure = true;
+            self.conclude(events);
+            events.push(TestEvent::StoppedEarly);
+        } else if is_panic {
+            // The next program has died before its first test.
+            if !known.is_in_program() {
+                events.push(TestEvent::Died);
+            }
             self.stacks = Some(0);
         } else if line.starts_with("goroutine ") {
+            self.is_waiting = false;
             *self.stacks.as_mut()? += 1;
+        } else if self.seeks_hang && self.stacks > Some(1) {
+            self.is_waiting |= line.starts_with("testing.(*T).Parallel(");
+            let function = line.split_once('(')?.0.rsplit('/').next()?.split('.').nth(1)?;
+            if is_test(function) && function != "TestMain" && !self.is_waiting {
+                self.seeks_hang = false;
+                events.push(TestEvent::Crashed(function.to_owned()));
+            }
         } else if self.stacks == Some(1) {
             let mut words = line.split(['.', '(', ' ']);
             let test = words.find(|word| known.running().iter().any(|it| it == word))?;
@@ -226,6 +309,7 @@ fn package(line: &str, is_quiet: bool, events: &mut Vec<TestEvent>) -> Option<()
     if let ("FAIL", Some((name, why @ ("[build failed]" | "[setup failed]")))) =
         (word, rest.split_once(' '))
     {
+        events.push(TestEvent::StoppedEarly);
         events.push(TestEvent::failed(name));
         events.push(TestEvent::message(name, why.trim_matches(['[', ']'])));
         events.push(TestEvent::END);

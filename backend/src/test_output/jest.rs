@@ -20,6 +20,11 @@ impl Reader for Jest {
                 skipped: count(totals, &["skipped", "todo"]),
             });
             *self = Jest::default();
+        } else if let Some(files) = line.strip_prefix("Test Suites: ") {
+            // `1 failed, 1 of 3 total`
+            if count(files, &["passed", "failed", "skipped"]) < count(files, &["total"]) {
+                events.push(TestEvent::StoppedEarly);
+            }
         } else if line.starts_with("No tests found, exiting with code ") {
             let is_error = !line.ends_with("code 0");
             events.push(if is_error { TestEvent::FoundNothing } else { TestEvent::END });

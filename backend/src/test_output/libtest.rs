@@ -14,6 +14,10 @@ pub(super) struct Libtest {
     /// The failed test whose output is being repeated.
     section: Option<String>,
     panics: Panics,
+    /// The number of tests that the program has announced.
+    announced: usize,
+    /// Whether a summary has shown that the output is libtest's.
+    has_program: bool,
 }
 
 /// The last panic of each thread. A test's thread has its name.
@@ -62,13 +66,27 @@ impl Reader for Libtest {
                 events.push(TestEvent::Implied(Evidence::NoneRan));
             }
             events.push(TestEvent::Identified);
-            *self = Libtest::default();
+            // A test may start its own program again, and a failure repeats that output.
+            if self.section.is_none() && (self.has_program || known.is_open()) {
+                events.push(TestEvent::Launched);
+            }
+            *self = Libtest {
+                announced: number(tests)?,
+                has_program: self.has_program,
+                ..Libtest::default()
+            };
         } else if let Some(summary) = line.strip_prefix("test result: ") {
             events.push(TestEvent::Summary {
                 executed: count(summary, &["passed", "failed", "measured"]),
                 skipped: count(summary, &["ignored"]),
             });
-            events.push(TestEvent::Paused(std::mem::take(self).pending?));
+            if count(summary, &["passed", "failed", "measured", "ignored"]) < self.announced {
+                events.push(TestEvent::StoppedEarly);
+            }
+            events.push(TestEvent::Concluded);
+            let ended =
+                std::mem::replace(self, Libtest { has_program: true, ..Libtest::default() });
+            events.push(TestEvent::Paused(ended.pending?));
         }
         known.is_identified().then_some(())?;
         if let Some((thread, message)) = self.panics.line(line) {
@@ -86,14 +104,14 @@ impl Reader for Libtest {
             let is_reason = line.starts_with("Error: ") || line.starts_with("note: test did not");
             is_reason.then(|| events.push(TestEvent::message(test, line)))?;
         } else {
-            self.progress(line, events)?;
+            self.progress(line, known, events)?;
         }
         Some(())
     }
 }
 
 impl Libtest {
-    fn progress(&mut self, line: &str, events: &mut Vec<TestEvent>) -> Option<()> {
+    fn progress(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
         let test = line.strip_prefix("test ");
         if let Some((name, _)) = test.and_then(|it| it.split_once(" has been running for over ")) {
             events.push(TestEvent::Started(name.to_owned()));
@@ -104,6 +122,9 @@ impl Libtest {
                 let name = name.trim_end_matches(" - should panic");
                 // Its result was lost in its output.
                 events.extend(self.pending.replace(name.to_owned()).map(TestEvent::Paused));
+                if !known.is_in_program() {
+                    events.push(TestEvent::Launched);
+                }
                 events.push(TestEvent::Banner);
                 events.push(TestEvent::Started(name.to_owned()));
                 word.trim().split(',').next()?
@@ -120,8 +141,8 @@ impl Libtest {
 
 fn json(event: &Value, events: &mut Vec<TestEvent>) -> Option<()> {
     match (event["type"].as_str()?, event["event"].as_str()?, event["name"].as_str()) {
-        ("suite", "started", _) => events.push(TestEvent::Banner),
-        ("suite", ..) => events.push(TestEvent::END),
+        ("suite", "started", _) => events.extend([TestEvent::Launched, TestEvent::Banner]),
+        ("suite", ..) => events.extend([TestEvent::Concluded, TestEvent::END]),
         ("test", "started", Some(name)) => events.push(TestEvent::Started(name.to_owned())),
         ("test", word, Some(name)) => {
             events.push(TestEvent::finished(

@@ -39,6 +39,13 @@ impl Reader for Mocha {
         }
         let title = self.title.take_if(|it| it.ends_with(':'))?;
         let name = title.strip_suffix(':')?;
+        // A failed hook cancels the rest of its suite.
+        if ["before all", "before each", "after each"]
+            .iter()
+            .any(|hook| name.contains(&format!("\"{hook}\" hook")))
+        {
+            events.push(TestEvent::StoppedEarly);
+        }
         events.push(TestEvent::failed(name));
         self.failed = Some(name.to_owned());
         Some(())

@@ -10,6 +10,7 @@
 //!   reader sees the output, because tests may print anything.
 
 mod events;
+mod fail_fast;
 mod go;
 mod jest;
 mod junit;
@@ -23,6 +24,7 @@ mod notices;
 mod pytest;
 mod reporter;
 mod results;
+mod scope;
 mod tap;
 #[cfg(test)]
 mod tests;
@@ -31,6 +33,7 @@ mod vitest;
 mod words;
 
 pub use go::without_framing;
+pub use results::Unfinished;
 
 use chaos::crash_reports::{CrashScanner, Report, without_colours};
 use chaos::notes::TestResult;
@@ -48,6 +51,9 @@ pub const REPORTERS: &str = "CHAOS_TEST_REPORTERS";
 
 /// If a test command has this variable, its runner is known to name each test. So silence means that it ran none.
 pub const IS_VERBOSE: &str = "CHAOS_TEST_IS_VERBOSE";
+
+/// The bytes of a report that are read.
+pub const LARGEST_REPORT: usize = 64 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -99,6 +105,9 @@ pub struct TestScanner {
     /// If the user has named the reports, what to say while they have no test.
     missing_reports: Option<String>,
     crashes: CrashScanner,
+    fail_fast: fail_fast::FailFast,
+    /// Whether a timeout or a signal ended the command.
+    is_killed: bool,
 }
 
 /// Why a command failed, as far as its output says.
@@ -108,6 +117,12 @@ pub struct Diagnosis {
     /// Whether that test never printed a result.
     pub is_unfinished: bool,
     pub message: Option<String>,
+    /// The further tests that hung or ended their process.
+    pub also_unfinished: Vec<Unfinished>,
+    /// Whether a test program died or timed out after that test had its result, and no test is known to have caused that.
+    pub has_unexplained_exit: bool,
+    /// Whether some tests may not have run, as far as the output or the command line shows.
+    pub stopped_early: bool,
 }
 
 impl Default for TestScanner {
@@ -135,6 +150,8 @@ impl Default for TestScanner {
             ctest: notices::Ctest::Absent,
             missing_reports: None,
             crashes,
+            fail_fast: fail_fast::FailFast::default(),
+            is_killed: false,
         }
     }
 }
@@ -157,6 +174,7 @@ impl TestScanner {
         let owner = self.texts.iter().position(|it| it.results.is_open());
         if owner.is_none() {
             self.notices.fold(notices::read(line));
+            self.fail_fast.line(line);
         }
         self.ctest = self.ctest.after(line);
         if !line.trim().is_empty() {
@@ -175,6 +193,11 @@ impl TestScanner {
         None
     }
 
+    /// Reads the command line, or flags from the environment.
+    pub fn command(&mut self, line: &str) {
+        self.fail_fast.command(line);
+    }
+
     /// Reads a line that one of chaos's reporters wrote.
     pub fn event(&mut self, line: &str) {
         if let Some((runner, events)) = reporter::read(line) {
@@ -189,16 +212,30 @@ impl TestScanner {
 
     /// Reads a report that the command wrote.
     pub fn junit_xml(&mut self, xml: &str) {
-        self.junit_xml_within(xml, &(i64::MIN..=i64::MAX));
+        self.junit_file("report.xml", xml.as_bytes(), &(i64::MIN..=i64::MAX));
     }
 
     /// The same for a command that ran in this period, in seconds since 1970. A report with another date was cached.
-    pub fn junit_xml_within(&mut self, xml: &str, period: &RangeInclusive<i64>) {
-        self.structured.entry(Runner::Junit).or_default().fold(junit_xml::read(xml, period));
+    pub fn junit_file(&mut self, name: &str, bytes: &[u8], period: &RangeInclusive<i64>) {
+        let subject = format!("the JUnit XML report `{name}`");
+        let results = self.structured.entry(Runner::Junit).or_default();
+        results.fold(junit_xml::read(&subject, &junit_xml::decode(bytes), period));
+        if bytes.len() > LARGEST_REPORT {
+            results.fold([TestEvent::Omitted(format!(
+"{subject} is larger than the {} MiB that chaos reads: split it, or leave the output of tests out of it",
+LARGEST_REPORT >> 20
+))]);
+        }
+    }
+
+    /// Says that the command died of a signal.
+    pub fn killed(&mut self) {
+        self.is_killed = true;
     }
 
     /// Says that the command took too long. Unlike a crash, that is the fault of each test that still ran.
     pub fn timed_out(&mut self) {
+        self.killed();
         let texts = self.texts.iter_mut().map(|it| &mut it.results);
         texts.chain(self.structured.values_mut()).for_each(|it| it.fold([TestEvent::TimedOut]));
     }
@@ -229,6 +266,32 @@ impl TestScanner {
         runners.chain([&self.notices]).filter(|it| it.is_identified())
     }
 
+    /// Also the reports in which no test could be read.
+    fn with_unreadable(&self) -> impl Iterator<Item = &Results> {
+        self.recognized().chain(self.structured.get(&Runner::Junit))
+    }
+
+    fn stopped_early(&self) -> bool {
+        // A reporter knows whether any test was left.
+        let is_counted = |text: &Text| {
+            text.runner != Runner::Junit && self.structured.contains_key(&text.runner)
+        };
+        let mut uncounted =
+            self.texts.iter().filter(|text| text.results.is_identified() && !is_counted(text));
+        let are_all_counted =
+            self.texts.iter().any(is_counted) && uncounted.clone().next().is_none();
+        // `pytest -qq` lists its failures at the end, and prints no summary.
+        let lacks_summary = |text: &Text| {
+            text.results.is_open()
+                && (text.runner != Runner::Pytest || text.results.failures().next().is_none())
+        };
+        self.is_killed
+            || self.fail_fast.has_stopped_build
+            || (self.fail_fast.has_flag && !are_all_counted)
+            || uncounted.any(lacks_summary)
+            || self.with_unreadable().any(Results::stopped_early)
+    }
+
     /// The results that [`TestScanner::line`] has not returned.
     pub fn remaining(&self) -> Vec<TestResult> {
         self.sources().flat_map(Results::remaining).collect()
@@ -241,7 +304,7 @@ impl TestScanner {
     /// The message of each test that failed with one, by name.
     pub fn messages(&self) -> BTreeMap<String, String> {
         let mut all = BTreeMap::new();
-        for Case { result, message } in self.sources().flat_map(Results::failures) {
+        for Case { result, message, .. } in self.sources().flat_map(Results::failures) {
             if let Some(message) = message {
                 all.entry(result.name.clone()).or_insert_with(|| message.clone());
             }
@@ -252,7 +315,7 @@ impl TestScanner {
     /// A sentence for each of the next tests that failed after the first, by name.
     pub fn other_failures(&self) -> BTreeMap<String, String> {
         const MOST: usize = 50;
-        let summary = |Case { result: TestResult { name, .. }, message }: &Case| {
+        let summary = |Case { result: TestResult { name, .. }, message, .. }: &Case| {
             let message = message.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
             (name.clone(), format!("{name} failed{message}"))
         };
@@ -281,7 +344,7 @@ impl TestScanner {
 
     /// Why some tests have not run, although no runner has skipped them or failed.
     pub fn omission(&self) -> Option<&str> {
-        let reported = self.recognized().find_map(Results::omission);
+        let reported = self.with_unreadable().find_map(Results::omission);
         let missing =
             if self.named_reports().is_none() { self.missing_reports.as_deref() } else { None };
         let listed = if self.has_begun() { None } else { self.ctest.omission() };
@@ -297,12 +360,23 @@ impl TestScanner {
         let crash = self.crashes.take();
         let crash =
             crash.and_then(|it| Some(brief(&Report::all(&it.last_words).next()?.headline())));
-        if let Some(Case { result, message }) = self.failure() {
-            let (test, message) = (Some(result.name.clone()), message.clone().or(crash));
-            return Diagnosis { test, is_unfinished: false, message };
+        let mut unfinished: Vec<_> = self.sources().flat_map(Results::unfinished).collect();
+        let mut diagnosis = Diagnosis {
+            message: crash,
+            stopped_early: self.stopped_early(),
+            ..Diagnosis::default()
+        };
+        if let Some(Case { result, message, .. }) = self.failure() {
+            diagnosis.test = Some(result.name.clone());
+            diagnosis.message = message.clone().or(diagnosis.message);
+            // The earlier failure of a repeated test does not explain the exit.
+            let failures = || self.sources().flat_map(Results::failures);
+            unfinished.retain(|test| failures().all(|case| case.result.name != test.name));
+            diagnosis.has_unexplained_exit =
+                unfinished.is_empty() && (self.is_killed || self.sources().any(Results::has_died));
+        } else if !unfinished.is_empty() {
+            (diagnosis.test, diagnosis.is_unfinished) = (Some(unfinished.remove(0).name), true);
         }
-        let test =
-            self.sources().find(|it| it.running().len() == 1).map(|it| it.running()[0].clone());
-        Diagnosis { is_unfinished: test.is_some(), test, message: crash }
+        Diagnosis { also_unfinished: unfinished, ..diagnosis }
     }
 }

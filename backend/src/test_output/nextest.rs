@@ -44,6 +44,11 @@ impl Nextest {
             rest.strip_prefix('(').and_then(|it| it.split_once(") ")).map_or(rest, |it| it.1);
         let outcome = match status.rsplit(' ').next()? {
             "Summary" => {
+                // `1/4 tests run`
+                if rest.split(' ').next()?.contains('/') {
+                    events.push(TestEvent::StoppedEarly);
+                }
+                events.push(TestEvent::Idle);
                 events.push(TestEvent::Summary {
                     executed: count(rest, &["passed", "failed"]),
                     skipped: count(rest, &["skipped"]),

@@ -17,6 +17,10 @@ impl Reader for Pytest {
         if matches!(title, "test session starts" | "short test summary info") {
             self.is_listing = title.starts_with("short");
             events.push(TestEvent::Banner);
+        } else if line.starts_with("!!!")
+            && ["stopping after ", "Interrupt", "Exit: "].iter().any(|sign| line.contains(sign))
+        {
+            events.push(TestEvent::StoppedEarly);
         } else if let Some((totals, time)) = title.rsplit_once(" in ")
             && number(time).is_some()
             && (number(totals).is_some() || totals.starts_with("no tests "))

@@ -1,6 +1,7 @@
 //! Folds the events of one runner into the results of its tests.
 
 use super::events::{Evidence, TestEvent};
+use super::scope::Scope;
 use super::words::brief;
 use chaos::notes::TestOutcome::{self, Failed, Skipped};
 use chaos::notes::TestResult;
@@ -13,11 +14,35 @@ const LONGEST_NAME: usize = 200;
 /// Beyond so many tests only failures are kept, and as many of those.
 const MOST: usize = 100_000;
 pub(super) const MOST_RUNNING: usize = 1000;
+const MOST_NAMESAKES: usize = 50;
 const MOST_UNNAMED: usize = 10_000;
 
 pub(super) struct Case {
     pub(super) result: TestResult,
     pub(super) message: Option<String>,
+    /// The number of the test program.
+    program: usize,
+    /// The source lines at which tests of this name failed in earlier programs. Those of Go and Rust do not print their
+    /// package, so only the line distinguishes another test from a repetition.
+    earlier_places: Vec<String>,
+}
+
+impl Case {
+    fn place(&self) -> &str {
+        self.message.as_deref().and_then(|message| message.split(' ').next()).unwrap_or_default()
+    }
+
+    fn is_repetition(&self) -> bool {
+        self.earlier_places.iter().any(|place| place == self.place())
+    }
+}
+
+/// A test in which its program died or timed out.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unfinished {
+    pub name: String,
+    pub message: Option<String>,
+    pub is_timeout: bool,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,8 +69,18 @@ pub(super) struct Results {
     /// The tests that have begun and have no result, oldest first.
     running: Vec<String>,
     cases: Vec<Case>,
-    /// The worst case of each name.
-    worst: BTreeMap<String, usize>,
+    /// Those of the running tests that a crash or a timeout was attributed to.
+    culprits: Vec<Unfinished>,
+    last_words: Option<String>,
+    programs: usize,
+    is_in_program: bool,
+    /// Those whose runner has not reached its end.
+    reporters: usize,
+    has_died: bool,
+    stopped_early: bool,
+    scope: Scope,
+    /// The cases of each unqualified name. The last of a scope is its worst.
+    by_name: BTreeMap<String, BTreeMap<Scope, Vec<usize>>>,
     taken: usize,
     /// According to summaries.
     skipped: usize,
@@ -63,9 +98,17 @@ impl Results {
         match event {
             TestEvent::Identified => self.stage = self.stage.max(Stage::Identified),
             TestEvent::Banner => self.stage = Stage::Open,
+            TestEvent::Launched => self.launch(),
+            TestEvent::Concluded => self.is_in_program = false,
+            TestEvent::Attached => self.reporters += 1,
+            TestEvent::Detached => self.reporters = self.reporters.saturating_sub(1),
+            TestEvent::Died => self.die(),
+            TestEvent::LastWords(text) => self.last_words = Some(text),
+            TestEvent::StoppedEarly => self.stopped_early = true,
+            TestEvent::Entered(scope) => self.scope = scope,
             TestEvent::Started(name) => self.begin(&name),
             TestEvent::Paused(name) => self.pause(&name),
-            TestEvent::Idle => self.running.clear(),
+            TestEvent::Idle => self.forget_bystanders(),
             TestEvent::Finished { name, outcome, time } => self.end(&name, outcome, time),
             TestEvent::Retried { name, outcome } => {
                 if let Some(case) = self.case(&name) {
@@ -84,8 +127,13 @@ impl Results {
                     case.message = Some(brief(&text));
                 }
             }
-            TestEvent::Crashed(name) => self.running = vec![name],
-            TestEvent::TimedOut => self.running.truncate(1),
+            TestEvent::Crashed(name) => self.blame(&key(&name), false),
+            TestEvent::TimedOut => {
+                let oldest = self.suspects().next().cloned();
+                if let Some(name) = oldest {
+                    self.blame(&name, true);
+                }
+            }
             TestEvent::Implied(evidence) => self.evidence = self.evidence.max(evidence),
             TestEvent::Retracted => self.evidence = self.confirmed,
             TestEvent::Summary { executed, skipped } => self.close(executed, skipped),
@@ -101,6 +149,38 @@ impl Results {
             TestEvent::Omitted(why) => self.omission = Some(why),
             TestEvent::WritesReports => self.writes_reports = true,
         }
+    }
+
+    fn launch(&mut self) {
+        if self.is_in_program {
+            self.die();
+        }
+        (self.programs, self.is_in_program) = (self.programs + 1, true);
+    }
+
+    fn die(&mut self) {
+        self.culprits = self.unfinished();
+        (self.has_died, self.is_in_program) = (true, false);
+    }
+
+    fn blame(&mut self, name: &str, is_timeout: bool) {
+        if !self.is_culprit(name) && self.culprits.len() < MOST_RUNNING {
+            let (name, message) = (name.to_owned(), self.last_words.take());
+            self.culprits.push(Unfinished { name, message, is_timeout });
+        }
+        self.forget_bystanders();
+    }
+
+    fn forget_bystanders(&mut self) {
+        self.running = self.culprits.iter().map(|test| test.name.clone()).collect();
+    }
+
+    fn is_culprit(&self, name: &str) -> bool {
+        self.culprits.iter().any(|test| test.name == name)
+    }
+
+    fn suspects(&self) -> impl Iterator<Item = &String> {
+        self.running.iter().filter(|name| !self.is_culprit(name))
     }
 
     fn close(&mut self, executed: usize, skipped: usize) {
@@ -120,6 +200,8 @@ impl Results {
     fn pause(&mut self, name: &str) {
         let name = key(name);
         self.running.retain(|it| *it != name);
+        self.culprits.retain(|test| test.name != name);
+        self.last_words = None;
     }
 
     fn end(&mut self, name: &str, outcome: TestOutcome, time: Option<Nanos>) {
@@ -129,19 +211,76 @@ impl Results {
         }
         self.named_skips += usize::from(outcome == Skipped);
         let has_room = self.cases.len() < if outcome == Failed { 2 * MOST } else { MOST };
-        if has_room && self.case(name).is_none_or(|known| known.result.outcome < outcome) {
-            let name = key(name).into_owned();
-            self.worst.insert(name.clone(), self.cases.len());
-            self.cases.push(Case { result: TestResult { name, outcome, time }, message: None });
+        if !has_room {
+            return;
         }
+        let (program, mut earlier_places) = (self.programs, Vec::new());
+        if let Some(known) = self.case(name)
+            && known.result.outcome >= outcome
+        {
+            if outcome != Failed
+                || known.program == program
+                || known.earlier_places.len() == MOST_NAMESAKES
+            {
+                return;
+            }
+            earlier_places.clone_from(&known.earlier_places);
+            if !known.is_repetition() {
+                earlier_places.push(known.place().to_owned());
+            }
+        }
+        let name = self.register(&key(name), earlier_places.len());
+        let result = TestResult { name, outcome, time };
+        self.cases.push(Case { result, message: None, program, earlier_places });
+    }
+
+    /// Indexes the next case, and returns its unambiguous name.
+    fn register(&mut self, name: &str, namesakes: usize) -> String {
+        let scopes = self.by_name.entry(name.to_owned()).or_default();
+        if scopes.len() == 1
+            && let Some((first, cases)) = scopes.first_key_value()
+            && *first != self.scope
+        {
+            for at in cases {
+                self.cases[*at].result.name = first.qualify(name);
+            }
+        }
+        scopes.entry(self.scope.clone()).or_default().push(self.cases.len());
+        let mut scope = if scopes.len() > 1 { self.scope.clone() } else { Scope::default() };
+        scope.namesakes += namesakes;
+        scope.qualify(name)
     }
 
     fn case(&mut self, name: &str) -> Option<&mut Case> {
-        self.worst.get(&*key(name)).map(|at| &mut self.cases[*at])
+        let at = self.by_name.get(&*key(name))?.get(&self.scope)?.last()?;
+        Some(&mut self.cases[*at])
+    }
+
+    /// At the end of the output. Of several tests that ran at once, none is blamed without evidence.
+    pub(super) fn unfinished(&self) -> Vec<Unfinished> {
+        let mut all = self.culprits.clone();
+        if let [name] = self.suspects().collect::<Vec<_>>()[..] {
+            let (name, message) = (name.clone(), self.last_words.clone());
+            all.push(Unfinished { name, message, is_timeout: false });
+        }
+        all
+    }
+
+    /// At the end of the output, whether a test program has exited in a way that no result explains.
+    pub(super) fn has_died(&self) -> bool {
+        self.has_died || self.reporters > 0 || self.is_in_program || !self.running.is_empty()
+    }
+
+    pub(super) fn stopped_early(&self) -> bool {
+        self.stopped_early || self.has_died() || self.omission().is_some()
     }
 
     pub(super) fn is_identified(&self) -> bool {
         self.stage != Stage::Unidentified
+    }
+
+    pub(super) fn is_in_program(&self) -> bool {
+        self.is_in_program
     }
 
     pub(super) fn is_open(&self) -> bool {
@@ -172,13 +311,14 @@ impl Results {
     }
 
     pub(super) fn failures(&self) -> impl Iterator<Item = &Case> {
-        self.cases.iter().filter(|it| it.result.outcome == Failed)
+        self.cases.iter().filter(|case| case.result.outcome == Failed && !case.is_repetition())
     }
 
     pub(super) fn take(&mut self) -> Option<TestResult> {
-        let result = self.cases.get(self.taken)?.result.clone();
+        let case = self.cases.get(self.taken)?;
         self.taken += 1;
-        Some(result)
+        // Its message, which may come later, decides whether it is a repetition.
+        case.earlier_places.is_empty().then(|| case.result.clone())
     }
 
     /// Those that were not taken. Skipped tests that the runner only counted get numbers for names.
@@ -189,7 +329,10 @@ impl Results {
             outcome: Skipped,
             time: None,
         });
-        self.cases[self.taken..].iter().map(|it| it.result.clone()).chain(unnamed)
+        let (seen, unseen) = self.cases.split_at(self.taken);
+        let withheld = seen.iter().filter(|case| !case.earlier_places.is_empty());
+        let cases = withheld.chain(unseen).filter(|case| !case.is_repetition());
+        cases.map(|case| case.result.clone()).chain(unnamed)
     }
 }
 

@@ -4,6 +4,7 @@ use super::Reader;
 use super::events::{Evidence, TestEvent};
 use super::node::is_file;
 use super::results::Results;
+use super::scope::{Namesakes, Outline};
 use super::words::number;
 use chaos::notes::TestOutcome::{Failed, Passed, Skipped};
 
@@ -25,12 +26,15 @@ pub(super) struct Tap {
     is_after_empty_plan: bool,
     /// Such files since the last total.
     empty_files: usize,
+    outline: Outline,
+    namesakes: Namesakes,
 }
 
 impl Reader for Tap {
     fn line(&mut self, line: &str, known: &Results, events: &mut Vec<TestEvent>) -> Option<()> {
         let text = line.trim_start();
         if line.starts_with("TAP version ") {
+            self.namesakes = Namesakes::default();
             self.expect(None, events);
             events.push(TestEvent::Banner);
         } else if let Some(plan) = line.strip_prefix("1..") {
@@ -40,8 +44,10 @@ impl Reader for Tap {
                 self.expect(Some(planned.saturating_sub(self.seen)), events);
             }
             events.push(TestEvent::END);
+        } else if let Some(name) = text.strip_prefix("# Subtest: ") {
+            self.outline.heading(line.len() - text.len(), name);
         } else if let Some(reason) = text.strip_prefix("Bail out!") {
-            events.push(TestEvent::failed("Bail out!"));
+            events.extend([TestEvent::StoppedEarly, TestEvent::failed("Bail out!")]);
             events.push(TestEvent::message("Bail out!", reason));
         } else if let Some(rest) = text.strip_prefix("not ").unwrap_or(text).strip_prefix("ok")
             && (rest.is_empty() || rest.starts_with(' '))
@@ -68,6 +74,7 @@ impl Reader for Tap {
                 _ => Passed,
             };
             let is_suite = std::mem::replace(&mut self.depth, line.len() - text.len()) > self.depth;
+            self.enter(name, events);
             if std::mem::take(&mut self.is_after_empty_plan) && outcome == Passed && is_file(name) {
                 self.empty_files += 1;
             } else if !is_suite || outcome == Failed {
@@ -95,6 +102,16 @@ impl Reader for Tap {
 }
 
 impl Tap {
+    /// Test points without a heading are often assertions, which share names and vary in number.
+    fn enter(&mut self, name: &str, events: &mut Vec<TestEvent>) {
+        let is_subtest = self.outline.has_heading(self.depth);
+        let mut scope = self.outline.result(self.depth);
+        if is_subtest {
+            scope = self.namesakes.number(scope, name);
+        }
+        events.push(TestEvent::Entered(scope));
+    }
+
     /// Begins a stream, or reads its plan.
     fn expect(&mut self, due: Option<u64>, events: &mut Vec<TestEvent>) {
         self.lost = self.lost.saturating_add(self.due.unwrap_or(0));

@@ -178,7 +178,16 @@ fn an_unfinished_test_is_blamed_only_if_it_is_known() {
     assert_eq!(scan(two).1.diagnosis().test, None);
     let (_, scanner) = scan(&format!("{two}\ngoroutine 7 [running]:\nex.TestB.func1()"));
     let (test, message) = (Some("TestB".to_owned()), Some("panic: nil map".to_owned()));
-    assert_eq!(scanner.diagnosis(), Diagnosis { test, is_unfinished: true, message });
+    assert_eq!(
+        scanner.diagnosis(),
+        Diagnosis {
+            test,
+            is_unfinished: true,
+            message,
+            stopped_early: true,
+            ..Diagnosis::default()
+        }
+    );
 
     let (_, mut scanner) =
         scan("=== RUN   TestA\n=== PAUSE TestA\n=== RUN   TestB\n=== RUN   TestC");
@@ -276,7 +285,7 @@ const REPORT: &str = r#"<testsuite timestamp="1970-01-01T01:00:50+01:00"><testca
 fn with_report(output: &str, xml: &str) -> TestScanner {
     let mut scanner = TestScanner::with_reports("out.xml");
     assert!(output.lines().all(|line| scanner.line(line).is_none()));
-    scanner.junit_xml_within(xml, &(50..=60));
+    scanner.junit_file("out.xml", xml.as_bytes(), &(50..=60));
     scanner
 }
 
@@ -296,6 +305,177 @@ fn a_report_with_another_date_was_cached() {
     for (time, is_cached) in [("00:49+01:00", true), ("01:01+01:00", true), ("00:49", false)] {
         let scanner = with_report("", &REPORT.replace("00:50+01:00", time));
         assert_eq!(scanner.omission().is_some(), is_cached, "{time}");
+    }
+}
+
+const GO_FAILURE: &str = "=== RUN   TestA\n    a_test.go:13: known\n--- FAIL: TestA (0.00s)\n";
+const QUIET_GO_FAILURE: &str = "--- FAIL: TestA (0.00s)\n    a_test.go:13: known\n";
+const RUST_FAILURE: &str = "running 2 tests\ntest a ... FAILED\n";
+
+/// The further failures, with `?` for one without a name, and whether tests were left.
+fn aftermath(scanner: TestScanner) -> (String, bool) {
+    let diagnosis = scanner.diagnosis();
+    let mut names: Vec<_> = diagnosis.also_unfinished.iter().map(|test| &*test.name).collect();
+    names.extend(diagnosis.has_unexplained_exit.then_some("?"));
+    (names.join(" "), diagnosis.stopped_early)
+}
+
+#[test]
+fn a_failed_test_does_not_explain_a_later_hang_or_exit() {
+    let hang = "panic: test timed out after 1s\n\ngoroutine 5 [chan receive]:\ntesting.(*T).Parallel(0x1)\n\
+                ex.TestP(0x1)\n\ngoroutine 19 [select]:\nex.com/shop.TestB(0xc0?)";
+    let parallel = "=== RUN   TestB\n=== PAUSE TestB\n=== RUN   TestA\n=== CONT  TestB\n";
+    for (first, rest, further) in [
+        (GO_FAILURE, "=== RUN   TestB\n04:56:24 new", "TestB"),
+        (GO_FAILURE, "=== RUN   TestB\npanic: test timed out after 1s", "TestB"),
+        (GO_FAILURE, "=== RUN   TestB\nFAIL\tex/a\t0.1s\n=== RUN   TestC", "TestB TestC"),
+        (GO_FAILURE, "=== RUN   TestA", "?"),
+        (GO_FAILURE, "FAIL\npanic: init", "?"),
+        (GO_FAILURE, "FAIL\nFAIL\tex/a\t0.1s\npanic: init\nFAIL\tex/b\t0.1s", "?"),
+        (GO_FAILURE, "panic: known [recovered]\nFAIL\tex\t0.1s", ""),
+        (parallel, "--- FAIL: TestA (0.00s)\npanic: known [recovered]", ""),
+        (QUIET_GO_FAILURE, hang, "TestB"),
+        (QUIET_GO_FAILURE, "new\nexit status 1\nFAIL\tex\t0.1s\nFAIL", "?"),
+        (RUST_FAILURE, "test b ... ", "b"),
+        (RUST_FAILURE, "running 0 tests\ntest result: ok. 0 passed", "?"),
+        (RUST_FAILURE, "test result: FAILED. 1 passed; 1 failed\nrunning 3 tests", "?"),
+    ] {
+        let (_, scanner) = scan(&format!("{first}{rest}"));
+        assert_eq!(aftermath(scanner), (further.to_owned(), true), "{rest}");
+    }
+    for end in [TestScanner::killed, TestScanner::timed_out] {
+        let (_, mut scanner) = scan(&format!("{GO_FAILURE}FAIL"));
+        end(&mut scanner);
+        assert_eq!(aftermath(scanner), ("?".to_owned(), true));
+    }
+}
+
+#[test]
+fn a_runner_that_reaches_its_summary_has_run_all_tests() {
+    // The samples of JSON have no summary.
+    for (output, _) in RUNS.iter().filter(|(output, _)| !output.starts_with('{')) {
+        assert_eq!(aftermath(scan(output).1), (String::new(), false), "{output}");
+    }
+}
+
+#[test]
+fn the_output_shows_that_tests_were_left() {
+    let cargo = "error: test failed, to rerun pass `--lib`";
+    for output in [
+        cargo,
+        "    Starting 4 tests across 2 binaries\n     Summary [   0.034s] 1/4 tests run: 1 failed",
+        "!!!! stopping after 1 failures !!!!\n1 failed in 0.02s",
+        "Test Suites: 1 failed, 1 of 2 total\nTests:       1 failed, 1 total",
+        " RUN  v3.2.4 /x\n      Tests  1 failed (2)",
+        "> mocha --bail\n  0 passing (1ms)",
+        "1..1\nok 1\nBail out!",
+        "1..2\nnot ok 1",
+        "TAP version 13\nnot ok 1",
+        "[INFO] web ........ SKIPPED",
+    ] {
+        assert_eq!(aftermath(scan(output).1), (String::new(), true), "{output}");
+    }
+    assert!(!scan(&format!("{cargo}\nerror: 1 target failed:")).1.diagnosis().stopped_early);
+}
+
+#[test]
+fn the_command_line_shows_that_tests_were_left() {
+    for (command, stops) in [
+        ("exec ./a.test '-test.failfast=true'", true),
+        ("GOFLAGS=-failfast make test", true),
+        ("python3 -m unittest -vf", true),
+        ("node_modules/.bin/mocha -b", true),
+        ("go test -failfast=false", false),
+        ("vitest --bail 0", false),
+        ("cargo test --no-fail-fast", false),
+        ("sh -x -c 'pytest -rx'", false),
+        ("python3 -m unittest -b; rm -f log", false),
+    ] {
+        let mut scanner = TestScanner::default();
+        scanner.command(command);
+        assert_eq!(scanner.diagnosis().stopped_early, stops, "{command}");
+    }
+}
+
+#[test]
+fn a_reporter_knows_whether_tests_were_left() {
+    for (rest, further, stops) in [
+        (&[r#""stopped_early":false"#][..], "", false),
+        (&[r#""name":"b""#, r#""stopped_early":true"#], "", true),
+        (&[r#""name":"b""#], "b", true),
+        (&[], "?", true),
+    ] {
+        let mut scanner = TestScanner::default();
+        scanner.command("mocha --bail");
+        for fields in [r#""name":null"#, r#""name":"a","outcome":"failed""#].iter().chain(rest) {
+            scanner.event(&format!(r#"{{"runner":"mocha",{fields}}}"#));
+        }
+        assert_eq!(aftermath(scanner), (further.to_owned(), stops), "{rest:?}");
+    }
+}
+
+#[test]
+fn tests_with_one_name_are_distinguished_in_text() {
+    let go = format!("{GO_FAILURE}FAIL\n");
+    for (output, results) in [
+        (
+            "# Subtest: s\n    not ok 1 - a\nnot ok 1 - s\n# Subtest: t\n    ok 1 - a\n    ok 2 - b\nok 2 - t\n1..2",
+            "s > a=Failed s=Failed t > a=Passed b=Passed",
+        ),
+        ("# Subtest: a\nok 1 - a\n# Subtest: a\nnot ok 2 - a\n1..2", "a=Passed a #2=Failed"),
+        (
+            "▶ s\n  ✖ a (1ms)\n▶ t\n  ✖ a (1ms)\nℹ fail 2\n✖ failing tests:\n✖ a (1ms)\n✖ a (1ms)",
+            "s > a=Failed t > a=Failed",
+        ),
+        (&go.repeat(3), "TestA=Failed"),
+        (&(go.repeat(2) + &go.replace("a_test", "b_test")), "TestA=Failed TestA #2=Failed"),
+    ] {
+        assert_eq!(scan(output).0, results);
+    }
+}
+
+#[test]
+fn the_suites_of_a_report_qualify_names_and_can_fail() {
+    let suite = |attributes, body| format!("<testsuite {attributes}>{body}</testsuite>");
+    let failed = "<testcase name='a'><failure/></testcase>";
+    let todo = "<testcase name='a'><skipped type='todo'/><failure/></testcase>";
+    for (xml, expected) in [
+        (suite("name='s'", failed) + &suite("name='t'", failed), "s > a=Failed t > a=Failed"),
+        (suite("name='s'", failed).repeat(2), "a=Failed"),
+        (suite("name='s'", "<error message='setup'/>"), "s=Failed"),
+        (suite("name='s' errors='1'", "<testcase name='a'/>"), "a=Passed s=Failed"),
+        (suite("name='s' failures='2'", failed), "a=Failed s=Failed"),
+        (suite("failures='1'", "<testcase name='a'><flakyFailure/></testcase>"), "a=Passed"),
+        (suite("failures='1'", todo), "a=Skipped"),
+    ] {
+        let scanner = with_report("", &format!("<testsuites failures='1'>{xml}</testsuites>"));
+        let results: Vec<_> = scanner
+            .remaining()
+            .iter()
+            .map(|test| format!("{}={:?}", test.name, test.outcome))
+            .collect();
+        assert_eq!(results.join(" "), expected);
+    }
+}
+
+#[test]
+fn a_report_is_decoded_or_its_defect_is_named() {
+    let marked = format!("\u{feff}<?xml version='1.0' encoding='UTF-16'?>{REPORT}");
+    let oversize = [b"</a>".to_vec(), vec![b' '; super::LARGEST_REPORT]].concat();
+    for (bytes, words) in [
+        (marked.clone().into_bytes(), None),
+        (marked.encode_utf16().flat_map(u16::to_le_bytes).collect(), None),
+        (marked.encode_utf16().flat_map(u16::to_be_bytes).collect(), None),
+        (REPORT.encode_utf16().flat_map(u16::to_le_bytes).collect(), None),
+        (b"<testsuite></a>".to_vec(), Some("`r.xml` is cut off or malformed")),
+        (b"{}".to_vec(), Some("malformed")),
+        (b"<testsuite tests='2'/>".to_vec(), Some("lists none")),
+        (oversize, Some("64 MiB")),
+    ] {
+        let mut scanner = TestScanner::with_reports("*.xml");
+        scanner.junit_file("r.xml", &bytes, &(50..=60));
+        assert_eq!(scanner.omission().is_some(), words.is_some(), "{words:?}");
+        assert!(scanner.omission().unwrap_or("").contains(words.unwrap_or("")), "{words:?}");
     }
 }
 

@@ -36,6 +36,10 @@ impl Reader for Unittest {
             let (word, rest) = line.split_once(": ")?;
             ["FAIL", "ERROR", "UNEXPECTED SUCCESS"].contains(&word).then_some(())?;
             let (name, _) = named(rest)?;
+            // `setUpClass` or `setUpModule`, without which their tests do not run.
+            if name.starts_with("setUp") {
+                events.push(TestEvent::StoppedEarly);
+            }
             events.push(TestEvent::failed(name));
             (self.failed, self.is_in_stack) = (Some(name.to_owned()), false);
         } else if let Some(rest) = line.strip_prefix("Ran ")

@@ -20,6 +20,14 @@ impl Reader for Vitest {
         }
         known.is_open().then_some(())?;
         self.is_listing |= line.contains("⎯ Failed ");
+        // `1 failed | 1 passed (3)`
+        if (line.starts_with(" Test Files  ") || line.starts_with("      Tests  "))
+            && let Some((counts, total)) = line.rsplit_once('(')
+            && Some(count(counts, &["passed", "failed", "expected", "skipped", "todo"]))
+                < number(total)
+        {
+            events.push(TestEvent::StoppedEarly);
+        }
         if line.starts_with("No test files found") {
             let is_error = !line.ends_with("code 0");
             events.push(if is_error { TestEvent::FoundNothing } else { TestEvent::END });

@@ -4,7 +4,7 @@ use super::reporters::{NamedReports, Reporters};
 use super::time_limit::TimeLimit;
 use crate::container::runtime::NOT_STARTED;
 use crate::process::NodeProcess;
-use crate::test_output::{Diagnosis, TestScanner, without_framing};
+use crate::test_output::{Diagnosis, TestScanner, Unfinished, without_framing};
 use chaos::crash_reports::Report;
 use chaos::notes::{CommandEnd, CommandFailure, CommandResult, TestOutcome, TestResult};
 use chaos::plan::template::{CommandKind, TestCommand};
@@ -163,7 +163,10 @@ impl Running {
             }
             if self.stop == Some(Stop::Timeout) {
                 scanner.timed_out();
+            } else if is_signal(status) {
+                scanner.killed();
             }
+            scanner.command(&self.command.argv.join(" "));
             tests.extend(scanner.remaining());
         }
         let mut reasons = self.scanner.as_ref().map(TestScanner::messages).unwrap_or_default();
@@ -174,12 +177,18 @@ impl Running {
             None if status.success() => CommandResult::Passed,
             None | Some(Stop::Timeout) => {
                 let is_test = self.scanner.is_some();
-                let others =
+                let mut others =
                     self.scanner.as_ref().map(TestScanner::other_failures).unwrap_or_default();
                 let diagnosis = self.scanner.take().map(TestScanner::diagnosis).unwrap_or_default();
                 reasons.extend(diagnosis.test.clone().zip(self.reason(&diagnosis, status)));
                 let test = diagnosis.test.clone().filter(|_| diagnosis.is_unfinished);
-                tests.extend(test.map(|name| TestResult {
+                let timeout = (self.stop == Some(Stop::Timeout)).then_some(self.limit.length);
+                others.extend(further_failures(&diagnosis, status, timeout));
+                let further = diagnosis.also_unfinished.iter();
+                reasons
+                    .extend(further.clone().map(|test| (test.name.clone(), ending(test, timeout))));
+                let unfinished = test.into_iter().chain(further.map(|test| test.name.clone()));
+                tests.extend(unfinished.map(|name| TestResult {
                     name,
                     outcome: TestOutcome::Failed,
                     time: None,
@@ -246,7 +255,7 @@ impl Running {
     }
 
     fn failure(&self, diagnosis: Diagnosis, status: ExitStatus, is_test: bool) -> CommandFailure {
-        let Diagnosis { test, is_unfinished, message } = diagnosis;
+        let Diagnosis { test, is_unfinished, message, .. } = diagnosis;
         let has_result = test.is_some() && !is_unfinished;
         let name = test.or_else(|| (!is_test).then(|| self.command.name.clone()));
         let subject = name.as_deref().unwrap_or("the command");
@@ -286,6 +295,47 @@ impl Running {
     }
 }
 
+/// A shell reports the signal of its child as an exit code above 128.
+fn is_signal(status: ExitStatus) -> bool {
+    status.code().is_none_or(|code| (129..160).contains(&code))
+}
+
+/// The summaries of the hangs and exits after the first failure. Each has the kind that it would have alone.
+fn further_failures(
+    diagnosis: &Diagnosis,
+    status: ExitStatus,
+    timeout: Option<Nanos>,
+) -> BTreeMap<String, String> {
+    let mut all = BTreeMap::new();
+    for test @ Unfinished { name, is_timeout, .. } in &diagnosis.also_unfinished {
+        let kind = if *is_timeout && timeout.is_some() {
+            format!("timeout in {name}")
+        } else {
+            name.clone()
+        };
+        all.insert(kind, format!("{name} {}", ending(test, timeout)));
+    }
+    if let Some(limit) = timeout {
+        let has_result = diagnosis.test.is_some() && !diagnosis.is_unfinished;
+        if has_result && !diagnosis.also_unfinished.iter().any(|test| test.is_timeout) {
+            all.insert("timeout".to_owned(), format!("the command did not finish within {limit}"));
+        }
+    } else if diagnosis.has_unexplained_exit {
+        let summary =
+            format!("a test program exited abnormally ({status}), which no failed test explains");
+        all.insert(status.to_string().replace(':', ""), summary);
+    }
+    all
+}
+
+fn ending(test: &Unfinished, timeout: Option<Nanos>) -> String {
+    match (timeout, &test.message) {
+        (Some(limit), _) if test.is_timeout => format!("did not finish within {limit}"),
+        (_, Some(message)) => format!("did not finish: {message}"),
+        (_, None) => "did not finish: its process exited".to_owned(),
+    }
+}
+
 /// The filter that a shell command ends with, and whose exit code is thus the command's.
 fn last_filter(script: &str) -> Option<&str> {
     let (before, last) = script.trim_end().trim_end_matches(['\'', '"', ';']).rsplit_once('|')?;
@@ -299,7 +349,32 @@ fn last_filter(script: &str) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use super::last_filter;
+    use super::*;
+
+    #[test]
+    fn a_further_failure_has_the_kind_that_it_would_have_alone() {
+        let limit = Some(Nanos::from_secs(1));
+        for (last, status, timeout, kind) in [
+            ("FAIL", 1 << 8, None, ""),
+            ("FAIL", 11, None, "signal 11 (SIGSEGV)"),
+            ("FAIL", 139 << 8, None, "exit status 139"),
+            ("FAIL", 9, limit, "timeout"),
+            ("=== RUN   TestB", 9, limit, "timeout in TestB"),
+            ("=== RUN   TestB", 1 << 8, None, "TestB"),
+        ] {
+            let (mut scanner, status) = (TestScanner::default(), ExitStatus::from_raw(status));
+            for line in ["=== RUN   TestA", "--- FAIL: TestA (0.00s)", last] {
+                scanner.line(line);
+            }
+            if timeout.is_some() {
+                scanner.timed_out();
+            } else if is_signal(status) {
+                scanner.killed();
+            }
+            let further = further_failures(&scanner.diagnosis(), status, timeout);
+            assert_eq!(further.into_keys().collect::<String>(), kind);
+        }
+    }
 
     #[test]
     fn only_a_filter_at_the_end_hides_the_exit_code() {

@@ -22,6 +22,7 @@ def pytest_configure(config: Any) -> None:
 class Reporter:
     def __init__(self, file: BinaryIO) -> None:
         self.file = file
+        self.started: "set[str]" = set()
 
     def emit(self, **event: object) -> None:
         self.file.write(dumps(dict(event, runner="pytest")).encode() + b"\n")
@@ -40,11 +41,17 @@ class Reporter:
     def pytest_sessionstart(self) -> None:
         self.emit()
 
+    def pytest_sessionfinish(self, session: Any, exitstatus: int) -> None:
+        # 2 is an interruption, also by an error in the collection, and 3 an internal error.
+        is_cut_short = len(self.started) < session.testscollected or (session.testsfailed > 0 and not self.started)
+        self.emit(stopped_early=is_cut_short or exitstatus in (2, 3))
+
     def pytest_collectreport(self, report: Any) -> None:
         if not report.passed:
             self.result(report)
 
     def pytest_runtest_logstart(self, nodeid: str) -> None:
+        self.started.add(nodeid)
         self.emit(name=nodeid)
 
     def pytest_runtest_logreport(self, report: Any) -> None:

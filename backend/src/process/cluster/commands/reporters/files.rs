@@ -1,6 +1,6 @@
 //! Finds the JUnit XML that one execution of a command has written.
 
-use super::{modified, text};
+use super::{bytes, modified};
 use crate::process::NodeCommand;
 use crate::test_output::TestScanner;
 use glob::Pattern;
@@ -68,9 +68,10 @@ fn read_if_new(file: &Path, began: SystemTime, scanner: &mut TestScanner) {
     let second =
         |time: SystemTime| time.duration_since(UNIX_EPOCH).map_or(0, |it| it.as_secs() as i64);
     // The date of an exact run may lie before that of the user's old reports.
-    if modified(file).is_some_and(|it| (began..=now).contains(&it)) {
+    if file.is_file() && modified(file).is_some_and(|it| (began..=now).contains(&it)) {
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
         // Runners round their dates.
-        scanner.junit_xml_within(&text(file), &(second(began) - 1..=second(now) + 1));
+        scanner.junit_file(&name, &bytes(file), &(second(began) - 1..=second(now) + 1));
     }
 }
 

@@ -9,7 +9,7 @@ mod files;
 pub(super) use files::{NamedReports, path_on_host};
 
 use crate::process::NodeCommand;
-use crate::test_output::{REPORTERS, TestScanner};
+use crate::test_output::{LARGEST_REPORT, REPORTERS, TestScanner};
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -21,8 +21,6 @@ const EVENTS: &str = "events.jsonl";
 const PACKAGE: &str = "chaos_reporter-1.dist-info";
 const ENTRY_POINTS: &str = "[pytest11]\nchaos_reporter = chaos_reporter\n";
 const METADATA: &str = "Metadata-Version: 2.1\nName: chaos-reporter\nVersion: 1\n";
-/// The bytes of a file that are read.
-const LARGEST: u64 = 64 << 20;
 /// How far below the working directory reports are searched.
 const DEEPEST: usize = 7;
 
@@ -30,6 +28,7 @@ pub(super) struct Reporters {
     directory: PathBuf,
     /// The working directory as the command sees it.
     project: PathBuf,
+    go_flags: String,
 }
 
 impl Reporters {
@@ -71,12 +70,14 @@ impl Reporters {
         let mut flags = OsString::from("-count=1 -test.v");
         go_flags(command).iter().for_each(|it| flags.extend([" ".as_ref(), it.as_os_str()]));
         command.env.retain(|it| it.0 != "GOFLAGS");
+        let go_flags = flags.to_string_lossy().into_owned();
         command.env.push(("GOFLAGS".into(), flags));
-        Ok(Some(Reporters { directory, project: path_on_host(command, Path::new("")) }))
+        Ok(Some(Reporters { directory, project: path_on_host(command, Path::new("")), go_flags }))
     }
 
     /// Reads what the command has written.
     pub(super) fn read(&self, scanner: &mut TestScanner) {
+        scanner.command(&self.go_flags);
         text(&self.directory.join(EVENTS)).lines().for_each(|line| scanner.event(line));
         // Each execution writes that file anew.
         if scanner.expects_junit_xml()
@@ -103,11 +104,16 @@ fn modified(path: &Path) -> Option<SystemTime> {
     path.metadata().and_then(|it| it.modified()).ok()
 }
 
-/// Empty unless it is a regular file.
 fn text(path: &Path) -> String {
+    String::from_utf8_lossy(&bytes(path)).into_owned()
+}
+
+/// Empty unless it is a regular file. One byte beyond the limit shows that a file exceeds it.
+fn bytes(path: &Path) -> Vec<u8> {
     let mut bytes = Vec::new();
     if path.is_file() {
-        let _ = File::open(path).and_then(|file| file.take(LARGEST).read_to_end(&mut bytes));
+        let _ = File::open(path)
+            .and_then(|file| file.take(LARGEST_REPORT as u64 + 1).read_to_end(&mut bytes));
     }
-    String::from_utf8_lossy(&bytes).into_owned()
+    bytes
 }

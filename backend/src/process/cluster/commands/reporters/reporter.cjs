@@ -1,6 +1,6 @@
 // `chaos test` preloads this into Node.js. In Jest, Vitest and Mocha it writes the events of
 // chaos/src/test_output/reporter.rs, beside the user's reporters. In other programs it does nothing,
-// except in the plain scripts of `node --test`.
+// except in the files of `node --test`.
 'use strict';
 /** @typedef {any} Foreign An object of a runner, whose types are not installed. */
 /** @typedef {(this: Foreign, ...args: Foreign[]) => void} Method */
@@ -39,10 +39,10 @@ function start(name) {
   emit({});
 }
 
-/** @param {string} name @param {string} outcome @param {Foreign} [error] */
-function result(name, outcome, milliseconds = NaN, error = undefined) {
+/** @param {string} name @param {string} outcome @param {Foreign} [error] @param {string} [file] */
+function result(name, outcome, milliseconds = NaN, error = undefined, file = undefined) {
   const text = error ? String(error.message || error).split(/\n\s+at /)[0].slice(0, 1000) : '';
-  emit({ name, outcome, seconds: milliseconds / 1000, message: Buffer.from(text).toString() });
+  emit({ name, file, outcome, seconds: milliseconds / 1000, message: Buffer.from(text).toString() });
 }
 
 /** @param {Foreign} object @param {string} method @param {Method} listener */
@@ -75,7 +75,16 @@ function listenToJest(reporter) {
   /** @param {Foreign} suite @param {Foreign} test */
   const name = (suite, test) => [relative(root, suite.path), ...test.ancestorTitles, test.title].join(' > ');
   const running = new Map();
-  observe(reporter, 'onRunStart', () => start('jest'));
+  let isRunning = false;
+  observe(reporter, 'onRunStart', () => {
+    isRunning = true;
+    start('jest');
+  });
+  // With `--bail` it may come twice.
+  observe(reporter, 'onRunComplete', (_, { testResults, numTotalTestSuites, numRuntimeErrorTestSuites }) => {
+    if (isRunning) emit({ stopped_early: testResults.length < numTotalTestSuites || numRuntimeErrorTestSuites > 0 });
+    isRunning = false;
+  });
   observe(reporter, 'onTestCaseStart', (suite, test) => {
     if (test.mode === 'skip' || test.mode === 'todo') return;
     running.set(suite.path, name(suite, test));
@@ -113,7 +122,12 @@ function mocha(main) {
     }
     if (this !== outermost || this._opts?.dryRun) return;
     if (event === 'test') emit({ name: name(test) });
-    else if (outcomes[event]) result(name(test), outcomes[event], test.duration, error);
+    else if (event === 'end') {
+      // In parallel mode it does not know the total.
+      emit({ stopped_early: this.total ? this.stats.tests < this.total : this.failures > 0 && this.suite.bail() });
+    } else if (outcomes[event]) {
+      result(name(test), outcomes[event], test.duration, error, test.file ? relative(root, test.file) : undefined);
+    }
   });
 }
 
@@ -138,10 +152,16 @@ function vitest(main) {
 const inVitest = (test) => [relative(root, (test.module || test).moduleId), test.fullName].filter(Boolean).join(' > ');
 
 module.exports = class VitestReporter {
+  failures = 0;
+  bail = Infinity;
   /** @param {Foreign} vitest */
   onInit({ config }) {
     this.filter = config.testNamePattern || /^/;
+    this.bail = config.bail || Infinity;
     start('vitest');
+  }
+  onTestRunEnd() {
+    emit({ stopped_early: this.failures >= this.bail });
   }
   /** @param {Foreign} test */
   isSelected(test) {
@@ -155,6 +175,7 @@ module.exports = class VitestReporter {
   onTestCaseResult(test) {
     attempt(() => {
       const { state, errors = [] } = test.result();
+      if (state === 'failed') this.failures += 1;
       if (state !== 'skipped') result(inVitest(test), state, test.diagnostic()?.duration, errors[0]);
       else if (this.isSelected(test)) result(inVitest(test), state);
     });
@@ -178,16 +199,20 @@ attempt(() => {
 });
 
 // `node --test` prints the same pass for a file without a selected test as for a plain script, which is a test itself.
+// After a failed test, it also does not report that a later one called `process.exit`.
 attempt(() => {
   const path = process.env.CHAOS_TEST_EVENTS;
   if (!path || !process.env.NODE_TEST_CONTEXT) return;
   delete process.env.CHAOS_TEST_EVENTS;
   // A filter is meant to select named tests, and the script may only be their helper.
-  if (process.execArgv.some((word) => /^--test-(name-pattern|only)/.test(word))) return;
+  const isFiltered = process.execArgv.some((word) => /^--test-(name-pattern|only)/.test(word));
+  let isComplete = process.execArgv.includes('--test-force-exit');
+  process.on('beforeExit', () => (isComplete = true));
   process.on('exit', () =>
     attempt(() => {
-      if (/** @type {Foreign} */ (process).moduleLoadList.includes('NativeModule test')) return;
-      writeSync(openSync(path, 'a'), '{"runner":"script"}\n');
+      if (/** @type {Foreign} */ (process).moduleLoadList.includes('NativeModule test')) {
+        if (!isComplete) writeSync(openSync(path, 'a'), '{"runner":"script","stopped_early":true}\n');
+      } else if (!isFiltered) writeSync(openSync(path, 'a'), '{"runner":"script"}\n');
     }),
   );
 });
