@@ -96,11 +96,11 @@ pub(super) fn symptoms(plan: &Plan, execution: &Recorded, outcomes: &[Outcome]) 
     all
 }
 
-fn crashes(plan: &Plan, execution: &Execution) -> Vec<Symptom> {
+fn crashes(plan: &Plan, execution: &Recorded) -> Vec<Symptom> {
     let (mut all, names) = (Vec::new(), plan.target.names());
     for (node, record) in (1..).map(NodeId).zip(&execution.nodes) {
         let Some(crash) = &record.crashed else { continue };
-        let cause = CrashCause::of(crash, &record.stderr);
+        let cause = CrashCause::in_run(crash, node, execution);
         let mut evidence = no_crash::evidence(node, crash, &cause);
         names.apply(&mut evidence.summary);
         names.resolve(&mut evidence.summary);

@@ -107,6 +107,7 @@ type TypedCheck = fn(&RecordedRun<'_>) -> Verdict;
 
 /// The checks that read facts. Their `Definition::check` finds those only in a public execution.
 const WITH_FACTS: &[(&Definition, TypedCheck)] = &[
+    (&no_crash::PROPERTY, |run| no_crash::check(run.execution)),
     (&agreement::PROPERTY, agreement::check),
     (&assertions::PROPERTY, |run| assertions::check(run.execution)),
     (&confirmation::PROPERTY, confirmation::check),

@@ -2,6 +2,7 @@
 //! that the tester kills do not count. A crash that a running node [logs](crate::crash_reports) does.
 
 use crate::crash_reports::{OOM_KILLED, Report, STILL_RUNNING};
+use crate::facts::{Recorded, compat};
 use crate::stack_trace::CrashCause;
 use crate::text::shortened;
 use chaos_node::NodeId;
@@ -13,15 +14,15 @@ pub(super) static PROPERTY: Definition = Definition {
     demands: "No node may exit by itself, or log a crash such as a panic.",
     source: "",
     timed: false,
-    check: |run| check(&run.execution.nodes),
+    check: |run| compat::check(run, |run| check(run.execution)),
 };
 
-fn check(nodes: &[NodeRecord]) -> Verdict {
+pub(super) fn check(execution: &Recorded) -> Verdict {
     let crashed = |(id, node): (NodeId, &NodeRecord)| node.crashed.clone().map(|crash| (id, crash));
-    let mut crashes: Vec<_> = (1..).map(NodeId).zip(nodes).filter_map(crashed).collect();
+    let mut crashes: Vec<_> = (1..).map(NodeId).zip(&execution.nodes).filter_map(crashed).collect();
     crashes.sort_by_key(|(_, crash)| crash.time);
     let Some((node, first)) = crashes.first() else { return Verdict::Valid };
-    let cause = CrashCause::of(first, &nodes[usize::from(node.0) - 1].stderr);
+    let cause = CrashCause::in_run(first, *node, execution);
     let fact = |(node, crash): &(NodeId, Crash)| {
         let exited = || match &*crash.status {
             OOM_KILLED => "was OOM-killed".to_owned(),
@@ -80,7 +81,6 @@ fn flaw(crash: &Crash) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::check;
     use crate::testing::{invalid, is_valid};
     use chaos_node::Nanos;
     use chaos_property::{Crash, NodeRecord};
@@ -92,6 +92,12 @@ mod tests {
             last_words: last_words.to_owned(),
         };
         NodeRecord { crashed: Some(crash), ..NodeRecord::default() }
+    }
+
+    fn check(nodes: &[NodeRecord]) -> super::Verdict {
+        let mut execution = super::Recorded::default();
+        execution.nodes = nodes.to_vec();
+        super::check(&execution)
     }
 
     #[test]

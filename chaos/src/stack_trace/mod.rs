@@ -13,9 +13,10 @@ mod site;
 mod tests;
 
 use crate::crash_reports::{OOM_KILLED, Report, STILL_RUNNING, without_colours};
+use crate::facts::Recorded;
 use crate::log_times;
 use chaos_node::{Nanos, NodeId, Observation};
-use chaos_property::{Crash, Execution};
+use chaos_property::Crash;
 use ending::{Ending, Exit};
 use message::{signature, signature_of_context};
 use parse::{Runtime, Trace};
@@ -98,7 +99,7 @@ impl fmt::Display for Frame {
 
 impl CrashCause {
     /// Also uses the times of the node's log, which separate a last message from a line that merely came last.
-    pub fn in_run(crash: &Crash, node: NodeId, execution: &Execution) -> CrashCause {
+    pub fn in_run(crash: &Crash, node: NodeId, execution: &Recorded) -> CrashCause {
         let mut printed = log_times::lines(execution);
         printed.retain(|traced| traced.node == node && traced.time <= crash.time);
         let age = |line: &str| {

@@ -225,7 +225,8 @@ fn a_shutdown_does_not_hide_the_trace() {
 fn the_age_of_a_line_comes_from_the_run() {
     let log = "log has a hole".to_owned();
     let record = chaos_property::NodeRecord { stderr: log.clone(), ..Default::default() };
-    let mut execution = Execution { nodes: vec![record], ..Execution::default() };
+    let mut execution = Recorded::default();
+    execution.nodes.push(record);
     let mut times = log_times::LogTimes::default();
     times.push(Nanos::from_secs(1), 1);
     times.add_to(&mut execution, NodeId(1));
