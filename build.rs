@@ -1,4 +1,4 @@
-//! Puts the files of `workloads` into the program (`src/campaign/shipped.rs`), and sets `cfg(backend)` if it
+//! Puts the files of `workloads` into the program (`src/campaign/config/shipped.rs`), and sets `cfg(backend)` if it
 //! has the backend (`src/platform/mod.rs`).
 
 #![allow(clippy::disallowed_methods, reason = "it reads the package's own files")]

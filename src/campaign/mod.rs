@@ -5,55 +5,32 @@
 //! [event](crate::record::CampaignEvent). At the end failures are told apart (`causes`), and each finding is shrunk (`shrinking`).
 //!
 //! [`CampaignOptions`] describe a campaign once: the command line fills them in, the campaign follows
-//! them, and `campaign.json` keeps them with the text of the workloads ([`SavedOptions`]), so that
+//! them, and `campaign.json` keeps them with the text of the workloads ([`config::saved`]), so that
 //! `--resume` and `chaos merge` work even if the workload files have changed.
 
-mod causes;
-mod controls;
-mod coverage;
-pub mod engine;
+mod config;
 mod failure;
-pub mod folders;
+mod findings;
 mod interrupt;
-mod jobs;
-mod known;
-mod logged_error;
-pub mod machine;
-mod merge;
-pub mod options;
-mod order;
-pub mod origin;
-mod overtime;
-mod planner;
 mod prepare;
-mod races;
-mod refusals;
-mod regressions;
-mod replay_command;
-mod results;
-mod run_record;
+pub mod remote;
 mod runs;
-mod saved;
-pub mod shipped;
-mod shrinking;
-mod sinks;
-mod source;
-pub mod workloads;
-mod world;
+mod store;
+mod worlds;
 
-pub use causes::measure;
+pub use config::options::{CampaignOptions, quoted};
+pub use config::regressions::keep as keep_regression;
+pub use config::replay_command::ReplayCommand;
+pub use config::{machine, options, origin, shipped, workloads};
 pub use failure::{Blame, Failure};
+pub use findings::causes::measure;
 pub use interrupt::interrupt_on_signals;
-pub use merge::{MergeOptions, merge};
-pub use options::CampaignOptions;
-pub use order::{Order, Shard, Turn};
-pub use regressions::keep as keep_regression;
-pub use replay_command::{ReplayCommand, quoted};
-pub use results::Finished;
-pub use saved::SavedOptions;
-pub use world::WorldNeeds;
+pub use store::folders;
+pub use store::merge::{MergeOptions, merge};
+pub use store::results::Finished;
+pub use worlds::needs::WorldNeeds;
 #[cfg(backend)]
-pub use world::processors;
+pub use worlds::needs::processors;
 
 use crate::platform;
 use crate::record::{CampaignStart, RunRecord, Sink};
@@ -63,19 +40,21 @@ use chaos::search;
 use chaos::shrink::{Interrupt, Trials};
 use chaos::targets::Targets;
 use chaos::world::World;
-use engine::{Engine, Follower, Problems};
+use config::order::{Order, Turn};
+use config::source::Source;
 use folders::RunFolders;
-use planner::Planner;
-use results::Results;
+use remote::{Engine, Follower, Problems};
 use runs::Runs;
-use sinks::check_junit;
-use source::Source;
+use runs::planner::Planner;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
+use store::coverage;
+use store::results::Results;
+use store::sinks::check_junit;
 
 /// A campaign that is ready to run.
 pub struct Campaign {

@@ -1,14 +1,15 @@
 //! The ways to get a campaign that is ready to run: new, resumed, as a shard, or as a replay.
 
-use super::engine::EngineOptions;
-use super::folders::RunFolders;
-use super::known;
-use super::options::ReportOptions;
-use super::source::Source;
-use super::{
-    Blame, Campaign, CampaignOptions, Failure, Order, SavedOptions, Shard, Turn, engine, origin,
-    regressions, workloads,
-};
+use super::config::options::{CampaignOptions, EngineOptions, ReportOptions};
+use super::config::order::{Shard, Turn};
+use super::config::saved::SavedOptions;
+use super::config::seed::{eventful_seed, random_seed};
+use super::config::source::Source;
+use super::config::{origin, regressions, workloads};
+use super::failure::{Blame, Failure};
+use super::runs::known;
+use super::store::folders::RunFolders;
+use super::{Campaign, remote};
 use crate::platform;
 use crate::record::{CampaignStart, SavedFailure, SavedFinding};
 use crate::report::folder::read_failure;
@@ -16,7 +17,7 @@ use crate::report::{Journal, begun, is_running};
 use anyhow::anyhow;
 use chaos::plan::Plan;
 use chaos::targets::Targets;
-use chaos::workload::{Sampling, Workload, draw};
+use chaos::workload::{Sampling, Workload};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
@@ -109,7 +110,7 @@ impl Campaign {
         platform::check_world(&options.world)?;
         let of = options.engine.shards.map_or(1, NonZeroU64::get);
         let shard = Shard::new(index, of).ok_or_else(|| anyhow!("shard {index} of {of}"));
-        let out = folder.join(engine::pod::folder(index));
+        let out = folder.join(remote::pod::folder(index));
         if out.join("campaign.json").exists() {
             // The cluster may have lost a machine that still works.
             while is_running(&out) {
@@ -202,30 +203,6 @@ impl Campaign {
     }
 }
 
-impl CampaignStart {
-    /// The place of a run in the campaign.
-    pub(crate) fn turn(&self, workload: &str, seed: u64) -> Turn {
-        Turn { workload: self.position(workload), number: seed.wrapping_sub(self.seed) }
-    }
-
-    /// The order of the runs that the options ask for, saved failures first.
-    pub(crate) fn order(&self, options: &CampaignOptions, done: BTreeSet<Turn>) -> Order {
-        let known = self.regressions.iter().map(|tried| &tried.regression);
-        let first = known.map(|known| self.turn(&known.workload, known.seed));
-        let first = first.filter(|turn| turn.workload < self.workloads.len()).collect();
-        let unlimited = options.until_fail || options.budget.is_some();
-        Order {
-            workloads: self.workloads.len(),
-            runs: options.runs.map(NonZeroU64::get).or((!unlimited).then_some(1)),
-            // Without a number of runs, the second workload would never begin.
-            sequential: options.sequential && options.runs.is_some(),
-            first,
-            shard: options.shard.unwrap_or(Shard::WHOLE),
-            done,
-        }
-    }
-}
-
 /// A campaign has the name of its only workload, or of the folder of all workloads.
 fn name(options: &CampaignOptions, workloads: &[Workload]) -> String {
     let folder = |path: &PathBuf| path.file_name().map(|name| name.to_string_lossy().into_owned());
@@ -234,28 +211,4 @@ fn name(options: &CampaignOptions, workloads: &[Workload]) -> String {
         (_, [path]) if path.is_dir() => folder(path).unwrap_or_else(|| "campaign".to_owned()),
         _ => "campaign".to_owned(),
     }
-}
-
-/// A new seed, short enough to be read aloud.
-pub(super) fn random_seed() -> u64 {
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
-    let nanos = now.map_or(1, |since| since.as_nanos() as u64);
-    chaos_node::Rng::new(nanos ^ u64::from(std::process::id())).below(1_000_000_000) * 1000
-}
-
-/// A random seed with which all faults of the workloads strike. Many seeds turn some of them off, so a
-/// single run would often show little.
-fn eventful_seed(workloads: &[Workload]) -> u64 {
-    const TRIES: u64 = 200;
-    let first = random_seed();
-    let missing = |seed: &u64| -> usize {
-        let kinds = |workload: &Workload| {
-            let plan = draw::plan(workload, *seed);
-            let kinds: BTreeSet<_> = plan.faults.iter().map(|fault| fault.fault.kind()).collect();
-            workload.fault_names().len().saturating_sub(kinds.len())
-        };
-        workloads.iter().filter(|workload| workload.script.is_empty()).map(kinds).sum()
-    };
-    let mut seeds = first..first + TRIES;
-    seeds.find(|seed| missing(seed) == 0).unwrap_or(first)
 }

@@ -2,10 +2,10 @@
 //! [`CampaignOptions`].
 
 use super::export::Format;
-use crate::campaign::engine::EngineOptions;
-use crate::campaign::engine::pod::Errand;
 use crate::campaign::machine::MachineOptions;
+use crate::campaign::options::EngineOptions;
 use crate::campaign::options::{ReportOptions, WorldOptions, positive};
+use crate::campaign::remote::pod::Errand;
 use crate::campaign::{CampaignOptions, MergeOptions};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;

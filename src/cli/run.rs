@@ -2,7 +2,7 @@
 
 use super::args::{PodArgs, ShardArgs};
 use super::exit::{Blame, ExitCode, Failure};
-use crate::campaign::engine::pod;
+use crate::campaign::remote::pod;
 use crate::campaign::{Campaign, CampaignOptions, interrupt_on_signals};
 use chaos::targets::Targets;
 

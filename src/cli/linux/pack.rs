@@ -1,7 +1,7 @@
 //! `chaos pack`: writes one file that reproduces an exact run on another machine. `chaos replay` unpacks it.
 
 use super::saved_build::missing;
-use crate::campaign::{folders, quoted};
+use crate::campaign::{folders, quoted, workloads};
 use crate::cli::args::{PackArgs, ReplayArgs};
 use crate::cli::exit::{Blame, ExitCode, Failure};
 use crate::cli::say::{complain, say};
@@ -28,7 +28,7 @@ pub(super) fn pack(args: &PackArgs) -> Result<ExitCode, Failure> {
     let build =
         Build::of(&exact).map_err(|part| anyhow!("{}: {advice}", missing(part))).unavailable()?;
     let name =
-        format!("{}-{}.{EXTENSION}", folders::file_name(&saved.plan.workload), saved.plan.id());
+        format!("{}-{}.{EXTENSION}", workloads::file_name(&saved.plan.workload), saved.plan.id());
     let output = args.output.clone().unwrap_or_else(|| name.into());
     if !is_pack(&output) {
         let found = output.display();

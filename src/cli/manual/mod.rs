@@ -5,7 +5,7 @@ mod reference;
 use super::args::{Cli, CompletionsArgs, SchemaArg, SchemaArgs};
 use super::exit::{Blame, ExitCode, Failure};
 use super::say::say;
-use crate::campaign::engine;
+use crate::campaign::remote;
 use crate::report;
 use chaos::check::Property;
 use chaos::diagnostic::{CODES, Code, Severity};
@@ -21,7 +21,7 @@ pub(super) fn schema(args: &SchemaArgs) -> Result<ExitCode, Failure> {
         SchemaArg::Reference => reference::reference(&workload::schema()).unavailable()?,
         SchemaArg::Properties => properties(),
         SchemaArg::Diagnostics => diagnostics(),
-        SchemaArg::Kubernetes => engine::TEMPLATE.to_owned(),
+        SchemaArg::Kubernetes => remote::TEMPLATE.to_owned(),
     })?;
     Ok(ExitCode::Valid)
 }

@@ -1,0 +1,14 @@
+//! What a campaign runs: its options, workloads and saved failures, and the plans that follow from them.
+
+mod boots;
+pub mod machine;
+pub mod options;
+pub mod order;
+pub mod origin;
+pub mod regressions;
+pub mod replay_command;
+pub mod saved;
+pub mod seed;
+pub mod shipped;
+pub mod source;
+pub mod workloads;

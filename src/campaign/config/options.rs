@@ -1,0 +1,312 @@
+//! The options of `chaos run`. The campaign runs by them, and `campaign.json` keeps them, so that it
+//! can be resumed and its shards merged.
+
+use super::machine::MachineOptions;
+use super::order::Shard;
+use chaos::world::WorldKind;
+use chaos_node::Nanos;
+use clap::{Args, ValueEnum};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::num::{NonZeroU64, NonZeroUsize};
+use std::path::PathBuf;
+use std::str::FromStr;
+
+/// The options that cannot be given with `--resume`: the campaign's folder has them.
+const FIXED: [&str; 27] = [
+    "without",
+    "tests",
+    "tests_in",
+    "random",
+    "no_vary",
+    "vary_first",
+    "date",
+    "cpus",
+    "on",
+    "shards",
+    "on_args",
+    "workloads",
+    "no_regressions",
+    "runs",
+    "until_fail",
+    "shard",
+    "seed",
+    "sequential",
+    "keep",
+    "out",
+    "mutant",
+    "sim",
+    "exact",
+    "isolation",
+    "data_dir",
+    "images",
+    "node_args",
+];
+
+#[derive(Clone, Debug, Default, PartialEq, Args, Serialize, Deserialize)]
+pub struct CampaignOptions {
+    /// Workload files, folders with workload files, or Compose files
+    #[arg(required_unless_present = "resume", value_name = "WORKLOAD")]
+    pub workloads: Vec<PathBuf>,
+    /// Number of runs per workload [default: 1, or unlimited with --budget or --until-fail]
+    #[arg(short = 'n', long, value_name = "N", value_parser = positive::<NonZeroU64>)]
+    pub runs: Option<NonZeroU64>,
+    /// The project's own tests, such as 'pytest tests/e2e': they are the load, and must pass again after the faults
+    #[arg(long, value_name = "COMMAND")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tests: Option<String>,
+    /// Run those tests inside this service, instead of on this machine
+    #[arg(long, value_name = "SERVICE", requires = "tests")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tests_in: Option<String>,
+    /// Leave these services of a Compose project out
+    #[arg(long, value_name = "SERVICE", value_delimiter = ',')]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub without: Vec<String>,
+    /// Start new runs for this long, such as 30m
+    #[arg(long, value_name = "TIME")]
+    pub budget: Option<Nanos>,
+    /// Stop a run that takes longer than this, such as 2m, and report it as unknown
+    #[arg(long, value_name = "TIME")]
+    #[serde(default)]
+    pub run_timeout: Option<Nanos>,
+    /// Run until a property is violated
+    #[arg(long, conflicts_with = "runs")]
+    pub until_fail: bool,
+    /// Run only one part of the campaign, such as 3/16; give all parts the same --seed
+    #[arg(long, value_name = "PART/OF", requires = "seed", conflicts_with = "on")]
+    pub shard: Option<Shard>,
+    /// Continue the interrupted campaign in this folder
+    #[arg(long, value_name = "DIR", conflicts_with_all = FIXED)]
+    pub resume: Option<PathBuf>,
+    /// Number of runs at once [default: adapts to the machine]
+    #[arg(short, long, value_name = "N", value_parser = positive::<NonZeroUsize>)]
+    pub jobs: Option<NonZeroUsize>,
+    /// Seed of the first run; each following run adds 1 [default: random]
+    #[arg(long)]
+    pub seed: Option<u64>,
+    /// Run only random seeds, without the sweep, patterns, and faults during startup or at I/O points
+    #[arg(long)]
+    #[serde(default = "was_random", skip_serializing_if = "Clone::clone")]
+    pub random: bool,
+    /// Finish all runs of a workload before the next workload starts, instead of alternating
+    #[arg(long, requires = "runs")]
+    pub sequential: bool,
+    /// Print a line for every run, not only for failing runs
+    #[arg(short, long)]
+    pub verbose: bool,
+    /// Stop at the first violation
+    #[arg(long)]
+    pub fail_fast: bool,
+    /// Save valid runs too, not only failing runs
+    #[arg(long)]
+    pub keep: bool,
+    /// Save each finding in regressions.jsonl next to its workload; later campaigns run it first, and verify its fix
+    #[arg(long)]
+    #[serde(default)]
+    pub keep_regressions: bool,
+    /// Do not start with the failures in regressions.jsonl
+    #[arg(long)]
+    #[serde(default)]
+    pub no_regressions: bool,
+    /// Do not shrink failures at the end
+    #[arg(long)]
+    pub no_shrink: bool,
+    /// Folder for results; each campaign creates a new folder in it
+    #[arg(long, default_value = "reports", value_name = "DIR")]
+    pub out: PathBuf,
+    /// Enable a known bug of the target, see `chaos list`
+    #[arg(long)]
+    pub mutant: Option<String>,
+    #[command(flatten)]
+    pub report: ReportOptions,
+    #[command(flatten)]
+    pub world: WorldOptions,
+    #[command(flatten)]
+    #[serde(default, skip_serializing_if = "EngineOptions::is_local")]
+    pub engine: EngineOptions,
+    /// The command that starts a node of your server, or more arguments for a target's `program`
+    #[arg(last = true, value_name = "COMMAND", help_heading = "Arguments")]
+    #[serde(default)]
+    pub node_args: Vec<String>,
+}
+
+impl CampaignOptions {
+    /// Whether a flag adds a key to the workloads, so that their files and a seed do not give a run's plan.
+    pub fn changes_target(&self) -> bool {
+        self.tests.is_some() || !self.without.is_empty()
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Args, Serialize, Deserialize)]
+pub struct ReportOptions {
+    /// Also write a JUnit XML file
+    #[arg(long, value_name = "FILE")]
+    pub junit: Option<PathBuf>,
+    /// Format of the summary on standard output
+    #[arg(long, value_enum, default_value = "text")]
+    pub format: FormatOption,
+    /// Exit with 2 if there is a warning that the workload does not allow
+    #[arg(long)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub deny_warnings: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
+pub enum FormatOption {
+    /// For people
+    #[default]
+    Text,
+    /// One JSON document, described by `chaos schema report`
+    Json,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Args, Serialize, Deserialize)]
+pub struct WorldOptions {
+    /// Run in the deterministic simulator instead of on real processes
+    #[arg(long)]
+    pub sim: bool,
+    /// Run real processes in virtual time, so that each run is deterministic
+    #[arg(long, conflicts_with_all = ["sim", "isolation", "data_dir"])]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub exact: bool,
+    /// How nodes are isolated from each other
+    #[arg(long, value_enum, default_value = "auto", conflicts_with = "sim")]
+    pub isolation: IsolationOption,
+    /// Keep the nodes' files on this disk during a run, instead of in memory
+    #[arg(long, value_name = "DIR", conflicts_with = "sim")]
+    pub data_dir: Option<PathBuf>,
+    /// Take container images from this OCI layout or archive, or from a directory of them; can be repeated
+    #[arg(long, value_name = "PATH", conflicts_with = "sim")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub images: Vec<PathBuf>,
+    #[command(flatten)]
+    #[serde(default, skip_serializing_if = "MachineOptions::is_default")]
+    pub machine: MachineOptions,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
+pub enum IsolationOption {
+    /// Network namespaces if they are allowed, otherwise loopback
+    #[default]
+    Auto,
+    /// Network namespaces; fail if they are not allowed
+    Namespaces,
+    /// Loopback addresses, with relays between the nodes
+    Loopback,
+}
+
+impl WorldOptions {
+    /// The world that the flags name.
+    pub fn kind(&self) -> WorldKind {
+        match (self.sim, self.exact) {
+            (true, _) => WorldKind::Sim,
+            (_, true) => WorldKind::Exact,
+            _ => WorldKind::Processes,
+        }
+    }
+}
+
+/// Campaigns that do not say it had no other runs.
+fn was_random() -> bool {
+    true
+}
+
+/// The options as words of a command line, each after a space.
+impl fmt::Display for WorldOptions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.sim {
+            f.write_str(" --sim")?;
+        }
+        if self.exact {
+            f.write_str(" --exact")?;
+        }
+        match self.isolation {
+            IsolationOption::Auto => {}
+            IsolationOption::Namespaces => f.write_str(" --isolation namespaces")?,
+            IsolationOption::Loopback => f.write_str(" --isolation loopback")?,
+        }
+        for path in &self.images {
+            write!(f, " --images {}", quoted(&path.to_string_lossy()))?;
+        }
+        match &self.data_dir {
+            Some(folder) => write!(f, " --data-dir {}", quoted(&folder.to_string_lossy())),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Parses a number of at least 1.
+pub fn positive<N: FromStr>(text: &str) -> Result<N, String> {
+    text.parse().map_err(|_| "expected a whole number, 1 or more".to_owned())
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Args, Serialize, Deserialize)]
+#[command(next_help_heading = "On a cluster")]
+pub struct EngineOptions {
+    /// Run the campaign on this cluster
+    #[arg(long, value_enum, value_name = "CLUSTER", requires = "shards")]
+    pub on: Option<EngineOption>,
+    /// Number of jobs
+    #[arg(long, value_name = "N", requires = "on", value_parser = positive::<NonZeroU64>)]
+    pub shards: Option<NonZeroU64>,
+    /// More arguments for `sbatch` or `kubectl`, such as "--partition=long --time=2:00:00"
+    #[arg(long, value_name = "ARGS", requires = "on", allow_hyphen_values = true)]
+    pub on_args: Option<String>,
+    /// The Kubernetes job, with your image; `chaos schema kubernetes` prints one to start with
+    #[arg(long, value_name = "FILE", requires = "on", required_if_eq("on", "kubernetes"))]
+    #[serde(default)]
+    pub template: Option<PathBuf>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
+pub enum EngineOption {
+    /// An array job; all machines must see the folder of --out
+    Slurm,
+    /// An indexed job; see --template
+    Kubernetes,
+}
+
+impl EngineOptions {
+    /// Whether the campaign runs on this machine alone.
+    pub fn is_local(&self) -> bool {
+        self.on.is_none()
+    }
+}
+
+/// The word as a POSIX shell needs it.
+pub fn quoted(word: &str) -> String {
+    shell_escape::unix::escape(word.into()).into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::CampaignOptions;
+    use crate::campaign::config::saved::SavedOptions;
+    use std::num::NonZeroU64;
+
+    /// As `campaign.json` has held it since version 0.1.0.
+    const SAVED: &str = r#"{
+        "args": {
+            "workloads": ["w.yaml"], "runs": 4, "budget": null, "run_timeout": null,
+            "until_fail": false, "shard": "1/2", "resume": null, "jobs": null, "seed": 3,
+            "sequential": false, "verbose": false, "fail_fast": false, "keep": false,
+            "keep_regressions": false, "no_regressions": false, "no_shrink": true,
+            "out": "reports", "mutant": "no-dedupe",
+            "report": { "junit": null, "format": "Text" },
+            "world": { "sim": true, "isolation": "Auto", "data_dir": null },
+            "node_args": []
+        },
+        "workloads": [{ "file": "w.yaml", "text": "target: raft" }]
+    }"#;
+
+    #[test]
+    fn campaigns_of_earlier_versions_can_be_resumed() {
+        let saved: SavedOptions = serde_json::from_str(SAVED).unwrap();
+        let CampaignOptions { runs, shard, seed, world, .. } = &saved.options;
+        assert_eq!((runs.map(NonZeroU64::get), *seed, world.sim), (Some(4), Some(3), true));
+        assert_eq!(shard.map(|shard| shard.to_string()).as_deref(), Some("1/2"));
+        let again: serde_json::Value = serde_json::to_value(&saved).unwrap();
+        assert_eq!(again, serde_json::from_str::<serde_json::Value>(SAVED).unwrap());
+    }
+}

@@ -1,0 +1,255 @@
+//! Findings that are saved next to their workloads, so that later campaigns start with them.
+
+use super::options::CampaignOptions;
+use super::saved::SavedOptions;
+use super::shipped;
+use super::workloads::WorkloadText;
+use crate::campaign::failure::{Blame, Failure};
+use crate::output::print_error;
+use crate::record::{CampaignEvent, Regression, SavedFinding, Sink, Tried};
+use crate::report::folder::read_plan;
+use crate::report::{REGRESSIONS, read_regressions, write_regressions};
+use anyhow::anyhow;
+use chaos::diagnostic::Diagnostic;
+use chaos::finding::{self, Rate};
+use chaos::plan::{Baseline, Plan, TargetPlan};
+use chaos::targets::Targets;
+use chaos::workload::{Workload, draw};
+use chaos::world::WorldKind;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::{fs, io};
+
+/// The saved failures that a campaign can repeat: those of its workloads, world and mutant. A workload
+/// gets a diagnostic for those of other worlds.
+pub fn known(
+    saved: &SavedOptions,
+    workloads: &mut [Workload],
+    targets: &Targets,
+) -> Result<Vec<Tried>, Failure> {
+    let (world, mutant) = (saved.options.world.kind(), saved.options.mutant.as_deref());
+    let (mut files, mut known) = (BTreeMap::new(), Vec::new());
+    let names: BTreeSet<_> = workloads.iter().map(|it| it.name.clone()).collect();
+    for (own, workload) in saved.workloads.iter().zip(workloads) {
+        let path = beside(&own.file);
+        if !files.contains_key(&path) {
+            let all = read_regressions(&path).usage()?;
+            let others: BTreeSet<_> =
+                all.iter().map(|it| &it.workload).filter(|it| !names.contains(*it)).collect();
+            let orphans = others.into_iter().filter(|name| !is_defined(name, &path));
+            workload
+                .diagnostics
+                .extend(orphans.map(|it| Diagnostic::RegressionsOrphaned { workload: it.clone() }));
+            files.insert(path.clone(), all);
+        }
+        let mut by_world: BTreeMap<WorldKind, Vec<&Regression>> = BTreeMap::new();
+        for regression in &files[&path] {
+            if regression.workload == workload.name && regression.mutant.as_deref() == mutant {
+                by_world.entry(regression.world).or_default().push(regression);
+            }
+        }
+        let tried = |saved: &Regression| {
+            let changed = plan(saved, workload)
+                .is_none_or(|it| saved.stored.is_some() && it.check(targets).is_err());
+            Tried {
+                changed,
+                regression: Regression {
+                    stored: saved.stored.clone().filter(|_| !changed),
+                    ..saved.clone()
+                },
+            }
+        };
+        known.extend(by_world.remove(&world).into_iter().flatten().map(tried));
+        for (world, skipped) in by_world {
+            workload
+                .diagnostics
+                .insert(Diagnostic::RegressionsSkipped { failures: skipped.len() as u64, world });
+        }
+    }
+    Ok(known)
+}
+
+/// Whether a workload of this name comes with chaos, or is beside this file.
+fn is_defined(name: &str, regressions: &Path) -> bool {
+    let stated = |file: &Path| {
+        let text = WorkloadText::read(file.to_owned()).ok()?.text;
+        Some(serde_saphyr::from_str::<serde_json::Value>(&text).ok()?["name"].as_str()?.to_owned())
+    };
+    let defines = |file: PathBuf| {
+        file.extension().is_some_and(|it| it == "yaml" || it == "yml")
+            && stated(&file).map_or(file.file_stem().is_some_and(|it| it == name), |it| it == name)
+    };
+    shipped::ALL.iter().any(|(path, _)| Path::new(path).file_stem().is_some_and(|it| it == name))
+        || fs::read_dir(regressions.with_file_name("."))
+            .into_iter()
+            .flatten()
+            .flatten()
+            .any(|it| defines(it.path()))
+}
+
+/// None if the workload has changed too much. A stored plan gets the workload's present programs and checks.
+pub fn plan(saved: &Regression, workload: &Workload) -> Option<Plan> {
+    let Some(stored) = &saved.stored else {
+        return draw::saved_plan(workload, saved.seed, &saved.plan);
+    };
+    let (old, mut new) = (Plan::clone(&stored.0), draw::plan(workload, stored.0.seed));
+    let has_roles = new.target.server.as_ref().is_some_and(|it| !it.roles.is_empty());
+    let fits = (&old.target.name, &old.model, old.id(), old.version)
+        == (&new.target.name, &new.model, saved.seed, new.version)
+        && (!has_roles || old.nodes == new.nodes);
+    // Shrinking changes the seed, which would sample other options and another variant.
+    let mut options = old.target.options.clone();
+    if workload.variants.is_empty() {
+        let is_sampled = |name: &String| {
+            workload.choices.options.iter().any(|(it, values)| it == name && values.len() > 1)
+        };
+        options.0.extend(
+            workload.target.options.0.clone().into_iter().filter(|(name, _)| !is_sampled(name)),
+        );
+    } else {
+        new.timeouts = old.timeouts;
+        new.checks = workload.checks.iter().copied().filter(|it| old.checks.contains(it)).collect();
+    }
+    fits.then_some(Plan {
+        workload: new.workload,
+        template: if new.target.has_test_command() { new.template } else { old.template },
+        target: TargetPlan { options, ..new.target },
+        baseline: Baseline {
+            startup: new.baseline.startup,
+            // A plan that was saved without overtime keeps its deadline.
+            overtime: old.baseline.overtime.and(new.baseline.overtime),
+            ..old.baseline
+        },
+        recovery: new.recovery,
+        settle: new.settle,
+        failover: new.failover,
+        timeouts: new.timeouts,
+        retries: new.retries,
+        leader_changes: new.leader_changes,
+        messages_per_operation: new.messages_per_operation,
+        checks: new.checks,
+        logged_crashes: new.logged_crashes,
+        invariants: new.invariants,
+        refusals: new.refusals,
+        ..old
+    })
+}
+
+/// Adds the failure of any plan to those of a workload. Returns their file.
+pub fn keep(
+    plan: &Plan,
+    (failure, before): (&finding::Failure, Option<Rate>),
+    world: WorldKind,
+    (file, workload): (&Path, &Workload),
+) -> Result<PathBuf, Failure> {
+    let path = beside(file);
+    let regression = Regression {
+        workload: workload.name.clone(),
+        world,
+        mutant: plan.target.mutant.clone().filter(|_| plan.target.mutant != workload.target.mutant),
+        seed: plan.seed,
+        boot: None,
+        machine: None,
+        plan: plan.fingerprint(),
+        commit: commit(path.parent().unwrap_or(Path::new("."))),
+        kind: failure.kind.clone(),
+        violation: failure.summary.clone(),
+        finding: Some(SavedFinding::of(failure, before)),
+        stored: None,
+    }
+    .storing(plan.clone());
+    if self::plan(&regression, workload).is_none() {
+        return Err(anyhow!(
+            "--keep-regression: `{}` has another target than the plan",
+            file.display()
+        ))
+        .usage();
+    }
+    let mut all = read_regressions(&path).usage()?;
+    all.retain(|it| (&it.workload, it.world, it.seed) != (&workload.name, world, regression.seed));
+    all.push(regression);
+    all.sort();
+    write_regressions(&path, &all).unavailable()?;
+    Ok(path)
+}
+
+/// The file for the failures of a workload. One that comes with the program has no folder.
+fn beside(workload: &Path) -> PathBuf {
+    match workload.parent().is_some_and(Path::is_dir) {
+        true => workload.with_file_name(REGRESSIONS),
+        false => PathBuf::from(REGRESSIONS),
+    }
+}
+
+/// Saves new failures when a campaign is over.
+pub struct RegressionSink {
+    /// The file for each workload.
+    files: BTreeMap<String, PathBuf>,
+    world: WorldKind,
+    mutant: Option<String>,
+}
+
+impl RegressionSink {
+    /// `workloads` are names with their files.
+    pub fn new(workloads: BTreeMap<String, PathBuf>, options: &CampaignOptions) -> RegressionSink {
+        let files = workloads.into_iter().map(|(name, file)| (name, beside(&file))).collect();
+        RegressionSink { files, world: options.world.kind(), mutant: options.mutant.clone() }
+    }
+}
+
+impl Sink for RegressionSink {
+    fn event(&mut self, event: &CampaignEvent) -> io::Result<()> {
+        let CampaignEvent::Ended(end) = event else { return Ok(()) };
+        let mut found: BTreeMap<&Path, Vec<Regression>> = BTreeMap::new();
+        for finding in end.findings() {
+            let Some(regression) = finding.regression(self.world, self.mutant.as_deref()) else {
+                continue;
+            };
+            let plan =
+                match (finding.cause.and_then(|it| it.plan.as_deref()), &finding.example.folder) {
+                    (Some(plan), _) => plan.clone(),
+                    (None, Some(folder)) => {
+                        read_plan(&end.start.out.join(folder).join("plan.json"))?
+                    }
+                    // That it has no folder was reported already.
+                    (None, None) => continue,
+                };
+            let regression = regression.storing(plan);
+            if let Some(path) = self.files.get(&regression.workload) {
+                found.entry(path).or_default().push(regression);
+            }
+        }
+        for (path, mut found) in found {
+            let commit = commit(path.parent().unwrap_or(Path::new(".")));
+            found.iter_mut().for_each(|own| own.commit.clone_from(&commit));
+            // Read it again: another campaign may have changed it.
+            let known = read_regressions(path).map_err(io::Error::other)?;
+            let all = end.merge_regressions(&known, found);
+            if all != known {
+                write_regressions(path, &all)?;
+                let new = all.iter().filter(|own| !known.contains(own)).count();
+                let s = if new == 1 { "" } else { "s" };
+                print_error(&format!("saved {new} new failure{s} in {}", path.display()));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The commit that is checked out, marked as dirty if a tracked file has changed. None outside of git.
+fn commit(folder: &Path) -> Option<String> {
+    let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
+    let ask = |args: &[&str]| {
+        let mut git = Command::new("git");
+        git.arg("-C").arg(folder).args(args).stdin(Stdio::null()).stderr(Stdio::null());
+        let output = git.output().ok().filter(|output| output.status.success())?;
+        Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    };
+    let commit = ask(&["rev-parse", "--short=12", "HEAD"]).filter(|commit| !commit.is_empty())?;
+    // Saved failures do not change the system under test.
+    let others = format!(":(top,exclude,glob)**/{REGRESSIONS}");
+    let status = ["status", "--porcelain", "--untracked-files=no", "--", ":(top)", &others];
+    let clean = ask(&status).is_some_and(|changes| changes.is_empty());
+    Some(if clean { commit } else { format!("{commit}-dirty") })
+}

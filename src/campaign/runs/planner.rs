@@ -1,0 +1,158 @@
+//! Hands out the plans of a campaign: saved failures, and what the [search](chaos::search) of each workload proposes.
+//!
+//! A run whose plan depends on results that are still missing waits, and later runs go first. A resumed campaign
+//! repeats its proposals with the stored results, and so continues as it would have.
+
+use crate::campaign::Campaign;
+use crate::campaign::config::order::{Order, Turn};
+use crate::campaign::config::source::Source;
+use crate::record::RunRecord;
+use chaos::finding::Failure;
+use chaos::machine_log::Sighting;
+use chaos::plan::Plan;
+use chaos::search::{Search, Slot};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::iter::Peekable;
+
+pub struct Planner<'a> {
+    campaign: &'a Campaign,
+    /// Also those that are done.
+    turns: Peekable<Box<dyn Iterator<Item = Turn> + Send>>,
+    /// By workload.
+    searches: Vec<Search>,
+    /// The runs that are done and have feedback or failures.
+    recalled: BTreeMap<Turn, RunRecord>,
+    waiting: VecDeque<Turn>,
+    most_waiting: usize,
+    /// Nothing starts until all runs have ended.
+    is_blocked: bool,
+    /// The workloads that get no further run.
+    finished: BTreeSet<usize>,
+}
+
+impl<'a> Planner<'a> {
+    pub fn new(
+        campaign: &'a Campaign,
+        recalled: BTreeMap<Turn, RunRecord>,
+        jobs: usize,
+    ) -> Planner<'a> {
+        let search = |index: usize| match &campaign.source {
+            Source::Workloads(all) if !campaign.options.random => {
+                Search::new(&all[index], campaign.options.world.kind())
+            }
+            _ => Search::default(),
+        };
+        Planner {
+            campaign,
+            turns: Order { done: BTreeSet::new(), ..campaign.order.clone() }.turns().peekable(),
+            searches: (0..campaign.order.workloads).map(search).collect(),
+            recalled,
+            waiting: VecDeque::new(),
+            most_waiting: 2 * jobs,
+            is_blocked: false,
+            finished: BTreeSet::new(),
+        }
+    }
+
+    /// The next run, with its plan unless that is [`Campaign::plan`].
+    pub fn next(&mut self) -> Option<(Turn, Option<Plan>)> {
+        loop {
+            let turn = self.next_ready()?;
+            let proposed = self.propose(turn);
+            if !self.campaign.order.done.contains(&turn) {
+                return Some((turn, proposed));
+            } else if self.observes(turn) {
+                let (run, mut plan) = (
+                    self.recalled.remove(&turn),
+                    proposed.unwrap_or_else(|| self.campaign.plan(turn)),
+                );
+                plan.baseline.observe =
+                    run.as_ref().and_then(|run| run.observed).unwrap_or_default();
+                let (feedback, failures) =
+                    run.map(|run| (run.feedback, run.failures)).unwrap_or_default();
+                self.observe(turn, &plan, feedback, &failures);
+            }
+        }
+    }
+
+    fn next_ready(&mut self) -> Option<Turn> {
+        while !self.is_blocked {
+            if self.has_ready() {
+                return self.waiting.pop_front();
+            }
+            match (self.waiting.len() < self.most_waiting).then(|| self.turns.next()).flatten() {
+                Some(turn) if self.finished.contains(&turn.workload) => {}
+                Some(turn) if self.must_wait(turn) => {
+                    self.waiting.push_back(turn);
+                }
+                Some(turn) => return Some(turn),
+                None => self.is_blocked = true,
+            }
+        }
+        None
+    }
+
+    fn must_wait(&self, turn: Turn) -> bool {
+        let (search, slot) = (&self.searches[turn.workload], self.slot(turn));
+        !self.is_saved(turn) && (search.depends(slot) || !search.is_ready(slot))
+    }
+
+    fn has_ready(&self) -> bool {
+        self.waiting
+            .front()
+            .is_some_and(|turn| self.searches[turn.workload].is_ready(self.slot(*turn)))
+    }
+
+    fn propose(&mut self, turn: Turn) -> Option<Plan> {
+        let slot = (!self.is_saved(turn)).then(|| self.slot(turn))?;
+        let plan = self.searches[turn.workload].propose(slot)?;
+        // A child has the boot and the machine of its parent.
+        Some(if plan.boot.is_some() { plan } else { self.campaign.assign_boot(plan, turn) })
+    }
+
+    /// Hands out no more runs of this workload. Another one must remain, because the turns may have no end.
+    pub fn finish(&mut self, workload: usize) {
+        self.finished.insert(workload);
+        assert!(self.finished.len() < self.searches.len(), "the campaign stops instead");
+        self.waiting.retain(|turn| turn.workload != workload);
+    }
+
+    /// All runs have ended. Returns whether there are more.
+    pub fn continues(&mut self) -> bool {
+        let was_blocked = std::mem::take(&mut self.is_blocked);
+        // The runs that blocked it may have been those of a finished workload.
+        self.has_ready() || (self.waiting.is_empty() && self.turns.peek().is_some() && was_blocked)
+    }
+
+    pub fn observes(&self, turn: Turn) -> bool {
+        self.searches[turn.workload].observes()
+    }
+
+    pub fn observe(
+        &mut self,
+        turn: Turn,
+        plan: &Plan,
+        reached: Vec<Sighting>,
+        failures: &[Failure],
+    ) {
+        let slot = self.slot(turn);
+        for failure in failures {
+            self.searches[turn.workload].observe_failure(slot, &failure.id);
+        }
+        self.searches[turn.workload].observe(slot, plan, reached);
+    }
+
+    fn is_saved(&self, turn: Turn) -> bool {
+        self.campaign.order.first.contains(&turn)
+    }
+
+    fn slot(&self, Turn { workload, number }: Turn) -> Slot {
+        // A saved failure with the seed of a step of the sweep delays that step.
+        let is_earlier = |it: &&Turn| it.workload == workload && (1..number).contains(&it.number);
+        Slot {
+            number: number - self.campaign.order.first.iter().filter(is_earlier).count() as u64,
+            index: number / self.campaign.order.shard.of(),
+            seed: self.campaign.start.seed.wrapping_add(number),
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! The folder of a campaign, and in it the folders of its runs.
+
+use crate::campaign::config::workloads::file_name;
+use crate::campaign::failure::{Blame, Failure};
+use crate::record::{RunRecord, Status};
+use anyhow::Context;
+use chaos::plan::Plan;
+use std::collections::BTreeMap;
+use std::fs;
+use std::io;
+use std::path::{Component, Path, PathBuf};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, PoisonError};
+
+/// Creates a new folder for results in `out`.
+pub fn create(out: &Path, name: &str) -> Result<PathBuf, Failure> {
+    let now = jiff::Zoned::now().strftime("%Y%m%d-%H%M%S").to_string();
+    let name = file_name(name);
+    let place = || format!("--out {}", out.display());
+    fs::create_dir_all(out).with_context(place).usage()?;
+    let mut attempt = 1;
+    loop {
+        let folder = match attempt {
+            1 => out.join(format!("{name}-{now}")),
+            _ => out.join(format!("{name}-{now}-{attempt}")),
+        };
+        match fs::create_dir(&folder) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => attempt += 1,
+            created => return created.map(|()| folder).with_context(place).usage(),
+        }
+    }
+}
+
+/// Whether a path leads into the folder that it is relative to. It may have been manipulated.
+pub fn inside(path: &Path) -> bool {
+    path.components().all(|part| matches!(part, Component::Normal(_)))
+}
+
+/// So many valid runs are saved because of an error in their logs. Some servers log one in every run.
+const WITH_LOGGED_ERRORS: usize = 100;
+
+/// Decides which runs are saved, and where.
+pub struct RunFolders {
+    /// Whether valid runs are saved too.
+    pub keep: bool,
+    /// Whether there are several workloads, which share their seeds.
+    pub several: bool,
+    /// How often each folder was chosen: a replay repeats one seed.
+    pub chosen: Mutex<BTreeMap<PathBuf, u64>>,
+    /// The number of valid runs with an error in their logs.
+    pub logged_errors: AtomicUsize,
+}
+
+impl RunFolders {
+    /// The run's folder, relative to the campaign's, if it is to be saved.
+    pub fn choose(&self, plan: &Plan, status: Status, logged_error: bool) -> Option<PathBuf> {
+        let has_room = || self.logged_errors.fetch_add(1, Ordering::Relaxed) < WITH_LOGGED_ERRORS;
+        if status == Status::Valid && !self.keep && !(logged_error && has_room()) {
+            return None;
+        }
+        let mut folder = PathBuf::from("runs");
+        if self.several {
+            folder.push(file_name(&plan.workload));
+        }
+        let mut chosen = self.chosen.lock().unwrap_or_else(PoisonError::into_inner);
+        let times = chosen.entry(folder.join(plan.id().to_string())).or_default();
+        *times += 1;
+        Some(match *times {
+            1 => folder.join(plan.id().to_string()),
+            times => folder.join(format!("{}-{times}", plan.id())),
+        })
+    }
+}
+
+/// Where a campaign stores a plan that no seed gives, if its run has no folder.
+pub fn plan_file(workload: &str, id: u64) -> PathBuf {
+    Path::new("plans").join(format!("{}-{id}.json", file_name(workload)))
+}
+
+/// That file of a run, if the campaign in this folder has it.
+pub fn stored_plan(run: &RunRecord, campaign: &Path) -> Option<PathBuf> {
+    let file = plan_file(&run.workload, run.seed);
+    (run.folder.is_none() && campaign.join(&file).is_file()).then_some(file)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::file_name;
+
+    #[test]
+    fn a_name_cannot_leave_the_folder() {
+        assert_eq!(file_name("../../etc"), "-.-..-etc");
+        assert_eq!(file_name("raft kv.1"), "raft-kv.1");
+    }
+}

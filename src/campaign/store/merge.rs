@@ -1,0 +1,241 @@
+//! Merges the shards of a campaign into one.
+
+use super::folders;
+use super::results::Finished;
+use super::sinks::{check_junit, summaries};
+use crate::campaign::config::machine::MachineOptions;
+use crate::campaign::config::options::{CampaignOptions, ReportOptions};
+use crate::campaign::config::order::Shard;
+use crate::campaign::config::regressions::RegressionSink;
+use crate::campaign::config::replay_command::ReplayCommand;
+use crate::campaign::config::saved::SavedOptions;
+use crate::campaign::failure::{Blame, Failure};
+use crate::record::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, Runs, ShrunkRun, Sink};
+use crate::report::{IndexPage, Journal, RunsFile, Terminal, Took};
+use anyhow::{Context, anyhow};
+use chaos::diagnostic::Diagnostic;
+use clap::Args;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+#[derive(Debug, Args)]
+pub struct MergeOptions {
+    /// The campaigns of the shards, or folders that contain them
+    #[arg(required = true, value_name = "DIR")]
+    pub folders: Vec<PathBuf>,
+    /// Save each finding in regressions.jsonl next to its workload
+    #[arg(long)]
+    pub keep_regressions: bool,
+    #[command(flatten)]
+    pub report: ReportOptions,
+    /// Folder for results; the merged campaign gets a new folder in it
+    #[arg(long, default_value = "reports", value_name = "DIR")]
+    pub out: PathBuf,
+}
+
+/// How many levels of folders are searched for campaigns.
+const MAX_DEPTH: usize = 4;
+
+/// The campaign of a shard.
+struct Part {
+    folder: PathBuf,
+    journal: Journal,
+    saved: SavedOptions,
+}
+
+pub fn merge(args: &MergeOptions) -> Result<Finished, Failure> {
+    check_junit(&args.report)?;
+    let parts = parts(args)?;
+    let missing = missing(&parts)?;
+    let first = &parts[0];
+    let out = folders::create(&args.out, &first.journal.start.workload)?;
+    let whole = CampaignOptions { shard: None, ..first.saved.options.clone() };
+    let names = first.journal.start.workloads.iter().map(|workload| workload.name.clone());
+    let files = first.saved.workloads.iter().map(|workload| workload.file.clone());
+    let regressions = RegressionSink::new(names.zip(files).collect(), &whole);
+    let regressions = args.keep_regressions.then_some(regressions);
+    let mut start = CampaignStart {
+        runs: first.journal.start.order(&whole, BTreeSet::new()).total(),
+        jobs: parts.iter().map(|part| part.journal.start.jobs).max().unwrap_or(1),
+        deny_warnings: args.report.deny_warnings
+            || parts.iter().any(|part| part.journal.start.deny_warnings),
+        out: out.clone(),
+        recipe: None,
+        ..first.journal.start.clone()
+    };
+    let of_shards = parts.iter().flat_map(|part| part.journal.start.diagnostics());
+    start.set_diagnostics(
+        of_shards
+            .chain(missing.clone().map(|detail| Diagnostic::ShardsMissing { detail }))
+            .collect(),
+    );
+    let interrupted = missing.is_some() || parts.iter().any(|part| !part.journal.ended);
+    let took = parts.iter().map(|part| part.journal.took).reduce(Took::beside).unwrap_or_default();
+    let (mut sinks, mut unsaved) = (sinks(&args.report, regressions), Vec::new());
+    let mut emit =
+        |event| unsaved.extend(sinks.iter_mut().filter_map(|sink| sink.event(&event).err()));
+    let mut runs = Runs::of(&start);
+    emit(CampaignEvent::Started(Box::new(start.clone())));
+    for part in &parts {
+        for run in part.journal.runs().usage()? {
+            let run = adopted(run, part, &out)?;
+            runs.add(&run);
+            emit(CampaignEvent::RunEnded(Box::new(run)));
+        }
+    }
+    let (Took { elapsed, tester_cpu, node_cpu }, shrunk) = (took, shrunk(&parts, &start));
+    let end = CampaignEnd {
+        start,
+        runs,
+        shrunk,
+        causes: parts.iter().flat_map(|part| part.journal.causes.clone()).collect(),
+        controls: parts.iter().flat_map(|part| part.journal.controls.clone()).collect(),
+        interrupted,
+        elapsed,
+        tester_cpu,
+        node_cpu,
+    };
+    emit(CampaignEvent::Ended(Box::new(end.clone())));
+    Ok(Finished { end, unsaved })
+}
+
+/// Opens all shards, and rejects folders that are not shards of the same campaign.
+fn parts(args: &MergeOptions) -> Result<Vec<Part>, Failure> {
+    let mut folders = Vec::new();
+    for named in &args.folders {
+        let found =
+            campaigns(named, MAX_DEPTH).with_context(|| named.display().to_string()).usage()?;
+        if found.is_empty() {
+            return Err(anyhow!("{}: no campaign in it", named.display())).usage();
+        }
+        folders.extend(found);
+    }
+    let (mut parts, mut known): (Vec<Part>, _) = (Vec::new(), BTreeSet::new());
+    for folder in folders {
+        if !known.insert(fs::canonicalize(&folder).usage()?) {
+            return Err(anyhow!("{}: named twice", folder.display())).usage();
+        }
+        let (journal, _) = Journal::open(&folder).usage()?;
+        let saved = SavedOptions::of(&journal.start, &folder)?;
+        if let Some(first) = parts.first().filter(|first| !same(first, &journal, &saved)) {
+            let (one, other) = (first.folder.display(), folder.display());
+            return Err(anyhow!("{other}: not a shard of the same campaign as {one}")).usage();
+        }
+        parts.push(Part { folder, journal, saved });
+    }
+    parts.sort_by_key(|part| part.saved.options.shard);
+    Ok(parts)
+}
+
+/// Whether workloads, seed, world and number of shards are the same.
+fn same(first: &Part, journal: &Journal, saved: &SavedOptions) -> bool {
+    let (one, other) = (&first.saved.options, &saved.options);
+    let of = |options: &CampaignOptions| options.shard.map(Shard::of);
+    // Shards may start on different days.
+    let machine =
+        |it: &CampaignOptions| MachineOptions { dates_from: None, ..it.world.machine.clone() };
+    first.saved.workloads == saved.workloads
+        && first.saved.sampling == saved.sampling
+        && first.journal.start.world == journal.start.world
+        && first.journal.start.regressions == journal.start.regressions
+        && (one.seed, &one.mutant, one.runs) == (other.seed, &other.mutant, other.runs)
+        && one.random == other.random
+        && of(one) == of(other)
+        && machine(one) == machine(other)
+}
+
+/// The campaigns in a folder and below it, in order of name.
+fn campaigns(folder: &Path, depth: usize) -> io::Result<Vec<PathBuf>> {
+    if folder.join("campaign.json").exists() {
+        return Ok(vec![folder.to_owned()]);
+    }
+    let mut below = Vec::new();
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() && depth > 0 {
+            below.push(entry.path());
+        }
+    }
+    below.sort();
+    let found = below.iter().map(|folder| campaigns(folder, depth - 1));
+    Ok(found.collect::<io::Result<Vec<_>>>()?.concat())
+}
+
+/// Describes missing shards.
+fn missing(parts: &[Part]) -> Result<Option<String>, Failure> {
+    let shard = |part: &Part| part.saved.options.shard.unwrap_or(Shard::WHOLE);
+    let mut known: BTreeMap<Shard, &Part> = BTreeMap::new();
+    for part in parts {
+        if let Some(other) = known.insert(shard(part), part) {
+            let (one, other, which) = (other.folder.display(), part.folder.display(), shard(part));
+            return Err(anyhow!("{other}: shard {which}, as {one} is")).usage();
+        }
+    }
+    let all = known.first_key_value().map_or(1, |(shard, _)| shard.of());
+    let gone = Shard::all(all).filter(|shard| !known.contains_key(shard));
+    let count = all - known.len() as u64;
+    let some: Vec<String> = gone.take(20).map(|shard| shard.to_string()).collect();
+    let more = if count > some.len() as u64 { ", …" } else { "" };
+    Ok((count > 0)
+        .then(|| format!("{count} of {all} shards are missing: {}{more}", some.join(", "))))
+}
+
+/// The run of a shard as a run of the whole campaign. Copies its folder or its plan.
+fn adopted(mut run: RunRecord, part: &Part, out: &Path) -> Result<RunRecord, Failure> {
+    if let Some(folder) = run.folder.as_deref().filter(|folder| folders::inside(folder)) {
+        let to = out.join(folder);
+        copy(&part.folder.join(folder), &to)
+            .with_context(|| to.display().to_string())
+            .unavailable()?;
+        run.replay = ReplayCommand::of_folder(&to, &part.saved.options.world).to_string();
+    } else if let Some(file) = folders::stored_plan(&run, &part.folder) {
+        let to = out.join(&file);
+        let copied = fs::create_dir_all(to.with_file_name(""))
+            .and_then(|()| fs::copy(part.folder.join(file), &to));
+        copied.with_context(|| to.display().to_string()).unavailable()?;
+        run.replay = ReplayCommand::of_folder(&to, &part.saved.options.world).to_string();
+    }
+    Ok(run)
+}
+
+/// The shrunk failures of all shards.
+fn shrunk(parts: &[Part], start: &CampaignStart) -> Vec<ShrunkRun> {
+    let mut all: Vec<ShrunkRun> = Vec::new();
+    for part in parts {
+        for run in &part.journal.shrunk {
+            let mut run = run.clone();
+            if let Some(folder) = run.folder.as_deref().filter(|folder| folders::inside(folder)) {
+                let world = &part.saved.options.world;
+                run.replay = ReplayCommand::of_folder(&start.out.join(folder), world).to_string();
+            }
+            all.push(run);
+        }
+    }
+    all.sort_by_cached_key(|run| (run.seed, start.position(&run.workload)));
+    all
+}
+
+fn copy(from: &Path, to: &Path) -> io::Result<()> {
+    fs::create_dir_all(to)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let (kind, to) = (entry.file_type()?, to.join(entry.file_name()));
+        if kind.is_dir() {
+            copy(&entry.path(), &to)?;
+        } else if kind.is_file() {
+            fs::copy(entry.path(), to)?;
+        }
+    }
+    Ok(())
+}
+
+/// The reports of the merged campaign.
+fn sinks(options: &ReportOptions, regressions: Option<RegressionSink>) -> Vec<Box<dyn Sink>> {
+    let mut sinks: Vec<Box<dyn Sink>> =
+        vec![Box::new(RunsFile::new()), Box::new(IndexPage::default())];
+    sinks.extend(regressions.map(|sink| Box::new(sink) as Box<dyn Sink>));
+    sinks.extend(summaries(options, Terminal::new(false)));
+    sinks
+}

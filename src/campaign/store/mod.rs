@@ -1,0 +1,10 @@
+//! Where results go: the folders and records of runs, the totals, and the reports.
+
+pub mod coverage;
+pub mod folders;
+pub mod logged_error;
+pub mod merge;
+mod refusals;
+pub mod results;
+pub mod run_record;
+pub mod sinks;

@@ -1,0 +1,112 @@
+//! Why operations did not succeed, and why faults were refused. No check doubts most refusals, so the reader of a summary must see them.
+
+use chaos::client::Completion;
+use chaos::faults::unsupported::is_left_out;
+use chaos::faults::{refusal, was_injected};
+use chaos_checker::{Event, EventType};
+use chaos_node::NodeId;
+use chaos_property::FaultRecord;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+
+const MOST_REASONS: usize = 12;
+const MOST_WORDS: usize = 24;
+/// A longer word is a token or a body.
+const LONGEST_WORD: usize = 40;
+
+/// How many operations ended in this way, for each reason.
+pub fn reasons(history: &[Event], kind: EventType) -> BTreeMap<String, u64> {
+    let mut counts = BTreeMap::new();
+    for end in history.iter().filter(|end| end.kind == kind) {
+        let reason = general(end.error.as_deref().unwrap_or("no reason"));
+        if counts.len() < MOST_REASONS || counts.contains_key(&reason) {
+            *counts.entry(reason).or_default() += 1;
+        } else if reason.starts_with(Completion::UNEXPLAINED) {
+            // A diagnostic counts all of these.
+            *counts.entry(format!("{}: …", Completion::UNEXPLAINED)).or_default() += 1;
+        }
+    }
+    counts
+}
+
+/// The faults that the world cannot make.
+pub fn left_out(faults: &[FaultRecord]) -> BTreeSet<String> {
+    let missed = faults.iter().filter(|fault| is_left_out(fault));
+    missed.map(|fault| fault.what.clone()).collect()
+}
+
+/// The first fault of a run that failed with an error, if none was injected. The error is part of its description.
+pub fn not_injected(faults: &[FaultRecord]) -> Option<String> {
+    let failed = faults.iter().find(|it| it.applied.is_some() || refusal(it).is_some());
+    failed.filter(|_| !faults.iter().any(was_injected)).map(|fault| fault.what.clone())
+}
+
+/// The reason without the names and numbers that differ each time. An HTTP status stays.
+fn general(reason: &str) -> String {
+    let (mut words, mut previous) = (Vec::new(), "");
+    // A command logs first, and ends with its error.
+    let reason = match (reason.split_once("`: "), reason.rsplit_once(" ⏎ ")) {
+        (Some((head, _)), Some((_, last))) if head.contains("exit code") => {
+            format!("{head}`: … {last}")
+        }
+        _ => reason.to_owned(),
+    };
+    for word in reason.split_whitespace() {
+        let core = word.trim_end_matches([':', ',', ';', '`', ')']);
+        let end = &word[core.len()..];
+        let is_node = core.parse::<NodeId>().is_ok();
+        let is_status =
+            ["answered", "with", "→"].contains(&previous) && core.len() == 3 || previous == "code";
+        let varies = varies(core);
+        previous = word;
+        match core {
+            _ if words.len() == MOST_WORDS => return words.join(" ") + " …",
+            // It only says where the rest happened.
+            _ if is_node && end == ":" => {}
+            _ if is_node => words.push(format!("a node{end}")),
+            _ if core.parse::<SocketAddr>().is_ok() => words.push(format!("the node's port{end}")),
+            _ if varies && word.contains("\":") => words.push(general_json(word)),
+            _ if varies && !is_status => words.push(format!("…{end}")),
+            _ => words.push(word.to_owned()),
+        }
+    }
+    words.join(" ")
+}
+
+/// Compact JSON has no spaces, so its names and values are generalized one by one.
+fn general_json(text: &str) -> String {
+    const DELIMITERS: [char; 6] = ['"', ',', '{', '}', '[', ']'];
+    let general = |part: &str| {
+        let core = part.trim_start_matches(':').trim_end_matches(DELIMITERS);
+        if varies(core) { part.replacen(core, "…", 1) } else { part.to_owned() }
+    };
+    text.split_inclusive(DELIMITERS).map(general).collect()
+}
+
+fn varies(word: &str) -> bool {
+    word.len() > LONGEST_WORD || word.contains(|c: char| c.is_ascii_digit())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_general_reason_is_still_a_sentence() {
+        for (reason, general) in [
+            (
+                "timed out: n2: nothing listens on 10.0.0.2:8000",
+                "timed out: nothing listens on the node's port",
+            ),
+            ("n1 answered 500 to `put k12`: no row 7", "a node answered 500 to `put …`: no row …"),
+            ("n2 refused with 409: 7", "a node refused with 409: …"),
+            (
+                r#"n2 refused with 409: {"term":7,"error":"not_leader","message":"not leader","at":"http://10.0.0.1:80"}"#,
+                r#"a node refused with 409: {"term":…,"error":"not_leader","message":"not leader","at":"…"}"#,
+            ),
+            ("exit code 1 to `put`: WARN a ⏎ … ⏎ Error: b", "exit code 1 to `put`: … Error: b"),
+            ("no answer from n3", "no answer from a node"),
+            (&"a ".repeat(30), &("a ".repeat(24) + "…")),
+        ] {
+            assert_eq!(super::general(reason), general);
+        }
+    }
+}

@@ -1,0 +1,166 @@
+//! The results of a campaign so far. Every report hears of them through events.
+
+use crate::output::print_error;
+use crate::record::{
+    CampaignEnd, CampaignEvent, CampaignStart, Cause, Control, RunRecord, ShrunkRun, Sink,
+};
+use crate::report::Took;
+use chaos_node::Nanos;
+use nix::sys::resource::{Usage, UsageWho, getrusage};
+use nix::sys::time::TimeValLike;
+use std::collections::BTreeMap;
+use std::io;
+use std::time::Instant;
+
+/// A campaign that is over.
+pub struct Finished {
+    pub end: CampaignEnd,
+    /// Why results could not be written. The records in `end` are complete all the same.
+    pub unsaved: Vec<io::Error>,
+}
+
+pub struct Results {
+    /// So far. Its `tester_cpu` is that of other machines, until the campaign finishes.
+    end: CampaignEnd,
+    sinks: Vec<Box<dyn Sink>>,
+    unsaved: Vec<io::Error>,
+    is_full: bool,
+    /// CPU time of this process before the campaign.
+    earlier_cpu: Nanos,
+    /// The same of its children.
+    earlier_children: Nanos,
+    began: Instant,
+}
+
+impl Results {
+    pub fn new(start: CampaignStart, sinks: Vec<Box<dyn Sink>>) -> Results {
+        let (end, earlier_cpu, began) =
+            (CampaignEnd::of(&start), cpu_time(UsageWho::RUSAGE_SELF), Instant::now());
+        let mut results = Results {
+            end,
+            sinks,
+            unsaved: Vec::new(),
+            is_full: false,
+            earlier_cpu,
+            earlier_children: cpu_time(UsageWho::RUSAGE_CHILDREN),
+            began,
+        };
+        results.emit(&CampaignEvent::Started(Box::new(start)));
+        results
+    }
+
+    /// Adds a run that the campaign had finished before it was interrupted.
+    pub fn recalled(&mut self, run: RunRecord) {
+        self.end.runs.add(&run);
+        self.emit(&CampaignEvent::Recalled(Box::new(run)));
+    }
+
+    pub fn so_far(&self) -> &CampaignEnd {
+        &self.end
+    }
+
+    pub fn emit(&mut self, event: &CampaignEvent) {
+        let errors: Vec<_> =
+            self.sinks.iter_mut().filter_map(|sink| sink.event(event).err()).collect();
+        errors.into_iter().for_each(|error| self.unsaved(error));
+    }
+
+    /// Remembers why something could not be saved. If the disk is full, reports that at once.
+    fn unsaved(&mut self, error: io::Error) {
+        let full =
+            [io::ErrorKind::StorageFull, io::ErrorKind::QuotaExceeded].contains(&error.kind());
+        if full && !self.is_full {
+            self.is_full = true;
+            // `--resume` continues it.
+            self.end.interrupted = true;
+            let out = self.end.start.out.display();
+            print_error(&format!("no space is left for {out}: the campaign stops"));
+        }
+        self.unsaved.push(error);
+    }
+
+    /// Whether the disk is full, so that more runs could not be saved.
+    pub fn is_full(&self) -> bool {
+        self.is_full
+    }
+
+    /// Adds a run, with the processor time of its nodes and the reason why it could not be saved.
+    pub fn ended(&mut self, run: RunRecord, node_cpu: Nanos, unsaved: Option<io::Error>) {
+        self.end.node_cpu += node_cpu;
+        unsaved.into_iter().for_each(|error| self.unsaved(error));
+        self.end.runs.add(&run);
+        self.emit(&CampaignEvent::RunEnded(Box::new(run)));
+    }
+
+    /// Adds the processor time of a shard on another machine.
+    pub fn elsewhere(&mut self, took: Took) {
+        self.end.node_cpu += took.node_cpu;
+        self.end.tester_cpu += took.tester_cpu;
+    }
+
+    pub fn shrunk(&mut self, run: ShrunkRun, unsaved: Option<io::Error>) {
+        self.end.shrunk.push(run);
+        unsaved.into_iter().for_each(|error| self.unsaved(error));
+    }
+
+    /// Replaces what was known about this failure.
+    pub fn examined(&mut self, cause: Cause) {
+        let is_same = |it: &Cause| {
+            (&it.workload, it.seed, &it.suspected)
+                == (&cause.workload, cause.seed, &cause.suspected)
+        };
+        self.end.causes.retain(|it| !is_same(it));
+        self.end.causes.push(cause);
+    }
+
+    pub fn controlled(&mut self, control: Control) {
+        self.end.controls.push(control);
+    }
+
+    /// The campaign goes on without this program.
+    pub fn left(&mut self) {
+        self.end.interrupted = true;
+    }
+
+    pub fn interrupted(&mut self) {
+        if !self.end.interrupted {
+            self.end.interrupted = true;
+            self.emit(&CampaignEvent::Interrupted);
+        }
+    }
+
+    /// The failure of each kind with the lowest seed, in order of seeds and workloads.
+    pub fn first_of_each_kind(&self) -> Vec<RunRecord> {
+        let place = |run: &RunRecord| (run.seed, self.end.start.position(&run.workload));
+        let mut first: BTreeMap<_, &RunRecord> = BTreeMap::new();
+        for run in
+            self.end.runs.failures().filter_map(|mut kind| kind.find(|run| !run.is_accepted()))
+        {
+            let Some(kind) = &run.kind else { continue };
+            let known = first.entry(kind).or_insert(run);
+            if place(run) < place(known) {
+                *known = run;
+            }
+        }
+        let mut runs: Vec<RunRecord> = first.into_values().cloned().collect();
+        runs.sort_by_key(place);
+        runs
+    }
+
+    pub fn finish(mut self) -> Finished {
+        self.end.elapsed = self.began.elapsed().into();
+        self.end.tester_cpu += cpu_time(UsageWho::RUSAGE_SELF).saturating_sub(self.earlier_cpu);
+        // Guests, clients and the trials of shrinking are children, but no run counts them.
+        let children = cpu_time(UsageWho::RUSAGE_CHILDREN).saturating_sub(self.earlier_children);
+        self.end.node_cpu = self.end.node_cpu.max(children);
+        let end = self.end.clone();
+        self.emit(&CampaignEvent::Ended(Box::new(end.clone())));
+        Finished { end, unsaved: self.unsaved }
+    }
+}
+
+/// The CPU time so far of this process, or of its children that have exited, with that of theirs.
+fn cpu_time(who: UsageWho) -> Nanos {
+    let time = |usage: Usage| (usage.user_time() + usage.system_time()).num_nanoseconds() as u64;
+    Nanos(getrusage(who).map(time).unwrap_or_default())
+}

@@ -1,0 +1,200 @@
+//! Saves a checked run, and sums it up as a record.
+
+use super::coverage::{reached, services};
+use super::refusals::{left_out, not_injected, reasons};
+use crate::campaign::Campaign;
+use crate::campaign::config::options::WorldOptions;
+use crate::campaign::config::replay_command::ReplayCommand;
+use crate::record::{Coverage, FaultCounts, OperationCounts, RunRecord, Status, cases};
+use crate::report;
+use chaos::check::{
+    Costs, Outcome, Reactions, Violation, before_drill, diagnostics, excused_losses, foremost,
+    missed_reaction, noticed, recoveries,
+};
+use chaos::diagnostic::Diagnostic;
+use chaos::facts::Recorded;
+use chaos::notes::SuiteResult;
+use chaos::plan::{Machine, Plan};
+use chaos::story::Run;
+use chaos::world::WorldKind;
+use chaos_checker::EventType;
+use chaos_node::Nanos;
+use chaos_property::{Execution, FaultRecord, Timeline};
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+impl Campaign {
+    /// Saves a run if it has a folder, relative to the campaign's. Returns its record, without failures, coverage
+    /// and a logged error, and why it could not be saved.
+    pub fn save(
+        &self,
+        plan: &Plan,
+        execution: &Recorded,
+        outcomes: Vec<Outcome>,
+        folder: Option<PathBuf>,
+        world: &WorldOptions,
+    ) -> (RunRecord, Option<io::Error>) {
+        let write = |folder: &PathBuf| self.write(plan, execution, &outcomes, folder, world);
+        let saved = folder.as_ref().map(write);
+        let (folder, unsaved) = match saved {
+            Some(Err(error)) => (None, Some(error)),
+            Some(Ok(())) => (folder, None),
+            None => (
+                None,
+                self.plan_file(plan).and_then(|file| report::folder::write_plan(&file, plan).err()),
+            ),
+        };
+        (self.record(plan, execution, outcomes, folder, world), unsaved)
+    }
+
+    fn record(
+        &self,
+        plan: &Plan,
+        execution: &Recorded,
+        outcomes: Vec<Outcome>,
+        folder: Option<PathBuf>,
+        world: &WorldOptions,
+    ) -> RunRecord {
+        let scheduled = before_drill(execution);
+        let status = Status::of(&outcomes);
+        let recoveries =
+            if status == Status::Valid { recoveries(plan, execution) } else { Vec::new() };
+        let diagnostics = diagnostics(plan, execution, status, &recoveries);
+        let lacking = diagnostics.iter().filter(|it| it.needs_every_run());
+        RunRecord {
+            workload: plan.workload.clone(),
+            seed: plan.id(),
+            lineage: plan.lineage.clone(),
+            feedback: Vec::new(),
+            boot: plan.boot.as_ref().map(|boot| boot.seed),
+            // A regression runs on later programs, which have other loops.
+            machine: plan
+                .machine
+                .as_deref()
+                .filter(|_| status != Status::Valid)
+                .map(|it| Box::new(Machine { loops: None, ..it.clone() })),
+            status,
+            operations: operations(execution),
+            refusals: reasons(&execution.history, EventType::Fail),
+            indeterminate: reasons(&execution.history, EventType::Info),
+            faults: faults(&execution.faults),
+            drill_faults: (execution.faults.len() - scheduled.len()) as u64,
+            noticed: noticed(plan, execution),
+            left_out: left_out(&execution.faults),
+            coverage: Coverage::new(),
+            services: services(plan, execution),
+            not_injected: not_injected(scheduled),
+            observed: Some(plan.baseline.observe).filter(|time| *time > Nanos::ZERO),
+            reached: reached(execution, self.start.marks.get(&plan.target.name)),
+            tests: cases::tests(plan, execution),
+            caveats: lacking.map(Diagnostic::with_fix).collect(),
+            diagnostics,
+            also_failed: cases::also_failed(plan, execution),
+            excluded_tests: plan
+                .template
+                .as_ref()
+                .and_then(|_| SuiteResult::of(execution))
+                .map(|(_, it)| it.excluded)
+                .unwrap_or_default(),
+            failures: Vec::new(),
+            verification: None,
+            assertions: cases::assertions(execution),
+            // Simulated systems are compared by other means.
+            costs: (world.kind() != WorldKind::Sim).then(|| Costs::of(plan, execution)).flatten(),
+            recoveries,
+            reactions: match world.kind() {
+                WorldKind::Sim => Reactions::default(),
+                _ => Reactions::of(plan, execution, &Timeline::of(execution)),
+            },
+            missed_reaction: if status == Status::Valid {
+                missed_reaction(plan, execution)
+            } else {
+                None
+            },
+            excused_losses: Some(excused_losses(plan, execution)).filter(|count| *count > 0),
+            cluster_time: execution.phases.end,
+            trace_hash: execution.trace_hash,
+            logged_error: None,
+            replay: self.replay_command(plan, folder.as_deref(), world),
+            folder,
+            kind: foremost(&outcomes).map(Violation::kind),
+            plan: foremost(&outcomes).map(|_| plan.fingerprint()),
+            outcomes,
+        }
+    }
+
+    fn write(
+        &self,
+        plan: &Plan,
+        execution: &Recorded,
+        outcomes: &[Outcome],
+        folder: &Path,
+        world: &WorldOptions,
+    ) -> io::Result<()> {
+        // Do not create the campaign's folder again if it was deleted: most of it would be missing.
+        fs::metadata(&self.start.out)?;
+        let path = self.start.out.join(folder);
+        // A campaign that was killed may have left a part of the folder.
+        match fs::remove_dir_all(&path) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+            _ => {}
+        }
+        let replay = self.replay_command(plan, Some(folder), world);
+        let world = match world.kind() {
+            WorldKind::Processes => &self.start.world,
+            kind => kind.name(),
+        };
+        let run = Run { plan, execution, outcomes, replay: &replay, world };
+        report::folder::write(&path, &run).map_err(io::Error::from)
+    }
+
+    /// Where a plan is stored that its file and its seed do not give, if its run has no folder.
+    fn plan_file(&self, plan: &Plan) -> Option<PathBuf> {
+        let file = || self.start.out.join(super::folders::plan_file(&plan.workload, plan.id()));
+        (plan.lineage.is_some() || self.options.changes_target()).then(file)
+    }
+
+    /// The command that repeats a run, from its folder if it has one.
+    fn replay_command(&self, plan: &Plan, folder: Option<&Path>, world: &WorldOptions) -> String {
+        if let Some(saved) =
+            folder.map(|it| self.start.out.join(it)).or_else(|| self.plan_file(plan))
+        {
+            return ReplayCommand::of_folder(&saved, world).to_string();
+        }
+        let file = self.files.get(self.start.position(&plan.workload));
+        let seed = self.source.seed_of(plan, &self.options);
+        let boot = seed.and(plan.boot.as_ref()).map(|boot| boot.seed);
+        ReplayCommand {
+            what: file.map_or(Path::new(""), PathBuf::as_path),
+            mutant: self.options.mutant.as_deref(),
+            seed,
+            boot: boot.filter(|boot| *boot != plan.boot_in_campaign(0, 1)),
+            machine: seed.map(|_| world.machine.of_replay(plan)).as_ref(),
+            node_args: &self.options.node_args,
+            world,
+        }
+        .to_string()
+    }
+}
+
+fn operations(execution: &Execution) -> OperationCounts {
+    let mut counts = OperationCounts::default();
+    for event in &execution.history {
+        match event.kind {
+            EventType::Invoke => {}
+            EventType::Ok => counts.ok += 1,
+            EventType::Fail => counts.fail += 1,
+            EventType::Info => counts.info += 1,
+        }
+    }
+    counts
+}
+
+fn faults(records: &[FaultRecord]) -> FaultCounts {
+    FaultCounts {
+        attempted: records.len() as u64,
+        applied: records.iter().filter(|record| record.applied.is_some()).count() as u64,
+        effective: records.iter().filter(|record| record.effect.is_some()).count() as u64,
+    }
+}

@@ -1,0 +1,62 @@
+//! Chooses the reports that receive the events of a campaign.
+
+use crate::campaign::Campaign;
+use crate::campaign::config::options::{FormatOption, ReportOptions};
+use crate::campaign::config::regressions::RegressionSink;
+use crate::campaign::failure::{Blame, Failure};
+use crate::record::Sink;
+use crate::report::{GitHub, IndexPage, Json, JunitFile, RunsFile, Terminal};
+use anyhow::Context;
+use std::env;
+use std::fs;
+use std::io;
+use std::path::PathBuf;
+
+impl Campaign {
+    /// The reports that hear of each event. Files come first, so that the terminal has the last word.
+    pub fn reports(&self) -> Result<Vec<Box<dyn Sink>>, Failure> {
+        let runs = match &self.resumed {
+            Some((_, file)) => RunsFile::behind(file.try_clone().unavailable()?),
+            None => RunsFile::new(),
+        };
+        let mut sinks: Vec<Box<dyn Sink>> = vec![Box::new(runs), Box::new(IndexPage::default())];
+        if self.options.keep_regressions {
+            let names = self.start.workloads.iter().map(|workload| workload.name.clone());
+            let files = names.zip(self.files.iter().cloned()).collect();
+            sinks.push(Box::new(RegressionSink::new(files, &self.options)));
+        }
+        if env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true") {
+            let summary = env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from);
+            sinks.push(Box::new(GitHub::new(summary)));
+        }
+        sinks.extend(summaries(&self.options.report, Terminal::new(self.options.verbose)));
+        Ok(sinks)
+    }
+}
+
+/// Creates the folder of the JUnit file, so that a mistake is reported before the first run.
+pub fn check_junit(options: &ReportOptions) -> Result<(), Failure> {
+    let Some(path) = &options.junit else { return Ok(()) };
+    let created = match path.parent() {
+        _ if path.is_dir() => Err(io::ErrorKind::IsADirectory.into()),
+        Some(folder) if !folder.as_os_str().is_empty() => fs::create_dir_all(folder),
+        _ => Ok(()),
+    };
+    created.with_context(|| format!("--junit {}", path.display())).usage()
+}
+
+/// The reports that summarize a campaign for its user.
+pub fn summaries(options: &ReportOptions, terminal: Terminal) -> Vec<Box<dyn Sink>> {
+    let mut sinks: Vec<Box<dyn Sink>> = Vec::new();
+    if let Some(path) = &options.junit {
+        sinks.push(Box::new(JunitFile::new(path.clone())));
+    }
+    match options.format {
+        FormatOption::Text => sinks.push(Box::new(terminal)),
+        FormatOption::Json => {
+            sinks.push(Box::new(terminal.without_end()));
+            sinks.push(Box::new(Json::on_stdout()));
+        }
+    }
+    sinks
+}

@@ -1,0 +1,30 @@
+//! Opens the world that the options name.
+
+pub mod needs;
+mod overtime;
+
+use super::failure::Failure;
+use crate::platform;
+use chaos::targets::Targets;
+use chaos::world::World;
+use needs::WorldNeeds;
+use overtime::RealTime;
+use std::path::PathBuf;
+
+impl WorldNeeds<'_> {
+    /// Opens the world, and creates the folder for results as soon as nothing speaks against it.
+    /// There must be no other thread, because this process may enter namespaces.
+    pub fn open<'t>(
+        &self,
+        targets: &'t Targets,
+        folder: impl FnOnce() -> Result<PathBuf, Failure>,
+    ) -> Result<(Box<dyn World + 't>, PathBuf), Failure> {
+        match self.deterministic(targets)? {
+            Some(world) => Ok((world, folder()?)),
+            None => {
+                let (world, folder) = platform::open_processes(self, targets, folder)?;
+                Ok((Box::new(RealTime::new(world, targets)), folder))
+            }
+        }
+    }
+}

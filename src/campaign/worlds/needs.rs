@@ -1,0 +1,59 @@
+//! What a command needs from a world, and the two deterministic worlds.
+
+use crate::campaign::config::options::{IsolationOption, WorldOptions};
+use crate::campaign::failure::Failure;
+use crate::platform;
+use crate::report::folder::read_world;
+use chaos::plan::TargetPlan;
+use chaos::targets::Targets;
+use chaos::world::sim::Simulator;
+use chaos::world::{World, WorldKind};
+use std::collections::BTreeSet;
+use std::num::NonZeroUsize;
+use std::path::Path;
+use std::time::Duration;
+
+/// What a command needs from a world.
+pub struct WorldNeeds<'a> {
+    pub options: &'a WorldOptions,
+    pub jobs: Option<NonZeroUsize>,
+    pub run_timeout: Option<Duration>,
+    pub systems: Vec<&'a TargetPlan>,
+    /// The sizes of clusters.
+    #[cfg_attr(not(backend), expect(dead_code, reason = "only real clusters are set up by size"))]
+    pub sizes: BTreeSet<u16>,
+}
+
+impl WorldOptions {
+    /// A saved run is repeated in its own world, unless the options name one.
+    pub fn follow(&mut self, what: &Path) {
+        let named = self.isolation != IsolationOption::Auto || self.data_dir.is_some();
+        let known = read_world(what).filter(|_| !named && self.kind() == WorldKind::Processes);
+        self.sim |= known == Some(WorldKind::Sim);
+        self.exact |= known == Some(WorldKind::Exact);
+    }
+}
+
+impl WorldNeeds<'_> {
+    /// Opens the simulator or the world of exact runs, if the options name one.
+    pub fn deterministic<'t>(
+        &self,
+        targets: &'t Targets,
+    ) -> Result<Option<Box<dyn World + 't>>, Failure> {
+        Ok(match self.options.kind() {
+            WorldKind::Sim => Some(Box::new(self.simulator(targets)?)),
+            WorldKind::Exact => Some(platform::open_exact(self, targets)?),
+            WorldKind::Processes => None,
+        })
+    }
+
+    pub fn simulator<'t>(&self, targets: &'t Targets) -> Result<Simulator<'t>, Failure> {
+        self.systems.iter().try_for_each(|plan| platform::check_simulated(plan, targets))?;
+        let threads = self.jobs.map_or_else(processors, NonZeroUsize::get);
+        Ok(Simulator { targets, threads, run_timeout: self.run_timeout })
+    }
+}
+
+pub fn processors() -> usize {
+    std::thread::available_parallelism().map_or(1, NonZeroUsize::get)
+}

@@ -1,0 +1,242 @@
+//! Decides in real time whether a run that has not recovered is worth minutes of waiting.
+//!
+//! The question is settled once for each kind of wait: a workload and a [`Stage`]. While the first such run waits, its
+//! plan is also executed in virtual time, if this machine has exact runs. Once either has waited in vain for the whole
+//! time, that plan is violated. Other plans of that kind stop waiting early, and are unknown: they may only be slow.
+//! No run is repeated or discarded, so a rare failure is never lost.
+
+use super::needs::WorldNeeds;
+use crate::campaign::config::options::WorldOptions;
+use crate::output::print_error;
+use crate::sync::lock;
+use chaos::check::misses_time_limit;
+use chaos::diagnostic::Diagnostic;
+use chaos::driver::Overdue;
+use chaos::facts::Recorded;
+use chaos::notes::Note;
+use chaos::plan::{Overtime, Plan};
+use chaos::probe::Stage;
+use chaos::shrink::Trials;
+use chaos::story::words::span;
+use chaos::targets::Targets;
+use chaos::text;
+use chaos::world::{Batch, World, WorldKind};
+use chaos_node::Nanos;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, Weak};
+use std::thread::{self, Scope};
+
+/// How many schedules of a plan are tried in exact runs, until one is overdue in the same stage.
+const SCHEDULES: usize = 4;
+
+/// A world of real processes whose runs do not all wait for the whole overtime.
+pub struct RealTime<'t> {
+    world: Box<dyn World>,
+    targets: &'t Targets,
+    kinds: Mutex<BTreeMap<(String, Stage), Kind>>,
+}
+
+/// What is known about a kind of wait.
+#[derive(Default)]
+struct Kind {
+    /// The longest that ended with a recovery.
+    longest: Nanos,
+    /// The fingerprints of the plans that have waited for the whole time.
+    hopeless: BTreeSet<String>,
+    /// The ids of the plans that were given to exact runs, and whether one is still there.
+    tried: BTreeSet<u64>,
+    is_trying: bool,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum Decision {
+    Wait,
+    WaitAndTry,
+    Stop,
+}
+
+impl Kind {
+    /// A system may be slow after one fault and dead after another. So each run gets twice the longest recovery.
+    fn decide(&mut self, id: u64, waited: Nanos) -> Decision {
+        if waited < self.longest * 2 {
+            Decision::Wait
+        } else if !self.hopeless.is_empty() {
+            Decision::Stop
+        } else if !self.is_trying && self.tried.insert(id) {
+            self.is_trying = true;
+            Decision::WaitAndTry
+        } else {
+            Decision::Wait
+        }
+    }
+}
+
+impl<'t> RealTime<'t> {
+    pub fn new(world: Box<dyn World>, targets: &'t Targets) -> RealTime<'t> {
+        RealTime { world, targets, kinds: Mutex::default() }
+    }
+
+    fn with_kind<T>(&self, plan: &Plan, stage: Stage, change: impl FnOnce(&mut Kind) -> T) -> T {
+        change(lock(&self.kinds).entry((plan.workload.clone(), stage)).or_default())
+    }
+
+    /// Takes note of how the last wait of an execution ended.
+    fn learn(&self, plan: &Plan, execution: &Recorded) {
+        let (Some(overtime), Some(healed)) = (plan.baseline.overtime, execution.phases.healed)
+        else {
+            return;
+        };
+        let Some((_, stage)) = Note::overdue(execution).last() else { return };
+        if was_shortened(execution) || execution.trouble.is_some() {
+            return;
+        }
+        let waited = execution.phases.end.saturating_sub(healed);
+        // A drill or a backlog can take that long and still succeed.
+        let has_succeeded =
+            || matches!(stage, Stage::Reads | Stage::Drain) && !misses_time_limit(plan, execution);
+        let is_in_vain = waited >= overtime.limit && !has_succeeded();
+        self.with_kind(plan, stage, |kind| match is_in_vain {
+            true => _ = kind.hopeless.insert(plan.fingerprint()),
+            false => kind.longest = kind.longest.max(waited),
+        });
+    }
+
+    /// Whether a run would be blamed although its plan never got the whole time.
+    fn is_undecided(&self, plan: &Plan, execution: &Recorded) -> bool {
+        if plan.has_deadline() || !was_shortened(execution) {
+            return false;
+        }
+        let is_settled = |(_, stage)| {
+            self.with_kind(plan, stage, |kind| kind.hopeless.contains(&plan.fingerprint()))
+        };
+        !Note::overdue(execution).any(is_settled) && misses_time_limit(plan, execution)
+    }
+
+    /// Executes a plan in virtual time, as long as its run in real time lasts.
+    fn try_exact(&self, plan: &Plan, stage: Stage, run: &Weak<Plan>) {
+        let options = WorldOptions { exact: true, ..WorldOptions::default() };
+        let needs = WorldNeeds {
+            options: &options,
+            jobs: Some(std::num::NonZeroUsize::MIN),
+            run_timeout: None,
+            systems: vec![&plan.target],
+            sizes: BTreeSet::from([plan.nodes]),
+        };
+        let Ok(Some(world)) = needs.deterministic(self.targets) else { return };
+        let schedule =
+            |index: usize| Plan { seed: plan.seed.wrapping_add(index as u64), ..plan.clone() };
+        let is_overdue =
+            |_: &Plan, execution: &Recorded| Note::overdue(execution).find(|(_, it)| *it == stage);
+        let trials =
+            Trials { world: &*world, targets: self.targets, stop: &|| run.strong_count() == 0 };
+        if let Some(found) = trials.first(SCHEDULES, &schedule, &is_overdue) {
+            self.learn(plan, &found.execution);
+        }
+    }
+}
+
+fn was_shortened(execution: &Recorded) -> bool {
+    Note::diagnostics(execution).any(|it| matches!(it, Diagnostic::WaitShortened { .. }))
+}
+
+impl World for RealTime<'_> {
+    fn kind(&self) -> WorldKind {
+        self.world.kind()
+    }
+
+    fn name(&self) -> &str {
+        self.world.name()
+    }
+
+    fn warning(&self) -> Option<String> {
+        self.world.warning()
+    }
+
+    fn throttled(&self) -> Option<String> {
+        self.world.throttled()
+    }
+
+    fn jobs(&self) -> usize {
+        self.world.jobs()
+    }
+
+    fn execute(&self, batch: &dyn Batch) {
+        thread::scope(|scope| self.world.execute(&Watched { world: self, batch, scope }));
+    }
+
+    fn record(&self, plan: &Plan, execution: Recorded) -> Recorded {
+        self.world.record(plan, execution)
+    }
+}
+
+struct Watched<'scope, 'env> {
+    world: &'env RealTime<'env>,
+    batch: &'env dyn Batch,
+    scope: &'scope Scope<'scope, 'env>,
+}
+
+impl Batch for Watched<'_, '_> {
+    fn next(&self) -> Option<(usize, Plan)> {
+        self.batch.next()
+    }
+
+    fn is_cancelled(&self, number: usize) -> bool {
+        self.batch.is_cancelled(number)
+    }
+
+    fn keeps_waiting(&self, plan: &Arc<Plan>, Overdue { stage, waited }: Overdue) -> bool {
+        let world = self.world;
+        let (is_first, decision) = world
+            .with_kind(plan, stage, |kind| (kind.tried.is_empty(), kind.decide(plan.id(), waited)));
+        if decision == Decision::WaitAndTry {
+            if is_first {
+                print_error(&format!(
+                    "run {} of {} waits for {}, for up to {}; `recovery` sets a deadline",
+                    plan.id(),
+                    text::without_ci_commands(&text::one_line(&plan.workload)),
+                    stage.awaited(),
+                    span(plan.baseline.overtime.map_or(Overtime::LIMIT, |it| it.limit))
+                ));
+            }
+            let (run, plan) = (Arc::downgrade(plan), Plan::clone(plan));
+            self.scope.spawn(move || {
+                world.try_exact(&plan, stage, &run);
+                world.with_kind(&plan, stage, |kind| kind.is_trying = false);
+            });
+        }
+        decision != Decision::Stop
+    }
+
+    fn ended(&self, number: usize, plan: Plan, mut execution: Recorded) {
+        self.world.learn(&plan, &execution);
+        if self.world.is_undecided(&plan, &execution) {
+            let reason = "it had not recovered yet, like another run that never did, so chaos stopped waiting";
+            execution.trouble.get_or_insert(reason.to_owned());
+        }
+        self.batch.ended(number, plan, execution);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Decision::{Stop, Wait, WaitAndTry};
+    use super::{Kind, Nanos};
+
+    #[test]
+    fn each_plan_is_tried_once_and_one_at_a_time() {
+        let (mut kind, waited) = (Kind::default(), Nanos::from_secs(4));
+        assert_eq!([1, 1, 2].map(|id| kind.decide(id, waited)), [WaitAndTry, Wait, Wait]);
+        kind.is_trying = false;
+        assert_eq!([1, 2].map(|id| kind.decide(id, waited)), [Wait, WaitAndTry]);
+    }
+
+    #[test]
+    fn a_hopeless_kind_still_gets_the_time_of_its_late_recoveries() {
+        let mut kind = Kind {
+            hopeless: [String::new()].into(),
+            longest: Nanos::from_secs(20),
+            ..Kind::default()
+        };
+        assert_eq!([39, 40].map(|waited| kind.decide(1, Nanos::from_secs(waited))), [Wait, Stop]);
+    }
+}
