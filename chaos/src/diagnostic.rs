@@ -12,6 +12,7 @@ use crate::world::WorldKind;
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use std::path::PathBuf;
 
 /// What a diagnostic means for the exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,6 +32,27 @@ impl Severity {
             Severity::Warning => "warning",
             Severity::Unknown => "unknown",
         }
+    }
+}
+
+/// What a campaign does with a finding after the last run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Step {
+    Control,
+    Needs,
+    Shrinking,
+    Measurement,
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Step::Control => "the control",
+            Step::Needs => "the search for the needed faults",
+            Step::Shrinking => "the shrinking",
+            Step::Measurement => "the measurement of the failure rate",
+        })
     }
 }
 
@@ -97,6 +119,21 @@ diagnostics! {
     Unknown "masked" Masked { property: Property }
     => ("`{property}` was checked in no run, because an accepted finding came first in each"),
     fix: "Add runs or faults, so that some runs lack what that finding needs, or leave the property out of `checks`";
+
+    /// In every run, the test runner stopped at an accepted failure, as Go does at a panic and pytest with `-x`.
+    Unknown "tests-masked" TestsMasked
+    => ("the runner stopped at an accepted failure in every run, so any later tests never ran"),
+    fix: "Deselect the accepted test and run it by itself, or remove the flag that stops at the first failure";
+
+    /// A failure looks like an accepted finding, but its run without that finding's faults had no verdict.
+    Unknown "acceptance-unproven" AcceptanceUnproven { id: Id }
+    => ("a failure may not be the accepted `{id}`, because its control without those faults was inconclusive"),
+    fix: "Run the workload with `faults: []` to see why";
+
+    /// An accepted id of an earlier release covers several different crashes, of which some may be new.
+    Unknown "accepted-id-ambiguous" AcceptedIdAmbiguous { id: Id, narrower: Vec<String> }
+    => ("the accepted `{id}` covers different crashes: `{}`", narrower.join("`, `")),
+    fix: "Replace it in `accept` by those that you accept";
 
     /// No fault was injected, because the mode lacks the faults or because of an error.
     Unknown "no-fault-injected" NoFaultInjected { first: String }
@@ -233,6 +270,36 @@ diagnostics! {
     => ("some runs are unknown, and they waited for a CPU"),
     fix: "Stop other programs, or run fewer clusters at once with `-j`";
 
+    /// A cluster served only after its deadline, but load from outside the run had kept it waiting for that long.
+    Warning "late-under-load" LateUnderLoad
+    => ("some runs recovered after their deadline while other programs or runs took the CPUs"),
+    fix: "Stop other programs, run fewer clusters at once with `-j`, or use `--exact`";
+
+    /// An accepted id of an earlier release would also cover other crashes than the one that occurred.
+    Warning "accepted-id-wide" AcceptedIdWide { id: Id, narrower: Id }
+    => ("the accepted `{id}` is too wide to tell crashes apart; this crash is `{narrower}`"),
+    fix: "Replace it in `accept` by the narrower id";
+
+    /// An accepted crash has only an exit status, or only a file and a standard message of Rust.
+    Warning "accepted-crash-unspecific" AcceptedCrashUnspecific { id: Id }
+    => ("the accepted `{id}` says too little to be told from other crashes"),
+    fix: "Let the program print its error or a stack trace, for Rust with `RUST_BACKTRACE=1`";
+
+    /// A saved failure no longer occurs, but its test or operations did not succeed, or `--budget` ended its trials.
+    Warning "fix-unverified" FixUnverified { failure: String, reason: String }
+    => ("the fix of `{failure}` is not verified: {reason}"),
+    fix: "Restore what is missing, or raise `--budget`. If the failure no longer applies, delete it from regressions.jsonl";
+
+    /// A counterexample was verified outside the folder of its campaign, which has the workload.
+    Warning "no-new-runs" NoNewRuns
+    => ("no new runs were tried, so half a fix may have passed"),
+    fix: "Run a new campaign as well";
+
+    /// A trial about one finding showed a failure that no run of the campaign has.
+    Warning "trial-failed" TrialFailed { id: Id, folder: PathBuf }
+    => ("a trial showed another failure, `{id}`, and is saved in `{}` of the campaign", folder.display()),
+    fix: "Pass that folder to `chaos open` or `chaos shrink`";
+
     /// `regressions.jsonl` has failures of this workload that were found in another mode.
     Warning "regressions-skipped" RegressionsSkipped { failures: u64, world: WorldKind }
     => ("skipped {} in regressions.jsonl, found {}", count(*failures, "saved failure"), mode(*world)),
@@ -298,10 +365,15 @@ diagnostics! {
     => ("some runs stopped waiting early, because the same kind of failure lasted for all {} in another execution, in real or virtual time", span(*limit)),
     fix: "With `--exact`, every run gets the whole time";
 
-    /// A cluster served only after its deadline, and waits for a CPU could explain the delay. The second execution has the verdict.
+    /// A time limit or an interruption ended the trials of a finding. Its id, counterexample or rate may change with more.
+    Note "unfinished" Unfinished { step: Step, seed: u64 }
+    => ("{step} of run {seed} is unfinished"),
+    fix: "`chaos shrink --time` goes on, and an exact campaign without `--budget` has no time limits";
+
+    /// A campaign of an earlier release has repeated a late run, and stored only the second execution.
     Note "repeated-alone" RepeatedAlone
     => ("some runs recovered late while they waited for a CPU, so they were repeated alone"),
-    fix: "With fewer clusters at once (`-j`), that is rarely needed";
+    fix: "A new campaign keeps every execution";
 
     /// A test of `chaos test` passed in no exact run. The guest has its own kernel, clock and environment, and no network.
     Note "always-fails" AlwaysFails { tests: Vec<String> }

@@ -35,6 +35,8 @@ pub mod driver;
 #[doc(hidden)]
 pub mod election;
 #[doc(hidden)]
+pub mod experiment;
+#[doc(hidden)]
 pub mod facts;
 #[doc(hidden)]
 pub mod faults;

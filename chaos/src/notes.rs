@@ -242,6 +242,9 @@ pub struct CommandFailure {
     /// The summaries of further tests that failed, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub others: BTreeMap<String, String>,
+    /// Whether the runner stopped before it had run all tests.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stopped_early: bool,
 }
 
 impl Note {

@@ -201,7 +201,13 @@ fn hide_in_fact(payload: &mut Payload, secrets: &[String]) {
         Payload::Note(Note::Command(CommandEnd { command, result, client: _, is_setup: _ })) => {
             texts.push(command);
             match result {
-                CommandResult::Failed(CommandFailure { kind, summary, output, others }) => {
+                CommandResult::Failed(CommandFailure {
+                    kind,
+                    summary,
+                    output,
+                    others,
+                    stopped_early: _,
+                }) => {
                     texts.extend([kind, summary, output]);
                     texts.extend(others.values_mut());
                 }

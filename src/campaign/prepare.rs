@@ -5,23 +5,23 @@ use super::config::order::{Shard, Turn};
 use super::config::saved::SavedOptions;
 use super::config::seed::{eventful_seed, random_seed};
 use super::config::source::Source;
+use super::config::spec::Spec;
+use super::config::verifying::Surroundings;
 use super::config::{origin, regressions, workloads};
 use super::failure::{Blame, Failure};
-use super::runs::known;
-use super::store::folders::RunFolders;
 use super::{Campaign, remote};
 use crate::platform;
 use crate::record::{CampaignStart, SavedFailure, SavedFinding};
 use crate::report::folder::read_failure;
 use crate::report::{Journal, begun, is_running};
 use anyhow::anyhow;
+use chaos::diagnostic::Diagnostic;
 use chaos::plan::Plan;
 use chaos::targets::Targets;
 use chaos::workload::{Sampling, Workload};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::thread;
 use std::time::Duration;
 
@@ -150,12 +150,11 @@ impl Campaign {
         let workload = format!("replay-{}", plan.workload);
         let repeats = options.workloads.first().and_then(|folder| read_failure(folder, &plan));
         let repeats = repeats.map(|saved| Box::new(SavedFailure { changes, ..saved }));
-        let accepted = match (&verifies, options.workloads.first()) {
-            (Some(finding), Some(run)) => {
-                known::accepted_beside(finding, run, &plan.workload, targets)?
-            }
-            _ => BTreeMap::new(),
+        let mut surroundings = match &verifies {
+            Some(finding) => Surroundings::of(finding, &plan, &options, targets)?,
+            None => Surroundings::default(),
         };
+        let is_narrow = verifies.is_some() && surroundings.new_runs.is_empty();
         let start = CampaignStart {
             workload,
             seed: plan.id(),
@@ -166,7 +165,10 @@ impl Campaign {
         let files = options.workloads.clone();
         let mut campaign =
             Campaign::of(options, Source::Plan(Box::new(plan)), files, start, BTreeSet::new());
-        campaign.start.workloads[0].accepted = accepted;
+        let workload = &mut campaign.spec.start.workloads[0];
+        workload.accepted = std::mem::take(&mut surroundings.accepted);
+        workload.diagnostics.extend(is_narrow.then_some(Diagnostic::NoNewRuns));
+        campaign.spec.surroundings = surroundings;
         Ok(campaign)
     }
 
@@ -186,20 +188,9 @@ impl Campaign {
             CampaignStart { workloads, deny_warnings: options.report.deny_warnings, ..start };
         let order = start.order(&options, done);
         start.runs = order.total();
-        let (keep, several) = (options.keep, start.workloads.len() > 1);
-        let folders =
-            RunFolders { keep, several, chosen: Mutex::default(), logged_errors: 0.into() };
-        Campaign {
-            options,
-            source,
-            files,
-            start,
-            order,
-            resumed: None,
-            folders,
-            is_job: false,
-            sharers: BTreeMap::new(),
-        }
+        let (sharers, surroundings) = (BTreeMap::new(), Surroundings::default());
+        let spec = Spec { options, source, files, start, order, sharers, surroundings };
+        Campaign { spec, resumed: None, is_job: false }
     }
 }
 

@@ -4,16 +4,18 @@ use super::args::ShrinkArgs;
 use super::exit::{Blame, ExitCode, Failure};
 use super::say::{complain, say};
 use crate::campaign::{
-    ReplayCommand, WorldNeeds, folders, interrupt_on_signals, keep_regression, measure, quoted,
+    ReplayCommand, WorldNeeds, conclude, folders, interrupt_on_signals, keep_regression, quoted,
     workloads,
 };
-use crate::record::{Replays, SavedFinding};
+use crate::record::{Rate, SavedFinding};
 use crate::report::folder;
 use crate::report::reproducer::Reproducer;
 use anyhow::anyhow;
 use chaos::check::{check, foremost};
+use chaos::experiment::measurement::measure;
+use chaos::experiment::{Context, Experiment};
 use chaos::facts::Recorded;
-use chaos::finding::{Examiner, failures};
+use chaos::finding::failures;
 use chaos::plan::{Plan, Size};
 use chaos::shrink::{self, Deadline, Goal, Trials};
 use chaos::story::Run;
@@ -25,6 +27,7 @@ use chaos_checker::Budget;
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The shortest time between two lines of progress.
@@ -75,8 +78,8 @@ pub(super) fn shrink(
         let _ = std::fs::remove_dir(&out).and_then(|()| std::fs::remove_dir(&args.out));
         return nothing(args, world, &deadline);
     };
-    complain(&format!("{}\nfrom {}", goal.kind, Size::of(plan)));
-    let (start, deadline) = ((plan, Some(execution)), deadline.for_cost(began.elapsed()));
+    complain(&format!("{}\nfrom {}", goal.signature, Size::of(plan)));
+    let start = (plan, Some(execution));
     let found = shrink::shrink_to(start, &goal, world, targets, &deadline, &mut progress());
     let took = Nanos::from_secs(began.elapsed().as_secs().max(1));
     let Some(execution) = found.execution else {
@@ -88,13 +91,13 @@ pub(super) fn shrink(
     let summary = save(&found.plan, execution, world, &out, &replay, &deadline)?;
     if let Some(((file, workload), failure)) = keeper.zip(failures.first()) {
         let trials = Trials { world, targets, stop: &|| deadline.is_interrupted() };
-        let examiner = Examiner { trials, accepted: &BTreeSet::new() };
-        let before = measure(&found.plan, &failure.signature(), examiner, took.into());
-        Reproducer { finding: SavedFinding::of(failure, before), plan: found.plan.clone() }
-            .write(&out)
-            .unavailable()?;
+        let function = |lab| measure(lab, found.plan.clone(), None, failure.signature());
+        let experiment = Experiment::new(&Arc::new(Context::new(world.kind())), function);
+        let measured = conclude(trials, experiment, None).value;
+        let finding = SavedFinding::of(failure, measured.rate, measured.witnesses);
+        Reproducer { finding: finding.clone(), plan: measured.plan }.write(&out).unavailable()?;
         let path =
-            keep_regression(&found.plan, (failure, before), world.kind(), (file, &workload))?;
+            keep_regression(&found.plan, (failure, finding), world.kind(), (file, &workload))?;
         complain(&format!("saved it in {}", path.display()));
     }
     let (size, trials) = (Size::of(&found.plan), found.trials);
@@ -103,7 +106,8 @@ pub(super) fn shrink(
         true => "nothing more can be removed",
         false if is_empty => "it needs no fault and no operation",
         false if size.is_readable() && !deadline.is_over() => "that is small enough to read",
-        false => "the time limit was reached, so it may not be minimal",
+        false if found.is_out_of_time => "the time limit was reached, so it may not be minimal",
+        false => "its trials are used up, so it may not be minimal",
     };
     let end = world.breakdown().unwrap_or_else(|| end.to_owned());
     let end = match found.minimal || is_empty {
@@ -113,7 +117,7 @@ pub(super) fn shrink(
         }
     };
     let often = match found.replays {
-        Some(Replays { failed, of }) => format!(" (it reproduced in {failed} of {of} replays)"),
+        Some(Rate { failed, of }) => format!(" (it reproduced in {failed} of {of} replays)"),
         None => String::new(),
     };
     say(&format!(

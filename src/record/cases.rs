@@ -48,6 +48,16 @@ pub fn tests(plan: &Plan, execution: &Recorded) -> Vec<TestResult> {
     worst.into_values().collect()
 }
 
+/// Whether a test runner stopped at a failure, before it had run all tests.
+pub fn stopped_early(execution: &Recorded) -> bool {
+    Note::all(execution).any(|(_, note)| match note {
+        Note::Command(CommandEnd { result: CommandResult::Failed(failure), .. }) => {
+            failure.stopped_early
+        }
+        _ => false,
+    })
+}
+
 /// The summaries of the tests that failed after the first. A plan with a focus is about one test.
 pub fn also_failed(plan: &Plan, execution: &Recorded) -> BTreeMap<String, String> {
     let others = |(_, note)| match note {

@@ -1,7 +1,7 @@
 //! The diagnostics of a campaign: those of its start and of its runs, and those that follow from its totals.
 
 use super::run::{OperationCounts, RunRecord};
-use super::start::{CampaignStart, Regression, WorkloadStart};
+use super::start::{CampaignStart, WorkloadStart};
 use super::totals::{Part, Runs};
 use chaos::check::Status;
 use chaos::diagnostic::{Diagnostic, Severity};
@@ -30,11 +30,11 @@ impl Reported<'_> {
     }
 }
 
-/// `changed` are the saved failures that pass with another plan than their own.
+/// `later` are those about findings and saved failures, each with its workload.
 pub(super) fn all<'a>(
     start: &'a CampaignStart,
     runs: &'a Runs,
-    changed: &[&'a Regression],
+    later: Vec<(&'a str, Diagnostic)>,
 ) -> Vec<Reported<'a>> {
     let mut all = Vec::new();
     let mut add = |workload, diagnostic: Diagnostic, example| {
@@ -49,8 +49,8 @@ pub(super) fn all<'a>(
     {
         add(None, diagnostic, None);
     }
-    for saved in changed {
-        add(Some(&saved.workload), Diagnostic::RegressionChanged { seed: saved.seed }, None);
+    for (workload, diagnostic) in later {
+        add(Some(workload), diagnostic, None);
     }
     for workload in &start.workloads {
         let Some(part) = runs.part(&workload.name) else { continue };
@@ -60,19 +60,8 @@ pub(super) fn all<'a>(
         for diagnostic in recorded.cloned().chain(of_totals(workload, part, runs)) {
             // A workload that demonstrates a weakness needs no other evidence than its violation.
             let has_shown = workload.expect.is_some() && part.tally.invalid > 0;
-            // A counterexample is one scenario with few operations, and most of them meet its fault.
-            if start.repeats.is_some()
-                && matches!(
-                    diagnostic,
-                    Diagnostic::FewSuccesses { .. }
-                        | Diagnostic::AcceptedNotSeen { .. }
-                        | Diagnostic::Masked { .. }
-                )
+            if (start.repeats.is_some() || start.verifies.is_some()) && needs_campaign(&diagnostic)
             {
-                continue;
-            }
-            // Whether faults sufficed for a verification is decided by its rate before the fix.
-            if start.verifies.is_some() && diagnostic == Diagnostic::FaultsUnnoticed {
                 continue;
             }
             if !has_shown || diagnostic.code().severity < Severity::Unknown {
@@ -87,6 +76,9 @@ pub(super) fn all<'a>(
                 Some(run),
             );
         }
+        if let Some(run) = part.late.first() {
+            add(name, Diagnostic::LateUnderLoad, Some(run));
+        }
         if let Some(run) = part.logged_errors.first() {
             let first = run.logged_error.clone().unwrap_or_default();
             add(name, Diagnostic::LoggedErrors { runs: part.logged_errors.runs, first }, Some(run));
@@ -94,6 +86,18 @@ pub(super) fn all<'a>(
     }
     all.sort_by_key(|it| Reverse(it.severity));
     all
+}
+
+/// Whether it is about the breadth of a search. The replay of a failure is one scenario, which has sufficed once.
+fn needs_campaign(diagnostic: &Diagnostic) -> bool {
+    matches!(
+        diagnostic,
+        Diagnostic::FewSuccesses { .. }
+            | Diagnostic::AcceptedNotSeen { .. }
+            | Diagnostic::Masked { .. }
+            | Diagnostic::TestsMasked
+            | Diagnostic::FaultsUnnoticed
+    )
 }
 
 /// The tests and assertions that have no result in any run.
@@ -160,6 +164,16 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
         |id: &Id| part.suspicions.keys().any(|it| id.covers(&it.id) || it.id.may_be(id));
     let unseen = workload.accepted.keys().filter(|id| !has_occurred(id));
     all.extend(unseen.map(|id| Diagnostic::AcceptedNotSeen { id: id.clone() }));
+    for (id, narrower) in &part.narrower {
+        let id = id.clone();
+        all.push(match Vec::from_iter(narrower)[..] {
+            [one] => Diagnostic::AcceptedIdWide { id, narrower: one.clone() },
+            _ => Diagnostic::AcceptedIdAmbiguous {
+                id,
+                narrower: narrower.iter().map(Id::to_string).collect(),
+            },
+        });
+    }
     if part.tally.valid + part.tally.accepted == 0 || part.tally.status() == Status::Invalid {
         return all;
     }
@@ -170,6 +184,9 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
                 workload.possible_gaps.iter().filter(|it| part.reactions.leave(it)).cloned(),
             );
         }
+    }
+    if part.stopped_early == part.tally.valid + part.tally.accepted {
+        all.push(Diagnostic::TestsMasked);
     }
     if part.properties.is_empty() {
         all.push(Diagnostic::NoChecks);
@@ -221,6 +238,31 @@ mod tests {
         });
         let all: Vec<_> = end.diagnostics().into_iter().map(|it| it.diagnostic).collect();
         assert_eq!(all, [Diagnostic::NothingRead, Diagnostic::LossesExcused { messages: 16 }]);
+    }
+
+    #[test]
+    fn an_acceptance_must_leave_no_test_and_no_other_crash_unexamined() {
+        for (stopped_early, narrower, expected) in [
+            ([true, false], ["", ""], None),
+            ([true, true], ["", ""], Some("tests-masked")),
+            ([false; 2], ["no-crash/locked", "no-crash/locked"], Some("accepted-id-wide")),
+            ([false; 2], ["no-crash/locked", "no-crash/corrupt"], Some("accepted-id-ambiguous")),
+        ] {
+            let mut end = sample::campaign();
+            let example = end.findings()[0].example.clone();
+            let accepted = |index: usize| {
+                let mut run = example.clone();
+                (run.seed, run.stopped_early, run.failures) =
+                    (index as u64, stopped_early[index], example.failures().to_vec());
+                (run.failures[0].is_accepted, run.failures[0].narrower) =
+                    (true, narrower[index].parse().ok());
+                run
+            };
+            sample::edit(&mut end, |runs| *runs = vec![accepted(0), accepted(1)]);
+            let codes: Vec<_> =
+                end.diagnostics().iter().map(|reported| reported.diagnostic.code().name).collect();
+            assert_eq!(codes, Vec::from_iter(expected));
+        }
     }
 
     #[test]

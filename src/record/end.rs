@@ -1,12 +1,12 @@
 //! What follows from the runs of a campaign: its status, whether saved failures reproduced, and which to save.
 
 use super::diagnostics::{self, Reported};
-use super::run::{Cause, Control, RunRecord, ShrunkRun};
+use super::run::{Cause, Control, Remark, RunRecord, ShrunkRun};
 use super::start::{CampaignStart, Regression, SavedFailure, Tried, WorkloadStart};
 use super::totals::{Part, Runs};
 use chaos::check::{Property, Status, ViolationKind};
-use chaos::diagnostic::Severity;
-use chaos::finding::Verification;
+use chaos::diagnostic::{Diagnostic, Severity};
+use chaos::experiment::verification::Verification;
 use chaos::notes::ServiceKind;
 use chaos::plan::RULES;
 use chaos::text::listed;
@@ -25,6 +25,7 @@ pub struct CampaignEnd {
     pub shrunk: Vec<ShrunkRun>,
     /// The controls that failed.
     pub controls: Vec<Control>,
+    pub remarks: BTreeSet<Remark>,
     /// Whether it was stopped before its end.
     pub interrupted: bool,
     /// Real time.
@@ -111,11 +112,24 @@ impl CampaignEnd {
 
     /// What all reports list, the most severe first.
     pub fn diagnostics(&self) -> Vec<Reported<'_>> {
-        let is_untested =
-            |(tried, now): &(&Tried, Recurrence)| tried.changed && *now == Recurrence::Passes;
-        let changed = self.recurrences().into_iter().filter(is_untested);
-        let changed: Vec<_> = changed.map(|(tried, _)| &tried.regression).collect();
-        diagnostics::all(&self.start, &self.runs, &changed)
+        let remarks = self.remarks.iter();
+        let mut later: Vec<_> =
+            remarks.map(|remark| (&*remark.workload, remark.diagnostic.clone())).collect();
+        for (Tried { regression: saved, changed }, now) in self.recurrences() {
+            if *changed && now == Recurrence::Passes {
+                later.push((&saved.workload, Diagnostic::RegressionChanged { seed: saved.seed }));
+            } else if let Some(verification) = self.verification(saved)
+                && (verification.missing.is_some() || verification.unfinished)
+                && let Some(reason) = verification.doubt()
+            {
+                let failure = saved
+                    .finding
+                    .as_ref()
+                    .map_or(saved.kind.to_string(), |finding| finding.id.to_string());
+                later.push((&saved.workload, Diagnostic::FixUnverified { failure, reason }));
+            }
+        }
+        diagnostics::all(&self.start, &self.runs, later)
     }
 
     /// Whether `--fail-fast` has nothing left to run: a violation was not expected, or all workloads have shown theirs.
@@ -210,7 +224,9 @@ impl CampaignEnd {
             return Recurrence::NotMade;
         };
         match run.status {
-            _ if run.verification.is_some_and(|it| it.now.failed > 0) => Recurrence::StillFails,
+            _ if run.verification.as_ref().is_some_and(Verification::has_failed) => {
+                Recurrence::StillFails
+            }
             Status::Valid => Recurrence::Passes,
             Status::Unknown => Recurrence::Unknown,
             Status::Invalid if run.failures().iter().any(|it| known.matches(it)) => {
@@ -221,8 +237,8 @@ impl CampaignEnd {
     }
 
     /// What the neighbours of a saved failure did, if its own plan no longer shows it.
-    pub fn verification(&self, known: &Regression) -> Option<Verification> {
-        self.runs.repeated(self.start.position(&known.workload), known.seed)?.verification
+    pub fn verification(&self, known: &Regression) -> Option<&Verification> {
+        self.runs.repeated(self.start.position(&known.workload), known.seed)?.verification.as_ref()
     }
 
     /// Merges new failures into those that are already saved, and sorts them.
@@ -236,6 +252,7 @@ impl CampaignEnd {
     ) -> Vec<Regression> {
         let mut all = known.to_vec();
         for new in found {
+            all.retain(|old| !(new.completes(old) && self.may_still_fail(old)));
             let alike = |old: &Regression| {
                 (&old.workload, old.world, &old.mutant) == (&new.workload, new.world, &new.mutant)
                     && match (&old.finding, &new.finding) {
@@ -272,7 +289,7 @@ impl CampaignEnd {
     /// of chaos may have saved the run. So it has an exit code of its own, and the report names the reason.
     pub fn missed(&self) -> Option<NotReproduced<'_>> {
         let saved = self.start.repeats.as_ref()?;
-        let verification = self.runs.shown().first().and_then(|run| run.verification);
+        let verification = self.runs.shown().first().and_then(|run| run.verification.as_ref());
         if verification.is_some_and(|it| it.is_fixed()) {
             return None;
         }
@@ -285,7 +302,9 @@ impl CampaignEnd {
         let repeated = self.runs.shown().first().and_then(|run| run.trace_hash);
         let verify = Some(format!("chaos replay {folder} --verify"));
         let (why, retry) = match (saved.trace_hash, repeated) {
-            _ if let Some(verification) = verification => (unverified(verification), None),
+            _ if let Some(verification) = verification => {
+                (format!("it {verification}. {}", verification.scope().trim_end_matches('.')), None)
+            }
             (Some(before), Some(now)) => (self.sim_cause(saved, before == now), verify),
             _ if saved.world != self.start.world => {
                 let (before, now) = (&saved.world, &self.start.world);
@@ -329,16 +348,6 @@ impl CampaignEnd {
             |run: &&RunRecord| run.failures().iter().any(|it| saved.kind.matches(&it.kind));
         (!first.is_empty() && !first.iter().any(shows_it)).then_some(&saved.kind)
     }
-}
-
-fn unverified(verification: Verification) -> String {
-    let reason = match verification.before.map(chaos::finding::Rate::passes_needed) {
-        _ if verification.differs => "its property is violated in another way".to_owned(),
-        None => "only a failure that a campaign has shrunk is measured".to_owned(),
-        Some(None) => "too few failures were measured, so run a long campaign instead".to_owned(),
-        Some(Some(needed)) => format!("that takes {needed} schedules with a verdict"),
-    };
-    format!("it {verification}. This does not verify a fix: {reason}")
 }
 
 /// Why an exact replay shows no failure any more.
@@ -490,6 +499,24 @@ mod tests {
             4,
             "failures of another world are different"
         );
+    }
+
+    #[test]
+    fn a_measured_failure_replaces_the_one_that_an_interruption_saved() {
+        let end = sample::campaign();
+        let saved = |id: &str, before| {
+            let mut saved = found(&end).remove(0);
+            let finding = saved.finding.as_mut().unwrap();
+            (finding.id, finding.before) = (id.parse().unwrap(), before);
+            vec![saved]
+        };
+        let early = saved("linearizable/lost-write@restart+network", None);
+        let measured = saved(
+            "linearizable/lost-write@restart",
+            Some(crate::record::Rate { failed: 8, of: 8 }),
+        );
+        assert_eq!(end.merge_regressions(&early, measured.clone()), measured);
+        assert_eq!(end.merge_regressions(&measured, early), measured);
     }
 
     #[test]

@@ -8,7 +8,9 @@ use super::run::{Cause, Control, RunRecord, ShrunkRun};
 use super::start::{Regression, SavedFinding, WorkloadStart};
 use super::totals::{Failures, Suspicion};
 use chaos::check::{Property, Verdict};
-use chaos::finding::{Failure, Id, Title, Verification};
+use chaos::diagnostic::Diagnostic;
+use chaos::experiment::verification::Verification;
+use chaos::finding::{Failure, Id, Title};
 use chaos::world::WorldKind;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -30,6 +32,8 @@ pub struct Finding<'a> {
     pub id: Id,
     pub title: Title,
     pub state: State<'a>,
+    /// Whether its id may name faults that it does not need, because trials are missing.
+    pub is_provisional: bool,
     pub runs: u64,
     /// A run with as few other faults as possible, and its failure.
     pub example: &'a RunRecord,
@@ -54,7 +58,7 @@ pub struct Finding<'a> {
 pub struct Fixed<'a> {
     pub workload: &'a str,
     pub finding: &'a SavedFinding,
-    pub verification: Verification,
+    pub verification: &'a Verification,
 }
 
 impl<'a> Finding<'a> {
@@ -86,18 +90,13 @@ impl<'a> Finding<'a> {
         (self.has_ambiguous && !self.id.is_ambiguous()).then(|| self.id.unclassified())
     }
 
-    /// Whether its id only lists the faults of one run, as after an interruption.
-    pub fn is_provisional(&self) -> bool {
-        let is_narrowed = self.shrunk.is_some() || self.cause.is_some();
-        self.state == State::New && self.id.size() > 0 && !is_narrowed
-    }
-
     pub fn saved(&self) -> SavedFinding {
         let before = self.cause.and_then(|it| it.rate);
         SavedFinding {
             id: self.id.clone(),
             title: self.title.to_string(),
             before,
+            witnesses: self.cause.map(|cause| cause.witnesses.clone()).unwrap_or_default(),
             needs_proof: self.needs_proof,
         }
     }
@@ -227,9 +226,13 @@ impl CampaignEnd {
             .cloned()
             .unwrap_or_default();
         consequences.retain(|it| Some(*it) != failure.property());
+        let id = cause.map_or(&failure.id, |cause| &cause.id).clone();
+        let is_narrowed = cause.is_some_and(|cause| !cause.is_provisional)
+            || shrunk.is_some_and(|shrunk| shrunk.folder.is_some() && !shrunk.unfinished);
         Some(Finding {
             workload,
-            id: cause.map_or(&failure.id, |it| &it.id).clone(),
+            is_provisional: state == State::New && id.size() > 0 && !is_narrowed,
+            id,
             title: cause.map_or(&failure.title, |it| &it.title).clone(),
             state,
             runs: group.runs,
@@ -243,6 +246,17 @@ impl CampaignEnd {
             cause,
             shrunk,
         })
+    }
+
+    /// Whether a run or a trial of this workload has shown a symptom, or one that it could be.
+    pub fn has_symptom(&self, workload: &str, id: &Id) -> bool {
+        let of_runs = self.runs.part(workload).into_iter().flat_map(|part| part.suspicions.keys());
+        let of_trials = self.remarks.iter().filter_map(|remark| match &remark.diagnostic {
+            Diagnostic::TrialFailed { id, .. } if remark.workload == workload => Some(id),
+            _ => None,
+        });
+        let mut known = of_runs.map(|suspicion| &suspicion.id).chain(of_trials);
+        known.any(|known| known.symptom() == id.symptom() || known.may_be(id) || id.may_be(known))
     }
 
     /// A finding that another run still shows is not fixed, whatever its own plan does.
@@ -271,7 +285,7 @@ impl CampaignEnd {
     }
 
     /// The result of `chaos replay --verify`.
-    pub fn verified(&self) -> Option<(&SavedFinding, Verification)> {
-        Some((self.start.verifies.as_deref()?, self.runs.shown().first()?.verification?))
+    pub fn verified(&self) -> Option<(&SavedFinding, &Verification)> {
+        Some((self.start.verifies.as_deref()?, self.runs.shown().first()?.verification.as_ref()?))
     }
 }

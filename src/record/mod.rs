@@ -12,13 +12,13 @@ mod start;
 mod totals;
 
 pub use chaos::check::Status;
-pub use chaos::shrink::Replays;
+pub use chaos::experiment::Rate;
 pub use diagnostics::Reported;
 pub use end::{CampaignEnd, Expectation, MarkCount, NotReproduced, Recurrence};
 pub use event::{CampaignEvent, Sink};
 pub use findings::{Finding, Fixed, State};
 pub use run::{
-    Cause, Control, Coverage, FaultCounts, OperationCounts, RunRecord, Service, Services,
+    Cause, Control, Coverage, FaultCounts, OperationCounts, Remark, RunRecord, Service, Services,
     ShrunkRun, VictimRoles,
 };
 pub use start::{

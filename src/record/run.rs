@@ -7,11 +7,12 @@ use chaos::check::{
     foremost,
 };
 use chaos::diagnostic::Diagnostic;
-use chaos::finding::{Failure, Id, Rate, Title, Verification};
+use chaos::experiment::verification::Verification;
+use chaos::experiment::{Rate, Witness};
+use chaos::finding::{Failure, Id, Title};
 use chaos::machine_log::Sighting;
 use chaos::notes::{ServiceKind, TestResult, flaw};
 use chaos::plan::{Lineage, Machine, Plan, Size};
-use chaos::shrink::Replays;
 use chaos_node::Nanos;
 use chaos_property::{Evidence, TraceHash};
 use serde::{Deserialize, Serialize};
@@ -86,6 +87,9 @@ pub struct RunRecord {
     /// The summaries of tests that failed after the first, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub also_failed: BTreeMap<String, String>,
+    /// Whether a test runner stopped at a failure, before it had run all tests.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stopped_early: bool,
     /// Older releases did not store them. [`RunRecord::failures`] makes up for that.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failures: Vec<Failure>,
@@ -221,6 +225,19 @@ pub struct Cause {
     /// How often the neighbours of that plan show it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<Rate>,
+    /// What must happen in its schedules after a fix.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub witnesses: BTreeSet<Witness>,
+    /// Whether trials with fewer faults are missing or had no verdict.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_provisional: bool,
+}
+
+/// A diagnostic about the trials of a finding.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Remark {
+    pub workload: String,
+    pub diagnostic: Diagnostic,
 }
 
 /// A failing run that was reduced to what matters.
@@ -257,7 +274,7 @@ pub struct ShrunkRun {
     /// How often the failure reproduced on real processes. If never, nothing was removed there. None if all
     /// runs were simulated, where it always does, and if there was no time to measure it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub replays: Option<Replays>,
+    pub replays: Option<Rate>,
     /// Whether this case was found in the simulator, while the original run was on real processes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub simulated: bool,

@@ -2,7 +2,8 @@
 
 use chaos::check::{Property, ViolationKind};
 use chaos::diagnostic::{Diagnostic, Severity};
-use chaos::finding::{Failure, Id, Rate, Signature};
+use chaos::experiment::{Rate, Witness};
+use chaos::finding::{Failure, Id, Signature};
 use chaos::plan::{Lineage, Machine, Plan};
 use chaos::world::WorldKind;
 use chaos_property::TraceHash;
@@ -145,23 +146,31 @@ pub struct SavedFinding {
     /// How often the neighbours of that plan showed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<Rate>,
-    /// See [`Signature::needs_proof`].
+    /// What must happen in its schedules after a fix.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub witnesses: BTreeSet<Witness>,
+    /// See [`Signature::Symptom`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_proof: bool,
 }
 
 impl SavedFinding {
-    pub fn of(failure: &Failure, before: Option<Rate>) -> SavedFinding {
+    pub fn of(
+        failure: &Failure,
+        before: Option<Rate>,
+        witnesses: BTreeSet<Witness>,
+    ) -> SavedFinding {
         SavedFinding {
             id: failure.id.clone(),
             title: failure.title.to_string(),
             before,
+            witnesses,
             needs_proof: false,
         }
     }
 
     pub fn signature(&self) -> Signature {
-        Signature { id: self.id.clone(), needs_proof: self.needs_proof }
+        Signature::Symptom { id: self.id.clone(), needs_proof: self.needs_proof }
     }
 }
 
@@ -227,10 +236,18 @@ impl Eq for StoredPlan {}
 
 impl Regression {
     pub fn matches(&self, failure: &Failure) -> bool {
-        match &self.finding {
-            Some(finding) => finding.signature().matches(failure),
-            None => self.kind.matches(&failure.kind),
-        }
+        let by_kind = || Signature::Kind(self.kind.clone());
+        self.finding.as_ref().map_or_else(by_kind, SavedFinding::signature).matches(failure)
+    }
+
+    /// Whether it has the measurement that this one lacks, as after an interruption. That one's id may be provisional.
+    pub fn completes(&self, earlier: &Regression) -> bool {
+        let (Some(new), Some(old)) = (&self.finding, &earlier.finding) else { return false };
+        (&self.workload, self.world, &self.mutant)
+            == (&earlier.workload, earlier.world, &earlier.mutant)
+            && new.before.is_some()
+            && old.before.is_none()
+            && (new.id.covers(&old.id) || old.id.covers(&new.id))
     }
 
     /// With its whole plan, and an id above the seeds of campaigns.

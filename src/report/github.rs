@@ -118,7 +118,7 @@ fn summary(end: &CampaignEnd, findings: &[Finding<'_>]) -> String {
         @for finding in findings.iter().take(MOST) {
             p {
                 strong { (words::state(finding.state)) ": " (words::title(finding)) } br;
-                code { (finding.id) } " in " (words::count(finding.runs, "run")) ", such as "
+                code { (finding.id) } @if finding.is_provisional { " (provisional)" } " in " (words::count(finding.runs, "run")) ", such as "
                 (words::named(finding.example, end)) ": " (text::shortened(&text::one_line(finding.summary()), 1000))
                 @if let State::Accepted(reason) = finding.state { br; "Reason: " (text::one_line(reason)) }
             }
@@ -126,7 +126,7 @@ fn summary(end: &CampaignEnd, findings: &[Finding<'_>]) -> String {
         }
         @if findings.len() > MOST { p { "And " (findings.len() - MOST) " more findings." } }
         @for fixed in end.fixed().iter().take(MOST) {
-            p { strong { "fixed: " (text::one_line(&fixed.finding.title)) } br; "It " (fixed.verification) "." }
+            p { strong { "fixed: " (text::one_line(&fixed.finding.title)) } br; "It " (fixed.verification) ". " (fixed.verification.scope()) }
         }
         @if let Some(table) = recoveries::table(end) { (table) }
     };

@@ -6,7 +6,8 @@
 
 use super::file::{self, FolderError, MOST_JSON, json, known_version, read_json, refused};
 use crate::record::{
-    CampaignEnd, CampaignEvent, CampaignStart, Cause, Control, RunRecord, ShrunkRun, Sink, Tally,
+    CampaignEnd, CampaignEvent, CampaignStart, Cause, Control, Remark, RunRecord, ShrunkRun, Sink,
+    Tally,
 };
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
@@ -103,6 +104,8 @@ struct WrittenEnd<'a> {
     shrunk: &'a [ShrunkRun],
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     controls: &'a [Control],
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    remarks: &'a BTreeSet<Remark>,
     tally: &'a Tally,
 }
 
@@ -121,6 +124,7 @@ impl Written<'_> {
             causes: &end.causes,
             shrunk: &end.shrunk,
             controls: &end.controls,
+            remarks: &end.remarks,
             tally: &end.runs.tally,
         };
         Written { end: Some(last), ..Written::begun(&end.start) }
@@ -138,6 +142,7 @@ pub struct Journal {
     pub causes: Vec<Cause>,
     pub shrunk: Vec<ShrunkRun>,
     pub controls: Vec<Control>,
+    pub remarks: BTreeSet<Remark>,
     /// Whether it ended without interruption.
     pub ended: bool,
     pub took: Took,
@@ -152,7 +157,7 @@ struct CampaignFile {
     end: Option<End>,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 struct End {
     interrupted: bool,
     #[serde(default)]
@@ -160,6 +165,8 @@ struct End {
     shrunk: Vec<ShrunkRun>,
     #[serde(default)]
     controls: Vec<Control>,
+    #[serde(default)]
+    remarks: BTreeSet<Remark>,
     #[serde(flatten)]
     took: Took,
 }
@@ -198,11 +205,10 @@ impl Journal {
         lock(&file, folder)?;
         cut(&mut file).map_err(refused(&path))?;
         let ended = end.as_ref().is_some_and(|end| !end.interrupted);
-        let (causes, shrunk, controls, took) =
-            end.map(|end| (end.causes, end.shrunk, end.controls, end.took)).unwrap_or_default();
+        let End { causes, shrunk, controls, remarks, took, .. } = end.unwrap_or_default();
         // A resumed campaign may change the working directory.
         let path = std::path::absolute(&path).map_err(refused(&path))?;
-        Ok((Journal { start, causes, shrunk, controls, ended, took, path }, file))
+        Ok((Journal { start, causes, shrunk, controls, remarks, ended, took, path }, file))
     }
 
     /// The finished runs, each once, in the order in which they ended. Skips a line that a full disk left

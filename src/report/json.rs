@@ -12,7 +12,7 @@ use crate::record::{
 };
 use chaos::check::Reactions;
 use chaos::diagnostic::Severity;
-use chaos::finding::Verification;
+use chaos::experiment::verification::Verification;
 use chaos::notes::{Assertion, ServiceKind};
 use chaos::plan::Property;
 use schemars::JsonSchema;
@@ -186,6 +186,8 @@ struct WorkloadReport {
 struct FindingReport {
     /// The same for other seeds and builds. The key `accept` takes it.
     id: String,
+    /// Whether the id may name faults that the failure does not need.
+    provisional: bool,
     title: String,
     /// `new`, `accepted` or `expected`.
     state: &'static str,
@@ -216,6 +218,8 @@ struct FixedReport {
     title: String,
     workload: String,
     verification: Verification,
+    /// The percentage of schedules that may still fail, with 95 % confidence.
+    possible_percent: u64,
 }
 
 /// Failures of one kind.
@@ -362,6 +366,7 @@ impl Counts {
 fn finding(finding: &Finding<'_>) -> FindingReport {
     FindingReport {
         id: finding.id.to_string(),
+        provisional: finding.is_provisional,
         title: finding.title.to_string(),
         state: words::state(finding.state),
         reason: if let State::Accepted(reason) = finding.state {
@@ -386,7 +391,8 @@ fn fixed(Fixed { workload, finding, verification }: Fixed<'_>) -> FixedReport {
         id: finding.id.to_string(),
         title: finding.title.clone(),
         workload: workload.to_owned(),
-        verification,
+        verification: verification.clone(),
+        possible_percent: verification.possible_rate(),
     }
 }
 
@@ -460,7 +466,7 @@ fn regression((tried, now): (&Tried, Recurrence), end: &CampaignEnd) -> Regressi
         kind: kind.into(),
         now,
         changed: tried.changed,
-        verification: end.verification(&tried.regression),
+        verification: end.verification(&tried.regression).cloned(),
     }
 }
 

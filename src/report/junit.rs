@@ -109,7 +109,11 @@ fn cases(end: &CampaignEnd, workload: &WorkloadStart) -> Vec<TestCase> {
     }
     for fixed in end.fixed().iter().filter(|it| it.workload == workload.name) {
         let mut case = TestCase::new(fixed.finding.id.to_string(), TestCaseStatus::success());
-        case.set_system_out(format!("fixed: {}", fixed.verification));
+        case.set_system_out(format!(
+            "fixed: {}. {}",
+            fixed.verification,
+            fixed.verification.scope()
+        ));
         cases.push(case);
     }
     cases

@@ -3,7 +3,8 @@
 use super::file::{self, FolderError, json, read_json};
 use super::folder::read_without_messages;
 use crate::record::SavedFinding;
-use chaos::finding::failures;
+use chaos::experiment::Witness;
+use chaos::finding::Case;
 use chaos::plan::Plan;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -33,12 +34,24 @@ impl Reproducer {
 
     /// Without the file it is the run's first failure, which was not measured. None if the run did not fail.
     pub(crate) fn read(folder: &Path) -> Result<Option<Reproducer>, FolderError> {
-        if folder.join(FILE).exists() {
-            return read_json(&folder.join(FILE)).map(Some);
-        }
         let run = read_without_messages(folder)?;
-        let first =
-            failures(&run.plan, &run.execution, &run.outcomes, &|_| false).into_iter().next();
-        Ok(first.map(|it| Reproducer { finding: SavedFinding::of(&it, None), plan: run.plan }))
+        let run = Case::new(run.plan, run.execution, run.outcomes, &BTreeSet::new());
+        let mut saved: Reproducer = match run.failures.first() {
+            _ if folder.join(FILE).exists() => read_json(&folder.join(FILE))?,
+            Some(first) => Reproducer {
+                finding: SavedFinding::of(first, None, BTreeSet::new()),
+                plan: run.plan.clone(),
+            },
+            None => return Ok(None),
+        };
+        // Older releases stored none.
+        if saved.finding.witnesses.is_empty() {
+            let witnesses = Witness::of(&run, &saved.finding.signature());
+            saved.finding.witnesses = match saved.plan.fingerprint() == run.plan.fingerprint() {
+                true => witnesses,
+                false => witnesses.into_iter().map(Witness::on_any_key).collect(),
+            };
+        }
+        Ok(Some(saved))
     }
 }

@@ -1,7 +1,7 @@
 //! A campaign for the tests of reports.
 
 use crate::record::{
-    CampaignEnd, CampaignStart, FaultCounts, OperationCounts, Regression, Replays, RunRecord, Runs,
+    CampaignEnd, CampaignStart, FaultCounts, OperationCounts, Rate, Regression, RunRecord, Runs,
     ShrunkRun, Status, VictimRoles, WorkloadStart,
 };
 use crate::targets;
@@ -32,7 +32,7 @@ fn shrunk() -> ShrunkRun {
         seed: 17,
         kind: "linearizable: stale-or-lost-value".to_owned().into(),
         size,
-        replays: Some(Replays { failed: 9, of: 10 }),
+        replays: Some(Rate { failed: 9, of: 10 }),
         simulated: false,
         exact: None,
         folder: Some("seed-17/shrunk".into()),
@@ -81,6 +81,7 @@ pub(crate) fn campaign() -> CampaignEnd {
         causes: Vec::new(),
         shrunk: vec![shrunk()],
         controls: Vec::new(),
+        remarks: [].into(),
         interrupted: false,
         elapsed: Nanos::from_millis(9_400),
         tester_cpu: Nanos::from_millis(1_700),
@@ -147,6 +148,7 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
         also_failed: [].into(),
         failures: Vec::new(),
         verification: None,
+        stopped_early: false,
         boot: None,
         observed: None,
         not_injected: None,

@@ -1,12 +1,11 @@
 //! Phrases about campaigns.
 
 use crate::record::{
-    CampaignEnd, Control, Finding, Recurrence, Regression, Replays, Reported, RunRecord, ShrunkRun,
+    CampaignEnd, Control, Finding, Rate, Recurrence, Regression, Reported, RunRecord, ShrunkRun,
     State, Tally, Tried,
 };
 use chaos::check::control::Cause;
 use chaos::diagnostic::Severity;
-use chaos::finding::Rate;
 pub(crate) use chaos::story::words::{at, count, fault, grouped, note, role, span, status};
 use chaos::text;
 use chaos::world::WorldKind;
@@ -73,15 +72,10 @@ pub(crate) fn remembered(tried: &Tried, end: &CampaignEnd) -> String {
 /// What a known failure was, or what its neighbours did.
 pub(super) fn saved(Tried { regression, .. }: &Tried, end: &CampaignEnd) -> String {
     match end.verification(regression) {
-        Some(it) if it.now.failed == 0 && !it.is_fixed() => {
-            let needed =
-                it.before.and_then(Rate::passes_needed).filter(|needed| *needed > it.now.of);
-            let advice = needed.map(|needed| {
-                format!(": that takes {needed}, for which `chaos replay --verify` has more time")
-            });
-            format!("{it}, which does not verify a fix{}", advice.unwrap_or_default())
+        Some(verification) if verification.is_fixed() || verification.now.failed > 0 => {
+            verification.to_string()
         }
-        Some(it) => it.to_string(),
+        Some(verification) => format!("{verification}. {}", text::one_line(&verification.scope())),
         None => text::one_line(
             regression.finding.as_ref().map_or(&regression.violation, |it| &it.title),
         )
@@ -139,17 +133,17 @@ pub(crate) fn shrunk(shrunk: &ShrunkRun) -> String {
     };
     match shrunk.replays {
         None => case,
-        Some(Replays { of: 0, .. }) if shrunk.is_from_elsewhere() => case,
-        Some(Replays { failed, of }) if shrunk.is_from_elsewhere() => {
+        Some(Rate { of: 0, .. }) if shrunk.is_from_elsewhere() => case,
+        Some(Rate { failed, of }) if shrunk.is_from_elsewhere() => {
             format!("{case}; on real processes it reproduced in {failed} of {}", replays(of))
         }
-        Some(Replays { failed: 0, of: 0 }) => "there was no time to repeat it".to_owned(),
-        Some(Replays { failed: 0, of }) => format!(
+        Some(Rate { failed: 0, of: 0 }) => "there was no time to repeat it".to_owned(),
+        Some(Rate { failed: 0, of }) => format!(
             "it did not reproduce in {}, so it depends on rare timing: exact runs repeat each failure, \
              see `chaos run --exact`",
             replays(of),
         ),
-        Some(Replays { failed, of }) => {
+        Some(Rate { failed, of }) => {
             format!("{case}; it reproduced in {failed} of {}", replays(of))
         }
     }

@@ -12,17 +12,18 @@ pub use finding::{Finding, injected, of};
 
 use crate::platform::exact::Exact;
 use crate::sync::lock;
-use chaos::check::{Property, Verdict, Violation, ViolationKind, check};
+use chaos::check::{Violation, ViolationKind};
 use chaos::driver::Keep;
+use chaos::experiment::vary::{Fork, reschedule};
 use chaos::facts::Recorded;
-use chaos::plan::{Noise, Plan};
-use chaos::search;
+use chaos::finding::{Case, Signature};
+use chaos::plan::Plan;
 use chaos::shrink::{Deadline, Interrupt};
-use chaos::world::Batch;
+use chaos::world::{Batch, World};
 use chaos_checker::Budget;
 use chaos_node::{Nanos, NodeId, Rng};
 use curve::{Curve, Search};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -84,12 +85,8 @@ impl Why<'_> {
         }
     }
 
-    /// One lost write shows as a stale or as an impossible value, by the operations around it.
     fn kind(&self) -> ViolationKind {
-        match self.violation.property == Property::LINEARIZABLE {
-            true => ViolationKind::any(Property::LINEARIZABLE),
-            false => self.violation.kind(),
-        }
+        self.violation.kind().for_other_operations()
     }
 
     fn ready(&self) -> Nanos {
@@ -107,10 +104,7 @@ impl Why<'_> {
             )
         });
         let (futures, next) = (futures.collect(), AtomicUsize::new(0));
-        search::run(
-            self.world,
-            &Round { why: self, futures, keep, next, curve: Mutex::new(curve) },
-        );
+        self.world.execute(&Round { why: self, futures, keep, next, curve: Mutex::new(curve) });
     }
 
     /// What nodes printed in an interval. Not all logs have times, so the run is cut off at both ends.
@@ -145,10 +139,8 @@ impl Batch for Round<'_> {
     fn next(&self) -> Option<(usize, Plan)> {
         let index = self.next.fetch_add(1, Ordering::Relaxed);
         let (moment, seed) = *self.futures.get(index).filter(|_| !self.is_cancelled(index))?;
-        let (mut plan, at) = (self.why.plan.clone(), moment - self.why.ready());
-        plan.noise.retain(|noise| noise.at <= at);
-        plan.noise.push(Noise { at, seed, keep: Some(self.keep) });
-        Some((index, plan))
+        let fork = Fork::At(moment - self.why.ready(), Some(self.keep));
+        Some((index, reschedule(self.why.plan.clone(), fork, seed)))
     }
 
     fn is_cancelled(&self, _: usize) -> bool {
@@ -162,15 +154,15 @@ impl Batch for Round<'_> {
     fn ended(&self, index: usize, plan: Plan, execution: Recorded) {
         let expired = || self.is_cancelled(index);
         let plan = Plan { checks: vec![self.why.violation.property], ..plan };
-        for outcome in check(&plan, &execution, &Budget { expired: &expired, ..Budget::default() })
-        {
-            match outcome.verdict {
-                Verdict::Invalid(found) if self.why.kind().matches(&found.kind()) => {
-                    self.count(index, |it| &mut it.failed);
-                }
-                Verdict::Invalid(_) | Verdict::Valid => self.count(index, |it| &mut it.passed),
-                Verdict::Unknown(_) => self.count(index, |it| &mut it.unknown),
-            }
+        let budget = Budget { expired: &expired, ..Budget::default() };
+        let (future, signature) = (
+            Case::check(plan, execution, &BTreeSet::new(), &budget),
+            Signature::Kind(self.why.kind()),
+        );
+        match future.find(&signature) {
+            Some(_) => self.count(index, |tally| &mut tally.failed),
+            None if future.decides(&signature) => self.count(index, |tally| &mut tally.passed),
+            None => self.count(index, |tally| &mut tally.unknown),
         }
     }
 }

@@ -165,6 +165,61 @@ fn an_edit_that_only_hides_the_saved_run_is_no_fix() {
     assert!(fixed.out.contains("✓ fixed"), "{fixed}");
 }
 
+fn store(edit: &str, keys: &str) -> Home {
+    let workload = "target:
+  run: exec /usr/bin/python3 -S store.py
+  client: { http: { get: 'GET /${key}', put: 'GET /${key}/${value}' } }
+nodes: 1
+clients: 1
+rate: 20/s
+duration: 1s
+swarm: false
+faults: [kill: { every: 10s, lasts: 10s }]
+";
+    let home = Home::with(&format!("{workload}{keys}"));
+    home.write("store.py", include_str!("findings/store.py"));
+    home.write("edit", edit);
+    home
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn half_a_fix_fails_a_verification_and_a_whole_one_states_its_limits() {
+    let home = store("volatile", "");
+    let found = home.uncached("run w.yaml --exact --seed 1 --format json", &[]).code(1).json();
+    let command = found["findings"][0]["verify"].as_str().unwrap().strip_prefix("chaos ").unwrap();
+    home.write("edit", "inserts");
+    let half = home.uncached(command, &[]).code(1);
+    assert!(half.out.contains("✗ not fixed"), "{half}");
+    home.write("edit", "right");
+    let fixed = home.uncached(command, &[]).code(0);
+    assert!(
+        fixed.words().contains("0 of 3 schedules. It occurred in 0 of 6 new runs. Up to 10 %"),
+        "{fixed}"
+    );
+}
+
+#[test(slow, needs(Python))]
+fn a_livelock_that_happens_once_is_violated_and_saved() {
+    let home = store("stuck", "recovery: 1s\ntimeouts: { attempt: 1s, operation: 5s }");
+    let ended = run(&home, "--seed 1").code(1);
+    assert!(ids(&ended, "new")[0].starts_with("recovery/"), "{ended}");
+    let trials = fs::read_to_string(home.campaign("reports").join("runs/1/trials.jsonl")).unwrap();
+    assert!(trials.contains(r#"{"purpose":"control","#), "{trials}");
+}
+
+#[test]
+fn an_accepted_test_that_stops_its_runner_leaves_the_campaign_unknown() {
+    let home = Home::with("target: { test: { run: sh t.sh } }\naccept: { tests/known: by design }");
+    for (rest, code) in [("ok 2 - new", 0), ("not ok 2 - new", 1), ("Bail out!", 2)] {
+        home.write(
+            "t.sh",
+            &format!("echo 'TAP version 13\n1..2\nnot ok 1 - known\n{rest}'; exit 1"),
+        );
+        let ended = run(&home, "-n 1").code(code);
+        assert_eq!(ended.out.contains("tests-masked"), code == 2, "{ended}");
+    }
+}
+
 #[test(slow, needs(Kernel, Python))]
 fn the_raft_of_the_guide_has_its_bug_and_its_fix() {
     let (guide, source) =

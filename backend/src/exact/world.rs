@@ -25,16 +25,16 @@ use chaos::capture::Capture;
 use chaos::facts::Recorded;
 use chaos::machine_log::MachineLog;
 use chaos::plan::{Boot, Plan, TargetPlan};
-use chaos::world::{Batch, OpenedFiles, World, WorldKind};
+use chaos::world::{Batch, OpenedFiles, World, WorldKind, on_threads};
 use chaos_node::Nanos;
 use chaos_property::{Repeat, given_up};
 use std::collections::BTreeMap;
 use std::env;
 use std::io;
+use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock};
-use std::thread;
 use std::time::{Duration, Instant};
 
 /// Executes plans on real processes, each inside a Linux of its own, in virtual time.
@@ -201,21 +201,23 @@ impl Exact {
         execution
     }
 
-    fn work(&self, first: (usize, Plan), batch: &dyn Batch) {
-        let mut job = Some(first);
-        while let Some((number, plan)) = job {
-            let usage = if batch.shares_boot(&plan) { BootUse::Shared } else { BootUse::Unknown };
-            if let Some(first) = self.first(&plan, None, usage, &|| batch.is_cancelled(number)) {
-                let plan = plan.with_loops(MachineLog::of(&first.execution).loops);
-                if first.resumed > Nanos::ZERO {
-                    batch.resumed(number);
-                }
-                match first.opened {
-                    Some(opened) => batch.ended_with_files(number, plan, first.execution, opened),
-                    None => batch.ended(number, plan, first.execution),
-                }
+    fn work(&self, number: usize, plan: Plan, batch: &dyn Batch) -> ControlFlow<()> {
+        let usage =
+            if batch.shares_boot(number, &plan) { BootUse::Shared } else { BootUse::Unknown };
+        if let Some(first) = self.first(&plan, None, usage, &|| batch.is_cancelled(number)) {
+            let plan = plan.with_loops(MachineLog::of(&first.execution).loops);
+            if first.resumed > Nanos::ZERO {
+                batch.resumed(number);
             }
-            job = if self.breakdown.get().is_some() { None } else { batch.next() };
+            match first.opened {
+                Some(opened) => batch.ended_with_files(number, plan, first.execution, opened),
+                None => batch.ended(number, plan, first.execution),
+            }
+        }
+        if self.breakdown.get().is_some() {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
         }
     }
 }
@@ -258,12 +260,7 @@ impl World for Exact {
     }
 
     fn execute(&self, batch: &dyn Batch) {
-        thread::scope(|scope| {
-            for _ in 0..self.jobs {
-                let Some(job) = batch.next() else { break };
-                scope.spawn(move || self.work(job, batch));
-            }
-        });
+        on_threads(batch, self.jobs, &|number, plan| self.work(number, plan, batch));
     }
 
     fn record(&self, plan: &Plan, execution: Recorded) -> Recorded {

@@ -41,6 +41,13 @@ impl ViolationKind {
         Property::named(&self.property)
     }
 
+    /// One lost write shows as a stale or as an impossible value, by the operations around it.
+    #[must_use]
+    pub fn for_other_operations(self) -> ViolationKind {
+        let is_of_history = self.property == Property::LINEARIZABLE.name();
+        if is_of_history { ViolationKind { flaw: Flaw::Any, ..self } } else { self }
+    }
+
     pub fn flaw(&self) -> Option<&str> {
         if let Flaw::Named(name) = &self.flaw { Some(name) } else { None }
     }

@@ -7,6 +7,7 @@ use super::needs::{Class, Need, Needs, strongest};
 use crate::check::Property;
 use chaos_node::fnv1a;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
@@ -17,7 +18,7 @@ const LONGEST: usize = 80;
 #[serde(try_from = "String", into = "String")]
 pub struct Id {
     symptom: String,
-    pub(super) needs: Needs,
+    pub(crate) needs: Needs,
 }
 
 impl Id {
@@ -77,7 +78,16 @@ impl Id {
 
     #[must_use]
     pub fn with_needs_of(&self, other: &Id) -> Id {
-        Id { symptom: self.symptom.clone(), needs: other.needs.clone() }
+        self.with_needs(other.needs.clone())
+    }
+
+    pub(crate) fn with_needs(&self, needs: Needs) -> Id {
+        Id { symptom: self.symptom.clone(), needs }
+    }
+
+    /// Whether a failure with these suspects may be one of those findings.
+    pub fn is_covered_by(&self, findings: &BTreeSet<Id>) -> bool {
+        findings.iter().any(|finding| finding.covers(self))
     }
 }
 

@@ -2,24 +2,24 @@
 //!
 //! An [`Id`] has two parts. The **symptom** is what went wrong: a property with its anomaly or crash site. The **needs**
 //! are the classes of faults, with their services, without which it does not go wrong. One execution gives only the
-//! symptom and the **suspects**, which are all faults before it. [`Examiner`] executes the plan with fewer faults to
-//! find out which suspects are needed, and [`neighbour`] varies a plan to verify a fix.
+//! symptom and the **suspects**, which are all faults before it. An [experiment](crate::experiment::needs) finds out
+//! which suspects are needed.
 
 mod anomaly;
-mod examiner;
+mod case;
 mod id;
-mod needs;
+pub(crate) mod needs;
+mod signature;
 #[cfg(test)]
 mod tests;
 mod title;
-mod verification;
 mod violations;
 
-pub use examiner::{Case, Examiner};
+pub use case::Case;
 pub use id::Id;
 pub(crate) use needs::avoid;
+pub use signature::Signature;
 pub use title::Title;
-pub use verification::{Rate, Verification, neighbour};
 
 use crate::check::{Outcome, Property, Violation, ViolationKind};
 use crate::facts::Recorded;
@@ -48,6 +48,15 @@ pub struct Failure {
     /// Whether it was shown to be a finding that the workload accepts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_accepted: bool,
+    /// The symptom that earlier releases gave this crash, if it was another one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub former: Option<Id>,
+    /// Its own symptom, if `id` has the former one because the workload accepts that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub narrower: Option<Id>,
+    /// Whether it is a crash that says too little to be told from others.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unspecific: bool,
 }
 
 impl Failure {
@@ -65,6 +74,9 @@ impl Failure {
             crashed: symptom.crashed,
             follows: None,
             is_accepted: false,
+            former: symptom.former.clone(),
+            narrower: None,
+            is_unspecific: symptom.is_unspecific,
         }
     }
 
@@ -74,39 +86,12 @@ impl Failure {
 
     /// What to look for in other executions.
     pub fn signature(&self) -> Signature {
-        Signature { id: self.id.clone(), needs_proof: false }
-    }
-}
-
-/// Recognizes a symptom in another execution.
-#[derive(Clone, Debug)]
-pub struct Signature {
-    pub id: Id,
-    /// Whether an ambiguous failure does not count, because the system is known to have several anomalies.
-    pub needs_proof: bool,
-}
-
-impl Signature {
-    /// For a failure that was saved without an id: any violation of its property.
-    pub fn any(property: Property) -> Signature {
-        Signature { id: Id::new(property, &[]), needs_proof: false }
+        Signature::Symptom { id: self.id.clone(), needs_proof: false }
     }
 
-    pub fn matches(&self, failure: &Failure) -> bool {
-        [failure.id.symptom(), failure.id.property()].contains(&self.id.symptom())
-            || self.id.may_be(&failure.id)
-            || (failure.id.may_be(&self.id) && !self.needs_proof)
-    }
-
-    /// Its violation in an execution.
-    pub fn violation(
-        &self,
-        plan: &Plan,
-        execution: &Recorded,
-        outcomes: &[Outcome],
-    ) -> Option<Violation> {
-        let mut all = violations::symptoms(plan, execution, outcomes).into_iter();
-        all.find(|it| self.matches(&Failure::new(it))).map(|it| it.violation)
+    /// Its id in this release and in earlier ones.
+    fn ids(&self) -> impl Iterator<Item = &Id> {
+        [Some(&self.id), self.former.as_ref(), self.narrower.as_ref()].into_iter().flatten()
     }
 }
 
@@ -129,6 +114,14 @@ pub fn failures(
         let suspects = classifier.suspects(execution, symptom.violation.time);
         let mut failure = Failure::new(symptom);
         failure.id.needs = suspects.iter().flat_map(|fault| classifier.of(fault)).collect();
+        let former = failure.former.as_ref().map(|former| former.with_needs_of(&failure.id));
+        if let Some(former) = former
+            && is_accepted(&former)
+            && !is_accepted(&failure.id)
+        {
+            (failure.id, failure.former, failure.narrower) =
+                (former, None, Some(symptom.id.clone()));
+        }
         failure.title.trigger =
             title::trigger(&classifier, &suspects, symptom.violation.time, &timeline);
         let explains = |(earlier, it): &(&Symptom, &Failure)| {

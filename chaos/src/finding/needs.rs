@@ -71,27 +71,27 @@ impl Class {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Need {
+pub(crate) struct Need {
     pub(super) class: Class,
     /// None if all nodes are equal, or if the fault is between services.
     pub(super) service: Option<String>,
 }
 
 /// It includes what its members imply.
-pub(super) type Needs = BTreeSet<Need>;
+pub(crate) type Needs = BTreeSet<Need>;
 
 impl Need {
     fn implied(&self) -> Option<Need> {
         self.class.includes_restart().then(|| Need { class: Class::Restart, ..self.clone() })
     }
 
-    pub(super) fn with_implied(&self) -> Needs {
+    pub(crate) fn with_implied(&self) -> Needs {
         self.implied().into_iter().chain([self.clone()]).collect()
     }
 }
 
 /// Those that no other implies.
-pub(super) fn strongest(needs: &Needs) -> Needs {
+pub(crate) fn strongest(needs: &Needs) -> Needs {
     needs - &needs.iter().filter_map(Need::implied).collect()
 }
 

@@ -1,6 +1,8 @@
 use super::needs::Classifier;
 use super::*;
 use crate::check::check;
+use crate::experiment::Rate;
+use crate::experiment::verification::Verification;
 use crate::faults::NodeSpec;
 use crate::faults::kill::Kill;
 use crate::plan::{Moment, PlannedFault};
@@ -123,18 +125,6 @@ fn the_suspects_are_the_classes_of_earlier_faults() {
 }
 
 #[test]
-fn a_run_with_other_faults_is_not_accepted_without_trials() {
-    let accepted = &["linearizable/lost-write@restart"];
-    assert!(loss(&[("kill", 1500)], accepted).is_accepted);
-    for faults in
-        [&[][..], &[("pause", 1500)], &[("power-cut", 1500)], &[("kill", 1500), ("pause", 2500)]]
-    {
-        assert!(!loss(faults, accepted).is_accepted, "{faults:?}");
-    }
-    assert!(!loss(&[("kill", 1500)], &["linearizable/lost-write@power-cut"]).is_accepted);
-}
-
-#[test]
 fn each_crash_site_counts_and_its_line_does_not() {
     let crashed = |place: &str| {
         let last_words = format!("Error: x\n    at {place}");
@@ -224,6 +214,7 @@ fn a_rare_failure_needs_more_passes() {
             differs: false,
             before: Some(Rate { failed, of }),
             now: Rate { failed: now.0, of: now.1 },
+            ..Verification::default()
         }
         .is_fixed()
     };
@@ -234,8 +225,13 @@ fn a_rare_failure_needs_more_passes() {
             && !is_fixed((0, 50), (0, 2000))
     );
     assert!(
-        !Verification { differs: false, before: None, now: Rate { failed: 0, of: 2000 } }
-            .is_fixed()
+        !Verification {
+            differs: false,
+            before: None,
+            now: Rate { failed: 0, of: 2000 },
+            ..Verification::default()
+        }
+        .is_fixed()
     );
 }
 

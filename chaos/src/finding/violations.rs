@@ -22,6 +22,8 @@ pub(super) struct Symptom {
     pub(super) violation: Violation,
     /// Without needs.
     pub(super) id: Id,
+    pub(super) former: Option<Id>,
+    pub(super) is_unspecific: bool,
     /// Without a trigger.
     pub(super) title: Title,
     pub(super) crashed: Option<NodeId>,
@@ -37,7 +39,7 @@ impl Symptom {
     fn named(violation: Violation, parts: &[&str], headline: String) -> Symptom {
         let (id, title) =
             (Id::new(violation.property, parts), Title { headline, ..Title::default() });
-        Symptom { violation, id, title, crashed: None }
+        Symptom { violation, id, former: None, is_unspecific: false, title, crashed: None }
     }
 
     /// Whether the system did not serve, as opposed to returning wrong data.
@@ -113,7 +115,9 @@ fn crashes(plan: &Plan, execution: &Recorded) -> Vec<Symptom> {
         let parts = [&*service(plan, node).unwrap_or_default(), &*cause.key];
         let mut symptom =
             Symptom::named(violation, &parts, format!("{} {verb}", title::node(plan, node)));
-        symptom.crashed = Some(node);
+        (symptom.crashed, symptom.is_unspecific) = (Some(node), cause.is_wide);
+        let former = Id::new(Property::NO_CRASH, &[parts[0], &cause.former_key]);
+        symptom.former = (former != symptom.id).then_some(former);
         symptom.title.detail =
             shortened(cause.message.as_ref().unwrap_or(&crash.status), 160).into_owned();
         symptom.title.detail.extend(cause.site.map(|site| format!(" ({site})")));

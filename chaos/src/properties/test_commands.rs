@@ -85,7 +85,13 @@ mod tests {
         let violation = invalid(check(&[
             Passed,
             hung,
-            Failed(CommandFailure { kind, summary, output, others: [].into() }),
+            Failed(CommandFailure {
+                kind,
+                summary,
+                output,
+                others: [].into(),
+                stopped_early: false,
+            }),
         ]));
         assert_eq!((&*violation.flaw, violation.story.len()), ("Test-A", 2));
     }

@@ -24,7 +24,7 @@ use crate::finding::Id;
 use crate::machine_log::Sighting;
 use crate::plan::{Lineage, Plan};
 use crate::workload::Workload;
-use crate::world::{Batch, World, WorldKind};
+use crate::world::WorldKind;
 use repeats::Repeats;
 use std::collections::BTreeMap;
 
@@ -32,14 +32,6 @@ use std::collections::BTreeMap;
 const STRATEGIES: [Open; 4] = [sweep::open, startup::open, patterns::open, children::open];
 
 type Open = fn(&Workload, WorldKind) -> Option<Box<dyn Strategy>>;
-
-/// Executes plans until their source has no more. Campaigns, shrinking and `chaos why` all run through this loop.
-pub fn run(world: &dyn World, batch: &dyn Batch) {
-    world.execute(batch);
-    while world.breakdown().is_none() && batch.continues() {
-        world.execute(batch);
-    }
-}
 
 /// The place of a run.
 #[derive(Clone, Copy, Debug)]

@@ -1,4 +1,4 @@
-//! Tries a list of plans until one shows something. Shrinking, controls and the search for mutants are built on it.
+//! Tries a list of plans until one shows something. Shrinking and the search for mutants are built on it.
 
 use crate::facts::Recorded;
 use crate::plan::Plan;
@@ -25,7 +25,6 @@ pub struct Found<T> {
 
 /// What is looked for in an execution of a plan.
 type Judge<'a, T> = dyn Fn(&Plan, &Recorded) -> Option<T> + Sync + 'a;
-type NumberedJudge<'a, T> = dyn Fn(usize, &Plan, &Recorded) -> Option<T> + Sync + 'a;
 
 impl Trials<'_> {
     /// Executes `count` plans until `judge` finds something. Returns the first finding in the order of
@@ -46,31 +45,9 @@ impl Trials<'_> {
         plan: &(dyn Fn(usize) -> Option<Plan> + Sync),
         judge: &Judge<'_, T>,
     ) -> Option<Found<T>> {
-        self.run(count, plan, &|_, plan, execution| judge(plan, execution))
-    }
-
-    /// Executes `count` plans, and passes each execution on with its number.
-    pub(crate) fn each(
-        &self,
-        count: usize,
-        plan: &(dyn Fn(usize) -> Plan + Sync),
-        ended: &(dyn Fn(usize, &Plan, &Recorded) + Sync),
-    ) {
-        self.run::<()>(count, &|index| Some(plan(index)), &|index, plan, execution| {
-            ended(index, plan, execution);
-            None
-        });
-    }
-
-    fn run<T: Send>(
-        &self,
-        count: usize,
-        plan: &(dyn Fn(usize) -> Option<Plan> + Sync),
-        judge: &NumberedJudge<'_, T>,
-    ) -> Option<Found<T>> {
         let (next, end, found) = (AtomicUsize::new(0), AtomicUsize::new(count), Mutex::new(None));
         let batch = FirstOf { trials: self, plan, judge, next, end, found };
-        super::run(self.world, &batch);
+        self.world.execute(&batch);
         batch.found.into_inner().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -78,7 +55,7 @@ impl Trials<'_> {
 struct FirstOf<'a, T> {
     trials: &'a Trials<'a>,
     plan: &'a (dyn Fn(usize) -> Option<Plan> + Sync),
-    judge: &'a NumberedJudge<'a, T>,
+    judge: &'a Judge<'a, T>,
     next: AtomicUsize,
     /// Plans from here on are no longer of interest.
     end: AtomicUsize,
@@ -106,7 +83,7 @@ impl<T: Send> Batch for FirstOf<'_, T> {
     }
 
     fn ended(&self, index: usize, plan: Plan, execution: Recorded) {
-        let Some(what) = (self.judge)(index, &plan, &execution) else { return };
+        let Some(what) = (self.judge)(&plan, &execution) else { return };
         let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
         if self.end.fetch_min(index, Ordering::Relaxed) > index {
             *found = Some(Found { index, execution, what });

@@ -5,10 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-/// A campaign shrinks an exact run for so many times as long as its first trial takes, within these limits.
-const RUNS_OF_SHRINKING: u32 = 30;
-const EXACT_SHRINKING: (Duration, Duration) = (Duration::from_secs(110), Duration::from_secs(900));
-
 /// A flag that stops work early. Its clones are the same flag.
 #[derive(Clone, Debug, Default)]
 pub struct Interrupt(Arc<AtomicBool>);
@@ -30,8 +26,8 @@ pub struct Deadline {
     end: Option<Instant>,
     /// An earlier end for a case that is small enough to read.
     enough: Option<Instant>,
-    /// Whether it comes earlier if runs turn out to be cheap.
-    follows_cost: bool,
+    /// Whether the search has a budget of trials, which does not depend on the load of the machine.
+    pub(super) counts_trials: bool,
     interrupt: Interrupt,
 }
 
@@ -40,7 +36,7 @@ impl Deadline {
         Deadline {
             end: Instant::now().checked_add(limit),
             enough: None,
-            follows_cost: false,
+            counts_trials: false,
             interrupt: interrupt.clone(),
         }
     }
@@ -49,22 +45,24 @@ impl Deadline {
     pub fn for_shrinking(world: &dyn World, interrupt: &Interrupt) -> Deadline {
         let (enough, most) = match world.kind() {
             WorldKind::Sim => (3, 20),
-            WorldKind::Exact => (30, EXACT_SHRINKING.1.as_secs()),
+            WorldKind::Exact => {
+                return Deadline {
+                    counts_trials: true,
+                    ..Deadline::after(Duration::MAX, interrupt)
+                };
+            }
             // More time would go to luck.
             WorldKind::Processes => (30, 30),
         };
         let enough = Instant::now().checked_add(Duration::from_secs(enough));
-        let follows_cost = world.kind() == WorldKind::Exact;
-        Deadline { enough, follows_cost, ..Deadline::after(Duration::from_secs(most), interrupt) }
+        Deadline { enough, ..Deadline::after(Duration::from_secs(most), interrupt) }
     }
 
-    /// The deadline of a search whose first run took this long.
+    /// Also ends after this time.
     #[must_use]
-    pub fn for_cost(&self, run: Duration) -> Deadline {
-        let (least, most) = EXACT_SHRINKING;
-        let needed = run.saturating_mul(RUNS_OF_SHRINKING).clamp(least, most);
-        let by = if self.follows_cost { most.saturating_sub(needed) } else { Duration::ZERO };
-        Deadline { follows_cost: false, ..self.earlier(by) }
+    pub fn within(self, limit: Option<Duration>) -> Deadline {
+        let end = limit.and_then(|limit| Instant::now().checked_add(limit));
+        Deadline { end: self.end.into_iter().chain(end).min(), ..self }
     }
 
     /// Also ends as soon as the case is small enough to read.
@@ -92,21 +90,5 @@ impl Deadline {
 
     pub fn is_over(&self) -> bool {
         self.interrupt.is_set() || self.end.is_some_and(|end| Instant::now() >= end)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_default_time_follows_the_cost_of_a_run() {
-        let given = Deadline::after(EXACT_SHRINKING.1, &Interrupt::default());
-        let default = Deadline { follows_cost: true, ..given.clone() };
-        let saved = |of: &Deadline, run| {
-            (of.end.unwrap() - of.for_cost(Duration::from_secs(run)).end.unwrap()).as_secs()
-        };
-        assert_eq!([1, 10, 100].map(|run| 900 - saved(&default, run)), [110, 300, 900]);
-        assert_eq!(saved(&given, 1), 0);
     }
 }

@@ -1,6 +1,7 @@
 //! Shrinks the machine of an exact run: first whole dimensions, then single events, then the date.
 
 use super::{ddmin, reseeded};
+use crate::experiment::vary::{Fork, reschedule};
 use crate::plan::{Dimension, Machine, Plan};
 use std::time::Duration;
 
@@ -31,7 +32,7 @@ pub(super) fn search(plan: Plan, ids: Vec<u32>, trial: &Trial<'_>) -> Plan {
     let ordinary = plan.clone().on(Machine { events: None, ..machine.without(&Dimension::ALL) });
     let seeded = |attempt| match attempt {
         0 => ordinary.clone(),
-        _ => Plan { seed: reseeded(plan.seed, 0, attempt), ..ordinary.clone() },
+        _ => reschedule(ordinary.clone(), Fork::Start, reseeded(plan.seed, 0, attempt)),
     };
     if let Some((attempt, _)) = trial(SEEDS, &seeded) {
         return seeded(attempt);
@@ -84,7 +85,8 @@ impl Search<'_> {
             if varied[kept] == Dimension::Clock {
                 alone.start.local += Duration::from_secs(attempt as u64) / ATTEMPTS as u32;
             } else if attempt > 0 {
-                (plan.seed, alone.events) = (reseeded(plan.seed, 1, attempt), None);
+                let seed = reseeded(plan.seed, 1, attempt);
+                (plan, alone.events) = (reschedule(plan, Fork::Start, seed), None);
             }
             plan.on(alone)
         };

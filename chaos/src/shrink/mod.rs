@@ -21,6 +21,7 @@
 //! stop. So a plan shrinks to the same plan on any number of threads, unless the time is over before.
 //! [`shrink`] runs the search in a [`World`](crate::world::World).
 
+mod allowance;
 mod cluster;
 mod ddmin;
 #[allow(clippy::disallowed_methods, reason = "an edge: it limits the real time of a search")]
@@ -37,13 +38,14 @@ mod time;
 mod trials;
 mod witness;
 
+use crate::experiment::vary::{self, Fork, reschedule};
 pub use crate::search::Trials;
 use ddmin::ddmin;
 pub use deadline::{Deadline, Interrupt};
-pub use trials::{Goal, Replays, Shrunk, another_seed, measure, shrink, shrink_to};
+pub use trials::{Goal, Shrunk, another_seed, measure, shrink, shrink_to};
 
 use crate::plan::{Plan, Size};
-use chaos_node::{Nanos, Rng};
+use chaos_node::Nanos;
 
 /// For the first rounds, which only remove: the number of seeds for each candidate, and into how many
 /// pieces a list is cut at most.
@@ -197,7 +199,7 @@ impl Search<'_> {
             let plan = candidate(trial % count);
             match trial / count {
                 0 => plan,
-                attempt => Plan { seed: reseeded(seed, turn, attempt), ..plan },
+                attempt => reschedule(plan, Fork::Start, reseeded(seed, turn, attempt)),
             }
         };
         let all = count * seeds;
@@ -246,7 +248,7 @@ fn identity(plan: &Plan) -> String {
 
 /// A different seed, short enough to be read aloud.
 fn reseeded(seed: u64, turn: u64, attempt: usize) -> u64 {
-    Rng::stream(seed, &format!("shrink {turn}.{attempt}")).below(1_000_000)
+    vary::seed(seed, &format!("shrink {turn}.{attempt}"))
 }
 
 #[cfg(test)]

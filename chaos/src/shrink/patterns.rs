@@ -5,9 +5,10 @@
 
 use super::guided::First;
 use super::witness::Failed;
+use crate::experiment::vary::{Fork, reschedule};
 use crate::nemesis::PATTERN;
+use crate::plan::Plan;
 use crate::plan::script::{Act, ScriptStep};
-use crate::plan::{Noise, Plan};
 use chaos_node::Nanos;
 
 /// How often the timetable is tried, each time with other noise.
@@ -25,10 +26,9 @@ pub(super) fn search(
         // After the first two, a candidate costs about as much as it can save.
         let timetable = plan.as_executed(&failed.execution);
         candidates.insert(candidates.len().min(2), timetable.clone());
-        candidates.extend((1..TRIES).map(|seed| Plan {
-            noise: vec![Noise { at: Nanos::ZERO, seed, keep: None }],
-            ..timetable.clone()
-        }));
+        candidates.extend(
+            (1..TRIES).map(|seed| reschedule(timetable.clone(), Fork::At(Nanos::ZERO, None), seed)),
+        );
         let Some((index, next)) = first(candidates.len(), &|index| candidates[index].clone())
         else {
             break;

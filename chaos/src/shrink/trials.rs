@@ -7,27 +7,29 @@
 //! it is tried as often once more.
 
 use super::Deadline;
+use super::allowance::Allowance;
 use super::witness::Failed;
 use super::{
     Failure, Oracle, Shrinker, Smallest, guided, identity, machine, patterns, points, reseeded,
     time, witness,
 };
-use crate::check::{ViolationKind, check, foremost};
+use crate::check::{ViolationKind, check};
+use crate::experiment::Rate;
+use crate::experiment::vary::{Fork, reschedule};
 use crate::facts::Recorded;
 use crate::faults::disk::POSIX_ONLY;
 use crate::faults::power_cut::UNSYNCED;
 use crate::finding::Signature;
 use crate::machine_log::MachineLog;
-use crate::plan::{Boot, Machine, Plan, Property, Size};
+use crate::plan::{Boot, Machine, Plan, Property};
 use crate::search::{Found, Trials};
 use crate::targets::Targets;
 use crate::world::{World, WorldKind};
 use chaos_checker::Budget;
 use chaos_node::Observation;
 use chaos_property::{Evidence, Execution};
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
@@ -49,13 +51,6 @@ const SEEDS_OF_BOOT: usize = 8;
 /// simple enough.
 const MAX_CONFIGURATIONS: usize = 200_000;
 
-/// How many of several executions of a plan failed in the same way.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Replays {
-    pub failed: usize,
-    pub of: usize,
-}
-
 /// A smaller plan that fails in the same way.
 pub struct Shrunk {
     pub plan: Plan,
@@ -63,40 +58,32 @@ pub struct Shrunk {
     pub execution: Option<Recorded>,
     /// How often the plan failed when it was repeated. None in the simulator, where it always fails, and
     /// if there was no time.
-    pub replays: Option<Replays>,
+    pub replays: Option<Rate>,
     /// How many plans were executed to find it.
     pub trials: u64,
-    /// Whether nothing more can be removed; otherwise the time was over.
+    /// Whether nothing more can be removed; otherwise the time or the trials were used up.
     pub minimal: bool,
+    /// Whether a time limit or an interruption ended the search.
+    pub is_out_of_time: bool,
 }
 
 /// What a smaller plan must show.
 #[derive(Clone, Debug)]
 pub struct Goal {
-    pub kind: ViolationKind,
+    pub signature: Signature,
     /// Text in the log of some node, which distinguishes the bug from others of its kind.
     pub log: Option<String>,
-    /// The symptom of its finding.
-    signature: Option<Signature>,
     /// Whether it may follow a disk state that POSIX allows but ext4 never produces.
     posix_only: bool,
 }
 
 impl Goal {
     pub fn new(kind: ViolationKind, log: Option<String>) -> Goal {
-        Goal { kind, log, signature: None, posix_only: true }
+        Goal { log, ..Goal::showing(Signature::Kind(kind)) }
     }
 
-    #[must_use]
-    pub fn showing(self, signature: Signature) -> Goal {
-        // The flaw of a history is that of its first anomaly, and that of a crash may be its exit status.
-        let kind = match self.kind.property() {
-            Some(property) if [Property::LINEARIZABLE, Property::NO_CRASH].contains(&property) => {
-                ViolationKind::any(property)
-            }
-            _ => self.kind,
-        };
-        Goal { kind, signature: Some(signature), ..self }
+    pub fn showing(signature: Signature) -> Goal {
+        Goal { signature, log: None, posix_only: true }
     }
 
     /// Whether a node has logged the text, if there is one.
@@ -130,30 +117,33 @@ pub fn shrink_to(
     let is_exact = world.kind() == WorldKind::Exact;
     let (began, plan) = (Instant::now(), &changeable(world.complete(plan.clone())));
     let (replays, failing) = match known.filter(|_| world.kind().is_deterministic()) {
-        Some(execution) => (Replays { failed: 1, of: 1 }, Some(execution)),
+        Some(execution) => (Rate { failed: 1, of: 1 }, Some(execution)),
         None => replays(plan, goal, world, targets, deadline, ENOUGH),
     };
     let Some(execution) = failing else {
         let (plan, replays) = (plan.clone(), Some(replays));
-        return Shrunk { plan, execution: None, replays, trials: 0, minimal: false };
+        return Shrunk {
+            plan,
+            execution: None,
+            replays,
+            trials: 0,
+            minimal: false,
+            is_out_of_time: deadline.is_over(),
+        };
     };
-    // One lost write shows as a stale or as an impossible value, by the operations around it. Slow worlds have
-    // no time to keep that.
     let mut goal = goal.clone();
-    if !world.kind().is_quick() && goal.kind.property() == Some(Property::LINEARIZABLE) {
-        goal.kind = ViolationKind::any(Property::LINEARIZABLE);
+    // Slow worlds have no time to keep the flaw of a history.
+    if !world.kind().is_quick() {
+        goal.signature = goal.signature.for_other_operations();
     }
-    // Measuring the result will take as long again.
-    let search = match world.kind().is_deterministic() {
-        true => deadline.for_cost(began.elapsed()),
+    let allowance = &Allowance::new(match world.kind().is_deterministic() {
+        true => deadline.clone(),
+        // Measuring the result will take as long again.
         false => deadline.earlier(began.elapsed()),
-    };
-    let (is_small, in_overtime) = (AtomicBool::new(false), AtomicBool::new(false));
-    let is_enough = || is_small.load(Ordering::Relaxed) && search.is_enough();
-    let is_late = || !in_overtime.load(Ordering::Relaxed) && (search.is_over() || is_enough());
-    let expired = || is_late() || search.is_interrupted() || world.breakdown().is_some();
+    });
+    let expired = || allowance.left() == 0 || world.breakdown().is_some();
     let progress = &mut |plan: &Plan| {
-        is_small.store(Size::of(plan).is_readable(), Ordering::Relaxed);
+        allowance.reached(plan);
         progress(plan);
     };
     let budget = Budget { expired: &expired, ..Budget::default() };
@@ -165,13 +155,14 @@ pub fn shrink_to(
         tries: tries(replays),
         last: Mutex::new(Failed { execution, evidence }),
         passed: is_exact.then(Mutex::default),
-        executed: AtomicU64::new(0),
+        allowance,
     };
     let mut found = match is_exact && plan.target.is_test() {
         true => Smallest { plan: plan.clone(), trials: 0, minimal: true },
-        false => candidates.smallest(plan, progress, &in_overtime),
+        false => candidates.smallest(plan, progress),
     };
-    is_small.store(false, Ordering::Relaxed);
+    let was_out_of_time = allowance.is_out_of_time();
+    allowance.begin_machine(&found.plan);
     found.plan = candidates.spare_files(found.plan);
     if is_exact && plan.machine.is_some() {
         found.plan = candidates.simplest_machine(found.plan);
@@ -187,10 +178,11 @@ pub fn shrink_to(
     let last = candidates.last.into_inner().unwrap_or_else(PoisonError::into_inner);
     Shrunk {
         plan: found.plan,
-        trials: if is_exact { candidates.executed.into_inner() } else { found.trials },
+        trials: if is_exact { allowance.spent() as u64 } else { found.trials },
         execution: Some(last.execution),
         replays: replays.filter(|replays| replays.of > 0),
         minimal: found.minimal,
+        is_out_of_time: !found.minimal && (was_out_of_time || allowance.is_out_of_time()),
     }
 }
 
@@ -218,22 +210,22 @@ pub fn another_seed(
     let reseeded = |index: usize| {
         let seed = reseeded(plan.seed, 0, index - index % SEEDS_OF_BOOT);
         let boot = plan.boot.clone().map(|boot| Boot { seed, ..boot });
-        Plan { seed: reseeded(plan.seed, 0, index), boot, ..plan.clone() }
+        reschedule(Plan { boot, ..plan.clone() }, Fork::Start, reseeded(plan.seed, 0, index))
     };
     let fails = |plan: &Plan, execution: &Recorded| evidence(plan, execution, goal, &budget);
     let found = Trials { world, targets, stop: &stop }.first(MOST_SEEDS, &reseeded, &fails)?;
     Some(reseeded(found.index))
 }
 
-/// Measures how often a plan shows a violation of this kind.
+/// Measures how often a plan shows the goal.
 pub fn measure(
     plan: &Plan,
-    kind: &ViolationKind,
+    goal: &Goal,
     world: &dyn World,
     targets: &Targets,
     deadline: &Deadline,
-) -> Replays {
-    replays(plan, &Goal::new(kind.clone(), None), world, targets, deadline, REPLAYS).0
+) -> Rate {
+    replays(plan, goal, world, targets, deadline, REPLAYS).0
 }
 
 /// Measures how often a plan fails, and returns an execution that does. Stops after `enough` failures.
@@ -245,7 +237,7 @@ fn replays(
     targets: &Targets,
     deadline: &Deadline,
     enough: usize,
-) -> (Replays, Option<Recorded>) {
+) -> (Rate, Option<Recorded>) {
     let (failed, of) = (AtomicUsize::new(0), AtomicUsize::new(0));
     let failing = Mutex::new(None);
     let stop = || deadline.is_over();
@@ -264,13 +256,13 @@ fn replays(
         }
         (failures >= enough).then_some(())
     });
-    let replays = Replays { failed: failed.into_inner(), of: of.into_inner() };
+    let replays = Rate { failed: failed.into_inner() as u64, of: of.into_inner() as u64 };
     (replays, failing.into_inner().unwrap_or_else(PoisonError::into_inner))
 }
 
 /// How many tries a plan needs to fail at least once with a probability of 90 %.
-fn tries(replays: Replays) -> usize {
-    let (of, passes) = (replays.of as u64, (replays.of - replays.failed) as u64);
+fn tries(replays: Rate) -> usize {
+    let (of, passes) = (replays.of, replays.of - replays.failed);
     let surely = |tries: &u32| 10 * passes.pow(*tries) <= of.pow(*tries);
     (1..MAX_TRIES as u32).find(surely).map_or(MAX_TRIES, |tries| tries as usize)
 }
@@ -282,17 +274,11 @@ fn evidence(
     goal: &Goal,
     budget: &Budget<'_>,
 ) -> Option<Evidence> {
-    let property = goal.kind.property().filter(|_| goal.is_logged(execution))?;
+    let property = goal.signature.property().filter(|_| goal.is_logged(execution))?;
     let judged = Plan { checks: vec![property], ..plan.clone() };
     let outcomes = check(&judged, execution, budget);
-    let violation = match &goal.signature {
-        Some(signature) => signature.violation(&judged, execution, &outcomes)?,
-        None => foremost(&outcomes)?.clone(),
-    };
-    goal.kind
-        .matches(&violation.kind())
-        .then_some(violation.evidence)
-        .filter(|evidence| goal.posix_only || !is_posix_only(evidence, execution))
+    let evidence = goal.signature.violation(&judged, execution, &outcomes)?.evidence;
+    (goal.posix_only || !is_posix_only(&evidence, execution)).then_some(evidence)
 }
 
 fn is_posix_only(evidence: &Evidence, execution: &Execution) -> bool {
@@ -311,7 +297,7 @@ struct Candidates<'a> {
     last: Mutex<Failed>,
     /// The identities of plans that passed, where a second trial would cost much and show the same.
     passed: Option<Mutex<BTreeSet<String>>>,
-    executed: AtomicU64,
+    allowance: &'a Allowance,
 }
 
 impl Oracle for Candidates<'_> {
@@ -350,12 +336,7 @@ impl Candidates<'_> {
     }
 
     /// Shrinks the operations, the faults and the cluster.
-    fn smallest(
-        &self,
-        plan: &Plan,
-        progress: &mut dyn FnMut(&Plan),
-        in_overtime: &AtomicBool,
-    ) -> Smallest {
+    fn smallest(&self, plan: &Plan, progress: &mut dyn FnMut(&Plan)) -> Smallest {
         let kind = self.trials.world.kind();
         let failed = self.last().clone();
         let plan = &patterns::search(
@@ -367,7 +348,7 @@ impl Candidates<'_> {
         let injections = points::injections(&self.last().execution);
         let plan = &points::by_time(plan.clone(), &injections, self);
         let start = match kind == WorldKind::Exact && plan.script.is_empty() {
-            true => self.guided(plan, progress, in_overtime),
+            true => self.guided(plan, progress),
             false => self.witnessed(plan),
         };
         progress(&start);
@@ -377,7 +358,7 @@ impl Candidates<'_> {
             expired: self.trials.stop,
             seen,
             progress,
-            promised: self.goal.kind.property() == Some(Property::SCRIPT),
+            promised: self.goal.signature.property() == Some(Property::SCRIPT),
             is_quick: kind.is_quick(),
         };
         super::search(&start, shrinker)
@@ -401,17 +382,12 @@ impl Candidates<'_> {
         cut.map_or(plan, |cut| &cuts[cut.index]).clone()
     }
 
-    /// The result of the guided search. Its last trial sets `in_overtime`, and then has no time limit: without that
+    /// The result of the guided search. Its last trial may exceed the allowance: without that
     /// trial the case would lack some checks.
-    fn guided(
-        &self,
-        plan: &Plan,
-        progress: &mut dyn FnMut(&Plan),
-        in_overtime: &AtomicBool,
-    ) -> Plan {
+    fn guided(&self, plan: &Plan, progress: &mut dyn FnMut(&Plan)) -> Plan {
         progress(plan);
         let failed = self.last().clone();
-        let hurried = time::hurried(plan, &failed, self.goal.kind.property());
+        let hurried = time::hurried(plan, &failed, self.goal.signature.property());
         let found = guided::search(
             &hurried,
             &failed,
@@ -422,9 +398,7 @@ impl Candidates<'_> {
         if found == hurried || found == patient {
             return patient;
         }
-        in_overtime.store(true, Ordering::Relaxed);
-        let fails = self.first(1, &|_| patient.clone()).is_some();
-        in_overtime.store(false, Ordering::Relaxed);
+        let fails = self.allowance.exceed(|| self.first(1, &|_| patient.clone()).is_some());
         if fails { patient } else { found }
     }
 
@@ -453,29 +427,43 @@ impl Candidates<'_> {
             expired: self.trials.stop,
             ..Budget::default()
         };
-        let passed =
-            || self.passed.as_ref().map(|it| it.lock().unwrap_or_else(PoisonError::into_inner));
-        let fails = |plan: &Plan, execution: &Recorded| {
-            self.executed.fetch_add(1, Ordering::Relaxed);
-            let evidence = evidence(plan, execution, self.goal, &budget);
-            if let (None, Some(mut passed)) = (&evidence, passed()) {
-                passed.insert(identity(plan));
+        let fails =
+            |plan: &Plan, execution: &Recorded| evidence(plan, execution, self.goal, &budget);
+        let Some(passed) = &self.passed else {
+            let found =
+                self.trials.first(count * self.tries, &|trial| plan(trial / self.tries), &fails)?;
+            return Some(Found { index: found.index / self.tries, ..found });
+        };
+        let (passed, mut from) = (&mut *passed.lock().unwrap_or_else(PoisonError::into_inner), 0);
+        while from < count && !(self.trials.stop)() {
+            let (length, begun) =
+                ((count - from).min(self.allowance.left()), Mutex::new(BTreeMap::new()));
+            let untried = |index: usize| {
+                let plan = plan(from + index);
+                let identity =
+                    Some(identity(&plan)).filter(|identity| !passed.contains(identity))?;
+                begun.lock().unwrap_or_else(PoisonError::into_inner).insert(index, identity);
+                Some(plan)
+            };
+            let found = self.trials.first_of_some(length, &untried, &fails);
+            // How many later ones were begun depends on the threads, so they leave no trace.
+            let mut begun = begun.into_inner().unwrap_or_else(PoisonError::into_inner);
+            begun.retain(|index, _| found.as_ref().is_none_or(|found| *index < found.index));
+            self.allowance.spend(begun.len() + usize::from(found.is_some()));
+            passed.extend(begun.into_values());
+            if let Some(found) = found {
+                return Some(Found { index: from + found.index, ..found });
             }
-            evidence
-        };
-        let nth = |trial: usize| {
-            let plan = plan(trial / self.tries);
-            passed().is_none_or(|passed| !passed.contains(&identity(&plan))).then_some(plan)
-        };
-        let found = self.trials.first_of_some(count * self.tries, &nth, &fails)?;
-        Some(Found { index: found.index / self.tries, ..found })
+            from += length;
+        }
+        None
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::{Deadline, Interrupt};
-    use super::{MAX_TRIES, REPLAYS, Replays, Trials, shrink, tries};
+    use super::{MAX_TRIES, REPLAYS, Rate, Trials, shrink, tries};
     use crate::check::{ViolationKind, check, foremost};
     use crate::facts::Recorded;
     use crate::plan::{Boot, Plan};
@@ -490,7 +478,7 @@ mod tests {
 
     #[test]
     fn plans_that_fail_seldom_are_tried_more_often() {
-        let of_ten = |failed| tries(Replays { failed, of: REPLAYS });
+        let of_ten = |failed| tries(Rate { failed, of: REPLAYS as u64 });
         assert_eq!((of_ten(10), of_ten(9), of_ten(8), of_ten(5)), (1, 1, 2, 4));
         assert_eq!((of_ten(1), of_ten(0)), (MAX_TRIES, MAX_TRIES));
     }
@@ -625,6 +613,22 @@ mod tests {
             shrink(&plan, &kind, &world, &targets, &deadline, &mut |it| assert_eq!(it.boot, boot));
         assert!(found.plan.script.len() < plan.script.len());
         assert_eq!(found.plan.boot, boot);
+    }
+
+    #[test]
+    fn an_exact_run_shrinks_alike_on_any_number_of_cpus_until_its_trials_are_used_up() {
+        let targets = Targets::own();
+        let text = "target: { name: raft, mutant: answer-before-commit }\nnodes: 3\nrate: 20/s\nfaults: [partition: {}]";
+        let plan = draw::plan(&load("w.yaml", text, &targets).unwrap(), 3);
+        let kind = ViolationKind::any(crate::plan::Property::LINEARIZABLE);
+        let [one, many] = [1, 7].map(|threads| {
+            let world = Booting(Simulator { targets: &targets, threads, run_timeout: None });
+            let deadline = Deadline::for_shrinking(&world, &Interrupt::default());
+            let found = shrink(&plan, &kind, &world, &targets, &deadline, &mut |_| {});
+            assert!(!found.minimal && !found.is_out_of_time && found.trials >= 40);
+            (found.trials, found.plan)
+        });
+        assert_eq!(one, many);
     }
 
     /// Raft that claims to need three nodes.

@@ -5,9 +5,12 @@
 
 mod kind;
 pub mod sim;
+#[allow(clippy::disallowed_methods, reason = "an edge: it starts threads")]
+mod threads;
 pub mod troubles;
 
 pub use kind::{Storage, WorldKind};
+pub use threads::on_threads;
 
 use crate::driver::Overdue;
 use crate::facts::Recorded;
@@ -81,11 +84,11 @@ pub trait World: Sync {
 
 /// Plans to execute, and what to do with their executions.
 pub trait Batch: Sync {
-    /// The next plan, and a number to identify it. After `None` nothing more is started.
+    /// The next plan, and a number to identify it. After `None` a world asks again whenever an execution is over.
     fn next(&self) -> Option<(usize, Plan)>;
 
     /// Whether other plans are known to have the boot of this one, so that a snapshot pays from its first use.
-    fn shares_boot(&self, _plan: &Plan) -> bool {
+    fn shares_boot(&self, _number: usize, _plan: &Plan) -> bool {
         false
     }
 
@@ -114,9 +117,4 @@ pub trait Batch: Sync {
 
     /// Precedes [`Batch::ended`] if the execution resumed from a snapshot inside an earlier run.
     fn resumed(&self, _number: usize) {}
-
-    /// Called when all runs have ended. Returns whether it has waited for their results, and now has more plans.
-    fn continues(&self) -> bool {
-        false
-    }
 }

@@ -11,4 +11,6 @@ pub mod saved;
 pub mod seed;
 pub mod shipped;
 pub mod source;
+pub mod spec;
+pub mod verifying;
 pub mod workloads;

@@ -11,7 +11,7 @@ use crate::report::folder::read_plan;
 use crate::report::{REGRESSIONS, read_regressions, write_regressions};
 use anyhow::anyhow;
 use chaos::diagnostic::Diagnostic;
-use chaos::finding::{self, Rate};
+use chaos::finding;
 use chaos::plan::{Baseline, Plan, TargetPlan};
 use chaos::targets::Targets;
 use chaos::workload::{Workload, draw};
@@ -139,7 +139,7 @@ pub fn plan(saved: &Regression, workload: &Workload) -> Option<Plan> {
 /// Adds the failure of any plan to those of a workload. Returns their file.
 pub fn keep(
     plan: &Plan,
-    (failure, before): (&finding::Failure, Option<Rate>),
+    (failure, finding): (&finding::Failure, SavedFinding),
     world: WorldKind,
     (file, workload): (&Path, &Workload),
 ) -> Result<PathBuf, Failure> {
@@ -155,7 +155,7 @@ pub fn keep(
         commit: commit(path.parent().unwrap_or(Path::new("."))),
         kind: failure.kind.clone(),
         violation: failure.summary.clone(),
-        finding: Some(SavedFinding::of(failure, before)),
+        finding: Some(finding),
         stored: None,
     }
     .storing(plan.clone());

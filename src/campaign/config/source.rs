@@ -1,19 +1,12 @@
-//! Where the plans of a campaign come from, and which of them share a boot.
+//! Where the plans of a campaign come from.
 
 use super::options::CampaignOptions;
-use super::order::{Order, Shard, Turn};
-use super::regressions;
-use crate::campaign::Campaign;
-use crate::record::{CampaignStart, RunRecord, WorkloadStart};
-use crate::report::folder::read_plan;
+use crate::record::WorkloadStart;
 use chaos::check::possible_gaps;
-use chaos::plan::{Boot, Plan, Property, TargetPlan};
+use chaos::plan::{Plan, Property, TargetPlan};
 use chaos::search;
-use chaos::shrink::Interrupt;
-use chaos::workload::{Workload, draw};
-use chaos::world::World;
+use chaos::workload::Workload;
 use std::collections::BTreeSet;
-use std::num::NonZeroU64;
 
 /// Where plans come from.
 pub enum Source {
@@ -87,92 +80,6 @@ impl Source {
         match self {
             Source::Workloads(_) => Some(plan.seed),
             Source::Plan(_) => options.seed,
-        }
-    }
-}
-
-impl Campaign {
-    /// The plan that a run had, unless it could not be stored. A resumed campaign may have runs of a release that chose other boots.
-    pub fn plan_of(&self, run: &RunRecord) -> Option<Plan> {
-        if run.lineage.is_some() {
-            return read_plan(&self.start.out.join(run.folder.as_ref()?).join("plan.json")).ok();
-        }
-        let mut plan =
-            self.plan(self.start.turn(&run.workload, run.seed)).with_saved_boot(run.boot);
-        plan.machine.clone_from(&run.machine);
-        plan.baseline.observe = run.observed.unwrap_or_default();
-        Some(plan)
-    }
-
-    pub fn plan(&self, turn: Turn) -> Plan {
-        match &self.source {
-            Source::Workloads(workloads) => {
-                let seed = self.start.seed.wrapping_add(turn.number);
-                let workload = &workloads[turn.workload];
-                let mut saved = self.start.regressions.iter().map(|tried| &tried.regression);
-                let saved = saved.find(|it| it.seed == seed && it.workload == workload.name);
-                let plan = saved.and_then(|saved| regressions::plan(saved, workload));
-                let plan = plan.unwrap_or_else(|| draw::plan(workload, seed));
-                match saved {
-                    Some(saved) if self.options.world.exact => self
-                        .options
-                        .world
-                        .machine
-                        .restore(plan.with_saved_boot(saved.boot), saved.machine.as_deref()),
-                    Some(_) => plan,
-                    None => self.assign_boot(plan, turn),
-                }
-            }
-            Source::Plan(plan) => Plan::clone(plan),
-        }
-    }
-
-    /// Every shard measures the boot of the campaign's first seed, so all decide alike. A protocol that chaos hosts boots
-    /// at once, and all runs of a test share one boot anyway.
-    pub fn measure_boots(&mut self, world: &dyn World, interrupt: &Interrupt) {
-        let Source::Workloads(workloads) = &self.source else { return };
-        if !self.options.world.exact || self.order.runs == Some(1) {
-            return;
-        }
-        for (index, workload) in workloads.iter().enumerate() {
-            if workload.is_external && !workload.target.is_test() {
-                let first =
-                    self.options.world.assign_boot(draw::plan(workload, self.start.seed), 0);
-                let work = world.boot_work(&first, &|| interrupt.is_set());
-                self.sharers.insert(index, work.map_or(1, Boot::sharers));
-            }
-        }
-    }
-
-    pub fn sharers(&self, workload: usize) -> u64 {
-        self.sharers.get(&workload).copied().unwrap_or(1)
-    }
-
-    pub fn assign_boot(&self, plan: Plan, turn: Turn) -> Plan {
-        self.options.world.assign_shared_boot(plan, turn.number, self.sharers(turn.workload))
-    }
-}
-
-impl CampaignStart {
-    /// The place of a run in the campaign.
-    pub(crate) fn turn(&self, workload: &str, seed: u64) -> Turn {
-        Turn { workload: self.position(workload), number: seed.wrapping_sub(self.seed) }
-    }
-
-    /// The order of the runs that the options ask for, saved failures first.
-    pub(crate) fn order(&self, options: &CampaignOptions, done: BTreeSet<Turn>) -> Order {
-        let known = self.regressions.iter().map(|tried| &tried.regression);
-        let first = known.map(|known| self.turn(&known.workload, known.seed));
-        let first = first.filter(|turn| turn.workload < self.workloads.len()).collect();
-        let unlimited = options.until_fail || options.budget.is_some();
-        Order {
-            workloads: self.workloads.len(),
-            runs: options.runs.map(NonZeroU64::get).or((!unlimited).then_some(1)),
-            // Without a number of runs, the second workload would never begin.
-            sequential: options.sequential && options.runs.is_some(),
-            first,
-            shard: options.shard.unwrap_or(Shard::WHOLE),
-            done,
         }
     }
 }

@@ -4,6 +4,7 @@
 //! come back there, and any other takes many runs in real time to become small. The simulator tries thousands of
 //! orders in seconds, and exact runs do it for programs that it cannot run. What they find comes back with its seed.
 
+use super::examiner::TIME_LIMIT;
 use crate::campaign::config::options::WorldOptions;
 use crate::campaign::worlds::needs::WorldNeeds;
 use chaos::plan::Plan;
@@ -58,7 +59,7 @@ fn again_in<'t>(
     let search = Deadline::after(limit, interrupt);
     let plan = if options.exact { options.machine.assign(plan.clone(), 0) } else { plan.clone() };
     let plan = another_seed(&plan, goal, &*world, targets, &search)?;
-    let deadline = Deadline::for_shrinking(&*world, interrupt);
+    let deadline = Deadline::for_shrinking(&*world, interrupt).within(Some(TIME_LIMIT));
     let shrunk = shrink_to((&plan, None), goal, &*world, targets, &deadline, progress);
     shrunk.execution.is_some().then_some(Again { world, options, shrunk })
 }

@@ -1,6 +1,9 @@
-//! What a campaign does with its findings after the last run.
+//! What a campaign does with its findings after the last run: controls, needed faults, shrinking and measurements.
 
-pub mod causes;
-pub mod controls;
+mod causes;
 mod elsewhere;
+mod examiner;
 mod shrinking;
+mod subject;
+
+pub(super) use examiner::Examiner;

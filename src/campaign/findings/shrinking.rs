@@ -1,41 +1,32 @@
 //! The end of a campaign: an example of each finding is shrunk, and saved beside its run with what verifies a fix.
 
-use super::causes::{Subject, measure};
 use super::elsewhere;
-use crate::campaign::Campaign;
-use crate::campaign::config::options::WorldOptions;
+use super::examiner::Examiner;
+use super::subject::Subject;
 use crate::campaign::store::results::Results;
 use crate::record::{CampaignEvent, SavedFinding, ShrunkRun, State};
 use crate::report::folder::{SHRUNK, link_shrunk};
 use crate::report::reproducer::Reproducer;
-use chaos::check::check;
-use chaos::finding::{Case, Examiner, Rate};
+use chaos::diagnostic::{Diagnostic, Step};
+use chaos::finding::{Case, Signature};
 use chaos::plan::{Plan, Size};
-use chaos::shrink::{self, Deadline, Goal, Interrupt, Shrunk, Trials};
+use chaos::shrink::{self, Deadline, Goal, Shrunk};
 use chaos::story::machine::explanation;
-use chaos::targets::Targets;
-use chaos::world::{World, WorldKind};
+use chaos::world::WorldKind;
 use chaos_checker::Budget;
 use chaos_node::fnv1a;
 use chaos_property::Repeat;
 use std::collections::BTreeSet;
 use std::io;
-use std::time::{Duration, Instant};
 
 /// The most findings that are shrunk.
-const MOST: usize = 8;
+const MAX_FINDINGS: usize = 8;
 
-impl Campaign {
+impl Examiner<'_> {
     /// Shrinking may show that two findings are one, so the list is read again after each.
-    pub fn shrink_findings(
-        &self,
-        world: &dyn World,
-        targets: &Targets,
-        interrupt: &Interrupt,
-        results: &mut Results,
-    ) {
+    pub fn shrink_findings(&self, results: &mut Results) {
         let mut done = BTreeSet::new();
-        for _ in 0..MOST {
+        for _ in 0..MAX_FINDINGS {
             let mut findings = results.so_far().findings();
             findings.retain(|it| it.shrunk.is_none() && !matches!(it.state, State::Accepted(_)));
             // One example is enough for a violation that is expected.
@@ -47,79 +38,78 @@ impl Campaign {
                 })
             });
             match next.map(Subject::of) {
-                Some(subject) if !interrupt.is_set() => {
-                    self.shrink(subject, world, targets, interrupt, results);
-                }
+                Some(subject) if !self.interrupt.is_set() => self.shrink(subject, results),
                 _ => return,
             }
         }
     }
 
-    fn shrink(
-        &self,
-        mut subject: Subject,
-        world: &dyn World,
-        targets: &Targets,
-        interrupt: &Interrupt,
-        results: &mut Results,
-    ) {
+    fn shrink(&self, mut subject: Subject, results: &mut Results) {
+        let Examiner { world, targets, interrupt, .. } = *self;
         let Some(plan) = self.plan_for(&subject) else { return };
         let run = Box::new(subject.run.clone());
         let mut emit = |size| results.emit(&CampaignEvent::Shrinking { run: run.clone(), size });
         emit(None);
         let progress = &mut |plan: &Plan| emit(Some(Size::of(plan)));
-        let (began, deadline) = (Instant::now(), &Deadline::for_shrinking(world, interrupt));
-        let goal =
-            &Goal::new(subject.failure.kind.clone(), None).showing(subject.signature.clone());
+        let deadline = &Deadline::for_shrinking(world, interrupt).within(self.time_limit());
+        let goal = &Goal::showing(subject.signature.clone());
         let again = match world.kind().is_deterministic() {
             true => None,
             false => elsewhere::again(&plan, goal, targets, interrupt, progress),
         };
-        let (found, elsewhere, options) = match again {
+        let (found, elsewhere) = match again {
             Some(again) => {
-                let replays = Some(shrink::measure(&plan, &goal.kind, world, targets, deadline));
-                (Shrunk { replays, ..again.shrunk }, Some(again.world), again.options)
+                let replays = Some(shrink::measure(&plan, goal, world, targets, deadline));
+                (Shrunk { replays, ..again.shrunk }, Some((again.world, again.options)))
             }
-            None => (
-                shrink::shrink_to((&plan, None), goal, world, targets, deadline, progress),
-                None,
-                self.options.world.clone(),
-            ),
+            None => {
+                (shrink::shrink_to((&plan, None), goal, world, targets, deadline, progress), None)
+            }
         };
-        let trials = Trials {
-            world: elsewhere.as_deref().unwrap_or(world),
-            targets,
-            stop: &|| interrupt.is_set(),
+        let there = match &elsewhere {
+            Some((world, options)) => Examiner { world: &**world, options, ..*self },
+            None => *self,
         };
-        let (small, took) = (found.plan.clone(), began.elapsed());
-        let (mut shrunk, mut unsaved) = self.smaller(&mut subject, &plan, found, trials, &options);
+        let (small, is_expected) =
+            (found.plan.clone(), results.so_far().is_expected(&run.workload));
+        if found.is_out_of_time && !is_expected {
+            results.remark(&run, Diagnostic::Unfinished { step: Step::Shrinking, seed: run.seed });
+        }
+        let (mut shrunk, mut unsaved) = there.smaller(&mut subject, &plan, found);
         if let Some(folder) = &shrunk.folder
-            && !results.so_far().is_expected(&run.workload)
+            && !is_expected
         {
-            let examiner = Examiner { trials, accepted: &self.accepted(&run.workload) };
-            results.emit(&CampaignEvent::Measuring(run));
-            let reproducer =
-                reproducer(&subject, small, elsewhere.is_none().then_some(plan), examiner, took);
-            shrunk.rate = reproducer.finding.before;
-            unsaved = unsaved.or(reproducer.write(&self.start.out.join(folder)).err());
+            let measured =
+                there.measure(&subject, small, elsewhere.is_none().then_some(plan), results);
+            let finding = SavedFinding {
+                id: subject.cause.id.clone(),
+                title: subject.cause.title.to_string(),
+                before: measured.rate,
+                witnesses: measured.witnesses.clone(),
+                needs_proof: matches!(
+                    subject.signature,
+                    Signature::Symptom { needs_proof: true, .. }
+                ),
+            };
+            let reproducer = Reproducer { finding, plan: measured.plan.clone() };
+            unsaved = unsaved.or(reproducer.write(&self.spec.start.out.join(folder)).err());
+            shrunk.rate = measured.rate;
             if elsewhere.is_none() {
-                (subject.cause.plan, subject.cause.rate) =
-                    (Some(Box::new(reproducer.plan)), shrunk.rate);
+                subject.measured(measured);
             }
         }
         results.examined(subject.cause);
         results.shrunk(shrunk, unsaved);
     }
 
-    /// Saves the smaller case of a run, which was found in the world of these trials.
+    /// Saves the smaller case of a run.
     fn smaller(
         &self,
         subject: &mut Subject,
         plan: &Plan,
         found: Shrunk,
-        Trials { world, stop, .. }: Trials<'_>,
-        options: &WorldOptions,
     ) -> (ShrunkRun, Option<io::Error>) {
+        let (world, stop) = (self.world, &|| self.interrupt.is_set());
         let is_same = Plan { machine: plan.machine.clone(), ..found.plan.clone() }
             == world.complete(plan.clone());
         let mut shrunk = ShrunkRun {
@@ -136,15 +126,14 @@ impl Campaign {
             size: Size::of(&found.plan),
             replays: found.replays,
             simulated: world.kind() == WorldKind::Sim
-                && self.options.world.kind() != WorldKind::Sim,
+                && self.spec.options.world.kind() != WorldKind::Sim,
             exact: None,
             folder: None,
             replay: subject.run.replay.clone(),
         };
         let Some(execution) = found.execution else { return (shrunk, None) };
-        let (outcomes, accepted) =
-            (check(&found.plan, &execution, &Budget::default()), self.accepted(&plan.workload));
-        let case = Case::new(found.plan, execution, outcomes, &accepted);
+        let accepted = self.context(&subject.run).accepted;
+        let case = Case::check(found.plan, execution, &accepted, &Budget::default());
         if let Some(failure) = case.find(&subject.signature) {
             shrunk.summary.clone_from(&failure.summary);
             subject.learn(failure, &accepted);
@@ -161,42 +150,15 @@ impl Campaign {
             }
         };
         let (saved, mut unsaved) =
-            self.save(&case.plan, &execution, case.outcomes, Some(folder.join(name)), options);
+            self.store().save(&case.plan, &execution, case.outcomes, Some(folder.join(name)));
         if saved.folder.is_some() {
             (shrunk.folder, shrunk.replay) = (saved.folder, saved.replay);
             if is_first {
-                unsaved =
-                    link_shrunk(&self.start.out.join(folder), &shrunk).err().map(io::Error::from);
+                unsaved = link_shrunk(&self.spec.start.out.join(folder), &shrunk)
+                    .err()
+                    .map(io::Error::from);
             }
         }
         (shrunk, unsaved)
-    }
-}
-
-/// A minimal plan may fail only under its own schedule. Then the original, which has more chances, verifies a fix better.
-fn reproducer(
-    subject: &Subject,
-    small: Plan,
-    original: Option<Plan>,
-    examiner: Examiner<'_>,
-    shrinking: Duration,
-) -> Reproducer {
-    const FEW_PASSES: u64 = 50;
-    let passes = |rate: Option<Rate>| rate.and_then(Rate::passes_needed).unwrap_or(u64::MAX);
-    let Subject { signature, cause, .. } = subject;
-    let (mut before, mut plan) = (measure(&small, signature, examiner, shrinking), small);
-    if let Some(original) = original
-        && original != plan
-        && passes(before) > FEW_PASSES
-    {
-        let rate = measure(&original, signature, examiner, shrinking);
-        if passes(rate) < passes(before) {
-            (before, plan) = (rate, original);
-        }
-    }
-    let (id, title) = (cause.id.clone(), cause.title.to_string());
-    Reproducer {
-        finding: SavedFinding { id, title, before, needs_proof: signature.needs_proof },
-        plan,
     }
 }

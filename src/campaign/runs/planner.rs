@@ -3,69 +3,59 @@
 //! A run whose plan depends on results that are still missing waits, and later runs go first. A resumed campaign
 //! repeats its proposals with the stored results, and so continues as it would have.
 
-use crate::campaign::Campaign;
 use crate::campaign::config::order::{Order, Turn};
 use crate::campaign::config::source::Source;
+use crate::campaign::config::spec::Spec;
 use crate::record::RunRecord;
 use chaos::finding::Failure;
 use chaos::machine_log::Sighting;
 use chaos::plan::Plan;
 use chaos::search::{Search, Slot};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::iter::Peekable;
 
 pub struct Planner<'a> {
-    campaign: &'a Campaign,
+    spec: &'a Spec,
     /// Also those that are done.
-    turns: Peekable<Box<dyn Iterator<Item = Turn> + Send>>,
+    turns: Box<dyn Iterator<Item = Turn> + Send>,
     /// By workload.
     searches: Vec<Search>,
     /// The runs that are done and have feedback or failures.
     recalled: BTreeMap<Turn, RunRecord>,
     waiting: VecDeque<Turn>,
     most_waiting: usize,
-    /// Nothing starts until all runs have ended.
-    is_blocked: bool,
     /// The workloads that get no further run.
     finished: BTreeSet<usize>,
 }
 
 impl<'a> Planner<'a> {
-    pub fn new(
-        campaign: &'a Campaign,
-        recalled: BTreeMap<Turn, RunRecord>,
-        jobs: usize,
-    ) -> Planner<'a> {
-        let search = |index: usize| match &campaign.source {
-            Source::Workloads(all) if !campaign.options.random => {
-                Search::new(&all[index], campaign.options.world.kind())
+    pub fn new(spec: &'a Spec, recalled: BTreeMap<Turn, RunRecord>, jobs: usize) -> Planner<'a> {
+        let search = |index: usize| match &spec.source {
+            Source::Workloads(all) if !spec.options.random => {
+                Search::new(&all[index], spec.options.world.kind())
             }
             _ => Search::default(),
         };
         Planner {
-            campaign,
-            turns: Order { done: BTreeSet::new(), ..campaign.order.clone() }.turns().peekable(),
-            searches: (0..campaign.order.workloads).map(search).collect(),
+            spec,
+            turns: Order { done: BTreeSet::new(), ..spec.order.clone() }.turns(),
+            searches: (0..spec.order.workloads).map(search).collect(),
             recalled,
             waiting: VecDeque::new(),
             most_waiting: 2 * jobs,
-            is_blocked: false,
             finished: BTreeSet::new(),
         }
     }
 
-    /// The next run, with its plan unless that is [`Campaign::plan`].
+    /// The next run, with its plan unless that is [`Spec::plan`].
     pub fn next(&mut self) -> Option<(Turn, Option<Plan>)> {
         loop {
             let turn = self.next_ready()?;
             let proposed = self.propose(turn);
-            if !self.campaign.order.done.contains(&turn) {
+            if !self.spec.order.done.contains(&turn) {
                 return Some((turn, proposed));
             } else if self.observes(turn) {
-                let (run, mut plan) = (
-                    self.recalled.remove(&turn),
-                    proposed.unwrap_or_else(|| self.campaign.plan(turn)),
-                );
+                let (run, mut plan) =
+                    (self.recalled.remove(&turn), proposed.unwrap_or_else(|| self.spec.plan(turn)));
                 plan.baseline.observe =
                     run.as_ref().and_then(|run| run.observed).unwrap_or_default();
                 let (feedback, failures) =
@@ -76,7 +66,7 @@ impl<'a> Planner<'a> {
     }
 
     fn next_ready(&mut self) -> Option<Turn> {
-        while !self.is_blocked {
+        loop {
             if self.has_ready() {
                 return self.waiting.pop_front();
             }
@@ -86,10 +76,9 @@ impl<'a> Planner<'a> {
                     self.waiting.push_back(turn);
                 }
                 Some(turn) => return Some(turn),
-                None => self.is_blocked = true,
+                None => return None,
             }
         }
-        None
     }
 
     fn must_wait(&self, turn: Turn) -> bool {
@@ -107,7 +96,7 @@ impl<'a> Planner<'a> {
         let slot = (!self.is_saved(turn)).then(|| self.slot(turn))?;
         let plan = self.searches[turn.workload].propose(slot)?;
         // A child has the boot and the machine of its parent.
-        Some(if plan.boot.is_some() { plan } else { self.campaign.assign_boot(plan, turn) })
+        Some(if plan.boot.is_some() { plan } else { self.spec.assign_boot(plan, turn) })
     }
 
     /// Hands out no more runs of this workload. Another one must remain, because the turns may have no end.
@@ -115,13 +104,6 @@ impl<'a> Planner<'a> {
         self.finished.insert(workload);
         assert!(self.finished.len() < self.searches.len(), "the campaign stops instead");
         self.waiting.retain(|turn| turn.workload != workload);
-    }
-
-    /// All runs have ended. Returns whether there are more.
-    pub fn continues(&mut self) -> bool {
-        let was_blocked = std::mem::take(&mut self.is_blocked);
-        // The runs that blocked it may have been those of a finished workload.
-        self.has_ready() || (self.waiting.is_empty() && self.turns.peek().is_some() && was_blocked)
     }
 
     pub fn observes(&self, turn: Turn) -> bool {
@@ -143,16 +125,16 @@ impl<'a> Planner<'a> {
     }
 
     fn is_saved(&self, turn: Turn) -> bool {
-        self.campaign.order.first.contains(&turn)
+        self.spec.order.first.contains(&turn)
     }
 
     fn slot(&self, Turn { workload, number }: Turn) -> Slot {
         // A saved failure with the seed of a step of the sweep delays that step.
         let is_earlier = |it: &&Turn| it.workload == workload && (1..number).contains(&it.number);
         Slot {
-            number: number - self.campaign.order.first.iter().filter(is_earlier).count() as u64,
-            index: number / self.campaign.order.shard.of(),
-            seed: self.campaign.start.seed.wrapping_add(number),
+            number: number - self.spec.order.first.iter().filter(is_earlier).count() as u64,
+            index: number / self.spec.order.shard.of(),
+            seed: self.spec.start.seed.wrapping_add(number),
         }
     }
 }

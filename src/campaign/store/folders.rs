@@ -1,8 +1,9 @@
 //! The folder of a campaign, and in it the folders of its runs.
 
+use crate::campaign::config::spec::Spec;
 use crate::campaign::config::workloads::file_name;
 use crate::campaign::failure::{Blame, Failure};
-use crate::record::{RunRecord, Status};
+use crate::record::RunRecord;
 use anyhow::Context;
 use chaos::plan::Plan;
 use std::collections::BTreeMap;
@@ -42,20 +43,25 @@ const WITH_LOGGED_ERRORS: usize = 100;
 /// Decides which runs are saved, and where.
 pub struct RunFolders {
     /// Whether valid runs are saved too.
-    pub keep: bool,
+    keep: bool,
     /// Whether there are several workloads, which share their seeds.
-    pub several: bool,
+    several: bool,
     /// How often each folder was chosen: a replay repeats one seed.
-    pub chosen: Mutex<BTreeMap<PathBuf, u64>>,
+    chosen: Mutex<BTreeMap<PathBuf, u64>>,
     /// The number of valid runs with an error in their logs.
-    pub logged_errors: AtomicUsize,
+    logged_errors: AtomicUsize,
 }
 
 impl RunFolders {
+    pub fn new(spec: &Spec) -> RunFolders {
+        let (keep, several) = (spec.options.keep, spec.start.workloads.len() > 1);
+        RunFolders { keep, several, chosen: Mutex::default(), logged_errors: 0.into() }
+    }
+
     /// The run's folder, relative to the campaign's, if it is to be saved.
-    pub fn choose(&self, plan: &Plan, status: Status, logged_error: bool) -> Option<PathBuf> {
+    pub fn choose(&self, plan: &Plan, has_failed: bool, logged_error: bool) -> Option<PathBuf> {
         let has_room = || self.logged_errors.fetch_add(1, Ordering::Relaxed) < WITH_LOGGED_ERRORS;
-        if status == Status::Valid && !self.keep && !(logged_error && has_room()) {
+        if !has_failed && !self.keep && !(logged_error && has_room()) {
             return None;
         }
         let mut folder = PathBuf::from("runs");

@@ -92,6 +92,7 @@ pub fn merge(args: &MergeOptions) -> Result<Finished, Failure> {
         shrunk,
         causes: parts.iter().flat_map(|part| part.journal.causes.clone()).collect(),
         controls: parts.iter().flat_map(|part| part.journal.controls.clone()).collect(),
+        remarks: parts.iter().flat_map(|part| part.journal.remarks.clone()).collect(),
         interrupted,
         elapsed,
         tester_cpu,

@@ -8,3 +8,4 @@ mod refusals;
 pub mod results;
 pub mod run_record;
 pub mod sinks;
+mod trials;

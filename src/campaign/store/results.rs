@@ -2,9 +2,10 @@
 
 use crate::output::print_error;
 use crate::record::{
-    CampaignEnd, CampaignEvent, CampaignStart, Cause, Control, RunRecord, ShrunkRun, Sink,
+    CampaignEnd, CampaignEvent, CampaignStart, Cause, Control, Remark, RunRecord, ShrunkRun, Sink,
 };
 use crate::report::Took;
+use chaos::diagnostic::Diagnostic;
 use chaos_node::Nanos;
 use nix::sys::resource::{Usage, UsageWho, getrusage};
 use nix::sys::time::TimeValLike;
@@ -66,7 +67,7 @@ impl Results {
     }
 
     /// Remembers why something could not be saved. If the disk is full, reports that at once.
-    fn unsaved(&mut self, error: io::Error) {
+    pub fn unsaved(&mut self, error: io::Error) {
         let full =
             [io::ErrorKind::StorageFull, io::ErrorKind::QuotaExceeded].contains(&error.kind());
         if full && !self.is_full {
@@ -111,6 +112,10 @@ impl Results {
         };
         self.end.causes.retain(|it| !is_same(it));
         self.end.causes.push(cause);
+    }
+
+    pub fn remark(&mut self, run: &RunRecord, diagnostic: Diagnostic) {
+        self.end.remarks.insert(Remark { workload: run.workload.clone(), diagnostic });
     }
 
     pub fn controlled(&mut self, control: Control) {

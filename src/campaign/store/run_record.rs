@@ -2,9 +2,9 @@
 
 use super::coverage::{reached, services};
 use super::refusals::{left_out, not_injected, reasons};
-use crate::campaign::Campaign;
 use crate::campaign::config::options::WorldOptions;
 use crate::campaign::config::replay_command::ReplayCommand;
+use crate::campaign::config::spec::Spec;
 use crate::record::{Coverage, FaultCounts, OperationCounts, RunRecord, Status, cases};
 use crate::report;
 use chaos::check::{
@@ -24,7 +24,13 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-impl Campaign {
+/// Saves the executions of one mode in the folder of a campaign.
+pub struct Store<'a> {
+    pub spec: &'a Spec,
+    pub world: &'a WorldOptions,
+}
+
+impl Store<'_> {
     /// Saves a run if it has a folder, relative to the campaign's. Returns its record, without failures, coverage
     /// and a logged error, and why it could not be saved.
     pub fn save(
@@ -33,9 +39,8 @@ impl Campaign {
         execution: &Recorded,
         outcomes: Vec<Outcome>,
         folder: Option<PathBuf>,
-        world: &WorldOptions,
     ) -> (RunRecord, Option<io::Error>) {
-        let write = |folder: &PathBuf| self.write(plan, execution, &outcomes, folder, world);
+        let write = |folder: &PathBuf| self.write(plan, execution, &outcomes, folder);
         let saved = folder.as_ref().map(write);
         let (folder, unsaved) = match saved {
             Some(Err(error)) => (None, Some(error)),
@@ -45,7 +50,7 @@ impl Campaign {
                 self.plan_file(plan).and_then(|file| report::folder::write_plan(&file, plan).err()),
             ),
         };
-        (self.record(plan, execution, outcomes, folder, world), unsaved)
+        (self.record(plan, execution, outcomes, folder), unsaved)
     }
 
     fn record(
@@ -54,7 +59,6 @@ impl Campaign {
         execution: &Recorded,
         outcomes: Vec<Outcome>,
         folder: Option<PathBuf>,
-        world: &WorldOptions,
     ) -> RunRecord {
         let scheduled = before_drill(execution);
         let status = Status::of(&outcomes);
@@ -86,10 +90,11 @@ impl Campaign {
             services: services(plan, execution),
             not_injected: not_injected(scheduled),
             observed: Some(plan.baseline.observe).filter(|time| *time > Nanos::ZERO),
-            reached: reached(execution, self.start.marks.get(&plan.target.name)),
+            reached: reached(execution, self.spec.start.marks.get(&plan.target.name)),
             tests: cases::tests(plan, execution),
             caveats: lacking.map(Diagnostic::with_fix).collect(),
             diagnostics,
+            stopped_early: cases::stopped_early(execution),
             also_failed: cases::also_failed(plan, execution),
             excluded_tests: plan
                 .template
@@ -101,9 +106,11 @@ impl Campaign {
             verification: None,
             assertions: cases::assertions(execution),
             // Simulated systems are compared by other means.
-            costs: (world.kind() != WorldKind::Sim).then(|| Costs::of(plan, execution)).flatten(),
+            costs: (self.world.kind() != WorldKind::Sim)
+                .then(|| Costs::of(plan, execution))
+                .flatten(),
             recoveries,
-            reactions: match world.kind() {
+            reactions: match self.world.kind() {
                 WorldKind::Sim => Reactions::default(),
                 _ => Reactions::of(plan, execution, &Timeline::of(execution)),
             },
@@ -116,7 +123,7 @@ impl Campaign {
             cluster_time: execution.phases.end,
             trace_hash: execution.trace_hash,
             logged_error: None,
-            replay: self.replay_command(plan, folder.as_deref(), world),
+            replay: self.replay_command(plan, folder.as_deref()),
             folder,
             kind: foremost(&outcomes).map(Violation::kind),
             plan: foremost(&outcomes).map(|_| plan.fingerprint()),
@@ -130,19 +137,18 @@ impl Campaign {
         execution: &Recorded,
         outcomes: &[Outcome],
         folder: &Path,
-        world: &WorldOptions,
     ) -> io::Result<()> {
         // Do not create the campaign's folder again if it was deleted: most of it would be missing.
-        fs::metadata(&self.start.out)?;
-        let path = self.start.out.join(folder);
+        fs::metadata(&self.spec.start.out)?;
+        let path = self.spec.start.out.join(folder);
         // A campaign that was killed may have left a part of the folder.
         match fs::remove_dir_all(&path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => {}
         }
-        let replay = self.replay_command(plan, Some(folder), world);
-        let world = match world.kind() {
-            WorldKind::Processes => &self.start.world,
+        let replay = self.replay_command(plan, Some(folder));
+        let world = match self.world.kind() {
+            WorldKind::Processes => &self.spec.start.world,
             kind => kind.name(),
         };
         let run = Run { plan, execution, outcomes, replay: &replay, world };
@@ -151,28 +157,29 @@ impl Campaign {
 
     /// Where a plan is stored that its file and its seed do not give, if its run has no folder.
     fn plan_file(&self, plan: &Plan) -> Option<PathBuf> {
-        let file = || self.start.out.join(super::folders::plan_file(&plan.workload, plan.id()));
-        (plan.lineage.is_some() || self.options.changes_target()).then(file)
+        let file =
+            || self.spec.start.out.join(super::folders::plan_file(&plan.workload, plan.id()));
+        (plan.lineage.is_some() || self.spec.options.changes_target()).then(file)
     }
 
     /// The command that repeats a run, from its folder if it has one.
-    fn replay_command(&self, plan: &Plan, folder: Option<&Path>, world: &WorldOptions) -> String {
+    fn replay_command(&self, plan: &Plan, folder: Option<&Path>) -> String {
         if let Some(saved) =
-            folder.map(|it| self.start.out.join(it)).or_else(|| self.plan_file(plan))
+            folder.map(|it| self.spec.start.out.join(it)).or_else(|| self.plan_file(plan))
         {
-            return ReplayCommand::of_folder(&saved, world).to_string();
+            return ReplayCommand::of_folder(&saved, self.world).to_string();
         }
-        let file = self.files.get(self.start.position(&plan.workload));
-        let seed = self.source.seed_of(plan, &self.options);
+        let file = self.spec.files.get(self.spec.start.position(&plan.workload));
+        let seed = self.spec.source.seed_of(plan, &self.spec.options);
         let boot = seed.and(plan.boot.as_ref()).map(|boot| boot.seed);
         ReplayCommand {
             what: file.map_or(Path::new(""), PathBuf::as_path),
-            mutant: self.options.mutant.as_deref(),
+            mutant: self.spec.options.mutant.as_deref(),
             seed,
             boot: boot.filter(|boot| *boot != plan.boot_in_campaign(0, 1)),
-            machine: seed.map(|_| world.machine.of_replay(plan)).as_ref(),
-            node_args: &self.options.node_args,
-            world,
+            machine: seed.map(|_| self.world.machine.of_replay(plan)).as_ref(),
+            node_args: &self.spec.options.node_args,
+            world: self.world,
         }
         .to_string()
     }

@@ -1,8 +1,8 @@
 //! Chooses the reports that receive the events of a campaign.
 
-use crate::campaign::Campaign;
 use crate::campaign::config::options::{FormatOption, ReportOptions};
 use crate::campaign::config::regressions::RegressionSink;
+use crate::campaign::config::spec::Spec;
 use crate::campaign::failure::{Blame, Failure};
 use crate::record::Sink;
 use crate::report::{GitHub, IndexPage, Json, JunitFile, RunsFile, Terminal};
@@ -12,26 +12,24 @@ use std::fs;
 use std::io;
 use std::path::PathBuf;
 
-impl Campaign {
-    /// The reports that hear of each event. Files come first, so that the terminal has the last word.
-    pub fn reports(&self) -> Result<Vec<Box<dyn Sink>>, Failure> {
-        let runs = match &self.resumed {
-            Some((_, file)) => RunsFile::behind(file.try_clone().unavailable()?),
-            None => RunsFile::new(),
-        };
-        let mut sinks: Vec<Box<dyn Sink>> = vec![Box::new(runs), Box::new(IndexPage::default())];
-        if self.options.keep_regressions {
-            let names = self.start.workloads.iter().map(|workload| workload.name.clone());
-            let files = names.zip(self.files.iter().cloned()).collect();
-            sinks.push(Box::new(RegressionSink::new(files, &self.options)));
-        }
-        if env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true") {
-            let summary = env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from);
-            sinks.push(Box::new(GitHub::new(summary)));
-        }
-        sinks.extend(summaries(&self.options.report, Terminal::new(self.options.verbose)));
-        Ok(sinks)
+/// The reports that hear of each event. Files come first, so that the terminal has the last word.
+pub fn reports(spec: &Spec, resumed: Option<&fs::File>) -> Result<Vec<Box<dyn Sink>>, Failure> {
+    let runs = match resumed {
+        Some(file) => RunsFile::behind(file.try_clone().unavailable()?),
+        None => RunsFile::new(),
+    };
+    let mut sinks: Vec<Box<dyn Sink>> = vec![Box::new(runs), Box::new(IndexPage::default())];
+    if spec.options.keep_regressions {
+        let names = spec.start.workloads.iter().map(|workload| workload.name.clone());
+        let files = names.zip(spec.files.iter().cloned()).collect();
+        sinks.push(Box::new(RegressionSink::new(files, &spec.options)));
     }
+    if env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true") {
+        let summary = env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from);
+        sinks.push(Box::new(GitHub::new(summary)));
+    }
+    sinks.extend(summaries(&spec.options.report, Terminal::new(spec.options.verbose)));
+    Ok(sinks)
 }
 
 /// Creates the folder of the JUnit file, so that a mistake is reported before the first run.

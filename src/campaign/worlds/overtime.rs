@@ -12,6 +12,7 @@ use crate::sync::lock;
 use chaos::check::misses_time_limit;
 use chaos::diagnostic::Diagnostic;
 use chaos::driver::Overdue;
+use chaos::experiment::vary::{Fork, reschedule};
 use chaos::facts::Recorded;
 use chaos::notes::Note;
 use chaos::plan::{Overtime, Plan};
@@ -123,8 +124,9 @@ impl<'t> RealTime<'t> {
             sizes: BTreeSet::from([plan.nodes]),
         };
         let Ok(Some(world)) = needs.deterministic(self.targets) else { return };
-        let schedule =
-            |index: usize| Plan { seed: plan.seed.wrapping_add(index as u64), ..plan.clone() };
+        let schedule = |index: usize| {
+            reschedule(plan.clone(), Fork::Start, plan.seed.wrapping_add(index as u64))
+        };
         let is_overdue =
             |_: &Plan, execution: &Recorded| Note::overdue(execution).find(|(_, it)| *it == stage);
         let trials =

@@ -89,7 +89,8 @@ pub(super) fn search(
     let Some(saved) = saved else { return Ok(plan) };
     let interrupt = interrupt_on_signals().unavailable()?;
     let unlimited = Deadline::after(Nanos::MAX.into(), &interrupt);
-    if measure(&plan, &saved.kind, world, targets, &unlimited).failed > 0 {
+    let goal = &Goal::new(saved.kind.clone(), None);
+    if measure(&plan, goal, world, targets, &unlimited).failed > 0 {
         return Ok(plan);
     }
     complain(&format!(
@@ -97,7 +98,7 @@ pub(super) fn search(
         saved.kind
     ));
     let deadline = Deadline::after(time.into(), &interrupt);
-    let found = another_seed(&plan, &Goal::new(saved.kind, None), world, targets, &deadline);
+    let found = another_seed(&plan, goal, world, targets, &deadline);
     if interrupt.is_set() {
         std::process::exit(ExitCode::Interrupted.number().into());
     }

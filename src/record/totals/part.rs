@@ -33,6 +33,12 @@ pub struct Part {
     pub in_any_run: BTreeSet<Diagnostic>,
     /// Runs with an error in the log of a node.
     pub logged_errors: Group<1>,
+    /// Runs whose late recovery was excused.
+    pub late: Group<1>,
+    /// The runs whose test runner stopped at an accepted failure.
+    pub stopped_early: u64,
+    /// The crashes behind each accepted id of an earlier release.
+    pub narrower: BTreeMap<Id, BTreeSet<Id>>,
     pub excused_losses: u64,
     /// How many operations ended with a response that no rule explains, by that response.
     pub unexplained: BTreeMap<String, u64>,
@@ -188,6 +194,13 @@ impl Part {
                 self.consequences.entry(symptom.clone()).or_default().extend(it.property());
                 continue;
             }
+            if let (Some(narrower), true) = (&it.narrower, it.is_accepted) {
+                let all = self.narrower.entry(it.id.clone()).or_default();
+                all.insert(narrower.with_needs_of(&it.id));
+                if all.len() > EACH_KIND {
+                    all.pop_last();
+                }
+            }
             let key = Suspicion { id: it.id.clone(), is_accepted: it.is_accepted };
             count(&mut self.suspicions, key, place, shared);
         }
@@ -246,7 +259,11 @@ impl Part {
             Status::Valid => self.in_all_valid_runs.retain(|it| lacking.contains(it)),
             Status::Unknown | Status::Invalid => {}
         }
+        self.stopped_early += u64::from(run.stopped_early && run.is_accepted());
         self.in_any_run.extend(others);
+        if self.in_any_run.remove(&Diagnostic::LateUnderLoad) {
+            self.late.add(place, shared);
+        }
         let is_late = |it: &Diagnostic| matches!(it, Diagnostic::LateRecovery { .. });
         let slowest = self.in_any_run.extract_if(.., is_late).max();
         self.in_any_run.extend(slowest);

@@ -68,7 +68,7 @@ fn entry(finding: &Finding<'_>, end: &CampaignEnd) -> Markup {
                 p { "Reason: " (text::one_line(reason)) }
             } @else {
                 (details(finding))
-                @if finding.is_provisional() { p.caveat { "Its id is " (words::PROVISIONAL) "." } }
+                @if finding.is_provisional { p.caveat { "Its id is " (words::PROVISIONAL) "." } }
             }
             p.seeds {
                 "Runs: "
@@ -102,7 +102,7 @@ fn fixed_entry(Fixed { finding, verification, .. }: &Fixed<'_>) -> Markup {
         li.settled {
             p.kicker { span.badge.valid { "fixed" } code { (finding.id) } }
             p.sentence { (with_code(&text::one_line(&finding.title))) }
-            p { "It " (verification) "." }
+            p { "It " (verification) ". " (verification.scope()) }
         }
     }
 }

@@ -37,7 +37,7 @@ pub(super) fn findings(out: &mut String, end: &CampaignEnd, paint: Paint) {
         // A replay does not examine which faults are needed.
         if finding.state != State::Expected && end.start.repeats.is_none() {
             field(out, "id", &finding.id.to_string());
-            if finding.is_provisional() {
+            if finding.is_provisional {
                 field(out, "", words::PROVISIONAL);
             }
             if let Some(id) = finding.ambiguous_id() {
@@ -52,12 +52,14 @@ pub(super) fn findings(out: &mut String, end: &CampaignEnd, paint: Paint) {
     for Fixed { finding, verification, .. } in end.fixed() {
         let _ = writeln!(out, "\n{}   {verification}", paint.good("✓ fixed"));
         say(out, &finding.title);
+        say(out, &verification.scope());
     }
     if let Some((_, verification)) = end.verified().filter(|(_, it)| !it.is_fixed())
         && end.missed().is_none()
     {
-        let label = if verification.now.failed > 0 { "✗ not fixed" } else { "✗ not verified" };
+        let label = if verification.has_failed() { "✗ not fixed" } else { "✗ not verified" };
         let _ = writeln!(out, "\n{}   {verification}", paint.bad(label));
+        say(out, &verification.scope());
     } else if end.start.verifies.is_some() && end.verified().is_none() && !entries.is_empty() {
         let _ = writeln!(out, "\n{}   its own schedule still fails", paint.bad("✗ not fixed"));
     }

@@ -74,6 +74,7 @@ fn the_page_of_a_running_campaign_reloads_itself() {
     let end = CampaignEnd {
         causes: Vec::new(),
         controls: Vec::new(),
+        remarks: [].into(),
         start,
         runs,
         shrunk,

@@ -6,10 +6,11 @@
 
 use super::parts::{Case, Id, Part, What};
 use super::{races, uniform};
+use crate::experiment::vary::{Fork, reschedule};
 use crate::faults::partition::Partition;
 use crate::faults::{Between, Fault, NodeSpec, View, no_limits};
 use crate::nemesis::Nemesis;
-use crate::plan::{ClientPlan, Moment, Noise, Plan, PlannedFault, PlannedOperation, Size};
+use crate::plan::{ClientPlan, Moment, Plan, PlannedFault, PlannedOperation, Size};
 use crate::shrink::{operations, time};
 use chaos_node::{Nanos, NodeId, Rng};
 use chaos_property::FaultRecord;
@@ -115,8 +116,7 @@ impl Candidate {
     pub(super) fn vary_noise(&mut self, rng: &mut Rng) {
         let moments: Vec<Nanos> = time::moments(&self.plan).into_iter().collect();
         let at = rng.pick(&moments).copied().filter(|_| rng.below(2) == 0).unwrap_or_default();
-        self.plan.noise.retain(|noise| noise.at < at);
-        self.plan.noise.push(Noise { at, seed: rng.below(1_000_000), keep: None });
+        self.plan = reschedule(self.plan.clone(), Fork::At(at, None), rng.below(1_000_000));
     }
 }
 

@@ -4,9 +4,9 @@ use super::{execute_recorded, execute_unless};
 use crate::facts::Recorded;
 use crate::plan::Plan;
 use crate::targets::Targets;
-use crate::world::{Batch, World, WorldKind};
+use crate::world::{Batch, World, WorldKind, on_threads};
 use chaos_property::given_up;
-use std::thread;
+use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
 /// Executes plans in virtual time.
@@ -18,16 +18,6 @@ pub struct Simulator<'a> {
 }
 
 impl Simulator<'_> {
-    fn work(&self, first: (usize, Plan), batch: &dyn Batch) {
-        let mut job = Some(first);
-        while let Some((number, plan)) = job {
-            if let Some(execution) = self.run(&plan, &|| batch.is_cancelled(number)) {
-                batch.ended(number, plan, execution);
-            }
-            job = batch.next();
-        }
-    }
-
     /// Returns nothing if the run is cancelled.
     fn run(&self, plan: &Plan, cancelled: &dyn Fn() -> bool) -> Option<Recorded> {
         let began = Instant::now();
@@ -50,14 +40,11 @@ impl World for Simulator<'_> {
     }
 
     fn execute(&self, batch: &dyn Batch) {
-        let Some(own) = batch.next() else { return };
-        thread::scope(|scope| {
-            for _ in 1..self.threads {
-                // Many batches have fewer plans than there are threads.
-                let Some(job) = batch.next() else { break };
-                scope.spawn(move || self.work(job, batch));
+        on_threads(batch, self.threads, &|number, plan| {
+            if let Some(execution) = self.run(&plan, &|| batch.is_cancelled(number)) {
+                batch.ended(number, plan, execution);
             }
-            self.work(own, batch);
+            ControlFlow::Continue(())
         });
     }
 

@@ -255,7 +255,7 @@ impl Running {
     }
 
     fn failure(&self, diagnosis: Diagnosis, status: ExitStatus, is_test: bool) -> CommandFailure {
-        let Diagnosis { test, is_unfinished, message, .. } = diagnosis;
+        let Diagnosis { test, is_unfinished, message, stopped_early, .. } = diagnosis;
         let has_result = test.is_some() && !is_unfinished;
         let name = test.or_else(|| (!is_test).then(|| self.command.name.clone()));
         let subject = name.as_deref().unwrap_or("the command");
@@ -274,7 +274,13 @@ impl Running {
                 (kind, format!("{subject} failed ({status}){}", self.cause(message)))
             }
         };
-        CommandFailure { kind, summary, output: self.output(), others: BTreeMap::new() }
+        CommandFailure {
+            kind,
+            summary,
+            output: self.output(),
+            others: BTreeMap::new(),
+            stopped_early,
+        }
     }
 
     fn output(&self) -> String {

@@ -1,0 +1,82 @@
+//! Decides whether the failures of a run are findings that its workload accepts.
+//!
+//! A failure is accepted if it occurs with only the faults of such a finding, and does not occur in a control without
+//! them. Whatever else those trials show is [new](super::examine).
+
+use super::lab::{Lab, Purpose};
+use super::needs::with_fewer_faults;
+use super::vary::on_behalf_of;
+use crate::diagnostic::Diagnostic;
+use crate::finding::needs::{Needs, strongest};
+use crate::finding::{Case, Failure, Id};
+use crate::plan::Plan;
+
+/// So many schedules may be needed until a failure occurs again with only the accepted faults.
+const SCHEDULES: usize = 8;
+
+/// Marks the failures that are accepted. Returns the doubts that remain about them.
+pub(super) async fn accept(lab: &Lab, case: &mut Case) -> Vec<Diagnostic> {
+    let (accepted, mut diagnostics) = (&lab.context.accepted, Vec::new());
+    // Several failures often share one.
+    let mut controls: Vec<(Plan, Option<Case>)> = Vec::new();
+    for index in 0..case.failures.len() {
+        let failure = case.failures[index].clone();
+        let candidates: Vec<&Id> = accepted.iter().filter(|id| id.covers(&failure.id)).collect();
+        if failure.is_accepted || failure.follows.is_some() || candidates.is_empty() {
+            continue;
+        }
+        let is_exact_match = accepted.contains(&failure.id);
+        if candidates.iter().all(|id| !id.needs.is_empty()) {
+            let removed = candidates.iter().flat_map(|id| strongest(&id.needs)).collect();
+            let plan = restricted(case, &failure, &(&case.injected(&failure) - &removed));
+            let known = controls.iter().position(|(known, _)| *known == plan);
+            if known.is_none() {
+                controls.push((plan.clone(), lab.execute(Purpose::FewerFaults, plan).await));
+            }
+            let (control, signature) =
+                (&controls[known.unwrap_or(controls.len() - 1)].1, failure.signature());
+            match control {
+                Some(control) if control.find(&signature).is_some() => continue,
+                Some(control) if control.decides(&signature) => {}
+                _ if is_exact_match => {
+                    diagnostics.push(Diagnostic::AcceptanceUnproven { id: failure.id.clone() });
+                }
+                _ => continue,
+            }
+        }
+        let shown = match is_exact_match {
+            true => Some(failure),
+            false => shown_by(lab, case, &failure, &candidates).await,
+        };
+        if let Some(shown) = shown {
+            let own = &mut case.failures[index];
+            (own.id, own.title.trigger, own.is_accepted) = (shown.id, shown.title.trigger, true);
+            if own.is_unspecific {
+                diagnostics.push(Diagnostic::AcceptedCrashUnspecific { id: own.id.clone() });
+            }
+        }
+    }
+    diagnostics
+}
+
+fn restricted(case: &Case, failure: &Failure, kept: &Needs) -> Plan {
+    on_behalf_of(&case.plan, "fewer faults", case.restricted(failure, kept))
+}
+
+/// The failure in an execution that has only the faults of one of these findings.
+async fn shown_by(
+    lab: &Lab,
+    case: &Case,
+    failure: &Failure,
+    candidates: &[&Id],
+) -> Option<Failure> {
+    let plans = candidates.iter().map(|id| restricted(case, failure, &id.needs)).collect();
+    let mut trials = with_fewer_faults(lab, plans, SCHEDULES);
+    loop {
+        let (_, trial) = trials.next().await?;
+        let shown = trial.failures.into_iter().find(|shown| candidates.contains(&&shown.id));
+        if shown.is_some() {
+            return shown;
+        }
+    }
+}

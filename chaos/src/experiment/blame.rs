@@ -1,0 +1,18 @@
+//! What every execution goes through before its failures count: the controls, and then the accepted findings.
+
+use super::lab::Lab;
+use super::{acceptance, control, jobs};
+use crate::check::Property;
+use crate::diagnostic::Diagnostic;
+use crate::finding::Case;
+
+/// Afterwards the [open](Case::open) failures are the program's fault, and new.
+pub(super) async fn settle(lab: &Lab, case: Case) -> (Case, Vec<Diagnostic>) {
+    let (mut case, mut diagnostics) = (jobs::without_jobs(lab, case).await, Vec::new());
+    if let Some(doubt) = control::refusal(lab, &case).await {
+        case = case.doubting(&[Property::RECOVERY], &doubt.reason, &lab.context.accepted);
+        diagnostics.extend(doubt.diagnostic);
+    }
+    diagnostics.extend(acceptance::accept(lab, &mut case).await);
+    (case, diagnostics)
+}

@@ -1,0 +1,140 @@
+//! Distinguishes a slow job from a service that a fault has broken.
+//!
+//! Something that runs when the baseline is recorded may still be a job, such as `sleep 20; ./seed`. So before a run blames
+//! it, the project is watched without faults. If it exits by itself there, its crash or its health proves nothing, and the
+//! plan is executed again with that time before its baseline. All other violations of the run stay.
+
+use super::lab::{Lab, Purpose};
+use crate::check::control::without_faults;
+use crate::check::{Property, Status};
+use crate::facts::Recorded;
+use crate::finding::Case;
+use crate::notes::{ServiceKind, ServiceState};
+use crate::plan::Plan;
+use crate::probe::{Samples, Stage};
+use chaos_node::{Nanos, NodeId};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
+
+type States = BTreeMap<NodeId, ServiceState>;
+
+/// The containers of a workload after a long time without faults. Only a campaign that blames one pays for it.
+pub struct Watch {
+    plan: Plan,
+    states: OnceLock<States>,
+}
+
+impl Watch {
+    /// `first` is the first plan of the workload, so that the result does not depend on which run ends first.
+    pub fn new(first: &Plan) -> Watch {
+        let (clients, checks, duration) = (Vec::new(), Vec::new(), Nanos::from_millis(100));
+        let mut plan = Plan { clients, checks, duration, ..without_faults(first) };
+        plan.baseline.observe =
+            first.target.server.as_ref().map_or(Nanos::ZERO, |server| server.patience);
+        Watch { plan, states: OnceLock::new() }
+    }
+
+    pub fn time(&self) -> Nanos {
+        self.plan.baseline.observe
+    }
+
+    /// The broken containers that may be jobs because they have no port, or that may have one among their processes.
+    pub fn suspects(Case { plan, execution, .. }: &Case) -> States {
+        if plan.baseline.observe > Nanos::ZERO {
+            return States::new();
+        }
+        let (crashed, unhealthy) = (crashed(execution), unhealthy(execution));
+        let mut states = ServiceState::all(execution);
+        states.retain(|node, state| match state.kind() {
+            _ if state.is_permanent => false,
+            ServiceKind::Server => {
+                !crashed.contains(node) && unhealthy.contains(node) && state.processes() > 1
+            }
+            ServiceKind::Worker | ServiceKind::Job => {
+                crashed.contains(node) || unhealthy.contains(node)
+            }
+        });
+        states
+    }
+
+    /// The suspects that finish without faults, or all if the experiment was stopped before that is known.
+    async fn jobs(&self, lab: &Lab, case: &Case) -> BTreeSet<NodeId> {
+        let mut suspects = Watch::suspects(case);
+        if !suspects.is_empty()
+            && self.states.get().is_none()
+            && let Some(watched) = lab.execute(Purpose::Watch, self.plan.clone()).await
+        {
+            self.states.get_or_init(|| ServiceState::all(&watched.execution));
+        }
+        if let Some(states) = self.states.get() {
+            let crashed = crashed(&case.execution);
+            suspects.retain(|node, early| {
+                states
+                    .get(node)
+                    .is_some_and(|late| has_finished(early, late, crashed.contains(node)))
+            });
+        }
+        suspects.into_keys().collect()
+    }
+}
+
+/// The run without what it blames on jobs. If no violation remains, its repetition after the jobs.
+pub(super) async fn without_jobs(lab: &Lab, run: Case) -> Case {
+    let Some(watch) = &lab.context.watch else { return run };
+    let jobs = watch.jobs(lab, &run).await;
+    if jobs.is_empty() {
+        return run;
+    }
+    let reason = "a job had not finished before the faults began";
+    let mut rest = run.clone().doubting(&explained(&run, &jobs), reason, &lab.context.accepted);
+    rest.failures.retain(|failure| failure.crashed.is_none_or(|node| !jobs.contains(&node)));
+    if rest.status() == Status::Invalid && rest.is_new(&lab.context.accepted) {
+        return rest;
+    }
+    let mut plan = run.plan.clone();
+    plan.baseline.observe = watch.time();
+    let Some(repetition) = lab.execute(Purpose::AfterJobs, plan).await else { return rest };
+    lab.supersede(&run, &repetition);
+    repetition
+}
+
+/// The properties that only these jobs violate, or that follow from that.
+fn explained(run: &Case, jobs: &BTreeSet<NodeId>) -> Vec<Property> {
+    let mut properties = Vec::new();
+    for (property, nodes) in [
+        (Property::NO_CRASH, crashed(&run.execution)),
+        (Property::HEALTH, unhealthy(&run.execution)),
+    ] {
+        if !nodes.is_empty() && nodes.is_subset(jobs) {
+            properties.push(property);
+        }
+    }
+    let mut symptoms = BTreeSet::new();
+    for failure in &run.failures {
+        if failure.property().is_some_and(|property| properties.contains(&property)) {
+            symptoms.insert(failure.id.symptom());
+        } else if failure.follows.as_deref().is_some_and(|earlier| symptoms.contains(earlier)) {
+            properties.extend(failure.property());
+        }
+    }
+    properties
+}
+
+/// Whether the container, or a part of it, has finished between two states without faults. A part explains no crash.
+fn has_finished(early: &ServiceState, late: &ServiceState, has_crashed: bool) -> bool {
+    let has_less = late.processes() < early.processes() || (early.polls && !late.polls);
+    late.is_job || (has_less && !has_crashed)
+}
+
+fn crashed(execution: &Recorded) -> BTreeSet<NodeId> {
+    let nodes = (1..).map(NodeId).zip(&execution.nodes);
+    nodes.filter(|(_, record)| record.crashed.is_some()).map(|(node, _)| node).collect()
+}
+
+fn unhealthy(execution: &Recorded) -> BTreeSet<NodeId> {
+    let Some((_, samples)) = Samples::of(execution, Stage::Services) else {
+        return BTreeSet::new();
+    };
+    let nodes = samples.lost().into_iter().map(|sample| sample.node);
+    nodes.filter(|node| !samples.unfinished.contains(node)).collect()
+}

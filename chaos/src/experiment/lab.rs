@@ -1,0 +1,278 @@
+//! The two sides of an experiment: its function asks a [`Lab`] for trials, and a scheduler drives the [`Experiment`].
+
+use super::jobs::Watch;
+use crate::check::{Property, Status};
+use crate::finding::{Case, Id};
+use crate::plan::Plan;
+use crate::world::WorldKind;
+use serde::Serialize;
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{self, Poll, Waker};
+
+/// What the experiments of one workload know about it.
+pub struct Context {
+    pub world: WorldKind,
+    pub accepted: BTreeSet<Id>,
+    /// The property that it is expected to violate.
+    pub expected: Option<Property>,
+    /// None if its plans are executed as they are, whatever their containers do.
+    pub watch: Option<Watch>,
+}
+
+impl Context {
+    pub fn new(world: WorldKind) -> Context {
+        Context { world, accepted: BTreeSet::new(), expected: None, watch: None }
+    }
+}
+
+/// Why a plan is executed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Purpose {
+    /// The run itself, if one of its trials has the verdict.
+    Run,
+    Control,
+    /// Containers run without clients and faults, so that jobs can be told from services.
+    Watch,
+    AfterJobs,
+    FewerFaults,
+    AnotherSchedule,
+    /// The run in which a failure was found, before it was shrunk.
+    OriginalPlan,
+    NewRun,
+}
+
+/// Identifies a trial in its experiment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TrialId {
+    series: usize,
+    number: usize,
+}
+
+pub struct Trial {
+    pub id: TrialId,
+    pub purpose: Purpose,
+    pub plan: Plan,
+}
+
+/// A trial that was executed.
+#[derive(Serialize)]
+pub struct Logged {
+    pub purpose: Purpose,
+    pub seed: u64,
+    pub status: Status,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub failures: Vec<Id>,
+    /// Only if it has a symptom that neither its run nor an earlier trial has.
+    #[serde(skip)]
+    pub case: Option<Box<Case>>,
+}
+
+impl Logged {
+    fn of(purpose: Purpose, case: &Case, is_kept: bool) -> Logged {
+        let causes = case.failures.iter().filter(|failure| failure.follows.is_none());
+        Logged {
+            purpose,
+            seed: case.plan.seed,
+            status: case.status(),
+            failures: causes.map(|failure| failure.id.clone()).collect(),
+            case: is_kept.then(|| Box::new(case.clone())),
+        }
+    }
+}
+
+pub struct Conclusion<T> {
+    pub value: T,
+    pub trials: Vec<Logged>,
+    /// Whether it was stopped while it waited for a trial.
+    pub is_unfinished: bool,
+}
+
+/// An experiment as its scheduler sees it.
+pub struct Experiment<T> {
+    lab: Lab,
+    function: Pin<Box<dyn Future<Output = T> + Send>>,
+}
+
+impl<T> Experiment<T> {
+    pub fn new<F>(context: &Arc<Context>, function: impl FnOnce(Lab) -> F) -> Experiment<T>
+    where
+        F: Future<Output = T> + Send + 'static,
+    {
+        let lab = Lab { context: context.clone(), state: Arc::default() };
+        Experiment { function: Box::pin(function(lab.clone())), lab }
+    }
+
+    pub fn context(&self) -> &Arc<Context> {
+        &self.lab.context
+    }
+
+    /// Reads the results that have arrived. Returns None while it needs more, and must not be called after that.
+    pub fn conclusion(&mut self) -> Option<Conclusion<T>> {
+        let polled = self.function.as_mut().poll(&mut task::Context::from_waker(Waker::noop()));
+        let Poll::Ready(value) = polled else { return None };
+        let State { log, is_unfinished, .. } = std::mem::take(&mut *self.lab.state());
+        Some(Conclusion { value, trials: log, is_unfinished })
+    }
+
+    /// The next trial, unless more than `ahead` results are still unread. With 0 it is a trial that is certainly needed.
+    pub fn propose(&mut self, ahead: usize) -> Option<Trial> {
+        let mut state = self.lab.state();
+        let (&series, queue) = state.queues.iter_mut().next_back()?;
+        let number = queue.proposed;
+        if number == queue.count || number > queue.read + ahead {
+            return None;
+        }
+        queue.proposed += 1;
+        let id = TrialId { series, number };
+        Some(Trial { id, purpose: queue.purpose, plan: (queue.plan)(number) })
+    }
+
+    /// Whether the result of a trial can still matter.
+    pub fn awaits(&self, trial: TrialId) -> bool {
+        self.lab.state().queues.contains_key(&trial.series)
+    }
+
+    pub fn observe(&mut self, trial: TrialId, case: Case) {
+        if let Some(queue) = self.lab.state().queues.get_mut(&trial.series) {
+            queue.unread.insert(trial.number, case);
+        }
+    }
+
+    /// Concludes from the results so far.
+    pub fn stop(mut self) -> Conclusion<T> {
+        self.lab.state().is_stopped = true;
+        self.conclusion().expect("a stopped experiment waits for no trial")
+    }
+}
+
+/// Where the function of an experiment orders its trials.
+#[derive(Clone)]
+pub struct Lab {
+    pub(super) context: Arc<Context>,
+    /// Never contended. The lock only lets an experiment move between threads.
+    state: Arc<Mutex<State>>,
+}
+
+#[derive(Default)]
+struct State {
+    /// By the number of their series. The function waits for the last.
+    queues: BTreeMap<usize, Queue>,
+    series: usize,
+    log: Vec<Logged>,
+    /// The symptoms so far, each with whether an accepted finding could explain it.
+    seen: BTreeSet<(String, bool)>,
+    is_stopped: bool,
+    is_unfinished: bool,
+}
+
+struct Queue {
+    purpose: Purpose,
+    plan: Box<dyn Fn(usize) -> Plan + Send>,
+    count: usize,
+    proposed: usize,
+    read: usize,
+    unread: BTreeMap<usize, Case>,
+}
+
+impl Lab {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Orders up to `count` trials.
+    pub(super) fn series(
+        &self,
+        purpose: Purpose,
+        count: usize,
+        plan: impl Fn(usize) -> Plan + Send + 'static,
+    ) -> Series<'_> {
+        let (mut state, plan, unread) = (self.state(), Box::new(plan), BTreeMap::new());
+        state.series += 1;
+        let number = state.series;
+        state.queues.insert(number, Queue { purpose, plan, count, proposed: 0, read: 0, unread });
+        Series { lab: self, number }
+    }
+
+    /// One trial. None if the experiment was stopped.
+    pub(super) async fn execute(&self, purpose: Purpose, plan: Plan) -> Option<Case> {
+        Some(self.series(purpose, 1, move |_| plan.clone()).next().await?.1)
+    }
+
+    pub(super) fn is_unfinished(&self) -> bool {
+        self.state().is_unfinished
+    }
+
+    /// Takes note of the symptoms of a case. Returns whether one of them is new.
+    pub(super) fn learn(&self, case: &Case) -> bool {
+        let (seen, accepted) = (&mut self.state().seen, &self.context.accepted);
+        let before = seen.len();
+        for failure in case.open() {
+            seen.insert((failure.id.symptom().to_owned(), failure.id.is_covered_by(accepted)));
+        }
+        seen.len() > before
+    }
+
+    fn log(&self, purpose: Purpose, case: &Case) {
+        let logged = Logged::of(purpose, case, self.learn(case));
+        self.state().log.push(logged);
+    }
+
+    /// The trials with a new symptom.
+    pub(super) fn kept(&self) -> Vec<(Purpose, Case)> {
+        let kept = |trial: &Logged| Some((trial.purpose, *trial.case.clone()?));
+        self.state().log.iter().filter_map(kept).collect()
+    }
+
+    /// Logs a run whose verdict comes from this trial, and keeps it unless it is valid.
+    pub(super) fn supersede(&self, run: &Case, trial: &Case) {
+        let log = &mut self.state().log;
+        for logged in log.iter_mut() {
+            logged.case.take_if(|case| case.plan == trial.plan);
+        }
+        log.insert(0, Logged::of(Purpose::Run, run, run.status() != Status::Valid));
+    }
+}
+
+/// Trials whose results are read in order. Dropping it cancels the rest.
+pub(super) struct Series<'a> {
+    lab: &'a Lab,
+    number: usize,
+}
+
+impl Series<'_> {
+    /// The next result, with the number of its trial. A stopped experiment still gets those that have arrived.
+    pub(super) async fn next(&mut self) -> Option<(usize, Case)> {
+        let (purpose, (number, case)) = poll_fn(|_| {
+            let State { queues, is_stopped, is_unfinished, .. } = &mut *self.lab.state();
+            let queue = queues.get_mut(&self.number).expect("a series has a queue");
+            if queue.read < queue.count && !queue.unread.contains_key(&queue.read) {
+                if !*is_stopped {
+                    return Poll::Pending;
+                }
+                *is_unfinished = true;
+            }
+            let result = queue.unread.pop_first();
+            queue.read += usize::from(result.is_some());
+            Poll::Ready(result.map(|result| (queue.purpose, result)))
+        })
+        .await?;
+        self.lab.log(purpose, &case);
+        Some((number, case))
+    }
+}
+
+impl Drop for Series<'_> {
+    /// Which unread results exist depends on the speed of the machine. They count only where they could never be had again.
+    fn drop(&mut self) {
+        let Some(queue) = self.lab.state().queues.remove(&self.number) else { return };
+        if !self.lab.context.world.is_deterministic() {
+            for case in queue.unread.values() {
+                self.lab.log(queue.purpose, case);
+            }
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! Measures how often the [neighbours](super::vary::neighbour) of a plan show a failure, so that its fix can be verified.
+
+use super::lab::{Lab, Purpose};
+use super::rate::Rate;
+use super::vary::neighbour;
+use super::witness::Witness;
+use crate::check::Property;
+use crate::finding::{Case, Failure, Id, Signature};
+use crate::plan::Plan;
+use std::collections::BTreeSet;
+
+/// So many failures give a rate that is good enough.
+const ENOUGH_FAILURES: u64 = 8;
+/// If so many neighbours in a row have no verdict, more would have none either.
+pub(super) const MAX_INCONCLUSIVE: u64 = 10;
+/// A verification that needs more passes than this is slow.
+const FEW_PASSES: u64 = 50;
+
+pub struct Measurement {
+    pub plan: Plan,
+    /// None if no neighbour had a verdict.
+    pub rate: Option<Rate>,
+    /// Those that all its failures had.
+    pub witnesses: BTreeSet<Witness>,
+}
+
+/// What a trial says about a failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum TrialResult {
+    SameFailure,
+    /// A stale read instead of a lost write, or the reverse.
+    Sibling,
+    /// Another violation of its property, which may be the same bug in a new form.
+    OtherFailure,
+    Passed,
+    Inconclusive,
+}
+
+impl TrialResult {
+    /// A trial passes only if the failure could have shown in it.
+    pub(super) fn of(
+        trial: &Case,
+        signature: &Signature,
+        witnesses: &BTreeSet<Witness>,
+        accepted: &BTreeSet<Id>,
+    ) -> TrialResult {
+        let is_new =
+            |failure: &&Failure| !failure.is_accepted && !failure.id.is_covered_by(accepted);
+        let mut new = trial.failures.iter().filter(is_new);
+        let is_passed_test =
+            |witness: &Witness| matches!(witness, Witness::Test(_)) && witness.is_in(trial);
+        let outcome = signature.property().and_then(|property| trial.outcome(property));
+        // A system that stays down shows neither wrong data nor a later crash.
+        let is_down = trial.violates(Property::RECOVERY)
+            && (trial.execution.phases.recovered.is_none() || trial.is_new(accepted));
+        if trial.failures.iter().any(|failure| !failure.is_accepted && signature.matches(failure)) {
+            TrialResult::SameFailure
+        } else if witnesses.iter().any(is_passed_test) {
+            TrialResult::Passed
+        } else if new.clone().any(|failure| signature.is_sibling(failure)) {
+            TrialResult::Sibling
+        } else if new.any(|failure| failure.property() == signature.property()) {
+            TrialResult::OtherFailure
+        } else if is_down
+            || !trial.decides(signature)
+            || outcome.is_some_and(|outcome| outcome.checked == Some(0))
+        {
+            TrialResult::Inconclusive
+        } else {
+            TrialResult::Passed
+        }
+    }
+}
+
+/// A minimal plan may fail only under its own schedule. Then the original, which has more chances, verifies a fix better.
+pub async fn measure(
+    lab: Lab,
+    plan: Plan,
+    original: Option<Plan>,
+    signature: Signature,
+) -> Measurement {
+    let passes =
+        |measured: &Measurement| measured.rate.and_then(Rate::passes_needed).unwrap_or(u64::MAX);
+    let own = sample(&lab, plan, &signature).await;
+    if let Some(original) = original
+        && original != own.plan
+        && passes(&own) > FEW_PASSES
+    {
+        let other = sample(&lab, original, &signature).await;
+        if passes(&other) < passes(&own) {
+            return other;
+        }
+    }
+    own
+}
+
+async fn sample(lab: &Lab, plan: Plan, signature: &Signature) -> Measurement {
+    // Simulations and tests are cheaper than clusters, and their failures are rarer.
+    let budget = match () {
+        () if lab.context.world.is_quick() => 500,
+        () if plan.target.is_test() => 100,
+        () => 10,
+    };
+    let center = plan.clone();
+    let mut trials = lab.series(Purpose::AnotherSchedule, 4 * budget, move |number| {
+        neighbour(&center, number as u64)
+    });
+    let (mut own, mut with_siblings, mut rate) = (Rate::default(), Rate::default(), None);
+    let (mut witnesses, mut inconclusive) = (None::<BTreeSet<Witness>>, 0);
+    while inconclusive < MAX_INCONCLUSIVE
+        && let Some((number, trial)) = trials.next().await
+    {
+        let result = TrialResult::of(&trial, signature, &BTreeSet::new(), &lab.context.accepted);
+        if result == TrialResult::Inconclusive {
+            inconclusive += 1;
+            continue;
+        } else if result == TrialResult::SameFailure {
+            let shown = Witness::of(&trial, signature);
+            witnesses = Some(witnesses.as_ref().unwrap_or(&shown) & &shown);
+        }
+        inconclusive = 0;
+        own.count(result == TrialResult::SameFailure);
+        with_siblings.count(matches!(result, TrialResult::SameFailure | TrialResult::Sibling));
+        // A sibling fails a verification too, so it counts if the failure itself is rare.
+        let is_frequent = own.passes_needed().is_some_and(|needed| needed <= FEW_PASSES);
+        let Rate { failed, of } = *rate.insert(if is_frequent { own } else { with_siblings });
+        // Beyond the budget it goes on only with a failure that is frequent, but has too few samples yet.
+        let is_settled = failed >= ENOUGH_FAILURES / 2 || of >= 10 * (failed + 1);
+        if failed >= ENOUGH_FAILURES || (number + 1 >= budget && is_settled) {
+            break;
+        }
+    }
+    Measurement { plan, rate, witnesses: witnesses.unwrap_or_default() }
+}

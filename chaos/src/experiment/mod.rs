@@ -1,0 +1,41 @@
+//! Experiments: the questions that take further executions of a plan, which are called **trials**.
+//!
+//! | question | module |
+//! | --- | --- |
+//! | Is the program to blame, or the workload? | [`control`], `jobs` |
+//! | Which faults does a failure need? | [`needs`] |
+//! | Is it a finding that the workload accepts? | `acceptance` |
+//! | How often does it occur, and is it fixed? | [`measurement`], [`verification`] |
+//! | What is the verdict of a run, given all that? | [`examine`] |
+//!
+//! An experiment is pure: it has no world, clock or file. It is written as an `async` function that asks a [`Lab`] for
+//! trials, and the compiler turns that into a state machine. There is no runtime. A scheduler takes the trials from an
+//! [`Experiment`], executes them, and hands back the results; a test makes the results up.
+//!
+//! Three rules hold for all of them:
+//!
+//! * A trial adds evidence and never replaces any. Each is checked and logged, and one with a new failure is kept.
+//! * Budgets count trials, and results are read in the order of the trials. So a conclusion depends neither on the
+//!   speed of the machine nor on the number of its CPUs.
+//! * An experiment that is stopped from outside concludes that it is unfinished.
+
+mod acceptance;
+mod blame;
+pub mod control;
+mod jobs;
+mod lab;
+pub mod measurement;
+pub mod needs;
+mod rate;
+#[cfg(test)]
+mod tests;
+pub mod vary;
+mod verdict;
+pub mod verification;
+mod witness;
+
+pub use jobs::Watch;
+pub use lab::{Conclusion, Context, Experiment, Lab, Logged, Purpose, Trial, TrialId};
+pub use rate::Rate;
+pub use verdict::{Examined, examine};
+pub use witness::Witness;

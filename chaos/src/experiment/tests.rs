@@ -1,0 +1,404 @@
+//! Each rule, against programs that are functions from a plan to a made-up execution.
+
+use super::measurement::measure;
+use super::verification::{Claim, Effort, Verification};
+use super::*;
+use crate::check::{Property, Status};
+use crate::facts::Recorded;
+use crate::faults::NodeSpec;
+use crate::faults::kill::Kill;
+use crate::faults::pause::Pause;
+use crate::finding::Case;
+use crate::notes::{
+    CommandEnd, CommandFailure, CommandResult, Note, ServiceState, TestOutcome, TestResult,
+};
+use crate::plan::{Moment, Plan, PlannedFault};
+use crate::probe::{Outcome, Probe, Sample, Samples, Stage};
+use crate::testing::{self, Clients};
+use crate::world::WorldKind;
+use chaos_checker::{Budget, EventType, Value};
+use chaos_node::{Nanos, NodeId};
+use chaos_property::{Crash, FaultRecord, NodeRecord, Phases};
+use std::sync::Arc;
+
+type Program = fn(&Plan) -> Recorded;
+
+const LOSS: &str = "linearizable/lost-write@restart";
+
+fn plan(faults: &str) -> Plan {
+    let planned = |kind: &str| {
+        let victims = NodeSpec::Node(NodeId(1));
+        let fault = if kind == "kill" { Kill { victims }.into() } else { Pause { victims }.into() };
+        PlannedFault { at: Nanos(1), when: Moment::Anytime, lasts: Nanos(1), fault, draw: 0 }
+    };
+    let checks = vec![Property::LINEARIZABLE, Property::NO_CRASH, Property::RECOVERY];
+    Plan {
+        nodes: 1,
+        faults: faults.split_whitespace().map(planned).collect(),
+        checks,
+        ..testing::plan()
+    }
+}
+
+fn has(plan: &Plan, kind: &str) -> bool {
+    plan.faults.iter().any(|planned| planned.fault.kind() == kind)
+}
+
+/// A write of another key, the write of `x`, the faults, and the final read of `x`.
+fn store(plan: &Plan, put: Result<Value, EventType>, get: Result<Value, EventType>) -> Recorded {
+    let at = Nanos::from_millis;
+    let mut execution = Clients::execution(|clients| {
+        clients.did(0, (1, 2), ("put", "y", 7.into()), Ok(Value::Nil));
+        clients.did(0, (10, 20), ("put", "x", 1.into()), put.clone());
+        clients.did(0, (300, 310), ("get", "x", Value::Nil), get.clone());
+    });
+    for (index, planned) in plan.faults.iter().enumerate() {
+        let record = testing::fault(planned.fault.kind(), (100, 110), &[1], &[]);
+        execution.faults.push(FaultRecord { index, ..record });
+    }
+    let (ready, healed, recovered) = (Some(at(0)), Some(at(200)), get.is_ok().then_some(at(310)));
+    execution.phases = Phases { ready, healed, recovered, drilled: None, end: at(9000) };
+    execution.nodes = vec![NodeRecord { starts: 1, ..NodeRecord::default() }];
+    execution.into()
+}
+
+fn loses_if(condition: bool, plan: &Plan) -> Recorded {
+    store(plan, Ok(Value::Nil), Ok(if condition { Value::Nil } else { 1.into() }))
+}
+
+fn volatile(plan: &Plan) -> Recorded {
+    loses_if(has(plan, "kill"), plan)
+}
+
+fn durable(plan: &Plan) -> Recorded {
+    loses_if(false, plan)
+}
+
+fn refuses_if(condition: bool, plan: &Plan) -> Recorded {
+    if condition { store(plan, Err(EventType::Fail), Ok(Value::Nil)) } else { durable(plan) }
+}
+
+fn crashes_if(condition: bool, mut execution: Recorded) -> Recorded {
+    let (status, last_words) = ("exit status 1".to_owned(), "cannot lock".to_owned());
+    execution.nodes[0].crashed =
+        condition.then_some(Crash { time: Nanos::from_secs(1), status, last_words });
+    execution
+}
+
+fn hangs_if(condition: bool, execution: Recorded) -> Recorded {
+    if condition { Recorded::inconclusive("it hangs".to_owned()) } else { execution }
+}
+
+fn accepting(ids: &[&str]) -> Arc<Context> {
+    let accepted = ids.iter().map(|id| id.parse().unwrap()).collect();
+    Arc::new(Context { accepted, ..Context::new(WorldKind::Exact) })
+}
+
+fn case(plan: Plan, program: Program, context: &Context) -> Case {
+    let execution = program(&plan);
+    Case::check(plan, execution, &context.accepted, &Budget::default())
+}
+
+/// Executes five trials at a time, of which the last ends first. Stops after so many rounds.
+fn drive<T>(mut experiment: Experiment<T>, program: Program, rounds: usize) -> Conclusion<T> {
+    for _ in 0..rounds {
+        if let Some(conclusion) = experiment.conclusion() {
+            return conclusion;
+        }
+        let trials: Vec<Trial> = std::iter::from_fn(|| experiment.propose(4)).collect();
+        assert!(!trials.is_empty(), "it waits for nothing");
+        for Trial { id, plan, .. } in trials.into_iter().rev() {
+            experiment.observe(id, case(plan, program, experiment.context()));
+        }
+    }
+    experiment.stop()
+}
+
+fn examined(plan: Plan, program: Program, context: &Arc<Context>) -> Conclusion<Examined> {
+    let run = case(plan, program, context);
+    drive(Experiment::new(context, |lab| examine(lab, run, None)), program, usize::MAX)
+}
+
+/// The new failures, the diagnostics, and whether the run is kept beside a trial that has its verdict.
+fn summary(Conclusion { value, trials, .. }: &Conclusion<Examined>) -> String {
+    let mut words: Vec<_> = value.case.open().map(|failure| failure.id.to_string()).collect();
+    words.extend(value.diagnostics.iter().map(|diagnostic| diagnostic.code().name.to_owned()));
+    if trials.iter().any(|trial| trial.purpose == Purpose::Run && trial.case.is_some()) {
+        words.push("kept".to_owned());
+    }
+    words.join(" ")
+}
+
+#[test]
+fn an_acceptance_must_explain_the_whole_run() {
+    let table: [(&str, Program, &str); 8] = [
+        ("kill", volatile, ""),
+        ("kill pause", volatile, ""),
+        ("kill", |plan| loses_if(true, plan), "linearizable/lost-write kept"),
+        ("pause", |plan| loses_if(true, plan), "linearizable/lost-write@network"),
+        (
+            "kill pause",
+            |plan| loses_if(has(plan, "pause"), plan),
+            "linearizable/lost-write@network kept",
+        ),
+        (
+            "kill pause",
+            |plan| loses_if(plan.faults.len() == 2, plan),
+            "linearizable/lost-write@restart+network",
+        ),
+        ("kill", |plan| hangs_if(plan.faults.is_empty(), volatile(plan)), "acceptance-unproven"),
+        (
+            "kill pause",
+            |plan| crashes_if(!has(plan, "pause"), volatile(plan)),
+            "no-crash/cannot-lock@restart kept",
+        ),
+    ];
+    for (row, (faults, program, expected)) in table.into_iter().enumerate() {
+        let conclusion = examined(plan(faults), program, &accepting(&[LOSS]));
+        assert_eq!(summary(&conclusion), expected, "row {row}");
+        assert_eq!(conclusion.value.case.plan.id(), plan(faults).id());
+    }
+    let stronger = accepting(&["linearizable/lost-write@power-cut"]);
+    assert_eq!(summary(&examined(plan("kill"), volatile, &stronger)), LOSS);
+}
+
+#[test]
+fn a_former_id_accepts_its_crash_and_the_id_of_another_crash_does_not() {
+    for (accepted, is_accepted, narrower) in [
+        ("no-crash/cannot-lock@restart", true, None),
+        ("no-crash/exit-status-1@restart", true, Some("no-crash/cannot-lock")),
+        ("no-crash/cannot-parse@restart", false, None),
+    ] {
+        let program: Program = |plan| crashes_if(has(plan, "kill"), durable(plan));
+        let failure =
+            &examined(plan("kill"), program, &accepting(&[accepted])).value.case.failures[0];
+        assert_eq!(
+            (failure.is_accepted, failure.narrower.as_ref().map(|id| id.symptom())),
+            (is_accepted, narrower)
+        );
+    }
+}
+
+#[test]
+fn an_id_is_provisional_unless_trials_have_decided_each_suspect() {
+    let table: [(Program, usize, Option<&str>, bool); 4] = [
+        (volatile, 99, Some(LOSS), false),
+        (|plan| loses_if(plan.faults.len() == 2, plan), 99, None, false),
+        (|plan| hangs_if(!has(plan, "pause"), volatile(plan)), 99, None, true),
+        (volatile, 0, None, true),
+    ];
+    for (program, rounds, id, is_provisional) in table {
+        let context = accepting(&[]);
+        let run = case(plan("kill pause"), program, &context);
+        let signature = run.failures[0].signature();
+        let experiment = Experiment::new(&context, |lab| needs::narrow(lab, run, signature, true));
+        let Conclusion { value, is_unfinished, .. } = drive(experiment, program, rounds);
+        assert_eq!(value.case.map(|case| case.failures[0].id.to_string()).as_deref(), id);
+        assert_eq!((value.is_provisional, is_unfinished), (is_provisional, rounds == 0));
+    }
+}
+
+fn of_server(faults: &str) -> Plan {
+    let mut plan = plan(faults);
+    plan.target.server = Some(serde_saphyr::from_str("api: kv\npatience: 60").unwrap());
+    plan
+}
+
+#[test]
+fn a_slow_job_excuses_only_its_own_crash() {
+    fn project(is_job: bool, loses: bool, plan: &Plan) -> Recorded {
+        let is_early = plan.baseline.observe == Nanos::ZERO;
+        let mut execution = crashes_if(is_early, loses_if(loses && is_early, plan));
+        let state = ServiceState { is_job: is_job && !is_early, ..ServiceState::default() };
+        execution.record(Nanos::ZERO, NodeId(1), Note::Service(state));
+        execution
+    }
+    let table: [(Program, &str, Status); 3] = [
+        (|plan| project(true, false, plan), "kept", Status::Valid),
+        (|plan| project(false, false, plan), "no-crash/cannot-lock@restart", Status::Invalid),
+        (|plan| project(true, true, plan), LOSS, Status::Invalid),
+    ];
+    for (program, expected, status) in table {
+        let watch = Some(Watch::new(&of_server("")));
+        let context = Arc::new(Context { watch, ..Context::new(WorldKind::Processes) });
+        for watches in [1, 0] {
+            let conclusion = examined(of_server("kill"), program, &context);
+            assert_eq!(
+                (&*summary(&conclusion), conclusion.value.case.status()),
+                (expected, status)
+            );
+            assert_eq!(
+                conclusion.trials.iter().filter(|trial| trial.purpose == Purpose::Watch).count(),
+                watches
+            );
+        }
+    }
+}
+
+#[test]
+fn a_refusal_is_blamed_on_the_faults_only_if_its_control_passes() {
+    fn full_if(condition: bool, mut execution: Recorded) -> Recorded {
+        let before = vec![Sample::new(Probe::Succeeds("put".to_owned()), NodeId(1), Ok(()))];
+        let (mut after, time) = (before.clone(), execution.phases.end);
+        if condition {
+            after[0].outcome = Outcome::Refused { status: Some(422), reason: "full".to_owned() };
+        }
+        let (stage, unfinished) = (Stage::Operations, [].into());
+        execution.record(
+            time,
+            NodeId(1),
+            Samples { stage, began: time, settled: time, before, after, unfinished },
+        );
+        execution
+    }
+    let table: [(Program, &str, Status); 4] = [
+        (
+            |plan| full_if(has(plan, "kill"), durable(plan)),
+            "recovery/stopped-working@restart",
+            Status::Invalid,
+        ),
+        (|plan| full_if(true, durable(plan)), "refused-without-faults", Status::Unknown),
+        (
+            |plan| hangs_if(plan.faults.is_empty(), full_if(true, durable(plan))),
+            "",
+            Status::Unknown,
+        ),
+        (
+            |plan| full_if(true, loses_if(plan.faults.is_empty(), plan)),
+            "linearizable/lost-write refused-without-faults kept",
+            Status::Invalid,
+        ),
+    ];
+    for (program, expected, status) in table {
+        let conclusion = examined(of_server("kill"), program, &accepting(&[]));
+        assert_eq!((&*summary(&conclusion), conclusion.value.case.status()), (expected, status));
+    }
+}
+
+/// Measures a failure of `broken`, and verifies `edited`. The original plan has two faults, and the new run three.
+fn verified(
+    small: &Plan,
+    broken: Program,
+    edited: Program,
+    rounds: usize,
+) -> (Verification, Status) {
+    let context = accepting(&[]);
+    let signature = case(small.clone(), broken, &context).failures[0].signature();
+    let experiment =
+        Experiment::new(&context, |lab| measure(lab, small.clone(), None, signature.clone()));
+    let measured = drive(experiment, broken, usize::MAX).value;
+    let with = |faults| vec![Plan { faults: plan(faults).faults, ..small.clone() }];
+    let claim = Claim {
+        signature,
+        before: measured.rate,
+        witnesses: measured.witnesses,
+        originals: with("kill pause"),
+        new_runs: with("kill pause kill"),
+        effort: Effort::REQUESTED,
+    };
+    let run = case(small.clone(), edited, &context);
+    let examined =
+        drive(Experiment::new(&context, |lab| examine(lab, run, Some(claim))), edited, rounds)
+            .value;
+    (examined.verification.unwrap(), examined.case.status())
+}
+
+#[test]
+fn a_fix_needs_evidence_and_breadth() {
+    use Status::{Invalid, Valid};
+    let table: [(Program, bool, Status, &str); 9] = [
+        (durable, true, Valid, "Up to 10 % of the schedules may still fail"),
+        (|plan| refuses_if(has(plan, "kill"), plan), true, Valid, "0 of 1 new run"),
+        (
+            |plan| crashes_if(plan.faults.len() == 3, durable(plan)),
+            true,
+            Invalid,
+            "0 of 3 schedules",
+        ),
+        (|plan| loses_if(plan.seed % 4 == 0, plan), false, Invalid, ""),
+        (
+            |plan| loses_if(plan.faults.len() == 2, plan),
+            false,
+            Invalid,
+            "original plan failed in 1 of 1",
+        ),
+        (|plan| loses_if(plan.faults.len() == 3, plan), false, Invalid, "1 of 1 new run"),
+        (|plan| refuses_if(true, plan), false, Valid, "`put x` no longer succeeds"),
+        (
+            |plan| store(plan, Ok(Value::Nil), Err(EventType::Fail)),
+            false,
+            Invalid,
+            "another failure hides it",
+        ),
+        (|plan| hangs_if(plan.seed % 2 == 0, durable(plan)), false, Valid, "had no verdict"),
+    ];
+    for (row, (edited, is_fixed, expected, words)) in table.into_iter().enumerate() {
+        let (verification, status) = verified(&plan("kill"), volatile, edited, usize::MAX);
+        assert_eq!(
+            (verification.is_fixed(), status),
+            (is_fixed, expected),
+            "row {row}: {verification:?}"
+        );
+        assert!(verification.scope().contains(words), "row {row}: {verification:?}");
+    }
+    let (stopped, _) = verified(&plan("kill"), volatile, durable, 6);
+    assert!(stopped.now.of == 30 && stopped.unfinished && !stopped.is_fixed(), "{stopped:?}");
+}
+
+#[test]
+fn a_test_is_fixed_only_if_it_passes_in_every_schedule() {
+    use TestOutcome::{Failed, Passed, Skipped};
+    /// The outcome is that for odd seeds.
+    fn suite(name: &str, outcome: TestOutcome, plan: &Plan) -> Recorded {
+        let outcome = if plan.seed % 2 == 1 { outcome } else { Passed };
+        let failure = CommandFailure {
+            kind: name.to_owned(),
+            summary: String::new(),
+            output: String::new(),
+            others: [].into(),
+            stopped_early: false,
+        };
+        let result =
+            if outcome == Failed { CommandResult::Failed(failure) } else { CommandResult::Passed };
+        crate::notes::execution(&[
+            Note::Test(TestResult { name: name.to_owned(), outcome, time: None }),
+            Note::Command(CommandEnd {
+                command: "test".to_owned(),
+                client: None,
+                is_setup: false,
+                result,
+            }),
+        ])
+    }
+    let missing = Some("the test `coin` was skipped or did not run");
+    let table: [(Program, _); 3] = [
+        (|plan| suite("coin", Passed, plan), None),
+        (|plan| suite("coin", Skipped, plan), missing),
+        (|plan| suite("another", Passed, plan), missing),
+    ];
+    for (edited, doubt) in table {
+        let small = Plan { checks: vec![Property::TESTS], ..plan("") };
+        let (verification, _) =
+            verified(&small, |plan| suite("coin", Failed, plan), edited, usize::MAX);
+        assert_eq!(
+            (verification.is_fixed(), verification.doubt().as_deref()),
+            (doubt.is_none(), doubt)
+        );
+    }
+}
+
+#[test]
+fn a_measurement_counts_siblings_of_a_rare_failure_and_prefers_a_plan_that_fails() {
+    let measured = |symptom: &str, small: &str| {
+        let signature =
+            crate::finding::Signature::Symptom { id: symptom.parse().unwrap(), needs_proof: true };
+        let function = |lab| measure(lab, plan(small), Some(plan("kill pause")), signature);
+        let Conclusion { value, trials, .. } =
+            drive(Experiment::new(&accepting(&[]), function), volatile, 99);
+        (value.rate.unwrap().failed, value.plan.faults.len(), trials.len())
+    };
+    assert_eq!(measured(LOSS, "kill"), (8, 1, 8));
+    assert_eq!(measured(LOSS, "pause"), (8, 2, 18));
+    assert_eq!(measured("linearizable/stale-read", "kill"), (8, 1, 8));
+    assert_eq!(measured("linearizable/duplicate", "kill"), (0, 1, 20));
+}

@@ -1,0 +1,68 @@
+//! The verdict of a run: that of its worst execution.
+//!
+//! A trial that passes never clears a run, and a trial with a new failure fails it. So the record of a run has its whole
+//! result, and shards, `--resume` and `--fail-fast` need to know nothing about trials.
+
+use super::blame::settle;
+use super::lab::{Lab, Purpose};
+use super::verification::{Claim, Verification, verify};
+use crate::check::{Property, Status};
+use crate::diagnostic::Diagnostic;
+use crate::finding::Case;
+
+pub struct Examined {
+    /// The execution that has the verdict.
+    pub case: Case,
+    pub diagnostics: Vec<Diagnostic>,
+    pub verification: Option<Verification>,
+}
+
+impl Claim {
+    /// Whether the saved plan itself no longer shows the failure.
+    pub fn survives(&self, run: &Case) -> bool {
+        run.status() != Status::Unknown && run.find(&self.signature).is_none()
+    }
+}
+
+/// `claim` is the failure for which the plan of this run was saved. Most runs need no trial.
+pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
+    let accepted = &lab.context.accepted;
+    lab.learn(&run);
+    let (mut case, mut diagnostics) = settle(&lab, run).await;
+    let (mut verification, mut failed) = (None, Vec::new());
+    if let Some(claim) = claim.filter(|claim| claim.survives(&case)) {
+        let (result, refutation) = verify(&lab, &case, &claim).await;
+        failed.extend(refutation);
+        verification = Some(result);
+    }
+    for (purpose, trial) in lab.kept() {
+        let trial = match purpose {
+            // Both were settled as the run itself.
+            Purpose::Run | Purpose::AfterJobs => continue,
+            Purpose::Control => {
+                trial.doubting(&[Property::RECOVERY], "a control has no faults", accepted)
+            }
+            _ => trial,
+        };
+        if trial.is_new(accepted) {
+            failed.push(trial);
+        }
+    }
+    for trial in failed {
+        if case.is_new(accepted) {
+            break;
+        }
+        let (trial, more) = settle(&lab, trial).await;
+        if severity(&lab, &trial) > severity(&lab, &case) {
+            lab.supersede(&case, &trial);
+            diagnostics.extend(more);
+            case = trial;
+        }
+    }
+    Examined { case, diagnostics, verification }
+}
+
+/// A failure that is certainly new says more than one that only could not be shown to be accepted.
+fn severity(lab: &Lab, case: &Case) -> impl Ord {
+    (case.is_new(&lab.context.accepted), case.open().next().is_some())
+}

@@ -1,0 +1,293 @@
+//! Verifies a fix. Any edit changes the schedule of a run, so one run that passes shows nothing.
+//!
+//! 1. So many neighbours of the counterexample pass that chance cannot explain it, given their
+//!    [earlier rate](super::measurement).
+//! 2. They have the [evidence](Witness) that the failure could have shown.
+//! 3. The original plan and a few new runs pass too, because half a fix may cover just the counterexample.
+
+use super::blame::settle;
+use super::control::without_faults;
+use super::lab::{Lab, Purpose};
+use super::measurement::{MAX_INCONCLUSIVE, TrialResult};
+use super::rate::{MAX_PASSES, Rate};
+use super::vary::{neighbour, on_behalf_of};
+use super::witness::Witness;
+use crate::finding::{Case, Signature};
+use crate::plan::Plan;
+use crate::story::words::count;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::fmt;
+
+/// The numbers of trials in a verification.
+#[derive(Clone, Copy, Debug)]
+pub struct Effort {
+    /// The neighbours that must pass even if the failure was certain, because half a fix only lowers its rate.
+    min_passes: u64,
+    /// The limit for a rare failure, except in the simulator.
+    max_passes: u64,
+    pub new_runs: usize,
+}
+
+impl Effort {
+    /// Every campaign pays this for each of its regressions.
+    pub const REGRESSION: Effort = Effort { min_passes: 10, max_passes: 50, new_runs: 3 };
+    /// Thirty passes exclude a rate of 10 %.
+    pub const REQUESTED: Effort = Effort { min_passes: 30, max_passes: MAX_PASSES, new_runs: 6 };
+}
+
+/// Each original plan runs under so many schedules, of which the first is its own.
+const ORIGINAL_SCHEDULES: u64 = 3;
+
+/// The claim that a saved failure is fixed.
+#[derive(Clone)]
+pub struct Claim {
+    pub signature: Signature,
+    pub before: Option<Rate>,
+    pub witnesses: BTreeSet<Witness>,
+    /// The other plans that have shown it.
+    pub originals: Vec<Plan>,
+    pub new_runs: Vec<Plan>,
+    pub effort: Effort,
+}
+
+/// The neighbours of a finding's plan when it was found, and now.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Verification {
+    /// Null if that was not measured.
+    pub before: Option<Rate>,
+    pub now: Rate,
+    /// Whether a trial violated the same property in another way, which may be the same bug in a new form.
+    #[serde(default)]
+    pub differs: bool,
+    /// The neighbours that had no verdict on it now.
+    #[serde(default)]
+    pub inconclusive: u64,
+    /// The schedules of the run in which it was found.
+    #[serde(default)]
+    pub original: Rate,
+    /// Runs of its workload with new seeds.
+    #[serde(default)]
+    pub new_runs: Rate,
+    /// The evidence that is missing, such as a test that did not run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub missing: Option<String>,
+    /// Whether a time limit ended it.
+    #[serde(default)]
+    pub unfinished: bool,
+}
+
+impl Verification {
+    pub fn has_failed(&self) -> bool {
+        [self.now, self.original, self.new_runs].iter().any(|rate| rate.failed > 0)
+    }
+
+    pub fn is_fixed(&self) -> bool {
+        !self.has_failed() && self.doubt().is_none()
+    }
+
+    /// Why it verifies no fix, although the failure did not occur.
+    pub fn doubt(&self) -> Option<String> {
+        Some(match self.before.map(Rate::passes_needed) {
+            _ if self.has_failed() => return None,
+            _ if self.differs => "its property is violated in another way".to_owned(),
+            _ if let Some(missing) = &self.missing => missing.clone(),
+            _ if self.unfinished => "it is unfinished, because the time was over".to_owned(),
+            _ if self.may_hide_failures() => {
+                format!("{} had no verdict on it", count(self.inconclusive, "further schedule"))
+            }
+            None => "only a failure that a campaign has shrunk is measured".to_owned(),
+            Some(None) => {
+                "too few failures were measured, so run a long campaign instead".to_owned()
+            }
+            Some(Some(needed)) if self.now.of < needed => {
+                format!("that takes {needed} schedules, which `chaos replay --verify` tries")
+            }
+            Some(Some(_)) => return None,
+        })
+    }
+
+    /// An edit may only have turned the failure into a hang. So the neighbours without a verdict must be at most a quarter
+    /// of those that would have failed before.
+    fn may_hide_failures(&self) -> bool {
+        let before = self.before.unwrap_or(Rate { failed: 1, of: 1 });
+        let all = self.now.of.saturating_add(self.inconclusive);
+        self.inconclusive.saturating_mul(before.of) > all.saturating_mul(before.failed) / 4
+    }
+
+    /// The percentage of schedules that may still fail. Those without a verdict count as failures.
+    pub fn possible_rate(&self) -> u64 {
+        let plus = |count: u64| count.saturating_add(self.inconclusive);
+        Rate { failed: plus(self.now.failed), of: plus(self.now.of) }.upper_bound()
+    }
+
+    /// What else was tried, and what it leaves open, as sentences.
+    pub fn scope(&self) -> String {
+        let mut sentences = Vec::new();
+        if let Rate { failed, of: of @ 1.. } = self.original {
+            sentences.push(format!(
+                "The original plan failed in {failed} of {}.",
+                count(of, "schedule")
+            ));
+        }
+        if let Rate { failed, of: of @ 1.. } = self.new_runs {
+            sentences.push(format!("It occurred in {failed} of {}.", count(of, "new run")));
+        }
+        if self.is_fixed() {
+            let percent = self.possible_rate();
+            sentences.push(format!(
+                "Up to {percent} % of the schedules may still fail (95 % confidence)."
+            ));
+        }
+        sentences.extend(self.doubt().map(|doubt| format!("This does not verify a fix: {doubt}.")));
+        sentences.join(" ")
+    }
+}
+
+impl fmt::Display for Verification {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Rate { failed, of } = self.now;
+        match self.before {
+            Some(before) => write!(
+                f,
+                "failed in {} of {} schedules before, {failed} of {of} now",
+                before.failed, before.of
+            ),
+            None => {
+                write!(f, "failed in {failed} of {of} schedules now, and was not measured before")
+            }
+        }
+    }
+}
+
+/// `run` is the counterexample, which no longer fails. Also returns the trial that refutes the claim, if one does.
+pub(super) async fn verify(lab: &Lab, run: &Case, claim: &Claim) -> (Verification, Option<Case>) {
+    let mut verifier = Verifier {
+        lab,
+        run,
+        claim,
+        result: Verification { before: claim.before, ..Verification::default() },
+        unseen: claim.witnesses.clone(),
+        refutation: None,
+    };
+    verifier.neighbours().await;
+    if verifier.is_open() {
+        verifier.evidence().await;
+    }
+    let schedules = |plan: &Plan| {
+        let others = (1..ORIGINAL_SCHEDULES).map(|number| neighbour(plan, number));
+        [plan.clone()].into_iter().chain(others).collect::<Vec<_>>()
+    };
+    let originals: Vec<Plan> = claim.originals.iter().flat_map(schedules).collect();
+    verifier.result.original =
+        verifier.others(Purpose::OriginalPlan, "original plan", &originals).await;
+    verifier.result.new_runs = verifier.others(Purpose::NewRun, "new run", &claim.new_runs).await;
+    (Verification { unfinished: lab.is_unfinished(), ..verifier.result }, verifier.refutation)
+}
+
+struct Verifier<'a> {
+    lab: &'a Lab,
+    run: &'a Case,
+    claim: &'a Claim,
+    result: Verification,
+    /// The witnesses that no neighbour has had yet.
+    unseen: BTreeSet<Witness>,
+    refutation: Option<Case>,
+}
+
+impl Verifier<'_> {
+    fn is_open(&self) -> bool {
+        self.refutation.is_none()
+            && self.result.missing.is_none()
+            && !self.result.may_hide_failures()
+    }
+
+    /// Whether a trial shows the failure. None if it could not have.
+    fn judge(&mut self, trial: Case) -> Option<bool> {
+        let Claim { signature, witnesses, .. } = self.claim;
+        let result = TrialResult::of(&trial, signature, witnesses, &self.lab.context.accepted);
+        match result {
+            TrialResult::SameFailure | TrialResult::Sibling | TrialResult::OtherFailure => {
+                self.result.differs = result != TrialResult::SameFailure;
+                self.refutation = Some(trial);
+            }
+            TrialResult::Passed => {
+                // A test that skips itself whenever it would fail passes in all other schedules.
+                let mut tests =
+                    witnesses.iter().filter(|witness| matches!(witness, Witness::Test(_)));
+                if let Some(test) = tests.find(|test| !test.is_in(&trial)) {
+                    self.result.missing = Some(test.to_string());
+                    return None;
+                }
+                self.unseen.retain(|witness| !witness.is_in(&trial));
+            }
+            TrialResult::Inconclusive => return None,
+        }
+        Some(result == TrialResult::SameFailure)
+    }
+
+    async fn neighbours(&mut self) {
+        let Effort { min_passes, max_passes, .. } = self.claim.effort;
+        let max_passes = if self.lab.context.world.is_quick() { MAX_PASSES } else { max_passes };
+        let needed = self.claim.before.and_then(Rate::passes_needed);
+        let needed = needed
+            .map_or(Effort::REGRESSION.min_passes, |needed| needed.clamp(min_passes, max_passes));
+        let center = on_behalf_of(&self.run.plan, "another schedule", self.run.plan.clone());
+        let count = (needed + MAX_INCONCLUSIVE) as usize;
+        let mut trials = self.lab.series(Purpose::AnotherSchedule, count, move |number| {
+            neighbour(&center, number as u64)
+        });
+        while self.result.now.of < needed
+            && self.refutation.is_none()
+            && self.result.missing.is_none()
+            && let Some((_, trial)) = trials.next().await
+        {
+            let is_broken = trial.is_new(&self.lab.context.accepted);
+            match self.judge(trial) {
+                Some(has_failed) => self.result.now.count(has_failed),
+                None if is_broken => {
+                    self.result.missing = Some("another failure hides it".to_owned())
+                }
+                None => self.result.inconclusive += 1,
+            }
+            if self.result.inconclusive == MAX_INCONCLUSIVE {
+                self.result.missing =
+                    Some(format!("{MAX_INCONCLUSIVE} schedules had no verdict on it"));
+            }
+        }
+    }
+
+    /// A right fix may refuse an operation during a fault, as an isolated leader must. But it serves it without faults.
+    async fn evidence(&mut self) {
+        if !self.unseen.is_empty()
+            && let Some(calm) = self.lab.execute(Purpose::Control, without_faults(self.run)).await
+        {
+            let missing = self.unseen.iter().find(|witness| !witness.is_in(&calm));
+            self.result.missing = missing.map(Witness::to_string);
+        }
+    }
+
+    /// These plans have other faults than the counterexample, so each gets the controls and acceptances of any run.
+    async fn others(&mut self, purpose: Purpose, name: &str, plans: &[Plan]) -> Rate {
+        let mut rate = Rate::default();
+        if plans.is_empty() || !self.is_open() {
+            return rate;
+        }
+        let trial = |plan: &Plan| on_behalf_of(&self.run.plan, name, plan.clone());
+        let plans: Vec<Plan> = plans.iter().map(trial).collect();
+        let mut trials = self.lab.series(purpose, plans.len(), move |number| plans[number].clone());
+        while self.is_open()
+            && let Some((_, trial)) = trials.next().await
+        {
+            let (trial, _) = settle(self.lab, trial).await;
+            if let Some(has_failed) = self.judge(trial) {
+                rate.count(has_failed);
+            }
+        }
+        if rate.of == 0 && self.is_open() && !self.lab.is_unfinished() {
+            self.result.missing = Some(format!("no {name} had a verdict on it"));
+        }
+        rate
+    }
+}

@@ -1,0 +1,148 @@
+//! The evidence of a fix: what must happen in an execution, so that the absence of a failure means something.
+
+use crate::check::Property;
+use crate::client::INITIAL_STATE;
+use crate::finding::{Case, Signature};
+use crate::notes::{Assertion, CommandResult, Note, TestOutcome, flaw};
+use crate::probe::{Samples, Stage};
+use crate::text::bare;
+use chaos_checker::{Event, EventType};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::fmt;
+
+/// Tests, commands and assertions are named by their [`flaw`].
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Witness {
+    /// This test passes.
+    Test(String),
+    /// This command of a template passes.
+    Command(String),
+    /// This assertion holds, or is still in the program if it need not be reached.
+    Assertion(String),
+    /// An operation of this kind succeeds, on this key if the violation is about one.
+    Operation {
+        f: String,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        key: Option<String>,
+    },
+}
+
+impl Witness {
+    /// Those of a failure: the test or assertion that failed, or else the operations that succeeded in its execution.
+    pub fn of(case: &Case, signature: &Signature) -> BTreeSet<Witness> {
+        let Some(violation) = signature.violation(&case.plan, &case.execution, &case.outcomes)
+        else {
+            return BTreeSet::new();
+        };
+        let name = violation.flaw.clone();
+        if violation.property == Property::ASSERTIONS {
+            return [Witness::Assertion(name)].into();
+        } else if [Property::TESTS, Property::SUITE].contains(&violation.property) {
+            let mut named =
+                BTreeSet::from([Witness::Test(name.clone()), Witness::Command(name.clone())]);
+            named.extend(Witness::of_failed_command(&name));
+            named.retain(|witness| !witness.results(case).is_empty());
+            return named;
+        }
+        // Other keys, such as the ids that a server issues, differ from run to run.
+        let planned: BTreeSet<_> = case.plan.final_reads.iter().map(ToString::to_string).collect();
+        let named =
+            case.execution.history.iter().filter(|event| violation.events.contains(&event.index));
+        let planned = named.filter(|event| {
+            event.key.as_ref().is_some_and(|key| planned.contains(&key.to_string()))
+        });
+        let keys: BTreeSet<_> = planned.filter_map(key_of).collect();
+        let witness = |event: &Event| {
+            let key = key_of(event).filter(|key| keys.contains(key));
+            (key.is_some() || keys.is_empty())
+                .then(|| Witness::Operation { f: event.f.clone(), key })
+        };
+        successes(case).filter_map(witness).collect()
+    }
+
+    /// The test that the flaw of a test command names, if any. Regressions of older releases have nothing else.
+    pub fn of_failed_command(flaw: &str) -> Option<Witness> {
+        let is_unnamed =
+            flaw == "timeout" || flaw.starts_with("exit-status-") || flaw.starts_with("signal-");
+        (!is_unnamed)
+            .then(|| Witness::Test(flaw.strip_prefix("timeout-in-").unwrap_or(flaw).to_owned()))
+    }
+
+    /// For a plan with other keys.
+    #[must_use]
+    pub fn on_any_key(self) -> Witness {
+        match self {
+            Witness::Operation { f, .. } => Witness::Operation { f, key: None },
+            other => other,
+        }
+    }
+
+    pub(super) fn is_in(&self, case: &Case) -> bool {
+        match self {
+            Witness::Operation { f, key } => successes(case)
+                .any(|event| event.f == *f && (key.is_none() || key_of(event) == *key)),
+            _ => self.results(case).contains(&true),
+        }
+    }
+
+    /// Whether its test, command or assertion passed, for each time that it has a result.
+    fn results(&self, Case { execution, .. }: &Case) -> BTreeSet<bool> {
+        let mut results = BTreeSet::new();
+        let mut add = |witness: fn(String) -> Witness, name: &str, has_passed: bool| {
+            if witness(flaw(name)) == *self {
+                results.insert(has_passed);
+            }
+        };
+        for (_, note) in Note::all(execution) {
+            match note {
+                Note::Test(test) => {
+                    add(Witness::Test, &test.name, test.outcome == TestOutcome::Passed)
+                }
+                Note::Command(end) => {
+                    add(Witness::Command, &end.command, end.result == CommandResult::Passed)
+                }
+                Note::Assertion(hit) => add(Witness::Assertion, &hit.assertion.message, hit.holds),
+                _ => {}
+            }
+        }
+        for assertion in Assertion::declared(execution) {
+            add(Witness::Assertion, &assertion.message, !assertion.kind.is_expected());
+        }
+        if let Some((_, samples)) = Samples::of(execution, Stage::Suite) {
+            for sample in &samples.after {
+                if let Some(test) = sample.test() {
+                    add(Witness::Test, test, sample.works());
+                }
+            }
+        }
+        results
+    }
+}
+
+fn successes(case: &Case) -> impl Iterator<Item = &Event> {
+    let is_success = |event: &&Event| {
+        event.kind == EventType::Ok && event.node.as_deref() != Some(INITIAL_STATE)
+    };
+    case.execution.history.iter().filter(is_success)
+}
+
+fn key_of(event: &Event) -> Option<String> {
+    event.key.as_ref().filter(|key| !key.is_nil()).map(|key| bare(key).to_string())
+}
+
+/// Says that it is missing.
+impl fmt::Display for Witness {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Witness::Test(name) => write!(out, "the test `{name}` was skipped or did not run"),
+            Witness::Command(name) => write!(out, "the command `{name}` never passed"),
+            Witness::Assertion(name) => write!(out, "the assertion `{name}` was never evaluated"),
+            Witness::Operation { f, key } => {
+                let key = key.as_ref().map(|key| format!(" {key}")).unwrap_or_default();
+                write!(out, "`{f}{key}` no longer succeeds, even without faults")
+            }
+        }
+    }
+}

@@ -1,0 +1,188 @@
+//! All that is fixed before the first run of a campaign, and the plans and experiments that follow from it.
+
+use super::options::CampaignOptions;
+use super::order::{Order, Shard, Turn};
+use super::regressions;
+use super::source::Source;
+use super::verifying::{Surroundings, new_runs};
+use crate::record::{CampaignStart, RunRecord};
+use crate::report::folder::read_plan;
+use chaos::experiment::verification::{Claim, Effort};
+use chaos::experiment::{Context, Watch, Witness};
+use chaos::finding::Signature;
+use chaos::plan::{Boot, Plan};
+use chaos::shrink::Interrupt;
+use chaos::workload::draw;
+use chaos::world::World;
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU64;
+use std::path::PathBuf;
+
+pub struct Spec {
+    pub options: CampaignOptions,
+    pub source: Source,
+    /// The workloads' files, in order.
+    pub files: Vec<PathBuf>,
+    pub start: CampaignStart,
+    pub order: Order,
+    /// By workload, how many of its first exact runs share a boot, if that was measured.
+    pub sharers: BTreeMap<usize, u64>,
+    /// Empty without `--verify`.
+    pub surroundings: Surroundings,
+}
+
+impl Spec {
+    pub fn stops_at_violation(&self) -> bool {
+        self.options.fail_fast || self.options.until_fail
+    }
+
+    /// The sizes of all clusters that it may start.
+    pub fn sizes(&self) -> BTreeSet<u16> {
+        let Surroundings { originals, new_runs, .. } = &self.surroundings;
+        originals.iter().chain(new_runs).map(|plan| plan.nodes).chain(self.source.sizes()).collect()
+    }
+
+    pub fn context(&self, workload: usize) -> Context {
+        let first = match self.options.seed {
+            _ if !self.source.systems()[workload].has_containers() => None,
+            Some(_) => Some(self.plan(Turn { workload, number: 0 })),
+            // A replay repeats its plan as it is.
+            None => self.surroundings.new_runs.first().cloned(),
+        };
+        let start = &self.start.workloads[workload];
+        Context {
+            world: self.options.world.kind(),
+            accepted: start.accepted.keys().cloned().collect(),
+            expected: start.expect,
+            watch: first.as_ref().map(Watch::new),
+        }
+    }
+
+    /// The failure that a plan was saved for, with its title.
+    pub fn claim(&self, plan: &Plan) -> Option<(String, Claim)> {
+        let Source::Workloads(workloads) = &self.source else {
+            let finding = self.start.verifies.as_ref()?;
+            let claim = Claim {
+                signature: finding.signature(),
+                before: finding.before,
+                witnesses: finding.witnesses.clone(),
+                originals: self.surroundings.originals.clone(),
+                new_runs: self.surroundings.new_runs.clone(),
+                effort: Effort::REQUESTED,
+            };
+            return Some((finding.title.clone(), claim));
+        };
+        let mut all = self
+            .start
+            .regressions
+            .iter()
+            .filter(|tried| !tried.changed)
+            .map(|tried| &tried.regression);
+        let saved = all.find(|saved| saved.seed == plan.id() && saved.workload == plan.workload)?;
+        let (title, signature, before, mut witnesses) = match &saved.finding {
+            Some(found) => {
+                (found.title.clone(), found.signature(), found.before, found.witnesses.clone())
+            }
+            None => (
+                saved.kind.to_string(),
+                Signature::any(saved.kind.property()?),
+                None,
+                BTreeSet::new(),
+            ),
+        };
+        if witnesses.is_empty() && signature.property() == Some(chaos::check::Property::TESTS) {
+            witnesses.extend(plan.focus.as_deref().and_then(Witness::of_failed_command));
+        }
+        let (workload, effort) =
+            (&workloads[self.start.position(&plan.workload)], Effort::REGRESSION);
+        let new_runs = new_runs(workload, plan, &self.options, effort);
+        Some((
+            title,
+            Claim { signature, before, witnesses, originals: Vec::new(), new_runs, effort },
+        ))
+    }
+
+    /// The plan that a run had, unless it could not be stored. A resumed campaign may have runs of a release that chose other boots.
+    pub fn plan_of(&self, run: &RunRecord) -> Option<Plan> {
+        if run.lineage.is_some() {
+            return read_plan(&self.start.out.join(run.folder.as_ref()?).join("plan.json")).ok();
+        }
+        let mut plan =
+            self.plan(self.start.turn(&run.workload, run.seed)).with_saved_boot(run.boot);
+        plan.machine.clone_from(&run.machine);
+        plan.baseline.observe = run.observed.unwrap_or_default();
+        Some(plan)
+    }
+
+    pub fn plan(&self, turn: Turn) -> Plan {
+        match &self.source {
+            Source::Workloads(workloads) => {
+                let seed = self.start.seed.wrapping_add(turn.number);
+                let workload = &workloads[turn.workload];
+                let mut saved = self.start.regressions.iter().map(|tried| &tried.regression);
+                let saved = saved.find(|it| it.seed == seed && it.workload == workload.name);
+                let plan = saved.and_then(|saved| regressions::plan(saved, workload));
+                let plan = plan.unwrap_or_else(|| draw::plan(workload, seed));
+                match saved {
+                    Some(saved) if self.options.world.exact => self
+                        .options
+                        .world
+                        .machine
+                        .restore(plan.with_saved_boot(saved.boot), saved.machine.as_deref()),
+                    Some(_) => plan,
+                    None => self.assign_boot(plan, turn),
+                }
+            }
+            Source::Plan(plan) => Plan::clone(plan),
+        }
+    }
+
+    /// Every shard measures the boot of the campaign's first seed, so all decide alike. A protocol that chaos hosts boots
+    /// at once, and all runs of a test share one boot anyway.
+    pub fn measure_boots(&mut self, world: &dyn World, interrupt: &Interrupt) {
+        let Source::Workloads(workloads) = &self.source else { return };
+        if !self.options.world.exact || self.order.runs == Some(1) {
+            return;
+        }
+        for (index, workload) in workloads.iter().enumerate() {
+            if workload.is_external && !workload.target.is_test() {
+                let first =
+                    self.options.world.assign_boot(draw::plan(workload, self.start.seed), 0);
+                let work = world.boot_work(&first, &|| interrupt.is_set());
+                self.sharers.insert(index, work.map_or(1, Boot::sharers));
+            }
+        }
+    }
+
+    pub fn sharers(&self, workload: usize) -> u64 {
+        self.sharers.get(&workload).copied().unwrap_or(1)
+    }
+
+    pub fn assign_boot(&self, plan: Plan, turn: Turn) -> Plan {
+        self.options.world.assign_shared_boot(plan, turn.number, self.sharers(turn.workload))
+    }
+}
+
+impl CampaignStart {
+    /// The place of a run in the campaign.
+    pub(crate) fn turn(&self, workload: &str, seed: u64) -> Turn {
+        Turn { workload: self.position(workload), number: seed.wrapping_sub(self.seed) }
+    }
+
+    /// The order of the runs that the options ask for, saved failures first.
+    pub(crate) fn order(&self, options: &CampaignOptions, done: BTreeSet<Turn>) -> Order {
+        let known = self.regressions.iter().map(|tried| &tried.regression);
+        let first = known.map(|known| self.turn(&known.workload, known.seed));
+        let first = first.filter(|turn| turn.workload < self.workloads.len()).collect();
+        let unlimited = options.until_fail || options.budget.is_some();
+        Order {
+            workloads: self.workloads.len(),
+            runs: options.runs.map(NonZeroU64::get).or((!unlimited).then_some(1)),
+            // Without a number of runs, the second workload would never begin.
+            sequential: options.sequential && options.runs.is_some(),
+            first,
+            shard: options.shard.unwrap_or(Shard::WHOLE),
+            done,
+        }
+    }
+}

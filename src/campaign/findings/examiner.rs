@@ -1,0 +1,122 @@
+//! Executes the experiments about a finding, and saves their trials beside its run.
+
+use super::subject::Subject;
+use crate::campaign::config::options::WorldOptions;
+use crate::campaign::config::spec::Spec;
+use crate::campaign::scheduler;
+use crate::campaign::store::results::Results;
+use crate::campaign::store::run_record::Store;
+use crate::record::{CampaignEvent, RunRecord};
+use crate::report::folder::read_without_messages;
+use chaos::diagnostic::{Diagnostic, Step};
+use chaos::experiment::measurement::{Measurement, measure};
+use chaos::experiment::{Conclusion, Context, Experiment, Lab};
+use chaos::finding::{Case, Failure};
+use chaos::plan::Plan;
+use chaos::shrink::{Interrupt, Trials};
+use chaos::targets::Targets;
+use chaos::world::World;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// For one experiment in real time, or with `--budget`.
+pub(super) const TIME_LIMIT: Duration = Duration::from_secs(300);
+
+#[derive(Clone, Copy)]
+pub struct Examiner<'a> {
+    pub spec: &'a Spec,
+    /// Those of the campaign, unless a failure was found again in another mode.
+    pub world: &'a dyn World,
+    pub options: &'a WorldOptions,
+    pub targets: &'a Targets,
+    pub interrupt: &'a Interrupt,
+}
+
+impl Examiner<'_> {
+    /// None in a deterministic campaign that counts its runs, whose results must not depend on the load.
+    pub(super) fn time_limit(&self) -> Option<Duration> {
+        let options = &self.spec.options;
+        (options.budget.is_some() || !options.world.kind().is_deterministic()).then_some(TIME_LIMIT)
+    }
+
+    pub(super) fn store(&self) -> Store<'_> {
+        Store { spec: self.spec, world: self.options }
+    }
+
+    pub(super) fn context(&self, run: &RunRecord) -> Context {
+        Context {
+            world: self.world.kind(),
+            ..self.spec.context(self.spec.start.position(&run.workload))
+        }
+    }
+
+    pub(super) fn case(&self, run: &RunRecord) -> Option<Case> {
+        let saved = read_without_messages(&self.spec.start.out.join(run.folder.as_ref()?)).ok()?;
+        let (plan, accepted) = (self.spec.plan_of(run)?, self.context(run).accepted);
+        Some(Case::new(plan, saved.execution, saved.outcomes, &accepted))
+    }
+
+    /// The best plan so far for a finding.
+    pub(super) fn plan_for(&self, subject: &Subject) -> Option<Plan> {
+        let mut plan =
+            subject.cause.plan.as_deref().cloned().or_else(|| self.spec.plan_of(&subject.run))?;
+        // In a trial another test may fail before it.
+        if plan.target.is_test() {
+            plan.focus = subject.failure.kind.flaw().map(str::to_owned);
+        }
+        Some(plan)
+    }
+
+    /// Executes an experiment about a run. Reports if it is unfinished, and each failure that only a trial has.
+    pub(super) fn conclude<T: Send, F: Future<Output = T> + Send + 'static>(
+        &self,
+        step: Step,
+        run: &RunRecord,
+        results: &mut Results,
+        function: impl FnOnce(Lab) -> F,
+    ) -> T {
+        let (context, stop) = (Arc::new(self.context(run)), &|| self.interrupt.is_set());
+        let executor = Trials { world: self.world, targets: self.targets, stop };
+        let Conclusion { value, mut trials, is_unfinished } =
+            scheduler::conclude(executor, Experiment::new(&context, function), self.time_limit());
+        if is_unfinished {
+            results.remark(run, Diagnostic::Unfinished { step, seed: run.seed });
+        }
+        let unknown = |failures: &[Failure], results: &Results| {
+            let mut causes = failures.iter().filter(|failure| failure.follows.is_none());
+            let is_unknown = |failure: &&Failure| {
+                !failure.id.is_covered_by(&context.accepted)
+                    && !results.so_far().has_symptom(&run.workload, &failure.id)
+            };
+            causes.find(is_unknown).map(|failure| failure.id.clone())
+        };
+        for trial in &mut trials {
+            trial.case.take_if(|case| unknown(&case.failures, results).is_none());
+        }
+        match self.store().save_trials(run, trials, executor) {
+            Ok(saved) => {
+                for RunRecord { failures, folder, .. } in saved {
+                    if let (Some(id), Some(folder)) = (unknown(&failures, results), folder) {
+                        results.remark(run, Diagnostic::TrialFailed { id, folder });
+                    }
+                }
+            }
+            Err(error) => results.unsaved(error),
+        }
+        value
+    }
+
+    pub(super) fn measure(
+        &self,
+        subject: &Subject,
+        plan: Plan,
+        original: Option<Plan>,
+        results: &mut Results,
+    ) -> Measurement {
+        results.emit(&CampaignEvent::Measuring(Box::new(subject.run.clone())));
+        let function = |lab| measure(lab, plan, original, subject.signature.clone());
+        let measured = self.conclude(Step::Measurement, &subject.run, results, function);
+        // `--resume` measures it again, and replaces only a regression that has no rate.
+        Measurement { rate: if self.interrupt.is_set() { None } else { measured.rate }, ..measured }
+    }
+}

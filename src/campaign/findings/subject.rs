@@ -1,0 +1,54 @@
+//! What is known about a finding while it is examined and shrunk.
+
+use crate::record::{Cause, Finding, RunRecord};
+use chaos::experiment::measurement::Measurement;
+use chaos::finding::{Failure, Id, Signature};
+use std::collections::BTreeSet;
+
+/// A finding that is being worked on.
+pub struct Subject {
+    pub run: RunRecord,
+    pub failure: Failure,
+    pub signature: Signature,
+    pub cause: Cause,
+}
+
+impl Subject {
+    pub fn of(finding: &Finding<'_>) -> Subject {
+        let (run, failure) = (finding.example.clone(), finding.failure.clone());
+        let cause = finding.cause.cloned().unwrap_or_else(|| Cause {
+            workload: run.workload.clone(),
+            seed: run.seed,
+            suspected: failure.id.clone(),
+            id: failure.id.clone(),
+            title: finding.title.clone(),
+            plan: None,
+            rate: None,
+            witnesses: BTreeSet::new(),
+            is_provisional: true,
+        });
+        // The id of an older release's failure does not have its anomaly or crash site.
+        let signature = match failure.property() {
+            Some(property) if run.failures.is_empty() => Signature::any(property),
+            _ => finding.saved().signature(),
+        };
+        Subject { run, failure, signature, cause }
+    }
+
+    pub fn measured(&mut self, Measurement { plan, rate, witnesses }: Measurement) {
+        (self.cause.plan, self.cause.rate, self.cause.witnesses) =
+            (Some(Box::new(plan)), rate, witnesses);
+    }
+
+    /// Takes the needs and the title from a smaller case. What the run has proven stays, and so does that it is new.
+    pub fn learn(&mut self, failure: &Failure, accepted: &BTreeSet<Id>) {
+        let (mut id, mut title) = (failure.id.clone(), failure.title.clone());
+        if id.is_ambiguous() || accepted.contains(&id) {
+            id = self.cause.id.with_needs_of(&id);
+            title.headline.clone_from(&self.cause.title.headline);
+        }
+        if id.needs_no_more_than(&self.cause.id) && !accepted.contains(&id) {
+            (self.cause.id, self.cause.title) = (id, title);
+        }
+    }
+}

@@ -1,0 +1,320 @@
+//! Executes the trials of [experiments](chaos::experiment) beside ordinary runs, on all CPUs of a world.
+//!
+//! A free CPU gets a trial that an experiment waits for, else a new run, else a trial that will probably be needed later.
+//! Every experiment thus has a CPU before another can begin, which bounds their number.
+
+use crate::sync::lock;
+use chaos::experiment::{Conclusion, Experiment, Trial, TrialId};
+use chaos::facts::Recorded;
+use chaos::finding::Case;
+use chaos::plan::Plan;
+use chaos::shrink::Trials;
+use chaos::world::{Batch, OpenedFiles};
+use chaos_checker::Budget;
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+/// The longest that the checks of an execution may take. After that it is unknown.
+pub(super) const CHECK_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The number of every ordinary run in the batch. Trials count from 1.
+const RUN: usize = 0;
+
+/// An experiment, and when it is stopped if its trials are not done.
+pub(super) struct Task<T> {
+    pub(super) experiment: Experiment<T>,
+    pub(super) deadline: Option<Instant>,
+}
+
+impl<T> Task<T> {
+    fn is_late(&self) -> bool {
+        self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
+    }
+}
+
+/// The ordinary runs. Each leads to an experiment, which mostly concludes at once.
+pub(super) trait RunSource<T>: Sync {
+    /// None if there is none now. A conclusion may change that.
+    fn next(&self) -> Option<Plan>;
+
+    /// See [`Batch::shares_boot`].
+    fn shares_boot(&self, plan: &Plan) -> bool;
+
+    fn ended(&self, plan: Plan, execution: Recorded, opened: Option<OpenedFiles>) -> Task<T>;
+}
+
+/// Executes all runs and their experiments. `concluded` may take long, because the other CPUs go on meanwhile.
+pub(super) fn run<T>(
+    trials: Trials<'_>,
+    runs: &dyn RunSource<T>,
+    concluded: &(dyn Fn(Conclusion<T>) + Sync),
+) {
+    Scheduler::new(trials, Some(runs), concluded).finish();
+}
+
+/// Executes one experiment, for at most this time.
+pub fn conclude<T: Send>(
+    trials: Trials<'_>,
+    experiment: Experiment<T>,
+    limit: Option<Duration>,
+) -> Conclusion<T> {
+    let result = Mutex::new(None);
+    let concluded = |conclusion| *lock(&result) = Some(conclusion);
+    let scheduler = Scheduler::new(trials, None, &concluded);
+    let deadline = limit.and_then(|limit| Instant::now().checked_add(limit));
+    scheduler.add(Task { experiment, deadline });
+    scheduler.finish();
+    lock(&result).take().expect("every experiment concludes")
+}
+
+struct Scheduler<'a, T> {
+    trials: Trials<'a>,
+    /// How many trials an experiment may be ahead. They are read in order, and one may take longer than others.
+    ahead: usize,
+    runs: Option<&'a dyn RunSource<T>>,
+    concluded: &'a (dyn Fn(Conclusion<T>) + Sync),
+    state: Mutex<State<T>>,
+}
+
+struct State<T> {
+    /// The oldest first.
+    tasks: BTreeMap<usize, Task<T>>,
+    /// The trials that are executed and still needed, each with the key of its task.
+    running: BTreeMap<usize, (usize, TrialId)>,
+    /// The last key of either map.
+    last_key: usize,
+}
+
+impl<T> State<T> {
+    fn new_key(&mut self) -> usize {
+        self.last_key += 1;
+        self.last_key
+    }
+
+    fn task_of(&self, number: usize) -> Option<&Task<T>> {
+        self.tasks.get(&self.running.get(&number)?.0)
+    }
+
+    fn propose(&mut self, ahead: usize) -> Option<(usize, Plan)> {
+        let mut tasks = self.tasks.iter_mut();
+        let (task, Trial { id, plan, .. }) =
+            tasks.find_map(|(key, task)| Some((*key, task.experiment.propose(ahead)?)))?;
+        let number = self.new_key();
+        self.running.insert(number, (task, id));
+        Some((number, plan))
+    }
+
+    fn observe(&mut self, number: usize, case: Case) -> Option<Conclusion<T>> {
+        let (key, trial) = self.running.remove(&number)?;
+        let experiment = &mut self.tasks.get_mut(&key)?.experiment;
+        experiment.observe(trial, case);
+        let conclusion = experiment.conclusion();
+        self.running.retain(|_, (task, trial)| *task != key || experiment.awaits(*trial));
+        if conclusion.is_some() {
+            self.tasks.remove(&key);
+        }
+        conclusion
+    }
+}
+
+impl<'a, T> Scheduler<'a, T> {
+    fn new(
+        trials: Trials<'a>,
+        runs: Option<&'a dyn RunSource<T>>,
+        concluded: &'a (dyn Fn(Conclusion<T>) + Sync),
+    ) -> Scheduler<'a, T> {
+        let state = State { tasks: BTreeMap::new(), running: BTreeMap::new(), last_key: RUN };
+        let ahead = 2 * trials.world.jobs();
+        Scheduler { trials, ahead, runs, concluded, state: Mutex::new(state) }
+    }
+
+    fn add(&self, mut task: Task<T>) {
+        if let Some(conclusion) = task.experiment.conclusion() {
+            return (self.concluded)(conclusion);
+        }
+        let mut state = lock(&self.state);
+        let key = state.new_key();
+        state.tasks.insert(key, task);
+    }
+
+    /// Experiments remain only after an interruption, or if the world has broken down.
+    fn finish(self) {
+        self.trials.world.execute(&self);
+        self.stop(|_| true);
+    }
+
+    fn stop(&self, is_over: fn(&Task<T>) -> bool) {
+        let stopped: Vec<_> =
+            lock(&self.state).tasks.extract_if(.., |_, task| is_over(task)).collect();
+        for (_, task) in stopped {
+            (self.concluded)(task.experiment.stop());
+        }
+    }
+
+    fn propose(&self, ahead: usize) -> Option<(usize, Plan)> {
+        loop {
+            let (number, plan) = lock(&self.state).propose(ahead)?;
+            let Err(problem) = plan.check(self.trials.targets) else { return Some((number, plan)) };
+            self.trial_ended(number, plan, Recorded::inconclusive(problem));
+        }
+    }
+
+    fn trial_ended(&self, number: usize, plan: Plan, execution: Recorded) {
+        let context =
+            lock(&self.state).task_of(number).map(|task| task.experiment.context().clone());
+        let (Some(context), began) = (context, Instant::now()) else { return };
+        let expired = || began.elapsed() > CHECK_TIMEOUT || (self.trials.stop)();
+        let budget = Budget { expired: &expired, ..Budget::default() };
+        let case = Case::check(plan, execution, &context.accepted, &budget);
+        let conclusion = lock(&self.state).observe(number, case);
+        if let Some(conclusion) = conclusion {
+            (self.concluded)(conclusion);
+        }
+    }
+
+    fn route(&self, number: usize, plan: Plan, execution: Recorded, opened: Option<OpenedFiles>) {
+        match self.runs {
+            Some(runs) if number == RUN => self.add(runs.ended(plan, execution, opened)),
+            _ => self.trial_ended(number, plan, execution),
+        }
+    }
+}
+
+impl<T> Batch for Scheduler<'_, T> {
+    fn next(&self) -> Option<(usize, Plan)> {
+        self.stop(Task::is_late);
+        if (self.trials.stop)() {
+            return None;
+        }
+        self.propose(0)
+            .or_else(|| Some((RUN, self.runs?.next()?)))
+            .or_else(|| self.propose(self.ahead))
+    }
+
+    fn shares_boot(&self, number: usize, plan: &Plan) -> bool {
+        number == RUN && self.runs.is_some_and(|runs| runs.shares_boot(plan))
+    }
+
+    fn is_cancelled(&self, number: usize) -> bool {
+        (self.trials.stop)()
+            || (number != RUN && lock(&self.state).task_of(number).is_none_or(Task::is_late))
+    }
+
+    fn ended(&self, number: usize, plan: Plan, execution: Recorded) {
+        self.route(number, plan, execution, None);
+    }
+
+    fn ended_with_files(
+        &self,
+        number: usize,
+        plan: Plan,
+        execution: Recorded,
+        opened: OpenedFiles,
+    ) {
+        self.route(number, plan, execution, Some(opened));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use chaos::check::Property;
+    use chaos::experiment::measurement::{Measurement, measure};
+    use chaos::experiment::{Context, Rate};
+    use chaos::finding::Signature;
+    use chaos::world::{World, WorldKind, on_threads};
+    use std::ops::ControlFlow;
+    use std::sync::{Arc, Condvar};
+
+    /// No execution serves. Each trial waits until so many have begun.
+    struct Crowd {
+        size: usize,
+        begun: Mutex<usize>,
+        changed: Condvar,
+    }
+
+    impl Crowd {
+        fn of(size: usize) -> Crowd {
+            Crowd { size, begun: 0.into(), changed: Condvar::new() }
+        }
+    }
+
+    impl World for Crowd {
+        fn kind(&self) -> WorldKind {
+            WorldKind::Exact
+        }
+
+        fn jobs(&self) -> usize {
+            self.size
+        }
+
+        fn execute(&self, batch: &dyn Batch) {
+            on_threads(batch, self.size, &|number, plan| {
+                if number != RUN {
+                    *lock(&self.begun) += 1;
+                    self.changed.notify_all();
+                    let is_early = |begun: &mut usize| *begun < self.size;
+                    let waited = self.changed.wait_timeout_while(
+                        lock(&self.begun),
+                        Duration::from_secs(180),
+                        is_early,
+                    );
+                    assert!(!waited.unwrap().1.timed_out(), "the trials do not overlap");
+                }
+                let mut execution = Recorded::default();
+                execution.phases.end = plan.recovery;
+                batch.ended(number, plan, execution);
+                ControlFlow::Continue(())
+            });
+        }
+
+        fn record(&self, _: &Plan, execution: Recorded) -> Recorded {
+            execution
+        }
+    }
+
+    fn experiment() -> Experiment<Measurement> {
+        let plan = Plan { checks: vec![Property::RECOVERY], ..chaos::testing::plan() };
+        let function = |lab| measure(lab, plan, None, Signature::any(Property::RECOVERY));
+        Experiment::new(&Arc::new(Context::new(WorldKind::Exact)), function)
+    }
+
+    impl RunSource<Measurement> for Mutex<Vec<Plan>> {
+        fn next(&self) -> Option<Plan> {
+            lock(self).pop()
+        }
+
+        fn shares_boot(&self, _: &Plan) -> bool {
+            false
+        }
+
+        fn ended(&self, _: Plan, _: Recorded, _: Option<OpenedFiles>) -> Task<Measurement> {
+            Task { experiment: experiment(), deadline: None }
+        }
+    }
+
+    #[test]
+    fn trials_use_all_cpus_and_those_of_different_runs_overlap() {
+        // One measurement has at most 40 trials.
+        for (runs, cpus) in [(1, 1), (1, 4), (3, 41)] {
+            let (targets, concluded) = (&crate::targets::builtin(), Mutex::new(Vec::new()));
+            let trials = Trials { world: &Crowd::of(cpus), targets, stop: &|| false };
+            run(trials, &Mutex::new(vec![chaos::testing::plan(); runs]), &|conclusion| {
+                lock(&concluded).push((conclusion.value.rate, conclusion.trials.len()));
+            });
+            assert_eq!(*lock(&concluded), vec![(Some(Rate { failed: 8, of: 8 }), 8); runs]);
+        }
+    }
+
+    #[test]
+    fn a_time_limit_or_an_interruption_leaves_an_experiment_unfinished() {
+        for (limit, is_interrupted, is_unfinished) in
+            [(None, false, false), (Some(Duration::ZERO), false, true), (None, true, true)]
+        {
+            let (world, targets) = (&Crowd::of(1), &crate::targets::builtin());
+            let trials = Trials { world, targets, stop: &|| is_interrupted };
+            assert_eq!(conclude(trials, experiment(), limit).is_unfinished, is_unfinished);
+        }
+    }
+}

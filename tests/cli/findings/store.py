@@ -1,0 +1,41 @@
+"""A store with a log. The file `edit` selects a bug, or an attempt to fix one."""
+
+import os
+import socket
+import time
+
+with open("edit") as file:
+    edit = file.read()
+log = os.open(os.environ["CHAOS_DATA"] + "/log", os.O_RDWR | os.O_CREAT | os.O_APPEND)
+data = dict(line.split() for line in os.read(log, 1 << 20).decode().splitlines())
+# It happens once, as a rare race would.
+is_stuck = edit == "stuck" and data and not os.path.exists("happened")
+if is_stuck:
+    os.mkdir("happened")
+    os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
+    end, child = time.monotonic() + 1.5, os.fork()
+    while time.monotonic() < end:
+        pass
+    if child == 0:
+        os._exit(0)
+
+
+def handle(key, value=None):
+    if value is None:
+        return "200 OK" if key in data else "404 Not Found", data.get(key, "")
+    if is_stuck:
+        return "500 Error", ""
+    if edit != "volatile" and (edit != "inserts" or key not in data):
+        os.write(log, f"{key} {value}\n".encode())
+    data[key] = value
+    return "200 OK", ""
+
+
+server = socket.create_server(("", int(os.environ["CHAOS_PORT"])))
+while True:
+    with server.accept()[0] as client:
+        try:
+            status, body = handle(*client.recv(4096).decode().split()[1].split("/")[1:])
+            client.sendall(f"HTTP/1.0 {status}\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+        except (OSError, IndexError):
+            continue
