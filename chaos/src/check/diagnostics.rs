@@ -29,6 +29,9 @@ pub fn diagnostics(
     if status == Status::Unknown && was_overloaded(plan, execution) {
         all.insert(Diagnostic::Overloaded);
     }
+    if status != Status::Invalid && Note::stalled(execution).is_some() {
+        all.insert(Diagnostic::LateUnderLoad);
+    }
     if plan.target.server.is_none() && plan.has_deadline() {
         return all;
     }
@@ -58,7 +61,7 @@ pub fn diagnostics(
 fn was_overloaded(plan: &Plan, execution: &Recorded) -> bool {
     let (timeline, budget) = (&Timeline::default(), &Budget::default());
     let run = Run { execution, timeline, terms: super::terms(plan), budget };
-    run.were_clients_late(Nanos::ZERO) || Note::stalled(execution).is_some()
+    run.were_clients_late(Nanos::ZERO)
 }
 
 /// Whether a promise has the words of its template, in which groups such as `$1` stand for any text.

@@ -21,8 +21,10 @@ pub use reactions::{Reactions, missed_reaction, possible_gaps};
 pub use recoveries::{Recovery, recoveries};
 
 use crate::client::by_session;
+use crate::diagnostic::Diagnostic;
 use crate::election::{missing_evidence, presumes_leaders};
 use crate::facts::{Recorded, RecordedRun};
+use crate::notes::Note;
 use crate::plan::{Names, Plan};
 use crate::properties::{assertions, consistency, invariants, linearizable, refusals};
 use chaos_checker::{Budget, Retold};
@@ -118,8 +120,16 @@ pub fn check_timeline(
 ) -> Vec<Outcome> {
     let run = RecordedRun::new(execution, timeline, terms(plan), budget);
     let names = plan.target.names();
+    let unexcused = without_excuses(plan, execution);
+    let unexcused = unexcused
+        .as_ref()
+        .map(|execution| RecordedRun::new(execution, timeline, terms(plan), budget));
     let outcome = |property: &Property| {
-        let verdict = named(judge(*property, plan, &run), &names);
+        let judged = match &unexcused {
+            Some(unexcused) if is_awaited(*property) => unexcused,
+            _ => &run,
+        };
+        let verdict = named(judge(*property, plan, judged), &names);
         let is_decided = !matches!(verdict, Verdict::Unknown(_));
         let checked = if is_decided { property.measure().of(&run) } else { 0 };
         Outcome { property: *property, verdict, checked: Some(checked) }
@@ -128,6 +138,26 @@ pub fn check_timeline(
         **property != Property::ASSERTIONS || plan.checks.len() == 1 || assertions::exist(execution)
     };
     plan.checks.iter().filter(applies).map(outcome).collect()
+}
+
+/// Whether a run without a deadline waits for this property to hold.
+fn is_awaited(property: Property) -> bool {
+    let stages = [Property::RECOVERY, Property::HEALTH, Property::SUITE, Property::TERMINATION];
+    stages.contains(&property) || Property::OF_DRAIN.contains(&property)
+}
+
+/// An execution without its lag and lost frames, if it has waited for its whole overtime. No load explains that.
+fn without_excuses(plan: &Plan, execution: &Recorded) -> Option<Recorded> {
+    let (overtime, healed) = (plan.baseline.overtime?, execution.phases.healed?);
+    let has_waited = execution.phases.end >= healed + overtime.limit
+        || Note::diagnostics(execution)
+            .any(|diagnostic| matches!(diagnostic, Diagnostic::WaitShortened { .. }));
+    if plan.has_deadline() || !has_waited || (execution.lag, execution.lost) == (Nanos::ZERO, 0) {
+        return None;
+    }
+    let mut execution = execution.clone();
+    (execution.lag, execution.lost) = (Nanos::ZERO, 0);
+    Some(execution)
 }
 
 fn named(mut verdict: Verdict, names: &Names) -> Verdict {
@@ -286,6 +316,22 @@ mod tests {
         let unknown = Verdict::Unknown("not in time, but chaos itself lost 12 frames".into());
         assert_eq!(verdict(&execution, "recovery"), unknown);
         assert!(matches!(verdict(&execution, "election-safety"), Verdict::Invalid(_)));
+    }
+
+    #[test]
+    fn no_load_excuses_a_service_that_stays_unhealthy_for_the_whole_overtime() {
+        use crate::plan::{Overtime, Plan, Property};
+        use crate::probe::{Probe, Sample, Samples, Stage};
+        let mut plan = Plan { checks: vec![Property::HEALTH], ..plan() };
+        plan.baseline.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
+        let sample = |result| vec![Sample::new(Probe::HealthCheck, chaos_node::NodeId(1), result)];
+        let mut sick =
+            Samples::execution(Stage::Services, sample(Ok(())), sample(Err(String::new())), &[]);
+        (sick.lag, sick.lost) = (Nanos::from_secs(9), 3);
+        for (end, status) in [(30, Status::Unknown), (400, Status::Invalid)] {
+            sick.phases.end = Nanos::from_secs(end);
+            assert_eq!(Status::of(&super::check(&plan, &sick, &Budget::default())), status);
+        }
     }
 
     #[test]

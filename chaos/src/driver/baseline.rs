@@ -4,6 +4,7 @@
 //! the history if reads follow that could see its writes. So the one after the faults is left out unless a drill or a
 //! drain follows, and the final reads stay the last operations.
 
+use super::deadline::Excused;
 use super::survey::Survey;
 use super::{Alarm, Command, Driver, Phase};
 use crate::client::{Clients, Completion};
@@ -41,7 +42,7 @@ impl Driver<'_> {
     pub(super) fn compare(&mut self) {
         let boot = self.ready().saturating_sub(self.plan.baseline.observe);
         let deadline = self.now + self.plan.settle + self.plan.time_to_recover() + boot;
-        self.phase = Phase::Comparison { deadline };
+        (self.phase, self.excused) = (Phase::Comparison { deadline }, Excused::since(self.now));
         self.survey.iter_mut().for_each(|survey| survey.repeat(self.now, deadline));
         self.continue_baseline(true);
     }
@@ -107,7 +108,7 @@ impl Driver<'_> {
             return;
         }
         if let Phase::Comparison { deadline } = self.phase {
-            let (last, pause) = (self.deadline(deadline).last(), self.backoff());
+            let (last, pause) = (self.deadline(deadline).last() + self.grace(), self.backoff());
             if let Some(survey) = &mut self.survey {
                 survey.wait_until(last, pause);
             }
@@ -146,8 +147,9 @@ impl Driver<'_> {
             node: it.node,
             reason: it.reason().to_owned(),
         });
-        if loss.is_some() {
-            self.end_overtime();
+        match loss {
+            Some(_) => self.end_overtime(),
+            None => self.note_grace(deadline),
         }
         let node = loss.as_ref().map_or(NodeId(1), |loss| loss.node);
         let summary = Note::Comparison(Comparison { operations, loss });

@@ -3,19 +3,41 @@
 //! Each [`Stage`] has a usual time, which follows from `recovery`. A plan with [overtime](crate::plan::Overtime) then
 //! keeps waiting, with growing pauses. So a cluster that recovers promptly is treated alike with and without it.
 //!
-//! A stated deadline is extended by the time that the cluster has waited for a CPU. A catch-up of hundreds of round trips
-//! is slow on a busy machine although no single wait is long, and only more time distinguishes it from a dead cluster.
+//! A stated deadline does not run while load from outside the run keeps the cluster waiting. So a cluster that misses it has
+//! had its whole time, however busy the machine was.
 
 use super::{Command, Driver, Phase};
 use crate::notes::Note;
+use crate::plan::Overtime;
 use crate::probe::Stage;
 use chaos_node::{Nanos, NodeId};
 
 /// In overtime a pause is this fraction of the wait so far, which is also the error of a time to recover.
 const FRACTION: u64 = 10;
 const LONGEST_PAUSE: Nanos = Nanos::from_secs(10);
-/// Waits for a CPU extend a deadline by at most this multiple of `recovery`.
-const MOST_GRACE: u64 = 4;
+/// A single wait of this length, or of this fraction of their timeout, can make the operations of clients fail.
+const LONG_WAIT: Nanos = Nanos::from_millis(250);
+const WAITS_PER_OPERATION: u64 = 6;
+
+/// How long load from outside the run has kept nodes, their messages or the tester waiting for a CPU.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Stall {
+    pub total: Nanos,
+    pub longest: Nanos,
+}
+
+/// The time that does not count towards the present deadline.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Excused {
+    since: Nanos,
+    time: Nanos,
+}
+
+impl Excused {
+    pub(super) fn since(since: Nanos) -> Excused {
+        Excused { since, time: Nanos::ZERO }
+    }
+}
 
 /// The times of a wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,11 +100,20 @@ impl Driver<'_> {
         Deadline { since: self.disturbed, usual, overtime }
     }
 
-    /// How long the final reads may exceed a stated deadline before the run ends.
+    /// Short waits add up. A long one causes timeouts and elections, so the cluster gets its whole time again.
+    pub(super) fn excuse(&mut self, stall: Stall) {
+        let elapsed = self.now.saturating_sub(self.excused.since);
+        let is_long =
+            stall.longest > LONG_WAIT.min(self.plan.timeouts.operation / WAITS_PER_OPERATION);
+        self.excused.time =
+            if is_long { elapsed } else { elapsed.min(self.excused.time + stall.total) };
+    }
+
+    /// How long the reader may exceed a stated deadline before the run ends.
     #[inline]
     pub(super) fn grace(&self) -> Nanos {
         match self.plan.has_deadline() {
-            true => self.stalled.min(self.plan.time_to_recover() * MOST_GRACE),
+            true => self.excused.time.min(Overtime::LIMIT),
             false => Nanos::ZERO,
         }
     }
@@ -104,7 +135,7 @@ impl Driver<'_> {
     /// The reader has made progress. Records it if that took the grace.
     pub(super) fn note_grace(&mut self, deadline: Nanos) {
         if self.now > deadline && self.grace() > Nanos::ZERO {
-            let note = Note::Stalled(self.stalled);
+            let note = Note::Stalled(self.excused.time);
             self.commands.push_back(Command::Record(NodeId(1), Box::new(note.into())));
         }
     }

@@ -1,5 +1,6 @@
 //! The faults of a run, from the first to the healing, the recovery and the drill.
 
+use super::deadline::Excused;
 use super::{Alarm, Command, Driver, Phase};
 use crate::faults::{Order, View};
 use chaos_node::{Nanos, NodeId, Observation, Role};
@@ -66,7 +67,7 @@ impl Driver<'_> {
     }
 
     fn recover(&mut self, deaths: usize, reads: Nanos) {
-        (self.disturbed, self.stalled) = (self.now, Nanos::ZERO);
+        (self.disturbed, self.excused) = (self.now, Excused::since(self.now));
         self.phase = Phase::Recovery {
             deadline: self.now + self.plan.settle + self.plan.time_to_recover(),
             deaths,

@@ -30,7 +30,8 @@ use chaos_node::behaviour::{Api, Workflow};
 use chaos_node::{Nanos, NodeId, Observation, Profile, Reply, Request};
 use chaos_property::{Execution, Phases};
 use clients::Client;
-pub use deadline::{Deadline, Overdue};
+use deadline::Excused;
+pub use deadline::{Deadline, Overdue, Stall};
 use std::borrow::Cow;
 use std::collections::VecDeque;
 use survey::{Response, Survey};
@@ -61,8 +62,8 @@ pub enum Event<'a> {
     Quiet { until: Nanos },
     /// The result of a [`Command::FindListener`], if there is one. This causes no command.
     Listening(NodeId),
-    /// In real time, nodes or their messages have waited at most so long for a CPU. This causes no command.
-    Stalled(Nanos),
+    /// In real time, the waits since the last such event. This causes no command.
+    Stalled(Stall),
     /// Lets a script continue. It follows every other event, with the messages that nodes have sent, if the backend knows them.
     Poll(Option<Sent>),
 }
@@ -160,8 +161,7 @@ pub struct Driver<'a> {
     phases: Phases,
     /// When the faults ended, or a node of the drill died.
     disturbed: Nanos,
-    /// How long the cluster has waited for a CPU since then.
-    stalled: Nanos,
+    excused: Excused,
     /// When the [timed reads](Plan::timed_reads) were done, if more follow.
     served: Option<Nanos>,
     /// The limit of the plan's overtime. It is 0 without one, and once waiting is pointless.
@@ -237,7 +237,7 @@ impl<'a> Driver<'a> {
             phase: Phase::Booted,
             phases: Phases::default(),
             disturbed: Nanos::ZERO,
-            stalled: Nanos::ZERO,
+            excused: Excused::default(),
             served: None,
             overtime: plan.baseline.overtime.map_or(Nanos::ZERO, |it| it.limit),
             leader: None,
@@ -364,7 +364,7 @@ impl<'a> Driver<'a> {
                     script.listens(node);
                 }
             }
-            Event::Stalled(time) => self.stalled += time,
+            Event::Stalled(stall) => self.excuse(stall),
             Event::Poll(sent) if self.script.is_some() => self.play(sent),
             Event::Poll(_) => {}
         }
@@ -624,11 +624,11 @@ mod tests {
     fn waits_for_a_cpu_extend_a_deadline_and_a_recovery_that_needed_them_is_noted() {
         let (plan, at) = (plan(), Nanos::from_secs);
         let deadline = at(50) + plan.recovery;
-        let recover = |stalled, responds| {
+        let recover = |(time, total, longest), responds| {
             let mut driver = started(&plan, at(1));
-            driver.on(at(2), Event::Stalled(at(1)));
+            driver.on(at(2), Event::Stalled(Stall { total: at(1), longest: at(1) }));
             driver.on(at(50), Event::Alarm(Alarm::Heal));
-            driver.on(at(51), Event::Stalled(stalled));
+            driver.on(at(time), Event::Stalled(Stall { total: at(total), longest: at(longest) }));
             let extension = (0..).find(|it| driver.is_over(deadline + at(*it) + Nanos(1)));
             let mut notes = Vec::new();
             while let Some(command) = driver.command() {
@@ -645,10 +645,14 @@ mod tests {
             }
             (at(extension.unwrap()), notes)
         };
-        assert_eq!(recover(Nanos::ZERO, deadline), (Nanos::ZERO, vec![]));
-        assert_eq!(recover(at(1), deadline), (at(1), vec![]));
-        assert_eq!(recover(at(1), deadline + Nanos(1)), (at(1), vec![Note::Stalled(at(1)).into()]));
-        assert_eq!(recover(at(900), deadline).0, plan.recovery * 4);
+        assert_eq!(recover((52, 0, 0), deadline), (Nanos::ZERO, vec![]));
+        assert_eq!(recover((52, 1, 0), deadline), (at(1), vec![]));
+        assert_eq!(
+            recover((52, 1, 0), deadline + Nanos(1)),
+            (at(1), vec![Note::Stalled(at(1)).into()])
+        );
+        assert_eq!(recover((52, 0, 1), deadline).0, at(2), "a long wait restarts it");
+        assert_eq!(recover((950, 900, 0), deadline).0, crate::plan::Overtime::LIMIT);
     }
 
     #[test]

@@ -48,7 +48,8 @@ struct Round {
     began: Nanos,
     /// After the faults: a pass that begins later than this is the last.
     deadline: Option<Nanos>,
-    is_last_pass: bool,
+    /// When a pass began after the deadline. It is the last, unless a busy machine has extended that since.
+    last_pass: Option<Nanos>,
     pause: Nanos,
     least_pause: Nanos,
     /// The first is under way.
@@ -116,7 +117,7 @@ impl<'a> Survey<'a> {
     fn next_pass(&mut self, now: Nanos) -> Option<Nanos> {
         let is_over = match self.round.deadline {
             None => self.has_settled(now),
-            Some(_) => self.is_restored() || self.round.is_last_pass,
+            Some(deadline) => self.is_restored() || self.round.last_pass >= Some(deadline),
         };
         if is_over {
             return None;
@@ -126,9 +127,10 @@ impl<'a> Survey<'a> {
             .min(self.plan.recovery / LONGEST_PAUSE)
             .max(PAUSE)
             .max(round.least_pause);
-        round.is_last_pass = round.deadline.is_some_and(|deadline| now + round.pause >= deadline);
+        let start = now + round.pause;
+        round.last_pass = round.deadline.is_some_and(|deadline| start >= deadline).then_some(start);
         (round.queue, round.pass) = (self.trials.clone().into(), Pass::new());
-        Some(now + round.pause)
+        Some(start)
     }
 
     /// Takes the pass as the baseline. Returns whether another one would add nothing.

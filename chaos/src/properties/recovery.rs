@@ -37,15 +37,14 @@ pub(crate) fn check(has_deadline: bool, run: &RecordedRun<'_>) -> Verdict {
         }
     };
     match judge(run, &allowed_since) {
-        // No phase shows that a drill was late, so the verdict may be valid.
-        _ if Note::stalled(run.execution).is_some() => overloaded(),
-        Verdict::Invalid(_) if run.were_clients_late(allowed) => overloaded(),
+        // Only the wait after the faults is extended on a busy machine.
+        Verdict::Invalid(_)
+            if run.execution.phases.healed.is_none() && run.were_clients_late(allowed) =>
+        {
+            Verdict::Unknown(format!("the cluster did not serve in time, but {OVERLOADED}"))
+        }
         verdict => verdict,
     }
-}
-
-fn overloaded() -> Verdict {
-    Verdict::Unknown(format!("the cluster did not serve in time, but {OVERLOADED}"))
 }
 
 fn judge(run: &RecordedRun<'_>, allowed_since: &dyn Fn(Nanos) -> Nanos) -> Verdict {
@@ -61,8 +60,9 @@ fn judge(run: &RecordedRun<'_>, allowed_since: &dyn Fn(Nanos) -> Nanos) -> Verdi
     };
     let allowed = allowed_since(healed);
     let deadline = healed + allowed;
+    let excused = Note::stalled(run.execution).unwrap_or_default();
     match phases.recovered {
-        Some(recovered) if recovered <= deadline => {
+        Some(recovered) if recovered <= deadline + excused => {
             compared(run, healed).unwrap_or_else(|| drilled(run, recovered, allowed_since))
         }
         None if phases.end < deadline => {
@@ -385,31 +385,21 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_that_was_too_busy_decides_nothing() {
-        let busy = Execution { lag: Nanos::from_millis(700), ..run(None, 3000) };
-        let reason = "the cluster did not serve in time, but the machine was overloaded";
-        is_unknown(&check(&busy), reason);
-        is_valid(&check(&Execution { lag: busy.lag, ..run(Some(1500), 3000) }));
-    }
-
-    #[test]
-    fn a_recovery_that_waited_for_a_cpu_beyond_its_deadline_decides_nothing() {
-        for mut late in [run(Some(3500), 3600), drill(Some(3900), 3900)].map(Recorded::from) {
-            let time = late.phases.end;
-            late.record(time, NodeId(1), Note::Stalled(Nanos(1)));
-            let reason = "the cluster did not serve in time, but the machine was overloaded";
-            is_unknown(&check(&late), reason);
+    fn a_busy_machine_excuses_a_late_recovery_and_never_a_missing_one() {
+        for (execution, stalled, flaw) in [
+            (run(Some(3500), 3600), 500, None),
+            (drill(Some(3900), 3900), 500, None),
+            (run(Some(3500), 3600), 499, Some("served-too-late")),
+            (run(None, 3600), 500, Some("did-not-serve")),
+            (drill(None, 3900), 500, Some("majority-did-not-serve")),
+        ] {
+            let mut busy = Recorded::from(Execution { lag: Nanos::from_secs(9), ..execution });
+            busy.record(Nanos::ZERO, NodeId(1), Note::Stalled(Nanos::from_millis(stalled)));
+            match flaw {
+                Some(flaw) => assert_eq!(invalid(check(&busy)).flaw, flaw),
+                None => is_valid(&check(&busy)),
+            }
         }
-    }
-
-    #[test]
-    fn a_lag_that_uses_up_the_timeout_of_clients_decides_nothing() {
-        let lagging = |lag| check(&Execution { lag: Nanos::from_millis(lag), ..run(None, 3000) });
-        assert_eq!(invalid(lagging(160)).flaw, "did-not-serve");
-        is_unknown(
-            &lagging(170),
-            "the cluster did not serve in time, but the machine was overloaded",
-        );
     }
 
     #[test]
@@ -418,6 +408,11 @@ mod tests {
         never.phases.ready = None;
         never.phases.healed = None;
         invalid(check(&never));
+        never.lag = Nanos::from_millis(170);
+        is_unknown(
+            &check(&never),
+            "the cluster did not serve in time, but the machine was overloaded",
+        );
     }
 
     #[test]

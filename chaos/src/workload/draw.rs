@@ -129,11 +129,22 @@ pub(crate) fn choose(workload: &Workload, seed: u64) -> Workload {
     for (name, values) in choices.options {
         pick(&values, chosen.target.options.0.entry(name).or_default(), rng);
     }
+    let mut sampled = Vec::new();
     for (name, values) in chosen.variety.iter().filter(|_| workload.swarm) {
         // A stream of its own, so that a target's new option changes nothing else.
         let rng = &mut Rng::stream(seed, &format!("option {name}"));
         let value = rng.pick(values).filter(|_| rng.chance(VARIED));
-        chosen.target.options.0.extend(value.map(|value| (name.clone(), value.clone())));
+        if let Some(value) = value {
+            chosen.target.options.0.insert(name.clone(), value.clone());
+            sampled.push(name.as_str());
+        }
+    }
+    if workload.sampling.allows_for_slow_options() {
+        let slow = workload
+            .slow_variety
+            .iter()
+            .filter(|(names, _)| names.iter().all(|name| sampled.contains(name)));
+        chosen.recovery += slow.map(|(_, time)| *time).max().unwrap_or_default();
     }
     if chosen.varies_load() && chosen.cold_write().is_some() {
         pick(&operations::COLD_KEYS, &mut chosen.cold_keys, &mut Rng::stream(seed, "cold keys"));

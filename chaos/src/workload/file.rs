@@ -284,6 +284,7 @@ impl Loader<'_> {
             checks,
             conditions,
             variety: if scripted { Vec::new() } else { variety(&subject, &target) },
+            slow_variety: subject.hosted().map_or(&[], chaos_node::Target::slow_variety),
             profile,
             target,
             choices: Choices { nodes: sizes, clients, keys, every, operations, options },

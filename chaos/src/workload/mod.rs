@@ -132,6 +132,8 @@ pub struct Workload {
     /// The target's settings that are not in the file, with values that seeds draw instead of the
     /// defaults.
     pub variety: OptionValues,
+    /// See [`chaos_node::Target::slow_variety`].
+    pub slow_variety: &'static [(&'static [&'static str], Nanos)],
     /// Each seed samples one of them. Empty if the file has none.
     pub variants: Arc<[Variant]>,
 }

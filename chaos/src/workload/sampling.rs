@@ -15,11 +15,12 @@ pub enum Sampling {
     V2,
     V3,
     V4,
+    V5,
 }
 
 impl Sampling {
-    pub const CURRENT: Sampling = Sampling::V4;
-    const OLDER: [Sampling; 3] = [Sampling::V3, Sampling::V2, Sampling::V1];
+    pub const CURRENT: Sampling = Sampling::V5;
+    const OLDER: [Sampling; 4] = [Sampling::V4, Sampling::V3, Sampling::V2, Sampling::V1];
 
     /// For stored data that names none.
     pub fn first() -> Sampling {
@@ -63,6 +64,11 @@ impl Sampling {
     /// Whether the drill leaves the nodes alive that faults name.
     pub(super) fn drill_needs_victims(self) -> bool {
         self >= Sampling::V4
+    }
+
+    /// Whether sampled options that slow a recovery down extend its deadline.
+    pub(super) fn allows_for_slow_options(self) -> bool {
+        self >= Sampling::V5
     }
 
     /// Whether a campaign has patterns, and outages of minutes.

@@ -51,6 +51,12 @@ pub trait Target: Sync {
         Vec::new()
     }
 
+    /// Options of the [variety](Target::variety) that together make a recovery slow, each set with the time that it adds.
+    /// The `recovery` of a run grows by that time if its seed has sampled them all.
+    fn slow_variety(&self) -> &'static [(&'static [&'static str], crate::Nanos)] {
+        &[]
+    }
+
     /// Creates a node that is not started yet. It must depend on the configuration only.
     ///
     /// # Errors

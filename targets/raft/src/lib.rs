@@ -106,6 +106,10 @@ impl Target for Raft {
         settings::variety()
     }
 
+    fn slow_variety(&self) -> &'static [(&'static [&'static str], chaos_node::Nanos)] {
+        &settings::SLOW_VARIETY
+    }
+
     fn conditions(&self) -> &'static [(&'static str, &'static str)] {
         &[
             ("availability", "check_quorum"),

@@ -35,6 +35,13 @@ pub(crate) fn variety() -> Vec<(&'static str, Vec<Value>)> {
     ]
 }
 
+/// With tiny batches and a tiny window, a follower needs up to one round trip for each entry.
+pub(crate) const SLOW_VARIETY: [(&[&str], Nanos); 2] =
+    [(&["max_batch", "max_inflight"], CATCH_UP), (&["batch_bytes", "max_inflight"], CATCH_UP)];
+
+/// By default a log has at most 250 entries, and a round trip takes up to 30 ms between many clusters on few CPUs.
+const CATCH_UP: Nanos = Nanos::from_millis(250 * 30);
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Settings {
     /// How many nodes the cluster begins with. The others can join it later.

@@ -1,12 +1,15 @@
 //! How late the tester, a frame or a node was for lack of a CPU.
 
-use super::context::{Context, News, TICK, Timer};
+use super::context::{Context, TICK, Timer};
 use super::nodes::{Node, Nodes};
 use crate::process::Waits;
+use chaos::driver::Stall;
 use chaos_node::Nanos;
 
 pub(super) struct Lag {
     longest: Nanos,
+    /// The waits that the driver has not heard of yet.
+    stall: Stall,
     is_frozen: bool,
     waits: Waits,
     /// The time between two samples of the waits.
@@ -21,14 +24,28 @@ impl Lag {
         let interval = Nanos::from_millis(if forks { 250 } else { 100 });
         let waits = Waits::every(interval);
         let waits = if forks { waits } else { waits.of_main_threads() };
-        Lag { longest: Nanos::ZERO, is_frozen: false, waits, interval, last_sample: Nanos::ZERO }
+        Lag {
+            longest: Nanos::ZERO,
+            stall: Stall::default(),
+            is_frozen: false,
+            waits,
+            interval,
+            last_sample: Nanos::ZERO,
+        }
     }
 
     pub(super) fn longest(&self) -> Nanos {
         self.longest
     }
 
+    /// The waits since the last call, and that of a timer which is overdue now.
+    pub(super) fn take_stall(&mut self, context: &Context, now: Nanos) -> Stall {
+        self.record(context.events.overdue(now));
+        std::mem::take(&mut self.stall)
+    }
+
     pub(super) fn record(&mut self, delay: Nanos) {
+        self.stall.longest = self.stall.longest.max(delay);
         if !self.is_frozen {
             self.longest = self.longest.max(delay);
         }
@@ -40,7 +57,7 @@ impl Lag {
     }
 
     /// Records how late frames were and how long nodes waited for a CPU.
-    pub(super) fn measure(&mut self, context: &mut Context, nodes: &Nodes) {
+    pub(super) fn measure(&mut self, context: &Context, nodes: &Nodes) {
         self.record(context.site.arena.take_late());
         let elapsed = context.now().saturating_sub(self.last_sample);
         if elapsed < self.interval {
@@ -49,11 +66,8 @@ impl Lag {
         self.last_sample += elapsed;
         let wait = self.waits.look(&waiting(context, nodes));
         self.record(wait);
-        if !context.site.world.is_deterministic() {
-            // An upper bound, because nodes may wait at the same time.
-            let stalled = context.site.arena.take_stalled() + self.waits.latest();
-            context.events.announce(News::Stalled(stalled.min(elapsed)));
-        }
+        let stalled = context.site.arena.take_stalled() + self.waits.latest(elapsed);
+        self.stall.total += stalled.min(elapsed);
     }
 
     /// How late anything was until now does not matter.

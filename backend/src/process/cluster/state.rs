@@ -204,7 +204,7 @@ impl Cluster {
 
     /// Measures the lag, and collects reported messages.
     pub(super) fn measure(&mut self) {
-        self.lag.measure(&mut self.context, &self.nodes);
+        self.lag.measure(&self.context, &self.nodes);
         self.surroundings.collect_messages();
     }
 

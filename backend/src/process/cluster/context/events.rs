@@ -57,8 +57,6 @@ pub enum Timer {
 #[derive(Clone, Copy, Debug)]
 pub enum News {
     Alarm(Alarm),
-    /// The cluster has waited so long for a CPU.
-    Stalled(Nanos),
     /// A thread is held at the I/O point of this fault.
     Held {
         fault: usize,

@@ -31,6 +31,7 @@ struct Run<'a, 'p> {
     transports: BTreeMap<usize, Transport>,
     /// Each returns a client's transport, with the result of an attempt or after the restart of its program.
     tasks: JoinSet<(usize, Transport, Option<Attempt>)>,
+    has_ended: bool,
 }
 
 /// Why a run stops handling events.
@@ -99,9 +100,17 @@ pub async fn run<'p>(
         }
         None => None,
     };
-    Run { cluster, driver, checkpoints, template, transports, tasks: JoinSet::new() }
-        .drive()
-        .await?;
+    Run {
+        cluster,
+        driver,
+        checkpoints,
+        template,
+        transports,
+        tasks: JoinSet::new(),
+        has_ended: false,
+    }
+    .drive()
+    .await?;
     last_tasks(cluster, plan, driver.last_tasks(), listening).await
 }
 
@@ -207,7 +216,7 @@ impl Run<'_, '_> {
             }
             let now = self.cluster.now();
             self.cluster.set_overdue(self.driver.overdue(now));
-            if self.driver.is_idle() || self.driver.is_over(now) {
+            if self.driver.is_idle() || self.is_over(now) {
                 return Ok(Pause::Done);
             } else if self.cluster.context.events.has_news() {
                 continue;
@@ -270,8 +279,6 @@ impl Run<'_, '_> {
                     });
                 }
                 News::Alarm(alarm) => self.pass(Event::Alarm(alarm))?,
-                // Even after the deadline, which it may extend.
-                News::Stalled(time) => self.driver.on(self.cluster.now(), Event::Stalled(time)),
                 News::Held { fault } => self.pass(Event::Held { fault })?,
                 News::Quiet { until } => self.pass(Event::Quiet { until })?,
                 News::Slept { client } => {
@@ -301,11 +308,22 @@ impl Run<'_, '_> {
         Ok(())
     }
 
+    /// The driver first hears of waits for a CPU, which extend its deadline. Events are dropped once that has passed, so it
+    /// stays passed.
+    fn is_over(&mut self, now: Nanos) -> bool {
+        let Cluster { context, lag, .. } = self.cluster;
+        if !context.site.world.is_deterministic() {
+            self.driver.on(now, Event::Stalled(lag.take_stall(context, now)));
+        }
+        self.has_ended |= self.driver.is_over(now);
+        self.has_ended
+    }
+
     /// Passes an event to the driver, unless it comes too late, and executes all commands.
     fn pass(&mut self, event: Event<'_>) -> Result<(), String> {
         let now = self.cluster.now();
         let known = self.driver.faults().len();
-        if !self.driver.is_over(now) {
+        if !self.is_over(now) {
             self.driver.on(now, event);
         }
         if self.driver.faults().len() > known {
