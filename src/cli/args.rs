@@ -246,7 +246,7 @@ pub(super) struct ReplayArgs {
     /// The node or the service of the shell or the command [default: n1]
     #[arg(long = "in", value_name = "NODE", requires = "until")]
     pub(super) place: Option<String>,
-    /// Verify a fix: run the failure under many schedules, with the present code; exit with 0 if it is fixed
+    /// Verify a fix: run the failure under many schedules, then its original plan and new runs, with the present code; exit with 0 if it is fixed
     #[arg(long, conflicts_with_all = ["until", "runs", "seed", "build", "trust"])]
     pub(super) verify: bool,
     /// Use the project's present images and files instead of the saved ones
@@ -383,7 +383,7 @@ pub(super) struct ShrinkArgs {
     /// Seed of the cluster's boot, if an exact run shared it with others [default: --seed]
     #[arg(long, value_name = "SEED", requires_all = ["seed", "exact"])]
     pub(super) boot: Option<u64>,
-    /// Time limit [default: 30s; a large exact run gets 110s to 15m, by the cost of a trial]
+    /// Time limit [default: 30s; an exact run gets the trials of a campaign instead]
     #[arg(long, value_name = "TIME")]
     pub(super) time: Option<chaos_node::Nanos>,
     /// Save the result in regressions.jsonl next to this workload, whose campaigns then start with it

@@ -88,7 +88,10 @@ fn mutants_are_found_and_repeated() {
         assert_eq!(bad["status"], "invalid");
         let folder = bad["folder"].as_str().expect("a failing run is kept");
         let folder = home.campaign("my out").join(folder);
-        assert_eq!(names(&folder), SIMULATED_FILES);
+        let mut files = names(&folder);
+        // Only a failure after a fault has trials.
+        files.retain(|name| !name.starts_with("trials"));
+        assert_eq!(files, SIMULATED_FILES);
         assert!(found.replay().ends_with("--sim"), "{found}");
 
         let again = home.shell(found.replay()).code(1);

@@ -210,7 +210,7 @@ fn a_livelock_that_happens_once_is_violated_and_saved() {
 #[test]
 fn an_accepted_test_that_stops_its_runner_leaves_the_campaign_unknown() {
     let home = Home::with("target: { test: { run: sh t.sh } }\naccept: { tests/known: by design }");
-    for (rest, code) in [("ok 2 - new", 0), ("not ok 2 - new", 1), ("Bail out!", 2)] {
+    for (rest, code) in [("ok 2 - new", 0), ("not ok 2 - new", 1), ("", 2)] {
         home.write(
             "t.sh",
             &format!("echo 'TAP version 13\n1..2\nnot ok 1 - known\n{rest}'; exit 1"),

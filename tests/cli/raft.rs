@@ -117,6 +117,26 @@ fn subtle_bugs_are_found_at_their_seeds() {
     }
 }
 
+/// That seed samples `max_batch: 1` and `max_inflight: 1`. The delay is that of many clusters on few CPUs.
+#[test]
+fn tiny_batches_get_the_time_to_catch_up() {
+    let home = Home::new();
+    home.chaos(&["run", "raft-kv", "--sim", "--seed", "387970804320", "--keep"]).code(0);
+    let saved = std::fs::read(home.campaign("reports").join("runs/387970804320/plan.json"));
+    let mut plan: chaos::plan::Plan = serde_json::from_slice(&saved.unwrap()).unwrap();
+    let (targets, stated) = (chaos_cli::targets::builtin(), chaos_node::Nanos::from_secs(3));
+    assert_eq!(plan.failover(), Some(stated / 3));
+    plan.network.delay = chaos_node::Nanos::from_millis(12);
+    plan.checks = vec![chaos::check::Property::RECOVERY];
+    let is_ever_late = |recovery| {
+        (0..15).any(|seed| {
+            let plan = chaos::plan::Plan { seed: plan.seed + seed, recovery, ..plan.clone() };
+            chaos::check::misses_time_limit(&plan, &chaos::world::sim::execute(&plan, &targets))
+        })
+    };
+    assert_eq!([stated, plan.recovery].map(is_ever_late), [true, false]);
+}
+
 #[test]
 fn the_tour_finds_a_node_that_cannot_lead() {
     let workload = "target: { name: raft, options: { snapshot_every: 5 } }\nduration: 1s\nswarm: false\n\

@@ -13,7 +13,10 @@ const RST: u8 = 4;
 const ACK: u8 = 16;
 
 /// How the segments that open and close a TCP connection are described.
-pub(super) const HANDSHAKE: [&str; 3] = ["SYN", "SYN-ACK", "FIN"];
+pub(super) const HANDSHAKE: [&str; 3] = [OPENING, ACCEPTING, CLOSING];
+const OPENING: &str = "SYN";
+const ACCEPTING: &str = "SYN-ACK";
+const CLOSING: &str = "FIN";
 /// The characters of a description.
 const LONGEST: usize = 200;
 
@@ -53,9 +56,9 @@ impl Transport {
         Some(match self.protocol {
             ICMP => "ICMP".to_owned(),
             TCP if has(RST) => "RST".to_owned(),
-            TCP if has(SYN) && has(ACK) => "SYN-ACK".to_owned(),
-            TCP if has(SYN) => "SYN".to_owned(),
-            TCP if size == 0 => has(FIN).then_some("FIN")?.to_owned(),
+            TCP if has(SYN) && has(ACK) => ACCEPTING.to_owned(),
+            TCP if has(SYN) => OPENING.to_owned(),
+            TCP if size == 0 => has(FIN).then_some(CLOSING)?.to_owned(),
             _ => readable(&packet[self.start..], size),
         })
     }

@@ -4,9 +4,10 @@
 //! it, the project is watched without faults. If it exits by itself there, its crash or its health proves nothing, and the
 //! plan is executed again with that time before its baseline. All other violations of the run stay.
 
+use super::acceptance::accept;
 use super::lab::{Lab, Purpose};
+use crate::check::Property;
 use crate::check::control::without_faults;
-use crate::check::{Property, Status};
 use crate::facts::Recorded;
 use crate::finding::Case;
 use crate::notes::{ServiceKind, ServiceState};
@@ -78,7 +79,7 @@ impl Watch {
     }
 }
 
-/// The run without what it blames on jobs. If no violation remains, its repetition after the jobs.
+/// The run without what it blames on jobs. If no new failure remains, its repetition after the jobs.
 pub(super) async fn without_jobs(lab: &Lab, run: Case) -> Case {
     let Some(watch) = &lab.context.watch else { return run };
     let jobs = watch.jobs(lab, &run).await;
@@ -88,7 +89,8 @@ pub(super) async fn without_jobs(lab: &Lab, run: Case) -> Case {
     let reason = "a job had not finished before the faults began";
     let mut rest = run.clone().doubting(&explained(&run, &jobs), reason, &lab.context.accepted);
     rest.failures.retain(|failure| failure.crashed.is_none_or(|node| !jobs.contains(&node)));
-    if rest.status() == Status::Invalid && rest.is_new(&lab.context.accepted) {
+    accept(lab, &mut rest).await;
+    if rest.open().next().is_some() {
         return rest;
     }
     let mut plan = run.plan.clone();

@@ -79,7 +79,7 @@ fn refuses_if(condition: bool, plan: &Plan) -> Recorded {
 }
 
 fn crashes_if(condition: bool, mut execution: Recorded) -> Recorded {
-    let (status, last_words) = ("exit status 1".to_owned(), "cannot lock".to_owned());
+    let (status, last_words) = ("exit status 1".to_owned(), "unable to lock".to_owned());
     execution.nodes[0].crashed =
         condition.then_some(Crash { time: Nanos::from_secs(1), status, last_words });
     execution
@@ -150,7 +150,7 @@ fn an_acceptance_must_explain_the_whole_run() {
         (
             "kill pause",
             |plan| crashes_if(!has(plan, "pause"), volatile(plan)),
-            "no-crash/cannot-lock@restart kept",
+            "no-crash/unable-to-lock@restart kept",
         ),
     ];
     for (row, (faults, program, expected)) in table.into_iter().enumerate() {
@@ -165,9 +165,9 @@ fn an_acceptance_must_explain_the_whole_run() {
 #[test]
 fn a_former_id_accepts_its_crash_and_the_id_of_another_crash_does_not() {
     for (accepted, is_accepted, narrower) in [
-        ("no-crash/cannot-lock@restart", true, None),
-        ("no-crash/exit-status-1@restart", true, Some("no-crash/cannot-lock")),
-        ("no-crash/cannot-parse@restart", false, None),
+        ("no-crash/unable-to-lock@restart", true, None),
+        ("no-crash/exit-status-1@restart", true, Some("no-crash/unable-to-lock")),
+        ("no-crash/unable-to-parse@restart", false, None),
     ] {
         let program: Program = |plan| crashes_if(has(plan, "kill"), durable(plan));
         let failure =
@@ -215,7 +215,7 @@ fn a_slow_job_excuses_only_its_own_crash() {
     }
     let table: [(Program, &str, Status); 3] = [
         (|plan| project(true, false, plan), "kept", Status::Valid),
-        (|plan| project(false, false, plan), "no-crash/cannot-lock@restart", Status::Invalid),
+        (|plan| project(false, false, plan), "no-crash/unable-to-lock@restart", Status::Invalid),
         (|plan| project(true, true, plan), LOSS, Status::Invalid),
     ];
     for (program, expected, status) in table {

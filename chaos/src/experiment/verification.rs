@@ -161,7 +161,8 @@ impl fmt::Display for Verification {
     }
 }
 
-/// `run` is the counterexample, which no longer fails. Also returns the trial that refutes the claim, if one does.
+/// `run` is the counterexample, which no longer fails. Also returns the trial that refutes the claim, or else one
+/// with another failure.
 pub(super) async fn verify(lab: &Lab, run: &Case, claim: &Claim) -> (Verification, Option<Case>) {
     let mut verifier = Verifier {
         lab,
@@ -170,6 +171,7 @@ pub(super) async fn verify(lab: &Lab, run: &Case, claim: &Claim) -> (Verificatio
         result: Verification { before: claim.before, ..Verification::default() },
         unseen: claim.witnesses.clone(),
         refutation: None,
+        unrelated: None,
     };
     verifier.neighbours().await;
     if verifier.is_open() {
@@ -183,7 +185,10 @@ pub(super) async fn verify(lab: &Lab, run: &Case, claim: &Claim) -> (Verificatio
     verifier.result.original =
         verifier.others(Purpose::OriginalPlan, "original plan", &originals).await;
     verifier.result.new_runs = verifier.others(Purpose::NewRun, "new run", &claim.new_runs).await;
-    (Verification { unfinished: lab.is_unfinished(), ..verifier.result }, verifier.refutation)
+    (
+        Verification { unfinished: lab.is_unfinished(), ..verifier.result },
+        verifier.refutation.or(verifier.unrelated),
+    )
 }
 
 struct Verifier<'a> {
@@ -194,6 +199,8 @@ struct Verifier<'a> {
     /// The witnesses that no neighbour has had yet.
     unseen: BTreeSet<Witness>,
     refutation: Option<Case>,
+    /// The first of the other plans with any failure that is not accepted.
+    unrelated: Option<Case>,
 }
 
 impl Verifier<'_> {
@@ -281,6 +288,9 @@ impl Verifier<'_> {
             && let Some((_, trial)) = trials.next().await
         {
             let (trial, _) = settle(self.lab, trial).await;
+            if self.unrelated.is_none() && trial.open().next().is_some() {
+                self.unrelated = Some(trial.clone());
+            }
             if let Some(has_failed) = self.judge(trial) {
                 rate.count(has_failed);
             }

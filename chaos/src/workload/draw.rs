@@ -31,7 +31,7 @@ pub fn plan(workload: &Workload, seed: u64) -> Plan {
 pub(crate) fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFault>) -> Plan {
     let unmodelled = workload.profile.operations.iter().filter(|operation| !operation.modelled);
     let tour = tour(workload, &mut Rng::stream(seed, "tour"));
-    let plan = Plan {
+    let mut plan = Plan {
         version: PLAN_VERSION,
         rules: RULES,
         workload: workload.name.clone(),
@@ -77,7 +77,25 @@ pub(crate) fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFau
         retries: workload.retries,
         template: None,
     };
+    if let Some(time) = slowdown(workload) {
+        // Its default follows `recovery`, but elections are no slower.
+        plan.failover = plan.failover.or(plan.failover());
+        plan.recovery += time;
+    }
     commands::add(Plan { baseline: baseline::of(&plan, workload), ..plan }, workload)
+}
+
+/// The time that the sampled options add to a recovery.
+fn slowdown(chosen: &Workload) -> Option<Nanos> {
+    if !chosen.sampling.allows_for_slow_options() {
+        return None;
+    }
+    let is_sampled = |name: &&str| {
+        chosen.target.options.0.contains_key(*name)
+            && chosen.variety.iter().any(|(varied, _)| varied == name)
+    };
+    let slow = chosen.slow_variety.iter().filter(|(names, _)| names.iter().all(is_sampled));
+    slow.map(|(_, time)| *time).max()
 }
 
 /// The plan of a seed in which steps inject the faults and give the clients their operations, for at most this time.
@@ -129,22 +147,11 @@ pub(crate) fn choose(workload: &Workload, seed: u64) -> Workload {
     for (name, values) in choices.options {
         pick(&values, chosen.target.options.0.entry(name).or_default(), rng);
     }
-    let mut sampled = Vec::new();
     for (name, values) in chosen.variety.iter().filter(|_| workload.swarm) {
         // A stream of its own, so that a target's new option changes nothing else.
         let rng = &mut Rng::stream(seed, &format!("option {name}"));
         let value = rng.pick(values).filter(|_| rng.chance(VARIED));
-        if let Some(value) = value {
-            chosen.target.options.0.insert(name.clone(), value.clone());
-            sampled.push(name.as_str());
-        }
-    }
-    if workload.sampling.allows_for_slow_options() {
-        let slow = workload
-            .slow_variety
-            .iter()
-            .filter(|(names, _)| names.iter().all(|name| sampled.contains(name)));
-        chosen.recovery += slow.map(|(_, time)| *time).max().unwrap_or_default();
+        chosen.target.options.0.extend(value.map(|value| (name.clone(), value.clone())));
     }
     if chosen.varies_load() && chosen.cold_write().is_some() {
         pick(&operations::COLD_KEYS, &mut chosen.cold_keys, &mut Rng::stream(seed, "cold keys"));
