@@ -275,10 +275,15 @@ diagnostics! {
     => ("some runs recovered after their deadline while other programs or runs took the CPUs"),
     fix: "Stop other programs, run fewer clusters at once with `-j`, or use `--exact`";
 
-    /// An accepted id of an earlier release would also cover other crashes than the one that occurred.
-    Warning "accepted-id-wide" AcceptedIdWide { id: Id, narrower: Id }
-    => ("the accepted `{id}` is too wide to tell crashes apart; this crash is `{narrower}`"),
-    fix: "Replace it in `accept` by the narrower id";
+    /// An accepted id would also cover other failures: it names a test with subtests, or a crash as earlier releases did.
+    Warning "accepted-id-wide" AcceptedIdWide { id: Id, narrower: Vec<String> }
+    => ("the accepted `{id}` is too wide to tell failures apart; it has covered {}", quoted(narrower, '`')),
+    fix: "Replace it in `accept` by the narrower ids";
+
+    /// The crashes of an accepted id were at different lines of one function, so they may have different causes.
+    Warning "accepted-crash-varies" AcceptedCrashVaries { id: Id, sites: Vec<String> }
+    => ("the accepted `{id}` has covered crashes at {}", listed(sites)),
+    fix: "Check each of them. A function or an error class of its own gives a crash another id";
 
     /// An accepted crash has only an exit status, or only a file and a standard message of Rust.
     Warning "accepted-crash-unspecific" AcceptedCrashUnspecific { id: Id }
@@ -368,7 +373,7 @@ diagnostics! {
     /// A time limit or an interruption ended the trials of a finding. Its id, counterexample or rate may change with more.
     Note "unfinished" Unfinished { step: Step, seed: u64 }
     => ("{step} of run {seed} is unfinished"),
-    fix: "`chaos shrink --time` goes on, and an exact campaign without `--budget` has no time limits";
+    fix: "After an interruption use `--resume`. For more time use `chaos shrink --time`, or `--exact` without `--budget`";
 
     /// A campaign of an earlier release has repeated a late run, and stored only the second execution.
     Note "repeated-alone" RepeatedAlone

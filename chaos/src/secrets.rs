@@ -198,23 +198,7 @@ fn hide_in_fact(payload: &mut Payload, secrets: &[String]) {
             }
         }
         Payload::Note(Note::Test(TestResult { name, outcome: _, time: _ })) => texts.push(name),
-        Payload::Note(Note::Command(CommandEnd { command, result, client: _, is_setup: _ })) => {
-            texts.push(command);
-            match result {
-                CommandResult::Failed(CommandFailure {
-                    kind,
-                    summary,
-                    output,
-                    others,
-                    stopped_early: _,
-                }) => {
-                    texts.extend([kind, summary, output]);
-                    texts.extend(others.values_mut());
-                }
-                CommandResult::Inconclusive(reason) => texts.push(reason),
-                CommandResult::Passed | CommandResult::Interrupted | CommandResult::Skipped => {}
-            }
-        }
+        Payload::Note(Note::Command(end)) => texts = texts_of_command(end, secrets),
         Payload::Note(Note::Comparison(Comparison { loss, operations: _ })) => {
             if let Some(Loss { probe, reason, node: _ }) = loss {
                 texts.push(reason);
@@ -249,6 +233,36 @@ fn hide_in_fact(payload: &mut Payload, secrets: &[String]) {
     for text in texts {
         *text = hidden(text, secrets);
     }
+}
+
+/// Hides the secrets in the names of its tests, and returns its other texts.
+fn texts_of_command<'a>(end: &'a mut CommandEnd, secrets: &[String]) -> Vec<&'a mut String> {
+    let CommandEnd { command, result, subtests, client: _, is_setup: _ } = end;
+    let mut texts = vec![command];
+    hide_in_keys(subtests, secrets);
+    match result {
+        CommandResult::Failed(CommandFailure {
+            kind,
+            summary,
+            output,
+            others,
+            stopped_early: _,
+        }) => {
+            texts.extend([kind, summary, output]);
+            hide_in_keys(others, secrets);
+            texts.extend(others.values_mut());
+        }
+        CommandResult::Inconclusive(reason) => texts.push(reason),
+        CommandResult::Passed | CommandResult::Interrupted | CommandResult::Skipped => {}
+    }
+    texts
+}
+
+fn hide_in_keys<T>(tests: &mut std::collections::BTreeMap<String, T>, secrets: &[String]) {
+    *tests = std::mem::take(tests)
+        .into_iter()
+        .map(|(name, value)| (hidden(&name, secrets), value))
+        .collect();
 }
 
 /// Returns whether there was a secret. Numbers and keys stay, so that the note can still be read.

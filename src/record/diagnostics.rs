@@ -2,8 +2,8 @@
 
 use super::run::{OperationCounts, RunRecord};
 use super::start::{CampaignStart, WorkloadStart};
-use super::totals::{Part, Runs};
-use chaos::check::Status;
+use super::totals::{Covered, Part, Runs};
+use chaos::check::{Property, Status};
 use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::finding::Id;
 use chaos::world::WorldKind;
@@ -164,16 +164,7 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
         |id: &Id| part.suspicions.keys().any(|it| id.covers(&it.id) || it.id.may_be(id));
     let unseen = workload.accepted.keys().filter(|id| !has_occurred(id));
     all.extend(unseen.map(|id| Diagnostic::AcceptedNotSeen { id: id.clone() }));
-    for (id, narrower) in &part.narrower {
-        let id = id.clone();
-        all.push(match Vec::from_iter(narrower)[..] {
-            [one] => Diagnostic::AcceptedIdWide { id, narrower: one.clone() },
-            _ => Diagnostic::AcceptedIdAmbiguous {
-                id,
-                narrower: narrower.iter().map(Id::to_string).collect(),
-            },
-        });
-    }
+    all.extend(part.accepted.iter().filter_map(|(id, covered)| of_acceptance(id.clone(), covered)));
     if part.tally.valid + part.tally.accepted == 0 || part.tally.status() == Status::Invalid {
         return all;
     }
@@ -204,6 +195,19 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
         }
     }
     all
+}
+
+/// Whoever accepts a test may mean all of its subtests, but nobody has accepted a second crash.
+fn of_acceptance(id: Id, covered: &Covered) -> Option<Diagnostic> {
+    let narrower: Vec<_> = covered.narrower.iter().map(Id::to_string).collect();
+    if narrower.len() > 1 && id.property() == Property::NO_CRASH.name() {
+        Some(Diagnostic::AcceptedIdAmbiguous { id, narrower })
+    } else if !narrower.is_empty() {
+        Some(Diagnostic::AcceptedIdWide { id, narrower })
+    } else {
+        let sites = Vec::from_iter(covered.sites.iter().cloned());
+        (sites.len() > 1).then_some(Diagnostic::AcceptedCrashVaries { id, sites })
+    }
 }
 
 /// How far the faults got, unless the system noticed one.
@@ -242,8 +246,9 @@ mod tests {
 
     #[test]
     fn an_acceptance_must_leave_no_test_and_no_other_crash_unexamined() {
-        for (stopped_early, narrower, expected) in [
+        for (stopped_early, covered, expected) in [
             ([true, false], ["", ""], None),
+            ([false; 2], ["a.py:1", "a.py:2"], Some("accepted-crash-varies")),
             ([true, true], ["", ""], Some("tests-masked")),
             ([false; 2], ["no-crash/locked", "no-crash/locked"], Some("accepted-id-wide")),
             ([false; 2], ["no-crash/locked", "no-crash/corrupt"], Some("accepted-id-ambiguous")),
@@ -254,8 +259,12 @@ mod tests {
                 let mut run = example.clone();
                 (run.seed, run.stopped_early, run.failures) =
                     (index as u64, stopped_early[index], example.failures().to_vec());
-                (run.failures[0].is_accepted, run.failures[0].narrower) =
-                    (true, narrower[index].parse().ok());
+                let failure = &mut run.failures[0];
+                (failure.id, failure.is_accepted) = ("no-crash/wide".parse().unwrap(), true);
+                match covered[index].contains('/') {
+                    true => failure.narrower = covered[index].parse().ok(),
+                    false => failure.site = Some(covered[index].to_owned()),
+                }
                 run
             };
             sample::edit(&mut end, |runs| *runs = vec![accepted(0), accepted(1)]);

@@ -44,8 +44,8 @@ pub enum CampaignEvent {
     /// A saved failure did not reproduce, so its plan runs under other schedules.
     Verifying {
         title: String,
-        /// How many must pass, if that is known.
-        needed: Option<u64>,
+        /// How many must pass.
+        schedules: u64,
     },
     /// The user pressed Ctrl-C: runs in progress are cancelled.
     Interrupted,

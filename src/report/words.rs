@@ -108,7 +108,7 @@ pub(super) fn consequences(finding: &Finding<'_>) -> Option<String> {
 
 /// The result of shrinking a failure.
 pub(crate) fn shrunk(shrunk: &ShrunkRun) -> String {
-    let replays = |of| count(of as u64, "replay");
+    let replays = |of| count(of, "replay");
     let place = match (shrunk.simulated, shrunk.is_from_elsewhere()) {
         (true, _) => ", in the simulator",
         (false, true) => ", in exact runs",

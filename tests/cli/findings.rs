@@ -208,6 +208,19 @@ fn a_livelock_that_happens_once_is_violated_and_saved() {
 }
 
 #[test]
+fn an_accepted_subtest_of_go_hides_no_other() {
+    let home = Home::with(
+        "target: { test: { run: cat out; exit 1 } }\naccept: { tests/TestA/known: by design }",
+    );
+    for (word, new) in [("PASS", None), ("FAIL", Some("tests/TestA/new"))] {
+        let known = "=== RUN   TestA\n--- FAIL: TestA (0.00s)\n    --- FAIL: TestA/known (0.00s)";
+        home.write("out", &format!("{known}\n    --- {word}: TestA/new (0.00s)\nFAIL\n"));
+        let ended = run(&home, "-n 1").code(new.is_some().into());
+        assert_eq!(ids(&ended, "new"), Vec::from_iter(new));
+    }
+}
+
+#[test]
 fn an_accepted_test_that_stops_its_runner_leaves_the_campaign_unknown() {
     let home = Home::with("target: { test: { run: sh t.sh } }\naccept: { tests/known: by design }");
     for (rest, code) in [("ok 2 - new", 0), ("not ok 2 - new", 1), ("", 2)] {

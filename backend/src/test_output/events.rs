@@ -37,6 +37,8 @@ pub(super) enum TestEvent {
         outcome: TestOutcome,
         time: Option<Nanos>,
     },
+    /// The result of `TEST/NAME`, which counts as its parent.
+    Subtest(String, TestOutcome),
     /// The result of a retry, which replaces the earlier ones.
     Retried {
         name: String,

@@ -193,6 +193,8 @@ impl Go {
         let outcome = outcome(word, ["PASS", "FAIL", "SKIP"])?;
         if name == top(name) || outcome == Skipped {
             events.push(TestEvent::finished(name, outcome, time.parse().ok()));
+        } else {
+            events.push(TestEvent::Subtest(name.to_owned(), outcome));
         }
         self.has_failure |= outcome == Failed;
         name.clone_into(&mut self.current);

@@ -326,6 +326,11 @@ LARGEST_REPORT >> 20
         others.take(MOST).map(summary).collect()
     }
 
+    /// The worst result of each subtest that was not skipped.
+    pub fn subtests(&self) -> BTreeMap<String, chaos::notes::TestOutcome> {
+        self.sources().flat_map(|results| results.subtests.clone()).collect()
+    }
+
     /// The first test that failed.
     pub fn failed(&self) -> Option<&str> {
         self.failure().map(|case| case.result.name.as_str())

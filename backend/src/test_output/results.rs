@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 const LONGEST_NAME: usize = 200;
 /// Beyond so many tests only failures are kept, and as many of those.
 const MOST: usize = 100_000;
+const MAX_SUBTESTS: usize = 10_000;
 pub(super) const MOST_RUNNING: usize = 1000;
 const MOST_NAMESAKES: usize = 50;
 const MOST_UNNAMED: usize = 10_000;
@@ -57,6 +58,7 @@ enum Stage {
 
 #[derive(Default)]
 pub(super) struct Results {
+    pub(super) subtests: BTreeMap<String, TestOutcome>,
     stage: Stage,
     evidence: Evidence,
     /// The evidence at the last summary.
@@ -110,6 +112,7 @@ impl Results {
             TestEvent::Paused(name) => self.pause(&name),
             TestEvent::Idle => self.forget_bystanders(),
             TestEvent::Finished { name, outcome, time } => self.end(&name, outcome, time),
+            TestEvent::Subtest(name, outcome) => self.end_subtest(&name, outcome),
             TestEvent::Retried { name, outcome } => {
                 if let Some(case) = self.case(&name) {
                     case.result.outcome = outcome;
@@ -232,6 +235,13 @@ impl Results {
         let name = self.register(&key(name), earlier_places.len());
         let result = TestResult { name, outcome, time };
         self.cases.push(Case { result, message: None, program, earlier_places });
+    }
+
+    fn end_subtest(&mut self, name: &str, outcome: TestOutcome) {
+        if self.subtests.len() < if outcome == Failed { 2 * MAX_SUBTESTS } else { MAX_SUBTESTS } {
+            let worst = self.subtests.entry(key(name).into_owned()).or_insert(outcome);
+            *worst = outcome.max(*worst);
+        }
     }
 
     /// Indexes the next case, and returns its unambiguous name.

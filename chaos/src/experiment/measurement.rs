@@ -7,7 +7,7 @@ use super::witness::Witness;
 use crate::check::Property;
 use crate::finding::{Case, Failure, Id, Signature};
 use crate::plan::Plan;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// So many failures give a rate that is good enough.
 const ENOUGH_FAILURES: u64 = 8;
@@ -20,7 +20,6 @@ pub struct Measurement {
     pub plan: Plan,
     /// None if no neighbour had a verdict.
     pub rate: Option<Rate>,
-    /// Those that all its failures had.
     pub witnesses: BTreeSet<Witness>,
 }
 
@@ -106,7 +105,7 @@ async fn sample(lab: &Lab, plan: Plan, signature: &Signature) -> Measurement {
         neighbour(&center, number as u64)
     });
     let (mut own, mut with_siblings, mut rate) = (Rate::default(), Rate::default(), None);
-    let (mut witnesses, mut inconclusive) = (None::<BTreeSet<Witness>>, 0);
+    let (mut witnesses, mut inconclusive) = (BTreeMap::<Witness, u64>::new(), 0);
     while inconclusive < MAX_INCONCLUSIVE
         && let Some((number, trial)) = trials.next().await
     {
@@ -115,8 +114,9 @@ async fn sample(lab: &Lab, plan: Plan, signature: &Signature) -> Measurement {
             inconclusive += 1;
             continue;
         } else if result == TrialResult::SameFailure {
-            let shown = Witness::of(&trial, signature);
-            witnesses = Some(witnesses.as_ref().unwrap_or(&shown) & &shown);
+            for witness in Witness::of(&trial, signature) {
+                *witnesses.entry(witness).or_default() += 1;
+            }
         }
         inconclusive = 0;
         own.count(result == TrialResult::SameFailure);
@@ -130,5 +130,9 @@ async fn sample(lab: &Lab, plan: Plan, signature: &Signature) -> Measurement {
             break;
         }
     }
-    Measurement { plan, rate, witnesses: witnesses.unwrap_or_default() }
+    // Schedules differ in which subtests fail. One that failed only once may have a random name.
+    witnesses.retain(|witness, times| {
+        *times == own.failed || (*times > 1 && matches!(witness, Witness::Test(_)))
+    });
+    Measurement { plan, rate, witnesses: witnesses.into_keys().collect() }
 }

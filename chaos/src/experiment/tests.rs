@@ -9,6 +9,7 @@ use crate::faults::NodeSpec;
 use crate::faults::kill::Kill;
 use crate::faults::pause::Pause;
 use crate::finding::Case;
+use crate::notes::TestOutcome::{Failed, Passed, Skipped};
 use crate::notes::{
     CommandEnd, CommandFailure, CommandResult, Note, ServiceState, TestOutcome, TestResult,
 };
@@ -19,6 +20,7 @@ use crate::world::WorldKind;
 use chaos_checker::{Budget, EventType, Value};
 use chaos_node::{Nanos, NodeId};
 use chaos_property::{Crash, FaultRecord, NodeRecord, Phases};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 type Program = fn(&Plan) -> Recorded;
@@ -46,17 +48,17 @@ fn has(plan: &Plan, kind: &str) -> bool {
 
 /// A write of another key, the write of `x`, the faults, and the final read of `x`.
 fn store(plan: &Plan, put: Result<Value, EventType>, get: Result<Value, EventType>) -> Recorded {
-    let at = Nanos::from_millis;
+    let (at, serves) = (Nanos::from_millis, get.is_ok());
     let mut execution = Clients::execution(|clients| {
         clients.did(0, (1, 2), ("put", "y", 7.into()), Ok(Value::Nil));
-        clients.did(0, (10, 20), ("put", "x", 1.into()), put.clone());
-        clients.did(0, (300, 310), ("get", "x", Value::Nil), get.clone());
+        clients.did(0, (10, 20), ("put", "x", 1.into()), put);
+        clients.did(0, (300, 310), ("get", "x", Value::Nil), get);
     });
     for (index, planned) in plan.faults.iter().enumerate() {
         let record = testing::fault(planned.fault.kind(), (100, 110), &[1], &[]);
         execution.faults.push(FaultRecord { index, ..record });
     }
-    let (ready, healed, recovered) = (Some(at(0)), Some(at(200)), get.is_ok().then_some(at(310)));
+    let (ready, healed, recovered) = (Some(at(0)), Some(at(200)), serves.then_some(at(310)));
     execution.phases = Phases { ready, healed, recovered, drilled: None, end: at(9000) };
     execution.nodes = vec![NodeRecord { starts: 1, ..NodeRecord::default() }];
     execution.into()
@@ -311,9 +313,9 @@ fn a_fix_needs_evidence_and_breadth() {
         (|plan| refuses_if(has(plan, "kill"), plan), true, Valid, "0 of 1 new run"),
         (
             |plan| crashes_if(plan.faults.len() == 3, durable(plan)),
-            true,
+            false,
             Invalid,
-            "0 of 3 schedules",
+            "another failure occurred",
         ),
         (|plan| loses_if(plan.seed % 4 == 0, plan), false, Invalid, ""),
         (
@@ -345,45 +347,65 @@ fn a_fix_needs_evidence_and_breadth() {
     assert!(stopped.now.of == 30 && stopped.unfinished && !stopped.is_fixed(), "{stopped:?}");
 }
 
+/// A test with subtests. These are their outcomes for odd seeds, and all pass for the others.
+fn suite(name: &str, subtests: &[(&str, TestOutcome)], plan: &Plan) -> Recorded {
+    let is_odd = plan.seed % 2 == 1;
+    let result = |(own, outcome): &(&str, TestOutcome)| {
+        (format!("{name}/{own}"), if is_odd { *outcome } else { Passed })
+    };
+    let subtests: BTreeMap<_, _> = subtests.iter().map(result).collect();
+    let worst = *subtests.values().max().unwrap();
+    let failure = CommandFailure {
+        kind: name.to_owned(),
+        summary: String::new(),
+        output: String::new(),
+        others: [].into(),
+        stopped_early: false,
+    };
+    let result =
+        if worst == Failed { CommandResult::Failed(failure) } else { CommandResult::Passed };
+    let end =
+        CommandEnd { command: "test".to_owned(), client: None, is_setup: false, result, subtests };
+    let test = TestResult { name: name.to_owned(), outcome: worst, time: None };
+    crate::notes::execution(&[Note::Test(test), Note::Command(end)])
+}
+
+fn of_tests() -> Plan {
+    Plan { checks: vec![Property::TESTS], ..plan("") }
+}
+
 #[test]
 fn a_test_is_fixed_only_if_it_passes_in_every_schedule() {
-    use TestOutcome::{Failed, Passed, Skipped};
-    /// The outcome is that for odd seeds.
-    fn suite(name: &str, outcome: TestOutcome, plan: &Plan) -> Recorded {
-        let outcome = if plan.seed % 2 == 1 { outcome } else { Passed };
-        let failure = CommandFailure {
-            kind: name.to_owned(),
-            summary: String::new(),
-            output: String::new(),
-            others: [].into(),
-            stopped_early: false,
-        };
-        let result =
-            if outcome == Failed { CommandResult::Failed(failure) } else { CommandResult::Passed };
-        crate::notes::execution(&[
-            Note::Test(TestResult { name: name.to_owned(), outcome, time: None }),
-            Note::Command(CommandEnd {
-                command: "test".to_owned(),
-                client: None,
-                is_setup: false,
-                result,
-            }),
-        ])
-    }
-    let missing = Some("the test `coin` was skipped or did not run");
-    let table: [(Program, _); 3] = [
-        (|plan| suite("coin", Passed, plan), None),
-        (|plan| suite("coin", Skipped, plan), missing),
-        (|plan| suite("another", Passed, plan), missing),
+    let table: [(Program, _); 4] = [
+        (|plan| suite("coin", &[("a", Passed)], plan), None),
+        (|plan| suite("coin", &[("a", Skipped)], plan), Some("coin")),
+        (|plan| suite("coin", &[("a", Skipped), ("b", Passed)], plan), Some("coin/a")),
+        (|plan| suite("another", &[("a", Passed)], plan), Some("coin")),
     ];
-    for (edited, doubt) in table {
-        let small = Plan { checks: vec![Property::TESTS], ..plan("") };
+    for (edited, missing) in table {
         let (verification, _) =
-            verified(&small, |plan| suite("coin", Failed, plan), edited, usize::MAX);
-        assert_eq!(
-            (verification.is_fixed(), verification.doubt().as_deref()),
-            (doubt.is_none(), doubt)
+            verified(&of_tests(), |plan| suite("coin", &[("a", Failed)], plan), edited, usize::MAX);
+        let doubt = missing.map(|test| format!("the test `{test}` was skipped or did not run"));
+        assert_eq!((verification.is_fixed(), verification.doubt()), (missing.is_none(), doubt));
+    }
+}
+
+#[test]
+fn an_accepted_subtest_hides_no_other() {
+    for (accepted, new, narrower) in [
+        (&[][..], "tests/T", 0),
+        (&["tests/T/a"], "tests/T/b", 0),
+        (&["tests/T/a", "tests/T/b"], "", 0),
+        (&["tests/T"], "", 2),
+    ] {
+        let conclusion = examined(
+            of_tests(),
+            |plan| suite("T", &[("a", Failed), ("b", Failed)], plan),
+            &accepting(accepted),
         );
+        let wide =
+            conclusion.value.case.failures.iter().filter(|failure| failure.narrower.is_some());
+        assert_eq!((&*summary(&conclusion), wide.count()), (new, narrower));
     }
 }
 

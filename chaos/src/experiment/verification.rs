@@ -13,8 +13,9 @@ use super::rate::{MAX_PASSES, Rate};
 use super::vary::{neighbour, on_behalf_of};
 use super::witness::Witness;
 use crate::finding::{Case, Signature};
-use crate::plan::Plan;
+use crate::plan::{Plan, Size};
 use crate::story::words::count;
+use crate::world::WorldKind;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -28,13 +29,17 @@ pub struct Effort {
     /// The limit for a rare failure, except in the simulator.
     max_passes: u64,
     pub new_runs: usize,
+    /// Whether any other new failure leaves the fix unverified. An edit may have traded one bug for another.
+    must_be_clean: bool,
 }
 
 impl Effort {
     /// Every campaign pays this for each of its regressions.
-    pub const REGRESSION: Effort = Effort { min_passes: 10, max_passes: 50, new_runs: 3 };
+    pub const REGRESSION: Effort =
+        Effort { min_passes: 10, max_passes: 50, new_runs: 3, must_be_clean: false };
     /// Thirty passes exclude a rate of 10 %.
-    pub const REQUESTED: Effort = Effort { min_passes: 30, max_passes: MAX_PASSES, new_runs: 6 };
+    pub const REQUESTED: Effort =
+        Effort { min_passes: 30, max_passes: MAX_PASSES, new_runs: 6, must_be_clean: true };
 }
 
 /// Each original plan runs under so many schedules, of which the first is its own.
@@ -50,6 +55,20 @@ pub struct Claim {
     pub originals: Vec<Plan>,
     pub new_runs: Vec<Plan>,
     pub effort: Effort,
+}
+
+impl Claim {
+    /// How many neighbours of its plan must pass. A large plan costs more, and has many chances to fail in each.
+    pub fn schedules(&self, plan: &Plan, world: WorldKind) -> u64 {
+        let (Effort { min_passes, max_passes, .. }, fewest) =
+            (self.effort, Effort::REGRESSION.min_passes);
+        let is_cheap = world.is_quick() || (Size::of(plan).is_readable() && !plan.has_patterns());
+        let (min, max) = (
+            if is_cheap { min_passes } else { fewest },
+            if world.is_quick() { MAX_PASSES } else { max_passes },
+        );
+        self.before.and_then(Rate::passes_needed).map_or(fewest, |needed| needed.clamp(min, max))
+    }
 }
 
 /// The neighbours of a finding's plan when it was found, and now.
@@ -185,6 +204,15 @@ pub(super) async fn verify(lab: &Lab, run: &Case, claim: &Claim) -> (Verificatio
     verifier.result.original =
         verifier.others(Purpose::OriginalPlan, "original plan", &originals).await;
     verifier.result.new_runs = verifier.others(Purpose::NewRun, "new run", &claim.new_runs).await;
+    let has_other = verifier.unrelated.is_some()
+        || run.open().next().is_some()
+        || lab.kept().iter().any(|(purpose, trial)| {
+            *purpose == Purpose::AnotherSchedule && trial.is_new(&lab.context.accepted)
+        });
+    if has_other && claim.effort.must_be_clean && verifier.is_open() {
+        verifier.result.missing =
+            Some("another failure occurred, so fix or accept that first".to_owned());
+    }
     (
         Verification { unfinished: lab.is_unfinished(), ..verifier.result },
         verifier.refutation.or(verifier.unrelated),
@@ -235,11 +263,7 @@ impl Verifier<'_> {
     }
 
     async fn neighbours(&mut self) {
-        let Effort { min_passes, max_passes, .. } = self.claim.effort;
-        let max_passes = if self.lab.context.world.is_quick() { MAX_PASSES } else { max_passes };
-        let needed = self.claim.before.and_then(Rate::passes_needed);
-        let needed = needed
-            .map_or(Effort::REGRESSION.min_passes, |needed| needed.clamp(min_passes, max_passes));
+        let needed = self.claim.schedules(&self.run.plan, self.lab.context.world);
         let center = on_behalf_of(&self.run.plan, "another schedule", self.run.plan.clone());
         let count = (needed + MAX_INCONCLUSIVE) as usize;
         let mut trials = self.lab.series(Purpose::AnotherSchedule, count, move |number| {
@@ -254,7 +278,7 @@ impl Verifier<'_> {
             match self.judge(trial) {
                 Some(has_failed) => self.result.now.count(has_failed),
                 None if is_broken => {
-                    self.result.missing = Some("another failure hides it".to_owned())
+                    self.result.missing = Some("another failure hides it".to_owned());
                 }
                 None => self.result.inconclusive += 1,
             }

@@ -44,6 +44,13 @@ impl Witness {
                 BTreeSet::from([Witness::Test(name.clone()), Witness::Command(name.clone())]);
             named.extend(Witness::of_failed_command(&name));
             named.retain(|witness| !witness.results(case).is_empty());
+            if let Some(failure) = case.find(signature) {
+                // An accepted subtest may go on failing their parent.
+                if failure.former.is_some() {
+                    named.clear();
+                }
+                named.extend(failure.subtests.iter().cloned().map(Witness::Test));
+            }
             return named;
         }
         // Other keys, such as the ids that a server issues, differ from run to run.
@@ -98,10 +105,13 @@ impl Witness {
         for (_, note) in Note::all(execution) {
             match note {
                 Note::Test(test) => {
-                    add(Witness::Test, &test.name, test.outcome == TestOutcome::Passed)
+                    add(Witness::Test, &test.name, test.outcome == TestOutcome::Passed);
                 }
                 Note::Command(end) => {
-                    add(Witness::Command, &end.command, end.result == CommandResult::Passed)
+                    add(Witness::Command, &end.command, end.result == CommandResult::Passed);
+                    for (test, outcome) in &end.subtests {
+                        add(Witness::Test, test, *outcome == TestOutcome::Passed);
+                    }
                 }
                 Note::Assertion(hit) => add(Witness::Assertion, &hit.assertion.message, hit.holds),
                 _ => {}

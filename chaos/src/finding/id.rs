@@ -28,6 +28,10 @@ impl Id {
         Id { symptom: all.join("/"), needs: Needs::new() }
     }
 
+    pub(super) fn of_test(flaw: &str) -> Id {
+        Id::new(Property::TESTS, &[flaw])
+    }
+
     pub fn symptom(&self) -> &str {
         &self.symptom
     }

@@ -48,7 +48,7 @@ pub struct Failure {
     /// Whether it was shown to be a finding that the workload accepts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_accepted: bool,
-    /// The symptom that earlier releases gave this crash, if it was another one.
+    /// The symptom that earlier releases gave this crash or subtest, if it was another one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub former: Option<Id>,
     /// Its own symptom, if `id` has the former one because the workload accepts that.
@@ -57,6 +57,12 @@ pub struct Failure {
     /// Whether it is a crash that says too little to be told from others.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_unspecific: bool,
+    /// The file and line of a crash.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site: Option<String>,
+    /// The subtests that have failed it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub subtests: Vec<String>,
 }
 
 impl Failure {
@@ -77,6 +83,8 @@ impl Failure {
             former: symptom.former.clone(),
             narrower: None,
             is_unspecific: symptom.is_unspecific,
+            site: symptom.site.clone(),
+            subtests: symptom.subtests.clone(),
         }
     }
 
@@ -89,9 +97,39 @@ impl Failure {
         Signature::Symptom { id: self.id.clone(), needs_proof: false }
     }
 
-    /// Its id in this release and in earlier ones.
-    fn ids(&self) -> impl Iterator<Item = &Id> {
-        [Some(&self.id), self.former.as_ref(), self.narrower.as_ref()].into_iter().flatten()
+    /// Whether it has this symptom, also by the id of an earlier release or of a subtest.
+    fn has_symptom(&self, symptom: &str) -> bool {
+        let mut ids =
+            [Some(&self.id), self.former.as_ref(), self.narrower.as_ref()].into_iter().flatten();
+        ids.any(|id| id.symptom() == symptom)
+            || self.subtests.iter().any(|test| Id::of_test(test).symptom() == symptom)
+    }
+
+    /// Takes its former id if only that is accepted.
+    fn fall_back(&mut self, is_accepted: &dyn Fn(&Id) -> bool) {
+        let Some(former) = self.former.as_ref().map(|former| former.with_needs_of(&self.id)) else {
+            return;
+        };
+        if is_accepted(&former) && !is_accepted(&self.id) {
+            (self.former, self.narrower) = (None, Some(std::mem::replace(&mut self.id, former)));
+        }
+    }
+
+    /// One failure for each subtest if an acceptance concerns any of them, so that it hides no other.
+    fn split(self, is_accepted: &dyn Fn(&Id) -> bool) -> Vec<Failure> {
+        let id = |test: &String| Id::of_test(test).with_needs_of(&self.id);
+        if !self.subtests.iter().any(|test| is_accepted(&self.id) || is_accepted(&id(test))) {
+            return vec![self];
+        }
+        let parent =
+            Failure { subtests: Vec::new(), former: Some(self.id.clone()), ..self.clone() };
+        let part = |test: &String| {
+            let (summary, subtests) = (format!("{test} failed"), vec![test.clone()]);
+            let mut part = Failure { id: id(test), summary, subtests, ..parent.clone() };
+            part.fall_back(is_accepted);
+            part
+        };
+        self.subtests.iter().map(part).collect()
     }
 }
 
@@ -114,14 +152,7 @@ pub fn failures(
         let suspects = classifier.suspects(execution, symptom.violation.time);
         let mut failure = Failure::new(symptom);
         failure.id.needs = suspects.iter().flat_map(|fault| classifier.of(fault)).collect();
-        let former = failure.former.as_ref().map(|former| former.with_needs_of(&failure.id));
-        if let Some(former) = former
-            && is_accepted(&former)
-            && !is_accepted(&failure.id)
-        {
-            (failure.id, failure.former, failure.narrower) =
-                (former, None, Some(symptom.id.clone()));
-        }
+        failure.fall_back(is_accepted);
         failure.title.trigger =
             title::trigger(&classifier, &suspects, symptom.violation.time, &timeline);
         let explains = |(earlier, it): &(&Symptom, &Failure)| {
@@ -132,5 +163,5 @@ pub fn failures(
             symptoms.iter().zip(&all).find(explains).map(|(_, it)| it.id.symptom().to_owned());
         all.push(failure);
     }
-    all
+    all.into_iter().flat_map(|failure| failure.split(is_accepted)).collect()
 }

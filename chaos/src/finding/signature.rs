@@ -45,7 +45,7 @@ impl Signature {
     pub fn matches(&self, failure: &Failure) -> bool {
         match self {
             Signature::Symptom { id, needs_proof } => {
-                failure.ids().any(|own| own.symptom() == id.symptom())
+                failure.has_symptom(id.symptom())
                     || failure.id.property() == id.symptom()
                     || id.may_be(&failure.id)
                     || (failure.id.may_be(id) && !needs_proof)

@@ -7,7 +7,7 @@ use super::{Id, Title, title};
 use crate::check::{Outcome, Property, Verdict, Violation, check, terms};
 use crate::crash_reports::{OOM_KILLED, STILL_RUNNING};
 use crate::facts::{Recorded, RecordedRun};
-use crate::notes::{CommandEnd, CommandResult, Note, flaw};
+use crate::notes::{CommandEnd, CommandResult, Note, TestOutcome, flaw};
 use crate::plan::Plan;
 use crate::probe::{Samples, Stage};
 use crate::properties::{confirmation, no_crash};
@@ -24,6 +24,8 @@ pub(super) struct Symptom {
     pub(super) id: Id,
     pub(super) former: Option<Id>,
     pub(super) is_unspecific: bool,
+    pub(super) site: Option<String>,
+    pub(super) subtests: Vec<String>,
     /// Without a trigger.
     pub(super) title: Title,
     pub(super) crashed: Option<NodeId>,
@@ -39,7 +41,16 @@ impl Symptom {
     fn named(violation: Violation, parts: &[&str], headline: String) -> Symptom {
         let (id, title) =
             (Id::new(violation.property, parts), Title { headline, ..Title::default() });
-        Symptom { violation, id, former: None, is_unspecific: false, title, crashed: None }
+        Symptom {
+            violation,
+            id,
+            former: None,
+            is_unspecific: false,
+            site: None,
+            subtests: Vec::new(),
+            title,
+            crashed: None,
+        }
     }
 
     /// Whether the system did not serve, as opposed to returning wrong data.
@@ -95,7 +106,29 @@ pub(super) fn symptoms(plan: &Plan, execution: &Recorded, outcomes: &[Outcome]) 
     all.sort_by_key(|it| it.violation.time.unwrap_or(Nanos::MAX));
     let mut seen = BTreeSet::new();
     all.retain(|it| seen.insert(it.id.clone()));
+    if all.iter().any(|symptom| symptom.violation.property == Property::TESTS) {
+        add_subtests(&mut all, execution);
+    }
     all
+}
+
+/// Go fails a test with its subtest `TEST/NAME`, and the rows of a table mostly fail for one reason. So they are one failure.
+fn add_subtests(symptoms: &mut [Symptom], execution: &Recorded) {
+    let mut failed = BTreeSet::new();
+    for (_, note) in Note::all(execution) {
+        if let Note::Command(mut end) = note {
+            end.subtests.retain(|_, outcome| *outcome == TestOutcome::Failed);
+            failed.extend(end.subtests.keys().map(|test| flaw(test)));
+        }
+    }
+    // `0` is the character after the slash.
+    let below = |test: &str| failed.range(format!("{test}/")..format!("{test}0"));
+    for symptom in
+        symptoms.iter_mut().filter(|symptom| symptom.violation.property == Property::TESTS)
+    {
+        let innermost = below(&symptom.violation.flaw).filter(|test| below(test).next().is_none());
+        symptom.subtests = innermost.cloned().collect();
+    }
 }
 
 fn crashes(plan: &Plan, execution: &Recorded) -> Vec<Symptom> {
@@ -120,6 +153,7 @@ fn crashes(plan: &Plan, execution: &Recorded) -> Vec<Symptom> {
         symptom.former = (former != symptom.id).then_some(former);
         symptom.title.detail =
             shortened(cause.message.as_ref().unwrap_or(&crash.status), 160).into_owned();
+        symptom.site = cause.site.as_ref().map(ToString::to_string);
         symptom.title.detail.extend(cause.site.map(|site| format!(" ({site})")));
         names.resolve(&mut symptom.title.detail);
         all.push(symptom);

@@ -95,9 +95,9 @@ mod tests {
     }
 
     fn check(nodes: &[NodeRecord]) -> super::Verdict {
-        let mut execution = super::Recorded::default();
-        execution.nodes = nodes.to_vec();
-        super::check(&execution)
+        super::check(
+            &chaos_property::Execution { nodes: nodes.to_vec(), ..Default::default() }.into(),
+        )
     }
 
     #[test]

@@ -69,7 +69,13 @@ mod tests {
         let check = |results: &[CommandResult]| {
             let end = |(index, result): (usize, &CommandResult)| {
                 let (command, result) = ("c".to_owned(), result.clone());
-                Note::Command(CommandEnd { command, client: None, is_setup: index == 0, result })
+                Note::Command(CommandEnd {
+                    command,
+                    client: None,
+                    is_setup: index == 0,
+                    result,
+                    subtests: [].into(),
+                })
             };
             judge(
                 &PROPERTY,

@@ -32,15 +32,24 @@ pub(super) fn signature(message: &str) -> String {
     }
     let mut kept = words(&text);
     kept.truncate(MOST_WORDS);
+    // A root cause of a single word is probably a value.
     if let Some((context, root)) = text.rsplit_once(": ")
-&& words(context).len() >= MOST_WORDS
-// A single word is probably a value.
-&& words(root).len() > 1
-&& !is_connection_failure(root)
+        && words(context).len() >= MOST_WORDS
+        && words(root).len() > 1
+        && !is_connection_failure(root)
     {
         kept.extend(words(root).into_iter().take(MOST_WORDS));
     }
+    kept.extend(message.split_whitespace().find_map(extension));
     kept.join("-").to_lowercase()
+}
+
+/// The kind of file that a path names. The rest of the path may vary from run to run.
+fn extension(word: &str) -> Option<&str> {
+    let (path, extension) =
+        word.trim_end_matches([':', ',', '.', '"', '\'', '`']).rsplit_once('.')?;
+    let is_plain = extension.len() <= 4 && extension.chars().all(|c| c.is_ascii_lowercase());
+    (is_plain && path.contains('/') && !path.contains("://")).then_some(extension)
 }
 
 /// The signature of what precedes a failed connection, which takes many forms.

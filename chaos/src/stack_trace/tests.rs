@@ -29,7 +29,7 @@ const TRACES: [(&str, &str); 8] = [
          thread 'main' panicked at src/main.rs:5:1:\nPoisonError\n",
         "log has a hole at 12 | log.rs:70 | log.rs:log-has-a-hole-at",
     ),
-    ("12:00:01 cannot open /data/7.wal\n", "12:00:01 cannot open /data/7.wal |  | cannot-open"),
+    ("12:00:01 cannot open /data/7.wal\n", "12:00:01 cannot open /data/7.wal |  | cannot-open-wal"),
     ("GET /a\n", "GET /a |  | exit-status-1"),
 ];
 
@@ -176,6 +176,7 @@ fn an_exit_takes_its_message_but_no_unrelated_line() {
         ("failed to start the server: bad crc", None, "failed-to-start-the-server-bad-crc"),
         ("Error: open wal\n\nCaused by:\n    bad crc", None, "error-open-wal"),
         ("bad crc\n\tfrom a.rb:1", Some(5), "bad-crc"),
+        ("open /d/7.pid: no such file", Some(5), "open-no-such-file-pid"),
         ("log has a hole", Some(5), "log-has-a-hole"),
         ("log has a hole", Some(1000), silent),
         ("cannot reach n2", Some(9000), silent),

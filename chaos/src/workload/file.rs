@@ -222,11 +222,10 @@ impl Loader<'_> {
         let nodes = sizes.iter().copied().min().unwrap_or(1);
         let (target, subject, options) = self.target_reader().target(raw.target.take(), &sizes)?;
         self.check_script(&raw).and_then(|()| self.check_clientless(&raw, &target))?;
-        let (profile, scripted) = (profile(&subject), raw.steps.is_some());
+        let (document, profile, scripted) = (self.document, profile(&subject), raw.steps.is_some());
         let duration = self.duration(raw.duration.clone(), scripted)?;
         let conditions = checks::conditions(&raw, &subject);
         let checks = checks::properties(self.document, &raw, &profile, &target)?;
-        let (document, is_external) = (self.document, subject.system().is_some());
         let (faults, script) = self.faults(&mut raw, (&target, &subject), nodes, duration)?;
         let clients = self.clients(raw.clients.take(), scripted && !target.is_clientless())?;
         let every = self.every(&raw, duration * u64::from(clients != [0]))?;
@@ -236,7 +235,7 @@ impl Loader<'_> {
         let recovery = raw.recovery.map_or(self.defaults.recovery, |Time(nanos)| nanos);
         let (model, serving) = (self.model(raw.model.take(), &profile)?, target.serving(nodes));
         Ok(Workload {
-            overtime: baseline::overtime(&raw, &target, is_external),
+            overtime: baseline::overtime(&raw, &target, subject.system().is_some()),
             name: raw.name.unwrap_or_else(|| stem(self.document.name)),
             about: raw.about.unwrap_or_default(),
             nodes: sizes[0],
@@ -266,7 +265,7 @@ impl Loader<'_> {
             read,
             recovery,
             startup: raw.recovery.is_none().then_some(Nanos::ZERO),
-            is_external,
+            is_external: subject.system().is_some(),
             requested: raw.checks.unwrap_or_default(),
             settle: raw.settle.map_or(default_settle(read, &checks, recovery), |Time(nanos)| nanos),
             failover: raw.failover.map(|Time(nanos)| nanos),

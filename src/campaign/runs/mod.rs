@@ -14,7 +14,7 @@ use crate::record::{CampaignEvent, Coverage, RunRecord, Status};
 use crate::sync::lock;
 use chaos::check::{Outcome, Violation, ViolationKind, check_timeline, foremost};
 use chaos::diagnostic::Diagnostic;
-use chaos::experiment::{Conclusion, Context, Examined, Experiment, Purpose, Rate, Watch, examine};
+use chaos::experiment::{Conclusion, Context, Examined, Experiment, Purpose, Watch, examine};
 use chaos::facts::Recorded;
 use chaos::finding::Case;
 use chaos::notes::Note;
@@ -138,8 +138,8 @@ impl RunSource<Checked> for Runs<'_> {
         if let (Some(title), Some(claim)) = (title, &claim)
             && claim.survives(&case)
         {
-            let needed = claim.before.and_then(Rate::passes_needed);
-            lock(&self.results).emit(&CampaignEvent::Verifying { title, needed });
+            let schedules = claim.schedules(&case.plan, context.world);
+            lock(&self.results).emit(&CampaignEvent::Verifying { title, schedules });
             deadline = self.budget.filter(|_| case.status() == Status::Valid);
         }
         let function = async move |lab| Checked {

@@ -61,7 +61,7 @@ impl RunFolders {
     /// The run's folder, relative to the campaign's, if it is to be saved.
     pub fn choose(&self, plan: &Plan, has_failed: bool, logged_error: bool) -> Option<PathBuf> {
         let has_room = || self.logged_errors.fetch_add(1, Ordering::Relaxed) < WITH_LOGGED_ERRORS;
-        if !has_failed && !self.keep && !(logged_error && has_room()) {
+        if !(has_failed || self.keep || (logged_error && has_room())) {
             return None;
         }
         let mut folder = PathBuf::from("runs");

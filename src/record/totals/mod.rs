@@ -9,7 +9,7 @@ mod tally;
 mod times;
 
 pub use chosen::Group;
-pub use part::{Failures, Part, Suspicion, Verdicts};
+pub use part::{Covered, Failures, Part, Suspicion, Verdicts};
 pub use tally::Tally;
 pub use times::{Spans, TotalCosts};
 

@@ -7,7 +7,7 @@ use crate::record::run::{OperationCounts, RunRecord, Services};
 use chaos::check::{Property, Reactions, Status, Verdict, Violation, ViolationKind, foremost};
 use chaos::client::Completion;
 use chaos::diagnostic::Diagnostic;
-use chaos::finding::Id;
+use chaos::finding::{Failure, Id};
 use chaos::machine_log::Feature;
 use chaos::notes::ServiceKind;
 use chaos::search::SWEEP;
@@ -37,8 +37,7 @@ pub struct Part {
     pub late: Group<1>,
     /// The runs whose test runner stopped at an accepted failure.
     pub stopped_early: u64,
-    /// The crashes behind each accepted id of an earlier release.
-    pub narrower: BTreeMap<Id, BTreeSet<Id>>,
+    pub accepted: BTreeMap<Id, Covered>,
     pub excused_losses: u64,
     /// How many operations ended with a response that no rule explains, by that response.
     pub unexplained: BTreeMap<String, u64>,
@@ -68,6 +67,26 @@ pub struct Part {
     pub consequences: BTreeMap<String, BTreeSet<Property>>,
     /// Unknown runs by reason.
     pub(super) reasons: BTreeMap<String, Group<1>>,
+}
+
+/// What the failures of an accepted id differ in.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Covered {
+    pub narrower: BTreeSet<Id>,
+    pub sites: BTreeSet<String>,
+}
+
+impl Covered {
+    fn add(&mut self, failure: &Failure) {
+        self.narrower.extend(failure.narrower.iter().map(|id| id.with_needs_of(&failure.id)));
+        self.sites.extend(failure.site.clone());
+        if self.narrower.len() > EACH_KIND {
+            self.narrower.pop_last();
+        }
+        if self.sites.len() > EACH_KIND {
+            self.sites.pop_last();
+        }
+    }
 }
 
 /// A symptom with its suspects.
@@ -189,20 +208,20 @@ impl Part {
                 );
             }
         }
+        // A wide id may stand for several failures of one run.
+        let mut counted = BTreeSet::new();
         for it in shared.run.failures().iter() {
             if let Some(symptom) = &it.follows {
                 self.consequences.entry(symptom.clone()).or_default().extend(it.property());
                 continue;
             }
-            if let (Some(narrower), true) = (&it.narrower, it.is_accepted) {
-                let all = self.narrower.entry(it.id.clone()).or_default();
-                all.insert(narrower.with_needs_of(&it.id));
-                if all.len() > EACH_KIND {
-                    all.pop_last();
-                }
+            if it.is_accepted {
+                self.accepted.entry(it.id.clone()).or_default().add(it);
             }
             let key = Suspicion { id: it.id.clone(), is_accepted: it.is_accepted };
-            count(&mut self.suspicions, key, place, shared);
+            if counted.insert(key.clone()) {
+                count(&mut self.suspicions, key, place, shared);
+            }
         }
     }
 

@@ -58,7 +58,11 @@ pub(super) fn findings(out: &mut String, end: &CampaignEnd, paint: Paint) {
         && end.missed().is_none()
     {
         let label = if verification.has_failed() { "✗ not fixed" } else { "✗ not verified" };
-        let _ = writeln!(out, "\n{}   {verification}", paint.bad(label));
+        // Schedules that passed would read like a success.
+        let _ = match verification.now.failed {
+            0 => writeln!(out, "\n{}", paint.bad(label)),
+            _ => writeln!(out, "\n{}   {verification}", paint.bad(label)),
+        };
         say(out, &verification.scope());
     } else if end.start.verifies.is_some() && end.verified().is_none() && !entries.is_empty() {
         let _ = writeln!(out, "\n{}   its own schedule still fails", paint.bad("✗ not fixed"));

@@ -203,10 +203,11 @@ impl Sink for Terminal {
                 self.repeating(run, "under other schedules");
                 Ok(())
             }
-            CampaignEvent::Verifying { title, needed } => {
-                let needed = needed
-                    .map_or(String::new(), |it| format!(", of which at least {it} must pass,"));
-                self.say(&format!("trying other schedules{needed} for: {}", text::one_line(title)))
+            CampaignEvent::Verifying { title, schedules } => {
+                let title = text::one_line(title);
+                self.say(&format!(
+                    "trying {schedules} other schedules, and then new runs, for: {title}"
+                ))
             }
             CampaignEvent::Controlling { workload, seed } => {
                 let run = words::run(workload, *seed, self.progress.several().is_some());

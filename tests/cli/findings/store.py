@@ -9,7 +9,7 @@ with open("edit") as file:
 log = os.open(os.environ["CHAOS_DATA"] + "/log", os.O_RDWR | os.O_CREAT | os.O_APPEND)
 data = dict(line.split() for line in os.read(log, 1 << 20).decode().splitlines())
 # It happens once, as a rare race would.
-is_stuck = edit == "stuck" and data and not os.path.exists("happened")
+is_stuck = edit == "stuck" and bool(data) and not os.path.exists("happened")
 if is_stuck:
     os.mkdir("happened")
     os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})

@@ -170,6 +170,7 @@ impl Running {
             tests.extend(scanner.remaining());
         }
         let mut reasons = self.scanner.as_ref().map(TestScanner::messages).unwrap_or_default();
+        let subtests = self.scanner.as_ref().map(TestScanner::subtests).unwrap_or_default();
         let result = match self.stop {
             Some(Stop::Interrupt) => CommandResult::Interrupted,
             None if has_lost_container && !status.success() => CommandResult::Interrupted,
@@ -201,7 +202,7 @@ impl Running {
         };
         let (client, is_setup) =
             (self.client.map(|it| it as u64), self.command.kind == CommandKind::First);
-        let end = CommandEnd { command: name, client, is_setup, result };
+        let end = CommandEnd { command: name, client, is_setup, result, subtests };
         let is_unreported = end.result == CommandResult::Passed
             && self.scanner.as_ref().is_some_and(|it| !it.has_begun());
         Finished { end, tests, reasons, output: self.output(), is_unreported }

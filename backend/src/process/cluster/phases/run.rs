@@ -16,7 +16,7 @@ use chaos::facts::Recorded;
 use chaos::notes::{Exchange, Note};
 use chaos::plan::template::{CommandKind, Template};
 use chaos::plan::{Plan, PlannedFault, Property};
-use chaos_node::{Nanos, NodeId, Reply, Value};
+use chaos_node::{Nanos, NodeId, Reply, Request, Value};
 use chaos_property::{Execution, Phases};
 use std::collections::BTreeMap;
 use std::io;
@@ -319,6 +319,15 @@ impl Run<'_, '_> {
         self.has_ended
     }
 
+    fn send(&mut self, client: usize, node: NodeId, request: Request, until: Nanos) {
+        let mut transport = self.take_transport(client);
+        transport.drop_dead_link(node, self.cluster.nodes[node].running_since(), &request);
+        self.tasks.spawn_local(async move {
+            let attempt = transport.attempt(node, request, until).await;
+            (client, transport, Some(attempt))
+        });
+    }
+
     /// Passes an event to the driver, unless it comes too late, and executes all commands.
     fn pass(&mut self, event: Event<'_>) -> Result<(), String> {
         let now = self.cluster.now();
@@ -347,16 +356,7 @@ impl Run<'_, '_> {
                     continue;
                 }
                 Command::Send { client, node, request, until } => {
-                    let mut transport = self.take_transport(client);
-                    transport.drop_dead_link(
-                        node,
-                        self.cluster.nodes[node].running_since(),
-                        &request,
-                    );
-                    self.tasks.spawn_local(async move {
-                        let attempt = transport.attempt(node, request, until).await;
-                        (client, transport, Some(attempt))
-                    });
+                    self.send(client, node, request, until);
                     continue;
                 }
                 Command::Disconnect { client } => {

@@ -105,7 +105,13 @@ pub(super) async fn run(
     // It may assume that all drivers have finished.
     if kind == CommandKind::Finally && cluster.commands.has_unfinished() {
         let (name, result) = (command.name.clone(), CommandResult::Skipped);
-        let end = CommandEnd { command: name, client: None, is_setup: false, result };
+        let end = CommandEnd {
+            command: name,
+            client: None,
+            is_setup: false,
+            result,
+            subtests: [].into(),
+        };
         cluster.record(command.node.unwrap_or(NodeId(1)), Note::Command(end));
         return Ok(());
     }
