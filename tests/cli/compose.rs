@@ -50,9 +50,7 @@ impl Project {
     }
 
     fn owned_by(mut self, user: u32) -> Project {
-        let copy = self.home.path().join("chaos");
-        // A file that this process has open for writing cannot be executed by another test's child.
-        assert!(Command::new("cp").arg(program()).arg(&copy).status().unwrap().success());
+        let copy = self.home.install(program(), "chaos");
         chown(self.home.path(), Some(user), Some(user)).unwrap();
         (self.user, self.kernel) = (Some((user, copy)), "none".into());
         self

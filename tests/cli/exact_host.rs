@@ -41,8 +41,8 @@ fn an_ordinary_user_gets_the_same_run_with_few_files_and_dockers_seccomp_rule() 
         home.write(&format!("many/{number}"), &number.to_string());
     }
     home.write("check", "./probe files && cat /proc/meminfo /proc/self/maps && date +%N");
-    fs::copy(program(), home.path().join("chaos")).unwrap();
-    fs::copy(kernel::find(None).unwrap().path, home.path().join("linux")).unwrap();
+    home.install(program(), "chaos");
+    home.install(&kernel::find(None).unwrap().path, "linux");
     let output = |restriction: &str| {
         let mut command = script(
             &home,

@@ -1,7 +1,6 @@
 //! Campaigns of an unprivileged user.
 
 use crate::cli_support::{CALM, Ended, Home, names, program};
-use std::fs;
 use std::os::unix::fs::chown;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
@@ -12,8 +11,7 @@ const NOBODY: u32 = 65_534;
 /// A folder of that user, with a copy of the program that the user may execute.
 fn home() -> (Home, PathBuf) {
     let home = Home::with(CALM);
-    let copy = home.path().join("chaos");
-    fs::copy(program(), &copy).expect("room for the program");
+    let copy = home.install(program(), "chaos");
     chown(home.path(), Some(NOBODY), Some(NOBODY)).expect("root may do this");
     (home, copy)
 }

@@ -44,6 +44,14 @@ impl Home {
         home
     }
 
+    /// Copies a program into it. While this process writes a file, the child of another test may inherit the descriptor,
+    /// and executing the file then fails with ETXTBSY.
+    pub(crate) fn install(&self, program: &Path, name: &str) -> PathBuf {
+        let copy = self.path().join(name);
+        assert!(Command::new("cp").arg(program).arg(&copy).status().expect("cp starts").success());
+        copy
+    }
+
     pub(crate) fn path(&self) -> &Path {
         self.0.path()
     }
