@@ -60,6 +60,10 @@ pub(super) fn all<'a>(
         for diagnostic in recorded.cloned().chain(of_totals(workload, part, runs)) {
             // A workload that demonstrates a weakness needs no other evidence than its violation.
             let has_shown = workload.expect.is_some() && part.tally.invalid > 0;
+            // A fix may be what hides the fault from clients.
+            if start.verifies.is_some() && diagnostic == Diagnostic::FaultsUnnoticed {
+                continue;
+            }
             if (start.repeats.is_some() || start.verifies.is_some()) && needs_campaign(&diagnostic)
             {
                 continue;
@@ -96,7 +100,6 @@ fn needs_campaign(diagnostic: &Diagnostic) -> bool {
             | Diagnostic::AcceptedNotSeen { .. }
             | Diagnostic::Masked { .. }
             | Diagnostic::TestsMasked
-            | Diagnostic::FaultsUnnoticed
     )
 }
 

@@ -90,7 +90,7 @@ fn mutants_are_found_and_repeated() {
         let folder = home.campaign("my out").join(folder);
         let mut files = names(&folder);
         // Only a failure after a fault has trials.
-        files.retain(|name| !name.starts_with("trials"));
+        files.retain(|name| name != "trials.jsonl" && name != "trials");
         assert_eq!(files, SIMULATED_FILES);
         assert!(found.replay().ends_with("--sim"), "{found}");
 

@@ -8,7 +8,8 @@ use crate::finding::Case;
 
 /// Afterwards the [open](Case::open) failures are the program's fault, and new.
 pub(super) async fn settle(lab: &Lab, case: Case) -> (Case, Vec<Diagnostic>) {
-    let (mut case, mut diagnostics) = (jobs::without_jobs(lab, case).await, Vec::new());
+    let mut diagnostics = Vec::new();
+    let mut case = jobs::without_jobs(lab, case, &mut diagnostics).await;
     if let Some(doubt) = control::refusal(lab, &case).await {
         case = case.doubting(&[Property::RECOVERY], &doubt.reason, &lab.context.accepted);
         diagnostics.extend(doubt.diagnostic);

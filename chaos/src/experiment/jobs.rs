@@ -8,6 +8,7 @@ use super::acceptance::accept;
 use super::lab::{Lab, Purpose};
 use crate::check::Property;
 use crate::check::control::without_faults;
+use crate::diagnostic::Diagnostic;
 use crate::facts::Recorded;
 use crate::finding::Case;
 use crate::notes::{ServiceKind, ServiceState};
@@ -80,7 +81,7 @@ impl Watch {
 }
 
 /// The run without what it blames on jobs. If no new failure remains, its repetition after the jobs.
-pub(super) async fn without_jobs(lab: &Lab, run: Case) -> Case {
+pub(super) async fn without_jobs(lab: &Lab, run: Case, doubts: &mut Vec<Diagnostic>) -> Case {
     let Some(watch) = &lab.context.watch else { return run };
     let jobs = watch.jobs(lab, &run).await;
     if jobs.is_empty() {
@@ -89,7 +90,7 @@ pub(super) async fn without_jobs(lab: &Lab, run: Case) -> Case {
     let reason = "a job had not finished before the faults began";
     let mut rest = run.clone().doubting(&explained(&run, &jobs), reason, &lab.context.accepted);
     rest.failures.retain(|failure| failure.crashed.is_none_or(|node| !jobs.contains(&node)));
-    accept(lab, &mut rest).await;
+    doubts.extend(accept(lab, &mut rest).await);
     if rest.open().next().is_some() {
         return rest;
     }

@@ -54,7 +54,6 @@ pub struct TrialId {
 
 pub struct Trial {
     pub id: TrialId,
-    pub purpose: Purpose,
     pub plan: Plan,
 }
 
@@ -128,7 +127,7 @@ impl<T> Experiment<T> {
         }
         queue.proposed += 1;
         let id = TrialId { series, number };
-        Some(Trial { id, purpose: queue.purpose, plan: (queue.plan)(number) })
+        Some(Trial { id, plan: (queue.plan)(number) })
     }
 
     /// Whether the result of a trial can still matter.

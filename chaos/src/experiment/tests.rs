@@ -8,6 +8,7 @@ use crate::facts::Recorded;
 use crate::faults::NodeSpec;
 use crate::faults::kill::Kill;
 use crate::faults::pause::Pause;
+use crate::faults::power_cut::PowerCut;
 use crate::finding::Case;
 use crate::notes::TestOutcome::{Failed, Passed, Skipped};
 use crate::notes::{
@@ -30,7 +31,11 @@ const LOSS: &str = "linearizable/lost-write@restart";
 fn plan(faults: &str) -> Plan {
     let planned = |kind: &str| {
         let victims = NodeSpec::Node(NodeId(1));
-        let fault = if kind == "kill" { Kill { victims }.into() } else { Pause { victims }.into() };
+        let fault = match kind {
+            "kill" => Kill { victims }.into(),
+            "pause" => Pause { victims }.into(),
+            _ => PowerCut { victims, spared: Default::default() }.into(),
+        };
         PlannedFault { at: Nanos(1), when: Moment::Anytime, lasts: Nanos(1), fault, draw: 0 }
     };
     let checks = vec![Property::LINEARIZABLE, Property::NO_CRASH, Property::RECOVERY];
@@ -109,7 +114,7 @@ fn drive<T>(mut experiment: Experiment<T>, program: Program, rounds: usize) -> C
         }
         let trials: Vec<Trial> = std::iter::from_fn(|| experiment.propose(4)).collect();
         assert!(!trials.is_empty(), "it waits for nothing");
-        for Trial { id, plan, .. } in trials.into_iter().rev() {
+        for Trial { id, plan } in trials.into_iter().rev() {
             experiment.observe(id, case(plan, program, experiment.context()));
         }
     }
@@ -133,8 +138,14 @@ fn summary(Conclusion { value, trials, .. }: &Conclusion<Examined>) -> String {
 
 #[test]
 fn an_acceptance_must_explain_the_whole_run() {
-    let table: [(&str, Program, &str); 8] = [
+    let table: [(&str, Program, &str); 10] = [
         ("kill", volatile, ""),
+        ("power-cut", |plan| loses_if(!plan.faults.is_empty(), plan), ""),
+        (
+            "power-cut",
+            |plan| loses_if(has(plan, "power-cut"), plan),
+            "linearizable/lost-write@power-cut",
+        ),
         ("kill pause", volatile, ""),
         ("kill", |plan| loses_if(true, plan), "linearizable/lost-write kept"),
         ("pause", |plan| loses_if(true, plan), "linearizable/lost-write@network"),
@@ -284,7 +295,7 @@ fn verified(
     edited: Program,
     rounds: usize,
 ) -> (Verification, Status) {
-    let context = accepting(&[]);
+    let context = accepting(&["no-crash/unable-to-parse@restart+network"]);
     let signature = case(small.clone(), broken, &context).failures[0].signature();
     let experiment =
         Experiment::new(&context, |lab| measure(lab, small.clone(), None, signature.clone()));
@@ -322,7 +333,7 @@ fn a_fix_needs_evidence_and_breadth() {
             |plan| loses_if(plan.faults.len() == 2, plan),
             false,
             Invalid,
-            "original plan failed in 1 of 1",
+            "had shown it failed in 1 of 1",
         ),
         (|plan| loses_if(plan.faults.len() == 3, plan), false, Invalid, "1 of 1 new run"),
         (|plan| refuses_if(true, plan), false, Valid, "`put x` no longer succeeds"),
@@ -345,6 +356,19 @@ fn a_fix_needs_evidence_and_breadth() {
     }
     let (stopped, _) = verified(&plan("kill"), volatile, durable, 6);
     assert!(stopped.now.of == 30 && stopped.unfinished && !stopped.is_fixed(), "{stopped:?}");
+}
+
+#[test]
+fn an_unproven_acceptance_leaves_a_fix_unverified() {
+    let edited: Program = |plan| {
+        let mut execution = crashes_if(has(plan, "pause"), durable(plan));
+        if let Some(crash) = &mut execution.nodes[0].crashed {
+            crash.last_words = "unable to parse".to_owned();
+        }
+        hangs_if(plan.faults.is_empty(), execution)
+    };
+    let (verification, _) = verified(&plan("kill"), volatile, edited, usize::MAX);
+    assert!(verification.doubt().unwrap().contains("may not be the accepted"), "{verification:?}");
 }
 
 /// A test with subtests. These are their outcomes for odd seeds, and all pass for the others.

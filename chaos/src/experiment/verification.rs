@@ -12,6 +12,7 @@ use super::measurement::{MAX_INCONCLUSIVE, TrialResult};
 use super::rate::{MAX_PASSES, Rate};
 use super::vary::{neighbour, on_behalf_of};
 use super::witness::Witness;
+use crate::diagnostic::Diagnostic;
 use crate::finding::{Case, Signature};
 use crate::plan::{Plan, Size};
 use crate::story::words::count;
@@ -83,7 +84,7 @@ pub struct Verification {
     /// The neighbours that had no verdict on it now.
     #[serde(default)]
     pub inconclusive: u64,
-    /// The schedules of the run in which it was found.
+    /// The schedules of the run in which it was found, and of its counterexample if that was not the measured plan.
     #[serde(default)]
     pub original: Rate,
     /// Runs of its workload with new seeds.
@@ -146,7 +147,7 @@ impl Verification {
         let mut sentences = Vec::new();
         if let Rate { failed, of: of @ 1.. } = self.original {
             sentences.push(format!(
-                "The original plan failed in {failed} of {}.",
+                "The other plans that had shown it failed in {failed} of {}.",
                 count(of, "schedule")
             ));
         }
@@ -311,7 +312,10 @@ impl Verifier<'_> {
         while self.is_open()
             && let Some((_, trial)) = trials.next().await
         {
-            let (trial, _) = settle(self.lab, trial).await;
+            let (trial, doubts) = settle(self.lab, trial).await;
+            let doubt =
+                doubts.iter().find(|doubt| matches!(doubt, Diagnostic::AcceptanceUnproven { .. }));
+            self.result.missing = doubt.map(Diagnostic::to_string);
             if self.unrelated.is_none() && trial.open().next().is_some() {
                 self.unrelated = Some(trial.clone());
             }

@@ -407,6 +407,7 @@ mod tests {
         let mut never = run(None, 3000);
         never.phases.ready = None;
         never.phases.healed = None;
+        never.lag = Nanos::from_millis(160);
         invalid(check(&never));
         never.lag = Nanos::from_millis(170);
         is_unknown(

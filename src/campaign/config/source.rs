@@ -47,7 +47,7 @@ impl Source {
                         .filter(|it| it.0 > 0 && !options.random),
                 })
                 .collect(),
-            // A replay asks whether a violation comes back, expected or not.
+            // A replay asks whether a violation reproduces, expected or not.
             Source::Plan(plan) => vec![WorkloadStart {
                 name: plan.workload.clone(),
                 target: plan.target.name.clone(),

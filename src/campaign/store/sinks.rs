@@ -32,7 +32,7 @@ pub fn reports(spec: &Spec, resumed: Option<&fs::File>) -> Result<Vec<Box<dyn Si
     Ok(sinks)
 }
 
-/// Creates the folder of the JUnit file, so that a mistake is reported before the first run.
+/// Creates the folder of the JUnit file, so that an error is reported before the first run.
 pub fn check_junit(options: &ReportOptions) -> Result<(), Failure> {
     let Some(path) = &options.junit else { return Ok(()) };
     let created = match path.parent() {
