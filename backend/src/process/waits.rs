@@ -100,6 +100,15 @@ impl Waits {
         all.min(elapsed * self.outside / 100)
     }
 
+    /// The longest wait of one thread between the last two looks.
+    pub fn longest(&self) -> Nanos {
+        self.threads
+            .values()
+            .filter_map(|thread| thread.recent.back().copied())
+            .max()
+            .unwrap_or_default()
+    }
+
     /// `busy` is the CPU time of the whole machine since the last look. Without it, all waits count.
     fn update(&mut self, totals: &[(i32, Times)], busy: Option<Nanos>) -> Nanos {
         let mut before = std::mem::take(&mut self.threads);

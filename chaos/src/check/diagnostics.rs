@@ -1,11 +1,12 @@
 //! The diagnostics of one run.
 
-use super::{Recovery, Status};
+use super::{Property, Recovery, Status};
 use crate::client::INITIAL_STATE;
 use crate::diagnostic::Diagnostic;
 use crate::facts::Recorded;
 use crate::notes::Note;
 use crate::plan::Plan;
+use crate::properties::leadership;
 use chaos_checker::transactions::reads_a_value;
 use chaos_checker::{Budget, Event, EventType, Value};
 use chaos_node::{Nanos, Observation, is_transaction};
@@ -31,6 +32,12 @@ pub fn diagnostics(
     }
     if status != Status::Invalid && Note::stalled(execution).is_some() {
         all.insert(Diagnostic::LateUnderLoad);
+    }
+    if !execution.facts.waits.is_empty()
+        && plan.checks.contains(&Property::LEADERSHIP)
+        && super::with_run(plan, execution, leadership::is_excused)
+    {
+        all.insert(Diagnostic::DeposedUnderLoad);
     }
     if plan.target.server.is_none() && plan.has_deadline() {
         return all;

@@ -172,6 +172,15 @@ fn named(mut verdict: Verdict, names: &Names) -> Verdict {
     verdict
 }
 
+/// Gives a function what the checks get.
+pub(crate) fn with_run<T>(
+    plan: &Plan,
+    execution: &Recorded,
+    read: impl FnOnce(&RecordedRun<'_>) -> T,
+) -> T {
+    read(&RecordedRun::new(execution, &Timeline::of(execution), terms(plan), &Budget::default()))
+}
+
 pub fn terms(plan: &Plan) -> Terms<'_> {
     Terms {
         leader_changes: plan.leader_changes,

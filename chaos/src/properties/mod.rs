@@ -23,7 +23,7 @@ pub(crate) mod invariants;
 mod last_reads;
 mod leader_append_only;
 mod leader_completeness;
-mod leadership;
+pub(crate) mod leadership;
 mod lease_exclusive;
 mod lease_fencing;
 pub(crate) mod linearizable;
@@ -112,6 +112,7 @@ const WITH_FACTS: &[(&Definition, TypedCheck)] = &[
     (&assertions::PROPERTY, |run| assertions::check(run.execution)),
     (&confirmation::PROPERTY, confirmation::check),
     (&health::PROPERTY, health::check),
+    (&leadership::PROPERTY, |run| leadership::check(run, None)),
     (&queue::DELIVERY, queue::delivery),
     (&queue::ORDER, queue::order),
     (&recovery::PROPERTY, |run| recovery::check(true, run)),

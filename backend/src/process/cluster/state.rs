@@ -130,7 +130,8 @@ impl Cluster {
 
     fn fire(&mut self, at: Nanos, timer: Timer) -> Result<(), String> {
         let Cluster { context, nodes, commands, faults, lag, .. } = self;
-        lag.record(context.now().saturating_sub(at));
+        let now = context.now();
+        lag.record(now, now.saturating_sub(at));
         match timer {
             Timer::Tick => self.tick(at)?,
             Timer::Grace { node, start } => faults.end_grace(context, &mut nodes[node], start),
