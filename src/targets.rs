@@ -79,6 +79,13 @@ mod tests {
     }
 
     #[test]
+    fn a_workload_of_one_line_is_valid_for_each_protocol() {
+        for target in builtin().iter().filter_map(chaos::targets::Subject::hosted) {
+            chaos::sim(target).runs(6).assert_valid();
+        }
+    }
+
+    #[test]
     fn profiles_name_existing_operations_models_and_properties() {
         let targets = builtin();
         let own = targets.iter().map(|target| (target.name(), target.profile()));

@@ -170,6 +170,21 @@ diagnostics! {
     => ("`{operation}` is refused at the end of a run without faults too{}", status.map(|it| format!(", and the client lacks `refused: [{it}]`")).unwrap_or_default()),
     fix: "If that is right, as for a full cart, list its status in `refused` or its reason in `refusals`";
 
+    /// In every valid run, a replica served no operation, neither led nor followed, and exchanged no packet with another node.
+    Unknown "never-joined" NeverJoined { nodes: Vec<String> }
+    => ("the cluster never formed: {} served nothing, and had no traffic with other nodes", listed(nodes)),
+    fix: "Check the addresses of their peers, and let them retry until they have joined. `--keep` saves their logs";
+
+    /// In every valid run, a replica responded to no client, and neither led nor followed.
+    Warning "never-responded" NeverResponded { nodes: Vec<String> }
+    => ("{} responded to no client, and may not have taken part", listed(nodes)),
+    fix: "Check their logs, which `--keep` saves. A standby needs runs in which it takes over";
+
+    /// A control wiped all nodes after acknowledged writes, and every check passed.
+    Warning "loss-unnoticed" LossUnnoticed
+    => ("a control wiped all nodes after acknowledged writes and still passed, so this workload cannot see a loss of data"),
+    fix: "Keep the data in `$CHAOS_DATA`, read it without a cache in the client, and keep the API's own property in `checks`";
+
     /// The workload has faults, but none made an observable difference.
     Warning "no-effect" NoEffect
     => ("no fault took effect in any run"),
@@ -355,6 +370,36 @@ diagnostics! {
     => ("fsync was not tested, because a kill loses nothing that was written"),
     fix: "Add the fault `power-cut`, or use `default_faults: thorough`";
 
+    /// More can be checked of your server, with the keys in parentheses.
+    Note "not-checked" NotChecked { items: Vec<String> }
+    => ("not checked: {}", items.join("; ")),
+    fix: "Add the keys of what your system promises. `checks` replaces the defaults, so list those too";
+
+    /// The control that wipes all nodes had no verdict on the data, mostly because the cluster does not start without its files.
+    Note "loss-untested" LossUntested { reason: String }
+    => ("a control could not show that the checks notice a loss of data: {reason}"),
+    fix: "Let nodes create their schema when they start with an empty directory";
+
+    /// Two running nodes led at once. Many elections allow that during a partition, so it is no violation by default.
+    Note "leader-overlap" LeaderOverlap { time: Nanos, nodes: Vec<String>, run: u64 }
+    => ("the longest overlap of running leaders was {}: {} in run {run}", span(*time), nodes.join(" and ")),
+    fix: "To forbid that, add `one-leader` to `checks`";
+
+    /// An `acquire` returned false although nobody held the lock. Many correct try-locks do that.
+    Note "needless-refusal" NeedlessRefusal
+    => ("a lock was refused while it was free"),
+    fix: "To forbid that for a lock without `lease`, add `linearizable` to `checks`";
+
+    /// The final reads showed all writes only when they were repeated. The workload has no `settle`, so it is valid.
+    Note "late-convergence" LateConvergence { time: Nanos }
+    => ("the nodes took up to {} after the last fault to converge", span(*time)),
+    fix: "Set `settle` to enforce a limit";
+
+    /// `availability` or `leadership` missed the default of `failover`, which is no deadline for unmodified programs.
+    Note "late-failover" LateFailover { limit: Nanos }
+    => ("a failover took longer than {}, or did not happen before its fault ended", span(*limit)),
+    fix: "Set `failover` to enforce a limit";
+
     /// Operations ended with a response that the client's rules do not cover. Each may or may not have happened.
     Note "unexplained-responses" UnexplainedResponses { operations: u64, commonest: String }
     => ("no rule explains the response to {}, so the outcome is unknown; most often: {commonest}", count(*operations, "operation")),
@@ -363,7 +408,7 @@ diagnostics! {
     /// A pattern waited in vain for a reaction such as a failover. The workload does not promise it, so the run only ended early.
     Note "reaction-missed" ReactionMissed { runs: u64, first: String }
     => ("the system did not react in {}: {first}", count(*runs, "run")),
-    fix: "If it must, add `drill: true`, or `await` the reaction in `steps`";
+    fix: "If it must, add `availability` to `checks` and state `failover`, or `await` the reaction in `steps`";
 
     /// The slowest recovery took longer than 3 s, or 30 s with containers. The workload has no deadline, so it is valid.
     Note "late-recovery" LateRecovery { slowest: Recovery }
@@ -410,8 +455,20 @@ impl Diagnostic {
                 | Diagnostic::ExitCodeOnly
                 | Diagnostic::NothingRead
                 | Diagnostic::NothingLogged
+                | Diagnostic::NeverJoined { .. }
+                | Diagnostic::NeverResponded { .. }
                 | Diagnostic::PromiseUnmatched { .. }
                 | Diagnostic::OlderRelease { .. }
+        )
+    }
+
+    /// Whether it has a time, of which a campaign reports only the longest.
+    pub fn is_maximum(&self) -> bool {
+        matches!(
+            self,
+            Diagnostic::LateRecovery { .. }
+                | Diagnostic::LateConvergence { .. }
+                | Diagnostic::LeaderOverlap { .. }
         )
     }
 

@@ -9,7 +9,7 @@
 //! | `scheduler` | executes runs and the trials of [experiments](chaos::experiment) in it |
 //! | `store` | folders, records and reports |
 //! | `runs`, `remote` | the runs, on this machine or on Slurm and Kubernetes |
-//! | `findings` | controls, needed faults, shrinking and measurements, after the last run |
+//! | `findings`, `positive_control` | controls, needed faults, shrinking and measurements, after the last run |
 //!
 //! [`CampaignOptions`] describe a campaign once: the command line fills them in, the campaign follows
 //! them, and `campaign.json` keeps them with the text of the workloads ([`config::saved`]), so that
@@ -19,6 +19,7 @@ mod config;
 mod failure;
 mod findings;
 mod interrupt;
+mod positive_control;
 mod prepare;
 pub mod remote;
 mod runs;
@@ -116,6 +117,11 @@ impl Campaign {
         let (spec, options) = (&self.spec, &self.spec.options.world);
         let examiner = Examiner { spec, world: &*world, options, targets, interrupt: &interrupt };
         if !interrupt.is_set() && !self.is_job && matches!(spec.source, Source::Workloads(_)) {
+            positive_control::run(
+                spec,
+                Trials { world: &*world, targets, stop: &|| interrupt.is_set() },
+                &mut results,
+            );
             examiner.run_controls(&mut results);
             examiner.find_causes(&mut results);
         }

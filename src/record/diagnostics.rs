@@ -8,6 +8,7 @@ use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::finding::Id;
 use chaos::world::WorldKind;
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 /// Fewer faults may all miss by chance, as when they wait for an election.
 const MISSES: u64 = 10;
@@ -55,9 +56,13 @@ pub(super) fn all<'a>(
     for workload in &start.workloads {
         let Some(part) = runs.part(&workload.name) else { continue };
         let name = Some(workload.name.as_str());
-        let recorded =
-            workload.diagnostics.iter().chain(&part.in_any_run).chain(&part.in_all_valid_runs);
-        for diagnostic in recorded.cloned().chain(of_totals(workload, part, runs)) {
+        let recorded = workload
+            .diagnostics
+            .iter()
+            .chain(&part.in_any_run)
+            .cloned()
+            .chain(merged(&part.in_all_valid_runs));
+        for diagnostic in recorded.chain(of_totals(workload, part, runs)) {
             // A workload that demonstrates a weakness needs no other evidence than its violation.
             let has_shown = workload.expect.is_some() && part.tally.invalid > 0;
             // A fix may be what hides the fault from clients.
@@ -100,6 +105,8 @@ fn needs_campaign(diagnostic: &Diagnostic) -> bool {
             | Diagnostic::AcceptedNotSeen { .. }
             | Diagnostic::Masked { .. }
             | Diagnostic::TestsMasked
+            | Diagnostic::NeverJoined { .. }
+            | Diagnostic::NeverResponded { .. }
     )
 }
 
@@ -182,6 +189,7 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
     if part.stopped_early == part.tally.valid + part.tally.accepted {
         all.push(Diagnostic::TestsMasked);
     }
+    all.extend(not_checked(workload, part));
     if part.properties.is_empty() {
         all.push(Diagnostic::NoChecks);
     }
@@ -195,6 +203,33 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
     for (&property, verdicts) in &part.properties {
         if verdicts.masked > 0 && verdicts.examined == 0 {
             all.push(Diagnostic::Masked { property });
+        }
+    }
+    all
+}
+
+fn not_checked(workload: &WorkloadStart, part: &Part) -> Option<Diagnostic> {
+    let mut items = workload.unchecked.clone();
+    for property in Property::OF_KNOWN_OUTCOMES {
+        if part.properties.get(&property).is_some_and(|verdicts| verdicts.vacuous == verdicts.runs)
+        {
+            items.push(format!("`{property}`, because each run had too many operations of unknown outcome (longer `timeouts`, or fewer faults)"));
+        }
+    }
+    (!items.is_empty()).then_some(Diagnostic::NotChecked { items })
+}
+
+/// Joins those that differ only in their nodes.
+fn merged(diagnostics: &BTreeSet<Diagnostic>) -> Vec<Diagnostic> {
+    use Diagnostic::{NeverJoined, NeverResponded};
+    let mut all = Vec::new();
+    for next in diagnostics.iter().cloned() {
+        match (all.last_mut(), next) {
+            (Some(NeverJoined { nodes }), NeverJoined { nodes: more })
+            | (Some(NeverResponded { nodes }), NeverResponded { nodes: more }) => {
+                nodes.extend(more)
+            }
+            (_, next) => all.push(next),
         }
     }
     all

@@ -130,6 +130,9 @@ pub struct WorkloadStart {
     /// Those that hold unless its runs have the [reactions](chaos::check::Reactions::leave) that refute them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub possible_gaps: BTreeSet<Diagnostic>,
+    /// What it does not check, each with the key that would.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unchecked: Vec<String>,
     /// The codes in its `allow_warnings`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub allowed_warnings: BTreeSet<String>,

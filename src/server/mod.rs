@@ -41,8 +41,6 @@ use std::sync::Arc;
 pub struct Server {
     plan: Arc<ServerPlan>,
     api: &'static Profile,
-    /// Whether leaders report their terms.
-    has_terms: bool,
     ready: Option<Regex>,
     /// The same by the name of a role.
     ready_of: BTreeMap<String, Regex>,
@@ -66,7 +64,7 @@ impl Server {
             }
             _ => *api,
         };
-        let has_terms = election::Rules::new(plan)?.has_terms();
+        election::Rules::new(plan)?;
         members::check(plan)?;
         let client = match &plan.client {
             ClientRules::None
@@ -104,7 +102,6 @@ impl Server {
         Ok(Server {
             plan: Arc::new(plan.clone()),
             api,
-            has_terms,
             ready,
             ready_of,
             promises: Promises::read(&plan.promises)
@@ -242,23 +239,12 @@ impl System for Server {
     }
 
     fn profile(&self) -> Profile {
-        const WITH_TERMS: &[&str] = &["linearizable", "election-safety", "no-crash", "recovery"];
-        const WITH_BOTH: &[&str] =
-            &["linearizable", "election-safety", "one-leader", "no-crash", "recovery"];
-        let asks = self.api.checks == KEY_VALUE_AND_WHO.checks;
-        match self.has_terms {
-            _ if self.plan.test.is_some() => {
-                Profile { checks: &["tests"], model: None, ..*self.api }
-            }
-            true if self.plan.client.is_none() => {
-                Profile { checks: &["election-safety", "no-crash"], model: None, ..*self.api }
-            }
-            _ if self.plan.client.is_none() => {
-                Profile { checks: &["no-crash"], model: None, ..*self.api }
-            }
-            true if asks => Profile { checks: WITH_BOTH, ..*self.api },
-            true if self.api.model.is_some() => Profile { checks: WITH_TERMS, ..*self.api },
-            _ => *self.api,
+        if self.plan.test.is_some() {
+            Profile { checks: &["tests"], model: None, ..*self.api }
+        } else if self.plan.client.is_none() {
+            Profile { checks: &["no-crash"], model: None, ..*self.api }
+        } else {
+            *self.api
         }
     }
 

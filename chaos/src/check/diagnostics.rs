@@ -3,14 +3,14 @@
 use super::{Property, Recovery, Status};
 use crate::client::INITIAL_STATE;
 use crate::diagnostic::Diagnostic;
-use crate::facts::Recorded;
+use crate::facts::{Recorded, RecordedRun};
 use crate::notes::Note;
 use crate::plan::Plan;
-use crate::properties::leadership;
+use crate::properties::{availability, leadership, locks, overlap};
 use chaos_checker::transactions::reads_a_value;
 use chaos_checker::{Budget, Event, EventType, Value};
 use chaos_node::{Nanos, Observation, is_transaction};
-use chaos_property::{Run, Timeline};
+use chaos_property::{Run, Timeline, Verdict};
 use std::collections::BTreeSet;
 
 /// Those that the backend has recorded, and those that follow from the execution and its recoveries.
@@ -50,6 +50,9 @@ pub fn diagnostics(
     {
         all.insert(Diagnostic::LateRecovery { slowest: slowest.clone() });
     }
+    if status == Status::Valid {
+        all.extend(super::with_run(plan, execution, |run| tolerated(plan, run)));
+    }
     let Some(server) = &plan.target.server else { return all };
     if plan.invariants.iter().any(|it| it.never_logged.is_some())
         && execution.nodes.iter().all(|node| node.stderr.is_empty())
@@ -60,6 +63,36 @@ pub fn diagnostics(
         if !observed.clone().filter_map(Observation::promise).any(|it| fits(template, it)) {
             all.insert(Diagnostic::PromiseUnmatched { pattern: pattern.clone() });
         }
+    }
+    all
+}
+
+/// What the checks of a valid run have allowed, and a user may still want to know.
+fn tolerated(plan: &Plan, run: &RecordedRun<'_>) -> Vec<Diagnostic> {
+    let (mut all, checks) =
+        (super::membership::outsiders(plan, run), |property| plan.checks.contains(&property));
+    all.extend(
+        super::time_to_converge(run.execution).map(|time| Diagnostic::LateConvergence { time }),
+    );
+    if checks(Property::MUTUAL_EXCLUSION) && locks::has_needless_refusal(run) {
+        all.push(Diagnostic::NeedlessRefusal);
+    }
+    if plan.failover_overtime().is_some()
+        && let Some(limit) = plan.failover()
+    {
+        let is_late = |verdict| matches!(verdict, Verdict::Invalid(_));
+        if (checks(Property::AVAILABILITY) && is_late(availability::check(run)))
+            || (checks(Property::LEADERSHIP) && is_late(leadership::check(run, None)))
+        {
+            all.push(Diagnostic::LateFailover { limit });
+        }
+    }
+    if let Some(server) = &plan.target.server
+        && overlap::is_visible(server)
+        && let Some(longest) = overlap::longest(server, run)
+    {
+        let nodes = longest.nodes.map(|node| plan.target.names().of(node)).into();
+        all.push(Diagnostic::LeaderOverlap { time: longest.length, nodes, run: plan.id() });
     }
     all
 }

@@ -4,10 +4,12 @@ pub mod control;
 mod costs;
 mod diagnostics;
 mod kind;
+mod membership;
 mod noticed;
 mod posix_only;
 mod reactions;
 mod recoveries;
+mod unchecked;
 
 pub use crate::properties::Property;
 pub use crate::properties::health::{EXITED, HEALTHY, UNHEALTHY};
@@ -16,20 +18,27 @@ pub use chaos_property::{Evidence, Fact};
 pub use costs::{Costs, Span};
 pub use diagnostics::diagnostics;
 pub use kind::ViolationKind;
+pub use membership::NO_TRAFFIC;
 pub use noticed::{before_drill, noticed};
+pub(crate) use reactions::absent;
 pub use reactions::{Reactions, missed_reaction, possible_gaps};
 pub use recoveries::{Recovery, recoveries};
+pub use unchecked::unchecked;
 
 use crate::client::by_session;
 use crate::diagnostic::Diagnostic;
-use crate::election::{missing_evidence, presumes_leaders};
+use crate::election::missing_evidence;
 use crate::facts::{Recorded, RecordedRun};
 use crate::notes::Note;
+use crate::plan::http::HttpRules;
 use crate::plan::{Names, Plan};
-use crate::properties::{assertions, consistency, invariants, linearizable, refusals};
+use crate::probe::{Samples, Stage};
+use crate::properties::{
+    self, assertions, consistency, invariants, linearizable, locks, overlap, refusals,
+};
 use chaos_checker::{Budget, Retold};
 use chaos_node::Nanos;
-use chaos_property::{Definition, Execution, Terms, Timeline};
+use chaos_property::{Definition, Execution, Run, Terms, Timeline};
 use serde::{Deserialize, Serialize};
 use std::ops::{Deref, DerefMut};
 
@@ -143,7 +152,9 @@ pub fn check_timeline(
 /// Whether a run without a deadline waits for this property to hold.
 fn is_awaited(property: Property) -> bool {
     let stages = [Property::RECOVERY, Property::HEALTH, Property::SUITE, Property::TERMINATION];
-    stages.contains(&property) || Property::OF_DRAIN.contains(&property)
+    stages.contains(&property)
+        || Property::OF_FINAL_READS.contains(&property)
+        || Property::OF_DRAIN.contains(&property)
 }
 
 /// An execution without its lag and lost frames, if it has waited for its whole overtime. No load explains that.
@@ -200,11 +211,11 @@ pub fn retold(plan: &Plan, execution: &Execution) -> Option<(Vec<u64>, Retold)> 
     linearizable::retold(&terms(plan), execution)
 }
 
-fn judge(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
-    let Definition { timed, .. } = property.definition();
-    let check = |run| crate::properties::check(property.definition(), run);
+/// Gives a check what it needs of the plan besides its terms.
+fn evaluate(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> chaos_property::Verdict {
+    let is = |known: Property| std::ptr::eq(property.definition(), known.definition());
     let server = plan.target.server.as_ref();
-    let found = if let Some(advice) = server.and_then(|it| missing_evidence(property, it)) {
+    if let Some(advice) = server.and_then(|server| missing_evidence(property, server)) {
         chaos_property::Verdict::Unknown(advice.to_owned())
     } else if property == Property::INVARIANTS && !plan.invariants.is_empty() {
         let history = || by_session(plan, &run.execution.history);
@@ -212,16 +223,52 @@ fn judge(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
     } else if property == Property::REFUSALS && !plan.refusals.is_empty() {
         refusals::check(&plan.refusals, run)
     } else if property == Property::TESTS {
-        crate::properties::test_commands::check(plan.focus.as_deref(), run)
-    } else if std::ptr::eq(property.definition(), Property::RECOVERY.definition()) {
-        crate::properties::recovery::check(plan.has_deadline(), run)
+        properties::test_commands::check(plan.focus.as_deref(), run)
+    } else if is(Property::RECOVERY) {
+        properties::recovery::check(plan.has_deadline(), run)
     } else if property == Property::TERMINATION {
-        crate::properties::termination::check(server.is_some_and(presumes_leaders), run)
-    } else if Property::OF_DRAIN.contains(&property) && plan.has_deadline() {
-        recoveries::in_time(check(run), plan, run.execution)
+        properties::termination::check(Some(plan), run)
+    } else if is(Property::MUTUAL_EXCLUSION) {
+        locks::exclusion(run, plan.lease)
+    } else if is(Property::LOCK_LIVENESS) {
+        locks::liveness(run, plan.lease.is_none() && plan.target.releases_by_id())
+    } else if is(Property::LEADERSHIP) {
+        properties::leadership::check(run, plan.failover_overtime())
+    } else if is(Property::AVAILABILITY)
+        && let Some(overtime) = plan.failover_overtime()
+    {
+        let terms = Terms { failover: run.terms.failover.and(Some(overtime)), ..run.terms };
+        properties::availability::check(&Run { terms, ..**run })
+    } else if is(Property::ONE_LEADER)
+        && let Some(server) = server
+        && overlap::is_visible(server)
+        && !server.http().is_some_and(HttpRules::tells_leader)
+    {
+        properties::one_leader::by_reports(server, run)
+    } else if plan.baseline.awaits_convergence
+        && Property::OF_FINAL_READS.contains(&property)
+        && let Some(settle) = time_to_converge(run.execution)
+    {
+        (property.definition().check)(&Run { terms: Terms { settle, ..run.terms }, ..**run })
     } else {
-        check(run)
-    };
+        properties::check(property.definition(), run)
+    }
+}
+
+/// How long after the faults the last complete round of final reads began, if they were repeated.
+fn time_to_converge(execution: &Recorded) -> Option<Nanos> {
+    let (_, last) = Samples::all(execution)
+        .filter(|(_, samples)| samples.stage == Stage::Convergence)
+        .last()?;
+    Some(last.settled.saturating_sub(last.began))
+}
+
+fn judge(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
+    let Definition { timed, .. } = property.definition();
+    let mut found = evaluate(property, plan, run);
+    if plan.has_deadline() && Property::OF_DRAIN.contains(&property) {
+        found = recoveries::in_time(found, plan, run.execution);
+    }
     let verdict = match found {
         chaos_property::Verdict::Valid => Verdict::Valid,
         chaos_property::Verdict::Unknown(reason) => Verdict::Unknown(reason),

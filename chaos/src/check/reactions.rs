@@ -114,7 +114,7 @@ impl Reactions {
 }
 
 /// The victims that do not run, or that no other node reaches.
-fn absent(fault: &FaultRecord, nodes: u16) -> Vec<NodeId> {
+pub(crate) fn absent(fault: &FaultRecord, nodes: u16) -> Vec<NodeId> {
     let others = || (1..=nodes).map(NodeId).filter(|node| !fault.victims.contains(node));
     let is_cut_off = |node: NodeId| others().all(|other| fault.cut.contains(&(other, node)));
     fault

@@ -60,6 +60,10 @@ impl Recorder {
         self.events.last().map(|event| event.index)
     }
 
+    pub fn events(&self) -> &[Event] {
+        &self.events
+    }
+
     pub fn into_history(self) -> Vec<Event> {
         self.events
     }

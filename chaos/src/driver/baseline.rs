@@ -65,7 +65,8 @@ impl Driver<'_> {
     /// Whether operations enter the history now.
     pub(super) fn is_recording(&self) -> bool {
         match self.phase {
-            Phase::InitialState { .. } => false,
+            // With a probe, the initial state is recorded as writes instead.
+            Phase::InitialState { .. } => Api::of(&self.profile).probe.is_none(),
             Phase::Comparison { .. } => self.nemesis.has_drill() || self.drains(),
             _ => true,
         }

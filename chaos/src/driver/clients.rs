@@ -148,6 +148,7 @@ impl<'a> Driver<'a> {
         let usual = self.sessions.timeouts;
         let (Phase::Recovery { deadline, .. }
         | Phase::Comparison { deadline }
+        | Phase::Convergence { deadline, .. }
         | Phase::InitialState { deadline, .. }) = self.phase
         else {
             return usual;
@@ -169,6 +170,7 @@ impl<'a> Driver<'a> {
             self.clients[index].session.set_timeouts(timeouts);
             let pause = self.backoff() / u64::from(self.sessions.nodes);
             self.clients[index].session.set_least_pause(pause);
+            self.clients[index].session.avoid(self.nemesis.silenced());
         }
         let command = self.test_command(index);
         let is_trial = self.is_trial(index);
@@ -293,7 +295,7 @@ impl<'a> Driver<'a> {
             self.renew_deadline();
         }
         match (self.phase, self.backoff()) {
-            (Phase::Recovery { .. }, pause)
+            (Phase::Recovery { .. } | Phase::Convergence { .. }, pause)
                 if pause > Nanos::ZERO
                     && index == reader
                     && !succeeded
@@ -306,7 +308,13 @@ impl<'a> Driver<'a> {
         match self.phase {
             Phase::Recovery { deadline, deaths } if self.clients[reader].is_done() => {
                 self.note_grace(deadline);
-                self.recovered(deadline, deaths);
+                match deaths == 0 && self.plan.baseline.awaits_convergence {
+                    true => self.converge(deadline, self.disturbed + self.plan.settle),
+                    false => self.recovered(deadline, deaths),
+                }
+            }
+            Phase::Convergence { deadline, round } if self.clients[reader].is_done() => {
+                self.converge(deadline, round)
             }
             Phase::Drain { is_overdue: false }
                 if self.overtime > Nanos::ZERO

@@ -79,6 +79,9 @@ impl Driver<'_> {
     pub fn overdue(&self, now: Nanos) -> Option<Overdue> {
         match self.phase {
             Phase::Recovery { deadline, .. } => self.deadline(deadline).overdue(Stage::Reads, now),
+            Phase::Convergence { deadline, .. } => {
+                self.deadline(deadline).overdue(Stage::Convergence, now)
+            }
             Phase::Comparison { deadline } => {
                 self.deadline(deadline).overdue(Stage::Operations, now)
             }

@@ -85,6 +85,11 @@ impl Driver<'_> {
         let orders = self.nemesis.drill(self.plan_time(), &self.view());
         if orders.is_empty() {
             self.phases.drilled = (deaths > 0).then_some(self.now);
+            let orders = self.nemesis.end_drill(self.plan_time());
+            if !orders.is_empty() {
+                self.disturbed = self.now;
+                self.inject(orders);
+            }
             let deadline = match &self.plan.template {
                 Some(template) => template.interrupts_drivers().then_some(self.now),
                 None => (!self.drains()).then_some(deadline),

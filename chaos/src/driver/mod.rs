@@ -10,6 +10,7 @@
 
 mod baseline;
 mod clients;
+mod convergence;
 mod deadline;
 mod faults;
 mod script;
@@ -26,7 +27,7 @@ pub use crate::plan::Keep;
 use crate::plan::template::{CommandKind, Template};
 use crate::plan::{OPEN_ENDED, Part, Plan, PlannedFault, PlannedOperation, Property};
 use chaos_checker::EventType;
-use chaos_node::behaviour::{Api, Workflow};
+use chaos_node::behaviour::{Api, LockTerms, Workflow};
 use chaos_node::{Nanos, NodeId, Observation, Profile, Reply, Request};
 use chaos_property::{Execution, Phases};
 use clients::Client;
@@ -205,6 +206,11 @@ enum Phase {
         deadline: Nanos,
         deaths: usize,
     },
+    /// The reader repeats its reads from the time `round` on, because they lacked writes.
+    Convergence {
+        deadline: Nanos,
+        round: Nanos,
+    },
     /// All data is read. Slow clients must finish, or they could see writes that are not in the history.
     Quiescing,
     /// The reader tries what worked in the baseline.
@@ -229,6 +235,15 @@ impl<'a> Driver<'a> {
         let all = planned.chain([Cow::Owned(Vec::new()), Cow::Owned(plan.last_reads())]);
         let client = |(operations, number)| Client::new(cluster.sessions.open(number), operations);
         let operations: usize = plan.clients.iter().map(|client| client.operations.len()).sum();
+        let mut workflow = Api::of(&cluster.profile).workflow(cluster.can);
+        if let Some(workflow) = &mut workflow {
+            workflow.configure(LockTerms {
+                lease: plan.lease,
+                clients: plan.clients.len(),
+                drains: plan.checks.contains(&Property::LOCK_LIVENESS),
+                releases_by_id: plan.target.releases_by_id(),
+            });
+        }
         Driver {
             plan,
             duration: plan.duration,
@@ -248,7 +263,7 @@ impl<'a> Driver<'a> {
             profile: cluster.profile,
             deduplicates: cluster.deduplicates,
             has_slow_reads: cluster.has_slow_reads,
-            workflow: Api::of(&cluster.profile).workflow(cluster.can),
+            workflow,
             clients: all.zip(0..).map(client).collect(),
             survey: None,
             response: Response::default(),
@@ -388,6 +403,9 @@ impl<'a> Driver<'a> {
     pub fn is_over(&self, now: Nanos) -> bool {
         match self.phase {
             Phase::Recovery { deadline, .. } => now > self.deadline(deadline).last() + self.grace(),
+            Phase::Convergence { deadline, .. } => {
+                now > self.deadline(deadline).last() + self.plan.time_to_recover() + self.grace()
+            }
             Phase::Stragglers { deadline: Some(deadline) } => now > deadline,
             phase => phase == Phase::Over,
         }

@@ -19,6 +19,14 @@ use chaos_node::{Nanos, NodeId};
 /// How long an outcome must hold, because a node that has just returned may still challenge it.
 pub const STEADY: Nanos = Nanos::from_secs(1);
 
+/// How long chaos waits for the response to `status`.
+pub const STATUS_TIMEOUT: Nanos = Nanos::from_secs(2);
+
+/// The topic of a note that a leader has stated the term 0. In a role, 0 stands for no term.
+pub(crate) const TERM_ZERO: &str = "term-zero";
+/// The topic of a note that several groups of `leader` could be the term.
+pub(crate) const AMBIGUOUS_TERM: &str = "ambiguous-term";
+
 /// The topic of a note with the name of a leader that is no node.
 pub(crate) const UNKNOWN_LEADER: &str = "unknown-leader";
 
@@ -38,7 +46,7 @@ pub(crate) fn presumes_leaders(server: &ServerPlan) -> bool {
     server.follows.is_some() && server.leader.is_none() && server.status.is_none()
 }
 
-fn has_terms(server: &ServerPlan) -> bool {
+pub(crate) fn has_terms(server: &ServerPlan) -> bool {
     Rules::new(server).is_ok_and(|rules| rules.has_terms())
 }
 
@@ -56,7 +64,7 @@ pub(crate) fn properties(server: &ServerPlan) -> Vec<Property> {
 
 /// Whether a run waits until the election is over. With `settle`, the workload says when it must be.
 pub fn is_awaited(plan: &Plan) -> bool {
-    plan.settle == Nanos::ZERO
+    (plan.settle == Nanos::ZERO || plan.baseline.awaits_convergence)
         && plan.target.server.as_ref().is_some_and(ServerPlan::reports_step_downs)
         && Property::OF_OUTCOME.iter().any(|it| plan.checks.contains(it))
 }

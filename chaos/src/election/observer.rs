@@ -3,7 +3,10 @@
 //! Some winners log nothing. If `follows` is the only evidence and no node has ever named itself, a node is *presumed*
 //! to lead while another follows it. That has no term, so it never counts for election safety.
 
-use super::{Report, STATUS_LOST, STATUS_RESTORED, UNKNOWN_LEADER, unknown_leader};
+use super::rules::Term;
+use super::{
+    AMBIGUOUS_TERM, Report, STATUS_LOST, STATUS_RESTORED, TERM_ZERO, UNKNOWN_LEADER, unknown_leader,
+};
 use crate::plan::Property;
 use crate::plan::members::Directory;
 use crate::plan::server::ServerPlan;
@@ -85,7 +88,36 @@ impl Observer {
         report: &Report,
         is_current: bool,
     ) -> Vec<(NodeId, Observation)> {
-        let term = report.term;
+        let mut news = self.changes(node, report, is_current);
+        let (topic, text) = match report.term {
+            Term::Stated(0) if report.leads == Some(true) => (TERM_ZERO, "leads in term 0"),
+            Term::Ambiguous => (
+                AMBIGUOUS_TERM,
+                r"`leader` captures several numbers: name the term, as in `(?<term>\d+)`",
+            ),
+            _ => return news,
+        };
+        if !news.is_empty() {
+            news.push((node, Observation::Note { topic: topic.to_owned(), text: text.to_owned() }));
+        }
+        news
+    }
+
+    /// A leader that exits by itself has stepped down. Many do that when they lose their lease.
+    pub fn exited(&mut self, node: NodeId) -> Option<Observation> {
+        let belief = self.beliefs.get_mut(&node)?;
+        let has_led =
+            self.knows_step_downs && !belief.is_presumed && belief.role == Some(Role::Leader);
+        has_led.then(|| Observation::Role { role: *belief.role.insert(Role::Follower), term: 0 })
+    }
+
+    fn changes(
+        &mut self,
+        node: NodeId,
+        report: &Report,
+        is_current: bool,
+    ) -> Vec<(NodeId, Observation)> {
+        let term = if let Term::Stated(term) = report.term { term } else { 0 };
         if !self.knows_step_downs {
             // The node may have stepped down in between, so each report is an election.
             self.beliefs.entry(node).or_default().role = Some(Role::Leader);
@@ -213,6 +245,7 @@ impl Observer {
         let must_agree = self.knows_followers && checks.contains(&Property::AGREEMENT);
         let is_silent = |node| self.beliefs.get(node).is_some_and(|it| it.is_silent);
         !live.iter().any(is_silent)
+            && (!checks.contains(&Property::TERMINATION) || live.iter().filter(leads).count() == 1)
             && (!must_agree || live.iter().all(follows))
             && (!checks.contains(&Property::VALIDITY) || live.iter().max() == Some(lowest))
     }

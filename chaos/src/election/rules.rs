@@ -13,8 +13,22 @@ pub struct Report {
     pub(super) leads: Option<bool>,
     /// The leader, in the program's words. It is empty if the node knows none.
     pub(super) follows: Option<String>,
-    /// 0 if it is not stated.
-    pub(super) term: u64,
+    pub(super) term: Term,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Term {
+    #[default]
+    Unstated,
+    Stated(u64),
+    /// The pattern captures several numbers, and does not say which.
+    Ambiguous,
+}
+
+impl From<Option<u64>> for Term {
+    fn from(term: Option<u64>) -> Term {
+        term.map_or(Term::Unstated, Term::Stated)
+    }
 }
 
 /// The keys `leader`, `follows`, `steps_down` and `status`.
@@ -117,7 +131,11 @@ impl Rules {
         };
         if let Some(found) = self.leader.as_ref().and_then(|it| it.captures(line)) {
             self.matches[0] = true;
-            let term = if found.len() > 1 { term(&found)? } else { 0 };
+            let term = match found.len() {
+                1 => Term::Unstated,
+                _ if is_ambiguous(&found, line) => Term::Ambiguous,
+                _ => Term::Stated(term(&found)?),
+            };
             return Some(Report { leads: Some(true), follows: None, term });
         }
         if let Some(pattern) = &self.follows
@@ -127,11 +145,11 @@ impl Rules {
             let leader = leader_groups(pattern).find_map(|group| found.get(group));
             let follows = Some(leader.map_or("", |it| it.as_str()).to_owned());
             let term = found.name(TERM).and_then(|it| it.as_str().parse().ok());
-            return Some(Report { leads: None, follows, term: term.unwrap_or(0) });
+            return Some(Report { leads: None, follows, term: term.into() });
         }
         let found = self.steps_down.as_ref()?.captures(line)?;
         self.matches[2] = true;
-        Some(Report { leads: Some(false), follows: None, term: term(&found).unwrap_or(0) })
+        Some(Report { leads: Some(false), follows: None, term: term(&found).into() })
     }
 
     /// None if the body is no status. Go leaves out fields that are empty, false or 0, so once the fields are known to
@@ -149,9 +167,22 @@ impl Rules {
         Some(Report {
             leads: (!status.leads.is_empty()).then_some(leads),
             follows: status.follows.as_ref().map(field),
-            term: status.term.as_ref().and_then(|it| field(it).parse().ok()).unwrap_or(0),
+            term: status.term.as_ref().and_then(|it| field(it).parse().ok()).into(),
         })
     }
+}
+
+/// The first of several numbers is the term only if the line calls it that.
+fn is_ambiguous(found: &Captures<'_>, line: &str) -> bool {
+    const NAMES: [&str; 6] = [TERM, "epoch", "view", "ballot", "round", "generation"];
+    let mut numbers =
+        found.iter().skip(1).flatten().filter(|group| group.as_str().parse::<u64>().is_ok());
+    let (None, Some(first), Some(_)) = (found.name(TERM), numbers.next(), numbers.next()) else {
+        return false;
+    };
+    let before =
+        line[..first.start()].trim_end_matches(|c: char| !c.is_alphabetic()).to_lowercase();
+    !NAMES.iter().any(|name| before.ends_with(name))
 }
 
 /// Each alternative of a pattern may have its own.

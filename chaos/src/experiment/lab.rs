@@ -20,11 +20,13 @@ pub struct Context {
     pub expected: Option<Property>,
     /// None if its plans are executed as they are, whatever their containers do.
     pub watch: Option<Watch>,
+    /// Whether a run may get a drill that its plan does not have.
+    pub may_drill: bool,
 }
 
 impl Context {
     pub fn new(world: WorldKind) -> Context {
-        Context { world, accepted: BTreeSet::new(), expected: None, watch: None }
+        Context { world, accepted: BTreeSet::new(), expected: None, watch: None, may_drill: false }
     }
 }
 
@@ -38,6 +40,8 @@ pub enum Purpose {
     /// Containers run without clients and faults, so that jobs can be told from services.
     Watch,
     AfterJobs,
+    /// The victims of a fault stay absent until the cluster serves without them.
+    Drill,
     FewerFaults,
     AnotherSchedule,
     /// The run in which a failure was found, before it was shrunk.

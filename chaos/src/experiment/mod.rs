@@ -3,6 +3,8 @@
 //! | question | module |
 //! | --- | --- |
 //! | Is the program to blame, or the workload? | [`control`], `jobs` |
+//! | Would the checks notice a loss of data? | [`wipe`] |
+//! | Is a cluster that stopped serving late, or stuck? | `silence` |
 //! | Which faults does a failure need? | [`needs`] |
 //! | Is it a finding that the workload accepts? | `acceptance` |
 //! | How often does it occur, and is it fixed? | [`measurement`], [`verification`] |
@@ -27,11 +29,13 @@ mod lab;
 pub mod measurement;
 pub mod needs;
 mod rate;
+mod silence;
 #[cfg(test)]
 mod tests;
 pub mod vary;
 mod verdict;
 pub mod verification;
+pub mod wipe;
 mod witness;
 
 pub use jobs::Watch;

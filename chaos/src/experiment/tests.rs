@@ -14,13 +14,14 @@ use crate::notes::TestOutcome::{Failed, Passed, Skipped};
 use crate::notes::{
     CommandEnd, CommandFailure, CommandResult, Note, ServiceState, TestOutcome, TestResult,
 };
-use crate::plan::{Moment, Plan, PlannedFault};
+use crate::plan::script::{Act, ScriptStep};
+use crate::plan::{Moment, Overtime, Plan, PlannedFault};
 use crate::probe::{Outcome, Probe, Sample, Samples, Stage};
 use crate::testing::{self, Clients};
 use crate::world::WorldKind;
 use chaos_checker::{Budget, EventType, Value};
 use chaos_node::{Nanos, NodeId};
-use chaos_property::{Crash, FaultRecord, NodeRecord, Phases};
+use chaos_property::{Crash, FaultRecord, NodeRecord, Phases, ScriptEnd, ScriptFailure};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -285,6 +286,42 @@ fn a_refusal_is_blamed_on_the_faults_only_if_its_control_passes() {
     for (program, expected, status) in table {
         let conclusion = examined(of_server("kill"), program, &accepting(&[]));
         assert_eq!((&*summary(&conclusion), conclusion.value.case.status()), (expected, status));
+    }
+}
+
+#[test]
+fn an_outage_under_a_pause_gets_a_drill_only_if_a_kill_is_survived() {
+    fn cluster(survives: [bool; 2], plan: &Plan) -> Recorded {
+        let (at, mut execution) = (Nanos::from_millis, durable(plan));
+        execution.nodes.resize(3, NodeRecord::default());
+        if plan.drill.is_empty() {
+            let (expected, seen) = Default::default();
+            let step =
+                ScriptFailure { step: 1, line: 0, expected, seen, entered: at(100), time: at(110) };
+            execution.script = Some(ScriptEnd::Failed(step));
+        } else {
+            execution.faults =
+                vec![FaultRecord { ended: None, ..testing::fault("pause", (400, 400), &[1], &[]) }];
+            execution.phases.drilled =
+                survives[usize::from(plan.baseline.silence.is_some())].then_some(at(500));
+        }
+        execution
+    }
+    let table: [(Program, &str, usize); 3] = [
+        (|plan| cluster([false, false], plan), "", 1),
+        (|plan| cluster([true, true], plan), "", 2),
+        (|plan| cluster([true, false], plan), "recovery/majority-did-not-serve@network", 3),
+    ];
+    let mut plan = Plan {
+        nodes: 3,
+        script: vec![ScriptStep { line: 0, act: Act::Heal }],
+        ..of_server("pause")
+    };
+    plan.baseline.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
+    for (program, expected, executions) in table {
+        let context = Arc::new(Context { may_drill: true, ..Context::new(WorldKind::Exact) });
+        let conclusion = examined(plan.clone(), program, &context);
+        assert_eq!((&*summary(&conclusion), conclusion.trials.len()), (expected, executions));
     }
 }
 

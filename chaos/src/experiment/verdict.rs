@@ -35,6 +35,7 @@ pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
         failed.extend(refutation);
         verification = Some(result);
     }
+    super::silence::probe(&lab, &case).await;
     for (purpose, trial) in lab.kept() {
         let trial = match purpose {
             // Both were settled as the run itself.

@@ -4,11 +4,13 @@
 //! A node that hears no votes or stores no entries is not missed while the others suffice. In the drill,
 //! each node that is left is needed. In some runs the leaders die, so that the others must elect one. In
 //! other runs followers die, so that their leader depends on each of the others.
+//!
+//! A *silent* drill pauses or isolates its victims instead, and lets them return at its end.
 
 use super::Nemesis;
 use crate::faults::kill::Kill;
 use crate::faults::{NodeSpec, Order, View};
-use crate::plan::{Ending, Plan};
+use crate::plan::{Ending, Plan, Silence};
 use chaos_node::{Nanos, NodeId, Rng};
 use std::collections::VecDeque;
 
@@ -19,6 +21,9 @@ pub(super) struct Drill {
     tour: VecDeque<Vec<NodeId>>,
     pub(super) alive: Vec<NodeId>,
     rng: Rng,
+    silence: Option<Silence>,
+    /// The victims of a silent drill so far.
+    silenced: Vec<NodeId>,
 }
 
 impl Drill {
@@ -28,6 +33,8 @@ impl Drill {
             tour: plan.tour.iter().cloned().collect(),
             alive: (1..=plan.serving()).map(NodeId).collect(),
             rng: Rng::stream(plan.seed, "drill victims"),
+            silence: plan.baseline.silence,
+            silenced: Vec::new(),
         }
     }
 
@@ -37,6 +44,8 @@ impl Drill {
             tour: VecDeque::new(),
             alive: Vec::new(),
             rng: Rng::new(0),
+            silence: None,
+            silenced: Vec::new(),
         }
     }
 
@@ -69,6 +78,20 @@ impl Nemesis {
         !(self.drill.victims.is_empty() && self.drill.tour.is_empty())
     }
 
+    /// The victims of a silent drill, which would only keep a client waiting.
+    pub fn silenced(&self) -> Vec<NodeId> {
+        self.drill.silenced.clone()
+    }
+
+    /// Lets those nodes return.
+    pub fn end_drill(&mut self, now: Nanos) -> Vec<Order> {
+        if std::mem::take(&mut self.drill.silenced).is_empty() {
+            Vec::new()
+        } else {
+            self.heal(now)
+        }
+    }
+
     /// The cluster serves again. Lets the next node die, or takes the next turn of the tour.
     /// No order means that the drill is over.
     pub fn drill(&mut self, now: Nanos, view: &View) -> Vec<Order> {
@@ -79,6 +102,10 @@ impl Nemesis {
             return self.turn(majority, now);
         }
         match self.drill.next(view.leader) {
+            Some(victim) if let Some(silence) = self.drill.silence => {
+                self.drill.silenced.push(victim);
+                self.add(silence.fault(victim), now)
+            }
             Some(victim) => self.add(Kill { victims: NodeSpec::Node(victim) }.into(), now),
             None => Vec::new(),
         }

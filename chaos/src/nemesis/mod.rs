@@ -104,6 +104,7 @@ impl Nemesis {
         Nemesis {
             events: (plan.duration == OPEN_ENDED || plan.faults.iter().any(picks)).then(Vec::new),
             drill: Drill::new(plan),
+            server: if plan.baseline.ignores_roles { None } else { plan.target.server.clone() },
             ..Nemesis::of(&plan.target, plan.nodes, plan.faults.clone(), limits)
         }
     }

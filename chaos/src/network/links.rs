@@ -29,6 +29,8 @@ struct Link {
     floor: Nanos,
     /// Until when its bandwidth is used up.
     busy: Nanos,
+    /// Whether a node has sent anything on it to another node.
+    is_used: bool,
     rules: Vec<Rule>,
 }
 
@@ -225,12 +227,25 @@ impl Links {
         let passage = pass(&mut self.links[index].rules, moment, &mut self.effects);
         if from != self.clients() && to != self.clients() {
             self.totals.count(passage.as_ref().ok());
+            self.links[index].is_used = true;
         }
         passage
     }
 
     pub fn effect(&self, fault: usize) -> Effect {
         self.effects.get(fault).copied().unwrap_or_default()
+    }
+
+    /// Whether a node has sent anything to another one, or the reverse.
+    pub fn has_traffic(&self, node: Endpoint) -> bool {
+        let is_used = |from, to| self.links[self.index(from, to)].is_used;
+        self.nodes().any(|other| other != node && (is_used(node, other) || is_used(other, node)))
+    }
+
+    pub fn forget_traffic(&mut self) {
+        for link in &mut self.links {
+            link.is_used = false;
+        }
     }
 
     pub fn totals(&self) -> Totals {

@@ -1,7 +1,10 @@
 //! What a run records before the faults, and requires again after them.
 
 use super::Plan;
-use chaos_node::{Nanos, Value};
+use crate::faults::partition::{self, Partition, Shape};
+use crate::faults::pause::{self, Pause};
+use crate::faults::{Fault, NodeSpec};
+use chaos_node::{Nanos, NodeId, Value};
 use serde::{Deserialize, Serialize};
 
 /// The default records nothing, as in the plans of older releases and of protocols that chaos hosts.
@@ -25,6 +28,40 @@ pub struct Baseline {
     /// Without it, the run ends when `recovery` is over.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub overtime: Option<Overtime>,
+    /// Whether `settle` is only a default. Then it says when the final reads begin, and is no deadline.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_convergence: bool,
+    /// What happens to the victims of the drill, unless they are killed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub silence: Option<Silence>,
+    /// Whether faults also hit the roles that the workload spares.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ignores_roles: bool,
+}
+
+/// The ways in which a node can be absent without closing its connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Silence {
+    Pause,
+    Partition,
+}
+
+impl Silence {
+    /// That of a kind of fault.
+    pub(crate) fn of(kind: &str) -> Option<Silence> {
+        let all = [(pause::KIND.name, Silence::Pause), (partition::KIND.name, Silence::Partition)];
+        all.into_iter().find(|(name, _)| *name == kind).map(|(_, silence)| silence)
+    }
+
+    pub(crate) fn fault(self, node: NodeId) -> Fault {
+        match self {
+            Silence::Pause => Pause { victims: NodeSpec::Node(node) }.into(),
+            Silence::Partition => {
+                Partition { node: Some(node), ..Partition::of(Shape::One) }.into()
+            }
+        }
+    }
 }
 
 /// How a run keeps waiting when `recovery` is over.
@@ -58,6 +95,12 @@ impl Plan {
     /// Whether a recovery after the [time to recover](Plan::time_to_recover) is a violation.
     pub fn has_deadline(&self) -> bool {
         self.baseline.overtime.is_none_or(|overtime| overtime.has_deadline)
+    }
+
+    /// How long a failover may take if the workload states neither `failover` nor `recovery`.
+    pub(crate) fn failover_overtime(&self) -> Option<Nanos> {
+        let overtime = self.baseline.overtime?;
+        (self.failover.is_none() && !overtime.has_deadline).then_some(overtime.limit)
     }
 
     /// How long the cluster may take to serve again, once it has had the time to settle.

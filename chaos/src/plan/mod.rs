@@ -35,7 +35,7 @@ use template::Template;
 pub use crate::properties::Property;
 pub use crate::properties::invariants::Invariant;
 pub use crate::properties::refusals::{Claim, Refusals};
-pub use baseline::{Baseline, Overtime};
+pub use baseline::{Baseline, Overtime, Silence};
 pub use boot::{Boot, Disks};
 pub use cluster::ClusterSpec;
 pub use date::Date;
@@ -105,6 +105,9 @@ pub struct Plan {
     /// How soon a connected majority must have a leader while faults last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failover: Option<Nanos>,
+    /// How long a lock is held without a renewal, if it expires.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lease: Option<Nanos>,
     /// The limit of the property `stability`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader_changes: Option<u32>,

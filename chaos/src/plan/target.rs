@@ -2,6 +2,7 @@
 
 use super::server::ServerPlan;
 use super::template::TestPlan;
+use chaos_node::behaviour::RELEASE;
 use chaos_node::{NodeConfig, NodeId, Options};
 use serde::{Deserialize, Serialize};
 
@@ -104,6 +105,14 @@ impl TargetPlan {
     /// Whether it reports who becomes leader, but not who steps down.
     pub fn hides_step_downs(&self) -> bool {
         self.server.as_ref().is_some_and(|server| !server.reports_step_downs())
+    }
+
+    /// Whether the release of a lock needs something from the response that has granted it.
+    pub(crate) fn releases_by_id(&self) -> bool {
+        let Some(rules) = self.server.as_ref().and_then(ServerPlan::http) else { return false };
+        let Some(release) = rules.operations().get(RELEASE) else { return false };
+        let mut captured = rules.details().flat_map(|rule| rule.capture.keys());
+        release.has("id") || rules.has_in_header("id") || captured.any(|name| release.has(name))
     }
 
     /// Whether it is one test command, without a cluster.

@@ -149,6 +149,8 @@ impl<'a> Counts<'a> {
 pub enum Stage {
     /// The final reads, and those of the drill.
     Reads,
+    /// The final reads again, until they show all writes.
+    Convergence,
     Operations,
     /// The submissions or messages that are not done.
     Drain,
@@ -161,6 +163,7 @@ impl Stage {
     pub fn awaited(self) -> &'static str {
         match self {
             Stage::Reads => "the final reads",
+            Stage::Convergence => "all nodes to have the last writes",
             Stage::Operations => "operations to succeed again",
             Stage::Drain => "accepted work to be done",
             Stage::Services => "services to be healthy",

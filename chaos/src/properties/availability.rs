@@ -21,7 +21,7 @@ pub(super) static PROPERTY: Definition = Definition {
     check,
 };
 
-fn check(run: &Run<'_>) -> Verdict {
+pub(crate) fn check(run: &Run<'_>) -> Verdict {
     let Some(failover) = run.terms.failover else { return Verdict::Valid };
     let phases = run.execution.phases;
     let (Some(ready), Some(healed)) = (phases.ready, phases.healed) else {

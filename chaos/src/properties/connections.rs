@@ -50,7 +50,7 @@ impl<'a> Connections<'a> {
 
     /// When the victims of a fault surely worked again. A node that was down already is no victim of a
     /// second kill, but stays down until both are over.
-    fn over(&self, fault: &FaultRecord) -> Nanos {
+    pub(super) fn over(&self, fault: &FaultRecord) -> Nanos {
         let end = |fault: &FaultRecord| fault.ended.unwrap_or(Nanos::MAX);
         if crate::faults::outage(fault).is_none() {
             return end(fault);
@@ -63,7 +63,7 @@ impl<'a> Connections<'a> {
             .collect();
         others.sort_by_key(|other| other.attempted);
         others.into_iter().fold(end(fault), |over, other| {
-            let meanwhile = fault.applied <= Some(other.attempted) && other.attempted <= over;
+            let meanwhile = fault.applied <= Some(other.attempted) && other.attempted < over;
             if meanwhile { over.max(end(other)) } else { over }
         })
     }
@@ -201,6 +201,12 @@ mod tests {
         assert_eq!(majority(&kills[..1], Some(1), (21, 40)), "n1, n2, n3, n4 and n5");
         assert_eq!(majority(&kills, Some(1), (21, 40)), "");
         assert_eq!(majority(&kills, Some(1), (31, 40)), "n1, n2, n3, n4 and n5");
+    }
+
+    #[test]
+    fn a_pause_that_begins_when_another_ends_does_not_extend_it() {
+        let pauses = [fault("pause", (10, 20), &[2], &[]), fault("pause", (20, 90), &[1], &[])];
+        assert_eq!(majority(&pauses, None, (21, 40)), "n2, n3, n4 and n5");
     }
 
     #[test]

@@ -4,10 +4,11 @@
 //! term, even after the first one died. If a node dies before it reports its election, a leader is
 //! missed, but none is made up.
 //!
-//! Term 0 means that a system has no terms, or does not report them.
+//! Term 0 means that a system has no terms, or does not report them. A server that states it has a note besides.
 
-use chaos_node::Role;
-use chaos_property::{Definition, Fact, RoleSpan, Timeline, Verdict};
+use crate::election::{AMBIGUOUS_TERM, TERM_ZERO};
+use chaos_node::{Observation, Role};
+use chaos_property::{Definition, Fact, RoleSpan, Run, Timeline, Traced, Verdict};
 use std::collections::BTreeMap;
 
 pub(super) static PROPERTY: Definition = Definition {
@@ -17,8 +18,30 @@ pub(super) static PROPERTY: Definition = Definition {
         contradict each other.",
     source: "Raft §5.2",
     timed: false,
-    check: |run| check(run.timeline),
+    check: with_notes,
 };
+
+fn with_notes(run: &Run<'_>) -> Verdict {
+    let verdict = check(run.timeline);
+    let lacks_term = |span: &RoleSpan| span.role == Role::Leader && span.term == 0;
+    if matches!(verdict, Verdict::Invalid(_)) || !run.timeline.roles.iter().any(lacks_term) {
+        return verdict;
+    }
+    let mut first = None;
+    for Traced { node, time, observation, .. } in &run.execution.trace {
+        let Observation::Note { topic, text } = observation else { continue };
+        let span = RoleSpan { node: *node, role: Role::Leader, term: 0, from: *time, to: *time };
+        if topic == AMBIGUOUS_TERM {
+            return Verdict::Unknown(text.clone());
+        } else if topic == TERM_ZERO
+            && let first = first.get_or_insert(span)
+            && first.node != *node
+        {
+            return two_leaders(first, &span);
+        }
+    }
+    if first.is_some() { Verdict::Valid } else { verdict }
+}
 
 fn check(timeline: &Timeline<'_>) -> Verdict {
     let mut leaders: BTreeMap<u64, &RoleSpan> = BTreeMap::new();

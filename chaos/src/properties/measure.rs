@@ -20,6 +20,11 @@ pub(crate) enum Measure {
     RecoveryOperations,
     /// Those that were acknowledged.
     Submissions,
+    /// Those that were acquired in the end.
+    Locks,
+    Transfers,
+    /// The operations that succeeded, or else the elections.
+    Claims,
     Elections,
     ElectionsWithFailover,
     /// That nodes appended, restored or installed.
@@ -48,6 +53,9 @@ impl Measure {
                 "operation"
             }
             Measure::Submissions => "submission",
+            Measure::Locks => "lock",
+            Measure::Transfers => "transfer",
+            Measure::Claims => "observation",
             Measure::Elections | Measure::ElectionsWithFailover => "election",
             Measure::LogEntries => "log update",
             Measure::Commits => "commit",
@@ -77,6 +85,9 @@ impl Measure {
                 0
             }
             Measure::Operations | Measure::OperationsWithFailover => succeeded(run).count(),
+            Measure::Locks => super::locks::final_grants(run),
+            Measure::Transfers => super::transfers::covered(run),
+            Measure::Claims => succeeded(run).count().max(elections(&run.timeline.roles)),
             Measure::RecoveryOperations => return recovery_operations(run),
             Measure::Submissions => succeeded(run).filter(|it| it.f == "submit").count(),
             Measure::Elections | Measure::ElectionsWithFailover => elections(&run.timeline.roles),

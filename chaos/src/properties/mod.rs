@@ -8,7 +8,7 @@
 
 mod agreement;
 pub(crate) mod assertions;
-mod availability;
+pub(crate) mod availability;
 mod commit_rule;
 pub(crate) mod confirmation;
 mod connections;
@@ -27,6 +27,7 @@ pub(crate) mod leadership;
 mod lease_exclusive;
 mod lease_fencing;
 pub(crate) mod linearizable;
+pub(crate) mod locks;
 mod log;
 mod log_durability;
 mod log_matching;
@@ -34,8 +35,9 @@ mod lost_element;
 mod measure;
 pub(crate) mod no_crash;
 mod offsets;
-mod one_leader;
+pub(crate) mod one_leader;
 mod one_value;
+pub(crate) mod overlap;
 mod promises;
 mod property;
 pub(crate) mod queue;
@@ -51,6 +53,7 @@ mod state_machine_safety;
 mod suite;
 pub(crate) mod termination;
 pub(crate) mod test_commands;
+mod transfers;
 mod validity;
 
 pub use property::Property;
@@ -72,7 +75,7 @@ const GENERAL: &[(&Definition, Measure)] = &[
     (&recovery::PROPERTY, Measure::RecoveryOperations),
     (&availability::PROPERTY, Measure::OperationsWithFailover),
     (&leadership::PROPERTY, Measure::ElectionsWithFailover),
-    (&one_leader::PROPERTY, Measure::Operations),
+    (&one_leader::PROPERTY, Measure::Claims),
     (&one_value::PROPERTY, Measure::ChosenValues),
     (&agreement::PROPERTY, Measure::Elections),
     (&validity::PROPERTY, Measure::Elections),
@@ -101,6 +104,9 @@ const GENERAL: &[(&Definition, Measure)] = &[
     (&consistency::READ_YOUR_WRITES, Measure::Operations),
     (&consistency::MONOTONIC_READS, Measure::Operations),
     (&suite::PROPERTY, Measure::Tests),
+    (&locks::EXCLUSION, Measure::Operations),
+    (&locks::LIVENESS, Measure::Locks),
+    (&transfers::PROPERTY, Measure::Transfers),
 ];
 
 type TypedCheck = fn(&RecordedRun<'_>) -> Verdict;
@@ -117,7 +123,7 @@ const WITH_FACTS: &[(&Definition, TypedCheck)] = &[
     (&queue::ORDER, queue::order),
     (&recovery::PROPERTY, |run| recovery::check(true, run)),
     (&suite::PROPERTY, suite::check),
-    (&termination::PROPERTY, |run| termination::check(false, run)),
+    (&termination::PROPERTY, |run| termination::check(None, run)),
     (&test_commands::PROPERTY, |run| test_commands::check(None, run)),
     (&validity::PROPERTY, validity::check),
 ];

@@ -1,4 +1,4 @@
-//! One leader at a time, as clients see it.
+//! One leader at a time, as clients see it, or as the nodes of the user's server [report it](super::overlap).
 //!
 //! Clients ask nodes `who` leads. If n3 answers `[n3, 7]`, it *claims* to lead in epoch 7. The
 //! claim was true at some instant between call and return. A node leads an epoch without
@@ -6,23 +6,26 @@
 //! it certainly led. A claim of another node inside that time contradicts it. What a node says
 //! about other nodes is not used.
 
+use super::evidence::At;
+use super::overlap::{self, Overlap};
+use crate::plan::server::ServerPlan;
 use chaos_checker::Value;
 use chaos_node::{Nanos, NodeId};
-use chaos_property::{Definition, Fact, Operation, Timeline, Verdict};
+use chaos_property::{Definition, Fact, OVERLOADED, Operation, Run, Timeline, Verdict};
 use std::collections::BTreeMap;
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "one-leader",
-    about: "clients never see two leaders at a time",
+    about: "two nodes never lead at the same time",
     demands: "No node may claim to a client that it leads while another node leads: both could hand \
-        out the same resource.",
+        out the same resource. Without the operation `who`, the logs or the status of your server say who leads.",
     source: "",
     timed: false,
     check: |run| check(run.timeline),
 };
 
 const UNASKED: &str = "no client learned which node leads: this property needs the operation `who`, such as the \
-    rule `who: GET /leader` with the response `[\"n2\", 7]`";
+    rule `who: GET /leader` with the response `[\"n2\", 7]`, or the keys `leader` and `steps_down`";
 
 /// A node said that it leads.
 #[derive(Clone, Copy, Debug)]
@@ -60,6 +63,23 @@ fn check(timeline: &Timeline<'_>) -> Verdict {
         }
     }
     Verdict::Valid
+}
+
+/// For a server whose clients do not ask who leads.
+pub(crate) fn by_reports(server: &ServerPlan, run: &Run<'_>) -> Verdict {
+    let Some(Overlap { nodes: [old, new], from, length }) = overlap::longest(server, run) else {
+        return Verdict::Valid;
+    };
+    if length <= overlap::tolerance(server) + run.execution.lag * 2 {
+        return Verdict::Unknown(OVERLOADED.to_owned());
+    }
+    let summary =
+        format!("{old} and {new} both ran and led for {}, from {} on", At(length), At(from));
+    let facts = vec![
+        Fact::of(new, from, format!("led, although {old} had not stepped down")),
+        Fact::at(from + length, "both had led until now".to_owned()),
+    ];
+    Verdict::refuted("two-leaders-at-a-time", summary, facts)
 }
 
 /// What the answer claims, if the node speaks about itself.

@@ -61,8 +61,25 @@ impl Property {
     pub(crate) const OF_OUTCOME: [Property; 3] =
         [Property::AGREEMENT, Property::TERMINATION, Property::VALIDITY];
     /// Those that the drain decides.
-    pub(crate) const OF_DRAIN: [Property; 2] =
-        [Property(&super::confirmation::PROPERTY), Property(&super::queue::DELIVERY)];
+    pub(crate) const OF_DRAIN: [Property; 3] =
+        [Property::CONFIRMATION, Property(&super::queue::DELIVERY), Property::LOCK_LIVENESS];
+    /// Those that let reads lag, and demand all writes of the final ones.
+    pub(crate) const OF_FINAL_READS: [Property; 5] = [
+        Property::EVENTUAL,
+        Property(&super::same_set::PROPERTY),
+        Property(&super::same_sum::PROPERTY),
+        Property(&super::offsets::PROPERTY),
+        Property::TRANSFERS,
+    ];
+    /// Operations with an unknown outcome can leave these nothing to check.
+    pub const OF_KNOWN_OUTCOMES: [Property; 2] = [Property::LOCK_LIVENESS, Property::TRANSFERS];
+    /// A lock never has two holders.
+    pub const MUTUAL_EXCLUSION: Property = Property(&super::locks::EXCLUSION);
+    pub(crate) const LOCK_LIVENESS: Property = Property(&super::locks::LIVENESS);
+    pub(crate) const TRANSFERS: Property = Property(&super::transfers::PROPERTY);
+    pub(crate) const ONE_LEADER: Property = Property(&super::one_leader::PROPERTY);
+    pub(crate) const QUEUE_DELIVERY: Property = Property(&super::queue::DELIVERY);
+    pub(crate) const QUEUE_ONCE: Property = Property(&super::queue::ONCE);
     /// Those that compare what was read with what was written.
     pub(crate) const OF_DATA: [Property; 6] = [
         Property::LINEARIZABLE,

@@ -5,6 +5,7 @@
 
 use super::evidence::{At, last_roles, named, role};
 use crate::facts::{RecordedRun, compat};
+use crate::faults::{Outage, outage};
 use crate::notes::{Exchange, Note};
 use crate::probe::{Probe, Samples, Stage};
 use crate::text::shortened;
@@ -175,7 +176,11 @@ fn drilled(run: &Run<'_>, recovered: Nanos, allowed_since: &dyn Fn(Nanos) -> Nan
     let summary = format!(
         "with {} {}, {} did not serve again within {}: {}{}",
         named(&dead),
-        if last.cut.is_empty() { "dead" } else { "cut off" },
+        match outage(last) {
+            Some(Outage::Paused) => "paused",
+            _ if last.cut.is_empty() => "dead",
+            _ => "cut off",
+        },
         named(&left),
         At(allowed),
         match silent.len() {

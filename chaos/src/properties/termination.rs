@@ -1,22 +1,28 @@
 //! Termination: every election ends within the stated time after the last fault, with a leader and
 //! without candidates (Garcia-Molina 1982, assertion 2).
 
+use super::evidence::{At, named};
 use super::settled;
+use crate::election::presumes_leaders;
 use crate::facts::{RecordedRun, compat};
+use crate::plan::{Plan, Property};
 use chaos_node::{NodeId, Role};
 use chaos_property::{Definition, Fact, RoleSpan, Verdict};
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "termination",
     about: "every election ends in time once faults are over",
-    demands: "Every election must end within the stated time after the last fault, with a leader.",
+    demands: "Every election must end within the stated time after the last fault, with a leader. \
+        Your own server must have exactly one.",
     source: "Garcia-Molina 1982, assertion 2",
     timed: true,
-    check: |run| compat::check(run, |run| check(false, run)),
+    check: |run| compat::check(run, |run| check(None, run)),
 };
 
-/// If `winners_are_silent`, only its followers show that a node leads.
-pub(crate) fn check(winners_are_silent: bool, run: &RecordedRun<'_>) -> Verdict {
+/// The plan says how much the user's server reports.
+pub(crate) fn check(plan: Option<&Plan>, run: &RecordedRun<'_>) -> Verdict {
+    let server = plan.and_then(|plan| plan.target.server.as_ref());
+    let winners_are_silent = server.is_some_and(presumes_leaders);
     let view = match settled::view(run) {
         Ok(view) => view,
         Err(reason) => return Verdict::Unknown(reason),
@@ -24,6 +30,11 @@ pub(crate) fn check(winners_are_silent: bool, run: &RecordedRun<'_>) -> Verdict 
     let roles = view.roles();
     if roles.is_empty() {
         return Verdict::Unknown("no node reported its role".to_owned());
+    }
+    // Two leaders violate `agreement` too, which has the id that workloads may accept.
+    let is_covered = plan.is_some_and(|plan| plan.checks.contains(&Property::AGREEMENT));
+    if server.is_some() && !is_covered && view.leaders().len() > 1 {
+        return split_brain(&view);
     }
     let candidates: Vec<_> = roles.iter().filter(|span| span.role == Role::Candidate).collect();
     if candidates.is_empty() && !view.leaders().is_empty() {
@@ -52,6 +63,23 @@ pub(crate) fn check(winners_are_silent: bool, run: &RecordedRun<'_>) -> Verdict 
     };
     let facts = candidates.iter().map(stood).chain([view.deadline()]).collect();
     Verdict::refuted(flaw, summary, facts)
+}
+
+fn split_brain(view: &settled::View<'_>) -> Verdict {
+    let leaders = view.leaders();
+    let names = named(&Vec::from_iter(leaders.iter().map(|span| span.node)));
+    let summary = format!(
+        "{names} still led at {}, after all faults were over. If one has stepped down, `steps_down` or `status` misses how it says so",
+        At(view.deadline().time)
+    );
+    let elected = |span: &&RoleSpan| {
+        Fact::of(span.node, span.from, "became leader, and never stepped down".to_owned())
+    };
+    Verdict::refuted(
+        "split-brain",
+        summary,
+        leaders.iter().map(elected).chain([view.deadline()]).collect(),
+    )
 }
 
 #[cfg(test)]

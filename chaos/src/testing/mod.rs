@@ -81,6 +81,7 @@ pub fn plan() -> Plan {
         recovery: Nanos::from_secs(2),
         settle: Nanos::ZERO,
         failover: None,
+        lease: None,
         leader_changes: None,
         messages_per_operation: None,
         read: "get".to_owned(),

@@ -2,9 +2,9 @@
 
 use super::Workload;
 use super::file::File;
-use crate::plan::{Baseline, Overtime, Plan, Property, TargetPlan};
+use crate::plan::{Baseline, Overtime, Plan, Property, Silence, TargetPlan};
 use chaos_node::behaviour::Api;
-use chaos_node::{Nanos, Operation, Rng, is_compare_and_set};
+use chaos_node::{Nanos, NodeId, Operation, Rng, is_compare_and_set};
 
 /// The most values that one operation writes: those of a transaction.
 const VALUES_PER_OPERATION: u64 = 4;
@@ -27,7 +27,16 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
         && Api::of(&workload.profile).probe.is_some()
         && plan.checks.iter().any(|check| Property::OF_DATA.contains(check));
     Baseline {
-        keys: if may_have_data { plan.final_reads.clone() } else { Vec::new() },
+        awaits_convergence: overtime.is_some()
+            && workload.default_settle.is_some()
+            && plan.checks.iter().any(|check| Property::OF_FINAL_READS.contains(check)),
+        silence: silence(plan, workload),
+        ignores_roles: false,
+        keys: if may_have_data || plan.checks.contains(&Property::TRANSFERS) {
+            plan.final_reads.clone()
+        } else {
+            Vec::new()
+        },
         operations: if compares { operations(workload, plan.seed) } else { Vec::new() },
         values_above: (planned as u64 * VALUES_PER_OPERATION + 1).next_multiple_of(1000),
         timed_keys,
@@ -35,6 +44,23 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
         observe: Nanos::ZERO,
         overtime,
     }
+}
+
+/// Half of the drills pause or isolate their victims, if the workload has that fault. Silence takes longer to notice
+/// than a closed connection, so a stated `recovery` may not allow for it.
+fn silence(plan: &Plan, workload: &Workload) -> Option<Silence> {
+    let (server, rng) = (plan.target.server.as_ref()?, &mut Rng::stream(plan.seed, "silent drill"));
+    if plan.drill.is_empty()
+        || workload.overtime?.has_deadline
+        || !workload.sampling.has_silent_drills()
+        || rng.below(2) == 0
+    {
+        return None;
+    }
+    let kinds = workload.faults.iter().map(|source| source.kind);
+    let allowed =
+        kinds.filter(|kind| (1..=plan.nodes).all(|node| server.exposes(NodeId(node), kind)));
+    rng.pick(&Vec::from_iter(allowed.filter_map(Silence::of))).copied()
 }
 
 /// Protocols that chaos hosts have no overtime, because it knows their timeouts. Nor has a workload that expects a missed deadline.

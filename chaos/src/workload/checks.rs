@@ -1,14 +1,17 @@
 //! The keys of a workload file that say what is checked.
 
+use super::Workload;
+use super::defaults::LONGEST_LEASE;
 use super::file::File;
 use crate::diagnostic::{CODES, Severity};
 use crate::election;
 use crate::finding::Id;
-use crate::notation::units::OneOf;
+use crate::notation::units::{OneOf, Time};
 use crate::notation::{Diagnostic, Document, Spanned, unknown};
 use crate::plan::{Invariant, LoggedCrashes, Property, Refusals, TargetPlan};
 use crate::targets::Subject;
-use chaos_node::Profile;
+use chaos_node::behaviour::RENEW;
+use chaos_node::{Nanos, Profile};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The properties to check: those of the file, or those of the target.
@@ -19,7 +22,7 @@ pub(super) fn properties(
     target: &TargetPlan,
 ) -> Result<Vec<Property>, Diagnostic> {
     let mut checks = file.checks.clone().unwrap_or_else(|| {
-        let own = profile.checks.iter().map(|name| known(name));
+        let own = of_profile(file, profile, target).into_iter();
         let own = own.filter(|it| target.program.is_none() || !Property::OF_PROMISES.contains(it));
         let promises = target.server.as_ref().is_some_and(|server| !server.promises.is_empty());
         let own = own.chain(promises.then(|| known("promises")));
@@ -39,6 +42,57 @@ pub(super) fn properties(
         checks.extend(Some(implied).filter(|it| !checks.contains(it)));
     }
     weaken(document, file.consistency.as_ref(), checks)
+}
+
+fn of_profile(file: &File, profile: &Profile, target: &TargetPlan) -> Vec<Property> {
+    let mut checks: Vec<Property> = profile.checks.iter().map(|name| known(name)).collect();
+    if target.server.as_ref().is_some_and(election::has_terms) && !target.is_test() {
+        checks.insert(usize::from(!target.is_clientless()), Property::ELECTION_SAFETY);
+    }
+    // Earlier releases checked locks for linearizability, so a file may refer to that.
+    let is_named = file.consistency.is_some()
+        || file.expect.as_ref().is_some_and(|expected| expected.value == Property::LINEARIZABLE)
+        || file.accept.keys().any(|id| id.starts_with(Property::LINEARIZABLE.name()));
+    if is_named
+        && let Some(check) = checks.iter_mut().find(|check| **check == Property::MUTUAL_EXCLUSION)
+    {
+        *check = Property::LINEARIZABLE;
+    }
+    checks
+}
+
+/// What stood for a check in the defaults of earlier releases, whose saved seeds must give the same plans.
+pub(super) fn former(check: Property, workload: &Workload) -> Option<Property> {
+    let Workload { target, profile, requested, .. } = workload;
+    let lacks_model = target.server.is_some() && !target.is_clientless() && profile.model.is_none();
+    if requested.contains(&check) {
+        Some(check)
+    } else if check == Property::MUTUAL_EXCLUSION {
+        Some(Property::LINEARIZABLE)
+    } else {
+        let is_new = [Property::LOCK_LIVENESS, Property::TRANSFERS].contains(&check)
+            || (check == Property::ELECTION_SAFETY && lacks_model);
+        (!is_new).then_some(check)
+    }
+}
+
+pub(super) fn lease(
+    document: Document<'_>,
+    written: Option<Spanned<Time>>,
+    profile: &Profile,
+    checks: &[Property],
+) -> Result<Option<Nanos>, Diagnostic> {
+    let Some(Spanned { value: Time(lease), place }) = written else { return Ok(None) };
+    let message = if profile.operation(RENEW).is_none() {
+        "`lease` needs `api: lock`: remove it, or add that to the target".to_owned()
+    } else if checks.contains(&Property::LINEARIZABLE) {
+        "`linearizable` knows no lock that expires: check `mutual-exclusion` instead".to_owned()
+    } else if !(Nanos::from_millis(100)..=LONGEST_LEASE).contains(&lease) {
+        format!("expected 100ms to 2m, found {lease}")
+    } else {
+        return Ok(Some(lease));
+    };
+    Err(document.mistake(place, message))
 }
 
 /// Puts the guarantees of the key `consistency` in the place of linearizability.

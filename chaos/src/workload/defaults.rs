@@ -3,6 +3,9 @@
 use crate::faults::DefaultFaults;
 use chaos_node::Nanos;
 
+/// A lock must be able to expire well within the overtime of a run.
+pub(super) const LONGEST_LEASE: Nanos = Nanos::from_secs(120);
+
 pub(super) struct Defaults {
     pub(super) nodes: u16,
     pub(super) clients: u16,
@@ -53,6 +56,20 @@ impl Defaults {
             faults: self.faults,
             timeout: Some(Nanos::from_secs(8)),
             ..Defaults::CONTAINERS
+        }
+    }
+
+    /// A run lasts for three leases, with about as many faults and operations as usual.
+    pub(super) fn for_lease(self, lease: Nanos) -> Defaults {
+        let lease = lease.min(LONGEST_LEASE);
+        let times = (lease * 3).0.div_ceil(self.duration.0).max(1);
+        Defaults {
+            duration: self.duration * times,
+            pace: self.pace * times,
+            rate: (self.rate / times).max(10),
+            recovery: self.recovery.max(lease * 2),
+            timeout: self.timeout.map(|timeout| timeout.max(lease)),
+            ..self
         }
     }
 

@@ -9,6 +9,7 @@ use super::{Workload, baseline, commands, long_fault, operations, script, strike
 use crate::faults::NodeSpec;
 use crate::plan::script::ScriptStep;
 use crate::plan::{Baseline, PLAN_VERSION, Plan, PlannedFault, Property, RULES};
+use chaos_node::behaviour::Api;
 use chaos_node::{Nanos, NodeId, Rng, Value};
 
 /// How often an option that the workload does not set differs from its default, in millionths.
@@ -49,6 +50,7 @@ pub(crate) fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFau
         recovery: workload.recovery,
         settle: workload.settle,
         failover: workload.failover,
+        lease: workload.lease,
         leader_changes: workload.leader_changes,
         messages_per_operation: workload.messages_per_operation,
         timeouts: workload.timeouts,
@@ -138,6 +140,15 @@ pub(crate) fn choose(workload: &Workload, seed: u64) -> Workload {
             source.draw.use_earlier();
         }
     }
+    if workload.sampling.has_final_checks() {
+        chosen.settle = chosen.settle.max(chosen.default_settle.unwrap_or_default());
+    } else {
+        chosen.checks = chosen
+            .checks
+            .iter()
+            .filter_map(|check| super::checks::former(*check, workload))
+            .collect();
+    }
     let choices = std::mem::take(&mut chosen.choices);
     pick(&choices.nodes, &mut chosen.nodes, rng);
     pick(&choices.clients, &mut chosen.clients, rng);
@@ -153,10 +164,26 @@ pub(crate) fn choose(workload: &Workload, seed: u64) -> Workload {
         let value = rng.pick(values).filter(|_| rng.chance(VARIED));
         chosen.target.options.0.extend(value.map(|value| (name.clone(), value.clone())));
     }
+    if decides_keys(&chosen) {
+        (chosen.keys, chosen.hot_keys) = (40, Some(2));
+    }
     if chosen.varies_load() && chosen.cold_write().is_some() {
         pick(&operations::COLD_KEYS, &mut chosen.cold_keys, &mut Rng::stream(seed, "cold keys"));
     }
     chosen
+}
+
+/// Whether the first write of a key decides it for ever. A few keys would all be decided before the first fault.
+fn decides_keys(workload: &Workload) -> bool {
+    workload.sampling.has_final_checks()
+        && workload.has_default_keys
+        && workload.hot_keys.is_none()
+        && workload
+            .target
+            .server
+            .as_ref()
+            .is_some_and(|server| !server.has_one_key() && !server.client.is_none())
+        && workload.profile.write.is_some_and(|f| Api::of(&workload.profile).creating.contains(&f))
 }
 
 /// Draws the drill of a run.

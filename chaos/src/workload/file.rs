@@ -56,7 +56,7 @@ pub(super) struct File {
     #[schemars(with = "Option<OneOf<Rate>>")]
     pub(super) rate: Option<Spanned<OneOf<String>>>,
     /// The number of keys that clients share: 1 to 10000, 3 by default. Without this key, some runs of an unmodified
-    /// key-value store get up to 60 more, which are seldom overwritten.
+    /// key-value store get up to 60 more, which are seldom overwritten. Your own `consensus` gets 40, two at a time.
     #[schemars(with = "Option<OneOf<u16>>")]
     pub(super) keys: Option<Spanned<OneOf<String>>>,
     /// How many of the keys clients use at a time: all by default. With fewer, they move from the first keys to the
@@ -112,19 +112,24 @@ pub(super) struct File {
     /// has it, or each if `swarm` is false. False by default.
     pub(super) tour: Option<Spanned<bool>>,
     /// How long after the last fault elections may continue, and nodes may differ. The final reads begin
-    /// then. 0s by default, and 2s if each node responds with its local state, as in `broadcast`.
-    /// With a weaker `consistency` it is a sixth of `recovery`, and at least 2s.
+    /// then. 0s by default, 2s if each node responds with its local state, or what a Rust protocol states.
+    /// With a weaker `consistency` it is a sixth of `recovery`, and at least 2s. For unmodified programs the default is no
+    /// deadline: chaos repeats the final reads for as long as it waits for a recovery.
     settle: Option<Time>,
     /// How soon a majority of nodes that is healthy and connected must have a leader while other faults
-    /// last, for the properties `availability` and `leadership`: a third of `recovery` by default.
+    /// last, for the properties `availability` and `leadership`: a third of `recovery` by default. Without both keys, a
+    /// slower failover of an unmodified program is only reported.
     failover: Option<Time>,
+    /// For `api: lock`: how long an owner may rely on its lock after it has sent `acquire` or `renew`, from 100ms to 2m.
+    /// Without this key a lock never expires. The default `duration` and faults grow with it.
+    pub(super) lease: Option<Spanned<Time>>,
     /// A property that the workload violates on purpose, to demonstrate a known weakness. The campaign
     /// fails if no run violates it.
     pub(super) expect: Option<Spanned<Property>>,
     /// Findings that do not fail the campaign: the id of each, with the reason why it is accepted.
     #[serde(default)]
     #[schemars(with = "std::collections::BTreeMap<String, String>")]
-    accept: std::collections::BTreeMap<String, Spanned<Option<String>>>,
+    pub(super) accept: std::collections::BTreeMap<String, Spanned<Option<String>>>,
     /// The codes of warnings that are accepted for this workload, such as `fault-left-out`. Reports list them as
     /// notes, and `--deny-warnings` ignores them.
     #[serde(default)]
@@ -189,6 +194,9 @@ pub fn load(file: &str, text: &str, targets: &Targets) -> Result<Workload, Diagn
         if let Some(target) = &mut raw.target {
             TargetReader { document, targets }.read_project(&mut target.value)?;
             defaults = target.value.defaults();
+        }
+        if let Some(lease) = &raw.lease {
+            defaults = defaults.for_lease(lease.value.0);
         }
         let mut workload = Loader { document, targets, defaults }.workload(raw)?;
         if workload.has_default_duration {
@@ -268,6 +276,8 @@ impl Loader<'_> {
             is_external: subject.system().is_some(),
             requested: raw.checks.unwrap_or_default(),
             settle: raw.settle.map_or(default_settle(read, &checks, recovery), |Time(nanos)| nanos),
+            default_settle: raw.settle.is_none().then(|| own_settle(&subject, &checks)),
+            lease: checks::lease(document, raw.lease, &profile, &checks)?,
             failover: raw.failover.map(|Time(nanos)| nanos),
             leader_changes: raw.leader_changes,
             messages_per_operation: raw.messages_per_operation,
@@ -663,6 +673,13 @@ fn variety(subject: &Subject, target: &TargetPlan) -> OptionValues {
     let mut variety = if target.program.is_none() { subject.variety() } else { Vec::new() };
     variety.retain(|(key, _)| !target.options.0.contains_key(key));
     variety
+}
+
+fn own_settle(subject: &Subject, checks: &[Property]) -> Nanos {
+    match subject.hosted() {
+        Some(target) if checks.iter().any(|check| check.is_timed()) => target.settle(),
+        _ => Nanos::ZERO,
+    }
 }
 
 fn default_settle(read: &Operation, checks: &[Property], recovery: Nanos) -> Nanos {

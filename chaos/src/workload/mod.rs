@@ -106,6 +106,10 @@ pub struct Workload {
     pub is_external: bool,
     /// How long after the last fault elections may go on.
     pub settle: Nanos,
+    /// The protocol's own default, which replaces a shorter one. None if the file states `settle`.
+    pub default_settle: Option<Nanos>,
+    /// How long a lock is held without a renewal, if it expires.
+    pub lease: Option<Nanos>,
     /// How soon a connected majority must have a leader while faults last, if the file says so.
     pub failover: Option<Nanos>,
     pub leader_changes: Option<u32>,

@@ -71,6 +71,20 @@ impl Sampling {
         self >= Sampling::V5
     }
 
+    /// Whether the defaults have the checks of locks and transfers, keys that stay undecided, and a protocol's own `settle`.
+    pub(super) fn has_final_checks(self) -> bool {
+        self >= Sampling::V5
+    }
+
+    /// Whether faults only wait for events that the user's server can report.
+    pub(super) fn awaits_possible_events(self) -> bool {
+        self >= Sampling::V5
+    }
+
+    pub(super) fn has_silent_drills(self) -> bool {
+        self >= Sampling::V5
+    }
+
     /// Whether a campaign has patterns, and outages of minutes.
     pub fn has_patterns(self) -> bool {
         self >= Sampling::V4

@@ -160,7 +160,7 @@ fn strikes(workload: &Workload, source: &Source, first: Nanos, rng: &mut Rng) ->
         let lasts = scale(source.lasts, rng.within(50..=150));
         let lasts = lasts.min(end.saturating_sub(at));
         let mut fault = source.draw.fault(rng);
-        let (when, draw) = (moment(source.when.clone(), rng), rng.next_u64());
+        let (when, draw) = (moment(workload, source.when.clone(), rng), rng.next_u64());
         if workload.sampling.ensures_faults() && !fault.can_hit(&eligible) {
             // One that cannot hit stays in the plan, so that its record says why.
             fault = hitting(source, &eligible, &mut Rng::stream(draw, "victims")).unwrap_or(fault);
@@ -172,12 +172,19 @@ fn strikes(workload: &Workload, source: &Source, first: Nanos, rng: &mut Rng) ->
 }
 
 /// Draws what a strike waits for. Draws the same number of times in every case.
-fn moment(when: Option<When>, rng: &mut Rng) -> Moment {
+fn moment(workload: &Workload, when: Option<When>, rng: &mut Rng) -> Moment {
     let drawn = match rng.below(1_000_000) {
         0..AT_ELECTIONS => When::Election,
         AT_ELECTIONS..AT_EITHER => When::Leadership,
         AT_EITHER..AT_EVENTS => When::AnyEvent,
         _ => When::Anytime,
+    };
+    let drawn = match (&workload.target.server, drawn) {
+        (_, drawn) if !workload.sampling.awaits_possible_events() => drawn,
+        // No key says that a node of the user's is a candidate.
+        (Some(_), When::Election) => When::Anytime,
+        (Some(server), When::Leadership) if !server.reports_leaders() => When::Anytime,
+        (_, drawn) => drawn,
     };
     let reflex = reflex(rng);
     match when.unwrap_or(drawn) {

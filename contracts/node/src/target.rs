@@ -57,6 +57,11 @@ pub trait Target: Sync {
         &[]
     }
 
+    /// The default of the workload's `settle`: how long after the last fault its nodes may need to agree.
+    fn settle(&self) -> crate::Nanos {
+        crate::Nanos::ZERO
+    }
+
     /// Creates a node that is not started yet. It must depend on the configuration only.
     ///
     /// # Errors

@@ -10,6 +10,7 @@ use crate::record::{CampaignEvent, Regression, SavedFinding, Sink, Tried};
 use crate::report::folder::read_plan;
 use crate::report::{REGRESSIONS, read_regressions, write_regressions};
 use anyhow::anyhow;
+use chaos::check::Property;
 use chaos::diagnostic::Diagnostic;
 use chaos::finding;
 use chaos::plan::{Baseline, Plan, TargetPlan};
@@ -111,12 +112,22 @@ pub fn plan(saved: &Regression, workload: &Workload) -> Option<Plan> {
         new.timeouts = old.timeouts;
         new.checks = workload.checks.iter().copied().filter(|it| old.checks.contains(it)).collect();
     }
+    // Earlier releases checked locks for linearizability, which the saved failure names.
+    if saved.kind.property() == Some(Property::LINEARIZABLE)
+        && new.lease.is_none()
+        && !new.checks.contains(&Property::LINEARIZABLE)
+        && let Some(check) =
+            new.checks.iter_mut().find(|check| **check == Property::MUTUAL_EXCLUSION)
+    {
+        *check = Property::LINEARIZABLE;
+    }
     fits.then_some(Plan {
         workload: new.workload,
         template: if new.target.has_test_command() { new.template } else { old.template },
         target: TargetPlan { options, ..new.target },
         baseline: Baseline {
             startup: new.baseline.startup,
+            awaits_convergence: new.baseline.awaits_convergence,
             // A plan that was saved without overtime keeps its deadline.
             overtime: old.baseline.overtime.and(new.baseline.overtime),
             ..old.baseline
@@ -124,6 +135,7 @@ pub fn plan(saved: &Regression, workload: &Workload) -> Option<Plan> {
         recovery: new.recovery,
         settle: new.settle,
         failover: new.failover,
+        lease: new.lease,
         timeouts: new.timeouts,
         retries: new.retries,
         leader_changes: new.leader_changes,

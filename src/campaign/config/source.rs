@@ -34,6 +34,7 @@ impl Source {
                         && !own.checks.contains(&Property::SUITE),
                     test: own.target.is_test(),
                     diagnostics: own.diagnostics.clone(),
+                    unchecked: chaos::check::unchecked(own),
                     // Neither the simulator nor older releases count reactions.
                     possible_gaps: match own.sampling.has_patterns()
                         && !options.world.kind().is_quick()

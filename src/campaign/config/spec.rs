@@ -55,6 +55,7 @@ impl Spec {
             accepted: start.accepted.keys().cloned().collect(),
             expected: start.expect,
             watch: first.as_ref().map(Watch::new),
+            may_drill: matches!(&self.source, Source::Workloads(all) if all[workload].drill != Some(false) && start.expect.is_none()),
         }
     }
 

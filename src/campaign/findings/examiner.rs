@@ -80,7 +80,7 @@ impl Examiner<'_> {
         let Conclusion { value, mut trials, is_unfinished } =
             scheduler::conclude(executor, Experiment::new(&context, function), self.time_limit());
         if is_unfinished {
-            results.remark(run, Diagnostic::Unfinished { step, seed: run.seed });
+            results.remark(&run.workload, Diagnostic::Unfinished { step, seed: run.seed });
         }
         let unknown = |failures: &[Failure], results: &Results| {
             let mut causes = failures.iter().filter(|failure| failure.follows.is_none());
@@ -97,7 +97,7 @@ impl Examiner<'_> {
             Ok(saved) => {
                 for RunRecord { failures, folder, .. } in saved {
                     if let (Some(id), Some(folder)) = (unknown(&failures, results), folder) {
-                        results.remark(run, Diagnostic::TrialFailed { id, folder });
+                        results.remark(&run.workload, Diagnostic::TrialFailed { id, folder });
                     }
                 }
             }

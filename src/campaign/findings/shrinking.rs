@@ -73,7 +73,10 @@ impl Examiner<'_> {
         let (small, is_expected) =
             (found.plan.clone(), results.so_far().is_expected(&run.workload));
         if found.is_out_of_time && !is_expected {
-            results.remark(&run, Diagnostic::Unfinished { step: Step::Shrinking, seed: run.seed });
+            results.remark(
+                &run.workload,
+                Diagnostic::Unfinished { step: Step::Shrinking, seed: run.seed },
+            );
         }
         let (mut shrunk, mut unsaved) = there.smaller(&mut subject, &plan, found);
         if let Some(folder) = &shrunk.folder

@@ -114,8 +114,8 @@ impl Results {
         self.end.causes.push(cause);
     }
 
-    pub fn remark(&mut self, run: &RunRecord, diagnostic: Diagnostic) {
-        self.end.remarks.insert(Remark { workload: run.workload.clone(), diagnostic });
+    pub fn remark(&mut self, workload: &str, diagnostic: Diagnostic) {
+        self.end.remarks.insert(Remark { workload: workload.to_owned(), diagnostic });
     }
 
     pub fn controlled(&mut self, control: Control) {

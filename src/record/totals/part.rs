@@ -283,9 +283,10 @@ impl Part {
         if self.in_any_run.remove(&Diagnostic::LateUnderLoad) {
             self.late.add(place, shared);
         }
-        let is_late = |it: &Diagnostic| matches!(it, Diagnostic::LateRecovery { .. });
-        let slowest = self.in_any_run.extract_if(.., is_late).max();
-        self.in_any_run.extend(slowest);
+        let maxima = self.in_any_run.extract_if(.., Diagnostic::is_maximum);
+        let maxima: BTreeMap<_, _> =
+            maxima.map(|diagnostic| (diagnostic.code().name, diagnostic)).collect();
+        self.in_any_run.extend(maxima.into_values());
         while self.in_any_run.len() > MOST_KINDS {
             self.in_any_run.pop_last();
         }

@@ -1,7 +1,7 @@
 //! Looks up the rule of an operation, and what it takes from other rules.
 
 use chaos::plan::http::{HttpRules, Rule};
-use chaos_node::behaviour::Api;
+use chaos_node::behaviour::{ACQUIRE, Api, RENEW};
 
 /// The rule that makes the object of a key.
 pub(super) const CREATE: &str = "create";
@@ -9,9 +9,9 @@ pub(super) const CREATE: &str = "create";
 /// The placeholder for the cursor of a page.
 pub(super) const NEXT: &str = "next";
 
-/// Each [`Api::handle`].
+/// Each [`Api::handle`]. That of a lock also renews it.
 pub(super) fn handles() -> impl Iterator<Item = (&'static str, &'static str)> {
-    Api::all().filter_map(|api| api.handle)
+    Api::all().filter_map(|api| api.handle).chain([(ACQUIRE, RENEW)])
 }
 
 pub(super) fn rule<'a>(rules: &'a HttpRules, f: &str) -> Option<&'a Rule> {

@@ -33,7 +33,7 @@ mod settings;
 mod table;
 
 use chaos_node::{
-    ConfigError, FENCED_LOCK, Node, NodeConfig, NodeId, Operation, Profile, Promise, Target,
+    ConfigError, FENCED_LOCK, Nanos, Node, NodeConfig, NodeId, Operation, Profile, Promise, Target,
 };
 use mark::Mark;
 use mutant::Mutant;
@@ -58,6 +58,10 @@ impl Target for Bully {
 
     fn marks(&self) -> Vec<chaos_node::Mark> {
         Mark::all()
+    }
+
+    fn settle(&self) -> Nanos {
+        Nanos::from_secs(2)
     }
 
     fn profile(&self) -> Profile {

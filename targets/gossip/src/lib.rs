@@ -28,7 +28,9 @@ mod node;
 mod settings;
 mod state;
 
-use chaos_node::{ConfigError, Node, NodeConfig, Operation, OperationId, Profile, Target, Value};
+use chaos_node::{
+    ConfigError, Nanos, Node, NodeConfig, Operation, OperationId, Profile, Target, Value,
+};
 use chaos_property::Definition;
 use message::Message;
 use mutant::Mutant;
@@ -74,6 +76,10 @@ impl Target for Gossip {
 
     fn mutants(&self) -> Vec<chaos_node::Mutant> {
         Mutant::all()
+    }
+
+    fn settle(&self) -> Nanos {
+        Nanos::from_secs(3)
     }
 
     fn profile(&self) -> Profile {

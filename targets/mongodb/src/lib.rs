@@ -16,7 +16,7 @@ mod mutant;
 mod node;
 mod settings;
 
-use chaos_node::{ConfigError, Node, NodeConfig, Operation, Profile, Target};
+use chaos_node::{ConfigError, Nanos, Node, NodeConfig, Operation, Profile, Target};
 use mutant::Mutant;
 use settings::Settings;
 
@@ -35,6 +35,10 @@ impl Target for MongoDb {
 
     fn mutants(&self) -> Vec<chaos_node::Mutant> {
         Mutant::all()
+    }
+
+    fn settle(&self) -> Nanos {
+        Nanos::from_secs(8)
     }
 
     fn profile(&self) -> Profile {

@@ -24,7 +24,7 @@ mod settings;
 
 pub use check::PROPERTIES;
 
-use chaos_node::{ConfigError, Node, NodeConfig, Operation, OperationId, Profile, Target};
+use chaos_node::{ConfigError, Nanos, Node, NodeConfig, Operation, OperationId, Profile, Target};
 use message::Message;
 use mutant::Mutant;
 use settings::Settings;
@@ -59,6 +59,10 @@ impl Target for Multicast {
 
     fn mutants(&self) -> Vec<chaos_node::Mutant> {
         Mutant::all()
+    }
+
+    fn settle(&self) -> Nanos {
+        Nanos::from_secs(3)
     }
 
     fn profile(&self) -> Profile {

@@ -19,7 +19,7 @@ mod node;
 mod settings;
 mod token;
 
-use chaos_node::{ConfigError, Node, NodeConfig, Operation, Profile, Target};
+use chaos_node::{ConfigError, Nanos, Node, NodeConfig, Operation, Profile, Target};
 use settings::{Settings, TOKEN_LOST};
 
 /// Chang and Roberts' election, as a system under test.
@@ -37,6 +37,10 @@ impl Target for Ring {
 
     fn mutants(&self) -> Vec<chaos_node::Mutant> {
         vec![TOKEN_LOST]
+    }
+
+    fn settle(&self) -> Nanos {
+        Nanos::from_secs(2)
     }
 
     fn profile(&self) -> Profile {

@@ -27,6 +27,7 @@ mod phases;
 mod services;
 mod state;
 mod surroundings;
+mod traffic;
 
 pub use console::{Activity, Console, Keys, Question, Screen, Size, Stdin};
 pub use guest::{Guest, Outcome};

@@ -8,6 +8,7 @@ use super::nodes::{self, Ended, Exited, Node, Nodes};
 use super::overtime::Overtime;
 use super::services::Services;
 use super::surroundings::Surroundings;
+use super::traffic::Traffic;
 use crate::process::launcher::{Launcher, Site};
 use chaos::diagnostic::Diagnostic;
 use chaos::driver::{Deadline, Overdue};
@@ -32,6 +33,7 @@ pub struct Cluster {
     pub(super) commands: Commands,
     pub(super) faults: Faults,
     pub(super) lag: Lag,
+    pub(super) traffic: Traffic,
     pub(super) overtime: Rc<Overtime>,
     /// Last, so that they outlive the nodes.
     pub(super) surroundings: Surroundings,
@@ -47,6 +49,7 @@ impl Cluster {
             commands: Commands::default(),
             faults: Faults::default(),
             lag: Lag::new(&context),
+            traffic: Traffic::default(),
             overtime: Rc::default(),
             surroundings: Surroundings::default(),
             context,
@@ -218,6 +221,7 @@ impl Cluster {
 
     /// Starts a node. Returns how long the next node of a booting cluster waits.
     pub(super) fn start(&mut self, id: NodeId) -> Result<Nanos, String> {
+        self.traffic.conclude(&mut self.context, id);
         let Cluster { context, nodes, services, faults, .. } = self;
         // The new process may truncate a file of the old one.
         context.read_assertions();
@@ -261,6 +265,11 @@ impl Cluster {
             Some(Exited::ByItself { culprit }) => {
                 if let Some(fault) = culprit {
                     self.faults.count_exit(fault);
+                }
+                if let Some(election) = &mut self.nodes.election
+                    && let Some(role) = election.observer.exited(id)
+                {
+                    self.note(id, role);
                 }
                 self.start_if_repaired(id)?;
             }

@@ -16,7 +16,7 @@ pub const BANK: Profile = Profile {
     read: "balances",
     write: None,
     model: None,
-    checks: &["constant-total", "no-crash", "recovery"],
+    checks: &["constant-total", "transfers", "no-crash", "recovery"],
     spare: None,
 };
 

@@ -1,5 +1,6 @@
 //! What a client API does besides its [`Profile`]: the types of its results, its probe, and its follow-up operations.
 
+pub use super::lock::{ACQUIRE, LockTerms, RELEASE, RENEW, is_final_owner};
 use super::{FILES, Profile};
 use crate::{Nanos, NodeId, Op, Value};
 
@@ -66,7 +67,10 @@ impl Api {
     /// plans an operation which that API only sends as a follow-up has none.
     #[must_use]
     pub fn of(profile: &Profile) -> Api {
-        let operations = |of: &Profile| of.operations.iter().map(|it| (it.f, it.weight == 0));
+        let operations = |of: &Profile| {
+            let required = of.operations.iter().filter(|operation| operation.f != RENEW);
+            required.map(|operation| (operation.f, operation.weight == 0))
+        };
         let is_planned = |f| profile.operation(f).is_some_and(|it| it.weight > 0);
         let fits = |api: &&Api| {
             api.workflow.is_none()
@@ -177,6 +181,9 @@ impl Probe {
 
 /// The operations that a plan cannot contain because they depend on responses. One value serves all clients of a run.
 pub trait Workflow {
+    /// Takes what the workload says about locks, before the first operation.
+    fn configure(&mut self, _terms: LockTerms) {}
+
     /// The first step for an operation of the plan.
     fn begin(&mut self, turn: &mut Turn<'_>, op: &Op) -> Step;
 

@@ -1,38 +1,51 @@
-//! `lock`: locks, one per key, that know their owner.
+//! `lock`: locks, one per key, that know their owner and may expire.
+//!
+//! A client releases each lock that it may have acquired. With a lease, some owners hold their lock for most of it,
+//! renew it, or return after it has expired. In the end the reader acquires each lock.
 
 use super::{Api, Operation, Outcome, Profile, Returns, Route, Step, Turn, Workflow};
-use crate::{Nanos, Op, Value};
-use std::collections::BTreeMap;
+use crate::{Nanos, Op, Rng, Value};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// The operation that takes a lock.
+pub const ACQUIRE: &str = "acquire";
+/// The operation that gives it back.
+pub const RELEASE: &str = "release";
+/// The operation that extends its lease.
+pub const RENEW: &str = "renew";
 
 /// Locks, one per key. A client that got a lock holds it for a moment, and releases it.
 pub const LOCK: Profile = Profile {
     name: "lock",
     operations: &[
         // Its argument is a new name for the owner. Returns false if the lock is held.
-        Operation::new("acquire", 100, |values, _| Value::Text(values.fresh().to_string())),
+        Operation::new(ACQUIRE, 100, |values, _| Value::Text(values.fresh().to_string())),
         // Follows each `acquire` that may have succeeded, with the same owner.
-        Operation::new("release", 0, |_, _| Value::Nil),
+        Operation::new(RELEASE, 0, |_, _| Value::Nil),
         // Shows that the cluster serves.
         Operation::read("holder", 0).unmodelled(),
+        // Starts the lease of its owner anew. Returns false if that no longer holds the lock.
+        Operation::new(RENEW, 0, |_, _| Value::Nil),
     ],
     read: "holder",
     write: None,
     model: Some("mutex"),
-    checks: &["linearizable", "no-crash", "recovery"],
+    checks: &["mutual-exclusion", "lock-liveness", "no-crash", "recovery"],
     spare: None,
 };
 
 pub(super) const APIS: &[Api] = &[Api {
     workflow: Some(Owners::start),
-    handle: Some(("acquire", "release")),
-    required: &["acquire", "release"],
-    creating: &["acquire"],
+    handle: Some((ACQUIRE, RELEASE)),
+    required: &[ACQUIRE, RELEASE],
+    creating: &[ACQUIRE],
     ..Api::new(
         LOCK,
         &[
-            ("acquire", Returns::Whether),
-            ("release", Returns::Returned),
+            (ACQUIRE, Returns::Whether),
+            (RELEASE, Returns::Returned),
             ("holder", Returns::Anything),
+            (RENEW, Returns::Whether),
         ],
     )
 }];
@@ -40,60 +53,216 @@ pub(super) const APIS: &[Api] = &[Api {
 /// How long an owner holds its lock, so that others contend for it.
 const HOLD: Nanos = Nanos::from_millis(20);
 
-/// Each client releases the lock that it may have acquired. One without a response to that tries again instead of
-/// its next `acquire`.
+/// The least pause between two rounds of the drain.
+const POLL: Nanos = Nanos::from_millis(200);
+/// The owners of the drain have higher numbers, which no client reaches.
+const FINAL_OWNERS: u64 = 20_000_000;
+
+/// Whether this owner was to acquire its lock after all clients had finished.
+#[must_use]
+pub fn is_final_owner(owner: &str) -> bool {
+    owner.parse().is_ok_and(|number: u64| number > FINAL_OWNERS)
+}
+
+/// What a plan says about its locks.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct LockTerms {
+    /// How long a lock is held without a renewal.
+    pub lease: Option<Nanos>,
+    /// The number of the plan's own clients.
+    pub clients: usize,
+    /// Whether each lock is acquired in the end.
+    pub drains: bool,
+    /// Whether a release needs an id from the response to its `acquire`.
+    pub releases_by_id: bool,
+}
+
+/// A client without a response to its release tries that again instead of its next `acquire`.
 #[derive(Default)]
-struct Owners(BTreeMap<usize, Owner>);
+struct Owners {
+    terms: LockTerms,
+    renews: bool,
+    clients: BTreeMap<usize, Owner>,
+    /// By key, the owners that got the lock and have not certainly released it.
+    unreleased: BTreeMap<Value, BTreeSet<Value>>,
+    /// Those without a response to their `acquire`, which may take effect even after its release.
+    indeterminate: BTreeMap<Value, BTreeSet<Value>>,
+    drain: Option<Drain>,
+}
 
 /// Each state has the release that the client owes.
 enum Owner {
     Acquiring(Op),
-    Holding(Op),
+    /// With the steps before that release.
+    Holding(Op, VecDeque<Step>),
     Releasing(Op),
     Unreleased(Op),
 }
 
+/// Rounds of one `acquire` for each pending lock. After a refusal, all of its possible owners release it.
+#[derive(Default)]
+struct Drain {
+    pending: BTreeSet<Value>,
+    round: VecDeque<Op>,
+    sent: Option<Op>,
+    /// The first round that begins after this time is the last.
+    deadline: Nanos,
+    is_last_round: bool,
+    owners: u64,
+}
+
+fn operation(f: &str, key: &Value, owner: &Value) -> Op {
+    Op { f: f.to_owned(), key: key.clone(), value: owner.clone() }
+}
+
+fn has_succeeded(outcome: Outcome<'_>) -> bool {
+    matches!(outcome, Outcome::Ok { value, .. } if *value != Value::Bool(false))
+}
+
 impl Owners {
     fn start(can: &dyn Fn(&str) -> bool) -> Option<Box<dyn Workflow>> {
-        can("release").then(|| Box::new(Owners::default()) as _)
+        can(RELEASE).then(|| Box::new(Owners { renews: can(RENEW), ..Owners::default() }) as _)
     }
 
     fn release(&mut self, client: usize, release: Op) -> Step {
-        self.0.insert(client, Owner::Releasing(release.clone()));
+        self.clients.insert(client, Owner::Releasing(release.clone()));
         Step::Send(release, Route::AsPlanned)
+    }
+
+    /// What an owner does after its first moment. That depends only on its name, so shrinking does not change it.
+    fn tenure(&self, client: usize, Op { key, value, .. }: &Op) -> VecDeque<Step> {
+        // One client always contends.
+        let (Some(lease), true) = (self.terms.lease, (1..self.terms.clients).contains(&client))
+        else {
+            return VecDeque::new();
+        };
+        let quarters = |count| vec![Step::Wait(lease / 4); count];
+        let renew = || {
+            Vec::from_iter(
+                self.renews.then(|| Step::Send(operation(RENEW, key, value), Route::AsPlanned)),
+            )
+        };
+        match Rng::stream(0, &value.plain()).below(8) {
+            0 => quarters(3),
+            1 => [quarters(2), renew(), quarters(3)].concat(),
+            2 => [quarters(5), renew(), quarters(1)].concat(),
+            _ => Vec::new(),
+        }
+        .into()
+    }
+
+    fn acquired(&mut self, op: &Op, outcome: Outcome<'_>) {
+        let owners = match outcome {
+            Outcome::Unknown => &mut self.indeterminate,
+            _ if has_succeeded(outcome) => &mut self.unreleased,
+            _ => return,
+        };
+        owners.entry(op.key.clone()).or_default().insert(op.value.clone());
+    }
+
+    /// Whether nobody can free a lock, because the response with its id may have been lost.
+    fn is_orphaned(&self, key: &Value) -> bool {
+        self.terms.releases_by_id
+            && self.terms.lease.is_none()
+            && self.indeterminate.contains_key(key)
+    }
+
+    fn continue_drain(&mut self, drain: &mut Drain, now: Nanos, outcome: Outcome<'_>) -> Step {
+        if let Some(sent) = drain.sent.take()
+            && sent.f == ACQUIRE
+        {
+            self.acquired(&sent, outcome);
+            let release = |owner| operation(RELEASE, &sent.key, owner);
+            if has_succeeded(outcome) {
+                drain.pending.remove(&sent.key);
+                drain.round.push_front(release(&sent.value));
+            } else if outcome == Outcome::Unknown {
+                drain.round.push_front(release(&sent.value));
+            } else {
+                for owners in [&self.unreleased, &self.indeterminate] {
+                    drain.round.extend(owners.get(&sent.key).into_iter().flatten().map(release));
+                }
+            }
+        }
+        if outcome == Outcome::Waited {
+            drain.is_last_round = now > drain.deadline;
+            for key in &drain.pending {
+                drain.owners += 1;
+                let owner = Value::Text((FINAL_OWNERS + drain.owners).to_string());
+                drain.round.push_back(operation(ACQUIRE, key, &owner));
+            }
+        }
+        match drain.round.pop_front() {
+            Some(op) => Step::Send(drain.sent.insert(op).clone(), Route::AsPlanned),
+            None if drain.pending.is_empty() || drain.is_last_round => Step::Done,
+            None => Step::Wait(POLL.max(self.terms.lease.unwrap_or_default() / 8)),
+        }
     }
 }
 
 impl Workflow for Owners {
+    fn configure(&mut self, terms: LockTerms) {
+        self.terms = terms;
+    }
+
     fn begin(&mut self, turn: &mut Turn<'_>, op: &Op) -> Step {
-        if op.f == "acquire" {
-            if let Some(Owner::Unreleased(release)) = self.0.remove(&turn.client) {
+        if op.f == ACQUIRE {
+            if let Some(Owner::Unreleased(release)) = self.clients.remove(&turn.client) {
                 return self.release(turn.client, release);
             }
-            self.0.insert(
-                turn.client,
-                Owner::Acquiring(Op { f: "release".to_owned(), ..op.clone() }),
-            );
+            self.clients
+                .insert(turn.client, Owner::Acquiring(operation(RELEASE, &op.key, &op.value)));
         }
         Step::Send(op.clone(), Route::AsPlanned)
     }
 
     fn resume(&mut self, turn: &mut Turn<'_>, outcome: Outcome<'_>) -> Step {
-        let (state, step) = match (self.0.remove(&turn.client), outcome) {
-            (Some(Owner::Acquiring(release)), Outcome::Unknown) => {
-                (Owner::Holding(release), Step::Wait(HOLD))
+        if let Some(mut drain) = self.drain.take() {
+            let step = self.continue_drain(&mut drain, turn.now, outcome);
+            self.drain = Some(drain);
+            return step;
+        }
+        let (state, step) = match (self.clients.remove(&turn.client), outcome) {
+            (Some(Owner::Acquiring(release)), _) => {
+                self.acquired(&release, outcome);
+                let steps = match outcome {
+                    Outcome::Unknown => VecDeque::new(),
+                    _ if has_succeeded(outcome) => self.tenure(turn.client, &release),
+                    _ => return Step::Done,
+                };
+                (Owner::Holding(release, steps), Step::Wait(HOLD))
             }
-            (Some(Owner::Acquiring(release)), Outcome::Ok { value, .. })
-                if *value != Value::Bool(false) =>
-            {
-                (Owner::Holding(release), Step::Wait(HOLD))
-            }
-            (Some(Owner::Holding(release)), _) => return self.release(turn.client, release),
+            (Some(Owner::Holding(release, mut steps)), _) => match steps.pop_front() {
+                Some(step) if !turn.is_healed => (Owner::Holding(release, steps), step),
+                _ => return self.release(turn.client, release),
+            },
             (Some(Owner::Releasing(release)), Outcome::Unknown | Outcome::NotExecuted)
             | (Some(Owner::Unreleased(release)), _) => (Owner::Unreleased(release), Step::Done),
+            (Some(Owner::Releasing(release)), _) if has_succeeded(outcome) => {
+                self.unreleased.entry(release.key).or_default().remove(&release.value);
+                return Step::Done;
+            }
             _ => return Step::Done,
         };
-        self.0.insert(turn.client, state);
+        self.clients.insert(turn.client, state);
         step
+    }
+
+    fn drains(&self) -> bool {
+        self.terms.drains
+    }
+
+    fn drain(&mut self, turn: &mut Turn<'_>) -> Step {
+        if !self.terms.drains {
+            return Step::Done;
+        }
+        let pending = turn.keys.iter().filter(|key| !self.is_orphaned(key)).cloned().collect();
+        let drain = self.drain.get_or_insert(Drain { pending, ..Drain::default() });
+        drain.deadline = turn.now + turn.recovery + self.terms.lease.unwrap_or_default();
+        self.resume(turn, Outcome::Waited)
+    }
+
+    fn has_pending_work(&self) -> bool {
+        self.drain.as_ref().is_some_and(|drain| !drain.pending.is_empty())
     }
 }

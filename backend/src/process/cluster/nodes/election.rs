@@ -1,7 +1,7 @@
 //! Collects what the user's nodes say about their election: log lines, and the responses to `status`.
 
 use crate::process::cluster::context::{Context, Event};
-use chaos::election::{Observer, Rules};
+use chaos::election::{Observer, Rules, STATUS_TIMEOUT};
 use chaos::plan::members::Directory;
 use chaos_connection::http::{Answer, Connection, Method};
 use chaos_node::NodeId;
@@ -13,7 +13,6 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 const INTERVAL: Duration = Duration::from_millis(100);
-const TIMEOUT: Duration = Duration::from_secs(2);
 
 pub struct Election {
     pub rules: Rules,
@@ -52,7 +51,7 @@ impl Election {
         poll.spawn_local(async move {
             loop {
                 sleep(INTERVAL).await;
-                let response = timeout(TIMEOUT, get(address, &path)).await;
+                let response = timeout(STATUS_TIMEOUT.into(), get(address, &path)).await;
                 let response = response.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
                 // It fails only when the cluster is gone, and this task with it.
                 let _ = events.send(Event::Status { node, start, response }).await;

@@ -9,6 +9,7 @@ use crate::process::cluster::context::{Context, News, Timer};
 use crate::process::cluster::faults::watch_points;
 use crate::process::cluster::nodes::affects_syncs;
 use crate::process::cluster::state::Cluster;
+use crate::process::cluster::traffic::Traffic;
 use chaos::client::Attempt;
 use chaos::diagnostic::Diagnostic;
 use chaos::driver::{Alarm, Booted, Command, Driver, Event, Task};
@@ -79,6 +80,7 @@ pub async fn run<'p>(
         cluster.nodes.iter().for_each(|node| node.disk.expect(fault));
     }
     let transports = connect(cluster, plan, served).await?;
+    cluster.traffic = Traffic::watch(&cluster.context, plan);
     let launcher = cluster.context.launcher.clone();
     let habits = launcher.software().habits();
     let booted = Booted {
@@ -133,6 +135,9 @@ async fn last_tasks(
             Task::Run(kind) => template::run(cluster, plan, kind).await?,
             Task::Suite(deadline) => suite::repeat(cluster, plan, deadline).await?,
         }
+    }
+    for node in (1..=plan.nodes).map(NodeId) {
+        cluster.traffic.conclude(&mut cluster.context, node);
     }
     if let Some(overtime) = plan.baseline.overtime
         && cluster.overtime.is_cancelled()

@@ -1,0 +1,114 @@
+//! The positive control: a workload that passes after all nodes have lost their files cannot see a loss of data.
+//!
+//! The violation that it causes is no finding.
+
+use super::lab::{Lab, Purpose};
+use crate::check::control::without_faults;
+use crate::check::{Property, Status, Verdict};
+use crate::diagnostic::Diagnostic;
+use crate::faults::NodeSpec;
+use crate::faults::wipe::Wipe;
+use crate::finding::Case;
+use crate::plan::script::{Act, Condition, ScriptStep, Selection};
+use crate::plan::{ClientPlan, Plan, PlannedOperation};
+use chaos_checker::EventType;
+use chaos_node::{APIS, LOCK, Nanos, Value};
+
+const WRITES: usize = 8;
+const TIME_TO_WRITE: Nanos = Nanos::from_secs(30);
+
+/// The control for the workload of this plan. None unless its clients store data in a server of the user's.
+pub fn plan(ordinary: &Plan) -> Option<Plan> {
+    let server = ordinary.target.server.as_ref().filter(|server| !server.client.is_none())?;
+    // Owners release their locks, which leaves nothing to lose.
+    let api = APIS.iter().find(|api| api.name == server.api && api.name != LOCK.name)?;
+    let is_planned = |f| ordinary.operations().any(|planned| planned.op.f == f);
+    let write = api.operations.iter().find(|known| !known.reads && is_planned(known.f))?;
+    // Additions must not cancel each other out.
+    let adds_data = |planned: &&PlannedOperation| {
+        planned.op.f == write.f && !matches!(planned.op.value, Value::Int(..=0))
+    };
+    let mut operations: Vec<_> = ordinary.operations().filter(adds_data).cloned().collect();
+    operations.sort_by_key(|operation| operation.at);
+    operations.truncate(WRITES);
+    for operation in &mut operations {
+        (operation.at, operation.stays) = (Nanos::ZERO, false);
+    }
+    let mut plan = without_faults(ordinary);
+    if !chaos_node::is_transaction(write.f) {
+        plan.final_reads.retain(|key| operations.iter().any(|planned| planned.op.key == *key));
+        plan.baseline.keys.retain(|key| plan.final_reads.contains(key));
+    }
+    let acts = [
+        Act::Load { operations, to: Selection::default(), retry: false },
+        Act::Await {
+            condition: Condition::Idle,
+            of: Selection::default(),
+            within: TIME_TO_WRITE,
+            optional: true,
+        },
+        Act::Inject {
+            fault: Wipe { victims: NodeSpec::All }.into(),
+            draw: 0,
+            on: None,
+            lasts: None,
+            name: None,
+        },
+        Act::Wait { time: Nanos::from_millis(10) },
+    ];
+    plan.script = acts.map(|act| ScriptStep { line: 0, act }).into();
+    (plan.clients, plan.duration) =
+        (vec![ClientPlan { operations: Vec::new() }], TIME_TO_WRITE * 2);
+    plan.recovery = plan.recovery.min(server.patience);
+    plan.baseline.operations.clear();
+    (plan.baseline.ignores_roles, plan.baseline.awaits_convergence) = (true, false);
+    plan.checks.retain(|check| !is_about_nodes(*check));
+    Some(plan)
+}
+
+/// A wipe also resets terms and promises, which shows nothing about the data of clients.
+fn is_about_nodes(property: Property) -> bool {
+    let others = [
+        Property::ELECTION_SAFETY,
+        Property::ONE_LEADER,
+        Property::LEADERSHIP,
+        Property::AVAILABILITY,
+        Property::NO_CRASH,
+        Property::HEALTH,
+        Property::RECOVERY,
+        Property::SCRIPT,
+        Property::ASSERTIONS,
+    ];
+    [&others[..], &Property::OF_OUTCOME, &Property::OF_PROMISES, &Property::OF_RATES]
+        .iter()
+        .any(|group| group.contains(&property))
+}
+
+/// None if a check has noticed the loss.
+pub async fn control(lab: Lab, plan: Plan) -> Option<Diagnostic> {
+    conclusion(&lab.execute(Purpose::Control, plan).await?)
+}
+
+pub fn conclusion(trial: &Case) -> Option<Diagnostic> {
+    let Case { execution, outcomes, .. } = trial;
+    let mut doubts = outcomes.iter().filter_map(|outcome| match &outcome.verdict {
+        Verdict::Unknown(reason) => Some(reason.as_str()),
+        Verdict::Valid | Verdict::Invalid(_) => None,
+    });
+    let reason = if trial.status() == Status::Invalid {
+        return None;
+    } else if !execution
+        .history
+        .iter()
+        .any(|event| event.process == 0 && event.kind == EventType::Ok)
+    {
+        "none of its writes was acknowledged"
+    } else if execution.phases.recovered.is_none() {
+        "the cluster did not serve soon after all nodes were wiped"
+    } else if let Some(reason) = doubts.next() {
+        reason
+    } else {
+        return Some(Diagnostic::LossUnnoticed);
+    };
+    Some(Diagnostic::LossUntested { reason: reason.to_owned() })
+}

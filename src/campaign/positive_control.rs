@@ -1,0 +1,30 @@
+//! Chooses the workloads whose checks must show that they [notice a loss of data](chaos::experiment::wipe).
+
+use super::config::order::Turn;
+use super::config::spec::Spec;
+use super::scheduler;
+use super::store::results::Results;
+use crate::record::Status;
+use chaos::experiment::{Experiment, wipe};
+use chaos::shrink::Trials;
+use std::sync::Arc;
+
+/// Fewer runs only try a workload out.
+const MIN_RUNS: u64 = 3;
+
+pub(super) fn run(spec: &Spec, trials: Trials<'_>, results: &mut Results) {
+    for (index, workload) in spec.start.workloads.iter().enumerate() {
+        let Some(part) = results.so_far().runs.part(&workload.name) else { continue };
+        if part.status() == Status::Valid
+            && part.tally.runs() >= MIN_RUNS
+            && workload.expect.is_none()
+            && let Some(plan) = wipe::plan(&spec.plan(Turn { workload: index, number: 0 }))
+        {
+            let experiment =
+                Experiment::new(&Arc::new(spec.context(index)), |lab| wipe::control(lab, plan));
+            if let Some(diagnostic) = scheduler::conclude(trials, experiment, None).value {
+                results.remark(&workload.name, diagnostic);
+            }
+        }
+    }
+}
