@@ -21,6 +21,7 @@ mod clients;
 mod clusters;
 mod compose;
 mod deadlines;
+mod defects;
 mod diagnostics;
 mod exact;
 mod exact_host;

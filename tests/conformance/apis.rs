@@ -66,8 +66,13 @@ fn case(api: &str) -> Option<Case> {
 /// The correct server is valid and does all operations, and its mutant violates the API's own property.
 pub(crate) fn conforms(api: &'static Profile, setup: Setup) -> Check {
     let case = case(api.name).ok_or("this API has no case in tests/conformance/apis.rs")?;
-    // Histories record an `abandon` as the `dequeue` that it is.
-    for f in api.operations.iter().map(|operation| operation.f).filter(|f| *f != "abandon") {
+    // Histories record an `abandon` as the `dequeue` that it is. Only leases are renewed, which the matrix has.
+    for f in api
+        .operations
+        .iter()
+        .map(|operation| operation.f)
+        .filter(|f| !["abandon", "renew"].contains(f))
+    {
         ensure!(case.results.iter().any(|(known, _)| *known == f), "the case lacks `{f}`");
     }
     let run = setup.run(workload(api, setup, None), 1);

@@ -17,6 +17,7 @@ mod harness;
 
 mod apis;
 mod faults;
+mod matrix;
 mod observed;
 mod reference;
 mod server;
@@ -51,7 +52,7 @@ fn targets() -> Vec<&'static dyn Target> {
 fn run_trials() -> ExitCode {
     let arguments = harness::arguments();
     let faults = faults::names();
-    let mut trials = Vec::new();
+    let mut trials = matrix::trials(&arguments);
     for setup in Setup::ALL {
         let tier = if setup.world == WorldKind::Sim { Tier::Quick } else { Tier::Slow };
         // An exact run costs seconds. What a command has in common with a hosted node there, the switch and the

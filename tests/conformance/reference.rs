@@ -103,8 +103,8 @@ impl Node for Server {
 }
 
 /// The sequential behaviour of all APIs.
-#[derive(Default)]
-struct Store {
+#[derive(Clone, Default, PartialEq)]
+pub(crate) struct Store {
     is_forgetful: bool,
     values: BTreeMap<Value, Value>,
     /// When each message of a queue was last delivered.
@@ -112,7 +112,7 @@ struct Store {
 }
 
 impl Store {
-    fn apply(&mut self, api: &str, now: Nanos, Op { f, key, value }: &Op) -> Value {
+    pub(crate) fn apply(&mut self, api: &str, now: Nanos, Op { f, key, value }: &Op) -> Value {
         let held = self.get(key);
         let tokens = Value::from("tokens");
         match (api, f.as_str()) {
@@ -142,6 +142,7 @@ impl Store {
                 first
             }
             ("lock", "acquire") => self.swap(key, &Value::Nil, value.clone()),
+            ("lock", "renew") => Value::Bool(held == *value),
             ("lock", "release") => self.swap(key, value, Value::Nil),
             ("fenced-lock", "acquire") if held != Value::Nil => Value::Bool(false),
             ("fenced-lock", "acquire") => {

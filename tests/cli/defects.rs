@@ -1,0 +1,124 @@
+//! Broken and correct servers, end to end. `tests/conformance/matrix` has all APIs and defects, without processes.
+//!
+//! Where a campaign gives advice, the test follows it.
+
+use crate::cli_support::{Ended, Home};
+
+const TCP: &str =
+    "{ tcp: { get: '${key}', put: '${key} ${value}' }, missing: missing, redirect: elsewhere }";
+const CLIENTS: [&str; 4] = [
+    TCP,
+    "{ http: { get: 'GET /${key}', put: 'GET /${key}/${value}' }, missing: missing }",
+    "{ command: { get: 'bash ask ${ip} ${key}', put: 'bash ask ${ip} ${key} ${value}' }, missing: missing }",
+    "/usr/bin/python3 -S store.py client",
+];
+/// The baseline has the writes, so the verdict does not depend on the speed of the machine.
+const RESTART: &str = "nodes: 1\nkeys: 1\nsteps: [kill: [n1], wait: 10ms]";
+const BRIEF: &str = "keys: 1\nduration: 300ms\nrate: 30/s\nfaults: []";
+
+fn run(workload: &str, flags: &str) -> Ended {
+    let home = Home::with(workload);
+    home.write("store.py", include_str!("defects/store.py"));
+    home.write("mirror.py", include_str!("defects/mirror.py"));
+    home.write(
+        "ask",
+        "exec 3<>/dev/tcp/$1/$CHAOS_PORT && echo $2 $3 >&3 && read <&3 && echo $REPLY",
+    );
+    home.chaos(&Vec::from_iter(
+        format!("run w.yaml --seed 1 -j 1 --no-shrink {flags}").split_whitespace(),
+    ))
+}
+
+fn server(program: &str, client: &str, keys: &str) -> String {
+    format!(
+        "target:\n  run: exec /usr/bin/python3 -S {program}\n  client: {client}\n  patience: 60s\n{keys}"
+    )
+}
+
+#[track_caller]
+fn says(ended: &Ended, text: &str) {
+    assert!(ended.words().contains(text), "{text}: {ended}");
+}
+
+#[test(slow, needs(Kernel, Namespaces, Python))]
+fn each_kind_of_client_notices_a_loss_in_each_mode() {
+    let keys = &format!("{RESTART}\ntimeouts: {{ attempt: 30s, operation: 30s }}");
+    for client in CLIENTS {
+        for mode in ["", "--exact"] {
+            run(&server("store.py correct", client, keys), mode).code(0);
+            says(&run(&server("store.py forgets", client, keys), mode).code(1), "✗ linearizable");
+        }
+    }
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn the_positive_control_warns_of_data_that_no_fault_reaches() {
+    let campaign = |program| {
+        run(&server(program, TCP, &format!("nodes: 1\n{BRIEF}")), "--exact -n 3 --deny-warnings")
+    };
+    says(&campaign("store.py shared").code(2), "[loss-unnoticed]");
+    let ended = campaign("store.py correct").code(0);
+    assert!(!ended.out.contains("loss-un"), "{ended}");
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn a_cluster_that_never_formed_is_unknown() {
+    let keys = &format!("nodes: 3\n{BRIEF}");
+    says(&run(&server("store.py correct", TCP, keys), "--exact").code(2), "never formed: n2, n3");
+    run(&server("mirror.py 1", TCP, keys), "--exact").code(0);
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn only_a_stated_settle_is_a_deadline() {
+    let eventual = |program, keys| {
+        run(&server(program, TCP, &format!("{RESTART}\nconsistency: eventual\n{keys}")), "--exact")
+    };
+    says(&eventual("store.py lags", "").code(0), "note[late-convergence]");
+    says(&eventual("store.py lags", "settle: 5s").code(1), "✗ eventual");
+    says(&eventual("store.py forgets", "").code(1), "360.000 s after the last fault");
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn what_survives_a_dead_peer_must_survive_a_silent_one() {
+    let paused = |timeout, keys| {
+        let keys =
+            &format!("nodes: 3\nkeys: 1\nclients: 2\nrate: 5/s\nfaults: [pause: {{}}]\n{keys}");
+        run(&server(&format!("mirror.py {timeout}"), TCP, keys), "--exact -n 2")
+    };
+    says(&paused(9999, "").code(1), "recovery/majority-did-not-serve@network");
+    let late = paused(40, "checks: [availability]").code(0);
+    says(&late, "note[late-failover]");
+    says(&late, "note[reaction-missed]");
+    says(&paused(40, "checks: [availability]\nfailover: 9s").code(1), "✗ availability");
+}
+
+#[test(slow, needs(Kernel))]
+fn two_leaders_without_terms_may_overlap_but_not_stay() {
+    let elect = |keys: &str, seconds: u32| {
+        let node = format!(
+            "echo I lead; sleep {seconds}; [ $CHAOS_ID = n1 ] || echo I resign; exec sleep 9999"
+        );
+        run(
+            &format!(
+                "target: {{ run: '{node}', leader: I lead, steps_down: I resign }}\nnodes: 2\nfaults: []\n{keys}"
+            ),
+            "--exact",
+        )
+    };
+    says(&elect("", 9999).code(1), "termination/split-brain");
+    let late = elect("", 40).code(0);
+    says(&late, "the longest overlap of running leaders was");
+    says(&late, "not checked: election safety");
+    says(&elect("checks: [one-leader]", 40).code(1), "✗ one-leader");
+}
+
+#[test(slow, needs(Kernel, Python, Program("redis-server")))]
+fn the_lock_of_the_guide_has_two_holders_unless_redis_keeps_it() {
+    let home = Home::like("examples/lock");
+    let campaign =
+        || home.uncached("run redis.yaml --exact --fail-fast -n 2 --seed 1 -j 1 --no-shrink", &[]);
+    says(&campaign().code(1), "mutual-exclusion/two-holders@restart");
+    let workload = include_str!("../../examples/lock/redis.yaml");
+    home.write("redis.yaml", &workload.replace("appendonly no", "appendonly yes"));
+    campaign().code(0);
+}

@@ -1,0 +1,202 @@
+//! Three nodes in front of the reference store, with one defect or one habit.
+
+use crate::reference::Store;
+use chaos_node::{Nanos, NodeId, Op, Profile, Reply, Rng, Value};
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Behaviour {
+    Correct,
+    Slow,
+    /// It refuses one write in seven.
+    RefusesNeedlessly,
+    /// It executes some requests only after their client has given up.
+    RespondsLate,
+    /// It refuses a text that it has stored before.
+    HasUniqueConstraint,
+    StartsSlowly,
+    /// After a restart, its reads lag for a minute.
+    ConvergesLate,
+    /// Its data is not in the nodes' directories.
+    StoresElsewhere,
+
+    /// It loses everything at a restart.
+    Forgets,
+    /// It acknowledges one write, and does not apply it.
+    LosesOne,
+    /// It applies one write again, a few writes later.
+    AppliesTwice,
+    /// From the first restart on, reads see the state of the start.
+    ServesOldState,
+    /// After a restart it refuses all writes, or all locks.
+    Stuck,
+    /// From the first restart on, n2 has a state of its own.
+    SplitBrain,
+    /// n3 has no contact with the others, and redirects all clients.
+    NeverJoins,
+    ExpiresEarly,
+    IgnoresRenewals,
+    ReleasesAnyOwner,
+}
+
+const MINUTE: Nanos = Nanos::from_secs(60);
+
+pub(super) struct Server {
+    api: Profile,
+    behaviour: Behaviour,
+    lease: Option<Nanos>,
+    store: Store,
+    /// The state when clients began, or that of n2.
+    other: Store,
+    restarted: Option<Nanos>,
+    requests: u64,
+    /// The writes that changed the state since clients began, and the number of the one that a defect hits.
+    writes: Option<u64>,
+    chosen: u64,
+    repeated: Option<Op>,
+    stored: BTreeSet<(String, Value)>,
+    /// By key and owner.
+    expiries: BTreeMap<(Value, Value), Nanos>,
+}
+
+impl Server {
+    pub(super) fn new(
+        api: Profile,
+        behaviour: Behaviour,
+        lease: Option<Nanos>,
+        seed: u64,
+    ) -> Server {
+        Server {
+            api,
+            behaviour,
+            lease,
+            store: Store::default(),
+            other: Store::default(),
+            restarted: None,
+            requests: 0,
+            writes: None,
+            chosen: seed * seed,
+            repeated: None,
+            stored: BTreeSet::new(),
+            expiries: BTreeMap::new(),
+        }
+    }
+
+    /// The baseline is over.
+    pub(super) fn begin(&mut self) {
+        (self.writes, self.other) = (Some(0), self.store.clone());
+    }
+
+    pub(super) fn restart(&mut self, now: Nanos) {
+        let is_first = self.restarted.replace(now).is_none();
+        match self.behaviour {
+            Behaviour::Forgets => self.wipe(),
+            Behaviour::SplitBrain if is_first => self.other = self.store.clone(),
+            _ => {}
+        }
+    }
+
+    pub(super) fn wipe(&mut self) {
+        if self.behaviour != Behaviour::StoresElsewhere {
+            self.store = Store::default();
+        }
+    }
+
+    pub(super) fn is_starting(&self, now: Nanos) -> bool {
+        self.behaviour == Behaviour::StartsSlowly
+            && self.restarted.is_some_and(|time| now < time + MINUTE)
+    }
+
+    /// How long the next request waits before it is executed.
+    pub(super) fn latency(&mut self) -> Nanos {
+        self.requests += 1;
+        Nanos::from_millis(match self.behaviour {
+            Behaviour::Slow => 200,
+            Behaviour::RespondsLate if self.requests.is_multiple_of(17) => 700,
+            _ => 2,
+        })
+    }
+
+    pub(super) fn execute(&mut self, now: Nanos, node: NodeId, op: &Op) -> Reply {
+        let reads = self.api.operation(&op.f).unwrap().reads;
+        let is_main = self
+            .api
+            .operations
+            .iter()
+            .find(|known| !known.reads)
+            .is_none_or(|write| write.f == op.f);
+        let refusal = || match (self.api.name, &*op.f) {
+            ("lock", "acquire") => Reply::Ok(Value::Bool(false)),
+            _ => Reply::Fail("refused".to_owned()),
+        };
+        let (name, has_restarted) = (self.api.name, self.restarted.is_some());
+        let is_query = reads || (chaos_node::is_transaction(&op.f) && self.is_query(now, op));
+        match self.behaviour {
+            Behaviour::NeverJoins if node == NodeId(3) => Reply::Redirect(None),
+            Behaviour::Stuck if has_restarted && is_main => refusal(),
+            Behaviour::RefusesNeedlessly if !reads && Rng::new(self.requests).below(7) == 0 => {
+                refusal()
+            }
+            Behaviour::HasUniqueConstraint
+                if is_main
+                    && op.value.as_text().is_some()
+                    && !self.stored.insert((op.f.clone(), op.value.clone())) =>
+            {
+                refusal()
+            }
+            Behaviour::SplitBrain if has_restarted && node == NodeId(2) => {
+                Reply::Ok(self.other.apply(name, now, op))
+            }
+            Behaviour::ServesOldState if has_restarted && is_query => {
+                Reply::Ok(self.other.apply(name, now, op))
+            }
+            Behaviour::ConvergesLate
+                if is_query && self.restarted.is_some_and(|time| now < time + MINUTE) =>
+            {
+                Reply::Ok(self.other.apply(name, now, op))
+            }
+            _ => Reply::Ok(self.apply(now, op, is_main)),
+        }
+    }
+
+    fn is_query(&self, now: Nanos, op: &Op) -> bool {
+        let mut after = self.store.clone();
+        after.apply(self.api.name, now, op);
+        after == self.store
+    }
+
+    fn apply(&mut self, now: Nanos, op: &Op, is_main: bool) -> Value {
+        let name = self.api.name;
+        let frees = self.behaviour == Behaviour::ReleasesAnyOwner && op.f == "release";
+        for ((key, value), _) in
+            self.expiries.extract_if(.., |(key, _), end| *end <= now || (frees && *key == op.key))
+        {
+            self.store.apply(name, now, &Op { f: "release".to_owned(), key, value });
+        }
+        let is_counted = is_main
+            && matches!(self.behaviour, Behaviour::LosesOne | Behaviour::AppliesTwice)
+            && !self.is_query(now, op);
+        if is_counted && let Some(writes) = &mut self.writes {
+            *writes += 1;
+            if *writes == self.chosen && self.behaviour == Behaviour::LosesOne {
+                return self.store.clone().apply(name, now, op);
+            } else if *writes == self.chosen {
+                self.repeated = Some(op.clone());
+            }
+        }
+        let result = if frees { Value::Bool(true) } else { self.store.apply(name, now, op) };
+        if let Some(again) = self.repeated.take_if(|_| self.writes >= Some(self.chosen + 4)) {
+            self.store.apply(name, now, &again);
+        }
+        let grants =
+            op.f == "acquire" || (op.f == "renew" && self.behaviour != Behaviour::IgnoresRenewals);
+        if grants
+            && result == Value::Bool(true)
+            && let Some(lease) = self.lease
+        {
+            let length = if self.behaviour == Behaviour::ExpiresEarly { lease / 2 } else { lease };
+            self.expiries.insert((op.key.clone(), op.value.clone()), now + length);
+        }
+        result
+    }
+}
