@@ -13,8 +13,8 @@ pub use crate::rules::{
     CellAction, CollectionAction, Counter, CounterAction, Directory, DirectoryAction, Discipline,
     Fence, FenceAction, FencedLock, Grown, Growth, Hint, IdAction, KeyValue, LockAction, Log,
     LogAction, Makes, Membership, Mutex, NameAction, NameState, Namespace, Needs, NotInModel,
-    PriorityQueue, Queue, Register as CasRegister, Register, Semaphore, Set, SetAction, Stack,
-    UniqueIds, audit_hints,
+    OwnedMutex, PriorityQueue, Queue, Register as CasRegister, Register, Semaphore, Set, SetAction,
+    Stack, UniqueIds, audit_hints,
 };
 
 /// A model of your object, as plain sequential code.

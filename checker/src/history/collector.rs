@@ -107,8 +107,32 @@ impl<'r> Collector<'r> {
     }
 }
 
+/// Fields that look like results and reach no model, each with its operation.
+#[derive(Debug, Default)]
+pub(super) struct IgnoredFields(BTreeSet<String>);
+
+impl IgnoredFields {
+    const SHOWN: usize = 8;
+
+    pub(super) fn add(&mut self, field: &str, f: &str) {
+        if self.0.len() < Self::SHOWN {
+            let f = if f.is_empty() { "ok" } else { f };
+            self.0.insert(format!("`{}` of `{}`", super::brief_word(field), super::brief_word(f)));
+        }
+    }
+
+    pub(super) fn note(&self, history: History) -> History {
+        if self.0.is_empty() {
+            return history;
+        }
+        let fields = Vec::from_iter(self.0.iter().map(String::as_str)).join(", ");
+        history.with_note(format!("these fields are not checked: {fields}"))
+    }
+}
+
 #[derive(Debug)]
 struct EventLog {
+    ignored: IgnoredFields,
     clerk: Clerk,
     queue: Queue,
     builder: HistoryBuilder,
@@ -126,6 +150,7 @@ impl EventLog {
     fn new(is_strict: bool) -> EventLog {
         EventLog {
             clerk: if is_strict { Clerk::strict() } else { Clerk::default() },
+            ignored: IgnoredFields::default(),
             queue: Queue::default(),
             builder: HistoryBuilder::with_any_times(),
             timeline: is_strict.then(Timeline::default),
@@ -144,6 +169,16 @@ impl EventLog {
         let malformed = |reason| HistoryError::Malformed { line, reason };
         let is_final = is_final(&fields, renames);
         let mut record = Record::of(fields, renames).map_err(malformed)?;
+        if record.kind == Some(EventType::Ok) {
+            for field in &record.unknown {
+                if let Some(
+                    Role::Output | Role::Value | Role::Found | Role::Applied | Role::Status,
+                ) = Role::of(field)
+                {
+                    self.ignored.add(field, &record.f);
+                }
+            }
+        }
         let (index, time) = (record.index, record.time);
         self.time_field = record.time_field.take().or(self.time_field.take());
         let Some(event) = self.clerk.event(record).map_err(malformed)? else {
@@ -199,13 +234,13 @@ impl EventLog {
     fn finish(mut self) -> Result<History, HistoryError> {
         self.release(true)?;
         if !self.alone.is_empty() {
-            return Ok(History::of_sessions(self.alone));
+            return Ok(self.ignored.note(History::of_sessions(self.alone)));
         }
         let (lines, field) = (self.builder.finish(), self.time_field.as_deref().unwrap_or("time"));
-        match self.timeline {
-            Some(timeline) => timeline.order(lines, field),
-            None => Ok(lines),
-        }
+        Ok(self.ignored.note(match self.timeline {
+            Some(timeline) => timeline.order(lines, field)?,
+            None => lines,
+        }))
     }
 }
 

@@ -54,9 +54,17 @@ pub struct Operation {
     /// Whether the file marks it as a part of the final phase of a Jepsen test.
     #[serde(skip)]
     pub(crate) is_final: bool,
+    #[serde(skip)]
+    pub(crate) found: Option<bool>,
 }
 
 impl Operation {
+    /// Whether a successful `delete` found its key, if a field of its record says so. Its result may mean other things.
+    #[must_use]
+    pub fn found(&self) -> Option<bool> {
+        if self.outcome == Outcome::Ok { self.found } else { None }
+    }
+
     /// An open operation; `index` is the position of its invocation in the history.
     pub(crate) fn invoked(event: Event, f: Text, client: Option<Text>, index: u64) -> Operation {
         Operation {
@@ -73,6 +81,7 @@ impl Operation {
             complete_index: None,
             is_bare: false,
             is_final: false,
+            found: None,
         }
     }
 

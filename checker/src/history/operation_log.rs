@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use rustc_hash::FxHashMap;
 
+use super::collector::IgnoredFields;
 use super::number::Scale;
 use super::operation_record::{Doubt, OperationRecord};
 use super::record::{Client, Fields, NAMED};
@@ -27,6 +28,7 @@ pub(super) struct OperationLog {
     written: BTreeSet<Value>,
     /// The first lines of a successful `cas` without and with a field that says whether it matched.
     swaps: [Option<u64>; 2],
+    ignored: IgnoredFields,
 }
 
 impl OperationLog {
@@ -65,6 +67,7 @@ impl OperationLog {
             complete_index: None,
             is_bare: false,
             is_final: false,
+            found: record.found,
         };
         let ret = ret.filter(|_| outcome != Outcome::Info).map(|ret| ret.ticks);
         self.all.push(Timed { operation, call: call.ticks, ret });
@@ -79,6 +82,9 @@ impl OperationLog {
     fn note(&mut self, line: u64, record: &OperationRecord) {
         if self.all.is_empty() {
             self.first_line = line;
+        }
+        if let Some(field) = &record.ignored {
+            self.ignored.add(field, &record.f);
         }
         self.has_returns |= record.ret.is_some();
         record.ret.into_iter().chain([record.call]).for_each(|stamp| self.scale.note(stamp));
@@ -95,6 +101,20 @@ impl OperationLog {
         }
         if swap.is_some() && record.outcome == Outcome::Ok && record.output != Value::Bool(false) {
             self.swaps[usize::from(record.has_applied)].get_or_insert(line);
+        }
+    }
+
+    /// Go writes unused fields with their defaults, so `found` only counts if it is ever true.
+    fn resolve_deletes(&mut self) {
+        let is_used = self.all.iter().any(|timed| timed.operation.found() == Some(true));
+        for Timed { operation, .. } in &mut self.all {
+            let Some(found) = operation.found() else { continue };
+            if !is_used {
+                operation.found = None;
+                self.ignored.add("found", &operation.f);
+            } else if operation.output.is_nil() {
+                operation.output = Value::Bool(found);
+            }
         }
     }
 
@@ -122,6 +142,7 @@ impl OperationLog {
 
     pub(super) fn finish(mut self) -> Result<History, HistoryError> {
         self.check()?;
+        self.resolve_deletes();
         // If writes are not `ok` either, the word does not mean that a key is missing.
         let is_read = |number: usize| reads(&self.all[number].operation.f);
         let is_status = self.doubts.iter().any(|(number, ..)| !is_read(*number));
@@ -134,7 +155,7 @@ impl OperationLog {
                 (operation.call, operation.ret) =
                     (scale.nanos(*call), ret.map(|at| scale.nanos(at)));
             }
-            sort(all)
+            self.ignored.note(sort(all))
         };
         let Some((_, _, line, first)) = self.doubts.first() else { return Ok(history(self.all)) };
         let question = question(*line, first, &self.doubts);

@@ -46,6 +46,10 @@ pub(super) struct OperationRecord {
     pub(super) status_in_result: Option<(String, Value)>,
     /// Whether a field says if a `cas` matched.
     pub(super) has_applied: bool,
+    /// Whether a `delete` found its key.
+    pub(super) found: Option<bool>,
+    /// A field with a result that no model gets.
+    pub(super) ignored: Option<String>,
 }
 
 /// The other reading of `"ok": false` or `"status": "failed"`.
@@ -138,6 +142,8 @@ impl OperationRecord {
         Ok(OperationRecord {
             client: client.transpose()?.flatten(),
             has_applied: flat.one(Role::Applied)?.is_some(),
+            found: flat.deleted(&f, status),
+            ignored: flat.ignored(&f),
             input: input.unwrap_or_default(),
             f,
             key,
@@ -418,6 +424,23 @@ impl Flat<'_> {
             Some((status, field, word)) => (status, Some((field.name.clone(), word))),
             None => (Status::Ok, None),
         })
+    }
+
+    fn deleted(&self, f: &str, status: Status) -> Option<bool> {
+        match (f, status) {
+            ("delete", Status::Nil) => Some(false),
+            ("delete", Status::Ok) => self.all(Role::Found).find_map(|field| flag_of(&field.form)),
+            _ => None,
+        }
+    }
+
+    fn ignored(&self, f: &str) -> Option<String> {
+        let is_ignored = |field: &&Field| match (field.role, flag_of(&field.form)) {
+            (Some(Role::Found), Some(found)) => !reads(f) && f != "delete" && (found || !writes(f)),
+            (Some(Role::Applied), Some(_)) => !reads(f) && !writes(f),
+            _ => false,
+        };
+        self.fields.iter().find(is_ignored).map(|field| field.name.clone())
     }
 
     fn has_outcome(&self) -> bool {

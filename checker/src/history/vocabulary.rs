@@ -161,7 +161,7 @@ pub(super) fn reads(f: &str) -> bool {
 pub(super) fn is_operation(f: &str) -> bool {
     // Each event of a history asks, so the frequent ones come first.
     const OTHERS: &str = "txn transfer delete remove drain acquire release lock unlock holder create \
-        stat rename generate propose";
+        stat rename generate propose renew";
     reads(f) || writes(f) || listed(OTHERS, f)
 }
 

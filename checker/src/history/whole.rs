@@ -43,6 +43,7 @@ pub(super) fn history(mut wholes: Vec<Whole>) -> History {
         complete_index: None,
         is_bare: false,
         is_final: false,
+        found: None,
     };
     let mut operations: Vec<Operation> = wholes.into_iter().map(operation).collect();
     for (index, (_, rank, number)) in (0..).zip(&moments) {

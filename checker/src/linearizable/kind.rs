@@ -14,8 +14,9 @@ use super::{Budget, Retold, Verdict};
 use crate::consistency::{self, Anomaly, Consistency, Finding};
 use crate::history::{Brief, Event, EventType, Format, History, Operation, Outcome, Value};
 use crate::rules::{
-    Consensus, Counter, Directory, FencedLock, KeyValue, Log, Membership, Mutex, Namespace,
-    NotInModel, PriorityQueue, Queue, Register, Semaphore, Set, Stack, UniqueIds,
+    CheckedDeletes, Consensus, Counter, Directory, FencedLock, KeyValue, Log, Membership, Mutex,
+    Namespace, NotInModel, OwnedMutex, PriorityQueue, Queue, Register, Semaphore, Set, Stack,
+    UniqueIds,
 };
 
 /// A built-in model.
@@ -42,7 +43,7 @@ pub enum Kind {
     Stack,
     /// [`PriorityQueue`].
     PriorityQueue,
-    /// [`Mutex`].
+    /// [`Mutex`], or [`OwnedMutex`] where operations name their owners.
     Mutex,
     /// [`Semaphore`] with this many permits; by name `semaphore` (two) or `semaphore:N`.
     Semaphore(u32),
@@ -155,7 +156,7 @@ impl Kind {
             return Ok(Verdict::Invalid(Box::new(duplicate.violation())));
         }
         let check = |space: Space<'_>| check_in(&space, history, budget);
-        Ok(match self.with_space(initial, &|f| has(history, f), check)? {
+        Ok(match self.with_checked_deletes(initial, history, check)? {
             Verdict::Invalid(found) if self == Kind::UniqueIds => {
                 Verdict::Invalid(same_id(history, &found).map_or(found, Box::new))
             }
@@ -197,7 +198,7 @@ impl Kind {
         if let Some(duplicate) = duplicate.filter(|duplicate| duplicate.key() == key) {
             return Ok(Some(duplicate.retold()));
         }
-        self.with_space(None, &|f| has(history, f), |space| retell_in(&space, history, key, budget))
+        self.with_checked_deletes(None, history, |space| retell_in(&space, history, key, budget))
     }
 
     /// Checks the history against a consistency model that is weaker than linearizability.
@@ -231,19 +232,37 @@ impl Kind {
         if self.linearize(initial, history, budget)?.is_valid() {
             return Ok(Finding::Valid);
         }
-        self.with_space(initial, &|f| has(history, f), |space| {
+        self.with_space(initial, history, |space| {
             consistency::check_in(space, history, level, budget)
         })
     }
 
+    /// Like [`with_space`](Kind::with_space), for linearizability. Weaker levels need deletes that are plain writes.
+    pub(super) fn with_checked_deletes<T>(
+        self,
+        initial: Option<&Value>,
+        history: &History,
+        work: impl FnOnce(Space<'_>) -> T,
+    ) -> T {
+        let has_results = || history.operations().iter().any(|one| one.found().is_some());
+        let missing = match self {
+            Kind::KeyValue if has_results() => Value::Nil,
+            Kind::KeyText if has_results() => "".into(),
+            _ => return self.with_space(initial, history, work),
+        };
+        let first = initial.unwrap_or(&missing).clone();
+        work(Space::new(&CheckedDeletes(KeyValue::with_missing(missing).starting_with(first))))
+    }
+
     /// Runs `work` with the model. Sets and namespaces have a better model for histories without certain
-    /// operations; `has` says which operations there are.
+    /// operations, and mutexes for those with owners.
     pub(super) fn with_space<T>(
         self,
         initial: Option<&Value>,
-        has: &dyn Fn(&str) -> bool,
+        history: &History,
         work: impl FnOnce(Space<'_>) -> T,
     ) -> T {
+        let has = |f| has(history, f);
         let store = |store: KeyValue| match initial {
             Some(initial) => store.starting_with(initial.clone()),
             None => store,
@@ -260,6 +279,7 @@ impl Kind {
             Kind::Queue => work(Space::new(&Queue)),
             Kind::Stack => work(Space::new(&Stack)),
             Kind::PriorityQueue => work(Space::new(&PriorityQueue)),
+            Kind::Mutex if OwnedMutex::fits(history) => work(Space::new(&OwnedMutex)),
             Kind::Mutex => work(Space::new(&Mutex)),
             Kind::Semaphore(permits) => work(Space::new(&Semaphore::new(permits))),
             Kind::FencedLock => work(Space::new(&FencedLock)),
@@ -285,7 +305,7 @@ fn writes_list(operation: &Operation) -> bool {
     }
 }
 
-pub(super) fn has(history: &History, f: &str) -> bool {
+fn has(history: &History, f: &str) -> bool {
     history.operations().iter().any(|operation| operation.f == *f)
 }
 

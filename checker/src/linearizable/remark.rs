@@ -2,10 +2,10 @@
 
 use rustc_hash::FxHashSet;
 
-use super::kind::has;
 use super::search::space::{Code, Space};
 use super::{Budget, Cause, Kind, Verdict, Violation};
 use crate::history::{Bare, Brief, History, Operation, Outcome, Value, brief_elements};
+use crate::rules::OwnedMutex;
 
 impl Kind {
     /// Remarks on the verdict that [`check`](Kind::check) gave, each in a sentence.
@@ -14,6 +14,9 @@ impl Kind {
         let remarks = match verdict {
             Verdict::Valid(_) if self == Kind::Knossos => {
                 vec![nil_decides(history, budget), one_sided(self, history)]
+            }
+            Verdict::Valid(_) if self == Kind::Mutex => {
+                vec![without_owners(history), one_sided(self, history)]
             }
             Verdict::Invalid(why) if self == Kind::Queue => {
                 vec![lost(history, why), looks_alike(history, why)]
@@ -26,6 +29,13 @@ impl Kind {
         };
         remarks.into_iter().flatten().collect()
     }
+}
+
+/// Whether operations on a mutex have arguments that were not taken for owners.
+fn without_owners(history: &History) -> Option<String> {
+    let has_arguments = history.operations().iter().any(|one| !one.input.is_nil());
+    let remark = "owners are not checked: each `acquire` and its `release` need the same argument";
+    (has_arguments && !OwnedMutex::fits(history)).then(|| remark.to_owned())
 }
 
 /// Whether all that succeeded are writes that are possible in every state, or reads with the same result.
@@ -45,7 +55,7 @@ fn one_sided(kind: Kind, history: &History) -> Option<String> {
             .all(&mut only_observes)
             .then_some("no write succeeded, and all reads returned the same, so this tests little")
     };
-    kind.with_space(None, &|f| has(history, f), remark).map(str::to_owned)
+    kind.with_checked_deletes(None, history, remark).map(str::to_owned)
 }
 
 /// Whether the history is only linearizable because Knossos accepts nil as any value.

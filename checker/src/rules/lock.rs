@@ -1,10 +1,11 @@
-//! Locks: [`Mutex`], [`Semaphore`], and [`FencedLock`].
+//! Locks: [`Mutex`], [`OwnedMutex`], [`Semaphore`], and [`FencedLock`].
 //!
 //! A client that did not get or did not hold the lock gets `false`. This says something about the lock, so
 //! it has to fit.
 
-use super::{Hint, Makes, Needs, NotInModel, Rules, result_of};
-use crate::history::{Operation, Value};
+use super::{CellAction, Hint, Makes, Needs, NotInModel, Rules, result_of};
+use crate::history::{Brief, History, Operation, Value};
+use rustc_hash::FxHashSet;
 
 /// A mutex, initially free: `acquire` and `release`. Any client may release it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -70,6 +71,71 @@ impl Rules for Mutex {
 
     fn describe(&self, held: &bool) -> String {
         (if *held { "a held lock" } else { "a free lock" }).to_owned()
+    }
+}
+
+/// A mutex whose `acquire`, `release` and `renew` have the owner as their argument. Only the holder can release or
+/// renew it, and it never expires. The result of `holder` is not checked, because servers name holders as they like.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct OwnedMutex;
+
+impl OwnedMutex {
+    /// Whether the arguments in a history are owners: each operation has one, and unless there are only acquisitions,
+    /// some other operation repeats that of an acquisition. Request ids do not repeat.
+    #[must_use]
+    pub fn fits(history: &History) -> bool {
+        let (mut acquirers, mut others) = (FxHashSet::default(), FxHashSet::default());
+        for operation in history.operations() {
+            match operation.f.as_str() {
+                "holder" => {}
+                _ if operation.input.is_nil() => return false,
+                "acquire" | "lock" => _ = acquirers.insert(&operation.input),
+                _ => _ = others.insert(&operation.input),
+            }
+        }
+        others.is_empty() || !acquirers.is_disjoint(&others)
+    }
+}
+
+impl Rules for OwnedMutex {
+    /// The holder, or nil.
+    type State = Value;
+    type Action = CellAction;
+
+    fn initial(&self) -> Value {
+        Value::Nil
+    }
+
+    fn action(&self, operation: &Operation) -> Result<CellAction, NotInModel> {
+        let refuse = |reason: &str| Err(NotInModel::new("mutex", operation, reason));
+        let refused = result_of(operation) == Some(&Value::Bool(false));
+        let owner = operation.input.clone();
+        Ok(match (operation.f.as_str(), refused) {
+            ("holder", _) => CellAction::Nothing,
+            _ if owner.is_nil() => return refuse("the argument must be the owner"),
+            ("acquire" | "lock", false) => CellAction::Swap(Value::Nil, owner),
+            ("acquire" | "lock", true) => CellAction::Differs(Value::Nil),
+            ("release" | "unlock", false) => CellAction::Swap(owner, Value::Nil),
+            ("renew", false) => CellAction::Read(owner),
+            ("release" | "unlock" | "renew", true) => CellAction::Differs(owner),
+            _ => return refuse("expected acquire, release or renew"),
+        })
+    }
+
+    fn step(&self, holder: &Value, action: &CellAction) -> Vec<Value> {
+        action.apply(holder).into_iter().collect()
+    }
+
+    fn hint(&self, action: &CellAction) -> Hint<Value> {
+        action.hint()
+    }
+
+    fn describe(&self, holder: &Value) -> String {
+        match holder {
+            Value::Nil => "a free lock".to_owned(),
+            owner => format!("a lock held by {}", Brief(owner)),
+        }
     }
 }
 

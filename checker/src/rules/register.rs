@@ -210,6 +210,56 @@ impl Rules for KeyValue {
     }
 }
 
+/// A [`KeyValue`] whose deletes say whether they [found](Operation::found) their key.
+pub(crate) struct CheckedDeletes(pub(crate) KeyValue);
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum StoreAction {
+    /// Deleted a key that existed.
+    Removed,
+    Other(CellAction),
+}
+
+impl Rules for CheckedDeletes {
+    type State = Value;
+    type Action = StoreAction;
+
+    fn initial(&self) -> Value {
+        self.0.initial()
+    }
+
+    fn action(&self, operation: &Operation) -> Result<StoreAction, NotInModel> {
+        Ok(match operation.found() {
+            Some(true) => StoreAction::Removed,
+            Some(false) => StoreAction::Other(CellAction::Read(self.0.missing.clone())),
+            None => StoreAction::Other(self.0.action(operation)?),
+        })
+    }
+
+    fn step(&self, state: &Value, action: &StoreAction) -> Vec<Value> {
+        match action {
+            StoreAction::Removed if *state == self.0.missing => Vec::new(),
+            StoreAction::Removed => vec![self.0.missing.clone()],
+            StoreAction::Other(action) => self.0.step(state, action),
+        }
+    }
+
+    fn hint(&self, action: &StoreAction) -> Hint<Value> {
+        match action {
+            StoreAction::Removed => Hint::default(),
+            StoreAction::Other(action) => action.hint(),
+        }
+    }
+
+    fn heap(&self, state: &Value) -> usize {
+        state.heap()
+    }
+
+    fn describe(&self, state: &Value) -> String {
+        self.0.describe(state)
+    }
+}
+
 fn read(operation: &Operation) -> CellAction {
     result_of(operation).map_or(CellAction::Nothing, |value| CellAction::Read(value.clone()))
 }

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use chaos_checker::history::{Events, Format, Renames, read_renamed};
 use chaos_checker::rules::{
-    Consensus, Counter, FencedLock, KeyValue, Log, Mutex, Namespace, PriorityQueue, Queue,
-    Register, Semaphore, Set, Stack, UniqueIds, audit_hints,
+    Consensus, Counter, FencedLock, KeyValue, Log, Mutex, Namespace, OwnedMutex, PriorityQueue,
+    Queue, Register, Semaphore, Set, Stack, UniqueIds, audit_hints,
 };
 use chaos_checker::{
     Budget, Consistency, Event, EventType, History, HistoryError, Kind, Nanos, Operation, Outcome,
@@ -138,6 +138,11 @@ fn checker(bytes: &[u8]) {
         Kind::Queue => compare(kind, &Queue, &events),
         Kind::Stack => compare(kind, &Stack, &events),
         Kind::PriorityQueue => compare(kind, &PriorityQueue, &events),
+        Kind::Mutex
+            if History::from_events(events.clone()).is_ok_and(|all| OwnedMutex::fits(&all)) =>
+        {
+            compare(kind, &OwnedMutex::default(), &events);
+        }
         Kind::Mutex => compare(kind, &Mutex, &events),
         Kind::Semaphore(permits) => compare(kind, &Semaphore::new(permits), &events),
         Kind::FencedLock => compare(kind, &FencedLock, &events),
