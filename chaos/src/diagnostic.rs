@@ -155,6 +155,11 @@ diagnostics! {
     => ("the server rejects the client with 401"),
     fix: "Send credentials in `headers`, or log in with `setup` (docs/ORDERS.md). If the account appears later, raise `patience`";
 
+    /// Before the cluster served, the client program exited three times in a row with the same error.
+    Unknown "client-exits" ClientExits
+    => ("the client program keeps exiting"),
+    fix: "Correct the error in the reason of the run. If a request fails, the program must respond with `fail` or `info`";
+
     /// No test of the project's suite passes twice before the faults.
     Unknown "suite-failed" SuiteFailed
     => ("the suite fails before the faults"),

@@ -270,7 +270,10 @@ impl Runs<'_> {
         let is_hopeless = |diagnostic| {
             matches!(
                 diagnostic,
-                Diagnostic::SetupFailed { .. } | Diagnostic::SuiteFailed | Diagnostic::Unauthorized
+                Diagnostic::SetupFailed { .. }
+                    | Diagnostic::SuiteFailed
+                    | Diagnostic::Unauthorized
+                    | Diagnostic::ClientExits
             )
         };
         !progress.has_served

@@ -22,6 +22,7 @@ pub(super) use contract::{Group, Output, Site, Software, Start, Symptoms};
 pub use contract::{Habits, Launcher};
 pub use hosted::Hosted;
 pub(super) use link::Link;
+pub(super) use program::ClientExits;
 
 use super::{Kind, NodeCommand, find_program};
 use chaos::plan::{TargetKind, TargetPlan};

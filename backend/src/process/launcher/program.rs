@@ -13,7 +13,8 @@ use chaos::client::LeaderHints;
 use chaos_node::{NodeId, Reply, Request};
 use chaos_system::Place;
 use serde_json::{Value as Json, json};
-use std::io;
+use std::fs::File;
+use std::io::{self, Seek};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::net::unix::pipe;
@@ -27,9 +28,89 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 /// The same for its first answer.
 const START: Duration = Duration::from_secs(10);
 
+/// The error of a call during which the program exited.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the client ended on `{operation}`: {last_error}")]
+pub(in crate::process) struct ClientExit {
+    operation: String,
+    last_error: String,
+    /// Whether it certainly never used the network, so that no node can have caused the exit.
+    was_offline: bool,
+}
+
+/// The exits of a client program in a row with the same error.
+#[derive(Default)]
+pub(in crate::process) struct ClientExits {
+    last: Option<ClientExit>,
+    count: u32,
+    /// How many of the latest ones were offline.
+    offline: u32,
+}
+
+impl ClientExits {
+    const ENOUGH: u32 = 3;
+
+    pub(in crate::process) fn record(&mut self, error: &io::Error) {
+        let Some(exit) = error.get_ref().and_then(|inner| inner.downcast_ref::<ClientExit>())
+        else {
+            return;
+        };
+        if self.last.as_ref().is_some_and(|last| last.last_error != exit.last_error) {
+            *self = ClientExits::default();
+        }
+        self.count += 1;
+        self.offline = if exit.was_offline { self.offline + 1 } else { 0 };
+        self.last = Some(exit.clone());
+    }
+
+    pub(in crate::process) fn last(&self) -> Option<&ClientExit> {
+        self.last.as_ref()
+    }
+
+    pub(in crate::process) fn is_repeated(&self) -> bool {
+        self.count >= Self::ENOUGH
+    }
+
+    /// Many programs exit on any error of a cluster that still boots. Waiting is only futile if they did not contact it.
+    pub(in crate::process) fn is_hopeless(&self) -> bool {
+        self.offline >= Self::ENOUGH
+    }
+}
+
+/// Watches the counters of a process's network namespace. The open file outlives the process.
+struct NetworkUse {
+    snmp: File,
+    before: u64,
+}
+
+impl NetworkUse {
+    fn watch(process: &NodeProcess) -> Option<NetworkUse> {
+        let snmp = File::open(format!("/proc/{}/net/snmp", process.id())).ok()?;
+        Some(NetworkUse { before: NetworkUse::count(&snmp)?, snmp })
+    }
+
+    /// Attempts to connect, and datagrams. Lines of names and of values alternate.
+    fn count(mut snmp: &File) -> Option<u64> {
+        snmp.rewind().ok()?;
+        let text = io::read_to_string(snmp).ok()?;
+        let counter = |name: &str| -> Option<u64> {
+            let mut lines = text.lines();
+            let column = lines.find_map(|line| line.split(' ').position(|word| word == name))?;
+            lines.next()?.split(' ').nth(column)?.parse().ok()
+        };
+        Some(counter("ActiveOpens")? + counter("OutDatagrams")?)
+    }
+
+    fn is_unused(&self) -> bool {
+        NetworkUse::count(&self.snmp) == Some(self.before)
+    }
+}
+
 /// A running client program. Dropping it kills it.
 pub struct ClientProgram {
     process: NodeProcess,
+    /// Until its first response.
+    network: Option<NetworkUse>,
     requests: pipe::Sender,
     answers: BufReader<pipe::Receiver>,
     /// The beginning of an answer.
@@ -56,6 +137,7 @@ impl ClientProgram {
         let answers = pipe::Receiver::from_owned_fd(process.take_stdout().ok_or_else(missing)?)?;
         let answers = BufReader::new(answers);
         Ok(ClientProgram {
+            network: NetworkUse::watch(&process),
             process,
             requests,
             answers,
@@ -127,7 +209,7 @@ impl ClientProgram {
                     format!("the client answered `{text}`: {error}"),
                 )
             })?;
-            self.has_answered = true;
+            (self.has_answered, self.network) = (true, None);
             if answer.id == Some(self.id) {
                 self.busy = None;
                 return Ok(answer.reply);
@@ -147,10 +229,11 @@ impl ClientProgram {
         serde_json::from_value(answer)
     }
 
-    fn last_words(&self, operation: &str) -> String {
+    fn last_words(&self, operation: &str) -> ClientExit {
         self.process.kill();
-        let last = self.last_error().unwrap_or_else(|| "it printed no error".to_owned());
-        format!("the client ended on `{operation}`: {last}")
+        let last_error = self.last_error().unwrap_or_else(|| "it printed no error".to_owned());
+        let was_offline = self.network.as_ref().is_some_and(NetworkUse::is_unused);
+        ClientExit { operation: operation.to_owned(), last_error, was_offline }
     }
 
     /// The last line of its standard error.

@@ -7,13 +7,15 @@ use crate::process::Arena;
 use crate::process::cluster::context::TICK;
 use crate::process::cluster::nodes::{Disk, Node, log_end};
 use crate::process::cluster::state::Cluster;
-use crate::process::launcher::{Group, Launcher, Site, Symptoms};
+use crate::process::launcher::{ClientExits, Group, Launcher, Site, Symptoms};
 use crate::process::sockets::listeners;
 use chaos::crash_reports::{Report, STILL_RUNNING};
 use chaos::diagnostic::Diagnostic;
 use chaos::plan::ClusterSpec;
 use chaos::world::WorldKind;
 use chaos_node::{Nanos, NodeId};
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
 use std::sync::Arc;
 use tokio::time::sleep;
 
@@ -123,6 +125,7 @@ pub async fn probe(
     is_first: bool,
 ) -> Result<Option<Served>, String> {
     let mut transport = Transport::new(&cluster.context.site, &cluster.context.launcher);
+    let client = ClientWatch { exits: transport.exits.clone(), counts: Cell::new(false) };
     let mut prober = Prober::new(&mut transport, cluster.context.site.spec.sessions, since);
     let probe = async {
         if is_first {
@@ -130,7 +133,8 @@ pub async fn probe(
         }
         prober.serves().await
     };
-    let mut probed = cluster.until(probe, Cluster::has_crashed).await?;
+    let is_futile = |cluster: &Cluster| cluster.has_crashed() || client.is_hopeless(cluster);
+    let mut probed = cluster.until(probe, is_futile).await?;
     if is_first
         && matches!(probed, Some(Ok(_)))
         && let Err(why) = election::first_leader(cluster).await?
@@ -147,12 +151,41 @@ pub async fn probe(
             return Err(format!("the client is not authorized: {why}"));
         }
         failed => {
+            let exits = client.exits.take();
+            if let Some(exit) = exits.last()
+                && exits.is_repeated()
+                && !cluster.has_crashed()
+            {
+                cluster.diagnose(Diagnostic::ClientExits);
+                if exits.is_hopeless() {
+                    return Err(exit.to_string());
+                }
+            }
             return not_serving(cluster, &failed.and_then(Result::err).unwrap_or_default())
                 .map_or(Ok(None), Err);
         }
     };
     settle(cluster)?;
     Ok(Some(served))
+}
+
+/// Watches a client program during the probe. Its exits count once all nodes listen, since it may need their files.
+struct ClientWatch {
+    exits: Rc<RefCell<ClientExits>>,
+    counts: Cell<bool>,
+}
+
+impl ClientWatch {
+    fn is_hopeless(&self, cluster: &Cluster) -> bool {
+        if !self.counts.get() && self.exits.take().last().is_some() {
+            let listens =
+                |node: &Node| node.leaders().first().is_some_and(|pid| !listeners(*pid).is_empty());
+            let serving = usize::from(cluster.context.site.spec.sessions.nodes);
+            self.counts
+                .set(!is_disturbed(cluster) && cluster.nodes.iter().take(serving).all(listens));
+        }
+        self.exits.borrow().is_hopeless()
+    }
 }
 
 /// Flushes the disks of a cluster that serves, and gives them the latency of its seed.

@@ -1,9 +1,10 @@
 //! The connections of one client.
 
-use crate::process::launcher::{Launcher, Link, Site};
+use crate::process::launcher::{ClientExits, Launcher, Link, Site};
 use chaos::client::Attempt;
 use chaos_node::{Nanos, NodeId, Reply, Request, is_removal};
 use chaos_system::{Malformed, Refused};
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
 use std::rc::Rc;
@@ -23,6 +24,8 @@ pub(super) struct Transport {
     pub(super) program: Option<Nanos>,
     /// The first response that broke the protocol. It makes the run unknown.
     pub(super) malformed: Option<String>,
+    /// Since the last response. The boot watches them while its probe has the transport.
+    pub(super) exits: Rc<RefCell<ClientExits>>,
     /// The HTTP status of the last attempt.
     pub(super) status: Option<u16>,
     /// The last node that got a request, with the [transcript](chaos_system::Client::transcript).
@@ -39,6 +42,7 @@ impl Transport {
             opened: BTreeMap::new(),
             program,
             malformed: None,
+            exits: Rc::default(),
             transcript: None,
             status: None,
         }
@@ -134,6 +138,9 @@ impl Transport {
                     (failed.unwrap_or(Attempt::Elapsed), link.survives_timeouts())
                 }
             };
+        if matches!(attempt, Attempt::Answered(_)) {
+            self.exits.take();
+        }
         if let Link::System(client) = &mut link {
             keeps &= client.is_reusable();
             self.status = client.http_status();
@@ -144,6 +151,7 @@ impl Transport {
     }
 
     fn failed(&mut self, node: NodeId, sent: bool, error: &io::Error) -> Attempt {
+        self.exits.borrow_mut().record(error);
         if error.get_ref().is_some_and(|inner| inner.is::<Malformed>()) {
             self.malformed.get_or_insert_with(|| error.to_string());
         }
