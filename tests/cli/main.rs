@@ -68,6 +68,7 @@ mod systems;
 mod test_command;
 mod time;
 mod traffic;
+mod transactions;
 mod verdicts;
 mod workflows;
 mod workloads;

@@ -97,7 +97,9 @@ pub fn diagnose(plan: &Plan, execution: &Recorded, evidence: &Evidence) -> Optio
         operations.iter().filter(|it| evidence.events.contains(&it.call.index)).collect();
     let wrong = *involved.last()?;
     let is_write = |it: &&Operation<'_>| {
-        it.call.f != plan.read && it.key() == wrong.key() && it.is_before(wrong)
+        (it.call.f != plan.read || plan.reads_in_transactions())
+            && it.key() == wrong.key()
+            && it.is_before(wrong)
     };
     let write =
         involved.iter().copied().rfind(is_write).or_else(|| operations.iter().rfind(is_write));

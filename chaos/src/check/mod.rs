@@ -36,6 +36,7 @@ use crate::probe::{Samples, Stage};
 use crate::properties::{
     self, assertions, consistency, invariants, linearizable, locks, overlap, refusals,
 };
+use chaos_checker::transactions::Level;
 use chaos_checker::{Budget, Retold};
 use chaos_node::Nanos;
 use chaos_property::{Definition, Execution, Run, Terms, Timeline};
@@ -292,11 +293,16 @@ fn judge(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
     }
 }
 
-/// Whether a property with a time limit is not valid.
+/// Whether a property with a time limit is not valid, or the run has waited in vain for a commit.
 pub fn misses_time_limit(plan: &Plan, execution: &Recorded) -> bool {
+    let is_isolation = |check: &Property| check.name().parse::<Level>().is_ok();
     let mut plan = plan.clone();
-    plan.checks.retain(|check| check.definition().timed);
-    Status::of(&check(&plan, execution, &Budget::default())) != Status::Valid
+    plan.checks.retain(|check| check.is_timed() || is_isolation(check));
+    check(&plan, execution, &Budget::default()).iter().any(|outcome| match &outcome.verdict {
+        Verdict::Valid => false,
+        Verdict::Invalid(violation) if violation.flaw == chaos_node::LOST_COMMIT => true,
+        _ => outcome.property.is_timed(),
+    })
 }
 
 /// The violation that was visible first: later ones are often its consequences.

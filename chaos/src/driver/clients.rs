@@ -318,7 +318,12 @@ impl<'a> Driver<'a> {
             }
             Phase::Drain { is_overdue: false }
                 if self.overtime > Nanos::ZERO
-                    && self.plan.checks.iter().any(|it| Property::OF_DRAIN.contains(it))
+                    && (self
+                        .plan
+                        .checks
+                        .iter()
+                        .any(|check| Property::OF_DRAIN.contains(check))
+                        || self.plan.reads_in_transactions() && !self.plan.has_deadline())
                     && self.workflow.as_ref().is_some_and(|it| it.has_pending_work()) =>
             {
                 self.drain(true);

@@ -27,7 +27,9 @@ pub use crate::plan::Keep;
 use crate::plan::template::{CommandKind, Template};
 use crate::plan::{OPEN_ENDED, Part, Plan, PlannedFault, PlannedOperation, Property};
 use chaos_checker::EventType;
+use chaos_checker::transactions::Level;
 use chaos_node::behaviour::{Api, LockTerms, Workflow};
+use chaos_node::commits::CatchUp;
 use chaos_node::{Nanos, NodeId, Observation, Profile, Reply, Request};
 use chaos_property::{Execution, Phases};
 use clients::Client;
@@ -263,7 +265,7 @@ impl<'a> Driver<'a> {
             profile: cluster.profile,
             deduplicates: cluster.deduplicates,
             has_slow_reads: cluster.has_slow_reads,
-            workflow,
+            workflow: catch_up(plan).or(workflow),
             clients: all.zip(0..).map(client).collect(),
             survey: None,
             response: Response::default(),
@@ -466,6 +468,16 @@ impl<'a> Driver<'a> {
     fn wake(&mut self, at: Nanos, alarm: Alarm) {
         self.commands.push_back(Command::Wake { at, alarm });
     }
+}
+
+/// The workflow of transactions, which profiles of any API may have.
+fn catch_up(plan: &Plan) -> Option<Box<dyn Workflow>> {
+    if !plan.reads_in_transactions() {
+        return None;
+    }
+    let level: Level = plan.checks.iter().filter_map(|check| check.name().parse().ok()).max()?;
+    let is_strict = level == Level::StrictSerializable;
+    Some(Box::new(CatchUp::new(&plan.read, plan.time_to_recover(), is_strict)))
 }
 
 #[cfg(test)]

@@ -34,6 +34,16 @@ pub(super) fn lacks_write(name: &str) -> bool {
     [stale_read, lost_write, lost_update].contains(&name)
 }
 
+/// Whether an anomaly of transactions points to another bug than a lost commit.
+pub(super) fn is_independent_of_loss(flaw: &str) -> bool {
+    use chaos_checker::transactions::AnomalyKind::{
+        DuplicateElements, G1a, G1b, G2Item, GarbageRead, Internal,
+    };
+    [DuplicateElements, G1a, G1b, G2Item, GarbageRead, Internal]
+        .iter()
+        .any(|kind| kind.name() == flaw)
+}
+
 impl Anomaly {
     /// Its name and its headline.
     pub(super) fn names(self, model: &str) -> (&'static str, &'static str) {

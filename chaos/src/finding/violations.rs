@@ -14,7 +14,7 @@ use crate::properties::{confirmation, no_crash};
 use crate::stack_trace::CrashCause;
 use crate::text::{bare, shortened};
 use chaos_checker::Budget;
-use chaos_node::{Nanos, NodeId};
+use chaos_node::{LOST_COMMIT, Nanos, NodeId};
 use chaos_property::{Evidence, Execution, Operation, Timeline};
 use std::collections::BTreeSet;
 
@@ -96,6 +96,8 @@ pub(super) fn symptoms(plan: &Plan, execution: &Recorded, outcomes: &[Outcome]) 
             all.extend(anomalies(first, plan, execution));
         } else if property == Property::HEALTH {
             all.extend(unhealthy(first, plan));
+        } else if first.flaw == LOST_COMMIT && plan.reads_in_transactions() {
+            all.extend(lost_commit(first, plan, execution));
         }
         if all.len() == before {
             all.push(Symptom::plain(Violation::clone(first)));
@@ -192,6 +194,24 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
         all.push(Symptom::plain(violation));
     }
     all
+}
+
+/// The anomaly that the history has without its final reads is another symptom. If a loss explains it, it is the id
+/// that earlier releases gave to this one.
+fn lost_commit(first: &Violation, plan: &Plan, execution: &Recorded) -> Vec<Symptom> {
+    let (mut lost, mut earlier) = (Symptom::plain(first.clone()), execution.clone());
+    let healed = execution.phases.healed.unwrap_or(Nanos::MAX);
+    let clients = plan.clients.len() as u64;
+    earlier.history.retain(|event| event.process < clients || event.time.0 < healed.0);
+    let alone = Plan { checks: vec![first.property], ..plan.clone() };
+    let outcome = check(&alone, &earlier, &Budget::default()).pop();
+    let Some(Outcome { verdict: Verdict::Invalid(other), .. }) = outcome else { return vec![lost] };
+    let other = Symptom::plain(*other);
+    if anomaly::is_independent_of_loss(&other.violation.flaw) {
+        return vec![lost, other];
+    }
+    lost.former = Some(other.id);
+    vec![lost]
 }
 
 fn by_read(first: &Violation, read: &Operation<'_>, defect: &str) -> Violation {

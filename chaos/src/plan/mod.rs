@@ -323,9 +323,16 @@ impl Plan {
         self.faults.iter().map(|fault| fault.draw)
     }
 
+    /// Whether its final reads are read-only transactions.
+    pub fn reads_in_transactions(&self) -> bool {
+        chaos_node::is_transaction(&self.read)
+    }
+
     /// The operation that reads a key.
     pub fn read_of(&self, key: &Value) -> PlannedOperation {
-        let op = Op { f: self.read.clone(), key: key.clone(), value: Value::Nil };
+        let value =
+            if self.reads_in_transactions() { chaos_node::read_only(key) } else { Value::Nil };
+        let op = Op { f: self.read.clone(), key: key.clone(), value };
         PlannedOperation {
             at: Nanos::ZERO,
             op,
@@ -356,6 +363,9 @@ impl Plan {
     pub fn after_death(&self, death: usize) -> Vec<PlannedOperation> {
         let mut operations = self.last_reads();
         if let (Some(write), Some(key)) = (&self.write, self.final_reads.first()) {
+            // Transactions must not read what no transaction wrote.
+            let unused = Value::from(chaos_node::behaviour::Probe::KEY);
+            let key = if self.reads_in_transactions() { &unused } else { key };
             // No client writes so high a number.
             let value = Value::Text((10_000_000 + death).to_string());
             let op = Op { f: write.clone(), key: key.clone(), value };

@@ -51,7 +51,7 @@ pub(super) fn candidates(plan: &Plan, Failed { execution, evidence }: &Failed) -
     // The evidence begins with a state, which the last acknowledged writes before it made.
     let wrote = |at: &usize| {
         let operation = related[*at].operation;
-        operation.ok().is_some() && operation.call.f != plan.read
+        operation.ok().is_some() && (operation.call.f != plan.read || plan.reads_in_transactions())
     };
     let writes = |count| (0..start).rev().filter(wrote).take(count).collect::<Vec<_>>();
     let few = [0, 1, 4, 16].map(writes).map(|writes| with(&|at| writes.contains(&at)));

@@ -77,7 +77,7 @@ pub(super) fn overtime(file: &File, target: &TargetPlan, is_external: bool) -> O
 /// runs have only the reads.
 fn operations(workload: &Workload, seed: u64) -> Vec<String> {
     let is_used = |known: &&Operation| {
-        known.f == workload.read.f
+        known.f == workload.final_read()
             || workload.operations.iter().any(|(it, weight)| it.f == known.f && *weight > 0)
     };
     let mut used: Vec<_> = workload.profile.operations.iter().filter(is_used).collect();

@@ -67,7 +67,7 @@ pub(crate) fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFau
             true => vec![Value::Nil],
             false => workload.all_keys(),
         },
-        read: workload.read.f.to_owned(),
+        read: workload.final_read().to_owned(),
         write: workload.profile.write.map(str::to_owned),
         read_each_node: workload.read.own_state || workload.checks.contains(&Property::EVENTUAL),
         unmodelled: unmodelled.map(|operation| operation.f.to_owned()).collect(),

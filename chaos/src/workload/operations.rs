@@ -48,6 +48,17 @@ impl Workload {
             && self.operations.iter().any(|(it, weight)| *weight > 0 && is_transaction(it.f))
     }
 
+    /// The operation of the final reads. It is the clients' transaction, unless a model needs the usual read.
+    pub(super) fn final_read(&self) -> &'static str {
+        let mut used = self.operations.iter().filter(|(_, weight)| *weight > 0);
+        if !self.sampling.reads_in_transactions()
+            || self.checks.iter().any(|check| Property::OF_DATA.contains(check))
+        {
+            return self.read.f;
+        }
+        used.find(|(known, _)| is_transaction(known.f)).map_or(self.read.f, |(known, _)| known.f)
+    }
+
     /// The hot keys, and then the cold ones.
     pub(crate) fn all_keys(&self) -> Vec<Value> {
         Values::new(self.nodes, self.keys + self.cold_keys).keys().collect()

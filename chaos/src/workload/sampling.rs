@@ -85,6 +85,10 @@ impl Sampling {
         self >= Sampling::V5
     }
 
+    pub(super) fn reads_in_transactions(self) -> bool {
+        self >= Sampling::V5
+    }
+
     /// Whether a campaign has patterns, and outages of minutes.
     pub fn has_patterns(self) -> bool {
         self >= Sampling::V4

@@ -52,7 +52,9 @@ pub use api::{
     TRANSFER, UNIQUE_IDS, UP_DOWN_COUNTER, Values, is_transaction, minority,
 };
 #[doc(hidden)]
-pub use api::{KEY_VALUE_AND_WHO, behaviour, is_compare_and_set, is_removal};
+pub use api::{
+    KEY_VALUE_AND_WHO, LOST_COMMIT, behaviour, commits, is_compare_and_set, is_removal, read_only,
+};
 pub use client::{Op, OperationId, Reply, Request};
 pub use codec::{DecodeError, decode, encode};
 pub use context::Context;

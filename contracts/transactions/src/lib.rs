@@ -2,12 +2,14 @@
 //!
 //! `chaos_checker::transactions` judges a history. This module turns its result into properties and facts.
 
+mod durability;
+
 use chaos_checker::transactions::{
     Anomaly, Invariant, Isolation, Level, Standing, Told, Workload, check_transactions,
 };
 use chaos_checker::{Budget, Event, EventType, History, Operation};
 use chaos_node::{BALANCES, Nanos, is_transaction};
-use chaos_property::{Cycle, Definition, Evidence, Fact, Verdict};
+use chaos_property::{Cycle, Definition, Evidence, Fact, Run, Verdict};
 
 macro_rules! levels {
     ($($name:ident $level:ident $text:literal $about:literal $demands:literal)*) => {
@@ -17,7 +19,7 @@ macro_rules! levels {
             demands: $demands,
             source: "Adya 1999",
             timed: false,
-            check: |run| judge(&run.execution.history, Level::$level, run.budget),
+            check: |run| check(run, Level::$level),
         };)*
 
         /// The isolation levels, the strongest first, and an invariant.
@@ -72,10 +74,29 @@ fn total(history: &[Event]) -> Verdict {
     }
 }
 
+const NO_COMMIT: &str = "no transaction was committed";
+
+/// A lost commit comes first, because it also causes cycles that say nothing about isolation.
+fn check(run: &Run<'_>, level: Level) -> Verdict {
+    let durability = durability::check(run, level == Level::StrictSerializable);
+    if matches!(durability, Verdict::Invalid(_)) {
+        return durability;
+    }
+    let has_commit = run.timeline.operations.iter().any(|operation| {
+        operation.ok().is_some_and(|end| is_transaction(&end.f))
+            && !durability::is_final_read(run, operation)
+    });
+    match judge(&run.execution.history, level, run.budget) {
+        Verdict::Valid if has_commit => durability,
+        Verdict::Valid => Verdict::Unknown(NO_COMMIT.to_owned()),
+        verdict => verdict,
+    }
+}
+
 fn judge(history: &[Event], level: Level, budget: &Budget<'_>) -> Verdict {
     let events: Vec<&Event> = history.iter().filter(|event| is_transaction(&event.f)).collect();
     if !events.iter().any(|event| event.kind == EventType::Ok) {
-        return Verdict::Unknown("no transaction was committed".to_owned());
+        return Verdict::Unknown(NO_COMMIT.to_owned());
     }
     let isolation = match isolation(&events, budget) {
         Ok(isolation) => isolation,

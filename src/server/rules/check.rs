@@ -97,7 +97,9 @@ fn check_operations(rules: &HttpRules, api: &Profile) -> Result<(), String> {
             "with `{CREATE}` each key always has a value: remove the rule for `{f}`"
         ));
     }
-    if let Some(f) = [api.read].iter().chain(Api::of(api).required).find(|f| !offers(rules, f)) {
+    let transaction = api.operations.iter().find(|known| chaos_node::is_transaction(known.f));
+    let read = transaction.map_or(api.read, |known| known.f);
+    if let Some(f) = [read].iter().chain(Api::of(api).required).find(|f| !offers(rules, f)) {
         return Err(lacks(f));
     }
     match api.operations.iter().any(|known| known.weight > 0 && offers(rules, known.f)) {

@@ -5,6 +5,7 @@
 //! system's crate.
 
 pub mod behaviour;
+pub mod commits;
 mod values;
 
 /// Declares the files of the APIs, each of which has a list `APIS`.
@@ -51,7 +52,8 @@ pub use queue::QUEUE;
 pub use set::SET;
 pub use submit::SUBMIT;
 pub use transactions::{
-    REGISTER_TRANSACTION, REGISTER_TRANSACTIONS, TRANSACTION, TRANSACTIONS, is_transaction,
+    LOST_COMMIT, REGISTER_TRANSACTION, REGISTER_TRANSACTIONS, TRANSACTION, TRANSACTIONS,
+    is_transaction, read_only,
 };
 pub use unique_ids::UNIQUE_IDS;
 pub use values::Values;

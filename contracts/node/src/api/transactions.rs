@@ -6,6 +6,8 @@ use crate::{Rng, Value, Values};
 /// Transactions over several keys. Each step is `["r", key, nil]`, which reads a list, or
 /// `["append", key, number]`. The answer is the same with the lists that were read. Every number is
 /// appended once, so reads show in which order the transactions took effect.
+///
+/// Final reads are read-only transactions. Only the plans of earlier releases use `get` for them.
 pub const TRANSACTIONS: Profile = Profile {
     name: "txn",
     operations: &[TRANSACTION, Operation::read("get", 0).unmodelled()],
@@ -42,6 +44,15 @@ pub const REGISTER_TRANSACTIONS: Profile = Profile {
 #[must_use]
 pub fn is_transaction(f: &str) -> bool {
     f == TRANSACTION.f || f == REGISTER_TRANSACTION.f
+}
+
+/// The flaw of a run whose final reads lack a committed write.
+pub const LOST_COMMIT: &str = "lost-commit";
+
+/// The steps of a final read.
+#[must_use]
+pub fn read_only(key: &Value) -> Value {
+    Value::List(vec![Value::List(vec!["r".into(), key.clone(), Value::Nil])])
 }
 
 fn draw(values: &mut Values, rng: &mut Rng, write: &str) -> Value {
