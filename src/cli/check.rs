@@ -3,8 +3,10 @@
 mod maelstrom;
 mod parts;
 mod progress;
+mod saved_run;
 mod source;
 pub(super) mod transactions;
+mod unchecked;
 
 use super::args::CheckArgs;
 use super::exit::{Blame, ExitCode, Failure};
@@ -17,9 +19,10 @@ use chaos_checker::history::{Events, Renames, read_renamed};
 use chaos_checker::maelstrom::Workload;
 use chaos_checker::transactions::{Level, SessionLevel};
 use chaos_checker::{Budget, Consistency, Finding, Format, History, HistoryBuilder, HistoryError};
-use chaos_checker::{Event, Kind, Outcome, Value, Verdict};
+use chaos_checker::{Event, EventType, Kind, Outcome, Value, Verdict};
 use chaos_node::{BALANCES, is_transaction};
 use progress::Progress;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::io::BufRead;
 use std::num::NonZeroUsize;
@@ -32,6 +35,10 @@ pub(super) fn check(args: &CheckArgs) -> Result<ExitCode, Failure> {
     let options = Options {
         promises: promises(&args.consistency)?,
         names_levels: !args.consistency.is_empty(),
+        is_default: args.model == "auto"
+            && args.consistency.is_empty()
+            && args.initial.is_none()
+            && args.rename.is_empty(),
         model: named_model(&args.model)?,
         initial: args.initial.as_deref().map(initial),
         renames: renames(&args.rename)?,
@@ -54,6 +61,8 @@ struct Options {
     promises: Vec<Promise>,
     /// Whether `--consistency` was given.
     names_levels: bool,
+    /// Whether no option says how to check.
+    is_default: bool,
     model: Option<Model>,
     initial: Option<Value>,
     renames: Renames,
@@ -73,27 +82,47 @@ fn initial(text: &str) -> Value {
 
 fn one(path: &Path, options: &Options) -> Result<ExitCode, Failure> {
     let start = Instant::now();
-    let plan = plan(path)?;
+    let answers = if options.is_default
+        && let Some(folder) = saved_run::folder(path)
+        && let Some(plan) = plan(folder)?
+    {
+        saved_run::check(path, folder, &plan, options, start)?
+    } else {
+        let plan = plan(path)?;
+        let parts = match options.promises[..] {
+            [Promise::Linearizable] if plan.is_none() => parts::needed(path),
+            _ => 1,
+        };
+        if parts > 1
+            && let Some(code) = parts::check(path, parts, options.model, options, start)?
+        {
+            return Ok(code);
+        }
+        by_model(path, plan.as_ref(), options, start)?
+    };
+    answers.iter().try_for_each(|(_, text)| say(text))?;
+    Ok(answers.iter().map(|(code, _)| *code).fold(ExitCode::Valid, worse))
+}
+
+/// The verdicts of the history's model, and then notes.
+fn by_model(
+    path: &Path,
+    plan: Option<&Plan>,
+    options: &Options,
+    start: Instant,
+) -> Result<Vec<Answer>, Failure> {
     let named = match options.model {
         Some(model) => Some(model),
-        None => planned_model(path, plan.as_ref())?,
+        None => planned_model(path, plan)?,
     };
-    let parts = match options.promises[..] {
-        [Promise::Linearizable] if plan.is_none() => parts::needed(path),
-        _ => 1,
-    };
-    if parts > 1
-        && let Some(code) = parts::check(path, parts, named, options, start)?
-    {
-        return Ok(code);
-    }
     let progress = Progress::default();
-    let (format, history) = history(path, plan.as_ref(), named, &options.renames, &progress)?;
+    let Selection { format, history, mut ignored } =
+        history(path, plan, named, &options.renames, &progress)?;
     progress.judging(&history);
     let known =
         named.or_else(|| maelstrom::detect(format, &history, options).map(Model::Maelstrom));
     let model = known.map_or_else(|| detect(path, format, &history), Ok)?;
-    let judge = |history, start| verdicts(path, plan.as_ref(), model, history, options, start);
+    let judge = |history, start| verdicts(path, plan, model, history, options, start);
     let mut found = judge(&history, start)?;
     if let Some((other, question)) = history.alternative() {
         for (one, other) in found.iter_mut().zip(judge(other, Instant::now())?) {
@@ -109,9 +138,19 @@ fn one(path: &Path, options: &Options) -> Result<ExitCode, Failure> {
         found = found.into_iter().map(|answer| without_success(path, answer)).collect();
         found.dedup();
     }
-    found.iter().try_for_each(|(_, text)| say(text))?;
-    history.notes().iter().try_for_each(|note| say(&format!("  note: {note}\n")))?;
-    Ok(found.iter().map(|(code, _)| *code).fold(ExitCode::Valid, worse))
+    if found.iter().any(|(code, _)| *code == ExitCode::Valid) {
+        ignored.extend(unchecked::operations(model, &history, options));
+        found.extend(unchecked::note(&ignored));
+        if plan.is_some_and(Plan::reads_in_transactions) {
+            found.push(note(&"only the run's own isolation level is checked for lost commits"));
+        }
+    }
+    found.extend(history.notes().iter().map(note));
+    Ok(found)
+}
+
+fn note(text: &impl fmt::Display) -> Answer {
+    (ExitCode::Valid, format!("  note: {text}\n"))
 }
 
 fn has_success(history: &History) -> bool {
@@ -267,36 +306,61 @@ fn plan(path: &Path) -> Result<Option<Plan>, Failure> {
     path.is_file().then(|| read_plan(&path)).transpose().usage()
 }
 
+/// The part of a file that is checked.
+struct Selection {
+    format: Format,
+    history: History,
+    /// The names of the other operations that succeeded.
+    ignored: BTreeSet<String>,
+}
+
 fn history(
     path: &Path,
     plan: Option<&Plan>,
     model: Option<Model>,
     renames: &Renames,
     progress: &Progress,
-) -> Result<(Format, History), Failure> {
+) -> Result<Selection, Failure> {
     let place = || path.display().to_string();
-    let file = source::open(&source::file(path), progress).with_context(place).usage()?;
+    let open = || source::open(&source::file(path), progress).with_context(place).usage();
     let transactions = |event: &Event| is_transaction(&event.f) || event.f == BALANCES.f;
     let judged: &dyn Fn(&Event) -> bool = match model {
-        _ if plan.is_none() => return read_renamed(file, renames).with_context(place).usage(),
+        _ if plan.is_none() => {
+            let (format, history) = read_renamed(open()?, renames).with_context(place).usage()?;
+            if format != Format::JsonLines || !path.is_file() || !has_plain_reads(&history) {
+                return Ok(Selection { format, history, ignored: BTreeSet::new() });
+            }
+            &transactions
+        }
         Some(Model::Transactions(_)) => &transactions,
         _ => &|event| is_modelled(event, plan),
     };
-    selected(file, judged).with_context(place).usage()
+    selected(open()?, judged).with_context(place).usage()
+}
+
+/// Whether it consists of transactions and `get`s, which were the final reads of earlier releases.
+fn has_plain_reads(history: &History) -> bool {
+    let mut others = history.operations().iter().filter(|one| !is_transaction(&one.f)).peekable();
+    others.peek().is_some()
+        && others.all(|one| one.f == "get")
+        && history.operations().iter().any(|one| is_transaction(&one.f))
 }
 
 /// The history without the operations that are not judged.
 fn selected(
     file: impl BufRead,
     judged: &dyn Fn(&Event) -> bool,
-) -> Result<(Format, History), HistoryError> {
+) -> Result<Selection, HistoryError> {
     let (mut builder, mut events) = (HistoryBuilder::default(), Events::new(file));
+    let mut ignored = BTreeSet::new();
     while let Some(event) = events.next().transpose()? {
         if judged(&event) {
             builder.push(events.line(), event)?;
+        } else if event.kind == EventType::Ok {
+            ignored.insert(event.f);
         }
     }
-    Ok((Format::JsonLines, builder.finish()))
+    Ok(Selection { format: Format::JsonLines, history: builder.finish(), ignored })
 }
 
 fn is_modelled(event: &Event, plan: Option<&Plan>) -> bool {

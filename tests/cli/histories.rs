@@ -329,3 +329,51 @@ fn no_level_holds_if_nothing_succeeded() {
         }
     }
 }
+
+/// Checks operations on one key that follow each other. Each has its name and its other fields.
+fn in_turn(operations: &[(&str, &str)], code: i32) -> String {
+    let line = |(at, (f, fields)): (usize, &(&str, &str))| {
+        format!(r#"{{"op":"{f}","key":"x","call":{at}0,"return":{at}5,{fields}}}"#) + "\n"
+    };
+    let home = Home::new();
+    home.write("h", &(1..).zip(operations).map(line).collect::<String>());
+    home.chaos(&["check", "h"]).code(code).out
+}
+
+#[test]
+fn only_its_owner_releases_or_renews_a_lock() {
+    let [a, b, c] = [r#""input":"a""#, r#""input":"b""#, r#""input":"c""#];
+    let unanswered = ("release", r#""input":"a","status":"timeout""#);
+    in_turn(&[("acquire", a), unanswered, ("acquire", b), ("renew", b)], 0);
+    in_turn(&[("acquire", a), unanswered, ("acquire", b), ("renew", a)], 1);
+    in_turn(&[("acquire", a), unanswered, ("release", a), ("acquire", b), ("acquire", c)], 1);
+    in_turn(&[("acquire", a), ("release", r#""input":"b","output":false"#), ("release", a)], 0);
+    let request_ids = in_turn(&[("acquire", a), ("release", b), ("acquire", c)], 0);
+    assert!(request_ids.contains("owners are not checked"), "{request_ids}");
+}
+
+#[test]
+fn a_delete_finds_a_key_only_if_it_exists() {
+    let put = ("put", r#""value":1"#);
+    let [found, missed] = [("delete", r#""found":true"#), ("delete", r#""found":false"#)];
+    assert!(!in_turn(&[put, found, missed], 0).contains("note"));
+    in_turn(&[put, found, found], 1);
+    in_turn(&[put, missed, found], 1);
+    assert!(in_turn(&[put, missed], 0).contains("not checked: `found` of `delete`"));
+}
+
+#[test]
+fn a_result_that_is_not_checked_gets_a_note() {
+    for f in ["put", "delete", "append", "write", "add", "enqueue", "push", "lock"] {
+        let note = format!("does not check the results of `{f}`");
+        assert!(in_turn(&[(f, r#""input":1,"output":7"#)], 0).contains(&note), "{f}");
+        assert!(!in_turn(&[(f, r#""input":1"#)], 0).contains(&note), "{f}");
+    }
+    let home = Home::new();
+    home.write("h", &two_writes(2).replace(r#""ok","f":"put""#, r#""ok","result":0,"f":"put""#));
+    assert!(home.chaos(&["check", "h"]).code(0).out.contains("not checked: `result` of `put`"));
+    let steps = r#""txn","key":"x","value":[["w","x",1]]"#;
+    let mixed = two_writes(2).replace(r#""put","key":"x","value":1"#, steps);
+    home.write("h", &mixed.replace(r#""put","key":"x","value":2"#, &steps.replace('1', "2")));
+    assert!(home.chaos(&["check", "h"]).code(0).out.contains("the results of `get`"));
+}

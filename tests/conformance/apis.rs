@@ -3,7 +3,7 @@
 use crate::reference::{FORGETFUL, Reference};
 use crate::setup::{Check, Run, Setup, ensure};
 use chaos_checker::{Event, EventType, Value};
-use chaos_node::{Profile, Target};
+use chaos_node::{Profile, Target, is_transaction};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -77,6 +77,7 @@ pub(crate) fn conforms(api: &'static Profile, setup: Setup) -> Check {
     }
     let run = setup.run(workload(api, setup, None), 1);
     run.exited_with(0)?;
+    run.is_checked_again(api.checks[0], 0)?;
     let operations = completed(&run);
     for (f, has_type) in case.results {
         let mut results = operations.iter().filter(|(call, _)| call.f == *f);
@@ -87,14 +88,16 @@ pub(crate) fn conforms(api: &'static Profile, setup: Setup) -> Check {
     let run = setup.run(workload(api, setup, Some(FORGETFUL.name)), 1);
     run.exited_with(1)?;
     ensure!(run.violates(api.checks[0]), "`{}` missed the bug: {}", api.checks[0], run.ended);
-    Ok(())
+    run.is_checked_again(api.checks[0], 1)
 }
 
 fn workload(api: &'static Profile, setup: Setup, mutant: Option<&str>) -> serde_json::Value {
     let scale = setup.scale();
     // Producers outpace consumers, so that the final drain has work.
     let weight = |f| if f == "enqueue" { 4 } else { 1 };
-    let planned = api.operations.iter().filter(|operation| operation.weight > 0);
+    // Workloads may still ask for `get` beside transactions.
+    let planned =
+        api.operations.iter().filter(|operation| operation.weight > 0 || operation.f == "get");
     let operations: BTreeMap<_, _> = planned.map(|it| (it.f, weight(it.f))).collect();
     json!({
         "target": setup.target(Reference::of(api).name(), api, mutant),
@@ -126,7 +129,8 @@ fn completed(run: &Run) -> Vec<(Event, Event)> {
 
 /// Each key is read at the end, at each node if nodes respond from their own state.
 fn has_final_reads(run: &Run, api: &Profile) -> Check {
-    let read = api.operation(api.read).unwrap();
+    let transaction = api.operations.iter().find(|operation| is_transaction(operation.f));
+    let read = transaction.or(api.operation(api.read)).unwrap();
     let healed = run.phases().healed.unwrap();
     let mut reads = completed(run);
     reads.retain(|(call, _)| call.f == read.f && call.time.0 >= healed.0);

@@ -33,7 +33,9 @@ use std::process::ExitCode;
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
     match args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        ["run" | "schema" | "node" | "fork-server" | "inside", ..] => chaos_cli::main(&targets()),
+        ["run" | "check" | "schema" | "node" | "fork-server" | "inside", ..] => {
+            chaos_cli::main(&targets())
+        }
         ["test-server", name, ref mutant @ ..] => {
             let target = targets().into_iter().find(|target| target.name() == name).unwrap();
             server::serve(target, mutant.first().copied())

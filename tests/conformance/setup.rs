@@ -119,6 +119,17 @@ impl Run {
         Ok(())
     }
 
+    /// `chaos check` has this exit code for the run's directory and for its history, and names this property.
+    pub(crate) fn is_checked_again(&self, property: &str, code: i32) -> Check {
+        for path in [self.folder(), self.folder().join("history.jsonl")] {
+            let ended: Ended = tool().arg("check").arg(path).output().unwrap().into();
+            let agrees =
+                ended.status.code() == Some(code) && ended.out.contains(&format!(" {property} ("));
+            ensure!(agrees, "expected exit code {code} for `{property}`, found {ended}");
+        }
+        Ok(())
+    }
+
     fn folder(&self) -> PathBuf {
         self.home.campaign("out").join(format!("runs/{}", self.seed))
     }

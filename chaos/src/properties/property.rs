@@ -180,6 +180,12 @@ impl Property {
         self.0.timed
     }
 
+    /// Whether it is a general property of the results that clients got.
+    pub fn reads_history(self) -> bool {
+        matches!(self.measure(), Measure::Operations | Measure::Submissions)
+            && !Property::OF_RATES.contains(&self)
+    }
+
     pub(crate) fn measure(self) -> Measure {
         let general = GENERAL.iter().find(|(definition, _)| std::ptr::eq(*definition, self.0));
         general.map_or(Measure::Events, |(_, measure)| *measure)

@@ -3,8 +3,8 @@
 
 use super::progress::Progress;
 use super::{
-    Answer, Model, Object, Options, Promise, budget, detect, has_success, report, source, unknown,
-    without_success, worse,
+    Answer, Model, Object, Options, Promise, budget, detect, has_success, report, source,
+    unchecked, unknown, without_success, worse,
 };
 use crate::cli::exit::{Blame, ExitCode, Failure};
 use crate::cli::say::say;
@@ -12,7 +12,7 @@ use crate::memory;
 use anyhow::Context;
 use chaos_checker::history::{Events, Renames};
 use chaos_checker::{Event, EventType, Format, History, HistoryBuilder, Kind, Nanos, Value};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io::{BufRead, BufReader, BufWriter, Read, Seek, Write};
@@ -56,7 +56,7 @@ pub(super) fn check(
     let mut found: Option<(Kind, Answer)> = None;
     let file = source::open(path, &progress).with_context(|| path.display().to_string());
     let Some(parts) = deal(file.usage()?, parts, &options.renames) else { return Ok(None) };
-    let mut has_evidence = false;
+    let (mut has_evidence, mut ignored) = (false, BTreeSet::new());
     for part in parts {
         if let Some((kind, _)) = found.as_ref().filter(|_| expired()) {
             found = Some((*kind, unknown(&"the time was up")));
@@ -75,6 +75,7 @@ pub(super) fn check(
         if !kind.has_initial() || found.as_ref().is_some_and(|(other, _)| *other != kind) {
             return Ok(None);
         }
+        ignored.extend(unchecked::operations(Model::Sequential(kind), &history, options));
         let object = Object { path, kind, initial: options.initial.as_ref(), history: &history };
         let answer = object.judge(Promise::Linearizable, &budget(&expired))?;
         found = match found {
@@ -89,6 +90,9 @@ pub(super) fn check(
     let answer = report(path, kind, Promise::Linearizable, start, answer);
     let (code, text) = if has_evidence { answer } else { without_success(path, answer) };
     say(&text)?;
+    if let (ExitCode::Valid, Some((_, note))) = (code, unchecked::note(&ignored)) {
+        say(&note)?;
+    }
     Ok(Some(code))
 }
 
@@ -150,6 +154,7 @@ mod tests {
         let options = Options {
             promises: vec![Promise::Linearizable],
             names_levels: false,
+            is_default: true,
             model: None,
             initial: None,
             renames: Renames::default(),

@@ -1,0 +1,89 @@
+//! Checks the history of a saved run by the properties of its plan. Only the run knows what its system promises, and
+//! which reads are final.
+
+use super::transactions::Subject;
+use super::{Answer, Options, budget, by_model, headed, note, unknown, valid, violated};
+use crate::cli::exit::{Blame, ExitCode, Failure};
+use crate::report::folder::read_without_messages;
+use chaos::check::{Outcome, Verdict};
+use chaos::plan::{NO_MODEL, Plan, Property};
+use std::path::Path;
+use std::time::Instant;
+
+/// The directory of a run, if the path is that or its history.
+pub(super) fn folder(path: &Path) -> Option<&Path> {
+    let folder = if path.ends_with("history.jsonl") { path.parent()? } else { path };
+    ["plan.json", "verdict.json"].iter().all(|file| folder.join(file).is_file()).then_some(folder)
+}
+
+pub(super) fn check(
+    path: &Path,
+    folder: &Path,
+    plan: &Plan,
+    options: &Options,
+    start: Instant,
+) -> Result<Vec<Answer>, Failure> {
+    let mut checks = plan.checks.clone();
+    checks.retain(|property| reads_history(*property));
+    let mut answers = Vec::new();
+    if checks.is_empty() {
+        answers = without_promise(path, plan, options, start)?;
+    } else if checks.contains(&Property::LINEARIZABLE) && plan.refusals.is_empty() {
+        // The checker itself adds its remarks, but knows no refusals.
+        checks.retain(|property| *property != Property::LINEARIZABLE);
+        answers = by_model(path, Some(plan), options, start)?;
+    }
+    if !checks.is_empty() {
+        let execution = read_without_messages(folder).usage()?.execution;
+        let expired = || start.elapsed() > options.limit;
+        let plan = Plan { checks, ..plan.clone() };
+        let outcomes = chaos::check::check(&plan, &execution, &budget(&expired));
+        answers.extend(outcomes.iter().map(|outcome| answer(path, &plan, outcome, start)));
+        if Subject::planned(&plan).is_some() && plan.read == "get" {
+            answers.push(note(&"the results of `get` are not checked"));
+        }
+    }
+    Ok(answers)
+}
+
+fn reads_history(property: Property) -> bool {
+    property.reads_history()
+        || chaos_transactions::PROPERTIES.iter().any(|known| known.name == property.name())
+}
+
+/// A history that fits its model is valid. One that does not breaks no promise of its run.
+fn without_promise(
+    path: &Path,
+    plan: &Plan,
+    options: &Options,
+    start: Instant,
+) -> Result<Vec<Answer>, Failure> {
+    if plan.model != NO_MODEL || Subject::planned(plan).is_some() {
+        let answers = by_model(path, Some(plan), options, start)?;
+        if answers.iter().all(|(code, _)| *code != ExitCode::Violation) {
+            return Ok(answers);
+        }
+    }
+    let why = "the run has no check of its history alone: choose one with --model";
+    Ok(vec![(ExitCode::Unknown, format!("{}: unknown: {why}\n", path.display()))])
+}
+
+fn answer(path: &Path, plan: &Plan, outcome: &Outcome, start: Instant) -> Answer {
+    let property = outcome.property;
+    let (said, answer) = match &outcome.verdict {
+        Verdict::Valid => (property.to_string(), valid()),
+        Verdict::Unknown(why) => (format!("unknown whether {property}"), unknown(why)),
+        Verdict::Invalid(violation) => {
+            let mut lines = vec![violation.summary.clone()];
+            lines.extend(violation.facts.iter().map(|fact| format!("  {}", fact.text)));
+            lines.extend(violation.story.iter().cloned());
+            (format!("NOT {property}"), violated(&(lines.join("\n") + "\n")))
+        }
+    };
+    let model = match Subject::planned(plan) {
+        Some(subject) => subject.to_string(),
+        None if plan.model == NO_MODEL => "as in the run".to_owned(),
+        None => plan.model.clone(),
+    };
+    headed(path, &said, &model, start, answer)
+}
