@@ -4,6 +4,7 @@
 //! restarts a child. A *crash* is a report that a runtime prints only for a bug, and it violates `no-crash`. A
 //! *warning* is one that correct servers print too, such as Python's traceback when a client disconnects.
 
+use crate::escapes::without_escapes;
 use crate::plan::LoggedCrashes;
 use chaos_node::Nanos;
 use chaos_property::Crash;
@@ -133,14 +134,21 @@ fn is_number(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Removes ANSI colour codes, and blanks at the end.
+/// Removes colour codes and all other escape sequences, and blanks at the end.
 pub fn without_colours(line: &str) -> Cow<'_, str> {
-    let Some((start, rest)) = line.split_once("\x1b[") else { return line.trim_end().into() };
-    let texts = rest.split("\x1b[").map(|part| {
-        let after = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
-        after.strip_prefix('m').unwrap_or(part)
-    });
-    std::iter::once(start).chain(texts).collect::<String>().trim_end().to_owned().into()
+    match without_escapes(line) {
+        Cow::Borrowed(plain) => plain.trim_end().into(),
+        Cow::Owned(plain) => plain.trim_end().to_owned().into(),
+    }
+}
+
+/// The form of a log line that a user's pattern matches. The pattern may ignore escape sequences, or spell them out.
+pub fn matching_form<'a>(pattern: &Regex, line: &'a str) -> Option<Cow<'a, str>> {
+    let plain = without_colours(line);
+    if pattern.is_match(&plain) {
+        return Some(plain);
+    }
+    (plain != line && pattern.is_match(line)).then_some(Cow::Borrowed(line))
 }
 
 /// A report in a log.

@@ -34,6 +34,7 @@ pub mod diagnostic;
 pub mod driver;
 #[doc(hidden)]
 pub mod election;
+mod escapes;
 #[doc(hidden)]
 pub mod experiment;
 #[doc(hidden)]

@@ -19,6 +19,7 @@ pub use roles::addresses_of;
 
 use crate::platform::antithesis;
 use crate::secrets;
+use chaos::crash_reports::matching_form;
 use chaos::election;
 use chaos::plan::TargetPlan;
 use chaos::plan::server::{ClientRules, Mistake, NAME, ServerPlan, User};
@@ -284,7 +285,9 @@ impl System for Server {
         let of_role = self.plan.role_of(at.node).and_then(|role| self.ready_of.get(&role.name));
         let ready = match self.plan.client {
             ClientRules::Maelstrom => line == maelstrom::bridge::READY,
-            _ => of_role.or(self.ready.as_ref()).is_some_and(|ready| ready.is_match(line)),
+            _ => of_role
+                .or(self.ready.as_ref())
+                .is_some_and(|ready| matching_form(ready, line).is_some()),
         };
         let ready = ready.then_some(Heard::Ready);
         let observed = self.promises.of(line);

@@ -1,5 +1,6 @@
 //! The promises that a server gives in the lines of its log.
 
+use chaos::crash_reports::matching_form;
 use chaos_node::{Observation, Promise};
 use regex_lite::Regex;
 use std::collections::BTreeMap;
@@ -23,7 +24,7 @@ impl Promises {
     pub(super) fn of(&self, line: &str) -> impl Iterator<Item = Observation> {
         self.0.iter().filter_map(move |(pattern, promise)| {
             let mut text = String::new();
-            pattern.captures(line)?.expand(promise, &mut text);
+            pattern.captures(&matching_form(pattern, line)?)?.expand(promise, &mut text);
             Some(Observation::Note { topic: Promise::TOPIC.to_owned(), text })
         })
     }

@@ -3,6 +3,7 @@
 use super::ImageError;
 use super::digest::Digest;
 use super::reference::Reference;
+use chaos::crash_reports::without_colours;
 use std::collections::VecDeque;
 use std::ffi::{OsStr, OsString};
 use std::fmt;
@@ -272,14 +273,5 @@ pub(super) fn run(
 /// Without colors and control characters.
 fn printable(line: &[u8]) -> String {
     let line = String::from_utf8_lossy(line);
-    let mut pieces = line.split("\x1b[");
-    let first = pieces.next().unwrap_or_default();
-    let rest =
-        pieces.map(|it| it.split_once(|c: char| c.is_ascii_alphabetic()).map_or("", |it| it.1));
-    [first]
-        .into_iter()
-        .chain(rest)
-        .flat_map(str::chars)
-        .filter(|&c| c == '\t' || !c.is_control())
-        .collect()
+    without_colours(&line).chars().filter(|&c| c == '\t' || !c.is_control()).collect()
 }

@@ -1,5 +1,6 @@
 //! The log of a node: its end, the times of its lines, and the lines that an invariant forbids.
 
+use chaos::crash_reports::matching_form;
 use chaos::log_times::LogTimes;
 use chaos::plan::ClusterSpec;
 use chaos_node::Nanos;
@@ -39,10 +40,13 @@ impl Log {
     pub fn add(&mut self, prefix: &str, bytes: &[u8], now: Nanos) {
         if !self.patterns.is_empty() {
             for line in String::from_utf8_lossy(bytes).lines() {
-                if self.patterns.extract_if(.., |pattern| pattern.is_match(line)).count() > 0 {
-                    self.matches.push((now, line.to_owned()));
-                }
+                self.patterns.retain(|pattern| {
+                    let Some(form) = matching_form(pattern, line) else { return true };
+                    self.matches.push((now, form.into_owned()));
+                    false
+                });
             }
+            self.matches.dedup();
         }
         let known = self.bytes.len();
         self.bytes.extend(prefix.as_bytes());
