@@ -5,6 +5,9 @@ use std::ops::Range;
 /// Of JSON, of Python, and of JSON inside a string.
 const QUOTES: [char; 3] = ['"', '\'', '\\'];
 
+/// Shorter values are mostly settings or counters, and occur by chance.
+const SHORTEST: usize = 6;
+
 /// Whether a variable, a parameter or a field of this name usually holds a secret.
 pub fn is_secret(name: &str) -> bool {
     const WORDS: [&str; 13] = [
@@ -28,6 +31,32 @@ pub fn is_secret(name: &str) -> bool {
         || parts.any(|it| ["auth", "jwt", "pass"].contains(&it))
 }
 
+/// Whether a value is the state of a protocol, although its name [is that of a secret](is_secret).
+///
+/// Token rings, locks and replicated logs have tokens and sessions too. Theirs are counters and numbers of nodes,
+/// whereas a credential must be too long to guess.
+pub(crate) fn is_protocol_state(name: &str, value: &str) -> bool {
+    const OF_LOGINS: [&str; 8] = ["access", "api", "auth", "login", "mfa", "otp", "reset", "verif"];
+    let qualifier = name.to_ascii_lowercase().replace("token", "").replace("session", "");
+    if is_secret(&qualifier) || OF_LOGINS.iter().any(|word| qualifier.contains(word)) {
+        return false;
+    }
+    let is_separator = |c: char| c.is_ascii_whitespace() || ",:={}[]".contains(c);
+    let is_number = |word: &str| word.parse::<u64>().is_ok();
+    let mut has_number = false;
+    for piece in value.split_inclusive(is_separator) {
+        let word = piece.trim_end_matches(is_separator).trim_matches(QUOTES);
+        let is_field =
+            piece.ends_with("\":") && word.chars().all(|c| c.is_ascii_lowercase() || c == '_');
+        let is_short = word.len() < SHORTEST && word.chars().all(is_in_name);
+        if !(is_field || is_short || (qualifier.contains("fenc") && is_number(word))) {
+            return false;
+        }
+        has_number |= is_number(word.trim_start_matches(char::is_alphabetic));
+    }
+    has_number
+}
+
 /// The users of URLs, and values that follow a secret name as in `name=value` or `"name": "value"`.
 pub fn places(text: &str) -> Vec<Range<usize>> {
     let (mut found, mut rest) = (Vec::new(), text);
@@ -37,7 +66,8 @@ pub fn places(text: &str) -> Vec<Range<usize>> {
         let name = before.trim_end_matches(QUOTES).rsplit(|c| !is_in_name(c)).next();
         let start = text.len() - value.len();
         rest = value;
-        if is_field && name.is_some_and(is_secret) {
+        let hides = |name| is_secret(name) && !is_protocol_state(name, &value[..length(value)]);
+        if is_field && name.is_some_and(hides) {
             rest = &value[length(value)..];
             found.push(start..text.len() - rest.len());
         } else if let Some(url) = value.strip_prefix("//")
@@ -52,8 +82,6 @@ pub fn places(text: &str) -> Vec<Range<usize>> {
 
 /// The secrets in a variable: its value if its name is that of a secret, or else the passwords in a connection string.
 pub fn in_variable<'a>(name: &str, value: &'a str) -> Vec<&'a str> {
-    /// Shorter values are mostly settings, and occur by chance.
-    const SHORTEST: usize = 6;
     let password = |place: Range<usize>| value[place].splitn(2, ':').last();
     let mut found = match is_secret(name) {
         true => vec![value],

@@ -2,7 +2,7 @@
 //!
 //! Each packet is searched by itself. A secret stays if it is compressed, or if a program writes it in two parts.
 
-use crate::secret_names::{self, is_in_name, is_secret};
+use crate::secret_names::{self, is_in_name, is_protocol_state, is_secret};
 use crate::secrets;
 use std::iter::repeat_n;
 use std::ops::Range;
@@ -26,12 +26,18 @@ pub(super) fn hide_likely(payload: &mut [u8]) {
         let word = piece.trim_end_matches(|c| !is_in_name(c));
         let (before, end) = (&text[..start], start + word.len());
         let rest = &text[end..];
-        if (is_secret(word) && rest.starts_with(':')) || word == "Bearer" {
-            found.push(end + 1..end + rest.find(['\r', '\n']).unwrap_or(rest.len()));
+        let length = if (is_secret(word) && rest.starts_with(':')) || word == "Bearer" {
+            rest.find(['\r', '\n']).unwrap_or(rest.len())
         } else if is_secret(word) && rest.starts_with('>') && !before.ends_with("</") {
-            found.push(end + 1..end + rest.find("</").unwrap_or(rest.len()));
+            rest.find("</").unwrap_or(rest.len())
         } else if starts_login(before, word, rest) {
-            found.push(end + 1..text.len());
+            rest.len()
+        } else {
+            0
+        };
+        let value = rest[..length].trim_start_matches('>');
+        if length > 0 && !(is_secret(word) && is_protocol_state(word, value)) {
+            found.push(end + 1..end + length);
         }
         start += piece.len();
     }

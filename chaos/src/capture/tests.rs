@@ -75,6 +75,33 @@ fn secrets_are_overwritten() {
 }
 
 #[test]
+fn a_token_stays_only_if_it_is_a_counter() {
+    for (data, stays) in [
+        ("TOKEN 17 from n2\n", true),
+        ("TOKEN seq=17", true),
+        ("Session: 17\r\nHost: localhost", true),
+        ("<token>17</token>", true),
+        (r#"{"fencing_token":1700000000000}"#, true),
+        (r#"{"session_id":17,"command":"append"}"#, true),
+        (r#"{"token": {"holder": "n2", "generation": 17}}"#, true),
+        ("TOKEN 2 c17f0a9be4", false),
+        ("AUTH 17", false),
+        ("Bearer 17", false),
+        ("token=170345", false),
+        ("otp_token=1703", false),
+        ("session_secret=17", false),
+        (r#"{"password":17}"#, false),
+        (r#"{"fencing_token":"c17f0a9be4"}"#, false),
+        (r#"{"session":{"c17f0a9be4":1}}"#, false),
+        (r#"{"session":{"id":1,"password":"17"}}"#, false),
+    ] {
+        let capture = saved([segment(16, data.as_bytes())]);
+        let shown = String::from_utf8_lossy(&capture.packets[0].bytes[40..]);
+        assert!(if stays { shown == data } else { !shown.contains("17") }, "{data}: {shown}");
+    }
+}
+
+#[test]
 fn a_partition_is_blamed_only_for_its_links_and_its_time() {
     let mut fault = testing::stale_read().execution.faults.swap_remove(1);
     fault.cut = vec![(NodeId(1), NodeId(2))];
