@@ -75,6 +75,25 @@ fn unexplained_responses_are_counted_and_shown() {
     );
 }
 
+/// A set in files, with these commands. `$1` is the key, and `$2` the element.
+fn file_set(add: &str, read: &str) -> Home {
+    let rules = "add: 'sh add ${key} ${value}', read: 'sh read ${key}'";
+    let home = Home::with(&format!(
+        "target: {{ run: sleep 999, api: set, client: {{ command: {{ {rules} }} }} }}\nnodes: 1\nclients: 1\nkeys: 1\n{CALM}"
+    ));
+    home.write("add", add);
+    home.write("read", &format!("touch $1; {read}\necho \"[$(paste -sd, $1)]\""));
+    home
+}
+
+#[test(slow, needs(Kernel))]
+fn silence_is_no_result_of_a_command_that_prints_its_results() {
+    let dies = "echo >> $0.calls; [ $(($(wc -l < $0.calls) % 5)) = 0 ] && exit";
+    let add = format!("{dies}; echo $2 >> $1");
+    run(&file_set(&format!("{add}; echo OK"), dies)).code(0);
+    run(&file_set(&add, "")).code(1);
+}
+
 fn links(keys: &str, rules: &str) -> Ended {
     let client = format!(
         "{{ redirect: {{ /error: follower }}, redirect_to: /leader, http: {{ {rules} }} }}"

@@ -25,6 +25,7 @@ mod response;
 mod result;
 mod session;
 pub(super) mod setup;
+mod silence;
 mod step;
 mod submit;
 mod transcript;
@@ -57,6 +58,7 @@ pub(super) struct Learned {
     /// Whether any write was sent, and whether a read returned an empty value before that.
     has_written: bool,
     starts_empty: bool,
+    silence: silence::Silence,
     /// Whether even the empty pages after the end of a list name a next one.
     has_endless_pages: bool,
     conflicts: conflict::Conflicts,

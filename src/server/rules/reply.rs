@@ -10,7 +10,7 @@ use super::result::{self, returns};
 use super::step::Step;
 use super::submit::CONFIRM;
 use crate::sync::lock;
-use chaos::plan::http::{Locator, Rule};
+use chaos::plan::http::{Locator, Protocol, Rule};
 use chaos::plan::matcher::Matcher;
 use chaos_node::behaviour::{Api, Returns};
 use chaos_node::{Op, Reply, SUBMIT, Value};
@@ -38,7 +38,34 @@ impl RuleClient {
             }
             None => None,
         };
-        Ok(stated.unwrap_or_else(|| self.by_default(op, response)))
+        Ok(match stated {
+            // A `delete` may report a missing key, and be silent otherwise.
+            Some(reply) if !self.reads(op) => reply,
+            stated => {
+                let reply = stated.unwrap_or_else(|| self.by_default(op, response));
+                self.check_silence(op, response, reply)
+            }
+        })
+    }
+
+    /// Applies [`super::silence`], unless the workload says what silence means.
+    fn check_silence(&self, op: &Op, response: &Response, reply: Reply) -> Reply {
+        let (Protocol::Command, Reply::Ok(result)) = (response.protocol, &reply) else {
+            return reply;
+        };
+        let is_stated = match result::needs_no_body(returns(self.api, &op.f)) {
+            true => {
+                self.rules.ok.is_some() || self.with_reader(op, |reader| reader.rule.ok.is_some())
+            }
+            false => self.rules.missing.iter().any(Matcher::is_empty_value),
+        };
+        let is_silent = response.is_success() && response.text().is_empty();
+        if !response.answer.body.is_empty() {
+            lock(&self.learned).silence.rule_out(&op.f, result);
+        } else if is_silent && !is_stated && !lock(&self.learned).silence.may_mean(&op.f, result) {
+            return self.unexplained(op, response, "it printed nothing, unlike before");
+        }
+        reply
     }
 
     pub(super) fn redirect(&self, hint: Option<String>) -> Reply {
