@@ -94,6 +94,17 @@ fn silence_is_no_result_of_a_command_that_prints_its_results() {
     run(&file_set(&add, "")).code(1);
 }
 
+#[test(slow, needs(Kernel, Namespaces))]
+fn the_probe_adds_no_element_twice_even_if_a_response_is_lost_or_late() {
+    for first_response in ["true", "exit 1", "sleep 9"] {
+        let unique = "grep -qsx $2 k? && touch broken; [ -e broken ] && exit 1; echo $2 >> $1";
+        let home = file_set(&format!("{unique}; mkdir once && {first_response}; echo OK"), "");
+        run(&home).code(0);
+        let ended = home.chaos(&["run", "w.yaml", "--no-shrink", "--seed=1"]);
+        assert!(home.path().join("k0").exists() && !home.path().join("broken").exists(), "{ended}");
+    }
+}
+
 fn links(keys: &str, rules: &str) -> Ended {
     let client = format!(
         "{{ redirect: {{ /error: follower }}, redirect_to: /leader, http: {{ {rules} }} }}"

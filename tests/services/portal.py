@@ -3,7 +3,7 @@
 expires: tokens last a second. forgets: a restart loses the orders. lags: reads of notes come from a cache that is
 refreshed every 300 ms. stuck: after a restart, that cache is never refreshed. broken: after a restart, /b fails.
 closes: each connection is closed soon after its first response, without a header that says so.
-strict: the first order takes 1.5 s, a note must be unique, and an unknown id closes the connection.
+strict: an order takes 1.5 s, its note must be unique, and an unknown id closes the connection.
 moved: the description is below the path that / redirects to. graphql: there is none, but /graphql responds.
 """
 import itertools
@@ -120,7 +120,7 @@ class Handler(BaseHTTPRequestHandler):
             with open(FILE + ".new", "w") as file:
                 json.dump(state, file)
             os.replace(FILE + ".new", FILE)
-        if "strict" in sys.argv and result == {"id": 1}:
+        if "strict" in sys.argv and status == 202:
             time.sleep(1.5)
         data = (result if isinstance(result, str) else json.dumps(result)).encode()
         self.send_response(status)

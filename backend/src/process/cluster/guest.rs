@@ -152,7 +152,7 @@ async fn adopt(
     let (sessions, probing) = (site.spec.sessions, cluster.context.launcher.probing());
     // The latencies of the boot say nothing about those with other delays.
     if probing.adapts_timeouts || probing.creates_keys {
-        return boot::probe(cluster, cluster.now(), false).await;
+        return boot::probe(cluster, cluster.now(), Some(booted.writes)).await;
     }
     boot::settle(cluster)?;
     Ok(Some(Served { sessions, ..booted }))

@@ -1,6 +1,6 @@
 //! Boots a cluster: starts its nodes, and waits until they serve or says why they do not.
 
-use super::probe::{Prober, Served};
+use super::probe::{ProbeWrites, Prober, Served};
 use super::transport::Transport;
 use super::{boot_faults, election, setup, startup, suite, template};
 use crate::process::Arena;
@@ -75,7 +75,7 @@ pub async fn boot(cluster: &mut Cluster) -> Result<Option<Served>, String> {
     if cluster.nodes.iter().all(|node| node.service.is_none()) {
         template::await_setup(cluster, since).await?;
         return match set_up(cluster).await {
-            Ok(took) => probe(cluster, since + took, true).await,
+            Ok(took) => probe(cluster, since + took, None).await,
             Err(_) if is_disturbed(cluster) => Ok(None),
             Err(reason) => Err(reason),
         };
@@ -85,7 +85,7 @@ pub async fn boot(cluster: &mut Cluster) -> Result<Option<Served>, String> {
     set_up(cluster).await?;
     template::await_setup(cluster, cluster.now()).await?;
     startup::settle(cluster).await?;
-    probe(cluster, cluster.now(), true).await
+    probe(cluster, cluster.now(), None).await
 }
 
 /// Runs the user's setup, and then the suite without faults. Returns how long that took.
@@ -122,8 +122,9 @@ fn is_disturbed(cluster: &Cluster) -> bool {
 pub async fn probe(
     cluster: &mut Cluster,
     since: Nanos,
-    is_first: bool,
+    earlier: Option<ProbeWrites>,
 ) -> Result<Option<Served>, String> {
+    let is_first = earlier.is_none();
     let mut transport = Transport::new(&cluster.context.site, &cluster.context.launcher);
     let client = ClientWatch { exits: transport.exits.clone(), counts: Cell::new(false) };
     let mut prober = Prober::new(&mut transport, cluster.context.site.spec.sessions, since);
@@ -131,7 +132,7 @@ pub async fn probe(
         if is_first {
             prober.complete().await?;
         }
-        prober.serves().await
+        prober.serves(earlier).await
     };
     let is_futile = |cluster: &Cluster| cluster.has_crashed() || client.is_hopeless(cluster);
     let mut probed = cluster.until(probe, is_futile).await?;

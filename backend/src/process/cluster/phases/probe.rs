@@ -1,4 +1,6 @@
 //! Waits until a cluster serves, tries its client, and learns its latency. None of it is in the history.
+//!
+//! Like any client, the probe never adds an element twice, because the server may have a unique constraint.
 
 use super::transport::Transport;
 use crate::process::cluster::context::TICK;
@@ -6,7 +8,7 @@ use chaos::client::{Attempt, Completion, Session, Sessions, Todo};
 use chaos::notes::Exchange;
 use chaos::plan::{PlannedOperation, Timeouts};
 use chaos_checker::EventType;
-use chaos_node::behaviour::{Probe, is_idempotent};
+use chaos_node::behaviour::{Api, Probe, Returns, is_idempotent};
 use chaos_node::{Nanos, NodeId, Op, Reply, SUBMIT, Value};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,11 +16,15 @@ use tokio::time::{sleep, timeout};
 
 /// The longest attempt to complete a cluster, since a request may be lost.
 const ATTEMPT: Duration = Duration::from_secs(2);
+/// How long reads may lack an element before another is added.
+const VISIBILITY: Nanos = Nanos::from_secs(2);
 /// A timeout is so many times as long as a response without faults.
 const MARGIN: u64 = 5;
 const UNAUTHORIZED: u16 = 401;
 /// The least time for which that status is retried. A server may create its first account after it listens.
 const ACCOUNT_DELAY: Nanos = Nanos::from_secs(5);
+/// Further elements count down from here. Those of clients count up from 1.
+const SPARE_ELEMENTS: u32 = 1_000_000;
 
 /// A cluster that serves.
 #[derive(Clone, Copy, Debug)]
@@ -27,6 +33,17 @@ pub struct Served {
     pub sessions: Sessions,
     /// How long a read takes without faults, if that was measured.
     pub read_time: Nanos,
+    pub writes: ProbeWrites,
+}
+
+/// What the second probe of an exact run must know about the writes of the first.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ProbeWrites {
+    /// How many elements may have been added.
+    elements: u32,
+    latency: Nanos,
+    /// The timeout that a `submit` needs. Only the first probe sends one.
+    submit_timeout: Nanos,
 }
 
 pub(super) struct Prober<'a> {
@@ -38,6 +55,9 @@ pub(super) struct Prober<'a> {
     until: Nanos,
     /// How long the last attempt took.
     latency: Nanos,
+    /// How long the slowest response took.
+    slowest: Nanos,
+    writes: ProbeWrites,
     /// The last error of a connection or a node. It says more than a timeout after it.
     error: Option<String>,
     /// By node, since the last success. That of the leader may be the only one that shows which rule is missing.
@@ -60,6 +80,8 @@ impl<'a> Prober<'a> {
                 && spec.sessions.timeouts == Timeouts::DEFAULT,
             until: since + launcher.software().habits().boot_timeout,
             latency: Nanos::ZERO,
+            slowest: Nanos::ZERO,
+            writes: ProbeWrites::default(),
             error: None,
             unexplained: BTreeMap::new(),
             unauthorized: None,
@@ -78,28 +100,34 @@ impl<'a> Prober<'a> {
     }
 
     /// The error says why the cluster did not serve.
-    pub(super) async fn serves(&mut self) -> Result<Served, String> {
+    pub(super) async fn serves(&mut self, earlier: Option<ProbeWrites>) -> Result<Served, String> {
         let (site, launcher) = (self.transport.site.clone(), self.transport.launcher.clone());
         let (software, probing) = (launcher.software(), launcher.probing());
-        let first = self.read().await?;
+        self.writes = earlier.unwrap_or_default();
+        self.read().await?;
         // The first `confirm` includes a `submit`, which may be much slower than any read.
         let submits = site.spec.reads.first().is_some_and(|it| it.op.f == SUBMIT.read);
-        let least =
-            if submits && first > Timeouts::DEFAULT.attempt { first * 2 } else { Nanos::ZERO };
+        if submits && self.slowest * 2 > Timeouts::DEFAULT.attempt {
+            self.writes.submit_timeout = self.writes.submit_timeout.max(self.slowest * 2);
+        }
         for read in site.spec.reads.iter().filter(|_| probing.creates_keys) {
             self.insist(read).await?;
         }
         // The cluster serves, so the rest has its own time.
         self.until = self.now() + software.habits().boot_timeout;
-        let write = match probing.write.zip(site.spec.reads.first()) {
+        self.writes.latency = match probing.write.zip(site.spec.reads.first()) {
+            Some((probe, read)) if earlier.is_some() && self.has_elements(read) => {
+                self.time_addition(probe, read).await
+            }
             Some((probe, read)) => self.read_back(probe, read, probing.hint).await?,
             None => Nanos::ZERO,
         };
         let read_time = if probing.adapts_timeouts { self.read().await? } else { Nanos::ZERO };
         if self.adapts_timeouts {
-            self.sessions.timeouts = timeouts(least.max(read_time.max(write) * MARGIN));
+            let ProbeWrites { latency, submit_timeout, .. } = self.writes;
+            self.sessions.timeouts = timeouts(submit_timeout.max(read_time.max(latency) * MARGIN));
         }
-        Ok(Served { sessions: self.sessions, read_time })
+        Ok(Served { sessions: self.sessions, read_time, writes: self.writes })
     }
 
     /// Reads the first key. Returns how long the response took.
@@ -117,73 +145,139 @@ impl<'a> Prober<'a> {
         read: &PlannedOperation,
         hint: &str,
     ) -> Result<Nanos, String> {
-        let on_own_key = |f: &str, value| PlannedOperation {
-            op: Op { f: f.to_owned(), key: Value::from(Probe::KEY), value },
-            ..read.clone()
-        };
-        let (write, value) = (probe.write, (probe.value)());
+        let (mut acknowledged, mut took, mut next_write) = (Vec::new(), Nanos::ZERO, Nanos::ZERO);
         loop {
-            self.insist(&on_own_key(write, value.clone())).await?;
-            let took = self.latency;
-            let found = self.insist(&on_own_key(&read.op.f, Value::Nil)).await?;
-            let wrong = match probe.undo {
-                _ if !(probe.shows)(&found, &value) => format!("`{}` returned {found}", read.op.f),
-                Some(undo)
-                    if self.insist(&on_own_key(undo, value.clone())).await?
-                        == Value::Bool(false) =>
-                {
-                    format!("`{undo}` found nothing")
+            if acknowledged.is_empty() || self.now() >= next_write {
+                acknowledged.push(self.write(probe, read).await?);
+                took = self.latency;
+                // Reads may lag, and a list may have room for only a few elements.
+                if self.has_elements(read) {
+                    next_write = self.now() + VISIBILITY;
                 }
-                _ => return Ok(took),
+            }
+            let found = self.insist(&on_own_key(read, &read.op.f, Value::Nil)).await?;
+            let shown = acknowledged.iter().position(|value| (probe.shows)(&found, value));
+            let (value, wrong) = match (shown, probe.undo) {
+                (None, _) => (acknowledged[0].clone(), format!("`{}` returned {found}", read.op.f)),
+                (Some(_), None) => return Ok(took),
+                (Some(index), Some(undo)) => {
+                    let value = acknowledged.remove(index);
+                    if self.insist(&on_own_key(read, undo, value.clone())).await?
+                        != Value::Bool(false)
+                    {
+                        return Ok(took);
+                    }
+                    (value, format!("`{undo}` found nothing"))
+                }
             };
             if self.pause().await.is_none() {
                 let last = self.transport.transcript.take().map(|(_, (request, response))| {
                     format!(" ({})", Exchange { event: 0, request, response })
                 });
                 return Err(format!(
-                    "{wrong} after `{write}` of {value} was acknowledged: is the client right?{hint}{}",
+                    "{wrong} after `{}` of {value} was acknowledged: is the client right?{hint}{}",
+                    probe.write,
                     last.unwrap_or_default()
                 ));
             }
         }
     }
 
+    /// Whether writes add elements to a list, instead of changing one value.
+    fn has_elements(&self, read: &PlannedOperation) -> bool {
+        let profile = self.transport.launcher.software().habits().profile;
+        Api::of(&profile).returns(&read.op.f) == Some(Returns::Texts)
+    }
+
+    fn next_write(&self, probe: Probe, read: &PlannedOperation) -> PlannedOperation {
+        let value = match self.writes.elements {
+            0 => (probe.value)(),
+            used => Value::Text(SPARE_ELEMENTS.saturating_sub(used).to_string()),
+        };
+        on_own_key(read, probe.write, value)
+    }
+
+    /// Writes until a value is acknowledged, and returns that.
+    async fn write(&mut self, probe: Probe, read: &PlannedOperation) -> Result<Value, String> {
+        loop {
+            let write = self.next_write(probe, read);
+            let done = self.try_once(&write).await;
+            if done.kind != EventType::Fail && self.has_elements(read) {
+                self.writes.elements += 1;
+            }
+            if done.kind == EventType::Ok {
+                return Ok(write.op.value);
+            }
+            self.prepare_retry(done).await?;
+        }
+    }
+
+    /// Measures the latency again. The client is known to work, so the server may refuse this element.
+    async fn time_addition(&mut self, probe: Probe, read: &PlannedOperation) -> Nanos {
+        let (write, before) = (self.next_write(probe, read), self.writes.latency);
+        if self.adapts_timeouts {
+            self.sessions.timeouts = timeouts(self.sessions.timeouts.attempt.max(before) * MARGIN);
+        }
+        if self.try_once(&write).await.kind != EventType::Ok {
+            return before;
+        }
+        let took = self.latency;
+        if let Some(undo) = probe.undo {
+            self.try_once(&on_own_key(read, undo, write.op.value)).await;
+        }
+        took
+    }
+
     /// Repeats an operation until it succeeds.
     async fn insist(&mut self, planned: &PlannedOperation) -> Result<Value, String> {
+        loop {
+            let done = self.try_once(planned).await;
+            if done.kind == EventType::Ok {
+                return Ok(done.value);
+            }
+            self.prepare_retry(done).await?;
+        }
+    }
+
+    async fn try_once(&mut self, planned: &PlannedOperation) -> Completion {
         let habits = self.transport.launcher.software().habits();
         let once =
             planned.once || !(habits.deduplicates || is_idempotent(&habits.profile, &planned.op.f));
         // An object that is created twice may find its name taken.
         let creates = self.transport.launcher.probing().creates_keys;
         let planned = &PlannedOperation { once, ..planned.clone() };
-        loop {
-            let patient = self.sessions.timeouts.attempt.max(habits.boot_timeout / 2);
-            let patient = Timeouts { attempt: patient, operation: patient * 2 };
-            self.session.set_timeouts(if creates { patient } else { self.sessions.timeouts });
-            let done = self.operation(planned).await;
-            if done.kind == EventType::Ok {
-                self.unexplained.clear();
-                return Ok(done.value);
-            }
-            if self.is_locked_out() || self.pause().await.is_none() {
-                let mut why = done.setback.or(done.error).unwrap_or_default();
-                if let Some(error) = self.error.take().filter(|error| !why.contains(error)) {
-                    why += &format!("; before that: {error}");
-                }
-                for (node, response) in &self.unexplained {
-                    let said =
-                        response.split_once(&node.to_string()).map_or(response.as_str(), |it| it.1);
-                    if !why.contains(said) {
-                        why += &format!("; {response}");
-                    }
-                }
-                return Err(why + &self.transport.last_error().unwrap_or_default());
-            }
-            if self.adapts_timeouts && done.kind == EventType::Info {
-                self.sessions.timeouts =
-                    timeouts((self.sessions.timeouts.attempt * 3).min(habits.boot_timeout / 3));
-            }
+        let patient = self.sessions.timeouts.attempt.max(habits.boot_timeout / 2);
+        let patient = Timeouts { attempt: patient, operation: patient * 2 };
+        self.session.set_timeouts(if creates { patient } else { self.sessions.timeouts });
+        let done = self.operation(planned).await;
+        if done.kind == EventType::Ok {
+            self.unexplained.clear();
         }
+        done
+    }
+
+    /// Waits after an operation that did not succeed. The error says why it is not worth another try.
+    async fn prepare_retry(&mut self, done: Completion) -> Result<(), String> {
+        let habits = self.transport.launcher.software().habits();
+        if self.is_locked_out() || self.pause().await.is_none() {
+            let mut why = done.setback.or(done.error).unwrap_or_default();
+            if let Some(error) = self.error.take().filter(|error| !why.contains(error)) {
+                why += &format!("; before that: {error}");
+            }
+            for (node, response) in &self.unexplained {
+                let said =
+                    response.split_once(&node.to_string()).map_or(response.as_str(), |it| it.1);
+                if !why.contains(said) {
+                    why += &format!("; {response}");
+                }
+            }
+            return Err(why + &self.transport.last_error().unwrap_or_default());
+        }
+        if self.adapts_timeouts && done.kind == EventType::Info {
+            self.sessions.timeouts =
+                timeouts((self.sessions.timeouts.attempt * 3).min(habits.boot_timeout / 3));
+        }
+        Ok(())
     }
 
     async fn operation(&mut self, planned: &PlannedOperation) -> Completion {
@@ -203,6 +297,9 @@ impl<'a> Prober<'a> {
                 }
             };
             self.latency = self.now().saturating_sub(began);
+            if matches!(attempt, Attempt::Answered(_) | Attempt::Unexplained(_)) {
+                self.slowest = self.slowest.max(self.latency);
+            }
             todo = self.session.attempted(self.now(), attempt);
         }
     }
@@ -241,6 +338,13 @@ impl<'a> Prober<'a> {
 
     fn now(&self) -> Nanos {
         self.transport.site.arena.now()
+    }
+}
+
+fn on_own_key(read: &PlannedOperation, f: &str, value: Value) -> PlannedOperation {
+    PlannedOperation {
+        op: Op { f: f.to_owned(), key: Value::from(Probe::KEY), value },
+        ..read.clone()
     }
 }
 
