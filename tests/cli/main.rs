@@ -39,6 +39,7 @@ mod init;
 mod invariants;
 mod kernel_source;
 mod leaves_nothing;
+mod logs;
 mod machine;
 mod maelstrom;
 mod manual;

@@ -198,8 +198,9 @@ fn init(program: Pid) -> anyhow::Result<Infallible> {
 fn execute(container: &Container, argv: &[String]) -> anyhow::Result<Infallible> {
     let (program, args) = argv.split_first().context("the container has no command")?;
     ulimits::apply(&container.ulimits).context("cannot set the `ulimits`")?;
-    // Programs open `/dev/stdout`.
+    // Programs open `/dev/stdout` and `/dev/stderr`.
     let _ = fchown(io::stdout(), Some(container.user.uid), None);
+    let _ = fchown(io::stderr(), Some(container.user.uid), None);
     env::set_current_dir(&container.directory)?;
     limit_capabilities()?;
     let User { uid, gid, .. } = container.user;

@@ -66,6 +66,7 @@ mod stat;
 mod stderr;
 mod switch;
 mod syncs;
+mod terminal;
 mod throttle;
 mod unsynced;
 mod usage;

@@ -11,6 +11,7 @@ use super::namespaces::Netns;
 use super::stat::cpu_of;
 use super::stderr::{StderrThread, Tail, set_nonblocking};
 use super::syncs::{Syncs, intercept};
+use super::terminal;
 use crate::sync::lock;
 use crate::sys::isolate::{cover, isolate};
 use crate::sys::process::{control_terminal, die_with_parent, reap};
@@ -54,6 +55,8 @@ pub struct NodeCommand {
     pub intercepted: bool,
     /// Whether it has [cgroup files](crate::container::cgroup). Its syncs must then be taken, too.
     pub has_cgroup_files: bool,
+    /// Whether its standard output is a terminal: see [`NodeProcess::take_terminal`].
+    pub is_line_buffered: bool,
     /// The file of its standard input.
     pub input: Option<PathBuf>,
     /// Directories that only it sees in place of others.
@@ -72,6 +75,7 @@ impl NodeCommand {
             kind,
             intercepted: false,
             has_cgroup_files: false,
+            is_line_buffered: false,
             input: None,
             binds,
         }
@@ -113,6 +117,7 @@ pub struct NodeProcess {
     body: Arc<Body>,
     stdin: Option<OwnedFd>,
     stdout: Option<OwnedFd>,
+    terminal: Option<OwnedFd>,
     syncs: Option<Syncs>,
 }
 
@@ -170,6 +175,10 @@ pub(super) fn start(
         None => Stdio::null(),
     };
     builder.stdin(input).stdout(output).stderr(error_output);
+    let (master, slave) = command.is_line_buffered.then(terminal::open).transpose()?.unzip();
+    if let Some(slave) = slave {
+        builder.stdout(slave);
+    }
     if let Kind::Terminal { number } = command.kind {
         let mut options = File::options();
         options.read(true).write(true).custom_flags(libc::O_NOCTTY);
@@ -205,7 +214,7 @@ pub(super) fn start(
     let pid = Pid::from_raw(child.id() as i32);
     let started = Started { pid, stdout, stderr: errors, may_fork: true };
     let mut process = started.follow(command.kind, stderr, home)?;
-    (process.stdin, process.syncs) = (stdin, syncs.flatten());
+    (process.stdin, process.terminal, process.syncs) = (stdin, master, syncs.flatten());
     Ok(process)
 }
 
@@ -237,7 +246,7 @@ impl Started {
             is_gone: AtomicBool::new(!may_fork),
         };
         let (id, body) = (pid.as_raw() as u32, Arc::new(body));
-        Ok(NodeProcess { id, body, stdin: None, stdout: Some(stdout), syncs: None })
+        Ok(NodeProcess { id, body, stdin: None, stdout: Some(stdout), terminal: None, syncs: None })
     }
 }
 
@@ -293,6 +302,11 @@ impl NodeProcess {
     /// The reading end of its standard output, non-blocking; only once.
     pub fn take_stdout(&mut self) -> Option<OwnedFd> {
         self.stdout.take()
+    }
+
+    /// The same if that is a terminal. [`Self::take_stdout`] then has only its standard error.
+    pub fn take_terminal(&mut self) -> Option<OwnedFd> {
+        self.terminal.take()
     }
 
     /// The syncs of its processes, if they are intercepted; only once. They must be answered.

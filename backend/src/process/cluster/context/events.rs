@@ -1,6 +1,6 @@
 //! The events of a cluster: timers and output come in, and news for the driver goes out.
 
-use super::output::{BACKLOG, Event, Source, read};
+use super::output::{BACKLOG, Event, Source, read, read_both};
 use super::timers::Timers;
 use crate::process::NodeProcess;
 use chaos::driver::Alarm;
@@ -128,7 +128,12 @@ impl Events {
 
     /// Reads the output of a process from now on.
     pub fn follow(&mut self, process: &mut NodeProcess, source: Source) -> io::Result<()> {
-        process.take_stdout().map_or(Ok(()), |output| self.read(output, source))
+        let Some(output) = process.take_stdout() else { return Ok(()) };
+        let Some(terminal) = process.take_terminal() else { return self.read(output, source) };
+        let terminal = pipe::Receiver::from_owned_fd_unchecked(terminal)?;
+        let errors = pipe::Receiver::from_owned_fd(output)?;
+        self.readers.spawn_local(read_both(terminal, errors, source, self.sender.clone()));
+        Ok(())
     }
 
     pub fn read(&mut self, output: OwnedFd, source: Source) -> io::Result<()> {

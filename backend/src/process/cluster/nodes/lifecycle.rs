@@ -2,6 +2,7 @@
 
 use super::disk;
 use super::dns::NameServer;
+use super::log;
 use super::node::{Hold, Node, Phase};
 use super::service::Exit;
 use crate::process::cluster::context::{Context, News, Source, TICK, Timer};
@@ -45,6 +46,7 @@ pub fn launch(context: &mut Context, node: &mut Node, now: Nanos) -> Result<Nano
     let (commands, delay) = launched.map_err(|error| format!("cannot prepare {id}: {error}"))?;
     for mut command in commands {
         command.intercepted = disk::intercepts_syncs(&site.spec);
+        command.is_line_buffered = log::is_evidence(&site.spec);
         let failed = |error| format!("cannot start {id} ({}): {error}", command.program.display());
         let mut process = site.arena.spawn(id, &command).map_err(failed)?;
         if let Some(syncs) = process.take_syncs() {

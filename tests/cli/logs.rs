@@ -1,0 +1,44 @@
+//! Logs as evidence, from programs that buffer or decorate them.
+
+use crate::cli_support::Home;
+use std::fs;
+
+/// sed prints with C's stdio, and its input stays open.
+const BUFFERED: &str =
+    r"(printf 'leads in \033[1mterm\033(B\033[m\033[2K 1\n'; sleep 999) | sed s/x/y/";
+
+fn buffered_lines_are_evidence(flags: &str) {
+    for (target, keys, property) in [
+        (r"leader: 'in term (\d)'", "", "✗ election-safety"),
+        ("leader: leads", "invariants: [{ name: humble, never_logged: in term 1 }]", "humble"),
+    ] {
+        let home = Home::with(&format!(
+            "target: {{ run: sh node, ready: term 1$, {target} }}\nnodes: 2\nduration: 100ms\nrecovery: 100ms\nfaults: []\n{keys}"
+        ));
+        home.write("node", BUFFERED);
+        let ended = home.uncached(&format!("run w.yaml --no-shrink {flags}"), &[]).code(1);
+        assert!(ended.out.contains(property), "{ended}");
+    }
+}
+
+#[test(needs(Namespaces))]
+fn buffered_lines_are_evidence_in_real_time() {
+    buffered_lines_are_evidence("--seed 1");
+}
+
+#[test(slow, needs(Kernel))]
+fn buffered_lines_are_evidence_in_exact_runs() {
+    buffered_lines_are_evidence("--seed 1 --exact");
+}
+
+#[test(needs(Namespaces))]
+fn a_terminal_loses_and_changes_nothing_and_the_error_comes_last() {
+    let home = Home::with(
+        "target: { run: 'seq 30000; [ -t 2 ] || echo failed >&2', ready: never, leader: never }\nnodes: 1",
+    );
+    home.chaos(&["run", "w.yaml", "--seed=1", "--keep"]).code(2);
+    let log =
+        fs::read_to_string(home.campaign("reports").join("runs/1/nodes/n1/stderr.log")).unwrap();
+    let printed = (1..=30_000).map(|number| number.to_string()).chain(["failed".to_owned()]);
+    assert!(log.split_terminator('\n').eq(printed));
+}
