@@ -27,6 +27,30 @@ fn a_client_reaches_a_node_on_localhost_and_the_next_run_finds_its_ports_free() 
 }
 
 #[test(slow, needs(Kernel, Python))]
+fn a_peer_outside_the_shared_localhost_is_named_and_no_violation() {
+    for (hosts, ports, code, said) in [
+        ("::1", "5002", 2, "n1 cannot reach n2 at `[::1]:5002`"),
+        ("127.0.1.1", "5002", 2, "n1 cannot reach n2 at `127.0.1.1:5002`"),
+        ("127.0.0.1", "6002", 2, "add 5002 to those of n2"),
+        ("127.0.0.1", "[6002, 5002]", 0, "agreement"),
+        ("::1 127.0.0.1", "5002", 0, "agreement"),
+        ("", "5002", 1, "agreement"),
+    ] {
+        let home = Home::with(&format!(
+            "
+target:
+  run: /usr/bin/python3 -S follow.py $CHAOS_NUMBER {hosts}
+  localhost: [5001, {ports}]
+  follows: follows (.)
+faults: []"
+        ));
+        home.write("follow.py", include_str!("replicas/follow.py"));
+        let ended = home.uncached("run w.yaml --exact --seed 1 --no-shrink", &[]).code(code);
+        assert!(ended.words().contains(said), "{ended}");
+    }
+}
+
+#[test(slow, needs(Kernel, Python))]
 fn on_localhost_a_partition_is_silent_and_a_dead_peer_refuses() {
     let home = probed(
         "steps: [wait: 1s, cut: { nodes: [n1] }, wait: 2s, heal, wait: 1s, kill: { nodes: [n2] }, wait: 1s, start: { nodes: [n2] }, wait: 1s]",

@@ -63,6 +63,7 @@ impl Loopback {
     pub(super) fn open(end: Endpoint, ports: &LocalPorts) -> io::Result<Loopback> {
         let tap = PacketSocket::open()?;
         SockRef::from(&tap).attach_filter(&ONLY_LOOPBACK)?;
+        tap.receive_all_protocols()?;
         let mut placeholders = Vec::new();
         for (port, _) in ports.iter().filter(|(_, node)| Endpoint::of(**node) != end) {
             let tcp = placeholder(Type::STREAM, *port)?;

@@ -13,7 +13,7 @@ use super::addresses::{
     of_node,
 };
 use super::loopback::Loopback;
-use super::middlebox::{Delivery, Middlebox, reset};
+use super::middlebox::{Delivery, Middlebox, is_ipv6, reset};
 use super::offload::Offload;
 use super::recording::Sent;
 use super::wire::{device, endpoint};
@@ -413,7 +413,13 @@ impl Port {
         (came_by, original): (u32, &'a [u8]),
         now: Nanos,
     ) {
-        let localhost = run.middlebox.localhost.as_mut();
+        let mut localhost = run.middlebox.localhost.as_mut();
+        if let Some((localhost, wire)) = localhost.as_mut().zip(endpoint(came_by)) {
+            localhost.observe(wire, original);
+            if is_ipv6(original) {
+                return;
+            }
+        }
         let translated = localhost.and_then(|it| it.admit(endpoint(came_by)?, original));
         let frame = translated.as_deref().unwrap_or(original);
         let Some(link @ (from, to)) = self.ends(came_by, frame) else {

@@ -87,6 +87,11 @@ impl PacketSocket {
             keep(u32::MAX),
             keep(0),
         ])?;
+        self.receive_all_protocols()
+    }
+
+    /// Also gets incoming frames that are not IPv4.
+    pub fn receive_all_protocols(&self) -> io::Result<()> {
         enable(&self.0, libc::PACKET_IGNORE_OUTGOING)?;
         self.bind((libc::ETH_P_ALL as u16).to_be())
     }

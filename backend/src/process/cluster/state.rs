@@ -165,6 +165,11 @@ impl Cluster {
             if is_overdue || at + IDLE_TICK < self.faults.idle_until() { IDLE_TICK } else { TICK };
         self.context.after(if is_patient { TICK.max(at / 32) } else { tick }, Timer::Tick);
         self.measure();
+        if self.overtime.overdue().is_some()
+            && let Some(reason) = self.nodes.unreachable_peer(&self.context.site)
+        {
+            return Err(reason);
+        }
         let Cluster { context, nodes, services, commands, faults, .. } = self;
         nodes.sweep();
         context.assertions.acknowledge();
@@ -295,6 +300,9 @@ impl Cluster {
             if matches!(event, Event::Lines(..)) {
                 self.handle(event).unwrap_or_else(|reason| self.inconclusive(reason));
             }
+        }
+        if let Some(reason) = self.nodes.unreachable_peer(&self.context.site) {
+            self.inconclusive(reason);
         }
         let now = self.now();
         self.measure();

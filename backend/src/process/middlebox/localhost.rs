@@ -3,14 +3,17 @@
 //! Inside the switch each frame has the nodes' own addresses, so all faults work as in any cluster. A listed port
 //! receives at 127.0.0.1, and whoever sent to 127.0.0.1 gets the response from there.
 
-use super::segment::Packet;
+use super::segment::{Packet, UDP, contacted};
 use crate::process::addresses::{LocalPorts, VNET_HEADER, of_endpoint, on_wire, programs};
 use crate::process::wire::NODE_MAC;
 use chaos::network::Endpoint;
+use chaos_node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 
 const LOCALHOST: Ipv4Addr = Ipv4Addr::LOCALHOST;
+/// Linux's first ephemeral port. A datagram for such a port is mostly a response.
+const EPHEMERAL: u16 = 32_768;
 
 #[derive(Debug)]
 pub(in crate::process) struct SharedLocalhost {
@@ -19,13 +22,48 @@ pub(in crate::process) struct SharedLocalhost {
     owners: BTreeMap<u16, Ipv4Addr>,
     /// The protocol, sender and receiver of each flow that was sent to 127.0.0.1, and not to a node's own address.
     local_flows: BTreeSet<(u8, SocketAddrV4, SocketAddrV4)>,
+    /// The listed ports that another node has contacted at an address that leads there.
+    reached: BTreeSet<u16>,
+    /// The local addresses that nodes have contacted although they are not shared, by sender and port.
+    unshared: BTreeMap<(NodeId, u16), SocketAddr>,
 }
 
 impl SharedLocalhost {
     pub(in crate::process) fn new(slot: u8, nodes: u16, ports: &LocalPorts) -> SharedLocalhost {
         let owners =
             ports.iter().map(|(port, node)| (*port, on_wire(slot, *node, nodes))).collect();
-        SharedLocalhost { slot, nodes, owners, local_flows: BTreeSet::new() }
+        let (local_flows, reached, unshared) = Default::default();
+        SharedLocalhost { slot, nodes, owners, local_flows, reached, unshared }
+    }
+
+    /// Records where a node looks for its peers.
+    pub(in crate::process) fn observe(&mut self, wire: Endpoint, frame: &[u8]) {
+        let Some((protocol, to)) = contacted(frame) else { return };
+        if wire.0 >= self.nodes {
+            return;
+        }
+        match self.owners.get(&to.port()) {
+            Some(owner) if *owner == of_endpoint(self.slot, wire, self.nodes) => {}
+            Some(owner) if to.ip() == LOCALHOST || to.ip() == *owner => {
+                _ = self.reached.insert(to.port())
+            }
+            None if protocol == UDP && to.port() >= EPHEMERAL => {}
+            _ if to.ip().is_loopback() => {
+                _ = self.unshared.insert((NodeId(wire.0 + 1), to.port()), to)
+            }
+            _ => {}
+        }
+    }
+
+    /// The contacts that stayed in their node. Many clients try `::1` first, and then reach the port at 127.0.0.1. Among
+    /// nodes that reach each other, an unlisted port may be meant to be private.
+    pub(in crate::process) fn strays(&self) -> Vec<(NodeId, SocketAddr)> {
+        let is_stray = |port: u16| {
+            self.reached.is_empty()
+                || (self.owners.contains_key(&port) && !self.reached.contains(&port))
+        };
+        let all = self.unshared.iter().map(|((node, _), to)| (*node, *to));
+        all.filter(|(_, to)| is_stray(to.port())).collect()
     }
 
     /// A frame of this wire or its loopback device, with the nodes' own addresses. None if it stays as it is.

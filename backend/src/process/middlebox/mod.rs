@@ -12,6 +12,7 @@ mod segment;
 mod tests;
 
 pub(super) use localhost::SharedLocalhost;
+pub(super) use segment::is_ipv6;
 
 use super::wire::NODE_MAC;
 use chaos::faults::Tampering;

@@ -1,7 +1,7 @@
 //! Reads TCP segments in frames, cuts them, and forges new ones.
 
 use crate::process::addresses::{ETHERNET, VNET_HEADER};
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::ops::Range;
 
 /// Where the IP header begins in a frame.
@@ -158,6 +158,25 @@ impl<'a> Segment<'a> {
         Packet { protocol: TCP, from, to, start: IP + ip.len() }.rewrite(&mut frame);
         frame
     }
+}
+
+pub(in crate::process) fn is_ipv6(frame: &[u8]) -> bool {
+    frame.get(IP).is_some_and(|byte| byte >> 4 == 6)
+}
+
+/// The protocol and the destination of a datagram or of a connection's first segment, in IPv4 or IPv6.
+pub(super) fn contacted(frame: &[u8]) -> Option<(u8, SocketAddr)> {
+    let (protocol, to, start) = if is_ipv6(frame) {
+        // With both ports
+        let ip: &[u8; 44] = frame[IP..].first_chunk()?;
+        let address: [u8; 16] = *ip[24..].first_chunk()?;
+        (ip[6], SocketAddr::from((address, u16::from_be_bytes([ip[42], ip[43]]))), IP + 40)
+    } else {
+        let packet = Packet::parse(frame)?;
+        (packet.protocol, packet.to.into(), packet.start)
+    };
+    let opens = protocol == UDP || (protocol == TCP && frame.get(start + 13)? & (SYN | ACK) == SYN);
+    opens.then_some((protocol, to))
 }
 
 fn number(bytes: &[u8]) -> u32 {

@@ -4,6 +4,7 @@ mod disk;
 mod dns;
 mod election;
 mod lifecycle;
+mod localhost;
 mod log;
 mod network;
 mod node;
