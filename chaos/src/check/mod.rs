@@ -288,9 +288,15 @@ fn judge(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
             Verdict::Unknown(format!("not in time, but chaos itself lost {lost} frames"))
         }
         (None, _) => verdict,
-        (Some(_), Verdict::Invalid(_)) if !timed => verdict,
+        (Some(_), Verdict::Invalid(violation)) if !timed && !may_be_late(violation) => verdict,
         (Some(trouble), _) => Verdict::Unknown(trouble.clone()),
     }
+}
+
+/// Whether it is a commit that a longer wait might have shown.
+fn may_be_late(violation: &Violation) -> bool {
+    violation.flaw == chaos_node::LOST_COMMIT
+        && violation.property.name().parse().ok() != Some(Level::StrictSerializable)
 }
 
 /// Whether a property with a time limit is not valid, or the run has waited in vain for a commit.

@@ -182,8 +182,14 @@ impl Property {
 
     /// Whether it is a general property of the results that clients got.
     pub fn reads_history(self) -> bool {
-        matches!(self.measure(), Measure::Operations | Measure::Submissions)
-            && !Property::OF_RATES.contains(&self)
+        matches!(
+            self.measure(),
+            Measure::Operations
+                | Measure::Submissions
+                | Measure::Locks
+                | Measure::Transfers
+                | Measure::Claims
+        ) && !Property::OF_RATES.contains(&self)
     }
 
     pub(crate) fn measure(self) -> Measure {

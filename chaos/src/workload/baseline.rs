@@ -12,8 +12,9 @@ const VALUES_PER_OPERATION: u64 = 4;
 pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
     let startup = workload.startup.unwrap_or_default();
     // Without a property that has a time limit, no verdict depends on the wait.
-    let is_timed =
-        plan.checks.iter().any(|check| check.definition().timed) || !workload.templates.is_empty();
+    let is_timed = plan.checks.iter().any(|check| check.definition().timed)
+        || !workload.templates.is_empty()
+        || plan.reads_in_transactions();
     let overtime = if is_timed { workload.overtime } else { None };
     let timed_keys = (workload.cold_keys > 0).then_some(workload.keys.into());
     if !workload.is_external || plan.target.is_clientless() {

@@ -119,7 +119,10 @@ fn holds((name, api, keys): Row) -> Check {
     }));
     let asks_each_node = draw::plan(&workload, 1).read_each_node;
     cells.push((NeverJoins, if asks_each_node { Status::Invalid } else { Status::Unknown }));
-    cells.extend((asks_each_node || api == "bank").then_some((ConvergesLate, Status::Valid)));
+    cells.extend(
+        (asks_each_node || ["bank", "txn", "rw-txn"].contains(&api))
+            .then_some((ConvergesLate, Status::Valid)),
+    );
     if workload.lease.is_some() {
         cells.extend(
             [ExpiresEarly, IgnoresRenewals, ReleasesAnyOwner]
