@@ -178,6 +178,22 @@ fn a_user_with_one_id_runs_images_with_one_user() {
     behaves_as_in_docker(&Project::new(WHOLE).owned_by(NOBODY), "");
 }
 
+#[test(slow, needs(Kernel, Namespaces, UnprivilegedNamespaces, Program(BUSYBOX)))]
+fn a_container_whose_log_is_evidence_has_a_terminal_that_its_user_can_open() {
+    let script =
+        "test -t 1 && echo out >/dev/stdout && echo error >/dev/stderr; exec httpd -f -p 8000";
+    let compose = format!(
+        "services: {{ db: {{ image: box, user: app, command: [sh, -c, '{script}'], expose: [8000] }} }}"
+    );
+    let new = || Project::new(&compose);
+    for (project, flags) in [(new(), ""), (new(), "--exact"), (new().owned_by(NOBODY), "")] {
+        let keys =
+            "duration: 100ms\nfaults: []\ninvariants: [{ name: quiet, never_logged: ^out$ }]";
+        project.run(keys, flags).code(1);
+        assert_eq!(project.log(1), "out\nerror\n");
+    }
+}
+
 /// The grant is in a private mount namespace, so the machine's files stay as they are.
 #[test(needs(Mounts, UnprivilegedNamespaces, Program("newuidmap"), Program(BUSYBOX)))]
 fn an_image_that_switches_users_needs_subordinate_ids() {
