@@ -193,7 +193,7 @@ diagnostics! {
     /// The workload has faults, but none made an observable difference.
     Warning "no-effect" NoEffect
     => ("no fault took effect in any run"),
-    fix: "Do more runs, or lower `every` of a fault";
+    fix: "Do more runs, lower `every` of a fault, or raise its `lasts`";
 
     /// Faults took effect, but neither clients nor nodes reacted to one.
     Warning "faults-unnoticed" FaultsUnnoticed
@@ -238,7 +238,7 @@ diagnostics! {
     /// A test command exited with 0, but no test runner reported a test.
     Warning "exit-code-only" ExitCodeOnly
     => ("no test runner reported a test, so chaos relies on the exit code"),
-    fix: "In a script, a pipe or a later command can hide a failure: use `bash -eo pipefail`";
+    fix: "Let the runner print TAP, or name its JUnit XML with `--test-results`. Otherwise use `bash -eo pipefail`, so that a script hides no failure";
 
     /// Assertions of an SDK that should hold in some run never did.
     Warning "assertions-missed" AssertionsMissed { messages: Vec<String> }
@@ -273,7 +273,7 @@ diagnostics! {
     /// Fewer than half of the operations outside the sweep succeeded, and nothing was violated.
     Warning "few-successes" FewSuccesses { percent: u64 }
     => ("only {percent} % of the operations succeeded, so this proves little"),
-    fix: "`--keep` saves the histories of valid runs too; if nodes began too early, `ready:` in the workload makes clients wait";
+    fix: "If faults keep the cluster down, raise `every` and lower `lasts`. If clients begin too early, add `ready`. `--keep` saves the errors in each history";
 
     /// The workload has no clients, tests or assertions.
     Warning "no-clients" NoClients
@@ -313,7 +313,7 @@ diagnostics! {
     /// An accepted crash has only an exit status, or only a file and a standard message of Rust.
     Warning "accepted-crash-unspecific" AcceptedCrashUnspecific { id: Id }
     => ("the accepted `{id}` says too little to be told from other crashes"),
-    fix: "Let the program print its error or a stack trace, for Rust with `RUST_BACKTRACE=1`";
+    fix: "Let the program print its error or a stack trace, for Rust with `RUST_BACKTRACE=1`, and accept the new id";
 
     /// A saved failure no longer occurs, but its test or operations did not succeed, or `--budget` ended its trials.
     Warning "fix-unverified" FixUnverified { failure: String, reason: String }
@@ -323,7 +323,7 @@ diagnostics! {
     /// A counterexample was verified outside the folder of its campaign, which has the workload.
     Warning "no-new-runs" NoNewRuns
     => ("no new runs were tried, so half a fix may have passed"),
-    fix: "Run a new campaign as well";
+    fix: "Verify it inside the folder of its campaign, or run a new campaign as well";
 
     /// A trial about one finding showed a failure that no run of the campaign has.
     Warning "trial-failed" TrialFailed { id: Id, folder: PathBuf }
@@ -338,7 +338,7 @@ diagnostics! {
     /// A saved failure passes, but the workload has changed, so its plan did not run.
     Warning "regression-changed" RegressionChanged { seed: u64 }
     => ("the saved failure of seed {seed} was not tested, because the workload has changed"),
-    fix: "Search for it again with `--keep-regressions`, or delete it from regressions.jsonl";
+    fix: "Delete it from regressions.jsonl, and search for it again with `--keep-regressions`";
 
     /// `regressions.jsonl` has failures of a workload that no file beside it defines.
     Warning "regressions-orphaned" RegressionsOrphaned { workload: String }
@@ -373,7 +373,7 @@ diagnostics! {
     /// Unmodified programs were restarted, but lost no power. A killed process keeps what it has written.
     Note "fsync-untested" FsyncUntested
     => ("fsync was not tested, because a kill loses nothing that was written"),
-    fix: "Add the fault `power-cut`, or use `default_faults: thorough`";
+    fix: "Add `power-cut` to `faults`, or replace that key by `default_faults: thorough`";
 
     /// More can be checked of your server, with the keys in parentheses.
     Note "not-checked" NotChecked { items: Vec<String> }

@@ -1,7 +1,12 @@
-//! Exit code 0 means that all that was asked for ran, and every report lists the same diagnostics.
+//! Exit code 0 means that all that was asked for ran, every report lists the same diagnostics, and their advice helps.
 
-use crate::cli_support::{Ended, Home};
+use crate::cli_support::{ENVIRONMENT, Ended, Home, program, repository};
+use chaos::diagnostic::CODES;
+use chaos::notation::Tree;
+use serde::Deserialize;
+use std::collections::BTreeMap;
 use std::fs;
+use std::process::Command;
 
 const LEFT_OUT: &str = "target: raft\nnodes: 3\nswarm: false\nfaults: [kill: {}, terminate: {}]\n";
 const BROKEN: &str = "target: { name: raft, mutant: no-dedupe }\nnodes: 3\n";
@@ -128,4 +133,95 @@ fn a_suite_that_never_connects_is_no_evidence() {
         );
     }
     assert!(reports[2].contains(r#"<testcase name="checkout""#) && reports[2].contains("<skipped"));
+}
+
+/// `diagnostics/advice.yaml`. Its maps have codes as their keys.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct AdviceTable {
+    /// Every case has these.
+    files: BTreeMap<String, String>,
+    simulated: Vec<Case>,
+    processes: Vec<Case>,
+    tested_by: BTreeMap<String, String>,
+    not_followed: BTreeMap<String, String>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Case {
+    code: String,
+    workload: String,
+    /// A shell script that prints one summary. The default is one run of the workload.
+    script: Option<String>,
+    /// Quotations from the diagnostic's fix, each with the replacement in the workload and the script that follows it.
+    advice: BTreeMap<String, [String; 2]>,
+    /// The exit code after that.
+    #[serde(default)]
+    exit: i32,
+}
+
+impl AdviceTable {
+    fn load() -> AdviceTable {
+        let text = fs::read_to_string(repository("tests/cli/diagnostics/advice.yaml")).unwrap();
+        Tree::parse(&text).unwrap().read().unwrap()
+    }
+
+    fn follow(&self, cases: &[Case], default_script: &str) {
+        for case @ Case { code, workload, .. } in cases {
+            let script = case.script.as_deref().unwrap_or(default_script);
+            let has_code = |ended: &Ended| ended.out.contains(&format!("[{code}]"));
+            let provoked = self.execute(workload, script);
+            assert!(has_code(&provoked), "no `{code}`: {provoked}");
+            for (advice, [old, new]) in &case.advice {
+                let ended = self.execute(&workload.replace(old, new), &script.replace(old, new));
+                let has_helped = ended.status.code() == Some(case.exit) && !has_code(&ended);
+                assert!(has_helped, "`{code}`: \"{advice}\" does not help: {ended}");
+            }
+        }
+    }
+
+    fn execute(&self, workload: &str, script: &str) -> Ended {
+        let home = Home::with(workload);
+        for (name, text) in &self.files {
+            home.write(name, text);
+        }
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &format!(". ./prelude; {script}")]).current_dir(home.path());
+        shell.env("CHAOS", program()).envs(ENVIRONMENT).output().unwrap().into()
+    }
+}
+
+#[test]
+fn the_table_of_advice_has_every_code_and_quotes_its_fix() {
+    let table = AdviceTable::load();
+    let mut unlisted: BTreeMap<_, _> = CODES.iter().map(|code| (code.name, code.fix)).collect();
+    for case in table.simulated.iter().chain(&table.processes) {
+        let fix = unlisted.remove(&*case.code).expect(&case.code);
+        assert!(
+            case.advice.keys().all(|quotation| fix.contains(quotation)),
+            "{}: {fix}",
+            case.code
+        );
+    }
+    for code in table.tested_by.keys().chain(table.not_followed.keys()) {
+        unlisted.remove(&**code).expect(code);
+    }
+    assert!(unlisted.is_empty(), "add these to diagnostics/advice.yaml: {unlisted:#?}");
+    for (module, test) in table.tested_by.values().map(|path| path.split_once("::").unwrap()) {
+        let source = fs::read_to_string(repository(&format!("tests/cli/{module}.rs"))).unwrap();
+        assert!(source.contains(&format!("fn {test}(")), "{module} has no `{test}`");
+    }
+}
+
+#[test]
+fn advice_helps_in_the_simulator() {
+    let table = AdviceTable::load();
+    table.follow(&table.simulated, "run --sim");
+}
+
+#[test(slow, needs(Kernel, Namespaces, Program("busybox")))]
+fn advice_helps_with_processes() {
+    let table = AdviceTable::load();
+    table.follow(&table.processes, "run --exact");
 }
