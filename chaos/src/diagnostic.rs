@@ -175,7 +175,7 @@ diagnostics! {
     => ("`{operation}` is refused at the end of a run without faults too{}", status.map(|it| format!(", and the client lacks `refused: [{it}]`")).unwrap_or_default()),
     fix: "If that is right, as for a full cart, list its status in `refused` or its reason in `refusals`";
 
-    /// In every valid run, a replica served no operation, neither led nor followed, and exchanged no packet with another node.
+    /// In every valid run, a replica served no operation, named no leader, and exchanged no packet with another node.
     Unknown "never-joined" NeverJoined { nodes: Vec<String> }
     => ("the cluster never formed: {} served nothing, and had no traffic with other nodes", listed(nodes)),
     fix: "Check the addresses of their peers, and let them retry until they have joined. `--keep` saves their logs";
@@ -375,6 +375,11 @@ diagnostics! {
     => ("fsync was not tested, because a kill loses nothing that was written"),
     fix: "Add `power-cut` to `faults`, or replace that key by `default_faults: thorough`";
 
+    /// A client program exited during an operation, whose outcome is then unknown. chaos started it again.
+    Note "client-restarted" ClientRestarted { error: String }
+    => ("{error}"),
+    fix: "Catch that error in the client, and respond with `info` or `fail`";
+
     /// More can be checked of your server, with the keys in parentheses.
     Note "not-checked" NotChecked { items: Vec<String> }
     => ("not checked: {}", items.join("; ")),
@@ -393,7 +398,7 @@ diagnostics! {
     /// An `acquire` returned false although nobody held the lock. Many correct try-locks do that.
     Note "needless-refusal" NeedlessRefusal
     => ("a lock was refused while it was free"),
-    fix: "To forbid that for a lock without `lease`, add `linearizable` to `checks`";
+    fix: "That is safe. If your locks never expire, `linearizable` in `checks` forbids it";
 
     /// The final reads showed all writes only when they were repeated. The workload has no `settle`, so it is valid.
     Note "late-convergence" LateConvergence { time: Nanos }
@@ -467,13 +472,14 @@ impl Diagnostic {
         )
     }
 
-    /// Whether it has a time, of which a campaign reports only the longest.
+    /// Whether a campaign reports only the greatest of its kind, such as the longest time.
     pub fn is_maximum(&self) -> bool {
         matches!(
             self,
             Diagnostic::LateRecovery { .. }
                 | Diagnostic::LateConvergence { .. }
                 | Diagnostic::LeaderOverlap { .. }
+                | Diagnostic::ClientRestarted { .. }
         )
     }
 

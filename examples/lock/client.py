@@ -3,7 +3,7 @@
 import json
 import sys
 
-import redis  # type: ignore[import-not-found]
+import redis
 
 LEASE = 1
 

@@ -216,6 +216,11 @@ fn not_checked(workload: &WorkloadStart, part: &Part) -> Option<Diagnostic> {
             items.push(format!("`{property}`, because each run had too many operations of unknown outcome (longer `timeouts`, or fewer faults)"));
         }
     }
+    if workload.requested.contains(&Property::ASSERTIONS)
+        && !part.properties.contains_key(&Property::ASSERTIONS)
+    {
+        items.push("`assertions`, because no program has any".to_owned());
+    }
     (!items.is_empty()).then_some(Diagnostic::NotChecked { items })
 }
 
@@ -227,7 +232,7 @@ fn merged(diagnostics: &BTreeSet<Diagnostic>) -> Vec<Diagnostic> {
         match (all.last_mut(), next) {
             (Some(NeverJoined { nodes }), NeverJoined { nodes: more })
             | (Some(NeverResponded { nodes }), NeverResponded { nodes: more }) => {
-                nodes.extend(more)
+                nodes.extend(more);
             }
             (_, next) => all.push(next),
         }

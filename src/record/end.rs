@@ -344,8 +344,16 @@ impl CampaignEnd {
     pub fn differs(&self) -> Option<&ViolationKind> {
         let saved = self.start.repeats.as_ref()?;
         let first: Vec<_> = self.runs.failures().filter_map(|mut runs| runs.next()).collect();
-        let shows_it =
-            |run: &&RunRecord| run.failures().iter().any(|it| saved.kind.matches(&it.kind));
+        let shows_it = |run: &&RunRecord| {
+            run.failures().iter().any(|failure| {
+                saved.kind.matches(&failure.kind)
+                    || self
+                        .start
+                        .verifies
+                        .as_ref()
+                        .is_some_and(|finding| finding.signature().matches(failure))
+            })
+        };
         (!first.is_empty() && !first.iter().any(shows_it)).then_some(&saved.kind)
     }
 }

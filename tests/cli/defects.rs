@@ -13,7 +13,7 @@ const CLIENTS: [&str; 4] = [
     "/usr/bin/python3 -S store.py client",
 ];
 /// The baseline has the writes, so the verdict does not depend on the speed of the machine.
-const RESTART: &str = "nodes: 1\nkeys: 1\nsteps: [kill: [n1], wait: 10ms]";
+const RESTART: &str = "nodes: 1\nkeys: 1\nsteps: [kill: { nodes: [n1] }, wait: 10ms]";
 const BRIEF: &str = "keys: 1\nduration: 300ms\nrate: 30/s\nfaults: []";
 
 fn run(workload: &str, flags: &str) -> Ended {
@@ -63,7 +63,7 @@ fn the_positive_control_warns_of_data_that_no_fault_reaches() {
 
 #[test(slow, needs(Kernel, Python))]
 fn a_cluster_that_never_formed_is_unknown() {
-    let keys = &format!("nodes: 3\n{BRIEF}");
+    let keys = &format!("nodes: 3\nclients: 9\n{BRIEF}");
     says(&run(&server("store.py correct", TCP, keys), "--exact").code(2), "never formed: n2, n3");
     run(&server("mirror.py 1", TCP, keys), "--exact").code(0);
 }

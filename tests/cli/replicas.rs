@@ -91,7 +91,7 @@ fn an_election_without_clients_is_checked_and_a_wrong_rule_is_no_violation() {
 
 #[test(slow, needs(Kernel, Python))]
 fn a_status_request_shows_two_leaders_of_a_term() {
-    for (term, code) in [("7", 1), ("$CHAOS_NUMBER", 0)] {
+    for (term, violated) in [("7", "election-safety"), ("$CHAOS_NUMBER", "termination")] {
         let home = Home::with(&format!(
             "
 target:
@@ -101,7 +101,8 @@ nodes: 2
 duration: 500ms
 faults: []"
         ));
-        let ended = home.uncached("run w.yaml --exact --seed 1 --no-shrink", &[]).code(code);
-        assert!(ended.out.contains("election-safety"), "{ended}");
+        let ended = home.uncached("run w.yaml --exact --seed 1 --no-shrink", &[]).code(1);
+        assert!(ended.out.contains(&format!("✗ {violated}")), "{ended}");
+        assert_eq!(ended.words().contains("election-safety (2 elections)"), term != "7", "{ended}");
     }
 }

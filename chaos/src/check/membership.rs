@@ -32,7 +32,7 @@ pub(super) fn outsiders(plan: &Plan, run: &RecordedRun<'_>) -> Vec<Diagnostic> {
             Observation::Role { role: Role::Leader, .. }
             | Observation::Follows { leader: Some(_), .. } => _ = members.insert(traced.node),
             Observation::Note { topic, .. } if topic == NO_TRAFFIC => {
-                _ = isolated.insert(traced.node)
+                _ = isolated.insert(traced.node);
             }
             _ => {}
         }

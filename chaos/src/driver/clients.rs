@@ -314,7 +314,7 @@ impl<'a> Driver<'a> {
                 }
             }
             Phase::Convergence { deadline, round } if self.clients[reader].is_done() => {
-                self.converge(deadline, round)
+                self.converge(deadline, round);
             }
             Phase::Drain { is_overdue: false }
                 if self.overtime > Nanos::ZERO

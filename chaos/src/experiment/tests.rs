@@ -402,7 +402,7 @@ fn an_unproven_acceptance_leaves_a_fix_unverified() {
         if let Some(crash) = &mut execution.nodes[0].crashed {
             crash.last_words = "unable to parse".to_owned();
         }
-        hangs_if(plan.faults.is_empty(), execution)
+        hangs_if(!has(plan, "kill"), execution)
     };
     let (verification, _) = verified(&plan("kill"), volatile, edited, usize::MAX);
     assert!(verification.doubt().unwrap().contains("may not be the accepted"), "{verification:?}");

@@ -161,12 +161,14 @@ pub(crate) fn liveness(run: &Run<'_>, needs_ids: bool) -> Verdict {
             _ if is_orphaned => {}
             [.., last] if succeeded(last).is_some() => {}
             [_, ..] if run.were_clients_late(run.terms.recovery) => {
-                unknown = Some(OVERLOADED.to_owned())
+                unknown = Some(OVERLOADED.to_owned());
             }
             [first, .., last] => return stuck(operations, first, last),
             _ => {
-                _ = unknown
-                    .get_or_insert(format!("the run ended before {} was acquired again", bare(key)))
+                _ = unknown.get_or_insert(format!(
+                    "the run ended before {} was acquired again",
+                    bare(key)
+                ));
             }
         }
     }

@@ -77,7 +77,8 @@ impl Property {
     pub const MUTUAL_EXCLUSION: Property = Property(&super::locks::EXCLUSION);
     pub(crate) const LOCK_LIVENESS: Property = Property(&super::locks::LIVENESS);
     pub(crate) const TRANSFERS: Property = Property(&super::transfers::PROPERTY);
-    pub(crate) const ONE_LEADER: Property = Property(&super::one_leader::PROPERTY);
+    /// Two nodes never lead at once.
+    pub const ONE_LEADER: Property = Property(&super::one_leader::PROPERTY);
     pub(crate) const QUEUE_DELIVERY: Property = Property(&super::queue::DELIVERY);
     pub(crate) const QUEUE_ONCE: Property = Property(&super::queue::ONCE);
     /// Those that compare what was read with what was written.

@@ -67,7 +67,7 @@ pub(crate) fn check(plan: Option<&Plan>, run: &RecordedRun<'_>) -> Verdict {
 
 fn split_brain(view: &settled::View<'_>) -> Verdict {
     let leaders = view.leaders();
-    let names = named(&Vec::from_iter(leaders.iter().map(|span| span.node)));
+    let names = named(leaders.iter().map(|span| span.node));
     let summary = format!(
         "{names} still led at {}, after all faults were over. If one has stepped down, `steps_down` or `status` misses how it says so",
         At(view.deadline().time)

@@ -42,7 +42,7 @@ impl<'a> Ledger<'a> {
                 _ if transfer.failed() || last.is_before(transfer) => {}
                 Some(end) if end.value == Value::Bool(false) => {}
                 Some(end) if first.is_before(transfer) && end.time.0 < healed.0 => {
-                    ledger.certain.push(change(transfer)?)
+                    ledger.certain.push(change(transfer)?);
                 }
                 _ => ledger.possible.push(change(transfer)?),
             }

@@ -78,11 +78,11 @@ pub(super) fn former(check: Property, workload: &Workload) -> Option<Property> {
 
 pub(super) fn lease(
     document: Document<'_>,
-    written: Option<Spanned<Time>>,
+    written: Option<&Spanned<Time>>,
     profile: &Profile,
     checks: &[Property],
 ) -> Result<Option<Nanos>, Diagnostic> {
-    let Some(Spanned { value: Time(lease), place }) = written else { return Ok(None) };
+    let Some(&Spanned { value: Time(lease), place }) = written else { return Ok(None) };
     let message = if profile.operation(RENEW).is_none() {
         "`lease` needs `api: lock`: remove it, or add that to the target".to_owned()
     } else if checks.contains(&Property::LINEARIZABLE) {

@@ -198,7 +198,9 @@ pub fn load(file: &str, text: &str, targets: &Targets) -> Result<Workload, Diagn
         if let Some(lease) = &raw.lease {
             defaults = defaults.for_lease(lease.value.0);
         }
-        let mut workload = Loader { document, targets, defaults }.workload(raw)?;
+        let loader = Loader { document, targets, defaults };
+        let sizes = loader.sizes(raw.nodes.clone(), raw.target.as_ref())?;
+        let mut workload = loader.workload(raw, sizes)?;
         if workload.has_default_duration {
             let cut = workload.faults.iter().filter_map(|it| it.cut_short(workload.duration));
             workload.diagnostics.extend(cut);
@@ -224,15 +226,13 @@ struct Loader<'a> {
 }
 
 impl Loader<'_> {
-    fn workload(&self, mut raw: File) -> Result<Workload, Diagnostic> {
-        let sizes = self.sizes(raw.nodes.clone(), raw.target.as_ref())?;
+    fn workload(&self, mut raw: File, sizes: Vec<u16>) -> Result<Workload, Diagnostic> {
         // The smallest cluster limits what is possible.
         let nodes = sizes.iter().copied().min().unwrap_or(1);
         let (target, subject, options) = self.target_reader().target(raw.target.take(), &sizes)?;
         self.check_script(&raw).and_then(|()| self.check_clientless(&raw, &target))?;
         let (document, profile, scripted) = (self.document, profile(&subject), raw.steps.is_some());
         let duration = self.duration(raw.duration.clone(), scripted)?;
-        let conditions = checks::conditions(&raw, &subject);
         let checks = checks::properties(self.document, &raw, &profile, &target)?;
         let (faults, script) = self.faults(&mut raw, (&target, &subject), nodes, duration)?;
         let clients = self.clients(raw.clients.take(), scripted && !target.is_clientless())?;
@@ -243,6 +243,7 @@ impl Loader<'_> {
         let recovery = raw.recovery.map_or(self.defaults.recovery, |Time(nanos)| nanos);
         let (model, serving) = (self.model(raw.model.take(), &profile)?, target.serving(nodes));
         Ok(Workload {
+            conditions: checks::conditions(&raw, &subject),
             overtime: baseline::overtime(&raw, &target, subject.system().is_some()),
             name: raw.name.unwrap_or_else(|| stem(self.document.name)),
             about: raw.about.unwrap_or_default(),
@@ -277,7 +278,7 @@ impl Loader<'_> {
             requested: raw.checks.unwrap_or_default(),
             settle: raw.settle.map_or(default_settle(read, &checks, recovery), |Time(nanos)| nanos),
             default_settle: raw.settle.is_none().then(|| own_settle(&subject, &checks)),
-            lease: checks::lease(document, raw.lease, &profile, &checks)?,
+            lease: checks::lease(document, raw.lease.as_ref(), &profile, &checks)?,
             failover: raw.failover.map(|Time(nanos)| nanos),
             leader_changes: raw.leader_changes,
             messages_per_operation: raw.messages_per_operation,
@@ -291,7 +292,6 @@ impl Loader<'_> {
             variants: Arc::default(),
             model,
             checks,
-            conditions,
             variety: if scripted { Vec::new() } else { variety(&subject, &target) },
             slow_variety: subject.hosted().map_or(&[], chaos_node::Target::slow_variety),
             profile,

@@ -25,6 +25,16 @@ files:
   junit: <testsuite><testcase name="a"/></testsuite>
   # A node that exits with this message when it restarts.
   crash: mkdir $CHAOS_DATA/lock 2>&- && . ./serve; printf "$1" >&2; exit 1
+  # A client program that runs its argument for each `add`.
+  adds: |
+    while read -r line; do
+      case $line in *add\"*) $1;; esac
+      id=${line#*\"id\":}; echo "{\"id\":${id%%[!0-9]*},\"ok\":0}"
+    done
+  # A lock that refuses odd owners.
+  try: case $1 in *[13579]) echo false;; *) echo true;; esac
+  # A server that creates its schema unless the directory in its argument says that it has.
+  schema: mkdir $1/created && touch $CHAOS_DATA/schema; [ -e $CHAOS_DATA/schema ] && . ./serve
 
 simulated:
   - code: no-run
@@ -296,14 +306,41 @@ processes:
       echo "sh tap 'ok 1 - a' 'ok 2 - c'" > suite; run --exact
     advice:
       Restore what is missing: [2 - c, 2 - b]
+  - code: client-exits
+    workload: '{ target: { run: sh serve, api: g-counter, client: sh lacking, patience: 1s }, nodes: 1, clients: 1, duration: 200ms, faults: [], checks: [no-crash] }'
+    advice: { Correct the error: [lacking, adds true] }
+  - code: client-restarted
+    workload: '{ target: { run: sh serve, api: g-counter, client: sh adds exit }, nodes: 1, clients: 1, duration: 200ms, faults: [], checks: [no-crash] }'
+    advice: { Catch that error: [adds exit, adds true] }
+  - code: needless-refusal
+    workload: |
+      target: { run: sleep 999, api: lock, client: { command: { acquire: 'sh try ${value}', release: echo OK, holder: echo OK } } }
+      nodes: 1
+      clients: 1
+      duration: 500ms
+      faults: []
+    advice: { '`linearizable` in `checks`': [nodes, "checks: [linearizable]\nnodes"] }
+    exit: 1
+  - code: loss-untested
+    workload: '{ target: { run: sh schema $CHAOS_SHARED, api: g-counter, client: { http: { add: GET /cgi-bin/id, read: GET /cgi-bin/id } } }, nodes: 1, duration: 100ms, faults: [], checks: [no-crash] }'
+    script: run --exact -n 3
+    advice: { Let nodes create their schema: [SHARED, DATA] }
 
 tested_by:
+  no-failover: patterns::a_leader_stays_silent_until_a_slow_standby_takes_over
+  no-drill: patterns::a_stuck_replica_needs_a_drill_which_leaves_it_alive
+  reaction-missed: defects::what_survives_a_dead_peer_must_survive_a_silent_one
+  late-failover: defects::what_survives_a_dead_peer_must_survive_a_silent_one
+  late-convergence: defects::only_a_stated_settle_is_a_deadline
+  leader-overlap: defects::two_leaders_without_terms_may_overlap_but_not_stay
+  not-checked: defects::two_leaders_without_terms_may_overlap_but_not_stay
+  never-joined: defects::a_cluster_that_never_formed_is_unknown
+  loss-unnoticed: defects::the_positive_control_warns_of_data_that_no_fault_reaches
   refused-without-faults: deadlines::a_refusal_is_blamed_on_a_fault_only_after_a_control
 
 not_followed:
-  no-failover: It is tested with the patterns of faults.
-  no-drill: It is tested with the patterns of faults.
-  reaction-missed: It is tested with the patterns of faults.
+  deposed-under-load: It depends on the load of the machine.
+  never-responded: It advises an investigation, and no change.
   acceptance-unproven: It advises an investigation, and no change.
   compose-differs: It advises an investigation, and no change.
   trial-failed: It advises an investigation, and no change.

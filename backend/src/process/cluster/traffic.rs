@@ -1,19 +1,24 @@
-//! Records the replicas of the user's server that exchange no packet with another node.
+//! Records the replicas of the user's server that show no sign of knowing another node: no packet, and no redirect that names one.
 //!
 //! A node that fails to join has traffic too, at each start. So for a store only the time counts from its baseline, which
 //! has writes to replicate, to the node's first restart. A candidate for a lock may wait in silence after its first request.
 
 use super::context::Context;
 use chaos::check::NO_TRAFFIC;
+use chaos::client::Attempt;
 use chaos::network::Endpoint;
 use chaos::plan::Plan;
-use chaos_node::{NodeId, Observation};
-use std::collections::BTreeSet;
+use chaos_node::{NodeId, Observation, Reply};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 #[derive(Default)]
 pub(super) struct Traffic {
     watched: BTreeSet<NodeId>,
+    /// Those that no client has asked yet, and that may well serve.
+    unasked: BTreeSet<NodeId>,
+    /// The node of each client's last request.
+    requests: BTreeMap<usize, NodeId>,
 }
 
 impl Traffic {
@@ -29,12 +34,29 @@ impl Traffic {
         if !plan.target.is_clientless() && plan.serving() == plan.nodes {
             context.site.arena.with_links(|links, _| links.forget_traffic());
         }
-        Traffic { watched: (1..=plan.serving()).map(NodeId).collect() }
+        let watched: BTreeSet<_> = (1..=plan.serving()).map(NodeId).collect();
+        let unasked = if plan.target.is_clientless() { BTreeSet::new() } else { watched.clone() };
+        Traffic { watched, unasked, requests: BTreeMap::new() }
+    }
+
+    pub(super) fn asked(&mut self, client: usize, node: NodeId) {
+        if self.watched.contains(&node) {
+            self.requests.insert(client, node);
+        }
+    }
+
+    pub(super) fn attempted(&mut self, client: usize, attempt: &Attempt) {
+        let Some(node) = self.requests.remove(&client) else { return };
+        self.unasked.remove(&node);
+        if matches!(attempt, Attempt::Answered(Reply::Ok(_) | Reply::Redirect(Some(_)))) {
+            self.watched.remove(&node);
+        }
     }
 
     /// The node is about to restart, or the run is over.
     pub(super) fn conclude(&mut self, context: &mut Context, node: NodeId) {
         if self.watched.remove(&node)
+            && !self.unasked.contains(&node)
             && !context.site.arena.with_links(|links, _| links.has_traffic(Endpoint::of(node)))
         {
             let text = "has had no traffic with other nodes".to_owned();

@@ -45,11 +45,11 @@ impl SharedLocalhost {
         match self.owners.get(&to.port()) {
             Some(owner) if *owner == of_endpoint(self.slot, wire, self.nodes) => {}
             Some(owner) if to.ip() == LOCALHOST || to.ip() == *owner => {
-                _ = self.reached.insert(to.port())
+                _ = self.reached.insert(to.port());
             }
             None if protocol == UDP && to.port() >= EPHEMERAL => {}
             _ if to.ip().is_loopback() => {
-                _ = self.unshared.insert((NodeId(wire.0 + 1), to.port()), to)
+                _ = self.unshared.insert((NodeId(wire.0 + 1), to.port()), to);
             }
             _ => {}
         }

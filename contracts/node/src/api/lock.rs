@@ -77,7 +77,7 @@ pub struct LockTerms {
     pub releases_by_id: bool,
 }
 
-/// A client without a response to its release tries that again instead of its next `acquire`.
+/// A client without a response to its release tries that again instead of its next `acquire`, unless the lock expires.
 #[derive(Default)]
 struct Owners {
     terms: LockTerms,
@@ -237,7 +237,11 @@ impl Workflow for Owners {
                 _ => return self.release(turn.client, release),
             },
             (Some(Owner::Releasing(release)), Outcome::Unknown | Outcome::NotExecuted)
-            | (Some(Owner::Unreleased(release)), _) => (Owner::Unreleased(release), Step::Done),
+            | (Some(Owner::Unreleased(release)), _)
+                if self.terms.lease.is_none() =>
+            {
+                (Owner::Unreleased(release), Step::Done)
+            }
             (Some(Owner::Releasing(release)), _) if has_succeeded(outcome) => {
                 self.unreleased.entry(release.key).or_default().remove(&release.value);
                 return Step::Done;

@@ -5,9 +5,11 @@ use chaos::election::{Observer, Rules, STATUS_TIMEOUT};
 use chaos::plan::members::Directory;
 use chaos_connection::http::{Answer, Connection, Method};
 use chaos_node::NodeId;
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
+use std::rc::Rc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -19,6 +21,8 @@ pub struct Election {
     pub observer: Observer,
     /// The last response to `status` or its error, to explain why no node leads.
     pub last_status: Option<String>,
+    /// Between two polls of a node.
+    interval: Rc<Cell<Duration>>,
     /// A task ends when it is replaced.
     polls: BTreeMap<NodeId, JoinSet<()>>,
 }
@@ -35,8 +39,14 @@ impl Election {
                 Directory::new(server, &place.addresses, place.port(0)),
             ),
             last_status: None,
+            interval: Rc::new(INTERVAL.into()),
             polls: BTreeMap::new(),
         })
+    }
+
+    /// Polls less often, because minutes of overtime would cost thousands of requests.
+    pub fn slow_down(&self, interval: Duration) {
+        self.interval.set(interval.max(INTERVAL));
     }
 
     /// Forgets what a node believed before this start, and polls its status.
@@ -47,10 +57,10 @@ impl Election {
             return;
         };
         let (address, events) = (context.site.place(node).socket(0), context.events.sender());
-        let mut poll = JoinSet::new();
+        let (mut poll, interval) = (JoinSet::new(), self.interval.clone());
         poll.spawn_local(async move {
             loop {
-                sleep(INTERVAL).await;
+                sleep(interval.get()).await;
                 let response = timeout(STATUS_TIMEOUT.into(), get(address, &path)).await;
                 let response = response.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
                 // It fails only when the cluster is gone, and this task with it.

@@ -4,7 +4,7 @@ use crate::process::cluster::context::TICK;
 use crate::process::cluster::state::Cluster;
 use chaos::driver::Deadline;
 use chaos::election::STEADY;
-use chaos::plan::Plan;
+use chaos::plan::{Plan, Property};
 use chaos::probe::{Samples, Stage};
 use chaos_node::{NodeId, Observation};
 use std::collections::BTreeSet;
@@ -64,6 +64,13 @@ pub(super) async fn settle(
         }
         let pause =
             deadline.overdue(Stage::Election, now).map_or(TICK, |it| it.pause().min(STEADY));
+        // An old status would look like an overlap of leaders.
+        if let Some(election) = &cluster.nodes.election
+            && deadline.overdue(Stage::Election, now).is_some()
+            && !plan.checks.contains(&Property::ONE_LEADER)
+        {
+            election.slow_down(pause.into());
+        }
         cluster.until(sleep(pause.into()), |_| false).await?;
     }
     let (settled, before, after) = (since.unwrap_or(cluster.now()), Vec::new(), Vec::new());

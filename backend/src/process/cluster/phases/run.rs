@@ -326,6 +326,7 @@ impl Run<'_, '_> {
 
     fn send(&mut self, client: usize, node: NodeId, request: Request, until: Nanos) {
         let mut transport = self.take_transport(client);
+        self.cluster.traffic.asked(client, node);
         transport.drop_dead_link(node, self.cluster.nodes[node].running_since(), &request);
         self.tasks.spawn_local(async move {
             let attempt = transport.attempt(node, request, until).await;
@@ -336,6 +337,9 @@ impl Run<'_, '_> {
     /// Passes an event to the driver, unless it comes too late, and executes all commands.
     fn pass(&mut self, event: Event<'_>) -> Result<(), String> {
         let now = self.cluster.now();
+        if let Event::Attempt { client, attempt } = &event {
+            self.cluster.traffic.attempted(*client, attempt);
+        }
         let known = self.driver.faults().len();
         if !self.is_over(now) {
             self.driver.on(now, event);
