@@ -180,6 +180,11 @@ diagnostics! {
     => ("the cluster never formed: {} served nothing, and had no traffic with other nodes", listed(nodes)),
     fix: "Check the addresses of their peers, and let them retry until they have joined. `--keep` saves their logs";
 
+    /// In every run, operations with an unknown outcome left `transfers` or `lock-liveness` nothing to check.
+    Warning "outcomes-unknown" OutcomesUnknown { property: Property }
+    => ("`{property}` checked nothing, because each run had too many operations with an unknown outcome"),
+    fix: "`-v` prints their reasons. List responses that certainly changed nothing in `refused`, or add runs with fewer faults";
+
     /// In every valid run, a replica responded to no client, and neither led nor followed.
     Warning "never-responded" NeverResponded { nodes: Vec<String> }
     => ("{} responded to no client, and may not have taken part", listed(nodes)),

@@ -201,6 +201,12 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
         }
     }
     for (&property, verdicts) in &part.properties {
+        if Property::OF_KNOWN_OUTCOMES.contains(&property)
+            && verdicts.vacuous == verdicts.runs
+            && verdicts.masked == 0
+        {
+            all.push(Diagnostic::OutcomesUnknown { property });
+        }
         if verdicts.masked > 0 && verdicts.examined == 0 {
             all.push(Diagnostic::Masked { property });
         }
@@ -210,12 +216,6 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
 
 fn not_checked(workload: &WorkloadStart, part: &Part) -> Option<Diagnostic> {
     let mut items = workload.unchecked.clone();
-    for property in Property::OF_KNOWN_OUTCOMES {
-        if part.properties.get(&property).is_some_and(|verdicts| verdicts.vacuous == verdicts.runs)
-        {
-            items.push(format!("`{property}`, because each run had too many operations of unknown outcome (longer `timeouts`, or fewer faults)"));
-        }
-    }
     if workload.requested.contains(&Property::ASSERTIONS)
         && !part.properties.contains_key(&Property::ASSERTIONS)
     {

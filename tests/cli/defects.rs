@@ -112,6 +112,21 @@ fn two_leaders_without_terms_may_overlap_but_not_stay() {
     says(&elect("checks: [one-leader]", 40).code(1), "✗ one-leader");
 }
 
+#[test(slow, needs(Kernel))]
+fn an_election_must_end_with_one_leader_that_stays_alone() {
+    let once = "mkdir $CHAOS_DATA/led && echo I lead; exec sleep 999";
+    let recurring = "while echo I lead; sleep 2; [ $CHAOS_ID = n2 ]; do echo I resign; sleep 2; done; sleep 999";
+    for (node, faults, id) in [
+        (once, "steps: [kill: { nodes: [all] }]", "no-leader"),
+        (recurring, "faults: []", "split-brain"),
+    ] {
+        let workload = format!(
+            "target: {{ run: '{node}', leader: I lead, steps_down: I resign }}\nnodes: 2\nrecovery: 9s\n{faults}"
+        );
+        says(&run(&workload, "--exact").code(1), &format!("termination/{id}"));
+    }
+}
+
 #[test(slow, needs(Kernel, Python, Program("redis-server")))]
 fn the_lock_of_the_guide_has_two_holders_unless_redis_keeps_it() {
     let home = Home::like("examples/lock");

@@ -137,7 +137,8 @@ fn cause(wrong: &Operation<'_>, all: &[Operation<'_>]) -> Option<Cause> {
         }
     }
     let longest = all.iter().filter_map(|it| Some(it.ok()?.value.as_list()?.len())).max()?;
-    (values.len() == longest && longest >= SMALLEST_PAGE).then_some(Cause::Pages(longest))
+    (wrong.call.f != chaos_node::BALANCES.f && values.len() == longest && longest >= SMALLEST_PAGE)
+        .then_some(Cause::Pages(longest))
 }
 
 /// Whether the JSON of a response reports a failure in one of the usual ways.

@@ -88,7 +88,7 @@ fn tolerated(plan: &Plan, run: &RecordedRun<'_>) -> Vec<Diagnostic> {
         && let Some(limit) = plan.failover()
     {
         let is_late = |verdict| matches!(verdict, Verdict::Invalid(_));
-        if (checks(Property::AVAILABILITY) && is_late(availability::check(run)))
+        if (checks(Property::AVAILABILITY) && is_late(availability::with_writes(run)))
             || (checks(Property::LEADERSHIP) && is_late(leadership::check(run, None)))
         {
             all.push(Diagnostic::LateFailover { limit });

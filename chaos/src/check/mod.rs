@@ -232,14 +232,16 @@ fn evaluate(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> chaos_pro
     } else if is(Property::MUTUAL_EXCLUSION) {
         locks::exclusion(run, plan.lease)
     } else if is(Property::LOCK_LIVENESS) {
-        locks::liveness(run, plan.lease.is_none() && plan.target.releases_by_id())
+        locks::liveness(run, plan.lease, plan.target.releases_by_id())
     } else if is(Property::LEADERSHIP) {
         properties::leadership::check(run, plan.failover_overtime())
     } else if is(Property::AVAILABILITY)
         && let Some(overtime) = plan.failover_overtime()
     {
         let terms = Terms { failover: run.terms.failover.and(Some(overtime)), ..run.terms };
-        properties::availability::check(&Run { terms, ..**run })
+        properties::availability::with_writes(&Run { terms, ..**run })
+    } else if is(Property::AVAILABILITY) && server.is_some() {
+        properties::availability::with_writes(run)
     } else if is(Property::ONE_LEADER)
         && let Some(server) = server
         && overlap::is_visible(server)

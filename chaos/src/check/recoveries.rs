@@ -100,7 +100,10 @@ fn fully_recovered(plan: &Plan, execution: &Recorded, since: Nanos) -> Option<Na
             served = served.max(Some(settled));
         }
     }
-    if plan.checks.iter().any(|check| super::Property::OF_DRAIN.contains(check)) {
+    // The drain of leases always waits for one to expire.
+    if plan.lease.is_none()
+        && plan.checks.iter().any(|check| super::Property::OF_DRAIN.contains(check))
+    {
         served = served.max(last_work(execution, read + PROMPT));
     }
     served

@@ -235,6 +235,14 @@ impl Session {
         self.avoided = nodes;
     }
 
+    /// Like [`Session::avoid`], and its next operation does not begin at one of them either.
+    pub fn leave(&mut self, nodes: Vec<NodeId>) {
+        self.avoid(nodes);
+        while !self.knows(self.node) {
+            self.node = NodeId(self.node.0 % self.nodes + 1);
+        }
+    }
+
     /// Starts an operation.
     ///
     /// # Panics

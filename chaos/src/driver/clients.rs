@@ -54,6 +54,16 @@ impl<'a> Client<'a> {
         self.operations.get(self.next)
     }
 
+    /// Gives a write of the drill a new value. The last attempt may have happened, and a unique constraint would refuse it.
+    fn renumber(&mut self) {
+        if let Some(planned) = self.operations.to_mut().get_mut(self.next)
+            && let Value::Text(text) = &mut planned.op.value
+            && let Ok(number) = text.parse::<u64>()
+        {
+            *text = (number + u64::from(crate::plan::MOST_NODES)).to_string();
+        }
+    }
+
     pub(super) fn is_done(&self) -> bool {
         self.state == ClientState::Idle && self.planned().is_none()
     }
@@ -170,7 +180,7 @@ impl<'a> Driver<'a> {
             self.clients[index].session.set_timeouts(timeouts);
             let pause = self.backoff() / u64::from(self.sessions.nodes);
             self.clients[index].session.set_least_pause(pause);
-            self.clients[index].session.avoid(self.nemesis.silenced());
+            self.clients[index].session.leave(self.nemesis.silenced());
         }
         let command = self.test_command(index);
         let is_trial = self.is_trial(index);
@@ -284,6 +294,9 @@ impl<'a> Driver<'a> {
             false if is_open => client.next + 1,
             false => client.operations.len(),
         };
+        if index == reader && !succeeded && !self.nemesis.silenced().is_empty() {
+            client.renumber();
+        }
         if index != reader && client.is_done() {
             let gets_more = self.duration == OPEN_ENDED
                 || (self.phase == Phase::Faults && self.plan.has_patterns());

@@ -26,6 +26,7 @@ pub struct Observer {
     has_found_name: bool,
     may_presume: bool,
     presumptions: u64,
+    has_overlapped: bool,
 }
 
 /// What a node has reported since its start.
@@ -60,6 +61,7 @@ impl Observer {
             has_found_name: false,
             may_presume: super::presumes_leaders(plan),
             presumptions: 0,
+            has_overlapped: false,
         }
     }
 
@@ -89,6 +91,11 @@ impl Observer {
         is_current: bool,
     ) -> Vec<(NodeId, Observation)> {
         let mut news = self.changes(node, report, is_current);
+        let leaders = self
+            .beliefs
+            .values()
+            .filter(|belief| belief.role == Some(Role::Leader) && !belief.is_presumed);
+        self.has_overlapped |= leaders.count() > 1;
         let (topic, text) = match report.term {
             Term::Stated(0) if report.leads == Some(true) => (TERM_ZERO, "leads in term 0"),
             Term::Ambiguous => (
@@ -211,6 +218,11 @@ impl Observer {
             "0" if self.directory.knows_numbers() => Leader::Nobody,
             _ => Leader::Unknown(name.chars().take(LONGEST_NAME).collect()),
         }
+    }
+
+    /// Whether two nodes have ever claimed to lead at once.
+    pub fn has_overlapped(&self) -> bool {
+        self.has_overlapped
     }
 
     pub fn has_leader(&self) -> bool {

@@ -22,11 +22,20 @@ pub struct Context {
     pub watch: Option<Watch>,
     /// Whether a run may get a drill that its plan does not have.
     pub may_drill: bool,
+    /// Whether its faults may pause the nodes that clients talk to.
+    pub may_pause: bool,
 }
 
 impl Context {
     pub fn new(world: WorldKind) -> Context {
-        Context { world, accepted: BTreeSet::new(), expected: None, watch: None, may_drill: false }
+        Context {
+            world,
+            accepted: BTreeSet::new(),
+            expected: None,
+            watch: None,
+            may_drill: false,
+            may_pause: false,
+        }
     }
 }
 

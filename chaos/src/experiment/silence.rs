@@ -17,7 +17,7 @@ use chaos_property::{FaultRecord, ScriptEnd, Timeline, Verdict};
 
 /// The drill is [kept](Lab::kept) if it fails.
 pub(super) async fn probe(lab: &Lab, run: &Case) {
-    let Some((drill, waited)) = drill(lab, run) else { return };
+    let Some((mut drill, waited)) = drill(lab, run) else { return };
     let is_promised = run.plan.checks.contains(&Property::AVAILABILITY)
         && drill.drill.len() <= NodeSpec::Minority.count(drill.serving()).into();
     if !is_promised {
@@ -31,7 +31,17 @@ pub(super) async fn probe(lab: &Lab, run: &Case) {
             return;
         }
     }
-    lab.execute(Purpose::Drill, drill).await;
+    let has_passed = lab
+        .execute(Purpose::Drill, drill.clone())
+        .await
+        .is_some_and(|trial| trial.status() == Status::Valid);
+    // The kernel gives up on an isolated peer in the end, but never on a paused one.
+    if has_passed
+        && lab.context.may_pause
+        && drill.baseline.silence.replace(Silence::Pause) == Some(Silence::Partition)
+    {
+        lab.execute(Purpose::Drill, drill).await;
+    }
 }
 
 /// When the cluster had stopped serving, and for how long the run has waited.
@@ -42,7 +52,8 @@ fn outage(Case { plan, execution, .. }: &Case) -> Option<(Nanos, Nanos)> {
         return Some((step.time, step.time - step.entered));
     }
     if plan.checks.contains(&Property::AVAILABILITY)
-        && let Verdict::Invalid(late) = with_run(plan, execution, |run| availability::check(run))
+        && let Verdict::Invalid(late) =
+            with_run(plan, execution, |run| availability::with_writes(run))
     {
         return Some((late.time?, plan.recovery));
     }
@@ -71,6 +82,9 @@ fn drill(lab: &Lab, run: &Case) -> Option<(Plan, Nanos)> {
     drill.final_reads.truncate(1);
     drill.baseline = Baseline {
         keys: plan.baseline.keys.iter().take(1).cloned().collect(),
+        // The nodes must have connections to each other, and a write must have worked before.
+        operations: drill.write.iter().chain([&plan.read]).cloned().collect(),
+        values_above: plan.baseline.values_above,
         startup: plan.baseline.startup,
         overtime: Some(overtime),
         ..Baseline::default()

@@ -8,6 +8,7 @@
 
 use super::connections::{Connections, Span};
 use super::evidence::{At, last_roles, named, role};
+use crate::client::Completion;
 use chaos_node::Nanos;
 use chaos_property::{Definition, Fact, OVERLOADED, Operation, Run, Verdict};
 
@@ -15,13 +16,13 @@ pub(super) static PROPERTY: Definition = Definition {
     name: "availability",
     about: "clients are served while a majority of nodes is connected",
     demands: "While a majority of nodes is healthy and connected, the cluster must serve within the \
-        stated time, whatever happens to the other nodes.",
+        stated time, whatever happens to the other nodes. Your own server must serve writes too.",
     source: "thesis §6.2",
     timed: true,
     check,
 };
 
-pub(crate) fn check(run: &Run<'_>) -> Verdict {
+fn check(run: &Run<'_>) -> Verdict {
     let Some(failover) = run.terms.failover else { return Verdict::Valid };
     let phases = run.execution.phases;
     let (Some(ready), Some(healed)) = (phases.ready, phases.healed) else {
@@ -43,6 +44,51 @@ pub(crate) fn check(run: &Run<'_>) -> Verdict {
                 true => Verdict::Unknown(OVERLOADED.to_owned()),
                 false => refuted(run, silence, (from, to), &named(&nodes)),
             };
+        }
+    }
+    Verdict::Valid
+}
+
+/// Many servers of users read from their own state, so their writes must be served too. One write may just have gone to a
+/// node that is absent, so this takes several.
+pub(crate) fn with_writes(run: &Run<'_>) -> Verdict {
+    const ATTEMPTS: usize = 6;
+    const LATE_ATTEMPTS: usize = 3;
+    let (verdict, healed) = (check(run), run.execution.phases.healed.unwrap_or_default());
+    let (Verdict::Valid, Some(failover)) = (&verdict, run.terms.failover) else { return verdict };
+    let is_write = |operation: &&Operation<'_>| {
+        !operation.call.value.is_nil() && operation.call.time.0 < healed.0
+    };
+    let writes: Vec<_> = run.timeline.operations.iter().filter(is_write).collect();
+    let is_served = |write: &&Operation<'_>| {
+        let error = write.end.and_then(|end| end.error.as_deref());
+        write.ok().is_some() || (write.failed() && !error.is_some_and(Completion::has_given_up))
+    };
+    let connections = Connections::of(run);
+    for unserved in writes.split(is_served).filter(|unserved| unserved.len() >= ATTEMPTS) {
+        let calls: Vec<_> = unserved.iter().map(|write| Nanos(write.call.time.0)).collect();
+        for from in starts(run, (calls[0], calls[calls.len() - 1])) {
+            let later = calls.iter().filter(|call| **call >= from).skip(ATTEMPTS - 1);
+            let Some(last) = later.filter(|call| **call >= from + failover).nth(LATE_ATTEMPTS - 1)
+            else {
+                continue;
+            };
+            let to = *last + run.terms.operation;
+            let Some(nodes) = connections.majority(None, (from, to)) else { continue };
+            if run.were_clients_late(failover) {
+                return Verdict::Unknown(OVERLOADED.to_owned());
+            }
+            let nodes = named(&nodes);
+            let summary = format!(
+                "no write was served from {} to {} although {nodes} were connected",
+                At(from),
+                At(*last)
+            );
+            let facts = vec![
+                Fact::at(from, format!("from now on no fault disturbed {nodes}")),
+                Fact::at(*last, "a write still failed".to_owned()),
+            ];
+            return Verdict::refuted("majority-did-not-serve", summary, facts);
         }
     }
     Verdict::Valid

@@ -11,7 +11,7 @@ use chaos_checker::Value;
 use chaos_node::Nanos;
 use chaos_node::behaviour::{ACQUIRE, RELEASE, RENEW, is_final_owner};
 use chaos_property::{Definition, Fact, OVERLOADED, Operation, Run, Verdict};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) static EXCLUSION: Definition = Definition {
     name: "mutual-exclusion",
@@ -26,10 +26,10 @@ pub(super) static EXCLUSION: Definition = Definition {
 pub(super) static LIVENESS: Definition = Definition {
     name: "lock-liveness",
     about: "each lock can be acquired in the end",
-    demands: "Once the faults are over and each possible owner has sent a release, a new owner must get each lock.",
+    demands: "Once the faults are over, a new owner must get each lock: after each possible owner has sent a release, or with `lease` without that.",
     source: "",
     timed: true,
-    check: |run| liveness(run, false),
+    check: |run| liveness(run, None, false),
 };
 
 /// Servers round their times, so the last hundredth of a lease does not count.
@@ -120,7 +120,7 @@ fn two_holders(
     let refused = named(operations, RELEASE)
         .find(|release| release.call.value == *old && called(release) < second.from);
     if refused.is_some() {
-        summary += " and had failed to release it";
+        summary += ", and its release had been refused";
     }
     summary += &match lease {
         Some(lease) => format!(". Its lease lasted until {}", At(called(first.grant) + lease)),
@@ -137,15 +137,16 @@ fn is_final(operation: &Operation<'_>) -> bool {
 
 /// How many locks were acquired in the end.
 pub(super) fn final_grants(run: &Run<'_>) -> usize {
-    run.timeline
+    let grants = run
+        .timeline
         .operations
         .iter()
-        .filter(|attempt| is_final(attempt) && succeeded(attempt).is_some())
-        .count()
+        .filter(|attempt| is_final(attempt) && succeeded(attempt).is_some());
+    BTreeSet::from_iter(grants.map(Operation::key)).len()
 }
 
-/// If `needs_ids`, nothing frees a lock whose `acquire` has lost its response.
-pub(crate) fn liveness(run: &Run<'_>, needs_ids: bool) -> Verdict {
+/// If `needs_ids`, only its lease frees a lock whose `acquire` has lost its response.
+pub(crate) fn liveness(run: &Run<'_>, lease: Option<Nanos>, needs_ids: bool) -> Verdict {
     let mut unknown = run
         .execution
         .phases
@@ -155,6 +156,7 @@ pub(crate) fn liveness(run: &Run<'_>, needs_ids: bool) -> Verdict {
     for (key, operations) in &by_key(run.timeline) {
         let attempts: Vec<_> = operations.iter().filter(|attempt| is_final(attempt)).collect();
         let is_orphaned = needs_ids
+            && lease.is_none()
             && named(operations, ACQUIRE)
                 .any(|acquire| acquire.ok().is_none() && !acquire.failed());
         match attempts[..] {
@@ -163,7 +165,11 @@ pub(crate) fn liveness(run: &Run<'_>, needs_ids: bool) -> Verdict {
             [_, ..] if run.were_clients_late(run.terms.recovery) => {
                 unknown = Some(OVERLOADED.to_owned());
             }
-            [first, .., last] => return stuck(operations, first, last),
+            [_, .., last] => {
+                let refused =
+                    attempts.iter().rev().take_while(|attempt| succeeded(attempt).is_none());
+                return stuck(operations, refused.last().unwrap_or(&last), last, lease);
+            }
             _ => {
                 _ = unknown.get_or_insert(format!(
                     "the run ended before {} was acquired again",
@@ -175,9 +181,19 @@ pub(crate) fn liveness(run: &Run<'_>, needs_ids: bool) -> Verdict {
     unknown.map_or(Verdict::Valid, Verdict::Unknown)
 }
 
-fn stuck(operations: &[Operation<'_>], first: &Operation<'_>, last: &Operation<'_>) -> Verdict {
+fn stuck(
+    operations: &[Operation<'_>],
+    first: &Operation<'_>,
+    last: &Operation<'_>,
+    lease: Option<Nanos>,
+) -> Verdict {
+    let reason = if lease.is_some() {
+        "its lease should have expired"
+    } else {
+        "each possible owner had sent a release"
+    };
     let mut summary = format!(
-        "nobody could acquire the lock {} from {} to {}, although each possible owner had sent a release",
+        "nobody could acquire the lock {} from {} to {}, although {reason}",
         bare(&first.key()),
         At(called(first)),
         At(called(last))

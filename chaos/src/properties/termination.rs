@@ -28,7 +28,12 @@ pub(crate) fn check(plan: Option<&Plan>, run: &RecordedRun<'_>) -> Verdict {
         Err(reason) => return Verdict::Unknown(reason),
     };
     let roles = view.roles();
-    if roles.is_empty() {
+    // Many followers log nothing, but a leader would have.
+    let logs_elections =
+        server.is_some_and(|server| server.leader.is_some() && server.status.is_none());
+    if view.nodes.is_empty() && server.is_some() {
+        return Verdict::Unknown("no node was left to lead".to_owned());
+    } else if roles.is_empty() && (!logs_elections || run.timeline.roles.is_empty()) {
         return Verdict::Unknown("no node reported its role".to_owned());
     }
     // Two leaders violate `agreement` too, which has the id that workloads may accept.
@@ -69,7 +74,7 @@ fn split_brain(view: &settled::View<'_>) -> Verdict {
     let leaders = view.leaders();
     let names = named(leaders.iter().map(|span| span.node));
     let summary = format!(
-        "{names} still led at {}, after all faults were over. If one has stepped down, `steps_down` or `status` misses how it says so",
+        "{names} still led at {}, after all faults were over. If one has stepped down, `steps_down` or `status` misses how it says so. A supervisor in `run` must print that line when its program exits",
         At(view.deadline().time)
     );
     let elected = |span: &&RoleSpan| {

@@ -37,7 +37,7 @@ use crate::finding::Id;
 use crate::network::LinkParams;
 use crate::plan::{Invariant, LoggedCrashes, Overtime, Property, Refusals, TargetPlan, Timeouts};
 use crate::targets::OptionValues;
-use chaos_node::{Nanos, Operation, Profile};
+use chaos_node::{Nanos, NodeId, Operation, Profile};
 use script::Part;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -174,6 +174,13 @@ impl Workload {
     /// Whether unmodified programs get some of its faults only in exact runs, and it is about those.
     pub fn needs_exact(&self) -> bool {
         self.sources().any(|source| source.draw.needs_exact)
+    }
+
+    /// Whether its faults may pause the nodes that clients talk to.
+    pub fn pauses_replicas(&self) -> bool {
+        let name = crate::faults::pause::KIND.name;
+        self.sources().any(|source| source.kind == name)
+            && self.target.server.as_ref().is_none_or(|server| server.exposes(NodeId(1), name))
     }
 
     /// The faults of all its runs.

@@ -12,7 +12,7 @@ use chaos::experiment::{Context, Watch, Witness};
 use chaos::finding::Signature;
 use chaos::plan::{Boot, Plan};
 use chaos::shrink::Interrupt;
-use chaos::workload::draw;
+use chaos::workload::{Workload, draw};
 use chaos::world::World;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
@@ -50,12 +50,17 @@ impl Spec {
             None => self.surroundings.new_runs.first().cloned(),
         };
         let start = &self.start.workloads[workload];
+        let loaded = match &self.source {
+            Source::Workloads(all) => Some(&all[workload]),
+            Source::Plan(_) => None,
+        };
         Context {
             world: self.options.world.kind(),
             accepted: start.accepted.keys().cloned().collect(),
             expected: start.expect,
             watch: first.as_ref().map(Watch::new),
-            may_drill: matches!(&self.source, Source::Workloads(all) if all[workload].drill != Some(false) && start.expect.is_none()),
+            may_drill: loaded.is_some_and(|own| own.drill != Some(false) && own.expect.is_none()),
+            may_pause: loaded.is_some_and(Workload::pauses_replicas),
         }
     }
 

@@ -1,4 +1,4 @@
-"""Replicas of a store on a shared disk, each of which pings its peers before it responds.
+"""Replicas of a store on a shared disk, each of which pings its peers before a write.
 
 A dead peer refuses the connection. For a silent one it waits so many seconds, and then no longer pings it.
 """
@@ -30,7 +30,7 @@ class Handler(socketserver.StreamRequestHandler):
     def handle(self):
         with contextlib.suppress(OSError, ValueError):
             key, *value = self.rfile.readline().decode().split()
-            for peer in sorted(peers):
+            for peer in sorted(peers) if value else []:
                 ping(peer)
             with open(key, "a") as file:
                 file.writelines(f"{word}\n" for word in value)

@@ -31,6 +31,8 @@ files:
       case $line in *add\"*) $1;; esac
       id=${line#*\"id\":}; echo "{\"id\":${id%%[!0-9]*},\"ok\":0}"
     done
+  # A bank that moves no money, and is mostly busy.
+  pay: case $1 in 1) echo OK;; *) echo busy;; esac
   # A lock that refuses odd owners.
   try: case $1 in *[13579]) echo false;; *) echo true;; esac
   # A server that creates its schema unless the directory in its argument says that it has.
@@ -320,6 +322,16 @@ processes:
       duration: 500ms
       faults: []
     advice: { '`linearizable` in `checks`': [nodes, "checks: [linearizable]\nnodes"] }
+    exit: 1
+  - code: outcomes-unknown
+    workload: |
+      target: { run: sleep 999, api: bank, client: { command: { transfer: 'sh pay ${amount}', balances: 'echo [9,9,9,9,9]' } } }
+      nodes: 1
+      operations: { transfer: 1 }
+      duration: 1500ms
+      faults: []
+      settle: 0s
+    advice: { in `refused`: ['{ command', '{ refused: busy, command'] }
     exit: 1
   - code: loss-untested
     workload: '{ target: { run: sh schema $CHAOS_SHARED, api: g-counter, client: { http: { add: GET /cgi-bin/id, read: GET /cgi-bin/id } } }, nodes: 1, duration: 100ms, faults: [], checks: [no-crash] }'

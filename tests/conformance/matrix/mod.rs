@@ -125,7 +125,7 @@ fn holds((name, api, keys): Row) -> Check {
     );
     if workload.lease.is_some() {
         cells.extend(
-            [ExpiresEarly, IgnoresRenewals, ReleasesAnyOwner]
+            [ExpiresEarly, NeverExpires, IgnoresRenewals, ReleasesAnyOwner]
                 .map(|defect| (defect, Status::Invalid)),
         );
     }

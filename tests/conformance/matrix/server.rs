@@ -35,6 +35,7 @@ pub(super) enum Behaviour {
     /// n3 has no contact with the others, and redirects all clients.
     NeverJoins,
     ExpiresEarly,
+    NeverExpires,
     IgnoresRenewals,
     ReleasesAnyOwner,
 }
@@ -186,7 +187,7 @@ impl Server {
         }
         let result = if frees { Value::Bool(true) } else { self.store.apply(name, now, op) };
         if let Some(again) = self.repeated.take_if(|_| self.writes >= Some(self.chosen + 4)) {
-            self.store.apply(name, now, &again);
+            self.apply(now, &again, false);
         }
         let grants =
             op.f == "acquire" || (op.f == "renew" && self.behaviour != Behaviour::IgnoresRenewals);
@@ -194,7 +195,11 @@ impl Server {
             && result == Value::Bool(true)
             && let Some(lease) = self.lease
         {
-            let length = if self.behaviour == Behaviour::ExpiresEarly { lease / 2 } else { lease };
+            let length = match self.behaviour {
+                Behaviour::ExpiresEarly => lease / 2,
+                Behaviour::NeverExpires => MINUTE * 999,
+                _ => lease,
+            };
             self.expiries.insert((op.key.clone(), op.value.clone()), now + length);
         }
         result

@@ -1,7 +1,7 @@
 //! `lock`: locks, one per key, that know their owner and may expire.
 //!
 //! A client releases each lock that it may have acquired. With a lease, some owners hold their lock for most of it,
-//! renew it, or return after it has expired. In the end the reader acquires each lock.
+//! renew it, return after it has expired, or die. In the end the reader acquires each lock.
 
 use super::{Api, Operation, Outcome, Profile, Returns, Route, Step, Turn, Workflow};
 use crate::{Nanos, Op, Rng, Value};
@@ -99,7 +99,8 @@ enum Owner {
     Unreleased(Op),
 }
 
-/// Rounds of one `acquire` for each pending lock. After a refusal, all of its possible owners release it.
+/// Rounds of one `acquire` for each pending lock. After a refusal, all of its possible owners release it. A lease must
+/// expire instead, and the first owner dies to show that.
 #[derive(Default)]
 struct Drain {
     pending: BTreeSet<Value>,
@@ -109,6 +110,7 @@ struct Drain {
     deadline: Nanos,
     is_last_round: bool,
     owners: u64,
+    has_abandoned: bool,
 }
 
 fn operation(f: &str, key: &Value, owner: &Value) -> Op {
@@ -146,6 +148,7 @@ impl Owners {
             0 => quarters(3),
             1 => [quarters(2), renew(), quarters(3)].concat(),
             2 => [quarters(5), renew(), quarters(1)].concat(),
+            3 => vec![Step::Done],
             _ => Vec::new(),
         }
         .into()
@@ -167,25 +170,36 @@ impl Owners {
             && self.indeterminate.contains_key(key)
     }
 
-    fn continue_drain(&mut self, drain: &mut Drain, now: Nanos, outcome: Outcome<'_>) -> Step {
+    fn continue_drain(
+        &mut self,
+        drain: &mut Drain,
+        turn: &mut Turn<'_>,
+        outcome: Outcome<'_>,
+    ) -> Step {
         if let Some(sent) = drain.sent.take()
             && sent.f == ACQUIRE
         {
             self.acquired(&sent, outcome);
             let release = |owner| operation(RELEASE, &sent.key, owner);
-            if has_succeeded(outcome) {
+            if has_succeeded(outcome)
+                && !drain.has_abandoned
+                && let Some(lease) = self.terms.lease
+            {
+                (drain.has_abandoned, drain.is_last_round, turn.disconnects) = (true, false, true);
+                drain.deadline = turn.now + turn.recovery + lease;
+            } else if has_succeeded(outcome) {
                 drain.pending.remove(&sent.key);
                 drain.round.push_front(release(&sent.value));
             } else if outcome == Outcome::Unknown {
                 drain.round.push_front(release(&sent.value));
-            } else {
+            } else if self.terms.lease.is_none() {
                 for owners in [&self.unreleased, &self.indeterminate] {
                     drain.round.extend(owners.get(&sent.key).into_iter().flatten().map(release));
                 }
             }
         }
         if outcome == Outcome::Waited {
-            drain.is_last_round = now > drain.deadline;
+            drain.is_last_round = turn.now > drain.deadline;
             for key in &drain.pending {
                 drain.owners += 1;
                 let owner = Value::Text((FINAL_OWNERS + drain.owners).to_string());
@@ -218,7 +232,7 @@ impl Workflow for Owners {
 
     fn resume(&mut self, turn: &mut Turn<'_>, outcome: Outcome<'_>) -> Step {
         if let Some(mut drain) = self.drain.take() {
-            let step = self.continue_drain(&mut drain, turn.now, outcome);
+            let step = self.continue_drain(&mut drain, turn, outcome);
             self.drain = Some(drain);
             return step;
         }
@@ -233,6 +247,11 @@ impl Workflow for Owners {
                 (Owner::Holding(release, steps), Step::Wait(HOLD))
             }
             (Some(Owner::Holding(release, mut steps)), _) => match steps.pop_front() {
+                // A library may renew its lock for as long as its process lives.
+                Some(Step::Done) => {
+                    turn.disconnects = true;
+                    return Step::Done;
+                }
                 Some(step) if !turn.is_healed => (Owner::Holding(release, steps), step),
                 _ => return self.release(turn.client, release),
             },

@@ -49,7 +49,12 @@ pub(super) async fn settle(
         let count = election.observer.presumptions();
         let is_contested = presumptions.replace(count).is_some_and(|before| before != count);
         let is_over = if !is_contested && election.observer.is_settled(&live, &plan.checks) {
-            now >= *since.get_or_insert(now) + STEADY || now >= deadline.last()
+            let steady = now - *since.get_or_insert(now);
+            match plan.target.is_election() && election.observer.has_overlapped() {
+                // A split brain may recur, and no client would notice.
+                true => steady >= STEADY * 5,
+                false => steady >= STEADY || now >= deadline.last(),
+            }
         } else if now >= deadline.usual
             && let Some(reason) = election.observer.wrong_rule()
         {
