@@ -6,9 +6,9 @@ use super::lost_element;
 use super::refusals::as_reads;
 use crate::client::Completion;
 use chaos_checker::{
-    Budget, Cause, Event, EventType, History, Kind, Operation, Retold, Verdict as Checked,
+    Budget, Cause, Event, EventType, History, Kind, Operation, Retold, Value, Verdict as Checked,
 };
-use chaos_node::Nanos;
+use chaos_node::{LOCK, Nanos};
 use chaos_property::{Definition, Evidence, Execution, Run, Terms, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,10 +37,26 @@ pub(super) fn check_events(run: &Run<'_>, events: &[Event]) -> Verdict {
         Ok(Checked::Unknown(unknown)) => Verdict::Unknown(unknown.to_string()),
         Ok(Checked::Invalid(violation)) => {
             let mut evidence = evidence(&violation, &run.terms, events);
+            evidence.flaw = flaw_without_owners(run, events).unwrap_or(evidence.flaw);
             evidence.summary = lost_element::summary(run, &evidence).unwrap_or(evidence.summary);
             Verdict::Invalid(Box::new(explained(evidence, run.execution)))
         }
         Err(reason) => Verdict::Unknown(reason),
+    }
+}
+
+/// The flaw of a lock as earlier releases named it, which knew no owners. Accepted ids have that name.
+fn flaw_without_owners(run: &Run<'_>, events: &[Event]) -> Option<String> {
+    if Some(run.terms.model) != LOCK.model {
+        return None;
+    }
+    let mut events = events.to_vec();
+    for event in events.iter_mut().filter(|event| event.kind != EventType::Ok) {
+        event.value = Value::Nil;
+    }
+    match decide(&run.terms, &events, run.budget) {
+        Ok(Checked::Invalid(violation)) => Some(evidence(&violation, &run.terms, &events).flaw),
+        _ => None,
     }
 }
 

@@ -284,6 +284,15 @@ mod tests {
     }
 
     #[test]
+    fn a_lock_that_is_not_linearizable_keeps_the_id_of_earlier_releases() {
+        let execution = history("acquire a 0 5 true, release a 10 15 true, acquire b 50 60 false");
+        let plan = crate::plan::Plan { model: "mutex".to_owned(), ..plan() };
+        let verdict =
+            crate::testing::judge(&super::super::linearizable::PROPERTY, &plan, &execution);
+        assert_eq!(crate::testing::invalid(verdict).flaw, "stale-or-lost-value");
+    }
+
+    #[test]
     fn a_refusal_is_needless_only_if_nobody_can_have_held_the_lock() {
         for (others, is_needless) in [
             ("acquire a 0 5 true, release a 10 15 true", true),
