@@ -332,7 +332,17 @@ fn verified(
     edited: Program,
     rounds: usize,
 ) -> (Verification, Status) {
-    let context = accepting(&["no-crash/unable-to-parse@restart+network"]);
+    verified_accepting(&[], small, broken, edited, rounds)
+}
+
+fn verified_accepting(
+    ids: &[&str],
+    small: &Plan,
+    broken: Program,
+    edited: Program,
+    rounds: usize,
+) -> (Verification, Status) {
+    let context = accepting(ids);
     let signature = case(small.clone(), broken, &context).failures[0].signature();
     let experiment =
         Experiment::new(&context, |lab| measure(lab, small.clone(), None, signature.clone()));
@@ -397,15 +407,15 @@ fn a_fix_needs_evidence_and_breadth() {
 
 #[test]
 fn an_unproven_acceptance_leaves_a_fix_unverified() {
-    let edited: Program = |plan| {
-        let mut execution = crashes_if(has(plan, "pause"), durable(plan));
-        if let Some(crash) = &mut execution.nodes[0].crashed {
-            crash.last_words = "unable to parse".to_owned();
-        }
-        hangs_if(!has(plan, "kill"), execution)
-    };
-    let (verification, _) = verified(&plan("kill"), volatile, edited, usize::MAX);
-    assert!(verification.doubt().unwrap().contains("may not be the accepted"), "{verification:?}");
+    let edited: Program =
+        |plan| hangs_if(!has(plan, "kill"), crashes_if(has(plan, "pause"), durable(plan)));
+    let crash = case(plan("kill pause"), edited, &accepting(&[])).failures[0].id.to_string();
+    let (verification, _) =
+        verified_accepting(&[&crash], &plan("kill"), volatile, edited, usize::MAX);
+    assert!(
+        verification.doubt().unwrap().contains("may not be the accepted"),
+        "{crash}: {verification:?}"
+    );
 }
 
 /// A test with subtests. These are their outcomes for odd seeds, and all pass for the others.
