@@ -66,6 +66,13 @@ fn a_cluster_that_never_formed_is_unknown() {
     let keys = &format!("nodes: 3\nclients: 9\n{BRIEF}");
     says(&run(&server("store.py correct", TCP, keys), "--exact").code(2), "never formed: n2, n3");
     run(&server("mirror.py 1", TCP, keys), "--exact").code(0);
+    for (candidate, code) in [("true", 0), ("[ $CHAOS_ID = n1 ]", 2)] {
+        let node = format!(
+            "{candidate} && exec 9>$CHAOS_SHARED/lock && mkdir $CHAOS_SHARED/won && echo I lead; sleep 999"
+        );
+        let target = format!("{{ run: '{node}', leader: I lead, steps_down: I resign }}");
+        run(&format!("target: {target}\nnodes: 2\nfaults: []"), "--exact").code(code);
+    }
 }
 
 #[test(slow, needs(Kernel, Python))]

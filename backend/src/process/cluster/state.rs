@@ -226,7 +226,7 @@ impl Cluster {
 
     /// Starts a node. Returns how long the next node of a booting cluster waits.
     pub(super) fn start(&mut self, id: NodeId) -> Result<Nanos, String> {
-        self.traffic.conclude(&mut self.context, id);
+        self.traffic.conclude(&mut self.context, &self.nodes, id);
         let Cluster { context, nodes, services, faults, .. } = self;
         // The new process may truncate a file of the old one.
         context.read_assertions();

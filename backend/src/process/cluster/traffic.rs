@@ -1,9 +1,11 @@
-//! Records the replicas of the user's server that show no sign of knowing another node: no packet, and no redirect that names one.
+//! Records the replicas of the user's server that show no sign of knowing another node: no packet, no redirect that names one,
+//! and no open file on the shared drive.
 //!
 //! A node that fails to join has traffic too, at each start. So for a store only the time counts from its baseline, which
 //! has writes to replicate, to the node's first restart. A candidate for a lock may wait in silence after its first request.
 
 use super::context::Context;
+use super::nodes::{Node, Nodes};
 use chaos::check::NO_TRAFFIC;
 use chaos::client::Attempt;
 use chaos::network::Endpoint;
@@ -22,19 +24,17 @@ pub(super) struct Traffic {
 }
 
 impl Traffic {
-    pub(super) fn watch(context: &Context, plan: &Plan) -> Traffic {
-        // Nodes may also talk through files.
-        let shares_files = || {
-            fs::read_dir(&context.site.place(NodeId(1)).drive)
-                .is_ok_and(|mut files| files.next().is_some())
-        };
-        if plan.target.server.is_none() || plan.serving() < 2 || shares_files() {
+    pub(super) fn watch(context: &Context, nodes: &Nodes, plan: &Plan) -> Traffic {
+        if plan.target.server.is_none() || plan.serving() < 2 {
             return Traffic::default();
         }
         if !plan.target.is_clientless() && plan.serving() == plan.nodes {
             context.site.arena.with_links(|links, _| links.forget_traffic());
         }
-        let watched: BTreeSet<_> = (1..=plan.serving()).map(NodeId).collect();
+        let watched: BTreeSet<_> = (1..=plan.serving())
+            .map(NodeId)
+            .filter(|id| !shares_file(context, &nodes[*id]))
+            .collect();
         let unasked = if plan.target.is_clientless() { BTreeSet::new() } else { watched.clone() };
         Traffic { watched, unasked, requests: BTreeMap::new() }
     }
@@ -54,13 +54,27 @@ impl Traffic {
     }
 
     /// The node is about to restart, or the run is over.
-    pub(super) fn conclude(&mut self, context: &mut Context, node: NodeId) {
+    pub(super) fn conclude(&mut self, context: &mut Context, nodes: &Nodes, node: NodeId) {
         if self.watched.remove(&node)
             && !self.unasked.contains(&node)
             && !context.site.arena.with_links(|links, _| links.has_traffic(Endpoint::of(node)))
+            && !shares_file(context, &nodes[node])
         {
             let text = "has had no traffic with other nodes".to_owned();
             context.note(node, Observation::Note { topic: NO_TRAFFIC.to_owned(), text });
         }
     }
+}
+
+/// Whether a node has a file of the shared drive open, as one does that waits for a lock there.
+fn shares_file(context: &Context, node: &Node) -> bool {
+    let drive = &context.site.place(node.id).drive;
+    let is_used = fs::read_dir(drive).is_ok_and(|mut files| files.next().is_some());
+    let (true, Ok(drive)) = (is_used, drive.canonicalize()) else { return false };
+    let tables =
+        node.processes().into_iter().flat_map(|pid| fs::read_dir(format!("/proc/{pid}/fd")));
+    tables
+        .flatten()
+        .flatten()
+        .any(|file| fs::read_link(file.path()).is_ok_and(|path| path.starts_with(&drive)))
 }

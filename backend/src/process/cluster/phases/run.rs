@@ -80,7 +80,7 @@ pub async fn run<'p>(
         cluster.nodes.iter().for_each(|node| node.disk.expect(fault));
     }
     let transports = connect(cluster, plan, served).await?;
-    cluster.traffic = Traffic::watch(&cluster.context, plan);
+    cluster.traffic = Traffic::watch(&cluster.context, &cluster.nodes, plan);
     let launcher = cluster.context.launcher.clone();
     let habits = launcher.software().habits();
     let booted = Booted {
@@ -137,7 +137,7 @@ async fn last_tasks(
         }
     }
     for node in (1..=plan.nodes).map(NodeId) {
-        cluster.traffic.conclude(&mut cluster.context, node);
+        cluster.traffic.conclude(&mut cluster.context, &cluster.nodes, node);
     }
     if let Some(overtime) = plan.baseline.overtime
         && cluster.overtime.is_cancelled()
