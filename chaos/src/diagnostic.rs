@@ -300,11 +300,6 @@ diagnostics! {
     => ("some runs recovered after their deadline while other programs or runs took the CPUs"),
     fix: "Stop other programs, run fewer clusters at once with `-j`, or use `--exact`";
 
-    /// A leader stepped down right after its cluster had waited for a CPU, so `leadership` treated that wait as a pause.
-    Warning "deposed-under-load" DeposedUnderLoad
-    => ("in some runs a leader stepped down right after its cluster had waited for a CPU"),
-    fix: "Stop other programs, run fewer clusters at once with `-j`, or use `--exact` or `--sim`";
-
     /// An accepted id would also cover other failures: it names a test with subtests, or a crash as earlier releases did.
     Warning "accepted-id-wide" AcceptedIdWide { id: Id, narrower: Vec<String> }
     => ("the accepted `{id}` is too wide to tell failures apart; it has covered {}", quoted(narrower, '`')),

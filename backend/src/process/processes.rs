@@ -2,6 +2,7 @@
 
 use super::cluster::{Overtime, execute_with};
 use super::launcher::Launcher;
+use super::waits::Utilization;
 use super::{Arenas, Recording, Throttle};
 use chaos::facts::Recorded;
 use chaos::notes::Note;
@@ -76,8 +77,12 @@ impl Processes {
         // A run keeps its place until it is checked, so that checks take part in the throttling.
         let mut tasks: JoinSet<Option<Run>> = JoinSet::new();
         let mut running: Vec<Running> = Vec::new();
+        let mut utilization = Utilization::new();
         loop {
-            while tasks.len() < self.throttle().allowed() {
+            if let Some(percent) = utilization.sample() {
+                self.throttle().measured(percent, tasks.len());
+            }
+            while self.throttle().admits(tasks.len()) {
                 let Some((number, plan)) = batch.next() else { break };
                 let (arenas, launcher, limit) =
                     (self.arenas.clone(), self.launcher(&plan), self.run_timeout);

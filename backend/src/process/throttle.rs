@@ -2,6 +2,9 @@
 //!
 //! Additive increase, multiplicative decrease (Chiu & Jain 1989), controlled by how late the tester was
 //! for its planned actions.
+//!
+//! That reacts only when a run has ended. Light nodes have timeouts of a tenth of a second, which a saturated machine has
+//! missed by then. So their runs also start only while the CPUs have idle time.
 
 use super::Load;
 use chaos_node::Nanos;
@@ -22,6 +25,9 @@ const LENIENT: Thresholds =
 const STRICT: Thresholds =
     Thresholds { punctual: Nanos::from_millis(70), too_late: Nanos::from_millis(140) };
 
+/// The CPU utilization, in percent, above which no further light cluster starts.
+const SATURATED: u64 = 65;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Throttle {
     allowed: usize,
@@ -32,6 +38,10 @@ pub struct Throttle {
     /// So many of the next runs to end started before the last change, and are ignored.
     settling: usize,
     warning: Option<String>,
+    /// For light nodes, the number of runs that leaves idle time.
+    unsaturated: Option<usize>,
+    /// A moving average, in percent.
+    utilization: u64,
 }
 
 impl Throttle {
@@ -45,6 +55,8 @@ impl Throttle {
             estimate: None,
             settling: 0,
             warning: None,
+            unsaturated: None,
+            utilization: 0,
         }
     }
 
@@ -59,6 +71,8 @@ impl Throttle {
             estimate: Some(most),
             settling: 0,
             warning: None,
+            unsaturated: None,
+            utilization: 0,
         }
     }
 
@@ -66,7 +80,7 @@ impl Throttle {
     #[must_use]
     pub fn light(self, places: usize) -> Throttle {
         let most = (self.most * 5 / 3).min(places).max(self.most);
-        Throttle { allowed: self.most, most, ..self }
+        Throttle { allowed: self.most, most, unsaturated: Some(0), ..self }
     }
 
     /// Starts with the part that the other programs of a busy machine leave.
@@ -84,6 +98,20 @@ impl Throttle {
 
     pub fn allowed(&self) -> usize {
         self.allowed
+    }
+
+    /// Whether another run may start beside so many.
+    pub(super) fn admits(&self, running: usize) -> bool {
+        running < self.allowed && self.unsaturated.is_none_or(|most| running < most.max(self.least))
+    }
+
+    /// Learns from a sample of the CPU utilization, in percent.
+    pub(super) fn measured(&mut self, utilization: u64, running: usize) {
+        self.utilization = (self.utilization * 2 + utilization) / 3;
+        if let Some(most) = &mut self.unsaturated {
+            let is_saturated = self.utilization.max(utilization) > SATURATED;
+            *most = if is_saturated { 0 } else { running + self.least.div_ceil(8) };
+        }
     }
 
     pub fn most(&self) -> usize {
@@ -150,6 +178,18 @@ mod tests {
             throttle.allowed()
         };
         assert_eq!([100, 10, 100, 300, 500, 190].map(&mut after), [24, 40, 40, 24, 8, 24]);
+    }
+
+    #[test]
+    fn light_clusters_start_gradually_and_only_while_the_cpus_have_idle_time() {
+        let mut throttle = Throttle::adaptive(24, 256).light(256);
+        throttle.measured(30, 15);
+        assert!(throttle.admits(15) && !throttle.admits(16));
+        throttle.measured(95, 15);
+        assert!(throttle.admits(7) && !throttle.admits(8));
+        let mut fixed = Throttle::fixed(20);
+        fixed.measured(100, 15);
+        assert!(fixed.admits(19));
     }
 
     #[test]

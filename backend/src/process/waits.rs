@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::sync::{Arc, LazyLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// So much of the time is added up.
 const WINDOW: Nanos = Nanos::from_secs(1);
@@ -100,15 +100,6 @@ impl Waits {
         all.min(elapsed * self.outside / 100)
     }
 
-    /// The longest wait of one thread between the last two looks.
-    pub fn longest(&self) -> Nanos {
-        self.threads
-            .values()
-            .filter_map(|thread| thread.recent.back().copied())
-            .max()
-            .unwrap_or_default()
-    }
-
     /// `busy` is the CPU time of the whole machine since the last look. Without it, all waits count.
     fn update(&mut self, totals: &[(i32, Times)], busy: Option<Nanos>) -> Nanos {
         let mut before = std::mem::take(&mut self.threads);
@@ -142,13 +133,40 @@ fn threads(pid: i32) -> impl Iterator<Item = (i32, String)> {
     })
 }
 
+/// Samples how busy the CPUs of the machine are.
+pub(super) struct Utilization {
+    since: Instant,
+    busy: Option<Nanos>,
+}
+
+impl Utilization {
+    /// The kernel counts idle time in steps of 10 ms.
+    const INTERVAL: Duration = Duration::from_millis(100);
+
+    pub(super) fn new() -> Utilization {
+        Utilization { since: Instant::now(), busy: busy_time() }
+    }
+
+    /// The percentage since the last sample, or 0 if the kernel does not report it. None if no sample is due.
+    pub(super) fn sample(&mut self) -> Option<u64> {
+        let elapsed = self.since.elapsed();
+        if elapsed < Self::INTERVAL {
+            return None;
+        }
+        let before = std::mem::replace(self, Utilization::new()).busy;
+        let busy = self.busy.zip(before).map_or(0, |(now, before)| now.saturating_sub(before).0);
+        Some(busy * 100 / (Nanos::from(elapsed).0 * CPUS.unwrap_or(1).max(1) as u64))
+    }
+}
+
+static CPUS: LazyLock<Option<usize>> = LazyLock::new(|| {
+    let stat = fs::read_to_string("/proc/stat").ok()?;
+    // The first such line is their sum.
+    stat.lines().filter(|line| line.starts_with("cpu")).count().checked_sub(1)
+});
+
 /// The time for which all CPUs together were not idle. `/proc/stat` has that too, but is slow to read on large machines.
 fn busy_time() -> Option<Nanos> {
-    static CPUS: LazyLock<Option<usize>> = LazyLock::new(|| {
-        let stat = fs::read_to_string("/proc/stat").ok()?;
-        // The first such line is their sum.
-        stat.lines().filter(|line| line.starts_with("cpu")).count().checked_sub(1)
-    });
     let text = fs::read_to_string("/proc/uptime").ok()?;
     let (up, idle) = text.trim().split_once(' ')?;
     let busy = up.parse::<f64>().ok()? * (*CPUS)? as f64 - idle.parse::<f64>().ok()?;

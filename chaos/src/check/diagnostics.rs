@@ -33,12 +33,6 @@ pub fn diagnostics(
     if status != Status::Invalid && Note::stalled(execution).is_some() {
         all.insert(Diagnostic::LateUnderLoad);
     }
-    if !execution.facts.waits.is_empty()
-        && plan.checks.contains(&Property::LEADERSHIP)
-        && super::with_run(plan, execution, leadership::is_excused)
-    {
-        all.insert(Diagnostic::DeposedUnderLoad);
-    }
     if plan.target.server.is_none() && plan.has_deadline() {
         return all;
     }

@@ -36,16 +36,6 @@ pub struct Facts {
     pub declared: Vec<Assertion>,
     /// Whether an exact run was executed only once. Its [`Repeat`] then means nothing.
     pub is_unrepeated: bool,
-    /// In real time, the long waits for a CPU. A stored run has only the verdict that followed from them.
-    pub waits: Vec<Wait>,
-}
-
-/// A node, a frame or chaos itself did not run for so long, because of load from outside the run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Wait {
-    /// When it was measured, which may be one sample after its end.
-    pub time: Nanos,
-    pub length: Nanos,
 }
 
 /// When and where a fact was recorded.

@@ -4,15 +4,13 @@
 //! Raft needs PreVote for that (thesis §9.6). The leader has led for the time of a `failover`, and in
 //! that time a majority with it was healthy and connected. There are causes from before: a node with a
 //! later term must be followed. So nothing is demanded if a node had reported such a term before that
-//! time, or may have had no chance to report it because it died. Nor is a cluster healthy that
-//! the host has just paused for longer than a heartbeat, which reports say in a warning.
+//! time, or may have had no chance to report it because it died.
 //!
 //! *It steps down.* A leader that no majority can answer commits nothing, and clients that ask it get
 //! no answer (CheckQuorum, thesis §6.2).
 
 use super::connections::{Connections, Span};
 use super::evidence::{At, named};
-use crate::facts::{RecordedRun, Wait, compat};
 use chaos_node::{Nanos, Role};
 use chaos_property::{Definition, Fact, OVERLOADED, RoleSpan, Run, Verdict, is_late};
 
@@ -23,50 +21,30 @@ pub(super) static PROPERTY: Definition = Definition {
         a leader that reaches no majority must step down.",
     source: "thesis §6.2, §9.6",
     timed: true,
-    check: |run| compat::check(run, |run| check(run, None)),
+    check: |run| check(run, None),
 };
 
 /// If the tester was later than this part of the time, the nodes may have missed heartbeats too.
 const TOO_LARGE_A_PART: u64 = 20;
 
 /// `overtime` replaces the time in which a leader must step down.
-pub(crate) fn check(run: &RecordedRun<'_>, overtime: Option<Nanos>) -> Verdict {
+pub(crate) fn check(run: &Run<'_>, overtime: Option<Nanos>) -> Verdict {
     if run.timeline.roles.is_empty() {
         return Verdict::Unknown("no node reported its role".to_owned());
     }
     let Some(time) = run.terms.failover else { return Verdict::Valid };
     let connections = Connections::of(run);
-    let leaders = run.timeline.roles.iter().filter(|span| span.role == Role::Leader);
+    let mut leaders = run.timeline.roles.iter().filter(|span| span.role == Role::Leader);
     let alone = leaders
         .clone()
         .find_map(|leader| alone(run, &connections, leader, overtime.unwrap_or(time)));
-    let deposed = leaders
-        .filter(|leader| !was_paused(run, leader, time))
-        .find_map(|leader| deposed(run, &connections, leader, time));
+    let deposed = leaders.find_map(|leader| deposed(run, &connections, leader, time));
     match (alone, deposed) {
         (None, None) => Verdict::Valid,
         (Some(refuted), _) if !is_late(run.execution, time) => refuted,
         (_, Some(refuted)) if run.execution.lag <= time / TOO_LARGE_A_PART => refuted,
         _ => Verdict::Unknown(OVERLOADED.to_owned()),
     }
-}
-
-/// Whether the host paused the cluster just before this leader stepped down.
-fn was_paused(run: &RecordedRun<'_>, leader: &RoleSpan, failover: Nanos) -> bool {
-    let window = leader.to.saturating_sub(failover / 4)..=leader.to + failover / 4;
-    let explains =
-        |wait: &Wait| wait.length > failover / TOO_LARGE_A_PART && window.contains(&wait.time);
-    run.execution.facts.waits.iter().any(explains)
-}
-
-/// Whether only such a pause explains a change of leader.
-pub(crate) fn is_excused(run: &RecordedRun<'_>) -> bool {
-    let Some(time) = run.terms.failover else { return false };
-    run.timeline.roles.iter().any(|span| {
-        span.role == Role::Leader
-            && was_paused(run, span, time)
-            && deposed(run, &Connections::of(run), span, time).is_some()
-    })
 }
 
 /// The leader lost its office without a cause.
@@ -209,28 +187,6 @@ mod tests {
                       n2 led them";
         assert_eq!(violation.summary, wanted);
         assert_eq!(violation.flaw, "leader-deposed");
-    }
-
-    #[test]
-    fn only_a_long_wait_at_that_time_explains_a_change_of_leader() {
-        use crate::check::{Property, Status};
-        use crate::facts::{Recorded, Wait};
-        let plan = Plan { failover: Some(MS(500)), checks: vec![Property::LEADERSHIP], ..plan() };
-        for (time, length, status) in [
-            (1000, 120, Status::Valid),
-            (1000, 25, Status::Invalid),
-            (800, 120, Status::Unknown),
-            (1200, 120, Status::Unknown),
-        ] {
-            let mut execution = Recorded::from(Execution { lag: MS(length), ..run(&RETURN, &[]) });
-            execution.facts.waits.push(Wait { time: MS(time), length: MS(length) });
-            assert_eq!(
-                Status::of(&crate::check::check(&plan, &execution, &Default::default())),
-                status
-            );
-            let warnings = crate::check::diagnostics(&plan, &execution, status, &[]);
-            assert_eq!(warnings.is_empty(), status != Status::Valid, "{warnings:?}");
-        }
     }
 
     #[test]

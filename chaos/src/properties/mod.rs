@@ -118,7 +118,6 @@ const WITH_FACTS: &[(&Definition, TypedCheck)] = &[
     (&assertions::PROPERTY, |run| assertions::check(run.execution)),
     (&confirmation::PROPERTY, confirmation::check),
     (&health::PROPERTY, health::check),
-    (&leadership::PROPERTY, |run| leadership::check(run, None)),
     (&queue::DELIVERY, queue::delivery),
     (&queue::ORDER, queue::order),
     (&recovery::PROPERTY, |run| recovery::check(true, run)),

@@ -351,7 +351,6 @@ tested_by:
   refused-without-faults: deadlines::a_refusal_is_blamed_on_a_fault_only_after_a_control
 
 not_followed:
-  deposed-under-load: It depends on the load of the machine.
   never-responded: It advises an investigation, and no change.
   acceptance-unproven: It advises an investigation, and no change.
   compose-differs: It advises an investigation, and no change.

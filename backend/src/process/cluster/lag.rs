@@ -4,15 +4,10 @@ use super::context::{Context, TICK, Timer};
 use super::nodes::{Node, Nodes};
 use crate::process::Waits;
 use chaos::driver::Stall;
-use chaos::facts::Wait;
 use chaos_node::Nanos;
-
-/// Shorter waits miss no heartbeat.
-const LONG_WAIT: Nanos = Nanos::from_millis(25);
 
 pub(super) struct Lag {
     longest: Nanos,
-    long_waits: Vec<Wait>,
     /// The waits that the driver has not heard of yet.
     stall: Stall,
     is_frozen: bool,
@@ -31,7 +26,6 @@ impl Lag {
         let waits = if forks { waits } else { waits.of_main_threads() };
         Lag {
             longest: Nanos::ZERO,
-            long_waits: Vec::new(),
             stall: Stall::default(),
             is_frozen: false,
             waits,
@@ -46,23 +40,11 @@ impl Lag {
 
     /// The waits since the last call, and that of a timer which is overdue now.
     pub(super) fn take_stall(&mut self, context: &Context, now: Nanos) -> Stall {
-        self.add(context.events.overdue(now));
+        self.record(context.events.overdue(now));
         std::mem::take(&mut self.stall)
     }
 
-    pub(super) fn take_long_waits(&mut self) -> Vec<Wait> {
-        std::mem::take(&mut self.long_waits)
-    }
-
-    /// Records one wait that has ended by now.
-    pub(super) fn record(&mut self, now: Nanos, length: Nanos) {
-        if length >= LONG_WAIT {
-            self.long_waits.push(Wait { time: now, length });
-        }
-        self.add(length);
-    }
-
-    fn add(&mut self, delay: Nanos) {
+    pub(super) fn record(&mut self, delay: Nanos) {
         self.stall.longest = self.stall.longest.max(delay);
         if !self.is_frozen {
             self.longest = self.longest.max(delay);
@@ -76,16 +58,14 @@ impl Lag {
 
     /// Records how late frames were and how long nodes waited for a CPU.
     pub(super) fn measure(&mut self, context: &Context, nodes: &Nodes) {
-        let now = context.now();
-        self.record(now, context.site.arena.take_late());
-        let elapsed = now.saturating_sub(self.last_sample);
+        self.record(context.site.arena.take_late());
+        let elapsed = context.now().saturating_sub(self.last_sample);
         if elapsed < self.interval {
             return;
         }
         self.last_sample += elapsed;
         let wait = self.waits.look(&waiting(context, nodes));
-        self.add(wait);
-        self.record(now, self.waits.longest());
+        self.record(wait);
         let stalled = context.site.arena.take_stalled() + self.waits.latest(elapsed);
         self.stall.total += stalled.min(elapsed);
     }

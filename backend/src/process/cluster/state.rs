@@ -133,8 +133,7 @@ impl Cluster {
 
     fn fire(&mut self, at: Nanos, timer: Timer) -> Result<(), String> {
         let Cluster { context, nodes, commands, faults, lag, .. } = self;
-        let now = context.now();
-        lag.record(now, now.saturating_sub(at));
+        lag.record(context.now().saturating_sub(at));
         match timer {
             Timer::Tick => self.tick(at)?,
             Timer::Grace { node, start } => faults.end_grace(context, &mut nodes[node], start),

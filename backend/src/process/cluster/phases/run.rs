@@ -435,7 +435,7 @@ pub fn finish(
     let faults = cluster.faults.effects(context, &mut cluster.nodes, &planned, driven.faults);
     cluster.nodes.record_forbidden_lines(context);
     let declared = context.assertions.declared();
-    cluster.lag.record(end, context.events.overdue(end));
+    cluster.lag.record(context.events.overdue(end));
     let node_cpu = nodes.iter().map(|end| end.cpu).sum();
     let (nodes, log_times): (_, Vec<_>) =
         nodes.into_iter().map(|end| (end.record, end.log_times)).unzip();
@@ -450,9 +450,6 @@ pub fn finish(
         ..driven
     });
     execution.facts.declared = declared;
-    if !cluster.context.site.world.is_deterministic() {
-        execution.facts.waits = cluster.lag.take_long_waits();
-    }
     if execution.trouble.is_none() && !cluster.context.site.spec.has_template {
         execution.trouble = cluster.context.launcher.software().doubt(&execution);
     }
