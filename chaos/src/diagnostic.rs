@@ -210,6 +210,11 @@ diagnostics! {
     => ("no leader was ever replaced, so failover was not tested"),
     fix: "Do more runs. Without `duration`, `every`, `lasts` and `swarm: false`, chaos keeps a leader down until another takes over";
 
+    /// A kind of fault was due several times, but its event never came, or it had no victim.
+    Warning "fault-never-injected" FaultNeverInjected { kind: String, attempts: u64 }
+    => ("`{kind}` was due {attempts} times, but was never injected"),
+    fix: "Check its `victims`, and remove a `when` whose event the nodes do not report";
+
     /// Your server has three or more replicas, and no run required a bare majority of them to serve after the faults.
     Warning "no-drill" NoDrill
     => ("no run needed each replica after the faults, so one that is stuck would have passed"),

@@ -3,6 +3,7 @@
 use crate::check::{Outcome, Property, Status, Verdict, Violation, check, foremost, noticed};
 use crate::diagnostic::Diagnostic;
 use crate::plan::{Plan, Size};
+use crate::search::simulated_patterns;
 use crate::seeds::{FILE, Seeds};
 use crate::shrink::{Deadline, Interrupt, Trials, shrink};
 use crate::story::columns::{Look, story};
@@ -24,6 +25,8 @@ use std::{env, fs, thread};
 
 /// The longest time for shrinking a failure.
 const SHRINKING: Duration = Duration::from_secs(60);
+/// The seeds are followed by one run with patterns for each so many of them.
+const SEEDS_PER_PATTERN: usize = 8;
 
 /// Tests a system in simulated clusters: see [`Simulation`].
 pub fn sim(target: &'static dyn Target) -> Simulation {
@@ -212,10 +215,13 @@ impl Runs {
             Some(seed) => (std::slice::from_ref(seed), 0),
             None => (known.seeds(), self.runs as usize),
         };
-        // A saved seed does not say which release sampled its faults.
+        let patterns = simulated_patterns(&self.workload);
+        let with_patterns = |seed: u64| patterns.as_ref()?(seed);
+        let more = if patterns.is_some() { new / SEEDS_PER_PATTERN } else { 0 };
+        // A saved seed does not say which release sampled its faults, nor whether it had patterns.
         let plans = |seed: &u64| {
             let mut plans: Vec<Plan> = Vec::new();
-            for plan in draw::possible_plans(&self.workload, *seed) {
+            for plan in draw::possible_plans(&self.workload, *seed).chain(with_patterns(*seed)) {
                 plans.extend((!plans.contains(&plan)).then_some(plan));
             }
             plans
@@ -223,11 +229,15 @@ impl Runs {
         let saved: Vec<Plan> = saved.iter().flat_map(plans).collect();
         let plan = |index: usize| match saved.get(index) {
             Some(plan) => plan.clone(),
-            None => draw::plan(&self.workload, (index - saved.len()) as u64),
+            None => {
+                let seed = (index - saved.len()) as u64;
+                let pattern = seed.checked_sub(new as u64).and_then(with_patterns);
+                pattern.unwrap_or_else(|| draw::plan(&self.workload, seed))
+            }
         };
         let world = self.simulator();
         let trials = Trials { world: &world, targets: &self.targets, stop: &|| false };
-        let found = trials.first(saved.len() + new, &plan, &|plan, execution| {
+        let found = trials.first(saved.len() + new + more, &plan, &|plan, execution| {
             let outcomes = check(plan, execution, &Budget::default());
             self.totals.add(plan, execution, &outcomes);
             foremost(&outcomes).cloned()

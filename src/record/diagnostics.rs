@@ -181,6 +181,10 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
     match of_faults(workload, part) {
         Some(diagnostic) => all.push(diagnostic),
         None => {
+            for (kind, &attempts) in part.misses.iter().filter(|(_, misses)| **misses >= MISSES / 2)
+            {
+                all.push(Diagnostic::FaultNeverInjected { kind: kind.clone(), attempts });
+            }
             all.extend(
                 workload.possible_gaps.iter().filter(|it| part.reactions.leave(it)).cloned(),
             );

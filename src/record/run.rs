@@ -64,6 +64,9 @@ pub struct RunRecord {
     /// Its first fault that failed, with the error, if none was injected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_injected: Option<String>,
+    /// For each kind of fault before the drill, how often it was due in vain, or 0 if it was injected.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub misses: BTreeMap<String, u64>,
     #[serde(default, skip_serializing_if = "Services::is_empty")]
     pub services: Services,
     /// How long its containers ran without faults, if it had to wait for a slow job.

@@ -26,7 +26,7 @@ const STRICT: Thresholds =
     Thresholds { punctual: Nanos::from_millis(70), too_late: Nanos::from_millis(140) };
 
 /// The CPU utilization, in percent, above which no further light cluster starts.
-const SATURATED: u64 = 65;
+const SATURATED: u64 = 75;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Throttle {

@@ -256,9 +256,9 @@ impl Session {
             op: planned.op.clone(),
             deadline: now + self.timeouts.operation * factor,
             attempt: self.timeouts.attempt * factor,
-            stays: planned.stays,
-            once: planned.once,
-            is_direct: false,
+            stays: planned.stays || planned.direct,
+            once: planned.once || planned.direct,
+            is_direct: planned.direct,
             asked: false,
             doubt: false,
             is_unanswered: false,
@@ -445,6 +445,7 @@ mod tests {
             stays: false,
             once: false,
             patient: false,
+            direct: false,
         };
         let todo = session.begin(MS(0), &planned);
         (session, todo)
@@ -484,8 +485,15 @@ mod tests {
         let mut session = Session::new(7, 3, timeouts, Rng::new(1));
         let op = Op { f: "write".into(), key: "x".into(), value: Value::Nil };
         let first = Some(NodeId(3));
-        let planned =
-            PlannedOperation { at: MS(0), op, first, stays: false, once: true, patient: false };
+        let planned = PlannedOperation {
+            at: MS(0),
+            op,
+            first,
+            stays: false,
+            once: true,
+            patient: false,
+            direct: false,
+        };
         session.begin(MS(0), &planned);
         session.broken(MS(1), false);
         assert_eq!(asked(&session.elapsed(MS(40))), (NodeId(1), 1));
@@ -541,6 +549,7 @@ mod tests {
             stays: false,
             once: false,
             patient: false,
+            direct: false,
         };
         assert_eq!(asked(&session.begin(MS(5), &next)), (NodeId(1), 2));
     }
@@ -559,6 +568,7 @@ mod tests {
             stays: false,
             once: false,
             patient: false,
+            direct: false,
         };
         assert_eq!(asked(&session.begin(MS(5), &next)), (NodeId(2), 2));
     }
@@ -583,6 +593,7 @@ mod tests {
             stays: false,
             once: true,
             patient: false,
+            direct: false,
         };
         let (mut todo, mut sent) = (session.begin(Nanos::ZERO, &planned), Vec::new());
         while let Todo::Send { request, until, .. } = todo {

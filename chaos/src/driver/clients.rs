@@ -138,7 +138,9 @@ impl<'a> Driver<'a> {
                     Route::Only(node) => (Some(node), true),
                 };
                 let once = planned.once || self.profile.operation(&op.f).is_some_and(|it| it.once);
-                client.follow_up = Some(PlannedOperation { op, first, stays, once, ..planned });
+                let direct = planned.direct && planned.op.f == op.f;
+                client.follow_up =
+                    Some(PlannedOperation { op, first, stays, once, direct, ..planned });
                 client.state = ClientState::Ready;
                 self.wake(self.now, Alarm::Client(index));
             }

@@ -368,6 +368,9 @@ impl<'a> Driver<'a> {
                 self.end_healing();
             }
             Event::Held { fault } => {
+                if let Some(script) = &mut self.script {
+                    script.held(fault);
+                }
                 let orders = self.nemesis.held(fault, self.plan_time(), &self.view());
                 self.inject(orders);
                 self.schedule_nemesis();

@@ -312,11 +312,8 @@ fn an_outage_under_a_pause_gets_a_drill_only_if_a_kill_is_survived() {
         (|plan| cluster([true, true], plan), "", 2),
         (|plan| cluster([true, false], plan), "recovery/majority-did-not-serve@network", 3),
     ];
-    let mut plan = Plan {
-        nodes: 3,
-        script: vec![ScriptStep { line: 0, act: Act::Heal }],
-        ..of_server("pause")
-    };
+    let mut plan =
+        Plan { nodes: 3, script: vec![ScriptStep::new(0, Act::Heal)], ..of_server("pause") };
     plan.baseline.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
     for (program, expected, executions) in table {
         let context = Arc::new(Context { may_drill: true, ..Context::new(WorldKind::Exact) });

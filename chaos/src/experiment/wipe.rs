@@ -56,7 +56,7 @@ pub fn plan(ordinary: &Plan) -> Option<Plan> {
         },
         Act::Wait { time: Nanos::from_millis(10) },
     ];
-    plan.script = acts.map(|act| ScriptStep { line: 0, act }).into();
+    plan.script = acts.map(|act| ScriptStep::new(0, act)).into();
     (plan.clients, plan.duration) =
         (vec![ClientPlan { operations: Vec::new() }], TIME_TO_WRITE * 2);
     plan.recovery = plan.recovery.min(server.patience);

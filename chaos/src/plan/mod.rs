@@ -238,6 +238,9 @@ pub struct PlannedOperation {
     /// Wait much longer than the timeouts say, so that a response after a failover is still seen.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub patient: bool,
+    /// End with the first refusal or redirect. A second request would hide that the first one took effect all the same.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub direct: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -340,6 +343,7 @@ impl Plan {
             stays: false,
             once: false,
             patient: false,
+            direct: false,
         }
     }
 

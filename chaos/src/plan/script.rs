@@ -1,10 +1,11 @@
 //! The steps of a script, as a plan has them.
 
-use super::{Plan, PlannedOperation};
+use super::{IoPoint, Plan, PlannedOperation};
 use crate::faults::{Fault, NodeSpec};
 use crate::network::LinkParams;
 use crate::notation::units::string_schema;
 use chaos_node::{Nanos, Op};
+use chaos_property::FaultRecord;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
@@ -15,6 +16,11 @@ pub const MOST_STEPS: usize = 20_000;
 /// The most operations that a script may submit.
 pub const MOST_SUBMITTED: usize = 20_000;
 
+/// The time that stands for one failover in a [scaled](ScriptStep::scaled) step.
+pub const FAILOVER: Nanos = Nanos::from_secs(1);
+/// A system without a leader seems to fail over at once.
+const SHORTEST_FAILOVER: Nanos = Nanos::from_millis(100);
+
 /// A step in a plan.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -22,6 +28,35 @@ pub struct ScriptStep {
     /// Its line in the workload, or 0 in a pattern.
     pub line: u64,
     pub act: Act,
+    /// Whether its times count in units of [`FAILOVER`]. The run's first fault measures that: it lasts until another node leads.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub scaled: bool,
+}
+
+impl ScriptStep {
+    pub fn new(line: u64, act: Act) -> ScriptStep {
+        ScriptStep { line, act, scaled: false }
+    }
+
+    /// What it does in a run with this first fault.
+    pub fn resolve(&self, first: Option<&FaultRecord>) -> Act {
+        let mut act = self.act.clone();
+        let measured = first.and_then(|fault| Some(fault.ended?.saturating_sub(fault.attempted)));
+        let (true, Some(failover)) = (self.scaled, measured) else { return act };
+        let millis = failover.max(SHORTEST_FAILOVER).as_millis();
+        let scale =
+            |time: &mut Nanos| time.0 = time.0.saturating_mul(millis) / FAILOVER.as_millis();
+        match &mut act {
+            Act::Wait { time } | Act::Await { within: time, .. } => scale(time),
+            Act::Inject { fault: Fault::SlowLink(slow), .. } => scale(&mut slow.delay),
+            Act::Inject { fault: Fault::Links(links), .. } => {
+                scale(&mut links.params.delay);
+                scale(&mut links.params.hold);
+            }
+            _ => {}
+        }
+        act
+    }
 }
 
 /// What a step does or expects. `StepFile` describes each of them. `name` is the name by which later
@@ -111,7 +146,7 @@ pub enum Act {
         within: Nanos,
         optional: bool,
     },
-    /// Marks the beginning of a pattern, which ends all of its faults. Workloads have neither this step nor the next two.
+    /// Marks the beginning of a pattern, which ends all of its faults. Workloads have neither this step nor those below.
     Pattern {
         name: String,
     },
@@ -125,6 +160,11 @@ pub enum Act {
     /// Makes these nodes the victims of the drill. The steps before it have shown that the cluster serves without them.
     Drill {
         victims: Vec<NodeSpec>,
+    },
+    /// As soon as one of these nodes reaches one of these points, the script skips to its next [`Act::Inject`].
+    Watch {
+        of: Selection,
+        points: Vec<IoPoint>,
     },
 }
 
@@ -186,7 +226,9 @@ impl Act {
     pub fn selection(&self) -> Option<&Selection> {
         match self {
             Act::Inject { on, .. } => on.as_ref(),
-            Act::Await { of: selection, .. } | Act::Load { to: selection, .. } => Some(selection),
+            Act::Await { of: selection, .. }
+            | Act::Watch { of: selection, .. }
+            | Act::Load { to: selection, .. } => Some(selection),
             _ => None,
         }
     }

@@ -7,6 +7,7 @@
 //! The times of a child drift once it has read its new fault. So the fault names the occurrence of its point.
 
 use super::allowed::{self, Allowed};
+use super::rotation::{Rotation, Share};
 use super::{Slot, Strategy, ending};
 use crate::faults::disk::DiskTrouble;
 use crate::faults::{Fault, NodeSpec, kill};
@@ -35,7 +36,7 @@ type Key = (NodeId, Feature);
 struct Children {
     workload: Workload,
     allowed: Vec<Allowed>,
-    shares_with_patterns: bool,
+    rotation: Rotation,
     archive: BTreeMap<Key, Entry>,
 }
 
@@ -55,7 +56,7 @@ pub(super) fn open(workload: &Workload, world: WorldKind) -> Option<Box<dyn Stra
         Box::new(Children {
             workload: workload.clone(),
             allowed,
-            shares_with_patterns: super::patterns::exist(workload, world),
+            rotation: Rotation::of(workload, world),
             archive: BTreeMap::new(),
         }) as _
     })
@@ -67,7 +68,7 @@ impl Strategy for Children {
     }
 
     fn claims(&self, slot: Slot) -> bool {
-        if self.shares_with_patterns { slot.index % 4 == 2 } else { slot.index % 2 == 1 }
+        self.rotation.share(slot.index) == Share::Child
     }
 
     fn observes(&self) -> bool {

@@ -10,6 +10,7 @@ mod ending;
 mod feedback;
 mod patterns;
 mod repeats;
+mod rotation;
 mod startup;
 mod sweep;
 #[cfg(test)]
@@ -17,6 +18,7 @@ mod tests;
 mod trials;
 
 pub use feedback::feedback;
+pub(crate) use patterns::simulated as simulated_patterns;
 pub use sweep::{NAME as SWEEP, length as sweep_length};
 pub use trials::{Found, Trials};
 
@@ -51,9 +53,14 @@ trait Strategy: Send {
     /// A plan and the id of its parent. None leaves the slot to its seed.
     fn propose(&mut self, slot: Slot) -> Option<(Plan, Option<u64>)>;
 
-    /// Whether it needs results. Its slots are then proposed in order.
+    /// Whether it needs results.
     fn observes(&self) -> bool {
         false
+    }
+
+    /// Whether the plan of a slot that it claims depends on them.
+    fn depends(&self, _slot: Slot) -> bool {
+        self.observes()
     }
 
     fn observe(&mut self, _plan: &Plan, _reached: &[Sighting]) {}
@@ -87,7 +94,7 @@ impl Search {
 
     /// Whether the plan of this slot depends on results. Such slots must be proposed in order.
     pub fn depends(&self, slot: Slot) -> bool {
-        self.strategies.iter().find(|it| it.claims(slot)).is_some_and(|it| it.observes())
+        self.strategies.iter().find(|it| it.claims(slot)).is_some_and(|it| it.depends(slot))
     }
 
     /// Whether it has all results that this slot depends on.

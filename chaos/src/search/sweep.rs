@@ -8,7 +8,9 @@
 use super::allowed::{self, Allowed};
 use super::{Slot, Strategy, patterns};
 use crate::faults::http::Outcome;
+use crate::faults::reset::{self, Reset};
 use crate::faults::{Fault, NodeSpec, kill, partition, pause, recreate};
+use crate::network::Ppm;
 use crate::plan::{Moment, Plan, PlannedFault, Property};
 use crate::workload::{MOST_OPERATIONS, Workload, draw, longest_timeout};
 use crate::world::WorldKind;
@@ -57,12 +59,13 @@ fn steps(workload: &Workload, world: WorldKind) -> Vec<Vec<(Fault, Nanos)>> {
         Some((fault, (timeout * 3).min(RETRIES.max(timeout * 5 / 4))))
     };
     let kill = kill::KIND.name;
-    let ways: [&dyn Fn(NodeSpec) -> Option<Vec<_>>; 6] = [
+    let ways: [&dyn Fn(NodeSpec) -> Option<Vec<_>>; 7] = [
         &|it| Some(vec![long(kill, it)?]),
         &|it| Some(vec![brief(kill, it)?]),
         &|it| Some(vec![brief(recreate::KIND.name, it)?]),
         &|it| Some(vec![long(partition::KIND.name, it)?]),
         &|it| Some(vec![long(pause::KIND.name, it)?]),
+        &|it| resets(workload, &allowed, it),
         // All restart, and it starts late.
         &|it| {
             Some(vec![long(kill, it)?, brief(kill, NodeSpec::All).filter(|_| workload.nodes > 1)?])
@@ -79,11 +82,31 @@ fn steps(workload: &Workload, world: WorldKind) -> Vec<Vec<(Fault, Nanos)>> {
             matches!(step[0].0, Fault::Recreate(_) | Fault::Http(_) | Fault::Split(_))
         });
     } else if has_minutes(workload, world) {
-        steps.extend(
-            victims.iter().filter_map(|it| Some(vec![(brief(kill, *it)?.0, patterns::MINUTES)])),
-        );
+        steps.extend(victims.iter().filter_map(|it| {
+            Some(vec![(brief(kill, *it)?.0, patterns::longest_outage(workload))])
+        }));
     }
     steps
+}
+
+/// Resets the connections of a dependency. First all are reset, and then a few, so that reconnects fail at each stage.
+fn resets(
+    workload: &Workload,
+    allowed: &[Allowed],
+    victims: NodeSpec,
+) -> Option<Vec<(Fault, Nanos)>> {
+    let is_dependency = has_roles(workload) && victims != NodeSpec::Node(NodeId(1));
+    if !workload.sampling.has_churn() || !is_dependency || allowed.is_empty() {
+        return None;
+    }
+    if !workload.has_default_faults {
+        let mut listed = allowed.iter().filter(|fault| fault.source.kind == reset::KIND.name);
+        return Some(vec![(listed.find_map(|fault| fault.on(victims).pop())?, RETRIES)]);
+    }
+    let NodeSpec::Node(node) = victims else { return None };
+    let is_exposed = workload.target.server.as_ref()?.exposes(node, reset::KIND.name);
+    let reset = |share| Fault::from(Reset { victims, share: Ppm(share), between: None });
+    is_exposed.then(|| vec![(reset(250_000), RETRIES), (reset(1_000_000), RETRIES / 6)])
 }
 
 /// Whether an outage of minutes is cheap. Test commands would run all the time.

@@ -101,11 +101,23 @@ fn strategies_stay_within_the_faults_of_the_workload() {
 }
 
 #[test]
-fn patterns_get_every_second_run_and_replace_the_sweep_of_equal_nodes() {
-    let workload = Workload { sampling: Sampling::CURRENT, ..workload("") };
+fn a_resumed_campaign_of_a_release_keeps_its_rotation() {
+    let workload = Workload { sampling: Sampling::V4, ..workload("") };
     let plans = plans(&workload, false);
     assert!(plans == self::plans(&workload, true));
     let names = plans.iter().map(|plan| plan.lineage.as_ref().map_or("seed", |it| &it.strategy));
     let expected = "seed patterns child patterns seed patterns child patterns startup patterns";
     assert_eq!(names.take(10).collect::<Vec<_>>().join(" "), expected);
+}
+
+#[test]
+fn replicas_get_mostly_churn_and_a_crash_loop_gets_the_points_of_earlier_runs() {
+    let workload = Workload { sampling: Sampling::CURRENT, ..workload("") };
+    let plans = plans(&workload, false);
+    assert!(plans == self::plans(&workload, true));
+    let churns = plans.iter().filter(|plan| plan.script.iter().any(|step| step.scaled));
+    assert_eq!(churns.count(), 28);
+    assert_eq!(plans[0], draw::plan(&workload, 100));
+    let script = serde_json::to_string(&plans[10].script).unwrap();
+    assert!(script.contains("rename:a>rename:b@1") && script.contains("write:a>sync:a@1"));
 }

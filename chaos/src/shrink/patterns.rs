@@ -44,14 +44,17 @@ fn fewer(plan: &Plan, Failed { execution, evidence }: &Failed) -> Vec<Plan> {
     let marks = execution.trace.iter().filter(|it| it.observation.event() == PATTERN);
     let begun = marks.filter(|it| evidence.time.is_none_or(|seen| it.time <= seen)).count();
     let patterns = plan.script.chunk_by(|_, next| !matches!(next.act, Act::Pattern { .. }));
-    let patterns: Vec<&[ScriptStep]> = patterns.take(begun.max(1)).collect();
+    let mut patterns: Vec<&[ScriptStep]> = patterns.take(begun.max(1)).collect();
+    // The first pattern measures the unit of later times.
+    let is_scaled = patterns[1..].iter().any(|steps| steps.iter().any(|step| step.scaled));
+    let kept = if is_scaled { patterns.remove(0) } else { &[] };
     let last = |count: usize| patterns[patterns.len().saturating_sub(count)..].concat();
     let without = |index: usize| [&patterns[..index], &patterns[index + 1..]].concat().concat();
     let mut plans = Vec::new();
     for script in
         [1, 2, patterns.len()].map(last).into_iter().chain((0..patterns.len()).map(without))
     {
-        let candidate = Plan { script, ..plan.clone() };
+        let candidate = Plan { script: [kept, &script].concat(), ..plan.clone() };
         if candidate.has_patterns() && candidate != *plan && !plans.contains(&candidate) {
             plans.push(candidate);
         }

@@ -83,7 +83,15 @@ fn schedule(workload: &Workload, template: &Template, rng: &mut Rng) -> Vec<Clie
     use CommandKind::{Anytime, Parallel, Serial, Singleton, Suite};
     let planned = |at, command: &TestCommand| {
         let op = Op { f: command.name.clone(), key: Value::Nil, value: Value::Nil };
-        PlannedOperation { at, op, first: None, stays: false, once: true, patient: false }
+        PlannedOperation {
+            at,
+            op,
+            first: None,
+            stays: false,
+            once: true,
+            patient: false,
+            direct: false,
+        }
     };
     let repeated = template
         .commands

@@ -234,6 +234,8 @@ impl Loader<'_> {
         let (document, profile, scripted) = (self.document, profile(&subject), raw.steps.is_some());
         let duration = self.duration(raw.duration.clone(), scripted)?;
         let checks = checks::properties(self.document, &raw, &profile, &target)?;
+        let has_default_clients = raw.clients.is_none();
+        let has_default_faults = raw.faults.is_none() && raw.default_faults.is_none();
         let (faults, script) = self.faults(&mut raw, (&target, &subject), nodes, duration)?;
         let clients = self.clients(raw.clients.take(), scripted && !target.is_clientless())?;
         let every = self.every(&raw, duration * u64::from(clients != [0]))?;
@@ -257,6 +259,8 @@ impl Loader<'_> {
             keys: keys[0],
             has_default_rate: raw.rate.is_none(),
             has_default_keys: raw.keys.is_none(),
+            has_default_clients,
+            has_default_faults,
             cold_keys: 0,
             hot_keys: hot,
             operations: operations[0].clone(),

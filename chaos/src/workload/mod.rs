@@ -52,6 +52,8 @@ pub struct Workload {
     pub nodes: u16,
     /// The number of clients that work at once. May be 0 if there is a script. Without a client API they run test commands.
     pub clients: u16,
+    /// Whether the workload leaves `clients` to chaos.
+    pub has_default_clients: bool,
     /// For how long clients work and faults strike.
     pub duration: Nanos,
     /// Whether the workload leaves `duration` to chaos, which then extends runs with a long fault.
@@ -85,6 +87,8 @@ pub struct Workload {
     pub network: LinkParams,
     /// The faults. Empty if there is a script.
     pub faults: Vec<Source>,
+    /// Whether the workload has neither `faults` nor `default_faults`.
+    pub has_default_faults: bool,
     pub script: Vec<Part>,
     /// Whether each seed draws which of the faults are on, and how hard they strike.
     pub swarm: bool,

@@ -123,7 +123,15 @@ impl<'a> Generator<'a> {
         let serving = self.workload.target.serving(self.workload.nodes);
         let first = (operation.anywhere || rng.chance(WANDER))
             .then(|| NodeId(rng.within(1..=u64::from(serving)) as u16));
-        PlannedOperation { at: Nanos::ZERO, op, first, stays: false, once, patient: false }
+        PlannedOperation {
+            at: Nanos::ZERO,
+            op,
+            first,
+            stays: false,
+            once,
+            patient: false,
+            direct: false,
+        }
     }
 
     /// A write to the cold key that was written longest ago, if there are any.
@@ -140,6 +148,7 @@ impl<'a> Generator<'a> {
             stays: false,
             once: write.once,
             patient: false,
+            direct: false,
         })
     }
 }

@@ -89,6 +89,11 @@ impl Sampling {
         self >= Sampling::V5
     }
 
+    /// Whether the search has churn, crash loops, resets in its sweep, and patterns in the simulator.
+    pub(crate) fn has_churn(self) -> bool {
+        self >= Sampling::V5
+    }
+
     /// Whether a campaign has patterns, and outages of minutes.
     pub fn has_patterns(self) -> bool {
         self >= Sampling::V4

@@ -41,6 +41,18 @@ pub fn not_injected(faults: &[FaultRecord]) -> Option<String> {
     failed.filter(|_| !faults.iter().any(was_injected)).map(|fault| fault.what.clone())
 }
 
+/// For each kind of fault, how often it was due in vain, or 0 if it was injected.
+pub fn misses(faults: &[FaultRecord]) -> BTreeMap<String, u64> {
+    let mut misses = BTreeMap::new();
+    for fault in faults.iter().filter(|fault| !is_left_out(fault)) {
+        *misses.entry(fault.kind.clone()).or_default() += 1;
+    }
+    for fault in faults.iter().filter(|fault| was_injected(fault)) {
+        misses.insert(fault.kind.clone(), 0);
+    }
+    misses
+}
+
 /// The reason without the names and numbers that differ each time. An HTTP status stays.
 fn general(reason: &str) -> String {
     let (mut words, mut previous) = (Vec::new(), "");

@@ -49,6 +49,8 @@ pub struct Part {
     /// Whether any run injected one of them, and the runs that failed to.
     pub has_injected: bool,
     pub not_injected: Group<1>,
+    /// Like [`RunRecord::misses`].
+    pub misses: BTreeMap<String, u64>,
     /// The times to recover, by the kind of fault and the services of its victims.
     pub recoveries: BTreeMap<(String, BTreeSet<String>), Times>,
     /// Those outside the sweep, whose runs are mostly an outage.
@@ -260,6 +262,11 @@ impl Part {
         }
         self.noticed = self.noticed.max(run.noticed);
         self.attempted += run.faults.attempted.saturating_sub(run.drill_faults);
+        for (kind, &misses) in &run.misses {
+            let add =
+                |sum: &mut u64| *sum = if *sum == 0 || misses == 0 { 0 } else { *sum + misses };
+            self.misses.entry(kind.clone()).and_modify(add).or_insert(misses);
+        }
         match run.not_injected {
             Some(_) => self.not_injected.add(place, shared),
             None => self.has_injected |= run.faults.applied > run.drill_faults,

@@ -51,6 +51,9 @@ simulated:
   - code: no-victim
     workload: '{ target: gossip, duration: 1s, settle: 3s, swarm: false, faults: [pause: { victims: [leader], every: 50ms, lasts: 10ms }] }'
     advice: { '`victims`': [leader, one] }
+  - code: fault-never-injected
+    workload: '{ target: raft, swarm: false, faults: [kill: {}, pause: { when: { event: members }, every: 200ms }] }'
+    advice: { remove a `when`: ['when: { event: members }, ', ''] }
   - code: no-effect
     workload: '{ target: bully, nodes: 3, rate: 5/s, duration: 500ms, checks: [no-crash], swarm: false, faults: [partition: { every: 1h, lasts: 1ms, when: anytime }] }'
     script: chaos run w.yaml --sim --seed 2

@@ -46,7 +46,13 @@ impl Script {
         }
     }
 
-    fn inject(&self, act: &Act, nodes: &[NodeId], now: Nanos, nemesis: &mut Nemesis) -> Vec<Order> {
+    fn inject(
+        &mut self,
+        act: &Act,
+        nodes: &[NodeId],
+        now: Nanos,
+        nemesis: &mut Nemesis,
+    ) -> Vec<Order> {
         let links = |which: &dyn Fn(&Link) -> bool| -> Vec<Link> {
             Link::between(&self.nodes).into_iter().filter(which).collect()
         };
@@ -89,15 +95,12 @@ impl Script {
                 };
                 let (view, lasts) =
                     (View { leader: self.presumed_leader() }, lasts.unwrap_or(OPEN_ENDED));
+                let (at, when) = self.points.take_reached().unwrap_or((now, Moment::Anytime));
                 for fault in faults {
-                    nemesis.faults.push(PlannedFault {
-                        at: now,
-                        when: Moment::Anytime,
-                        lasts,
-                        fault,
-                        draw: *draw,
-                    });
-                    nemesis.strike(nemesis.faults.len() - 1, now, &view, &mut orders);
+                    let (index, when) = (nemesis.faults.len(), when.clone());
+                    nemesis.faults.push(PlannedFault { at, when, lasts, fault, draw: *draw });
+                    nemesis.strike(index, now, &view, &mut orders);
+                    nemesis.records.entry(index).and_modify(|record| record.attempted = at);
                 }
             }
             _ => {}

@@ -10,6 +10,7 @@ mod cluster;
 mod expectations;
 mod faults;
 mod load;
+mod points;
 
 pub use load::Response;
 
@@ -23,6 +24,7 @@ use chaos_property::{ScriptEnd, ScriptFailure};
 use cluster::Cluster;
 use faults::Held;
 use load::Load;
+use points::Points;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -84,6 +86,7 @@ pub struct Script {
     origin: Nanos,
     has_patterns: bool,
     load: Load,
+    points: Points,
 }
 
 /// The state of the cluster when a step began, and what its nodes have done since.
@@ -137,6 +140,7 @@ impl Script {
             has_patterns: plan.has_patterns(),
             load: Load::new(plan),
             held: BTreeMap::new(),
+            points: Points::default(),
         })
     }
 
@@ -208,10 +212,11 @@ impl Script {
         self.sent = sent;
         let mut wishes = Vec::new();
         while self.end.is_none() {
-            let Some(step) = self.steps.get(self.place).cloned() else {
+            let Some(step) = self.steps.get(self.place) else {
                 self.end = Some(ScriptEnd::Passed);
                 break;
             };
+            let step = ScriptStep::new(step.line, step.resolve(nemesis.records.values().next()));
             let mut start = match self.start.take() {
                 Some(start) => start,
                 None => self.enter(&step.act, now, nemesis, &mut wishes),
@@ -308,6 +313,9 @@ impl Script {
                 }));
             }
             Act::Drill { victims } => nemesis.drill.replace(victims),
+            Act::Watch { points, .. } => {
+                self.watch(&nodes, points, now - self.origin, nemesis, wishes)
+            }
             Act::Count => self.counted = self.sent,
             _ => {
                 let orders = self.perform(act, &nodes, now - self.origin, nemesis);
@@ -388,6 +396,7 @@ impl Script {
                     stays,
                     once: false,
                     patient: false,
+                    direct: false,
                 },
             }
         }));

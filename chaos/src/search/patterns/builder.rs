@@ -3,7 +3,7 @@
 use super::faults::Faults;
 use crate::faults::{Fault, NodeSpec};
 use crate::plan::script::{Act, Condition, NodeRef, ScriptStep, Selection};
-use crate::plan::{Plan, PlannedOperation};
+use crate::plan::{Plan, PlannedOperation, Property, Timeouts};
 use crate::workload::operations::Generator;
 use crate::workload::{Mix, Workload, draw, ladder, longest_timeout};
 use crate::world::WorldKind;
@@ -29,6 +29,10 @@ pub(super) fn all() -> Selection {
     Selection::default()
 }
 
+pub(super) fn leader() -> Selection {
+    Selection { nodes: vec![LEADER], not: Vec::new() }
+}
+
 pub(super) fn only(name: &str) -> Selection {
     Selection { nodes: vec![NodeRef::Named(name.to_owned())], not: Vec::new() }
 }
@@ -52,7 +56,10 @@ pub(super) struct Builder<'a> {
     writes: Mix,
     /// The mean time between two operations of this pattern.
     every: Nanos,
-    reaction: Nanos,
+    pub(super) reaction: Nanos,
+    pub(super) reports_leaders: bool,
+    /// The keys of all writes so far, the latest last.
+    written: Vec<Value>,
     /// The keys that may have been written since they were read back.
     unread: BTreeSet<Value>,
     has_mild_fault: bool,
@@ -70,7 +77,7 @@ impl<'a> Builder<'a> {
         let mix = |wanted: &dyn Fn(&Operation) -> bool| {
             let mut mix = workload.operations.clone();
             mix.retain(|(operation, weight)| *weight > 0 && wanted(operation));
-            (!mix.is_empty()).then_some(mix)
+            (!mix.is_empty() || workload.target.is_clientless()).then_some(mix)
         };
         let has_leaders = workload.target.server.as_ref().is_none_or(|it| it.reports_leaders());
         let least = if has_leaders || world.is_deterministic() { REACTION } else { BRIEF_REACTION };
@@ -86,17 +93,27 @@ impl<'a> Builder<'a> {
                 .or_else(|| mix(&|it| !it.reads))?,
             every: workload.every,
             reaction: least.max(longest_timeout(workload).unwrap_or_default() * 3).max(restart),
+            reports_leaders: super::reports_leaders(workload),
+            written: Vec::new(),
             unread: BTreeSet::new(),
             has_mild_fault: false,
             steps: Vec::new(),
         })
     }
 
-    /// Begins the pattern with this index, and waits until operations are under way.
-    pub(super) fn begin(&mut self, name: &str, index: u64, patterns: u64) {
+    /// Begins the pattern with this index. Only responses limit the rate, unless the workload states one.
+    pub(super) fn mark(&mut self, name: &str, index: u64, patterns: u64) {
         self.end_mild_fault();
         self.push(Act::Pattern { name: name.to_owned() });
         self.generator.advance(Nanos(index), Nanos(patterns));
+        if self.workload.has_default_rate {
+            self.every = Nanos::ZERO;
+        }
+    }
+
+    /// The same at a sampled rate, and waits until operations are under way.
+    pub(super) fn begin(&mut self, name: &str, index: u64, patterns: u64) {
+        self.mark(name, index, patterns);
         // Then only the responses limit the rate.
         let is_saturated = self.workload.has_default_rate && self.one_in(3);
         self.every = if is_saturated { Nanos::ZERO } else { self.workload.every };
@@ -127,6 +144,7 @@ impl<'a> Builder<'a> {
     pub(super) fn finish(mut self, seed: u64) -> Plan {
         self.end_mild_fault();
         let bounds = self.steps.iter().filter_map(|step| match step.act {
+            _ if step.scaled => Some(LONGEST),
             Act::Wait { time } | Act::Await { within: time, .. } => Some(time),
             _ => None,
         });
@@ -135,7 +153,12 @@ impl<'a> Builder<'a> {
     }
 
     pub(super) fn push(&mut self, act: Act) {
-        self.steps.push(ScriptStep { line: 0, act });
+        self.steps.push(ScriptStep::new(0, act));
+    }
+
+    /// Makes the times of the last step count in failovers.
+    pub(super) fn scale_last(&mut self) {
+        self.steps.last_mut().expect("a pattern has begun").scaled = true;
     }
 
     pub(super) fn one_in(&mut self, count: u64) -> bool {
@@ -214,6 +237,38 @@ impl Builder<'_> {
 
 /// Operations.
 impl Builder<'_> {
+    /// Sends writes for as long as a reaction may take.
+    pub(super) fn probe_with_writes(&mut self, key: &Value, to: &Selection) {
+        self.probe(to, self.reaction, |builder, _| builder.write(key));
+    }
+
+    /// Whether a client may wait for a response until after a failover.
+    pub(super) fn may_be_patient(&self) -> bool {
+        let workload = self.workload;
+        workload.timeouts == Timeouts::DEFAULT
+            && workload.clients > 1
+            // Other checks may need all writes to be over soon after the faults.
+            && workload.checks.contains(&Property::LINEARIZABLE)
+            && !workload.checks.contains(&Property::AVAILABILITY)
+    }
+
+    /// Sends each operation to one node only, and does not wait for responses, which may come after a failover or never.
+    pub(super) fn send_once(&mut self, mut operations: Vec<PlannedOperation>, to: Selection) {
+        for operation in &mut operations {
+            (operation.direct, operation.patient) = (true, self.may_be_patient());
+        }
+        self.load(operations, to);
+        // Operations start only while a step waits.
+        self.wait(Nanos(1000));
+    }
+
+    /// Reads of the keys that were written last.
+    pub(super) fn latest_reads(&mut self, count: usize) -> Vec<PlannedOperation> {
+        self.written.dedup();
+        let keys = Vec::from_iter(self.written.iter().rev().take(count).cloned());
+        keys.iter().map(|key| self.read(key)).collect()
+    }
+
     pub(super) fn load(&mut self, operations: Vec<PlannedOperation>, to: Selection) {
         self.push(Act::Load { operations, to, retry: false });
     }
@@ -303,6 +358,7 @@ impl Builder<'_> {
 
     fn paced(&mut self, operation: PlannedOperation) -> PlannedOperation {
         if self.workload.profile.operation(&operation.op.f).is_some_and(|it| !it.reads) {
+            self.written.push(operation.op.key.clone());
             self.unread.insert(operation.op.key.clone());
         }
         PlannedOperation { at: self.rng.time(Nanos::ZERO..=self.every * 2), ..operation }

@@ -90,6 +90,29 @@ impl Faults {
         pick(preferred, as_outage, rng).or_else(|| pick(self.of_any.iter(), as_outage, rng))
     }
 
+    pub(super) fn isolation(&self) -> Option<Fault> {
+        self.of_any.iter().find(|fault| matches!(fault, Fault::Partition(_))).cloned()
+    }
+
+    pub(super) fn pause(&self) -> Option<Fault> {
+        self.of_any.iter().find(|fault| matches!(fault, Fault::Pause(_))).cloned()
+    }
+
+    /// The outage that takes peers longest to notice.
+    pub(super) fn silence(&self) -> Option<Fault> {
+        self.isolation().or_else(|| self.pause()).or_else(|| self.outage(&mut Rng::new(0)))
+    }
+
+    /// Mostly a partition, in which the old leader goes on accepting writes.
+    pub(super) fn deposition(&self, rng: &mut Rng) -> Option<Fault> {
+        if rng.below(2) == 0 { self.silence() } else { self.outage(rng) }
+    }
+
+    /// Kills any one replica. Power cuts alternate with kills, which leave them unflushed data to lose.
+    pub(super) fn any_crash(&self, rng: &mut Rng) -> Option<Fault> {
+        if rng.below(2) == 0 { self.kill().or_else(|| self.crash()) } else { self.crash() }
+    }
+
     pub(super) fn has_outage(&self) -> bool {
         self.outage(&mut Rng::new(0)).is_some()
     }

@@ -1,33 +1,43 @@
 //! Patterns: sequences of faults that wait for the system's reaction.
 //!
 //! A timetable cannot know how long a failover or a restart takes, so it mostly ends a fault too early, or overwrites
-//! the damage before anybody reads it. A pattern is a piece of a [script](crate::plan::script). Runs take the patterns
-//! of [`DECK`] in turn. Each repeats its own a few times, and ends with another.
+//! the damage before anybody reads it. A pattern is a piece of a [script](crate::plan::script). [`churn`] and
+//! [`crash_loop`] have runs of their own. Other runs take the patterns of [`DECK`] in turn.
+//! Each repeats its own a few times, and ends with another.
 //!
 //! A pattern demands nothing. If a reaction does not come, the script ends, and the run is checked like any other.
 
 mod builder;
+mod churn;
+mod crash_loop;
 mod crashes;
+mod elections;
 mod faults;
 mod replicas;
 #[cfg(test)]
 mod tests;
 
+use super::rotation::{Rotation, Share};
 use super::{Slot, Strategy};
 use crate::faults::upgrade;
-use crate::plan::Plan;
+use crate::machine_log::Sighting;
+use crate::plan::{Plan, Property};
 use crate::workload::{Workload, draw};
 use crate::world::WorldKind;
 use builder::Builder;
 use chaos_node::{Nanos, NodeId, Rng};
+use crash_loop::KnownPoints;
 use faults::Faults;
 
 const NAME: &str = "patterns";
 
-/// An outage that outlasts the usual leases, sessions and limits of retries.
+/// An outage that outlasts the usual leases and sessions.
 pub(super) const MINUTES: Nanos = Nanos::from_secs(8 * 60);
-/// One in so many exact runs with patterns has such an outage.
+/// One in so many exact runs of the deck has such an outage, and another has a replica that is far behind.
 const MINUTES_EVERY: u64 = 24;
+
+/// Operations wait at deposed leaders, and each occupies a client.
+const CHURN_CLIENTS: u16 = 12;
 
 const COLD_KEYS: [u16; 3] = [20, 40, 60];
 
@@ -51,28 +61,72 @@ struct Pattern {
 struct Patterns {
     workload: Workload,
     world: WorldKind,
+    rotation: Rotation,
+    has_churn: bool,
+    /// None without crash loops.
+    points: Option<KnownPoints>,
 }
 
-/// Whether a workload gets patterns. The simulator runs so many seeds that they reach these sequences by chance.
-pub(super) fn exist(workload: &Workload, world: WorldKind) -> bool {
+/// It outlasts two rounds of five-minute retries.
+pub(super) fn longest_outage(workload: &Workload) -> Nanos {
+    if workload.sampling.has_churn() { Nanos::from_secs(11 * 60) } else { MINUTES }
+}
+
+/// Whether the workload leaves the timing of faults to chaos.
+fn is_open(workload: &Workload, world: WorldKind) -> bool {
     let has_timetable =
         !workload.has_default_duration || workload.calm > Nanos::ZERO || workload.checks_rates();
     // A workload with a new version is about that version.
     let upgrades = workload.faults.iter().any(|source| source.kind == upgrade::KIND.name);
     let has_commands = workload.target.server.as_ref().is_some_and(|it| it.tests.is_some());
     workload.sampling.has_patterns()
-        && world != WorldKind::Sim
-        && !(has_timetable || upgrades || has_commands || workload.target.is_clientless())
-        && workload.operations.iter().any(|(operation, weight)| *weight > 0 && !operation.reads)
-        && sample(workload, world, &mut Rng::new(0)).is_some()
+        && (world != WorldKind::Sim || workload.sampling.has_churn())
+        && !(has_timetable || upgrades || has_commands)
 }
 
-/// The faults for one role that has patterns. Each node is equally likely to be among their victims.
-fn sample(workload: &Workload, world: WorldKind, rng: &mut Rng) -> Option<Faults> {
+/// Whether a workload gets the patterns of the deck.
+pub(super) fn exist(workload: &Workload, world: WorldKind) -> bool {
+    is_open(workload, world)
+        && !workload.target.is_clientless()
+        && workload.operations.iter().any(|(operation, weight)| *weight > 0 && !operation.reads)
+        && sample(workload, world, Share::Deck, &mut Rng::new(0)).is_some()
+}
+
+pub(super) fn has_churn(workload: &Workload, world: WorldKind) -> bool {
+    workload.sampling.has_churn()
+        && (exist(workload, world) || (is_open(workload, world) && workload.target.is_election()))
+        && sample(workload, world, Share::Churn, &mut Rng::new(0)).is_some()
+}
+
+pub(super) fn has_crash_loops(workload: &Workload, world: WorldKind) -> bool {
+    workload.sampling.has_churn()
+        && world == WorldKind::Exact
+        && workload.is_external
+        && exist(workload, world)
+}
+
+fn reports_leaders(workload: &Workload) -> bool {
+    match &workload.target.server {
+        Some(server) => server.reports_leaders(),
+        None => workload.checks.contains(&Property::ELECTION_SAFETY),
+    }
+}
+
+/// The faults for one role that suits these patterns. Each node is equally likely to be among their victims.
+fn sample(workload: &Workload, world: WorldKind, share: Share, rng: &mut Rng) -> Option<Faults> {
     let mut nodes: Vec<NodeId> = (1..=workload.nodes).map(NodeId).collect();
     rng.shuffle(&mut nodes);
     let mut all = nodes.into_iter().map(|node| Faults::sample(workload, world, node, rng));
-    all.find(|faults| !possible(faults).is_empty())
+    all.find(|faults| match share {
+        Share::Churn if workload.target.is_election() => faults.has_outage(),
+        // Among other services, replicas without a leader are mostly stateless.
+        Share::Churn => {
+            let are_all = faults.replicas.len() == usize::from(workload.nodes);
+            faults.has_outage() && faults.spare() > 0 && (are_all || reports_leaders(workload))
+        }
+        Share::CrashLoop => faults.crash().is_some(),
+        _ => !possible(faults).is_empty(),
+    })
 }
 
 fn possible(faults: &Faults) -> Vec<&'static Pattern> {
@@ -80,7 +134,16 @@ fn possible(faults: &Faults) -> Vec<&'static Pattern> {
 }
 
 pub(super) fn open(workload: &Workload, world: WorldKind) -> Option<Box<dyn Strategy>> {
-    exist(workload, world).then(|| Box::new(Patterns { workload: workload.clone(), world }) as _)
+    Some(Box::new(Patterns::open(workload, world)?))
+}
+
+/// The plans with patterns for the simulator by their seeds, outside a campaign.
+pub(crate) fn simulated(workload: &Workload) -> Option<impl Fn(u64) -> Option<Plan>> {
+    let patterns = Patterns::open(workload, WorldKind::Sim)?;
+    Some(move |seed: u64| {
+        let share = if seed.is_multiple_of(2) { Share::Churn } else { Share::Deck };
+        patterns.plan(share, seed / 2, seed)
+    })
 }
 
 impl Strategy for Patterns {
@@ -89,23 +152,113 @@ impl Strategy for Patterns {
     }
 
     fn claims(&self, slot: Slot) -> bool {
-        slot.index % 2 == 1
+        !matches!(self.rotation.share(slot.index), Share::Seed | Share::Child)
+    }
+
+    fn observes(&self) -> bool {
+        self.points.is_some()
+    }
+
+    fn depends(&self, slot: Slot) -> bool {
+        self.rotation.share(slot.index) == Share::CrashLoop
+    }
+
+    fn observe(&mut self, _: &Plan, reached: &[Sighting]) {
+        if let Some(points) = &mut self.points {
+            points.add(reached);
+        }
     }
 
     fn propose(&mut self, Slot { index, seed, .. }: Slot) -> Option<(Plan, Option<u64>)> {
+        Some((self.plan(self.rotation.share(index), self.rotation.turn(index), seed)?, None))
+    }
+}
+
+impl Patterns {
+    fn open(workload: &Workload, world: WorldKind) -> Option<Patterns> {
+        let has_churn = has_churn(workload, world);
+        (has_churn || exist(workload, world)).then(|| Patterns {
+            workload: workload.clone(),
+            world,
+            rotation: Rotation::of(workload, world),
+            has_churn,
+            points: has_crash_loops(workload, world).then(KnownPoints::default),
+        })
+    }
+
+    /// `turn` counts the earlier runs of this share.
+    fn plan(&self, share: Share, turn: u64, seed: u64) -> Option<Plan> {
         let (mut workload, rng) =
             (draw::choose(&self.workload, seed), &mut Rng::stream(seed, NAME));
-        if workload.cold_write().is_some() || workload.may_move_on() {
+        let has_keys = workload.cold_write().is_some() || workload.may_move_on();
+        if has_keys && !workload.target.is_clientless() {
             workload.cold_keys = *rng.pick(&COLD_KEYS)?;
         }
-        let mut faults = sample(&workload, self.world, rng)?;
-        let (deck, turn) = (possible(&faults), index / 2);
+        let own = match share {
+            Share::Churn => self.churn(workload.clone(), turn, seed, rng),
+            Share::CrashLoop => self.crash_loop(&workload, turn, seed, rng),
+            _ => return self.deck(&workload, turn, seed, rng),
+        };
+        if own.is_some() || workload.target.is_clientless() {
+            return own;
+        }
+        self.deck(&workload, turn + 1, seed, rng)
+    }
+
+    /// The first runs are short, so that a slow system soon gets other patterns. So are those in which waiting takes time.
+    fn episodes(&self, turn: u64) -> u64 {
+        if self.world.is_deterministic() { (turn + 2).min(4) } else { (turn + 1).min(2) }
+    }
+
+    fn churn(&self, mut workload: Workload, turn: u64, seed: u64, rng: &mut Rng) -> Option<Plan> {
+        if workload.has_default_clients && workload.checks.contains(&Property::LINEARIZABLE) {
+            workload.clients = CHURN_CLIENTS;
+        }
+        let faults = sample(&workload, self.world, Share::Churn, rng)?;
+        let mut builder = Builder::new(&workload, self.world, faults, seed)?;
+        if workload.target.is_election() {
+            elections::build(&mut builder, self.world, turn);
+        } else {
+            churn::build(&mut builder, self.episodes(turn));
+        }
+        Some(builder.finish(seed))
+    }
+
+    /// None if the sampled role has written no file so far.
+    fn crash_loop(&self, workload: &Workload, turn: u64, seed: u64, rng: &mut Rng) -> Option<Plan> {
+        let faults = sample(workload, self.world, Share::CrashLoop, rng)?;
+        let points = self.points.as_ref()?.sample(&faults.replicas, rng);
+        if points.is_empty() {
+            return None;
+        }
+        let mut builder = Builder::new(workload, self.world, faults, seed)?;
+        crash_loop::build(&mut builder, &points, (turn + 1).min(4));
+        Some(builder.finish(seed))
+    }
+
+    fn deck(&self, workload: &Workload, turn: u64, seed: u64, rng: &mut Rng) -> Option<Plan> {
+        let mut faults = sample(workload, self.world, Share::Deck, rng)?;
+        let mut deck = possible(&faults);
+        if self.has_churn && deck[0].name == replicas::FAILOVER.name {
+            // Churn does most of its work, so it comes last.
+            deck.rotate_left(1);
+        }
         let mut own = deck[turn as usize % deck.len()];
         if self.world == WorldKind::Exact
             && turn % MINUTES_EVERY == MINUTES_EVERY - 1
             && (replicas::LONG_OUTAGE.is_possible)(&faults)
         {
             own = &replicas::LONG_OUTAGE;
+        }
+        // Other models keep each write, and their reads would grow.
+        let may_flood = workload.has_default_rate && workload.cold_write().is_some();
+        if workload.sampling.has_churn()
+            && self.world == WorldKind::Exact
+            && turn % MINUTES_EVERY == MINUTES_EVERY / 2
+            && may_flood
+            && (replicas::FAR_BEHIND.is_possible)(&faults)
+        {
+            own = &replicas::FAR_BEHIND;
         }
         // Only a power cut can lose what was just written, so this pattern has it first.
         if own.name == crashes::AFTER_ACKNOWLEDGEMENT.name && turn < deck.len() as u64 {
@@ -123,7 +276,7 @@ impl Strategy for Patterns {
         }
         patterns.push(rng.pick(&deck)?);
 
-        let mut builder = Builder::new(&workload, self.world, faults, seed)?;
+        let mut builder = Builder::new(workload, self.world, faults, seed)?;
         if own.name == replicas::CATCH_UP.name || (is_failover && turn > 0 && rng.below(2) == 0) {
             replicas::prepare_drill(&mut builder);
         }
@@ -131,6 +284,6 @@ impl Strategy for Patterns {
             builder.begin(pattern.name, index, patterns.len() as u64);
             (pattern.build)(&mut builder);
         }
-        Some((builder.finish(seed), None))
+        Some(builder.finish(seed))
     }
 }

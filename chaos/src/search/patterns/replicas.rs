@@ -1,11 +1,11 @@
 //! The patterns in which some replicas must do without another.
 
-use super::builder::{Builder, LEADER, ONE, all, except, only};
+use super::builder::{Builder, LEADER, ONE, all, except, leader, only};
 use super::faults::Faults;
-use super::{MINUTES, Pattern};
+use super::{Pattern, longest_outage};
 use crate::faults::{Fault, NodeSpec};
-use crate::plan::script::{Act, Condition, NodeRef, Selection};
-use crate::plan::{PlannedOperation, Property, Timeouts};
+use crate::plan::script::{Act, Condition, NodeRef};
+use crate::plan::{PlannedOperation, Property};
 use chaos_node::{Nanos, Op, Value};
 
 const OLD: &str = "old";
@@ -23,6 +23,10 @@ pub(super) const CATCH_UP: Pattern =
 pub(super) const LONG_OUTAGE: Pattern =
     Pattern { name: "long outage", rounds: 1, build: long_outage, ..FAILOVER };
 
+/// A replica misses more writes than production systems keep in their logs, so it needs a snapshot.
+pub(super) const FAR_BEHIND: Pattern =
+    Pattern { name: "far behind", rounds: 1, build: far_behind, ..FAILOVER };
+
 fn failover(builder: &mut Builder<'_>) {
     let Some(outage) = builder.faults.outage(&mut builder.rng) else { return };
     let (others, key) = (except(&[OLD]), builder.hot_key());
@@ -30,7 +34,7 @@ fn failover(builder: &mut Builder<'_>) {
     if matches!(outage, Fault::Pause(_)) && builder.one_in(2) {
         // Then no request is under way, and each client keeps a connection to the leader.
         let reads = read_by_each(builder, &key);
-        builder.work(reads, Selection { nodes: vec![LEADER], not: Vec::new() });
+        builder.work(reads, leader());
     }
     builder.hit(&outage, LEADER, all(), OLD);
     if is_isolated {
@@ -75,12 +79,7 @@ fn read_by_each(builder: &mut Builder<'_>, key: &Value) -> Vec<PlannedOperation>
 fn ask_old(builder: &mut Builder<'_>, key: &Value) {
     let mut operations = read_by_each(builder, key);
     // It may acknowledge this write when it learns of another one at the same place of its log.
-    let workload = builder.workload;
-    let patient = workload.timeouts == Timeouts::DEFAULT
-        && workload.clients > 1
-        // Other checks may need all writes to be over soon after the faults.
-        && workload.checks.contains(&Property::LINEARIZABLE)
-        && !workload.checks.contains(&Property::AVAILABILITY);
+    let patient = builder.may_be_patient();
     operations.insert(1, PlannedOperation { patient, ..builder.lasting_writes(1).remove(0) });
     send_to_old(builder, operations);
 }
@@ -174,12 +173,31 @@ fn needs(builder: &mut Builder<'_>, outage: &Fault, name: &str) {
     builder.await_listening(all());
 }
 
+fn far_behind(builder: &mut Builder<'_>) {
+    let Some(outage) = builder.faults.outage(&mut builder.rng) else { return };
+    builder.hit(
+        &builder.faults.crash().unwrap_or(outage.clone()),
+        NodeRef::Follower,
+        all(),
+        BEHIND,
+    );
+    let (others, key) = (except(&[BEHIND]), builder.hot_key());
+    builder.await_with_writes(Condition::Writes(1), &key, &others);
+    let count = if builder.one_in(2) { 2500 } else { 12_000 };
+    let writes = builder.lasting_writes(count);
+    builder.work(writes, others);
+    builder.end(BEHIND);
+    builder.await_listening(only(BEHIND));
+    needs(builder, &outage, BEHIND);
+}
+
 fn long_outage(builder: &mut Builder<'_>) {
     let Some(outage) = builder.faults.outage(&mut builder.rng) else { return };
     builder.hit(&outage, ONE, all(), BEHIND);
     let key = builder.hot_key();
-    builder.probe(&except(&[BEHIND]), MINUTES, |it, _| it.write(&key));
-    builder.wait(MINUTES);
+    let time = longest_outage(builder.workload);
+    builder.probe(&except(&[BEHIND]), time, |it, _| it.write(&key));
+    builder.wait(time);
     builder.end(BEHIND);
     builder.await_listening(only(BEHIND));
     needs(builder, &outage, BEHIND);

@@ -1,10 +1,10 @@
 //! The simulator executes these plans, because it is quick.
 
+use super::{Patterns, Share};
 use crate::check::{Reactions, Status, check, foremost};
 use crate::facts::Recorded;
 use crate::plan::script::Act;
 use crate::plan::{Overtime, Plan, Size};
-use crate::search::Slot;
 use crate::shrink::{Deadline, Interrupt, shrink};
 use crate::targets::Targets;
 use crate::workload::{Workload, load};
@@ -23,9 +23,13 @@ fn workload(text: &str) -> Workload {
 }
 
 fn plans(workload: &Workload, count: u64) -> Vec<Plan> {
-    let Some(mut patterns) = super::open(workload, WorldKind::Processes) else { return Vec::new() };
-    let slots = (0..count).map(|turn| Slot { number: 0, index: 2 * turn + 1, seed: turn });
-    slots.map(|slot| patterns.propose(slot).unwrap().0).collect()
+    let Some(patterns) = Patterns::open(workload, WorldKind::Processes) else { return Vec::new() };
+    let plan = |seed: u64| {
+        let share =
+            if patterns.has_churn && seed.is_multiple_of(2) { Share::Churn } else { Share::Deck };
+        patterns.plan(share, seed / 2, seed).unwrap()
+    };
+    (0..count).map(plan).collect()
 }
 
 fn run(plan: &Plan) -> Recorded {
@@ -36,9 +40,9 @@ fn run(plan: &Plan) -> Recorded {
 #[test]
 fn a_correct_raft_reacts_to_all_patterns_and_is_valid() {
     let workload = workload("target: raft\nnodes: [1, 3, 5]\ndefault_faults: thorough");
-    for plan in plans(&workload, 20)
+    for plan in plans(&workload, 40)
         .into_iter()
-        .chain(plans(&self::workload(&format!("{RAFT}\nrate: [2/s, 150/s]")), 40))
+        .chain(plans(&self::workload(&format!("{RAFT}\nrate: [2/s, 150/s]")), 80))
     {
         let execution = run(&plan);
         let outcomes = check(&plan, &execution, &Budget::default());
@@ -110,7 +114,7 @@ fn a_drill_that_is_not_promised_needs_its_control() {
     let server = Workload { overtime, profile: Profile { spare: None, ..plain.profile }, ..plain };
     let is_drill = |act: &Act| matches!(act, Act::Drill { .. });
     let with_drill = |workload| {
-        plans(workload, 4).into_iter().find(|it| it.script.iter().any(|it| is_drill(&it.act)))
+        plans(workload, 8).into_iter().find(|it| it.script.iter().any(|it| is_drill(&it.act)))
     };
     let plan = with_drill(&server).unwrap();
     assert!(run(&plan).phases.drilled.is_some());
@@ -131,4 +135,37 @@ fn a_failure_shrinks_to_a_short_timetable() {
     let deadline = Deadline::after(Duration::MAX, &Interrupt::default());
     let found = shrink(&plan, &kind, &world, &targets, &deadline, &mut |_| {}).plan;
     assert!(found.script.is_empty() && Size::of(&found).is_readable(), "{}", Size::of(&found));
+}
+
+#[test]
+fn a_timetable_has_the_faults_of_its_churn_with_their_scaled_delays() {
+    let faults = |execution: &Recorded| -> BTreeSet<String> {
+        let injected =
+            crate::check::before_drill(execution).iter().filter(|fault| fault.applied.is_some());
+        injected.map(|fault| fault.what.clone()).collect()
+    };
+    let mut delays = 0;
+    for plan in plans(&workload(RAFT), 12).iter().step_by(2) {
+        let execution = run(plan);
+        delays += execution.faults.iter().filter(|fault| fault.kind == "slow-link").count();
+        assert_eq!(faults(&run(&plan.as_executed(&execution))), faults(&execution));
+    }
+    assert!(delays > 0);
+}
+
+#[test]
+fn a_few_exact_runs_cross_the_thresholds_of_production_systems() {
+    let patterns = Patterns::open(&workload(RAFT), WorldKind::Exact).unwrap();
+    let plans: Vec<_> = (0..24).filter_map(|turn| patterns.plan(Share::Deck, turn, turn)).collect();
+    let runs_with = |holds: fn(&Act) -> bool| {
+        plans.iter().filter(|plan| plan.script.iter().any(|step| holds(&step.act))).count()
+    };
+    assert_eq!(
+        runs_with(|act| matches!(act, Act::Load { operations, .. } if operations.len() > 2000)),
+        1
+    );
+    assert_eq!(
+        runs_with(|act| matches!(act, Act::Wait { time } if *time > Nanos::from_secs(600))),
+        1
+    );
 }

@@ -97,16 +97,16 @@ impl Unrolled {
                     lasts: (!source.has_default_length).then_some(source.lasts),
                     name: name.clone(),
                 };
-                self.steps.push(ScriptStep { line: *line, act });
+                self.steps.push(ScriptStep::new(*line, act));
             }
             Part::Wait { line, least, most } => {
                 let time = rng.time(*least..=*most);
-                self.steps.push(ScriptStep { line: *line, act: Act::Wait { time } });
+                self.steps.push(ScriptStep::new(*line, Act::Wait { time }));
             }
             Part::Submit { line, f, to, count, bytes } => {
                 let operations = (0..*count).map(|_| self.write(f, *bytes as usize)).collect();
                 let act = Act::Submit { to: to.clone(), operations };
-                self.steps.push(ScriptStep { line: *line, act });
+                self.steps.push(ScriptStep::new(*line, act));
             }
             Part::Repeat { times, parts } => (0..*times).for_each(|_| self.all(parts, rng)),
             Part::Maybe { chance, parts } => {

@@ -131,7 +131,7 @@ impl Reader<'_> {
                 if !matches!(act, Act::AwaitLeader { .. }) {
                     self.fault_names.extend(act.name().map(str::to_owned));
                 }
-                Part::Step(ScriptStep { line, act })
+                Part::Step(ScriptStep::new(line, act))
             }
         })
     }

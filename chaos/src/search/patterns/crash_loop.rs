@@ -1,0 +1,127 @@
+//! Crash loops: one node crashes many times in a run, each time at other I/O points.
+//!
+//! A round restarts the node, reads what it should have kept, and writes fresh keys. The first of the round's points that
+//! the node reaches cuts that short, so the next crash often hits the recovery, or the next compaction. A replica may
+//! miss many writes while it is down, which puts a state transfer into its recovery.
+//!
+//! The points are those that earlier runs have reached, so each crash loop finds new ones for later loops.
+
+use super::builder::{Builder, all, except, only};
+use crate::faults::NodeSpec;
+use crate::machine_log::{Feature, Sighting};
+use crate::plan::script::{Act, Condition, NodeRef};
+use crate::plan::{Io, IoPoint};
+use chaos_node::{Nanos, NodeId, Rng};
+use std::collections::BTreeMap;
+
+const CRASHES_PER_EPISODE: usize = 5;
+/// The kernel waits for at most 32 points at a time.
+const MOST_POINTS: usize = 24;
+const MOST_KNOWN: usize = 5000;
+const VICTIM: &str = "victim";
+
+/// The classes of points around operations on files, each with its highest count in one run.
+#[derive(Default)]
+pub(super) struct KnownPoints(BTreeMap<(IoPoint, NodeId), u32>);
+
+impl KnownPoints {
+    pub(super) fn add(&mut self, reached: &[Sighting]) {
+        for sighting in reached {
+            if let Feature::Point(point) = &sighting.feature
+                && point.after.iter().chain([&point.before]).any(|step| step.io != Io::Send)
+                && self.0.len() < MOST_KNOWN
+            {
+                let count = self.0.entry((point.clone(), sighting.node)).or_default();
+                *count = sighting.occurrence.max(*count);
+            }
+        }
+    }
+
+    /// Some of those that these nodes have reached, with their counts.
+    pub(super) fn sample(&self, nodes: &[NodeId], rng: &mut Rng) -> Vec<(IoPoint, u32)> {
+        let mut counts = BTreeMap::<IoPoint, u32>::new();
+        for ((point, _), count) in self.0.iter().filter(|((_, node), _)| nodes.contains(node)) {
+            *counts.entry(IoPoint { occurrence: 1, ..point.clone() }).or_default() += count;
+        }
+        let mut points = Vec::from_iter(counts);
+        rng.shuffle(&mut points);
+        points.truncate(MOST_POINTS);
+        points
+    }
+}
+
+pub(super) fn build(builder: &mut Builder<'_>, points: &[(IoPoint, u32)], episodes: u64) {
+    let Some(crash) = builder.faults.crash() else { return };
+    let has_peers = builder.faults.replicas.len() > 1;
+    let mut unused = Vec::new();
+    for episode in 0..episodes {
+        builder.mark("crash loop", episode, episodes);
+        let key = builder.hot_key();
+        builder.await_with_writes(Condition::Writes(1), &key, &all());
+        let writes = builder.lasting_writes(4);
+        builder.work(writes, all());
+        let falls_behind = has_peers && !builder.one_in(4);
+        let victim = if falls_behind { NodeRef::Follower } else { NodeRef::Spec(NodeSpec::Leader) };
+        builder.hit(&crash, victim, all(), VICTIM);
+        for round in 0..CRASHES_PER_EPISODE {
+            if falls_behind && (round == 0 || builder.one_in(2)) {
+                let writes = builder.lasting_writes(128);
+                builder.work(writes, except(&[VICTIM]));
+            }
+            let points = deal(points, &mut unused, &mut builder.rng);
+            builder.push(Act::Watch { of: only(VICTIM), points });
+            restart_and_read(builder);
+            // Without a write, no fsync follows the recovery.
+            let count = builder.rng.below(3);
+            let mut writes = builder.lasting_writes(count);
+            if !falls_behind && builder.one_in(2) {
+                // Enough for a compaction.
+                writes.extend((0..64).map(|_| builder.write(&key)));
+            }
+            builder.work(writes, all());
+            interrupt(builder, falls_behind);
+        }
+        restart_and_read(builder);
+        builder.read_back(only(VICTIM));
+    }
+}
+
+/// The next point that the run has not used, and some rarer ones, which the node may not reach at all.
+fn deal(points: &[(IoPoint, u32)], unused: &mut Vec<usize>, rng: &mut Rng) -> Vec<IoPoint> {
+    if unused.is_empty() {
+        unused.extend(0..points.len());
+        rng.shuffle(unused);
+    }
+    let Some(next) = unused.pop() else { return Vec::new() };
+    let most = points.iter().map(|(_, count)| *count).max().unwrap_or(0);
+    let mut dealt = Vec::new();
+    for (index, (point, count)) in points.iter().enumerate() {
+        if index == next || rng.below(if count * 4 < most { 4 } else { 8 }) == 0 {
+            dealt.push(point.clone());
+        }
+    }
+    dealt
+}
+
+fn interrupt(builder: &mut Builder<'_>, may_isolate: bool) {
+    let isolation =
+        if may_isolate && builder.one_in(3) { builder.faults.isolation() } else { None };
+    let Some(fault) = isolation.or_else(|| builder.faults.any_crash(&mut builder.rng)) else {
+        return;
+    };
+    builder.inject(&fault, Some(only(VICTIM)), VICTIM);
+    builder.load(Vec::new(), all());
+    builder.wait(Nanos::from_millis(if fault.kills() { 10 } else { 1500 }));
+}
+
+fn restart_and_read(builder: &mut Builder<'_>) {
+    builder.end(VICTIM);
+    builder.await_listening(only(VICTIM));
+    builder.await_service(&all());
+    if builder.faults.replicas.len() > 1 {
+        // Its peers must notice it before it can catch up.
+        builder.wait(Nanos::from_millis(300));
+    }
+    let reads = builder.latest_reads(4);
+    builder.work(reads, only(VICTIM));
+}
