@@ -1,6 +1,9 @@
 //! Faults that wait for the reaction of a user's server.
 
 use crate::cli_support::{Ended, Home};
+use std::fs;
+use std::path::Path;
+use std::process::Command;
 
 const SERVER: &str = include_str!("patterns/server.py");
 
@@ -59,4 +62,54 @@ steps:
     run("sound", keys, "-n 1").code(0);
     let found = run("stuck", keys, "-n 1").code(1);
     assert!(found.err.contains("step 7 (line 14): expected 2 acknowledged writes"), "{found}");
+}
+
+/// A worker loses its lease after 90 s without a renewal. Unless it is sound, it never notices that.
+#[test(slow, needs(Kernel, Python))]
+fn a_leader_without_clients_stays_paused_until_its_lease_has_expired() {
+    for (variant, code) in [("deaf", 1), ("sound", 0)] {
+        let home = Home::with(&format!(
+            "
+target:
+  roles:
+    - {{ name: worker, nodes: 2, run: /usr/bin/python3 -S lease.py {variant}, faults: [pause] }}
+    - {{ name: store, run: /usr/bin/python3 -S lease.py store, ready: listening, faults: [] }}
+  follows: 'the owner is (\\S+)'"
+        ));
+        home.write("lease.py", include_str!("patterns/lease.py"));
+        let ended =
+            home.uncached("run w.yaml --exact --seed 1 -n 4 -j 1 --no-shrink", &[]).code(code);
+        assert!(ended.out.contains(" failover") && !ended.out.contains("no-failover"), "{ended}");
+    }
+}
+
+/// Searches a server of `benches/bugs`, which is built from these sources.
+fn planted(server: &str, sources: &str, bug: &str, flags: &str) -> Ended {
+    let bugs = Path::new(env!("CARGO_MANIFEST_DIR")).join("benches/bugs");
+    let workload = fs::read_to_string(bugs.join(format!("{server}.yaml"))).unwrap();
+    let home = Home::with(&workload.replace("target/bugs/", "./"));
+    let build = format!("cc -O1 -static -o \"$0\" {sources} common/*.c");
+    let built = Command::new("sh")
+        .args(["-c", &build])
+        .arg(home.path().join(server))
+        .current_dir(bugs)
+        .status();
+    assert!(built.unwrap().success());
+    home.uncached(&format!("run w.yaml --exact --seed 1 -j 1 --no-shrink {flags}"), &[("BUG", bug)])
+}
+
+#[test(slow, needs(Kernel))]
+fn churn_shows_a_write_that_was_redirected_and_still_committed() {
+    let found = planted("raft", "raft/*.c", "waiter-redirected", "-n 12 --fail-fast").code(1);
+    assert!(found.err.contains("(patterns): linearizable violated"), "{found}");
+    planted("raft", "raft/*.c", "none", "-n 3").code(0);
+}
+
+#[test(slow, needs(Kernel))]
+fn a_crash_loop_interrupts_a_compaction_and_then_its_recovery() {
+    let sources = "storage/compaction.c storage/server.c storage/records.c";
+    let found =
+        planted("compaction", sources, "old-log-removed-first", "-n 60 --fail-fast").code(1);
+    assert!(found.err.contains("(patterns): linearizable violated"), "{found}");
+    planted("compaction", sources, "none", "-n 8").code(0);
 }

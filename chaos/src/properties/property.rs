@@ -202,6 +202,11 @@ impl Property {
         self.0
     }
 
+    /// False for a protocol's own properties.
+    pub(crate) fn is_built_in(self) -> bool {
+        self.place().is_some()
+    }
+
     fn place(self) -> Option<usize> {
         Property::all().iter().position(|property| *property == self)
     }

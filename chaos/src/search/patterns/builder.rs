@@ -106,12 +106,22 @@ impl<'a> Builder<'a> {
         self.end_mild_fault();
         self.push(Act::Pattern { name: name.to_owned() });
         self.generator.advance(Nanos(index), Nanos(patterns));
+        if self.steps.len() == 1 && self.needs_ordinary_load() {
+            let operations = self.mixed(self.workload.duration.0 / self.every.0.max(1));
+            self.work(operations, all());
+        }
         if self.workload.has_default_rate {
             self.every = Nanos::ZERO;
         }
     }
 
-    /// The same at a sampled rate, and waits until operations are under way.
+    /// A protocol's own properties may be unknown in a run with only a few operations.
+    fn needs_ordinary_load(&self) -> bool {
+        self.workload.sampling.has_churn()
+            && self.workload.checks.iter().any(|check| !check.is_built_in())
+    }
+
+    /// Begins a pattern at a sampled rate, and waits until operations are under way.
     pub(super) fn begin(&mut self, name: &str, index: u64, patterns: u64) {
         self.mark(name, index, patterns);
         // Then only the responses limit the rate.
@@ -254,8 +264,9 @@ impl Builder<'_> {
 
     /// Sends each operation to one node only, and does not wait for responses, which may come after a failover or never.
     pub(super) fn send_once(&mut self, mut operations: Vec<PlannedOperation>, to: Selection) {
-        for operation in &mut operations {
-            (operation.direct, operation.patient) = (true, self.may_be_patient());
+        for (index, operation) in operations.iter_mut().enumerate() {
+            // More would leave no client for the next leader.
+            (operation.direct, operation.patient) = (true, index < 2 && self.may_be_patient());
         }
         self.load(operations, to);
         // Operations start only while a step waits.

@@ -24,6 +24,8 @@ const LATE: &str = "late";
 struct Ingredients {
     /// A leader is deposed at once, or after its first few messages.
     brief_reign: u64,
+    /// A brief reign lasts long enough to replicate what the leader has inherited.
+    replication: u64,
     /// The old leader returns only when its successor is deposed.
     bare_majority: u64,
     /// Operations are under way at a fault.
@@ -32,6 +34,8 @@ struct Ingredients {
     divergence: u64,
     /// Other nodes restart as the leader is deposed.
     restart: u64,
+    /// The deposed leader restarts while it is away, and so returns as a candidate with a high term and an old log.
+    stale_candidate: u64,
     /// Paused nodes resume together, so that all of them stand for election.
     rivals: u64,
     /// A node sleeps through an election, and then stands for the same term.
@@ -46,10 +50,12 @@ impl Ingredients {
     /// Leaders overwrite each other's entries, and none commits one of its own. Independent choices seldom line up like that.
     const DUEL: Ingredients = Ingredients {
         brief_reign: 100,
+        replication: 70,
         bare_majority: 100,
         in_flight: 0,
-        divergence: 80,
+        divergence: 100,
         restart: 0,
+        stale_candidate: 0,
         rivals: 0,
         sleeper: 0,
         late: 0,
@@ -60,10 +66,12 @@ impl Ingredients {
         let mut one_of = |levels: [u64; 3]| levels[rng.below(3) as usize];
         Ingredients {
             brief_reign: one_of([15, 45, 70]),
+            replication: one_of([0, 15, 30]),
             bare_majority: one_of([15, 50, 75]),
             in_flight: one_of([30, 60, 90]),
             divergence: one_of([30, 60, 90]),
             restart: one_of([0, 15, 30]),
+            stale_candidate: one_of([0, 25, 50]),
             rivals: one_of([0, 10, 30]),
             sleeper: one_of([0, 10, 30]),
             late: one_of([0, 15, 30]),
@@ -123,7 +131,9 @@ impl Episode<'_, '_> {
         if !self.has(self.chances.bare_majority) {
             self.heal();
         }
-        if self.has(60) {
+        if self.has(self.chances.replication) {
+            self.wait(FAILOVER / 8, FAILOVER / 2);
+        } else if self.has(60) {
             if self.has(self.chances.in_flight) {
                 let operations = match self.has(50) {
                     true => self.builder.latest_reads(1),
@@ -137,12 +147,19 @@ impl Episode<'_, '_> {
 
     fn full_reign(&mut self) {
         self.confirm();
-        if !self.has(self.chances.bare_majority) {
-            self.heal();
-            self.wait(FAILOVER / 10, FAILOVER);
+        if self.has(self.chances.stale_candidate)
+            && let Some((old, crash)) = self.away.first().cloned().zip(self.builder.faults.crash())
+        {
+            let crashed = self.hit(&crash, NodeRef::Named(old), &[]);
+            self.builder.wait(Nanos::from_millis(1));
+            self.builder.end(&crashed);
+            self.wait(FAILOVER, FAILOVER * 3);
         }
         if self.has(self.chances.burst) {
             self.burst();
+        } else if !self.has(self.chances.bare_majority) {
+            self.heal();
+            self.wait(FAILOVER / 10, FAILOVER);
         }
         if self.has(self.chances.in_flight) {
             let mut writes = self.builder.lasting_writes(2);
@@ -165,20 +182,32 @@ impl Episode<'_, '_> {
         }
     }
 
+    /// The nodes that are away miss its first part, and may catch up during the second.
     fn burst(&mut self) {
+        let missed = self.builder.rng.within(8..=64);
+        self.write(missed);
+        if self.has(30) {
+            return;
+        }
+        self.heal();
         if self.has(self.chances.late * 3) {
             let params =
                 LinkParams { reorder: Ppm(100_000), hold: FAILOVER, ..LinkParams::default() };
             self.delay(Links { params, between: None });
         }
-        let (key, count) = (self.builder.hot_key(), self.builder.rng.within(16..=80));
+        let count = self.builder.rng.within(8..=40);
+        self.write(count);
+        self.builder.end(LATE);
+    }
+
+    fn write(&mut self, count: u64) {
+        let key = self.builder.hot_key();
         let mut writes: Vec<_> = (0..count).map(|_| self.builder.write(&key)).collect();
         writes.extend(self.builder.lasting_writes(2));
         for write in &mut writes {
             write.at += Nanos::from_millis(2);
         }
         self.builder.work(writes, leader());
-        self.builder.end(LATE);
     }
 
     /// Takes the leader out, with as many followers as a majority can spare. Those that were away return.
@@ -195,8 +224,7 @@ impl Episode<'_, '_> {
             away.push(self.hit(&fault, NodeRef::Follower, &away));
         }
         if !fault.kills() && self.has(self.chances.divergence) {
-            let count =
-                if self.has(self.chances.burst) { self.builder.rng.within(2..=8) } else { 1 };
+            let count = if self.has(35) { self.builder.rng.within(3..=8) } else { 1 };
             let writes = self.builder.lasting_writes(count);
             self.builder.send_once(writes, only(&away[0]));
         }

@@ -122,7 +122,9 @@ fn sample(workload: &Workload, world: WorldKind, share: Share, rng: &mut Rng) ->
         // Among other services, replicas without a leader are mostly stateless.
         Share::Churn => {
             let are_all = faults.replicas.len() == usize::from(workload.nodes);
-            faults.has_outage() && faults.spare() > 0 && (are_all || reports_leaders(workload))
+            let fails_over = reports_leaders(workload)
+                || (are_all && (workload.is_external || workload.profile.spare.is_some()));
+            faults.has_outage() && faults.spare() > 0 && fails_over
         }
         Share::CrashLoop => faults.crash().is_some(),
         _ => !possible(faults).is_empty(),
