@@ -87,7 +87,11 @@ target:
 fn planted(server: &str, sources: &str, bug: &str, flags: &str) -> Ended {
     let bugs = Path::new(env!("CARGO_MANIFEST_DIR")).join("benches/bugs");
     let workload = fs::read_to_string(bugs.join(format!("{server}.yaml"))).unwrap();
-    let home = Home::with(&workload.replace("target/bugs/", "./"));
+    let home = Home::with(
+        &workload
+            .replace("target/bugs/", &format!("env BUG={bug} ./"))
+            .replace("  env: [BUG]\n", ""),
+    );
     let build = format!("cc -O1 -static -o \"$0\" {sources} common/*.c");
     let built = Command::new("sh")
         .args(["-c", &build])
@@ -95,7 +99,7 @@ fn planted(server: &str, sources: &str, bug: &str, flags: &str) -> Ended {
         .current_dir(bugs)
         .status();
     assert!(built.unwrap().success());
-    home.uncached(&format!("run w.yaml --exact --seed 1 -j 1 --no-shrink {flags}"), &[("BUG", bug)])
+    home.uncached(&format!("run w.yaml --exact --seed 1 -j 1 --no-shrink {flags}"), &[])
 }
 
 #[test(slow, needs(Kernel))]

@@ -204,7 +204,7 @@ impl Property {
 
     /// False for a protocol's own properties.
     pub(crate) fn is_built_in(self) -> bool {
-        self.place().is_some()
+        super::GENERAL.iter().any(|(definition, _)| definition.name == self.name())
     }
 
     fn place(self) -> Option<usize> {
