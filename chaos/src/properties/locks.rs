@@ -155,15 +155,22 @@ pub(crate) fn liveness(run: &Run<'_>, lease: Option<Nanos>, needs_ids: bool) -> 
         .then(|| "the cluster did not serve again".to_owned());
     for (key, operations) in &by_key(run.timeline) {
         let attempts: Vec<_> = operations.iter().filter(|attempt| is_final(attempt)).collect();
-        let is_orphaned = needs_ids
-            && lease.is_none()
-            && named(operations, ACQUIRE)
-                .any(|acquire| acquire.ok().is_none() && !acquire.failed());
+        let may_orphan = |acquire: &Operation<'_>| {
+            needs_ids && lease.is_none() && acquire.ok().is_none() && !acquire.failed()
+        };
+        let is_orphaned =
+            named(operations, ACQUIRE).any(|acquire| !is_final(acquire) && may_orphan(acquire));
         match attempts[..] {
             _ if is_orphaned => {}
             [.., last] if succeeded(last).is_some() => {}
             [_, ..] if run.were_clients_late(run.terms.recovery) => {
                 unknown = Some(OVERLOADED.to_owned());
+            }
+            [ref earlier @ .., _] if earlier.iter().copied().any(may_orphan) => {
+                unknown = Some(format!(
+                    "nobody acquired {} in the end, but an attempt without a response may hold it: raise `timeouts`",
+                    bare(key)
+                ));
             }
             [_, .., last] => {
                 let refused =
@@ -236,7 +243,7 @@ pub(crate) fn has_needless_refusal(run: &Run<'_>) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{exclusion, has_needless_refusal};
+    use super::{exclusion, has_needless_refusal, liveness};
     use crate::check::with_run;
     use crate::facts::Recorded;
     use crate::testing::{Clients, plan};
@@ -306,6 +313,29 @@ mod tests {
                 is_needless,
                 "{others}"
             );
+        }
+    }
+
+    #[test]
+    fn a_final_acquire_without_a_response_does_not_excuse_its_lock() {
+        for (client, first, last, expected) in [
+            ("info", "false", "false", "valid"),
+            ("true", "info", "true", "valid"),
+            ("true", "info", "false", "unknown"),
+            ("true", "info", "info", "unknown"),
+            ("true", "false", "info", "stuck-lock"),
+        ] {
+            let steps = format!(
+                "acquire a 0 5 {client}, acquire 20000001 10 15 {first}, acquire 20000002 20 25 {last}"
+            );
+            let mut execution = history(&steps);
+            execution.phases.recovered = Some(Nanos::ZERO);
+            let found = match with_run(&plan(), &execution, |run| liveness(run, None, true)) {
+                Verdict::Valid => "valid".to_owned(),
+                Verdict::Unknown(_) => "unknown".to_owned(),
+                Verdict::Invalid(evidence) => evidence.flaw,
+            };
+            assert_eq!(found, expected, "{steps}");
         }
     }
 }
