@@ -15,10 +15,12 @@ const MIN_RUNS: u64 = 3;
 pub(super) fn run(spec: &Spec, trials: Trials<'_>, results: &mut Results) {
     for (index, workload) in spec.start.workloads.iter().enumerate() {
         let Some(part) = results.so_far().runs.part(&workload.name) else { continue };
+        // Some seeds only read.
+        let control = |number| wipe::plan(&spec.plan(Turn { workload: index, number }));
         if part.status() == Status::Valid
             && part.tally.runs() >= MIN_RUNS
             && workload.expect.is_none()
-            && let Some(plan) = wipe::plan(&spec.plan(Turn { workload: index, number: 0 }))
+            && let Some(plan) = (0..MIN_RUNS).find_map(control)
         {
             let experiment =
                 Experiment::new(&Arc::new(spec.context(index)), |lab| wipe::control(lab, plan));

@@ -7,7 +7,7 @@
 use super::lab::{Lab, Purpose};
 use super::vary::on_behalf_of;
 use crate::check::control::without_faults;
-use crate::check::{Property, Status, absent, with_run};
+use crate::check::{self, Property, Status, absent, with_run};
 use crate::faults::NodeSpec;
 use crate::finding::Case;
 use crate::plan::{Baseline, Plan, Silence};
@@ -15,33 +15,32 @@ use crate::properties::availability;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::{FaultRecord, ScriptEnd, Timeline, Verdict};
 
-/// The drill is [kept](Lab::kept) if it fails.
-pub(super) async fn probe(lab: &Lab, run: &Case) {
-    let Some((mut drill, waited)) = drill(lab, run) else { return };
+/// The drill is [kept](Lab::kept) if it fails. Returns the reason if it was inconclusive.
+pub(super) async fn probe(lab: &Lab, run: &Case) -> Option<String> {
+    let (mut drill, waited) = drill(lab, run)?;
     let is_promised = run.plan.checks.contains(&Property::AVAILABILITY)
         && drill.drill.len() <= NodeSpec::Minority.count(drill.serving()).into();
     if !is_promised {
-        if drill.baseline.silence.is_none() {
-            return;
-        }
+        drill.baseline.silence?;
         let mut control = Plan { recovery: waited, checks: Vec::new(), ..drill.clone() };
         (control.baseline.silence, control.baseline.overtime) = (None, None);
-        let control = lab.execute(Purpose::Control, control).await;
-        if control.is_none_or(|control| control.execution.phases.drilled.is_none()) {
-            return;
+        let control = lab.execute(Purpose::Control, control).await?;
+        if control.execution.phases.drilled.is_none() {
+            return control.execution.trouble.clone();
         }
     }
-    let has_passed = lab
-        .execute(Purpose::Drill, drill.clone())
-        .await
-        .is_some_and(|trial| trial.status() == Status::Valid);
+    let mut trial = lab.execute(Purpose::Drill, drill.clone()).await?;
     // The kernel gives up on an isolated peer in the end, but never on a paused one.
-    if has_passed
+    if trial.status() == Status::Valid
         && lab.context.may_pause
         && drill.baseline.silence.replace(Silence::Pause) == Some(Silence::Partition)
     {
-        lab.execute(Purpose::Drill, drill).await;
+        trial = lab.execute(Purpose::Drill, drill).await?;
     }
+    trial.outcomes.into_iter().find_map(|outcome| match outcome.verdict {
+        check::Verdict::Unknown(reason) => Some(reason),
+        check::Verdict::Valid | check::Verdict::Invalid(_) => None,
+    })
 }
 
 /// When the cluster had stopped serving, and for how long the run has waited.

@@ -320,6 +320,23 @@ fn an_outage_under_a_pause_gets_a_drill_only_if_a_kill_is_survived() {
         let conclusion = examined(plan.clone(), program, &context);
         assert_eq!((&*summary(&conclusion), conclusion.trials.len()), (expected, executions));
     }
+    let inconclusive: [Program; 2] = [
+        |plan| hangs_if(plan.baseline.silence.is_some(), cluster([true, true], plan)),
+        |plan| hangs_if(!plan.drill.is_empty(), cluster([true, true], plan)),
+    ];
+    for program in inconclusive {
+        let context = Arc::new(Context { may_drill: true, ..Context::new(WorldKind::Exact) });
+        assert_eq!(examined(plan.clone(), program, &context).value.case.status(), Status::Unknown);
+    }
+}
+
+#[test]
+fn only_a_violation_after_the_wipe_has_noticed_it() {
+    for (wiped, expected) in [(100, None), (400, Some("loss-untested"))] {
+        let mut trial = case(plan("kill"), volatile, &accepting(&[]));
+        trial.execution.faults = vec![testing::fault("wipe", (wiped, wiped + 10), &[1], &[])];
+        assert_eq!(wipe::conclusion(&trial).map(|diagnostic| diagnostic.code().name), expected);
+    }
 }
 
 /// Measures a failure of `broken`, and verifies `edited`. The original plan has two faults, and the new run three.

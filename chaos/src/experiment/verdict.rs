@@ -35,7 +35,12 @@ pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
         failed.extend(refutation);
         verification = Some(result);
     }
-    super::silence::probe(&lab, &case).await;
+    if let Some(reason) = super::silence::probe(&lab, &case).await {
+        let reason = format!(
+            "the cluster stopped serving during a fault, and the drill for that was inconclusive: {reason}"
+        );
+        case = case.doubting(&[Property::RECOVERY, Property::AVAILABILITY], &reason, accepted);
+    }
     for (purpose, trial) in lab.kept() {
         let trial = match purpose {
             // Both were settled as the run itself.

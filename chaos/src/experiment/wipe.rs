@@ -4,7 +4,7 @@
 
 use super::lab::{Lab, Purpose};
 use crate::check::control::without_faults;
-use crate::check::{Property, Status, Verdict};
+use crate::check::{Property, Verdict, foremost};
 use crate::diagnostic::Diagnostic;
 use crate::faults::NodeSpec;
 use crate::faults::wipe::Wipe;
@@ -12,7 +12,7 @@ use crate::finding::Case;
 use crate::plan::script::{Act, Condition, ScriptStep, Selection};
 use crate::plan::{ClientPlan, Plan, PlannedOperation};
 use chaos_checker::EventType;
-use chaos_node::{APIS, LOCK, Nanos, Value};
+use chaos_node::{APIS, LOCK, Nanos, Op, Profile, Rng, Value, Values};
 
 const WRITES: usize = 8;
 const TIME_TO_WRITE: Nanos = Nanos::from_secs(30);
@@ -22,13 +22,15 @@ pub fn plan(ordinary: &Plan) -> Option<Plan> {
     let server = ordinary.target.server.as_ref().filter(|server| !server.client.is_none())?;
     // Owners release their locks, which leaves nothing to lose.
     let api = APIS.iter().find(|api| api.name == server.api && api.name != LOCK.name)?;
-    let is_planned = |f| ordinary.operations().any(|planned| planned.op.f == f);
+    let mut operations: Vec<_> = ordinary.operations().cloned().collect();
+    if operations.is_empty() {
+        operations = without_clients(ordinary, api);
+    }
+    let is_planned = |f| operations.iter().any(|planned| planned.op.f == f);
     let write = api.operations.iter().find(|known| !known.reads && is_planned(known.f))?;
     // Additions must not cancel each other out.
-    let adds_data = |planned: &&PlannedOperation| {
-        planned.op.f == write.f && !matches!(planned.op.value, Value::Int(..=0))
-    };
-    let mut operations: Vec<_> = ordinary.operations().filter(adds_data).cloned().collect();
+    operations
+        .retain(|planned| planned.op.f == write.f && !matches!(planned.op.value, Value::Int(..=0)));
     operations.sort_by_key(|operation| operation.at);
     operations.truncate(WRITES);
     for operation in &mut operations {
@@ -63,7 +65,35 @@ pub fn plan(ordinary: &Plan) -> Option<Plan> {
     plan.baseline.operations.clear();
     (plan.baseline.ignores_roles, plan.baseline.awaits_convergence) = (true, false);
     plan.checks.retain(|check| !is_about_nodes(*check));
+    plan.invariants.retain(|invariant| invariant.never_logged.is_none());
+    if plan.invariants.is_empty() {
+        plan.checks.retain(|check| *check != Property::INVARIANTS);
+    }
     Some(plan)
+}
+
+/// Operations like those of a script: what its steps submit, and what its baseline tries.
+fn without_clients(plan: &Plan, api: &Profile) -> Vec<PlannedOperation> {
+    let mut all = Vec::new();
+    for step in &plan.script {
+        if let Act::Submit { operations, .. } = &step.act {
+            all.extend_from_slice(operations);
+        }
+    }
+    if all.is_empty()
+        && let Some(key) = plan.final_reads.first()
+    {
+        let (values, rng) = (&mut Values::new(plan.nodes, 1), &mut Rng::stream(plan.seed, "wipe"));
+        for known in plan.baseline.operations.iter().filter_map(|f| api.operation(f)) {
+            let sample = |_| Op {
+                f: known.f.to_owned(),
+                key: key.clone(),
+                value: (known.argument)(values, rng),
+            };
+            all.extend((0..WRITES).map(sample));
+        }
+    }
+    all.into_iter().map(|op| PlannedOperation { op, ..plan.read_of(&Value::Nil) }).collect()
 }
 
 /// A wipe also resets terms and promises, which shows nothing about the data of clients.
@@ -95,8 +125,12 @@ pub fn conclusion(trial: &Case) -> Option<Diagnostic> {
         Verdict::Unknown(reason) => Some(reason.as_str()),
         Verdict::Valid | Verdict::Invalid(_) => None,
     });
-    let reason = if trial.status() == Status::Invalid {
-        return None;
+    let wiped = execution.faults.iter().find_map(|fault| fault.applied);
+    let reason = if let Some(violation) = foremost(outcomes) {
+        if wiped.is_some_and(|wiped| violation.time.is_none_or(|time| time >= wiped)) {
+            return None;
+        }
+        "a check failed before any node was wiped"
     } else if !execution
         .history
         .iter()
