@@ -19,6 +19,7 @@ const BRIEF: &str = "keys: 1\nduration: 300ms\nrate: 30/s\nfaults: []";
 fn run(workload: &str, flags: &str) -> Ended {
     let home = Home::with(workload);
     home.write("store.py", include_str!("defects/store.py"));
+    home.write("leader.py", include_str!("defects/leader.py"));
     home.write("mirror.py", include_str!("defects/mirror.py"));
     home.write(
         "ask",
@@ -59,6 +60,22 @@ fn the_positive_control_warns_of_data_that_no_fault_reaches() {
     says(&campaign("store.py shared").code(2), "[loss-unnoticed]");
     let ended = campaign("store.py correct").code(0);
     assert!(!ended.out.contains("loss-un"), "{ended}");
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn a_script_without_clients_has_a_positive_control() {
+    let campaign = |program| run(&server(program, TCP, RESTART), "--exact -n 3").code(0);
+    says(&campaign("store.py shared"), "[loss-unnoticed]");
+    let ended = campaign("store.py correct");
+    assert!(!ended.out.contains("loss-un"), "{ended}");
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn a_forbidden_line_does_not_satisfy_the_positive_control() {
+    let keys = format!("nodes: 1\n{BRIEF}\ninvariants: [{{ name: once, never_logged: again }}]");
+    let workload = server("store.py shared", TCP, &keys)
+        .replace("exec", "mkdir $CHAOS_SHARED/started || echo again; exec");
+    says(&run(&workload, "--exact -n 3").code(0), "[loss-unnoticed]");
 }
 
 #[test(slow, needs(Kernel, Python))]
@@ -132,6 +149,27 @@ fn an_election_must_end_with_one_leader_that_stays_alone() {
         );
         says(&run(&workload, "--exact").code(1), &format!("termination/{id}"));
     }
+}
+
+#[test(slow, needs(Kernel, Namespaces, Python))]
+fn a_leader_that_exits_below_a_supervisor_is_no_second_leader() {
+    let elect = |node: &str, keys: &str, mode| {
+        let node = node.replace("APP", "/usr/bin/python3 -S leader.py");
+        let target = format!("{{ run: '{node}', leader: I lead, steps_down: I resign }}");
+        run(
+            &format!("target: {target}\nnodes: 2\nfaults: []\nduration: 2s\nrecovery: 2s\n{keys}"),
+            mode,
+        )
+    };
+    let looped = "while :; do APP exits; sleep 0.5; done";
+    for keys in ["", "checks: [one-leader]"] {
+        for node in [looped, "exec APP supervises"] {
+            says(&elect(node, keys, "--exact").code(2), "Let its supervisor print");
+        }
+        elect(&looped.replace("sleep", "echo I resign; sleep"), keys, "--exact").code(0);
+        elect(&looped.replace("exits", "usurps"), keys, "--exact").code(1);
+    }
+    elect(looped, "", "").code(2);
 }
 
 #[test(slow, needs(Kernel, Python, Program("redis-server")))]

@@ -34,6 +34,15 @@ pub(crate) const UNKNOWN_LEADER: &str = "unknown-leader";
 pub(crate) const STATUS_LOST: &str = "status-lost";
 pub(crate) const STATUS_RESTORED: &str = "status-restored";
 
+/// The topics of the notes that the process which logged a node's election may have exited, and that the node has
+/// reported again.
+pub(crate) const CLAIM_DOUBTED: &str = "claim-doubted";
+pub(crate) const CLAIM_SETTLED: &str = "claim-settled";
+
+pub(crate) const DOUBTFUL_CLAIM: &str = "two nodes seem to lead, but a process of one has exited since its election, and may \
+    have been the leader. Let its supervisor print a line for `steps_down`, as in `while :; do ./app; echo I step down; done`, \
+    or add `status`";
+
 pub(crate) fn unknown_leader(node: NodeId, name: &str) -> String {
     format!(
         "{node} follows `{name}`, which is not the name of a node: say what your program calls its nodes, as in \

@@ -5,7 +5,8 @@
 
 use super::rules::Term;
 use super::{
-    AMBIGUOUS_TERM, Report, STATUS_LOST, STATUS_RESTORED, TERM_ZERO, UNKNOWN_LEADER, unknown_leader,
+    AMBIGUOUS_TERM, CLAIM_DOUBTED, CLAIM_SETTLED, Report, STATUS_LOST, STATUS_RESTORED, TERM_ZERO,
+    UNKNOWN_LEADER, unknown_leader,
 };
 use crate::plan::Property;
 use crate::plan::members::Directory;
@@ -21,6 +22,7 @@ pub struct Observer {
     directory: Directory,
     knows_step_downs: bool,
     knows_followers: bool,
+    has_status: bool,
     beliefs: BTreeMap<NodeId, Belief>,
     /// Whether any name was that of a node, which shows that the names are right.
     has_found_name: bool,
@@ -42,6 +44,8 @@ struct Belief {
     is_presumed: bool,
     /// Whether its last poll gave no status, so that all this may be out of date.
     is_silent: bool,
+    /// Whether the process that logged its election may have exited.
+    is_doubted: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,6 +61,7 @@ impl Observer {
             directory,
             knows_step_downs: plan.reports_step_downs(),
             knows_followers: plan.reports_followers(),
+            has_status: plan.status.is_some(),
             beliefs: BTreeMap::new(),
             has_found_name: false,
             may_presume: super::presumes_leaders(plan),
@@ -91,6 +96,13 @@ impl Observer {
         is_current: bool,
     ) -> Vec<(NodeId, Observation)> {
         let mut news = self.changes(node, report, is_current);
+        if is_current
+            && let Some(belief) = self.beliefs.get_mut(&node)
+            && std::mem::take(&mut belief.is_doubted)
+        {
+            let text = "has reported its role again".to_owned();
+            news.push((node, Observation::Note { topic: CLAIM_SETTLED.to_owned(), text }));
+        }
         let leaders = self
             .beliefs
             .values()
@@ -116,6 +128,30 @@ impl Observer {
         let has_led =
             self.knows_step_downs && !belief.is_presumed && belief.role == Some(Role::Leader);
         has_led.then(|| Observation::Role { role: *belief.role.insert(Role::Follower), term: 0 })
+    }
+
+    /// Whether a node counts as leader until it logs something else.
+    pub fn leads_by_log(&self, node: NodeId) -> bool {
+        let leads = |belief: &Belief| belief.role == Some(Role::Leader) && !belief.is_presumed;
+        self.knows_step_downs && !self.has_status && self.beliefs.get(&node).is_some_and(leads)
+    }
+
+    /// A process has exited that may have logged the election of this node. Returns the note, if that is news.
+    pub fn doubt_claim(&mut self, node: NodeId) -> Option<Observation> {
+        if !self.leads_by_log(node)
+            || std::mem::replace(&mut self.beliefs.get_mut(&node)?.is_doubted, true)
+        {
+            return None;
+        }
+        let text = "a process has exited that may have been the leader".to_owned();
+        Some(Observation::Note { topic: CLAIM_DOUBTED.to_owned(), text })
+    }
+
+    /// Whether several of these nodes seem to lead, but at most one certainly does.
+    pub fn is_in_doubt(&self, live: &[NodeId]) -> bool {
+        let leaders = live.iter().filter(|node| self.leads_by_log(**node));
+        leaders.clone().count() > 1
+            && leaders.filter(|node| !self.beliefs[*node].is_doubted).count() <= 1
     }
 
     fn changes(

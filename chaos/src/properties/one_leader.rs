@@ -8,6 +8,7 @@
 
 use super::evidence::At;
 use super::overlap::{self, Overlap};
+use crate::election::DOUBTFUL_CLAIM;
 use crate::plan::server::ServerPlan;
 use chaos_checker::Value;
 use chaos_node::{Nanos, NodeId};
@@ -68,6 +69,9 @@ fn check(timeline: &Timeline<'_>) -> Verdict {
 /// For a server whose clients do not ask who leads.
 pub(crate) fn by_reports(server: &ServerPlan, run: &Run<'_>) -> Verdict {
     let Some(Overlap { nodes: [old, new], from, length }) = overlap::longest(server, run) else {
+        if overlap::is_possible(server, run) {
+            return Verdict::Unknown(DOUBTFUL_CLAIM.to_owned());
+        }
         return Verdict::Valid;
     };
     if length <= overlap::tolerance(server) + run.execution.lag * 2 {

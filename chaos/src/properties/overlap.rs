@@ -1,10 +1,13 @@
 //! The longest time in which two running nodes led, by their own reports.
 //!
 //! A paused leader cannot know that it was replaced, so it counts again only a second after it resumes. Nor does a node
-//! count while it does not respond to `status`.
+//! count while it does not respond to `status`, or after the process that logged its election may have exited.
 
 use super::connections::{Connections, Span};
-use crate::election::{STATUS_LOST, STATUS_RESTORED, STATUS_TIMEOUT, STEADY, presumes_leaders};
+use crate::election::{
+    CLAIM_DOUBTED, CLAIM_SETTLED, STATUS_LOST, STATUS_RESTORED, STATUS_TIMEOUT, STEADY,
+    presumes_leaders,
+};
 use crate::faults::outage;
 use crate::plan::server::ServerPlan;
 use chaos_node::{Nanos, NodeId, Observation, Role};
@@ -32,10 +35,22 @@ pub(crate) fn tolerance(server: &ServerPlan) -> Nanos {
 
 /// None if the delay of reports explains each overlap.
 pub(crate) fn longest(server: &ServerPlan, run: &Run<'_>) -> Option<Overlap> {
+    longest_of(server, run, |node| without(leading(node, run), doubted(node, run)))
+}
+
+/// Whether leaders overlap if none of them has exited below a supervisor.
+pub(super) fn is_possible(server: &ServerPlan, run: &Run<'_>) -> bool {
+    longest_of(server, run, |node| leading(node, run)).is_some()
+}
+
+fn longest_of(
+    server: &ServerPlan,
+    run: &Run<'_>,
+    spans_of: impl Fn(NodeId) -> Vec<Span>,
+) -> Option<Overlap> {
     let nodes = (1..=run.execution.nodes.len() as u16).map(NodeId);
-    let mut spans: Vec<_> = nodes
-        .flat_map(|node| leading(node, run).into_iter().map(move |span| (span, node)))
-        .collect();
+    let mut spans: Vec<_> =
+        nodes.flat_map(|node| spans_of(node).into_iter().map(move |span| (span, node))).collect();
     spans.sort_unstable();
     let (mut all, mut latest) = (Vec::new(), (Nanos::ZERO, NodeId(1)));
     for ((from, to), node) in spans {
@@ -57,12 +72,33 @@ fn leading(node: NodeId, run: &Run<'_>) -> Vec<Span> {
         let from = spans.pop_if(|(_, to)| *to == role.from).map_or(role.from, |(from, _)| from);
         spans.push((from, role.to));
     }
-    for (start, end) in unobserved(node, run) {
+    without(spans, unobserved(node, run))
+}
+
+fn without(mut spans: Vec<Span>, gaps: Vec<Span>) -> Vec<Span> {
+    for (start, end) in gaps {
         let parts =
             spans.into_iter().flat_map(|(from, to)| [(from, to.min(start)), (from.max(end), to)]);
         spans = parts.filter(|(from, to)| from < to).collect();
     }
     spans
+}
+
+/// The times from the exit of a process that may have been a node's leader to that node's next report.
+pub(super) fn doubted(node: NodeId, run: &Run<'_>) -> Vec<Span> {
+    let (mut all, mut since) = (Vec::new(), None);
+    for traced in run.execution.trace.iter().filter(|traced| traced.node == node) {
+        match &traced.observation {
+            Observation::Note { topic, .. } if topic == CLAIM_DOUBTED => since = Some(traced.time),
+            Observation::Note { topic, .. } if topic != CLAIM_SETTLED => {}
+            Observation::Note { .. } | Observation::Role { .. } => {
+                all.extend(since.take().map(|from| (from, traced.time)));
+            }
+            _ => {}
+        }
+    }
+    all.extend(since.map(|from| (from, Nanos::MAX)));
+    all
 }
 
 fn unobserved(node: NodeId, run: &Run<'_>) -> Vec<Span> {

@@ -2,7 +2,10 @@
 //! last fault, or else the end of the run's wait for the election. The network is whole by then and stays so.
 
 use super::evidence::Said;
-use crate::election::{STATUS_LOST, STATUS_RESTORED, UNKNOWN_LEADER, unknown_leader};
+use super::overlap::doubted;
+use crate::election::{
+    DOUBTFUL_CLAIM, STATUS_LOST, STATUS_RESTORED, UNKNOWN_LEADER, unknown_leader,
+};
 use crate::facts::RecordedRun;
 use crate::probe::{Samples, Stage};
 use chaos_node::{Nanos, NodeId, Observation, Role};
@@ -65,7 +68,15 @@ pub(super) fn view<'a>(run: &RecordedRun<'a>) -> Result<View<'a>, String> {
         });
         nodes.insert(node, Settled { role, leader: leader.transpose()? });
     }
-    Ok(View { nodes, time })
+    let view = View { nodes, time };
+    let is_certain = |leader: &&RoleSpan| {
+        !doubted(leader.node, run).into_iter().any(|(from, to)| (from..to).contains(&time))
+    };
+    let leaders = view.leaders();
+    if leaders.len() > 1 && leaders.into_iter().filter(is_certain).count() <= 1 {
+        return Err(DOUBTFUL_CLAIM.to_owned());
+    }
+    Ok(view)
 }
 
 impl<'a> View<'a> {

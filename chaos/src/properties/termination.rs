@@ -74,7 +74,7 @@ fn split_brain(view: &settled::View<'_>) -> Verdict {
     let leaders = view.leaders();
     let names = named(leaders.iter().map(|span| span.node));
     let summary = format!(
-        "{names} still led at {}, after all faults were over. If one has stepped down, `steps_down` or `status` misses how it says so. A supervisor in `run` must print that line when its program exits",
+        "{names} still led at {}, after all faults were over. If one has stepped down, `steps_down` or `status` misses how it says so",
         At(view.deadline().time)
     );
     let elected = |span: &&RoleSpan| {

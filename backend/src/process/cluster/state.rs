@@ -171,6 +171,7 @@ impl Cluster {
         }
         let Cluster { context, nodes, services, commands, faults, .. } = self;
         nodes.sweep();
+        nodes.check_claims(context);
         context.assertions.acknowledge();
         context.read_assertions();
         commands.poll(context, nodes);

@@ -1,5 +1,6 @@
 //! Collects what the user's nodes say about their election: log lines, and the responses to `status`.
 
+use super::claim::Claimants;
 use crate::process::cluster::context::{Context, Event};
 use chaos::election::{Observer, Rules, STATUS_TIMEOUT};
 use chaos::plan::members::Directory;
@@ -21,6 +22,8 @@ pub struct Election {
     pub observer: Observer,
     /// The last response to `status` or its error, to explain why no node leads.
     pub last_status: Option<String>,
+    /// For each node that leads by its log alone.
+    pub(super) claims: BTreeMap<NodeId, Claimants>,
     /// Between two polls of a node.
     interval: Rc<Cell<Duration>>,
     /// A task ends when it is replaced.
@@ -39,6 +42,7 @@ impl Election {
                 Directory::new(server, &place.addresses, place.port(0)),
             ),
             last_status: None,
+            claims: BTreeMap::new(),
             interval: Rc::new(INTERVAL.into()),
             polls: BTreeMap::new(),
         })
@@ -52,6 +56,7 @@ impl Election {
     /// Forgets what a node believed before this start, and polls its status.
     pub fn started(&mut self, context: &Context, node: NodeId, start: u32) {
         self.observer.restarted(node);
+        self.claims.remove(&node);
         let Some(server) = &context.site.spec.target.server else { return };
         let Some(path) = server.status.as_ref().and_then(|it| it.path()).map(str::to_owned) else {
             return;

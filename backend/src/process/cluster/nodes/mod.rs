@@ -1,5 +1,6 @@
 //! The nodes of a cluster: their processes, output, disks and names.
 
+mod claim;
 mod disk;
 mod dns;
 mod election;
@@ -26,6 +27,7 @@ use chaos::world::troubles::Harm;
 use chaos_connection::http::Answer;
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::Traced;
+use claim::Claimants;
 use election::Election;
 use std::collections::BTreeMap;
 use std::io;
@@ -170,13 +172,33 @@ impl Nodes {
     }
 
     fn reported(&mut self, context: &mut Context, node: NodeId, start: u32, report: &Report) {
+        // The exit of a leader must be recorded before the claim of its successor.
+        self.check_claims(context);
         let is_current = self[node].is_at(start);
         let Some(election) = &mut self.election else { return };
-        for (about, observation) in election.observer.observe(node, report, is_current) {
+        let news = election.observer.observe(node, report, is_current);
+        if !election.observer.leads_by_log(node) {
+            election.claims.remove(&node);
+        } else if is_current {
+            election.claims.insert(node, Claimants::of(&self.all[usize::from(node.0) - 1]));
+        }
+        for (about, observation) in news {
             let start = if about == node { start } else { self[about].starts };
             // A follower may still name a leader that has died.
             if about == node || self[about].is_at(start) {
                 self.output(context, about, start, &[], Output::Observed(observation, None));
+            }
+        }
+    }
+
+    /// Records the leaders that may have exited although their node runs.
+    pub(super) fn check_claims(&mut self, context: &mut Context) {
+        let Some(election) = &mut self.election else { return };
+        for node in self.all.iter().filter(|node| node.running_since().is_some()) {
+            if election.claims.get_mut(&node.id).is_some_and(Claimants::has_lost_one)
+                && let Some(note) = election.observer.doubt_claim(node.id)
+            {
+                context.note(node.id, note);
             }
         }
     }

@@ -60,6 +60,10 @@ pub(super) async fn settle(
         {
             cluster.inconclusive(reason);
             true
+        } else if now >= deadline.usual && election.observer.is_in_doubt(&live) {
+            // A leader that has exited never steps down, so overtime would decide nothing.
+            since = None;
+            true
         } else {
             since = None;
             now >= cluster.wait_limit(Stage::Election, deadline)
