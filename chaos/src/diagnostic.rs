@@ -382,13 +382,18 @@ diagnostics! {
 
     /// A client program exited during an operation, whose outcome is then unknown. chaos started it again.
     Note "client-restarted" ClientRestarted { error: String }
-    => ("{error}"),
+    => ("{}", crate::text::shortened(error, 300)),
     fix: "Catch that error in the client, and respond with `info` or `fail`";
 
     /// More can be checked of your server, with the keys in parentheses.
     Note "not-checked" NotChecked { items: Vec<String> }
     => ("not checked: {}", items.join("; ")),
     fix: "Add the keys of what your system promises. `checks` replaces the defaults, so list those too";
+
+    /// In some runs `transfers` or `lock-liveness` had nothing to check, mostly because of operations with an unknown outcome.
+    Note "partly-checked" PartlyChecked { property: Property, skipped: u64, runs: u64 }
+    => ("`{property}` had nothing to check in {skipped} of {runs} runs"),
+    fix: "List responses that certainly changed nothing in `refused`, or use shorter runs";
 
     /// The control that wipes all nodes had no verdict on the data, mostly because the cluster does not start without its files.
     Note "loss-untested" LossUntested { reason: String }

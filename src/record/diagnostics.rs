@@ -205,11 +205,13 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
         }
     }
     for (&property, verdicts) in &part.properties {
-        if Property::OF_KNOWN_OUTCOMES.contains(&property)
-            && verdicts.vacuous == verdicts.runs
-            && verdicts.masked == 0
-        {
-            all.push(Diagnostic::OutcomesUnknown { property });
+        if Property::OF_KNOWN_OUTCOMES.contains(&property) {
+            let (skipped, runs) = (verdicts.vacuous, verdicts.runs);
+            if skipped == runs && verdicts.masked == 0 {
+                all.push(Diagnostic::OutcomesUnknown { property });
+            } else if skipped > verdicts.masked {
+                all.push(Diagnostic::PartlyChecked { property, skipped, runs });
+            }
         }
         if verdicts.masked > 0 && verdicts.examined == 0 {
             all.push(Diagnostic::Masked { property });

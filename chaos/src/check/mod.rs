@@ -248,13 +248,29 @@ fn evaluate(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> chaos_pro
         && !server.http().is_some_and(HttpRules::tells_leader)
     {
         properties::one_leader::by_reports(server, run)
-    } else if plan.baseline.awaits_convergence
-        && Property::OF_FINAL_READS.contains(&property)
-        && let Some(settle) = time_to_converge(run.execution)
-    {
-        (property.definition().check)(&Run { terms: Terms { settle, ..run.terms }, ..**run })
+    } else if Property::OF_FINAL_READS.into_iter().any(is) {
+        let settle = match time_to_converge(run.execution) {
+            Some(time) if plan.baseline.awaits_convergence => time,
+            _ => run.terms.settle,
+        };
+        of_final_reads(property, plan, &Run { terms: Terms { settle, ..run.terms }, ..**run })
     } else {
         properties::check(property.definition(), run)
+    }
+}
+
+/// Evaluates one of [`Property::OF_FINAL_READS`].
+pub(crate) fn of_final_reads(
+    property: Property,
+    plan: &Plan,
+    run: &Run<'_>,
+) -> chaos_property::Verdict {
+    if property == Property::OFFSETS {
+        properties::offsets::check(run, plan.target.keeps_poll_position())
+    } else if property == Property::TRANSFERS {
+        properties::transfers::check(run, &plan.checks)
+    } else {
+        (property.definition().check)(run)
     }
 }
 

@@ -1,9 +1,10 @@
 //! Repeats the final reads until they show all writes, so that a replica which is late can be told from one that has lost them.
 //!
 //! The properties themselves say whether a round suffices. Each round is recorded, and they check the last.
+//! Transactions have [their own wait](chaos_node::commits), which ends when any one node has shown a write.
 
 use super::{Alarm, Command, Driver, Phase};
-use crate::check::{Property, terms};
+use crate::check::{Property, of_final_reads, terms};
 use crate::probe::{Samples, Stage};
 use chaos_checker::Budget;
 use chaos_node::{Nanos, NodeId};
@@ -54,6 +55,6 @@ impl Driver<'_> {
         };
         let mut checks =
             self.plan.checks.iter().filter(|check| Property::OF_FINAL_READS.contains(check));
-        checks.any(|check| matches!((check.definition().check)(&run), Verdict::Invalid(evidence) if evidence.time >= Some(round)))
+        checks.any(|check| matches!(of_final_reads(*check, self.plan, &run), Verdict::Invalid(evidence) if evidence.time >= Some(round)))
     }
 }

@@ -1,9 +1,9 @@
 //! The system under test of a plan, and its kind.
 
-use super::server::ServerPlan;
+use super::server::{ClientRules, ServerPlan};
 use super::template::TestPlan;
 use chaos_node::behaviour::RELEASE;
-use chaos_node::{NodeConfig, NodeId, Options};
+use chaos_node::{KAFKA, NodeConfig, NodeId, Options};
 use serde::{Deserialize, Serialize};
 
 /// The system under test.
@@ -105,6 +105,13 @@ impl TargetPlan {
     /// Whether it reports who becomes leader, but not who steps down.
     pub fn hides_step_downs(&self) -> bool {
         self.server.as_ref().is_some_and(|server| !server.reports_step_downs())
+    }
+
+    /// Whether a poll may move its consumer on although chaos gets no response. For Maelstrom, chaos keeps the position.
+    pub(crate) fn keeps_poll_position(&self) -> bool {
+        self.server.as_ref().is_some_and(|server| {
+            server.api == KAFKA.name && server.client != ClientRules::Maelstrom
+        })
     }
 
     /// Whether the release of a lock needs something from the response that has granted it.

@@ -34,7 +34,7 @@ mod log_matching;
 mod lost_element;
 mod measure;
 pub(crate) mod no_crash;
-mod offsets;
+pub(crate) mod offsets;
 pub(crate) mod one_leader;
 mod one_value;
 pub(crate) mod overlap;
@@ -53,7 +53,7 @@ mod state_machine_safety;
 mod suite;
 pub(crate) mod termination;
 pub(crate) mod test_commands;
-mod transfers;
+pub(crate) mod transfers;
 mod validity;
 
 pub use property::Property;

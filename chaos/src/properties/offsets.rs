@@ -10,6 +10,7 @@ use super::last_reads::{LastReads, last_reads, node};
 use chaos_checker::Value;
 use chaos_checker::maelstrom::guarantees::log::{self, Conflict, Jump, reordered_sends};
 use chaos_node::Nanos;
+use chaos_node::behaviour::POLL;
 use chaos_property::{Definition, Operation, Run, Timeline, Verdict};
 use std::collections::BTreeMap;
 
@@ -21,13 +22,14 @@ pub(super) static PROPERTY: Definition = Definition {
         acknowledged message.",
     source: "Maelstrom, kafka",
     timed: true,
-    check,
+    check: |run| check(run, true),
 };
 
 type Entry<'a> = log::Entry<'a, Operation<'a>>;
 type Logs<'a> = log::Logs<'a, Operation<'a>>;
 
-fn check(run: &Run<'_>) -> Verdict {
+/// If `lost_polls_consume`, each poll with an unknown outcome may have moved a consumer on.
+pub(crate) fn check(run: &Run<'_>, lost_polls_consume: bool) -> Verdict {
     let logs = match logs(run.timeline) {
         Ok(logs) if logs.entries().next().is_none() => {
             return Verdict::Unknown("no client sent or read a message".to_owned());
@@ -35,7 +37,8 @@ fn check(run: &Run<'_>) -> Verdict {
         Ok(logs) => logs,
         Err(refuted) => return refuted,
     };
-    let order = out_of_order(run.timeline, &logs).or_else(|| committed_too_far(run.timeline));
+    let order = out_of_order(run.timeline, &logs)
+        .or_else(|| committed_too_far(run.timeline, lost_polls_consume));
     if let Some(refuted) = order.or_else(|| sent_backwards(run.timeline)) {
         return refuted;
     }
@@ -144,14 +147,23 @@ fn out_of_order(timeline: &Timeline<'_>, logs: &Logs<'_>) -> Option<Verdict> {
 }
 
 /// A consumer that begins after messages that no client has received, so that it skips them.
-fn committed_too_far(timeline: &Timeline<'_>) -> Option<Verdict> {
+fn committed_too_far(timeline: &Timeline<'_>, lost_polls_consume: bool) -> Option<Verdict> {
+    let may_have_consumed = |poll: &&Operation<'_>| {
+        lost_polls_consume && poll.call.f == POLL && poll.ok().is_none() && !poll.failed()
+    };
+    let mut lost_polls: Vec<_> = timeline.operations.iter().filter(may_have_consumed).collect();
     let mut reads: Vec<_> = reads(timeline).collect();
     reads.sort_by_key(|(read, _)| read.end.map(|end| end.index));
     let mut got: BTreeMap<Value, i64> = BTreeMap::new();
     reads.into_iter().find_map(|(read, answer)| {
         let (key, from) = (read.key(), answer.from);
         let most = got.entry(key.clone()).or_insert(-1);
-        if from > *most + 1 {
+        if from > *most + 1
+            && let Some(index) = lost_polls.iter().position(|poll| poll.key() == key && !read.is_before(poll))
+        {
+            lost_polls.remove(index);
+            *most = from - 1;
+        } else if from > *most + 1 {
             let known = if *most < 0 { "nothing".to_owned() } else { format!("only offset {most}") };
             let summary = format!(
                 "{} lets a consumer of {key} begin at offset {from}, but clients had got {known} before",
@@ -364,5 +376,27 @@ mod tests {
         is_unknown(&unsettled(&PROPERTY), "no client sent or read a message");
         let early = judged(&PROPERTY, |clients| poll(send(clients), 70, 2, 0, &[(0, 70)]));
         is_unknown(&early, "no node responded to a read after the last fault");
+    }
+
+    #[test]
+    fn a_poll_without_a_response_explains_one_jump_of_a_consumer() {
+        let jump = |clients: &mut Clients, key, outcome| {
+            clients.did(8, (62, 65), ("poll", key, Value::Nil), Err(outcome));
+            poll(clients, 70, 2, 1, &[]);
+        };
+        is_valid(&judged(&PROPERTY, |clients| {
+            jump(send(clients), "k1", EventType::Info);
+            poll(clients, 80, 2, 1, &[]);
+            poll(clients, 1_200, 1, 0, &[(0, 70), (2, 71)]);
+        }));
+        for (key, outcome, next) in
+            [("k1", EventType::Fail, 1), ("k2", EventType::Info, 1), ("k1", EventType::Info, 3)]
+        {
+            let verdict = judged(&PROPERTY, |clients| {
+                jump(send(clients), key, outcome);
+                poll(clients, 80, 2, next, &[]);
+            });
+            assert_eq!(invalid(verdict).flaw, "committed-too-far");
+        }
     }
 }

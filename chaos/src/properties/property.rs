@@ -68,7 +68,7 @@ impl Property {
         Property::EVENTUAL,
         Property(&super::same_set::PROPERTY),
         Property(&super::same_sum::PROPERTY),
-        Property(&super::offsets::PROPERTY),
+        Property::OFFSETS,
         Property::TRANSFERS,
     ];
     /// Operations with an unknown outcome can leave these nothing to check.
@@ -76,6 +76,7 @@ impl Property {
     /// A lock never has two holders.
     pub const MUTUAL_EXCLUSION: Property = Property(&super::locks::EXCLUSION);
     pub(crate) const LOCK_LIVENESS: Property = Property(&super::locks::LIVENESS);
+    pub(crate) const OFFSETS: Property = Property(&super::offsets::PROPERTY);
     pub(crate) const TRANSFERS: Property = Property(&super::transfers::PROPERTY);
     /// Two nodes never lead at once.
     pub const ONE_LEADER: Property = Property(&super::one_leader::PROPERTY);

@@ -1,8 +1,9 @@
 //! The last balances of a bank follow from its first ones and its transfers. A bank that loses whole transfers keeps its total.
 //!
 //! A transfer with an unknown outcome may count or not. A few dozen of those explain any balances, so such a run checks
-//! nothing. Accounts are compared in sorted order, because a table without `ORDER BY` may move the rows that change.
+//! only the total. Accounts are compared in sorted order, because a table without `ORDER BY` may move the rows that change.
 
+use super::Property;
 use chaos_checker::Value;
 use chaos_node::{ACCOUNTS, BALANCES, TRANSFER};
 use chaos_property::{Definition, Operation, Run, Verdict};
@@ -12,10 +13,10 @@ pub(super) static PROPERTY: Definition = Definition {
     name: "transfers",
     about: "the last balances show each acknowledged transfer once",
     demands: "Once faults are over, the balances must be those of the first read, changed once by each acknowledged \
-        transfer. A run with more than 16 transfers of unknown outcome checks nothing.",
+        transfer. A run with more than 16 transfers of unknown outcome checks only the total.",
     source: "",
     timed: true,
-    check,
+    check: |run| check(run, &[]),
 };
 
 const MAX_INDETERMINATE: usize = 16;
@@ -87,7 +88,7 @@ pub(super) fn covered(run: &Run<'_>) -> usize {
         .map_or(0, |ledger| ledger.certain.len())
 }
 
-fn check(run: &Run<'_>) -> Verdict {
+pub(crate) fn check(run: &Run<'_>, checks: &[Property]) -> Verdict {
     let Some(Ledger { first, last, certain, possible }) = Ledger::of(run) else {
         return Verdict::Unknown(
             "the balances were not read both before and after the faults ended".to_owned(),
@@ -96,8 +97,13 @@ fn check(run: &Run<'_>) -> Verdict {
     let (Some(start), Some(end)) = (balances(first), balances(last)) else {
         return Verdict::Unknown(format!("a read lacks one of the accounts 1 to {ACCOUNTS}"));
     };
-    // Another total is the finding of `constant-total`.
-    if possible.len() > MAX_INDETERMINATE || start.iter().sum::<i128>() != end.iter().sum() {
+    let [before, after] = [start, end].map(|balances| balances.iter().sum::<i128>());
+    // `constant-total` finds that too, and has the id that workloads may accept.
+    if before != after && checks.iter().all(|check| check.name() != "constant-total") {
+        let summary =
+            format!("the total of all balances was {before} at first, and {after} in the end");
+        return Verdict::contradicted("changed-total", summary, &[first, last]);
+    } else if before != after || possible.len() > MAX_INDETERMINATE {
         return Verdict::Valid;
     }
     let expected = certain.iter().fold(start, plus);
@@ -115,4 +121,37 @@ fn check(run: &Run<'_>) -> Verdict {
         possible.len()
     );
     Verdict::contradicted("lost-or-repeated-transfer", summary, &[first, last])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{MAX_INDETERMINATE, PROPERTY};
+    use crate::properties::last_reads::tests::judged;
+    use crate::testing::invalid;
+    use chaos_checker::{EventType, Value};
+
+    #[test]
+    fn no_number_of_unknown_outcomes_explains_another_total() {
+        let read = || ("balances", "x", Value::Nil);
+        let each = |balance: i64| {
+            Ok(Value::list((1..=5).map(|account| Value::list([account.into(), balance.into()]))))
+        };
+        let transfer: Value =
+            serde_json::from_str(r#"[["from",1],["to",2],["amount",3]]"#).unwrap();
+        for unknown in [0, MAX_INDETERMINATE as u64 + 1] {
+            let verdict = judged(&PROPERTY, |clients| {
+                clients.did(0, (1, 2), read(), each(10));
+                for client in 1..=unknown {
+                    clients.did(
+                        client,
+                        (10, 20),
+                        ("transfer", "x", transfer.clone()),
+                        Err(EventType::Info),
+                    );
+                }
+                clients.did(0, (1_200, 1_210), read(), each(9));
+            });
+            assert_eq!(invalid(verdict).flaw, "changed-total");
+        }
+    }
 }

@@ -6,6 +6,7 @@
 use super::Workload;
 use super::draw::weighted;
 use crate::plan::{ClientPlan, PlannedFault, PlannedOperation, Property};
+use chaos_node::behaviour::POLL;
 use chaos_node::{KEY_VALUE, Nanos, NodeId, Op, Operation, Rng, Value, Values, is_transaction};
 
 /// How often a client first asks a random node instead of the one that responded last, in millionths.
@@ -57,6 +58,14 @@ impl Workload {
             return self.read.f;
         }
         used.find(|(known, _)| is_transaction(known.f)).map_or(self.read.f, |(known, _)| known.f)
+    }
+
+    /// A second attempt of a poll would hide that the first may have consumed messages.
+    fn sends_once(&self, operation: &Operation) -> bool {
+        operation.once
+            || (operation.f == POLL
+                && self.target.keeps_poll_position()
+                && self.sampling.polls_once())
     }
 
     /// The hot keys, and then the cold ones.
@@ -119,7 +128,8 @@ impl<'a> Generator<'a> {
         let operation = weighted(mix, rng);
         let value = (operation.argument)(&mut self.values, rng);
         let key = if operation.keyless { Value::Nil } else { key };
-        let (op, once) = (Op { f: operation.f.to_owned(), key, value }, operation.once);
+        let op = Op { f: operation.f.to_owned(), key, value };
+        let once = self.workload.sends_once(operation);
         let serving = self.workload.target.serving(self.workload.nodes);
         let first = (operation.anywhere || rng.chance(WANDER))
             .then(|| NodeId(rng.within(1..=u64::from(serving)) as u16));

@@ -81,6 +81,10 @@ impl Sampling {
         self >= Sampling::V5
     }
 
+    pub(super) fn polls_once(self) -> bool {
+        self >= Sampling::V5
+    }
+
     pub(super) fn has_silent_drills(self) -> bool {
         self >= Sampling::V5
     }

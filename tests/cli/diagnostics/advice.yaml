@@ -33,6 +33,9 @@ files:
     done
   # A bank that moves no money, and is mostly busy.
   pay: case $1 in 1) echo OK;; *) echo busy;; esac
+  # The same bank, but it keeps its transfers.
+  book: case $1 in 1) echo "a$2=\$((a$2 - 1)); a$3=\$((a$3 + 1))" >> ledger; echo OK;; *) echo busy;; esac
+  sums: touch ledger; . ./ledger; echo "[$((a1 + 99)),$((a2 + 99)),$((a3 + 99)),$((a4 + 99)),$((a5 + 99))]"
   # A lock that refuses odd owners.
   try: case $1 in *[13579]) echo false;; *) echo true;; esac
   # A server that creates its schema unless the directory in its argument says that it has.
@@ -336,6 +339,17 @@ processes:
       settle: 0s
     advice: { in `refused`: ['{ command', '{ refused: busy, command'] }
     exit: 1
+  - code: partly-checked
+    workload: |
+      target: { run: sleep 999, api: bank, client: { command: { transfer: 'sh book ${amount} ${from} ${to}', balances: 'sh sums' } } }
+      nodes: 1
+      operations: { transfer: 1 }
+      rate: [10/s, 40/s]
+      duration: 1500ms
+      faults: []
+      settle: 0s
+    script: run --exact -n 4
+    advice: { in `refused`: ['{ command', '{ refused: busy, command'] }
   - code: loss-untested
     workload: '{ target: { run: sh schema $CHAOS_SHARED, api: g-counter, client: { http: { add: GET /cgi-bin/id, read: GET /cgi-bin/id } } }, nodes: 1, duration: 100ms, faults: [], checks: [no-crash] }'
     script: run --exact -n 3

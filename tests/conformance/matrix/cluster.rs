@@ -94,8 +94,6 @@ impl Cluster {
         ((self.now, _), due) = self.agenda.pop_first().expect("the driver waits for nothing");
         match due {
             Due::Event(event) => Some(event),
-            // The store also keeps the position of its consumers, which a lost response must not move.
-            Due::Request(None, _, op) if op.f == "poll" => None,
             Due::Request(client, node, op) => {
                 let reply = self.server.execute(self.now, node, &op);
                 let attempt = if self.is_down {

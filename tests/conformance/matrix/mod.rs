@@ -10,7 +10,7 @@ mod server;
 
 use crate::harness::{self, Tier};
 use crate::setup::{Check, ensure};
-use chaos::check::{Status, diagnostics};
+use chaos::check::{Property, Status, diagnostics};
 use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::experiment::wipe;
 use chaos::facts::Recorded;
@@ -25,10 +25,18 @@ use std::collections::BTreeSet;
 
 const DEFECTS: [Behaviour; 6] =
     [Forgets, LosesOne, AppliesTwice, ServesOldState, Stuck, SplitBrain];
-const HABITS: [Behaviour; 6] =
-    [Correct, Slow, RefusesNeedlessly, RespondsLate, HasUniqueConstraint, StartsSlowly];
+const HABITS: [Behaviour; 8] = [
+    Correct,
+    Slow,
+    RefusesNeedlessly,
+    RefusesEvery(5),
+    RefusesEvery(7),
+    RespondsLate,
+    HasUniqueConstraint,
+    StartsSlowly,
+];
 
-/// A defect must show within so many runs, and a habit in none of the first few.
+/// A defect must show within so many runs, or in none if it is allowed. A habit must show in none of the first few.
 const RUNS: u64 = 8;
 const VALID_RUNS: u64 = 2;
 
@@ -41,10 +49,17 @@ fn allowed(row: &str) -> Option<&'static [(Behaviour, &'static str)]> {
         "kv" | "set" | "counter" | "log" | "bank" | "txn" | "rw-txn" | "fenced-lock"
         | "broadcast" | "g-set" | "g-counter" | "pn-counter" | "kafka" | "eventual" => &[],
         "lock" => &[(ServesOldState, NO_READS)],
-        "lease" => {
-            &[(ServesOldState, NO_READS), (AppliesTwice, "a lock that is taken again expires")]
-        }
-        "queue" | "pop-queue" => &[(AppliesTwice, AT_LEAST_ONCE), (SplitBrain, AT_LEAST_ONCE)],
+        "lease" => &[
+            (ServesOldState, NO_READS),
+            (
+                AppliesTwice,
+                "nobody relies on the second grant, so it only causes refusals until it expires",
+            ),
+        ],
+        "queue" | "pop-queue" => &[
+            (AppliesTwice, AT_LEAST_ONCE),
+            (SplitBrain, "the drain empties both copies, so only `queue-once` is violated"),
+        ],
         "consensus" => &[(AppliesTwice, "a second proposal changes nothing")],
         "unique-ids" => &[(AppliesTwice, "ids may have gaps")],
         "submit" => &[(AppliesTwice, "`confirm` says whether work is done, not how often")],
@@ -131,7 +146,11 @@ fn holds((name, api, keys): Row) -> Check {
     }
     let mut wrong = Vec::new();
     for (behaviour, expected) in cells {
-        let seeds = 1..=if expected == Status::Invalid { RUNS } else { VALID_RUNS };
+        let seeds = 1..=if expected == Status::Invalid || DEFECTS.contains(&behaviour) {
+            RUNS
+        } else {
+            VALID_RUNS
+        };
         let failed = seeds
             .map(|seed| run(draw::plan(&workload, seed), behaviour))
             .find(|case| status(case) != Status::Valid);
@@ -140,6 +159,19 @@ fn holds((name, api, keys): Row) -> Check {
                 "{behaviour:?} is not {expected:?}: {:?}",
                 failed.map(|case| case.outcomes)
             ));
+        }
+    }
+    if workload.profile.checks.contains(&"queue-delivery") {
+        let once = |seed| Plan {
+            checks: vec![Property::named("queue-once").unwrap()],
+            ..draw::plan(&workload, seed)
+        };
+        let is_found = |behaviour| {
+            (1..=RUNS).any(|seed| run(once(seed), behaviour).status() == Status::Invalid)
+        };
+        ensure!(!is_found(Correct), "`queue-once` blames a correct queue");
+        for (defect, _) in allowed {
+            ensure!(is_found(*defect), "`queue-once` misses {defect:?}");
         }
     }
     ensure!(wrong.is_empty(), "{}", wrong.join("\n"));

@@ -8,8 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) enum Behaviour {
     Correct,
     Slow,
-    /// It refuses one write in seven.
+    /// It refuses one write in seven, at random.
     RefusesNeedlessly,
+    /// It refuses each write whose number among all requests is a multiple of this.
+    RefusesEvery(u64),
     /// It executes some requests only after their client has given up.
     RespondsLate,
     /// It refuses a text that it has stored before.
@@ -136,6 +138,9 @@ impl Server {
             Behaviour::NeverJoins if node == NodeId(3) => Reply::Redirect(None),
             Behaviour::Stuck if has_restarted && is_main => refusal(),
             Behaviour::RefusesNeedlessly if !reads && Rng::new(self.requests).below(7) == 0 => {
+                refusal()
+            }
+            Behaviour::RefusesEvery(period) if !reads && self.requests.is_multiple_of(period) => {
                 refusal()
             }
             Behaviour::HasUniqueConstraint

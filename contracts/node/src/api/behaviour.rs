@@ -1,5 +1,6 @@
 //! What a client API does besides its [`Profile`]: the types of its results, its probe, and its follow-up operations.
 
+pub use super::kafka::POLL;
 pub use super::lock::{ACQUIRE, LockTerms, RELEASE, RENEW, is_final_owner};
 use super::{FILES, Profile};
 use crate::{Nanos, NodeId, Op, Value};

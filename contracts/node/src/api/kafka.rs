@@ -3,6 +3,9 @@
 use super::broadcast::number;
 use super::{Api, Operation, Profile, Returns};
 
+/// The read that moves its consumer on.
+pub const POLL: &str = "poll";
+
 /// Append-only logs, one per key. Each message gets an offset, and offsets may have gaps. Consumers poll
 /// from an offset on, and commit how far they have come.
 pub const KAFKA: Profile = Profile {
@@ -15,7 +18,7 @@ pub const KAFKA: Profile = Profile {
         },
         // Returns the first offset that was asked for, and `[offset, message]` for each message. A consumer
         // goes on behind the last message that it got, or else behind the committed offset.
-        Operation::read("poll", 40).unmodelled(),
+        Operation::read(POLL, 40).unmodelled(),
         // Commits the offset of the last message that the consumer got.
         Operation::new("commit", 10, |_, _| crate::Value::Nil).unmodelled(),
         // Polls the whole log.
@@ -32,7 +35,7 @@ pub(super) const APIS: &[Api] = &[Api::new(
     KAFKA,
     &[
         ("send", Returns::Verbatim),
-        ("poll", Returns::Verbatim),
+        (POLL, Returns::Verbatim),
         ("commit", Returns::Verbatim),
         ("read", Returns::Verbatim),
     ],

@@ -81,6 +81,18 @@ struct Drain {
     redeliveries: u32,
     /// How many more rounds may follow without a pause. A queue may return one message for ever.
     eager_rounds: usize,
+    failed_acks: u32,
+}
+
+impl Drain {
+    /// Equal rounds can fall into step with a server that refuses every nth request, so that it refuses the same `ack`
+    /// for ever. So if redeliveries have not helped, every other failure repeats its `dequeue`.
+    fn ack_failed(&mut self) {
+        self.failed_acks += 1;
+        if self.redeliveries == REDELIVERIES && self.failed_acks.is_multiple_of(2) {
+            self.round.next_key -= 1;
+        }
+    }
 }
 
 struct Round {
@@ -187,8 +199,15 @@ impl Workflow for Consumers {
             (Some(Task::Acknowledging(message)), Outcome::Ok { .. } | Outcome::Unknown) => {
                 self.finish(message);
             }
-            (Some(Task::Taking { .. }), Outcome::Ok { .. } | Outcome::Unknown)
-            | (Some(Task::Acknowledging(_)), _) => _ = self.holders.insert(turn.client),
+            (Some(Task::Taking { .. }), Outcome::Ok { .. } | Outcome::Unknown) => {
+                self.holders.insert(turn.client);
+            }
+            (Some(Task::Acknowledging(_)), _) => {
+                self.holders.insert(turn.client);
+                if let Some(drain) = &mut self.drain {
+                    drain.ack_failed();
+                }
+            }
             _ => {}
         }
         // The start of a new client must not count against the time to recover.
@@ -218,6 +237,7 @@ impl Workflow for Consumers {
                 progress: turn.now,
                 redeliveries: 0,
                 eager_rounds,
+ failed_acks: 0,
             },
         )
     }
