@@ -5,7 +5,7 @@
 //! expire.
 
 use super::Workload;
-use super::file::MOST_OPERATIONS;
+use super::loader::MOST_OPERATIONS;
 use super::strikes::{Sampled, end};
 use chaos_node::{Nanos, Rng, Value};
 

@@ -2,7 +2,7 @@
 //!
 //! To follow a key of a workload file, read these in order:
 //!
-//! 1. `file.rs` declares the key in `File`, whose documentation is the schema, and checks its value.
+//! 1. `file.rs` declares the key in `File`, whose documentation is the schema, and `loader.rs` checks its value.
 //!    Every mistake has its place in the file. Faults have their own keys: see [`crate::faults`]. So have
 //!    `steps` (`script.rs`) and the target (`target.rs`).
 //! 2. A [`Workload`] is the result. It is valid.
@@ -14,6 +14,7 @@ mod commands;
 mod defaults;
 pub mod draw;
 mod file;
+mod loader;
 mod long_fault;
 pub(crate) mod operations;
 mod possible;
@@ -25,8 +26,9 @@ mod variants;
 
 pub use crate::notation::did_you_mean;
 pub use commands::TemplateFile;
-pub(crate) use file::MOST_OPERATIONS;
-pub use file::{load, schema};
+pub use file::schema;
+pub(crate) use loader::MOST_OPERATIONS;
+pub use loader::load;
 pub(crate) use long_fault::{ladder, longest_timeout};
 pub use sampling::Sampling;
 pub use variants::Variant;
