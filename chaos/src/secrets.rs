@@ -4,6 +4,7 @@
 //! percent-encoded, as in a form, escaped by backslashes (JSON, also nested, and quoted headers), or as an HTML
 //! character reference.
 
+use crate::diagnostic::Diagnostic;
 use crate::facts::{Payload, Recorded};
 use crate::notes::{
     CommandEnd, CommandFailure, CommandResult, Comparison, Exchange, LOGGED, Loss, Note,
@@ -198,6 +199,7 @@ fn hide_in_fact(payload: &mut Payload, secrets: &[String]) {
             }
         }
         Payload::Note(Note::Test(TestResult { name, outcome: _, time: _ })) => texts.push(name),
+        Payload::Note(Note::Diagnostic(Diagnostic::ClientRestarted { error })) => texts.push(error),
         Payload::Note(Note::Command(end)) => texts = texts_of_command(end, secrets),
         Payload::Note(Note::Comparison(Comparison { loss, operations: _ })) => {
             if let Some(Loss { probe, reason, node: _ }) = loss {

@@ -1,7 +1,7 @@
 //! The diagnostics of one run.
 
 use super::{Property, Recovery, Status};
-use crate::client::{Completion, INITIAL_STATE};
+use crate::client::INITIAL_STATE;
 use crate::diagnostic::Diagnostic;
 use crate::facts::{Recorded, RecordedRun};
 use crate::notes::Note;
@@ -48,13 +48,6 @@ pub fn diagnostics(
         all.extend(super::with_run(plan, execution, |run| tolerated(plan, run)));
     }
     let Some(server) = &plan.target.server else { return all };
-    let mut errors = execution.history.iter().filter_map(|event| event.error.as_deref());
-    if let Some(error) = errors.find_map(|error| error.get(error.find(Completion::CLIENT_EXIT)?..))
-    {
-        all.insert(Diagnostic::ClientRestarted {
-            error: crate::text::shortened(error, 300).into_owned(),
-        });
-    }
     if plan.invariants.iter().any(|it| it.never_logged.is_some())
         && execution.nodes.iter().all(|node| node.stderr.is_empty())
     {

@@ -11,13 +11,13 @@ use crate::notes::Note;
 use crate::plan::Overtime;
 use crate::probe::Stage;
 use chaos_node::{Nanos, NodeId};
+use chaos_property::WAITS_PER_OPERATION;
 
 /// In overtime a pause is this fraction of the wait so far, which is also the error of a time to recover.
 const FRACTION: u64 = 10;
 const LONGEST_PAUSE: Nanos = Nanos::from_secs(10);
-/// A single wait of this length, or of this fraction of their timeout, can make the operations of clients fail.
+/// A single wait of this length can make the operations of clients fail, whatever their timeout.
 const LONG_WAIT: Nanos = Nanos::from_millis(250);
-const WAITS_PER_OPERATION: u64 = 6;
 
 /// How long load from outside the run has kept nodes, their messages or the tester waiting for a CPU.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -11,6 +11,7 @@ mod date;
 pub mod http;
 mod lineage;
 mod logged_crashes;
+pub mod lookup;
 mod machine;
 pub mod matcher;
 pub mod members;

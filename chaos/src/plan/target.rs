@@ -1,5 +1,6 @@
 //! The system under test of a plan, and its kind.
 
+use super::lookup::needs_handle;
 use super::server::{ClientRules, ServerPlan};
 use super::template::TestPlan;
 use chaos_node::behaviour::RELEASE;
@@ -116,10 +117,10 @@ impl TargetPlan {
 
     /// Whether the release of a lock needs something from the response that has granted it.
     pub(crate) fn releases_by_id(&self) -> bool {
-        let Some(rules) = self.server.as_ref().and_then(ServerPlan::http) else { return false };
-        let Some(release) = rules.operations().get(RELEASE) else { return false };
-        let mut captured = rules.details().flat_map(|rule| rule.capture.keys());
-        release.has("id") || rules.has_in_header("id") || captured.any(|name| release.has(name))
+        self.server
+            .as_ref()
+            .and_then(ServerPlan::http)
+            .is_some_and(|rules| needs_handle(rules, RELEASE))
     }
 
     /// Whether it is one test command, without a cluster.

@@ -53,10 +53,8 @@ fn of_profile(file: &File, profile: &Profile, target: &TargetPlan) -> Vec<Proper
     let is_named = file.consistency.is_some()
         || file.expect.as_ref().is_some_and(|expected| expected.value == Property::LINEARIZABLE)
         || file.accept.keys().any(|id| id.starts_with(Property::LINEARIZABLE.name()));
-    if is_named
-        && let Some(check) = checks.iter_mut().find(|check| **check == Property::MUTUAL_EXCLUSION)
-    {
-        *check = Property::LINEARIZABLE;
+    if is_named {
+        checks = checks.into_iter().map(Property::predecessor).collect();
     }
     checks
 }
@@ -67,12 +65,10 @@ pub(super) fn former(check: Property, workload: &Workload) -> Option<Property> {
     let lacks_model = target.server.is_some() && !target.is_clientless() && profile.model.is_none();
     if requested.contains(&check) {
         Some(check)
-    } else if check == Property::MUTUAL_EXCLUSION {
-        Some(Property::LINEARIZABLE)
     } else {
         let is_new = [Property::LOCK_LIVENESS, Property::TRANSFERS].contains(&check)
             || (check == Property::ELECTION_SAFETY && lacks_model);
-        (!is_new).then_some(check)
+        (!is_new).then_some(check.predecessor())
     }
 }
 

@@ -20,6 +20,8 @@ pub use execution::{
     Crash, Drop, Execution, FaultRecord, MessageRecord, Messages, NodeRecord, Phases, ScriptEnd,
     ScriptFailure, TraceHash, Traced, Traffic, given_up,
 };
+#[doc(hidden)]
+pub use punctuality::WAITS_PER_OPERATION;
 pub use punctuality::{OVERLOADED, is_late};
 pub use timeline::{Operation, Outage, OutageKind, RoleSpan, Timeline};
 pub use verdict::{Cycle, Evidence, Fact, Verdict};

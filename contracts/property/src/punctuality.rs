@@ -11,7 +11,7 @@ const TOO_LARGE_A_PART: u64 = 4;
 /// but this much happens to any process now and then.
 const USUAL: Nanos = Nanos::from_millis(250);
 /// An operation waits for a CPU about so often: to connect, to send and to receive, at two nodes.
-const WAITS_PER_OPERATION: u64 = 6;
+pub const WAITS_PER_OPERATION: u64 = 6;
 
 /// Why slowness does not count. Without numbers, so that reports can count runs with the same reason.
 pub const OVERLOADED: &str = "the machine was overloaded";

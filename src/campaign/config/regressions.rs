@@ -116,10 +116,8 @@ pub fn plan(saved: &Regression, workload: &Workload) -> Option<Plan> {
     if saved.kind.property() == Some(Property::LINEARIZABLE)
         && new.lease.is_none()
         && !new.checks.contains(&Property::LINEARIZABLE)
-        && let Some(check) =
-            new.checks.iter_mut().find(|check| **check == Property::MUTUAL_EXCLUSION)
     {
-        *check = Property::LINEARIZABLE;
+        new.checks = new.checks.into_iter().map(Property::predecessor).collect();
     }
     fits.then_some(Plan {
         workload: new.workload,

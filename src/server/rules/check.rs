@@ -1,6 +1,5 @@
 //! Validates the rules when a workload is loaded. An error names the key that it is about.
 
-use super::lookup::{CREATE, NEXT, captures, handles, needs_handle, offers};
 use super::request::{Template, filled};
 use super::submit::CONFIRM;
 use super::{command, headers};
@@ -9,6 +8,7 @@ use chaos::notation::unknown;
 use chaos::plan::http::{
     Condition, DetailedRule, HttpRules, Locator, PLACEHOLDERS, Protocol, Rule, names,
 };
+use chaos::plan::lookup::{CREATE, NEXT, captures, handles, needs_handle, offers};
 use chaos::plan::matcher::Matcher;
 use chaos::plan::server::{Mistake, ServerPlan};
 use chaos::plan::setup::SetupStep;

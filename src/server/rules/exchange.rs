@@ -2,7 +2,6 @@
 
 use super::client::{RuleClient, is_trial};
 use super::headers;
-use super::lookup::{CREATE, NEXT, rule};
 use super::redirect::{self, Route, Url};
 use super::request::{Arguments, Template};
 use super::response::Response;
@@ -12,6 +11,7 @@ use super::transcript::Transcript;
 use super::wire::Wire;
 use crate::sync::lock;
 use chaos::plan::http::{HttpRules, Locator, Rule};
+use chaos::plan::lookup::{CREATE, NEXT, rule};
 use chaos_connection::http::{Answer, Connection, Method};
 use chaos_node::{Op, Reply};
 use chaos_system::Refused;

@@ -4,9 +4,9 @@
 //! query, or a segment of a path. A result that fits no frame stays as it is, so a damaged text or that of another
 //! key is a value that nobody wrote.
 
-use super::lookup::offers;
 use super::request::{Template, filled};
 use chaos::plan::http::{HttpRules, Protocol, Rule};
+use chaos::plan::lookup::offers;
 use chaos_node::Value;
 use percent_encoding::percent_decode_str;
 use serde_json::Value as Json;

@@ -15,7 +15,6 @@ mod headers;
 mod html;
 mod issued;
 mod lines;
-mod lookup;
 mod meaning;
 mod pages;
 mod redirect;
@@ -31,10 +30,10 @@ mod submit;
 mod transcript;
 mod wire;
 
+pub(super) use chaos::plan::lookup::offers;
 pub(super) use check::check;
 pub(super) use client::connect;
 pub(super) use command::Commands;
-pub(super) use lookup::offers;
 
 use crate::sync::lock;
 use chaos::client::LeaderHints;

@@ -4,10 +4,10 @@
 //! two passes are equal, as in a double collect (Afek et al., *Atomic Snapshots of Shared Memory*, 1993).
 
 use super::client::RuleClient;
-use super::lookup::{NEXT, rule};
 use super::redirect;
 use super::response::Response;
 use crate::sync::lock;
+use chaos::plan::lookup::{NEXT, rule};
 use chaos_node::{Op, Reply, Value};
 use std::io;
 

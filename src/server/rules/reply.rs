@@ -2,7 +2,6 @@
 
 use super::Learned;
 use super::client::{EMPTY, RuleClient};
-use super::lookup::{CREATE, captures, handles, needs_handle, offers, rule};
 use super::meaning::{NO_VALUE, Stated};
 use super::redirect;
 use super::response::{Response, pointer};
@@ -11,6 +10,7 @@ use super::step::Step;
 use super::submit::CONFIRM;
 use crate::sync::lock;
 use chaos::plan::http::{Locator, Protocol, Rule};
+use chaos::plan::lookup::{CREATE, captures, handles, needs_handle, offers, rule};
 use chaos::plan::matcher::Matcher;
 use chaos_node::behaviour::{Api, Returns};
 use chaos_node::{Op, Reply, SUBMIT, Value};

@@ -1,7 +1,7 @@
 //! A request with places for an operation's key and value: `PUT /kv/${key} {"v": "${value}"}`.
 
-use super::lookup::NEXT;
 use crate::server::variable;
+use chaos::plan::lookup::NEXT;
 use chaos_connection::http::Method;
 use chaos_node::{Op, Value};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};

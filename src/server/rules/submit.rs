@@ -1,12 +1,12 @@
 //! The operations `submit` and `confirm`. A `confirm` has the id, the captured values and the new cookies of its `submit`.
 
 use super::client::RuleClient;
-use super::lookup::rule;
 use super::request::filled;
 use super::response::Response;
 use super::session::Session;
 use crate::sync::lock;
 use chaos::plan::http::{Condition, PLACEHOLDERS, Rule, names};
+use chaos::plan::lookup::rule;
 use chaos_node::behaviour::Probe;
 use chaos_node::{Op, Reply, SUBMIT, Value};
 use std::io;

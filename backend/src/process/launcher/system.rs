@@ -276,12 +276,12 @@ impl Software for Installed {
         let profile = self.system.profile();
         let healed = execution.phases.healed.unwrap_or(Nanos::MAX);
         let writes = |event: &&Event| {
-            let is_final_read = chaos_node::is_transaction(&event.f)
+            let only_reads = chaos_node::is_transaction(&event.f)
                 && event.time.0 >= healed.0
                 && event.value.as_list().unwrap_or_default().iter().all(|step| {
                     step.as_list().is_some_and(|parts| parts.starts_with(&["r".into()]))
                 });
-            !is_final_read && profile.operation(&event.f).is_none_or(|known| !known.reads)
+            !only_reads && profile.operation(&event.f).is_none_or(|known| !known.reads)
         };
         let ends = execution.history.iter().filter(writes).filter(|event| {
             event.kind != EventType::Invoke && event.node.as_deref() != Some(INITIAL_STATE)

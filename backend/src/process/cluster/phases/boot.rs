@@ -179,11 +179,10 @@ struct ClientWatch {
 impl ClientWatch {
     fn is_hopeless(&self, cluster: &Cluster) -> bool {
         if !self.counts.get() && self.exits.take().last().is_some() {
-            let listens =
-                |node: &Node| node.leaders().first().is_some_and(|pid| !listeners(*pid).is_empty());
             let serving = usize::from(cluster.context.site.spec.sessions.nodes);
-            self.counts
-                .set(!is_disturbed(cluster) && cluster.nodes.iter().take(serving).all(listens));
+            self.counts.set(
+                !is_disturbed(cluster) && cluster.nodes.iter().take(serving).all(template::listens),
+            );
         }
         self.exits.borrow().is_hopeless()
     }

@@ -33,6 +33,7 @@ struct Run<'a, 'p> {
     /// Each returns a client's transport, with the result of an attempt or after the restart of its program.
     tasks: JoinSet<(usize, Transport, Option<Attempt>)>,
     has_ended: bool,
+    has_client_exited: bool,
 }
 
 /// Why a run stops handling events.
@@ -110,6 +111,7 @@ pub async fn run<'p>(
         transports,
         tasks: JoinSet::new(),
         has_ended: false,
+        has_client_exited: false,
     }
     .drive()
     .await?;
@@ -235,6 +237,7 @@ impl Run<'_, '_> {
                     let (client, mut transport, attempt) =
                         ended.map_err(|error| format!("a client failed: {error}"))?;
                     transport.malformed.take().into_iter().for_each(|reason| self.cluster.inconclusive(reason));
+                    self.note_client_exit(&transport);
                     if let Some(status) = transport.status.take() {
                         self.pass(Event::Status { client, status })?;
                     }
@@ -401,6 +404,16 @@ impl Run<'_, '_> {
             self.cluster.context.events.set(now, at, Timer::Driver(news));
         }
         Ok(())
+    }
+
+    /// Records the first exit of a client program.
+    fn note_client_exit(&mut self, transport: &Transport) {
+        if !self.has_client_exited
+            && let Some(exit) = transport.exits.borrow().last()
+        {
+            self.has_client_exited = true;
+            self.cluster.diagnose(Diagnostic::ClientRestarted { error: exit.to_string() });
+        }
     }
 
     /// Keeps the last request of an operation that is in the history.

@@ -1,29 +1,29 @@
 //! Looks up the rule of an operation, and what it takes from other rules.
 
-use chaos::plan::http::{HttpRules, Rule};
+use super::http::{HttpRules, Rule};
 use chaos_node::behaviour::{ACQUIRE, Api, RENEW};
 
 /// The rule that makes the object of a key.
-pub(super) const CREATE: &str = "create";
+pub const CREATE: &str = "create";
 
 /// The placeholder for the cursor of a page.
-pub(super) const NEXT: &str = "next";
+pub const NEXT: &str = "next";
 
 /// Each [`Api::handle`]. That of a lock also renews it.
-pub(super) fn handles() -> impl Iterator<Item = (&'static str, &'static str)> {
+pub fn handles() -> impl Iterator<Item = (&'static str, &'static str)> {
     Api::all().filter_map(|api| api.handle).chain([(ACQUIRE, RENEW)])
 }
 
-pub(super) fn rule<'a>(rules: &'a HttpRules, f: &str) -> Option<&'a Rule> {
+pub fn rule<'a>(rules: &'a HttpRules, f: &str) -> Option<&'a Rule> {
     rules.operations().get(f).or_else(|| rules.operations().get("list").filter(|_| f == "read"))
 }
 
-pub(in crate::server) fn offers(rules: &HttpRules, f: &str) -> bool {
+pub fn offers(rules: &HttpRules, f: &str) -> bool {
     rule(rules, Api::variant(f).map_or(f, |variant| variant.needs)).is_some()
 }
 
 /// Whether the rule of this operation names one of the [`handles`], by `${id}` or by a captured value.
-pub(super) fn needs_handle(rules: &HttpRules, f: &str) -> bool {
+pub fn needs_handle(rules: &HttpRules, f: &str) -> bool {
     let has = |place| rule(rules, f).is_some_and(|rule| rule.has(place));
     let names_handle = match offers(rules, CREATE) {
         true => has("id") && has("key"),
@@ -39,10 +39,7 @@ pub(super) fn needs_handle(rules: &HttpRules, f: &str) -> bool {
 }
 
 /// The names of the values that the rule of an operation captures.
-pub(super) fn captures<'a>(
-    rules: &'a HttpRules,
-    f: &str,
-) -> impl Iterator<Item = &'a str> + use<'a> {
+pub fn captures<'a>(rules: &'a HttpRules, f: &str) -> impl Iterator<Item = &'a str> + use<'a> {
     let steps = rule(rules, f).into_iter().flat_map(Rule::steps).filter_map(Rule::details);
     steps.flat_map(|step| step.capture.keys()).map(String::as_str)
 }
