@@ -118,6 +118,7 @@ impl<'a> Builder<'a> {
     /// A protocol's own properties may be unknown in a run with only a few operations.
     fn needs_ordinary_load(&self) -> bool {
         self.workload.sampling.has_churn()
+            && !self.workload.is_external
             && self.workload.checks.iter().any(|check| !check.is_built_in())
     }
 
