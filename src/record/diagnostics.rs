@@ -2,7 +2,7 @@
 
 use super::run::{OperationCounts, RunRecord};
 use super::start::{CampaignStart, WorkloadStart};
-use super::totals::{Covered, Part, Runs};
+use super::totals::{Covered, Part, Runs, Verdicts};
 use chaos::check::{Property, Status};
 use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::finding::Id;
@@ -206,18 +206,21 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
     }
     for (&property, verdicts) in &part.properties {
         if Property::OF_KNOWN_OUTCOMES.contains(&property) {
-            let (skipped, runs) = (verdicts.vacuous, verdicts.runs);
-            if skipped == runs && verdicts.masked == 0 {
-                all.push(Diagnostic::OutcomesUnknown { property });
-            } else if skipped > verdicts.masked {
-                all.push(Diagnostic::PartlyChecked { property, skipped, runs });
-            }
+            all.extend(of_unknown_outcomes(property, verdicts));
         }
         if verdicts.masked > 0 && verdicts.examined == 0 {
             all.push(Diagnostic::Masked { property });
         }
     }
     all
+}
+
+fn of_unknown_outcomes(property: Property, verdicts: &Verdicts) -> Option<Diagnostic> {
+    let (skipped, runs) = (verdicts.vacuous, verdicts.runs);
+    if skipped == runs && verdicts.masked == 0 {
+        return Some(Diagnostic::OutcomesUnknown { property });
+    }
+    (skipped > verdicts.masked).then_some(Diagnostic::PartlyChecked { property, skipped, runs })
 }
 
 fn not_checked(workload: &WorkloadStart, part: &Part) -> Option<Diagnostic> {

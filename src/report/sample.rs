@@ -145,6 +145,7 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
         machine: None,
         lineage: None,
         feedback: Vec::new(),
+        misses: [].into(),
         also_failed: [].into(),
         failures: Vec::new(),
         verification: None,

@@ -175,8 +175,11 @@ fn holds((name, api, keys): Row) -> Check {
         }
     }
     ensure!(wrong.is_empty(), "{}", wrong.join("\n"));
+    control_holds(&workload, api, run)
+}
 
-    let Some(control) = wipe::plan(&draw::plan(&workload, 1)) else {
+fn control_holds(workload: &Workload, api: &str, run: impl Fn(Plan, Behaviour) -> Case) -> Check {
+    let Some(control) = wipe::plan(&draw::plan(workload, 1)) else {
         ensure!(
             ["lock", "unique-ids", "echo"].contains(&api),
             "this store has no positive control"
