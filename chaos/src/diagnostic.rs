@@ -210,6 +210,11 @@ diagnostics! {
     => ("no leader was ever replaced, so failover was not tested"),
     fix: "Do more runs. Without `duration`, `every`, `lasts` and `swarm: false`, chaos keeps a leader down until another takes over";
 
+    /// A process of the last leader exited after its election, and a log does not say which process printed a line.
+    Warning "leader-unconfirmed" LeaderUnconfirmed
+    => ("a process of the last leader has exited, so the cluster may have had no leader in the end"),
+    fix: "Let its supervisor print the `steps_down` line when the program exits, or add `status`";
+
     /// A kind of fault was due several times, but its event never came, or it had no victim.
     Warning "fault-never-injected" FaultNeverInjected { kind: String, attempts: u64 }
     => ("`{kind}` was due {attempts} times, but was never injected"),

@@ -172,6 +172,20 @@ fn a_leader_that_exits_below_a_supervisor_is_no_second_leader() {
     elect(looped, "", "").code(2);
 }
 
+#[test(slow, needs(Kernel, Python))]
+fn a_sole_leader_that_exits_below_a_supervisor_is_reported() {
+    let elect = |then: &str| {
+        let node = format!("/usr/bin/python3 -S leader.py exits; {then} sleep 9999");
+        let target = format!("{{ run: '{node}', leader: I lead, steps_down: I resign }}");
+        run(
+            &format!("target: {target}\nnodes: 1\nfaults: []\nduration: 2s\nrecovery: 2s"),
+            "--exact",
+        )
+    };
+    says(&elect("").code(0), "warning[leader-unconfirmed]");
+    elect("echo I resign;").code(1);
+}
+
 #[test(slow, needs(Kernel, Python, Program("redis-server")))]
 fn the_lock_of_the_guide_has_two_holders_unless_redis_keeps_it() {
     let home = Home::like("examples/lock");

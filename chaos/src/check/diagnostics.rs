@@ -68,6 +68,9 @@ fn tolerated(plan: &Plan, run: &RecordedRun<'_>) -> Vec<Diagnostic> {
     all.extend(
         super::time_to_converge(run.execution).map(|time| Diagnostic::LateConvergence { time }),
     );
+    if plan.target.server.is_some() && overlap::ends_in_doubt(run) {
+        all.push(Diagnostic::LeaderUnconfirmed);
+    }
     if checks(Property::MUTUAL_EXCLUSION) && locks::has_needless_refusal(run) {
         all.push(Diagnostic::NeedlessRefusal);
     }

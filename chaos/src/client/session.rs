@@ -86,9 +86,6 @@ impl Completion {
     /// How the error in a history begins if the last attempt was [`Attempt::Unexplained`].
     pub const UNEXPLAINED: &str = "unexplained response";
 
-    /// How the reason begins if a client program exited during the last attempt.
-    pub const CLIENT_EXIT: &str = "the client ended on";
-
     /// Whether the error in a history is the client's own, and not the reason that a node gave.
     pub(crate) fn has_given_up(error: &str) -> bool {
         let own = [Completion::TRIED_ONCE, Completion::TIMED_OUT];

@@ -101,6 +101,17 @@ pub(super) fn doubted(node: NodeId, run: &Run<'_>) -> Vec<Span> {
     all
 }
 
+/// Whether the process may have exited that logged the election of the last leader.
+pub(crate) fn ends_in_doubt(run: &Run<'_>) -> bool {
+    let last = run
+        .timeline
+        .roles
+        .iter()
+        .filter(|span| span.role == Role::Leader)
+        .max_by_key(|span| span.to);
+    last.is_some_and(|span| doubted(span.node, run).iter().any(|(_, to)| *to == Nanos::MAX))
+}
+
 fn unobserved(node: NodeId, run: &Run<'_>) -> Vec<Span> {
     let (end, mut all) = (run.execution.phases.end, Vec::new());
     for traced in run.execution.trace.iter().filter(|traced| traced.node == node) {

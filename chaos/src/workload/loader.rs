@@ -42,7 +42,8 @@ pub fn load(file: &str, text: &str, targets: &Targets) -> Result<Workload, Diagn
         }
         let loader = Loader { document, targets, defaults };
         let sizes = loader.sizes(raw.nodes.clone(), raw.target.as_ref())?;
-        let mut workload = loader.workload(raw, sizes)?;
+        let smallest = sizes.iter().copied().min().unwrap_or(1);
+        let mut workload = loader.workload(raw, sizes, smallest)?;
         if workload.has_default_duration {
             let cut = workload.faults.iter().filter_map(|it| it.cut_short(workload.duration));
             workload.diagnostics.extend(cut);
@@ -63,18 +64,14 @@ struct Loader<'a> {
 }
 
 impl Loader<'_> {
-    fn workload(&self, mut raw: File, sizes: Vec<u16>) -> Result<Workload, Diagnostic> {
-        // The smallest cluster limits what is possible.
-        let nodes = sizes.iter().copied().min().unwrap_or(1);
-        let (target, subject, options) = self.target_reader().target(raw.target.take(), &sizes)?;
-        self.check_script(&raw).and_then(|()| self.check_clientless(&raw, &target))?;
+    /// `nodes` is the smallest of the sizes, which limits what is possible.
+    fn workload(&self, mut raw: File, sizes: Vec<u16>, nodes: u16) -> Result<Workload, Diagnostic> {
+        let (target, subject, options) = self.target(&mut raw, &sizes)?;
         let (document, profile, scripted) = (self.document, profile(&subject), raw.steps.is_some());
         let duration = self.duration(raw.duration.clone(), scripted)?;
         let checks = checks::properties(self.document, &raw, &profile, &target)?;
-        let has_default_clients = raw.clients.is_none();
-        let has_default_faults = raw.faults.is_none() && raw.default_faults.is_none();
         let (faults, script) = self.faults(&mut raw, (&target, &subject), nodes, duration)?;
-        let clients = self.clients(raw.clients.take(), scripted && !target.is_clientless())?;
+        let clients = self.clients(raw.clients.clone(), scripted && !target.is_clientless())?;
         let every = self.every(&raw, duration * u64::from(clients != [0]))?;
         let (keys, hot) = self.keys(raw.keys.clone(), raw.hot_keys.take(), &target, &checks)?;
         let operations = self.operations(raw.operations.take(), &profile, &subject)?;
@@ -96,8 +93,8 @@ impl Loader<'_> {
             keys: keys[0],
             has_default_rate: raw.rate.is_none(),
             has_default_keys: raw.keys.is_none(),
-            has_default_clients,
-            has_default_faults,
+            has_default_clients: raw.clients.is_none(),
+            has_default_faults: raw.faults.is_none() && raw.default_faults.is_none(),
             cold_keys: 0,
             hot_keys: hot,
             operations: operations[0].clone(),
@@ -141,6 +138,18 @@ impl Loader<'_> {
         })
     }
 
+    /// The target, if the other keys suit it.
+    fn target(
+        &self,
+        raw: &mut File,
+        sizes: &[u16],
+    ) -> Result<(TargetPlan, Subject, OptionValues), Diagnostic> {
+        let (target, subject, options) = self.target_reader().target(raw.target.take(), sizes)?;
+        self.check_script(raw)?;
+        self.check_clientless(raw, &target)?;
+        Ok((target, subject, options))
+    }
+
     /// The random faults and the script.
     fn faults(
         &self,
@@ -153,8 +162,9 @@ impl Loader<'_> {
         let leaders = subject.system().is_none_or(|system| system.tells_leaders());
         let (document, pace, names) = (self.document, self.defaults.pace, &target.aliases());
         let mut reader = faults::Reader { document, nodes, names, duration, leaders, pace, place };
-        let written =
-            (raw.steps.is_some() || target.is_test()).then(Vec::new).or(raw.faults.take());
+        let written = (raw.steps.is_some() || target.is_test())
+            .then(Vec::new)
+            .or(raw.faults.as_mut().map(std::mem::take));
         let faults = reader.faults(written, raw.default_faults.unwrap_or(self.defaults.faults))?;
         let has_clients = raw.clients.is_some() || target.is_clientless();
         let script = script::read(reader, raw.steps.take(), profile(subject).write, has_clients)?;

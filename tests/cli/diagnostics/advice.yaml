@@ -363,6 +363,7 @@ tested_by:
   late-convergence: defects::only_a_stated_settle_is_a_deadline
   leader-overlap: defects::two_leaders_without_terms_may_overlap_but_not_stay
   not-checked: defects::two_leaders_without_terms_may_overlap_but_not_stay
+  leader-unconfirmed: defects::a_sole_leader_that_exits_below_a_supervisor_is_reported
   never-joined: defects::a_cluster_that_never_formed_is_unknown
   loss-unnoticed: defects::the_positive_control_warns_of_data_that_no_fault_reaches
   refused-without-faults: deadlines::a_refusal_is_blamed_on_a_fault_only_after_a_control

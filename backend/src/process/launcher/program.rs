@@ -30,7 +30,7 @@ const START: Duration = Duration::from_secs(10);
 
 /// The error of a call during which the program exited.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{} `{operation}`: {last_error}", chaos::client::Completion::CLIENT_EXIT)]
+#[error("the client ended on `{operation}`: {last_error}")]
 pub(in crate::process) struct ClientExit {
     operation: String,
     last_error: String,

@@ -314,7 +314,7 @@ impl Script {
             }
             Act::Drill { victims } => nemesis.drill.replace(victims),
             Act::Watch { points, .. } => {
-                self.watch(&nodes, points, now - self.origin, nemesis, wishes)
+                self.watch(&nodes, points, now - self.origin, nemesis, wishes);
             }
             Act::Count => self.counted = self.sent,
             _ => {
