@@ -433,7 +433,7 @@ diagnostics! {
     /// A pattern waited in vain for a reaction such as a failover. The workload does not promise it, so the run only ended early.
     Note "reaction-missed" ReactionMissed { runs: u64, first: String }
     => ("the system did not react in {}: {first}", count(*runs, "run")),
-    fix: "If it must, add `availability` to `checks` and state `failover`, or `await` the reaction in `steps`";
+    fix: "If it must, `await` the reaction in `steps`. With clients you can instead add `availability` to `checks` and state `failover`";
 
     /// The slowest recovery took longer than 3 s, or 30 s with containers. The workload has no deadline, so it is valid.
     Note "late-recovery" LateRecovery { slowest: Recovery }

@@ -244,6 +244,10 @@ impl<'a> Driver<'a> {
                 clients: plan.clients.len(),
                 drains: plan.checks.contains(&Property::LOCK_LIVENESS),
                 releases_by_id: plan.target.releases_by_id(),
+                // Plans of earlier releases have neither check.
+                defers_releases: [Property::MUTUAL_EXCLUSION, Property::LOCK_LIVENESS]
+                    .iter()
+                    .any(|check| plan.checks.contains(check)),
             });
         }
         Driver {

@@ -75,6 +75,8 @@ pub struct LockTerms {
     pub drains: bool,
     /// Whether a release needs an id from the response to its `acquire`.
     pub releases_by_id: bool,
+    /// Whether a client goes on acquiring locks while its release is refused. A lock may refuse a former owner for ever.
+    pub defers_releases: bool,
 }
 
 /// A client without a response to its release tries that again instead of its next `acquire`, unless the lock expires.
@@ -87,7 +89,15 @@ struct Owners {
     unreleased: BTreeMap<Value, BTreeSet<Value>>,
     /// Those without a response to their `acquire`, which may take effect even after its release.
     indeterminate: BTreeMap<Value, BTreeSet<Value>>,
+    /// By client, the refused releases. It tries one again after each `acquire`.
+    deferred: BTreeMap<usize, Deferred>,
     drain: Option<Drain>,
+}
+
+#[derive(Default)]
+struct Deferred {
+    releases: VecDeque<Op>,
+    is_due: bool,
 }
 
 /// Each state has the release that the client owes.
@@ -224,6 +234,11 @@ impl Workflow for Owners {
             if let Some(Owner::Unreleased(release)) = self.clients.remove(&turn.client) {
                 return self.release(turn.client, release);
             }
+            let deferred = self.deferred.entry(turn.client).or_default();
+            if std::mem::replace(&mut deferred.is_due, true) && let Some(release) = deferred.releases.pop_front() {
+                deferred.is_due = false;
+                return self.release(turn.client, release);
+            }
             self.clients
                 .insert(turn.client, Owner::Acquiring(operation(RELEASE, &op.key, &op.value)));
         }
@@ -255,6 +270,10 @@ impl Workflow for Owners {
                 Some(step) if !turn.is_healed => (Owner::Holding(release, steps), step),
                 _ => return self.release(turn.client, release),
             },
+            (Some(Owner::Releasing(release)), Outcome::NotExecuted) if self.terms.defers_releases && self.terms.lease.is_none() => {
+                self.deferred.entry(turn.client).or_default().releases.push_back(release);
+                return Step::Done;
+            }
             (Some(Owner::Releasing(release)), Outcome::Unknown | Outcome::NotExecuted)
             | (Some(Owner::Unreleased(release)), _)
                 if self.terms.lease.is_none() =>
@@ -287,5 +306,27 @@ impl Workflow for Owners {
 
     fn has_pending_work(&self) -> bool {
         self.drain.as_ref().is_some_and(|drain| !drain.pending.is_empty())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{ACQUIRE, LockTerms, Outcome, Owners, RELEASE, Step, Turn, Workflow, operation};
+    use crate::{Nanos, Value};
+
+    #[test]
+    fn a_release_that_is_always_refused_leaves_every_second_turn_to_an_acquire() {
+        let mut owners = Owners::default();
+        owners.configure(LockTerms { defers_releases: true, ..LockTerms::default() });
+        let turn = &mut Turn { client: 0, now: Nanos::ZERO, is_healed: false, keys: &[], nodes: 1, recovery: Nanos::ZERO, disconnects: false };
+        let acquire = operation(ACQUIRE, &Value::Int(1), &Value::Int(1));
+        owners.begin(turn, &acquire);
+        for outcome in [Outcome::Unknown, Outcome::Waited, Outcome::NotExecuted] {
+            owners.resume(turn, outcome);
+        }
+        for expected in [RELEASE, ACQUIRE, RELEASE, ACQUIRE] {
+            assert!(matches!(owners.begin(turn, &acquire), Step::Send(op, _) if op.f == expected));
+            owners.resume(turn, Outcome::NotExecuted);
+        }
     }
 }
