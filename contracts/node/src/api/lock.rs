@@ -235,7 +235,9 @@ impl Workflow for Owners {
                 return self.release(turn.client, release);
             }
             let deferred = self.deferred.entry(turn.client).or_default();
-            if std::mem::replace(&mut deferred.is_due, true) && let Some(release) = deferred.releases.pop_front() {
+            if std::mem::replace(&mut deferred.is_due, true)
+                && let Some(release) = deferred.releases.pop_front()
+            {
                 deferred.is_due = false;
                 return self.release(turn.client, release);
             }
@@ -270,7 +272,9 @@ impl Workflow for Owners {
                 Some(step) if !turn.is_healed => (Owner::Holding(release, steps), step),
                 _ => return self.release(turn.client, release),
             },
-            (Some(Owner::Releasing(release)), Outcome::NotExecuted) if self.terms.defers_releases && self.terms.lease.is_none() => {
+            (Some(Owner::Releasing(release)), Outcome::NotExecuted)
+                if self.terms.defers_releases && self.terms.lease.is_none() =>
+            {
                 self.deferred.entry(turn.client).or_default().releases.push_back(release);
                 return Step::Done;
             }
@@ -318,7 +322,15 @@ mod tests {
     fn a_release_that_is_always_refused_leaves_every_second_turn_to_an_acquire() {
         let mut owners = Owners::default();
         owners.configure(LockTerms { defers_releases: true, ..LockTerms::default() });
-        let turn = &mut Turn { client: 0, now: Nanos::ZERO, is_healed: false, keys: &[], nodes: 1, recovery: Nanos::ZERO, disconnects: false };
+        let turn = &mut Turn {
+            client: 0,
+            now: Nanos::ZERO,
+            is_healed: false,
+            keys: &[],
+            nodes: 1,
+            recovery: Nanos::ZERO,
+            disconnects: false,
+        };
         let acquire = operation(ACQUIRE, &Value::Int(1), &Value::Int(1));
         owners.begin(turn, &acquire);
         for outcome in [Outcome::Unknown, Outcome::Waited, Outcome::NotExecuted] {

@@ -237,7 +237,7 @@ impl Workflow for Consumers {
                 progress: turn.now,
                 redeliveries: 0,
                 eager_rounds,
- failed_acks: 0,
+                failed_acks: 0,
             },
         )
     }
