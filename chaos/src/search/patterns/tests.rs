@@ -7,7 +7,7 @@ use crate::plan::script::Act;
 use crate::plan::{Overtime, Plan, Size};
 use crate::shrink::{Deadline, Interrupt, shrink};
 use crate::targets::Targets;
-use crate::workload::{Workload, load};
+use crate::workload::{Sampling, Workload, load};
 use crate::world::WorldKind;
 use crate::world::sim::{Simulator, execute};
 use chaos_checker::Budget;
@@ -123,17 +123,32 @@ fn a_drill_that_is_not_promised_needs_its_control() {
     assert!(with_drill(&declined).is_none());
 }
 
-#[test]
-fn a_failure_shrinks_to_a_short_timetable() {
+/// The minimized first failure of a Raft with stale reads.
+fn counterexample(share: Share, sampling: Sampling) -> Plan {
     let (targets, mut workload) =
         (Targets::own(), workload(&format!("{RAFT}\nchecks: [linearizable]")));
+    workload.sampling = sampling;
     workload.target.mutant = Some("deposed-leader-read".to_owned());
     let failure =
         |plan| Some((foremost(&check(&plan, &run(&plan), &Budget::default()))?.kind(), plan));
-    let (kind, plan) = plans(&workload, 20).into_iter().find_map(failure).unwrap();
+    let patterns = Patterns::open(&workload, WorldKind::Processes).unwrap();
+    let (kind, plan) =
+        (0..20).filter_map(|turn| patterns.plan(share, turn, turn)).find_map(failure).unwrap();
     let world = Simulator { targets: &targets, threads: 1, run_timeout: None };
     let deadline = Deadline::after(Duration::MAX, &Interrupt::default());
-    let found = shrink(&plan, &kind, &world, &targets, &deadline, &mut |_| {}).plan;
+    shrink(&plan, &kind, &world, &targets, &deadline, &mut |_| {}).plan
+}
+
+/// A read must follow an election within a millisecond, which only a step that waits can ensure.
+#[test]
+fn churn_shrinks_to_a_few_steps() {
+    let found = counterexample(Share::Churn, Sampling::CURRENT);
+    assert!(found.script.len() <= 6 && found.operations().count() <= 3, "{}", Size::of(&found));
+}
+
+#[test]
+fn a_failure_shrinks_to_a_short_timetable() {
+    let found = counterexample(Share::Deck, Sampling::V4);
     assert!(found.script.is_empty() && Size::of(&found).is_readable(), "{}", Size::of(&found));
 }
 
