@@ -39,15 +39,18 @@ pub(super) async fn probe(lab: &Lab, run: &Case) -> Option<String> {
     let drill = drill(lab, run)?;
     let is_minority = drill.victims.len() <= NodeSpec::Minority.count(run.plan.serving()).into();
     let is_promised = is_minority && run.plan.checks.contains(&Property::AVAILABILITY);
+    let has_control = !is_promised && drill.plan.baseline.silence.is_some();
     let trials = async {
         if is_promised {
             silence(lab, drill.plan.clone()).await?;
-        } else if drill.plan.baseline.silence.is_some() {
+        } else if has_control {
             control(lab, &drill, &drill.plan.drill).await?;
             silence(lab, drill.plan.clone()).await?;
         }
         if is_minority && let Some(repetition) = ending_with(run, &drill) {
-            control(lab, &drill, &repetition.drill).await?;
+            if !has_control || repetition.drill != drill.plan.drill {
+                control(lab, &drill, &repetition.drill).await?;
+            }
             execute(lab, repetition).await?;
         }
         Continue(())
@@ -106,9 +109,8 @@ async fn execute(lab: &Lab, drill: Plan) -> Next {
 
 /// The run with a drill that demands no more than its control. None unless a pattern on equal nodes has waited in vain.
 fn ending_with(Case { plan, execution, .. }: &Case, drill: &Drill) -> Option<Plan> {
-    let has_roles = plan.target.server.as_ref().is_some_and(|server| server.roles.len() > 1);
     let has_waited = plan.has_patterns() && matches!(execution.script, Some(ScriptEnd::Failed(_)));
-    if has_roles || !has_waited || !plan.tour.is_empty() {
+    if plan.target.has_roles() || !has_waited || !plan.tour.is_empty() {
         return None;
     }
     let Plan { checks, write, final_reads, read_each_node, baseline, .. } = drill.plan.clone();
@@ -132,12 +134,13 @@ fn outage(Case { plan, execution, .. }: &Case) -> Option<(Nanos, Nanos)> {
     {
         return Some((late.time?, plan.recovery));
     }
-    Some((unserved_in_churn(plan, execution)?, plan.recovery))
+    let span = unserved_in_churn(plan, execution)?;
+    Some((span.end, plan.recovery.max(span.end - span.start)))
 }
 
-/// Churn does not wait for a cluster that has stopped serving. This is the end of the longest fault that outlasted its
+/// Churn does not wait for a cluster that has stopped serving. This is the time of the longest fault that outlasted its
 /// wait for an election, and in which no operation succeeded although a majority was left.
-fn unserved_in_churn(plan: &Plan, execution: &Execution) -> Option<Nanos> {
+fn unserved_in_churn(plan: &Plan, execution: &Execution) -> Option<Range<Nanos>> {
     if !plan.script.iter().any(|step| step.scaled) {
         return None;
     }
@@ -160,7 +163,6 @@ fn unserved_in_churn(plan: &Plan, execution: &Execution) -> Option<Nanos> {
             span.start + limit <= span.end && leaves_majority(span.end) && !has_served(span)
         })
         .max_by_key(|span| span.end - span.start)
-        .map(|span| span.end)
 }
 
 fn open_at(faults: &[FaultRecord], time: Nanos) -> impl Iterator<Item = &FaultRecord> {

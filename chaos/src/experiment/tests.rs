@@ -310,12 +310,12 @@ fn an_outage_under_a_pause_gets_a_drill_only_if_a_kill_is_survived() {
     }
     let table: [(Program, &str, usize); 4] = [
         (|plan| cluster([false, false], plan), "", 1),
-        (|plan| cluster([true, true], plan), "", 4),
+        (|plan| cluster([true, true], plan), "", 3),
         // The steps leave a replica stuck.
         (
             |plan| cluster([plan.script.is_empty(), true], plan),
             "recovery/majority-did-not-serve@network",
-            5,
+            4,
         ),
         (|plan| cluster([true, false], plan), "recovery/majority-did-not-serve@network", 3),
     ];

@@ -52,6 +52,11 @@ impl ServerPlan {
 }
 
 impl TargetPlan {
+    /// Whether its nodes run different programs.
+    pub(crate) fn has_roles(&self) -> bool {
+        self.server.as_ref().is_some_and(|server| server.roles.len() > 1)
+    }
+
     /// Whether it has `test` or `tests`, so that all of its plans have the same template.
     pub fn has_test_command(&self) -> bool {
         self.server.as_ref().is_some_and(|it| it.test.is_some() || it.tests.is_some())

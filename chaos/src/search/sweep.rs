@@ -39,11 +39,7 @@ pub(super) fn open(workload: &Workload, world: WorldKind) -> Option<Box<dyn Stra
 /// The number of its runs, and how many runs of a campaign complete it.
 pub fn length(workload: &Workload, world: WorldKind) -> (u64, u64) {
     let steps = steps(workload, world).len() as u64;
-    (steps, if has_roles(workload) { steps + 1 } else { steps * 4 })
-}
-
-fn has_roles(workload: &Workload) -> bool {
-    workload.target.server.as_ref().is_some_and(|server| server.roles.len() > 1)
+    (steps, if workload.target.has_roles() { steps + 1 } else { steps * 4 })
 }
 
 fn steps(workload: &Workload, world: WorldKind) -> Vec<Vec<(Fault, Nanos)>> {
@@ -77,7 +73,7 @@ fn steps(workload: &Workload, world: WorldKind) -> Vec<Vec<(Fault, Nanos)>> {
     // After the long kills.
     let place = victims.len().min(steps.len());
     steps.splice(place..place, streams(&allowed));
-    if !has_roles(workload) && patterns::exist(workload, world) {
+    if !workload.target.has_roles() && patterns::exist(workload, world) {
         steps.retain(|step| {
             matches!(step[0].0, Fault::Recreate(_) | Fault::Http(_) | Fault::Split(_))
         });
@@ -95,7 +91,7 @@ fn resets(
     allowed: &[Allowed],
     victims: NodeSpec,
 ) -> Option<Vec<(Fault, Nanos)>> {
-    let is_dependency = has_roles(workload) && victims != NodeSpec::Node(NodeId(1));
+    let is_dependency = workload.target.has_roles() && victims != NodeSpec::Node(NodeId(1));
     if !workload.sampling.has_churn() || !is_dependency || allowed.is_empty() {
         return None;
     }
@@ -115,7 +111,7 @@ fn has_minutes(workload: &Workload, world: WorldKind) -> bool {
     world == WorldKind::Exact
         && workload.sampling.has_patterns()
         && workload.has_default_duration
-        && has_roles(workload)
+        && workload.target.has_roles()
         && !has_commands
         && !workload.checks_rates()
 }
@@ -143,7 +139,8 @@ fn streams(allowed: &[Allowed]) -> Option<Vec<(Fault, Nanos)>> {
 
 /// The first node of each role, those that others depend on first. Among equals the leader matters most.
 fn victims(workload: &Workload, has_leader: bool) -> Vec<NodeSpec> {
-    let Some(server) = workload.target.server.as_ref().filter(|_| has_roles(workload)) else {
+    let Some(server) = workload.target.server.as_ref().filter(|_| workload.target.has_roles())
+    else {
         return vec![if has_leader && workload.nodes > 1 {
             NodeSpec::Leader
         } else {
@@ -160,7 +157,7 @@ fn victims(workload: &Workload, has_leader: bool) -> Vec<NodeSpec> {
 
 impl Sweep {
     fn step(&self, Slot { number, .. }: Slot) -> Option<&[(Fault, Nanos)]> {
-        let index = match has_roles(&self.workload) {
+        let index = match self.workload.target.has_roles() {
             true => number.checked_sub(1)?,
             false => (number % 4 == 3).then_some(number / 4)?,
         };
