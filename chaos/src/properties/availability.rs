@@ -39,7 +39,9 @@ fn check(run: &Run<'_>, connections: &Connections<'_>) -> Verdict {
                 continue;
             }
             let Some(nodes) = connections.majority(None, (from, to)) else { continue };
-            if !run.timeline.operations.iter().any(|op| waits(op, asked) && may_reach(op, &nodes)) {
+            // Only a script sends an operation to just one node.
+            let counts = |op| run.execution.script.is_none() || may_reach(op, &nodes);
+            if !run.timeline.operations.iter().any(|op| waits(op, asked) && counts(op)) {
                 continue;
             }
             return match run.were_clients_late(failover) {
@@ -222,7 +224,8 @@ mod tests {
             for end in execution.history.iter_mut().filter(|event| event.kind == EventType::Info) {
                 (end.error, end.node) = (Some(error.into()), Some(node.into()));
             }
-            check(&execution)
+            invalid(check(&execution));
+            check(&Execution { script: Some(chaos_property::ScriptEnd::Passed), ..execution })
         };
         is_valid(&unanswered("tried once: no answer", "n1"));
         invalid(unanswered("tried once: no answer", "n2"));
