@@ -47,7 +47,7 @@ use crate::report::Journal;
 use chaos::diagnostic::Diagnostic;
 use chaos::shrink::{Interrupt, Trials};
 use chaos::targets::Targets;
-use chaos::world::World;
+use chaos::world::{World, WorldKind};
 use config::source::Source;
 use config::spec::Spec;
 use findings::Examiner;
@@ -58,6 +58,7 @@ use std::time::{Duration, Instant};
 use store::coverage;
 use store::results::Results;
 use store::sinks::{check_junit, reports};
+use worlds::cached::{Cached, Executions};
 
 /// A campaign that is ready to run.
 pub struct Campaign {
@@ -82,7 +83,7 @@ impl Campaign {
         let mut sinks = reports(&self.spec, self.resumed.as_ref().map(|(_, file)| file))?;
         sinks.extend(last);
         let mut results = Results::new(self.spec.start.clone(), sinks);
-        let mut recalled = BTreeMap::new();
+        let (mut recalled, known) = (BTreeMap::new(), &Executions::default());
         if let Some((journal, _)) = self.resumed.take() {
             for run in journal.runs().unavailable()? {
                 if !run.feedback.is_empty()
@@ -103,7 +104,7 @@ impl Campaign {
                     .and_then(|time| Instant::now().checked_add(time.into()));
                 self.spec.measure_boots(&*world, &interrupt);
                 let trials = Trials { world: &*world, targets, stop: &|| interrupt.is_set() };
-                runs::execute(&self.spec, trials, recalled, budget, &mut results);
+                runs::execute(&self.spec, trials, recalled, budget, known, &mut results);
             }
             Some((engine, shards)) => {
                 if let Err(failure) = self.follow(&*engine, shards, &interrupt, &mut results) {
@@ -114,29 +115,42 @@ impl Campaign {
                 }
             }
         }
-        let (spec, options) = (&self.spec, &self.spec.options.world);
-        let examiner = Examiner { spec, world: &*world, options, targets, interrupt: &interrupt };
-        if !interrupt.is_set() && !self.is_job && matches!(spec.source, Source::Workloads(_)) {
-            positive_control::run(
-                spec,
-                Trials { world: &*world, targets, stop: &|| interrupt.is_set() },
-                &mut results,
-            );
-            examiner.run_controls(&mut results);
-            examiner.find_causes(&mut results);
-        }
-        if !spec.options.no_shrink && !results.is_full() {
-            examiner.shrink_findings(&mut results);
-        }
-        if spec.options.keep_regressions {
-            examiner.measure_findings(&mut results);
-        }
+        let cached = Cached { world: &*world, known };
+        let examined: &dyn World = if world.kind() == WorldKind::Exact { &cached } else { &*world };
+        self.examine(examined, targets, &interrupt, &mut results);
         if interrupt.is_set() {
             results.interrupted();
         }
         // Its processes count towards the CPU time once they have exited.
         drop(world);
         Ok(results.finish())
+    }
+
+    /// All that follows the last run.
+    fn examine(
+        &self,
+        world: &dyn World,
+        targets: &Targets,
+        interrupt: &Interrupt,
+        results: &mut Results,
+    ) {
+        let (spec, options) = (&self.spec, &self.spec.options.world);
+        let examiner = Examiner { spec, world, options, targets, interrupt };
+        if !interrupt.is_set() && !self.is_job && matches!(spec.source, Source::Workloads(_)) {
+            positive_control::run(
+                spec,
+                Trials { world, targets, stop: &|| interrupt.is_set() },
+                results,
+            );
+            examiner.find_causes(results);
+            examiner.run_controls(results);
+        }
+        if !spec.options.no_shrink && !results.is_full() {
+            examiner.shrink_findings(results);
+        }
+        if spec.options.keep_regressions {
+            examiner.measure_findings(results);
+        }
     }
 
     /// Lets the jobs of a cluster execute the runs.

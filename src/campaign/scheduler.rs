@@ -4,13 +4,14 @@
 //! Every experiment thus has a CPU before another can begin, which bounds their number.
 
 use crate::sync::lock;
-use chaos::experiment::{Conclusion, Experiment, Trial, TrialId};
+use chaos::experiment::{Conclusion, Experiment, Purpose, Trial, TrialId};
 use chaos::facts::Recorded;
 use chaos::finding::Case;
 use chaos::plan::Plan;
 use chaos::shrink::Trials;
 use chaos::world::{Batch, OpenedFiles};
 use chaos_checker::Budget;
+use chaos_node::Nanos;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
@@ -42,6 +43,11 @@ pub(super) trait RunSource<T>: Sync {
     fn shares_boot(&self, plan: &Plan) -> bool;
 
     fn ended(&self, plan: Plan, execution: Recorded, opened: Option<OpenedFiles>) -> Task<T>;
+
+    /// See [`Batch::reached`].
+    fn reached(&self, _plan: &Plan, _time: Nanos) {}
+
+    fn trial_ended(&self, _purpose: Purpose) {}
 }
 
 /// Executes all runs and their experiments. `concluded` may take long, because the other CPUs go on meanwhile.
@@ -167,6 +173,10 @@ impl<'a, T> Scheduler<'a, T> {
         let expired = || began.elapsed() > CHECK_TIMEOUT || (self.trials.stop)();
         let budget = Budget { expired: &expired, ..Budget::default() };
         let case = Case::check(plan, execution, &context.accepted, &budget);
+        let trial = lock(&self.state).running.get(&number).map(|(_, trial)| *trial);
+        if let Some((runs, trial)) = self.runs.zip(trial) {
+            runs.trial_ended(trial.purpose);
+        }
         let conclusion = lock(&self.state).observe(number, case);
         if let Some(conclusion) = conclusion {
             (self.concluded)(conclusion);
@@ -194,6 +204,12 @@ impl<T> Batch for Scheduler<'_, T> {
 
     fn shares_boot(&self, number: usize, plan: &Plan) -> bool {
         number == RUN && self.runs.is_some_and(|runs| runs.shares_boot(plan))
+    }
+
+    fn reached(&self, number: usize, plan: &Plan, time: Nanos) {
+        if let (RUN, Some(runs)) = (number, self.runs) {
+            runs.reached(plan, time);
+        }
     }
 
     fn is_cancelled(&self, number: usize) -> bool {

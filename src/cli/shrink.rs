@@ -214,5 +214,6 @@ pub(super) fn save(
         foremost(&outcomes).map_or_else(String::new, |violation| violation.summary.clone());
     Ok(explanation(plan, execution)
         .iter()
+        .chain(&chaos::workload::steps_of(plan))
         .fold(summary, |text, line| text + "\n" + &one_line(line)))
 }

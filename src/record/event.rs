@@ -1,7 +1,7 @@
 //! The campaign emits events, and every report is a [`Sink`] of them.
 
 use super::end::CampaignEnd;
-use super::run::RunRecord;
+use super::run::{RunRecord, ShrunkRun};
 use super::start::CampaignStart;
 use chaos::plan::Size;
 use chaos_node::Nanos;
@@ -14,6 +14,14 @@ pub enum CampaignEvent {
         workload: String,
         seed: u64,
     },
+    /// A run has reached this time of its plan. None for a run in real time, which starts now.
+    Reached {
+        seed: u64,
+        time: Option<Nanos>,
+        duration: Nanos,
+    },
+    /// An exact run has failed. Before it is saved, it may be executed a second time.
+    Failed(Box<RunRecord>),
     /// A resumed campaign has finished this run before.
     Recalled(Box<RunRecord>),
     /// A run is checked, and its folder is written if it has one.
@@ -39,6 +47,8 @@ pub enum CampaignEvent {
         run: Box<RunRecord>,
         size: Option<Size>,
     },
+    /// A counterexample is saved. The event is repeated when it also has its rate.
+    Shrunk(Box<ShrunkRun>),
     /// The plan of a failure runs under other schedules, so that a fix can be verified later.
     Measuring(Box<RunRecord>),
     /// A saved failure did not reproduce, so its plan runs under other schedules.
@@ -46,7 +56,11 @@ pub enum CampaignEvent {
         title: String,
         /// How many must pass.
         schedules: u64,
+        /// Those, and the executions of the later stages.
+        trials: u64,
     },
+    /// One of those trials is over.
+    VerificationAdvanced,
     /// The user pressed Ctrl-C: runs in progress are cancelled.
     Interrupted,
     Ended(Box<CampaignEnd>),

@@ -258,6 +258,12 @@ pub struct ShrunkRun {
     /// How often it fails under other schedules, if its folder has that for `--verify`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<Rate>,
+    /// Its own rate, if `rate` is that of the original plan.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rejected_rate: Option<Rate>,
+    /// Its `steps` as lines of YAML, if it is a script.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub steps: Vec<String>,
     /// Its own violation: other times and clients than those of the original run.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub summary: String,

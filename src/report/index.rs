@@ -69,14 +69,7 @@ impl Sink for IndexPage {
                 self.running = None;
                 return write(end, &html::index_page(end));
             }
-            CampaignEvent::RunStarted { .. }
-            | CampaignEvent::Watching { .. }
-            | CampaignEvent::Controlling { .. }
-            | CampaignEvent::Examining(_)
-            | CampaignEvent::Measuring(_)
-            | CampaignEvent::Verifying { .. }
-            | CampaignEvent::Shrinking { .. }
-            | CampaignEvent::Interrupted => {}
+            _ => {}
         }
         Ok(())
     }

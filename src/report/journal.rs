@@ -70,15 +70,7 @@ impl Sink for RunsFile {
             CampaignEvent::Started(start) => self.start(start),
             CampaignEvent::RunEnded(record) => self.record(record),
             CampaignEvent::Ended(end) => write(&end.start.out, &Written::ended(end)),
-            CampaignEvent::Recalled(_)
-            | CampaignEvent::RunStarted { .. }
-            | CampaignEvent::Watching { .. }
-            | CampaignEvent::Controlling { .. }
-            | CampaignEvent::Examining(_)
-            | CampaignEvent::Measuring(_)
-            | CampaignEvent::Verifying { .. }
-            | CampaignEvent::Shrinking { .. }
-            | CampaignEvent::Interrupted => Ok(()),
+            _ => Ok(()),
         }
     }
 }

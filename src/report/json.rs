@@ -209,6 +209,9 @@ struct FindingReport {
     replay: String,
     /// The command that verifies a fix, if it was shrunk.
     verify: Option<String>,
+    /// Its counterexample as the `steps` of a workload, in lines of YAML, if that is a script.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    steps: Vec<String>,
 }
 
 /// A finding that no longer occurs.
@@ -383,6 +386,7 @@ fn finding(finding: &Finding<'_>) -> FindingReport {
         folder: finding.folder().map(|folder| folder.display().to_string()),
         replay: finding.replay().to_owned(),
         verify: finding.verify(),
+        steps: finding.counterexample().map(|shrunk| shrunk.steps.clone()).unwrap_or_default(),
     }
 }
 

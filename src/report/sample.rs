@@ -23,6 +23,8 @@ fn shrunk() -> ShrunkRun {
     ShrunkRun {
         suspected: None,
         rate: None,
+        rejected_rate: None,
+        steps: Vec::new(),
         cause: Vec::new(),
         is_test: false,
         summary: String::new(),

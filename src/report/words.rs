@@ -129,6 +129,12 @@ pub(crate) fn shrunk(shrunk: &ShrunkRun) -> String {
     let case = match (shrunk.is_test, shrunk.unfinished) {
         (true, true) => format!("there was no time to find its cause{reproduces}"),
         (true, false) => format!("the minimized run{reproduces}"),
+        (false, _) if !shrunk.steps.is_empty() => {
+            format!(
+                "counterexample: {}{place}{reproduces}",
+                count(shrunk.size.steps as u64, "step")
+            )
+        }
         (false, _) => format!("{case}: {}{place}{reproduces}", shrunk.size),
     };
     match shrunk.replays {
@@ -147,6 +153,15 @@ pub(crate) fn shrunk(shrunk: &ShrunkRun) -> String {
             format!("{case}; it reproduced in {failed} of {}", replays(of))
         }
     }
+}
+
+/// How often a counterexample fails under other schedules, and what follows for its verification.
+pub(super) fn reliability(shrunk: &ShrunkRun) -> Option<String> {
+    let Rate { failed, of } = shrunk.rejected_rate.or(shrunk.rate)?;
+    let fallback =
+        if shrunk.rejected_rate.is_some() { ", so `--verify` uses a larger plan" } else { "" };
+    (!shrunk.is_test)
+        .then(|| format!("it fails in {failed} of {}{fallback}", count(of, "other schedule")))
 }
 
 /// What a failed control means.

@@ -247,3 +247,36 @@ fn the_raft_of_the_guide_has_its_bug_and_its_fix() {
     home.write("raft.py", &source.replace(block("python\n"), ""));
     run(&home, &format!("--exact --seed 1 -n {}", found["findings"][0]["seed"])).code(0);
 }
+
+#[test(slow, needs(Kernel, Python))]
+fn the_steps_of_the_readmes_example_fail_in_its_workload_until_the_fix() {
+    let workload =
+        include_str!("../../examples/raft/raft.yaml").replace("python3", "/usr/bin/python3 -S");
+    let (home, source) = (Home::with(&workload), include_str!("../../examples/raft/raft.py"));
+    home.write("raft.py", source);
+    let found = home.uncached("run w.yaml --exact --seed 1 -n 12 -j 1 --fail-fast", &[]).code(1);
+    let steps = found.out.split("\n\n").find(|part| part.starts_with("steps:"));
+    let steps = steps.unwrap_or_else(|| panic!("{found}"));
+    let order = [" violated: ", "reproduce it: ", "its counterexample: ", "after a fix: "];
+    assert!(order.map(|line| found.err.find(line).unwrap()).is_sorted(), "{found}");
+
+    home.write("w.yaml", &format!("{workload}{steps}"));
+    run(&home, "--exact --seed 7 -n 4 --fail-fast").code(1);
+    home.write("raft.py", &source.replace(r#"command.startswith("GET")"#, "False"));
+    run(&home, "--exact --seed 7 -n 4").code(0);
+}
+
+#[test(slow, needs(Kernel, Python))]
+fn the_steps_of_a_lost_job_submit_it_and_name_the_service() {
+    let home = jobs("volatile", "");
+    let found = home.uncached("run w.yaml --exact --seed 1 -n 3 --format json", &[]).code(1);
+    assert_eq!(ids(&found, "new"), [STORE]);
+    let steps: Vec<String> =
+        serde_json::from_value(found.json()["findings"][0]["steps"].clone()).unwrap();
+    let steps = steps.join("\n");
+    assert!(steps.contains("op: submit") && steps.contains("nodes: [store]"), "{steps}");
+    home.write("w.yaml", &JOBS.replace("faults: [kill: {}]", &steps));
+    run(&home, "--exact --seed 7 -n 3 --fail-fast").code(1);
+    home.write("bugs", "");
+    run(&home, "--exact --seed 7 -n 3").code(0);
+}

@@ -25,6 +25,8 @@ pub(super) struct Client<'a> {
     follow_up: Option<PlannedOperation>,
     /// Whether the first step for the planned operation succeeded.
     pub(super) succeeded: Option<bool>,
+    /// Whether that step certainly had no effect.
+    pub(super) has_failed: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,6 +49,7 @@ impl<'a> Client<'a> {
             began: Nanos::ZERO,
             follow_up: None,
             succeeded: None,
+            has_failed: false,
         }
     }
 
@@ -247,7 +250,10 @@ impl<'a> Driver<'a> {
             kind: done.kind,
             note,
         });
-        client.succeeded.get_or_insert(done.kind == EventType::Ok);
+        if client.succeeded.is_none() {
+            (client.succeeded, client.has_failed) =
+                (Some(done.kind == EventType::Ok), done.kind == EventType::Fail);
+        }
         let outcome = match done.kind {
             EventType::Ok => Outcome::Ok { value: &done.value, node: done.node },
             EventType::Fail if is_response => Outcome::Failed,
@@ -301,7 +307,9 @@ impl<'a> Driver<'a> {
         }
         if index != reader && client.is_done() {
             let gets_more = self.duration == OPEN_ENDED
-                || (self.phase == Phase::Faults && self.plan.has_patterns());
+                || (self.phase == Phase::Faults
+                    && index < reader
+                    && self.has_assigned_operations());
             // A queue keeps a message for its consumer as long as that is connected.
             self.commands.extend((!gets_more).then_some(Command::Disconnect { client: index }));
             self.release(index, succeeded);

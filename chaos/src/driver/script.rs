@@ -2,7 +2,7 @@
 
 use super::clients::Client;
 use super::{Alarm, Command, Driver, Phase};
-use crate::nemesis::Wish;
+use crate::nemesis::{Ending, Script, Wish};
 use crate::network::Sent;
 use chaos_node::NodeId;
 
@@ -22,13 +22,17 @@ impl Driver<'_> {
             self.schedule_nemesis();
         }
         if is_over {
-            if self.plan.has_patterns() {
+            if self.has_assigned_operations() {
                 self.disconnect_idle_clients();
             }
             self.heal();
         } else if next != before {
             self.wake(next, Alarm::Script);
         }
+    }
+
+    pub(super) fn has_assigned_operations(&self) -> bool {
+        self.script.as_ref().is_some_and(Script::assigns_operations)
     }
 
     fn grant(&mut self, wish: Wish) {
@@ -66,7 +70,12 @@ impl Driver<'_> {
             let last = self.clients[index].operations.last();
             let is_read =
                 last.and_then(|it| self.profile.operation(&it.op.f)).is_some_and(|it| it.reads);
-            script.released(index, is_read && !succeeded, self.now);
+            let ending = match () {
+                () if !succeeded && is_read => Ending::FailedRead,
+                () if !succeeded && self.clients[index].has_failed => Ending::FailedWrite,
+                () => Ending::Executed,
+            };
+            script.released(index, ending, self.now);
         }
     }
 }

@@ -61,6 +61,7 @@ pub enum Purpose {
 /// Identifies a trial in its experiment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TrialId {
+    pub purpose: Purpose,
     series: usize,
     number: usize,
 }
@@ -139,7 +140,7 @@ impl<T> Experiment<T> {
             return None;
         }
         queue.proposed += 1;
-        let id = TrialId { series, number };
+        let id = TrialId { purpose: queue.purpose, series, number };
         Some(Trial { id, plan: (queue.plan)(number) })
     }
 

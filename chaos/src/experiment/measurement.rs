@@ -21,6 +21,8 @@ pub struct Measurement {
     /// None if no neighbour had a verdict.
     pub rate: Option<Rate>,
     pub witnesses: BTreeSet<Witness>,
+    /// That of the counterexample, if it was so low that the original plan has taken its place.
+    pub rejected: Option<Rate>,
 }
 
 /// What a trial says about a failure.
@@ -87,7 +89,7 @@ pub async fn measure(
     {
         let other = sample(&lab, original, &signature).await;
         if passes(&other) < passes(&own) {
-            return other;
+            return Measurement { rejected: Some(own.rate.unwrap_or_default()), ..other };
         }
     }
     own
@@ -134,5 +136,5 @@ async fn sample(lab: &Lab, plan: Plan, signature: &Signature) -> Measurement {
     witnesses.retain(|witness, times| {
         *times == own.failed || (*times > 1 && matches!(witness, Witness::Test(_)))
     });
-    Measurement { plan, rate, witnesses: witnesses.into_keys().collect() }
+    Measurement { plan, rate, witnesses: witnesses.into_keys().collect(), rejected: None }
 }

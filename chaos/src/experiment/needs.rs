@@ -9,6 +9,9 @@ use crate::world::WorldKind;
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
 
+/// With fewer faults a violation may come later.
+const SLACK: Nanos = Nanos::from_secs(1);
+
 pub struct Narrowed {
     /// The same symptom with as few needs as trials can show. None if all suspects stay.
     pub case: Option<Case>,
@@ -42,7 +45,11 @@ pub async fn narrow(
         };
         let mut candidates = subsets(suspects);
         candidates.retain(|needs| is_fewer(needs) && !refuted.contains(needs));
-        let plans = candidates.iter().map(|needs| case.restricted(failure, needs)).collect();
+        let mut plans: Vec<_> =
+            candidates.iter().map(|needs| case.restricted(failure, needs)).collect();
+        if lab.context.world == WorldKind::Exact {
+            shorten(&mut plans, case, &signature);
+        }
         // Few bugs need several classes of faults, so that conclusion gets more schedules.
         let mut trials = with_fewer_faults(&lab, plans, if suspects.len() > 1 { 2 } else { 1 });
         let mut passed = BTreeSet::new();
@@ -58,7 +65,47 @@ pub async fn narrow(
             }
         }
         let is_provisional = passed.len() < candidates.len() || lab.is_unfinished();
+        if let Some(case) = &mut narrowed {
+            restore_checks(&lab, case, &run.plan, &signature).await;
+        }
         return Narrowed { case: narrowed, is_provisional };
+    }
+}
+
+/// Gives a [shortened](shorten) case all checks and the whole overtime again, if it then still fails.
+async fn restore_checks(lab: &Lab, case: &mut Case, original: &Plan, signature: &Signature) {
+    let mut plan = Plan { checks: original.checks.clone(), ..case.plan.clone() };
+    plan.baseline.overtime = original.baseline.overtime;
+    let id = |case: &Case| case.find(signature).map(|failure| failure.id.clone());
+    if plan != case.plan
+        && let Some(whole) = lab.execute(Purpose::FewerFaults, plan).await
+        && id(&whole) == id(case)
+    {
+        *case = whole;
+    }
+}
+
+/// Ends trials soon after the time of the violation. Only one of a time limit needs the whole overtime.
+fn shorten(
+    plans: &mut [Plan],
+    Case { plan: whole, execution, outcomes, .. }: &Case,
+    signature: &Signature,
+) {
+    let Some(violation) = signature.violation(whole, execution, outcomes) else { return };
+    let Some((seen, ready)) = violation.time.zip(execution.phases.ready) else { return };
+    let end = seen.saturating_sub(ready) + SLACK;
+    for plan in plans {
+        if end < plan.duration {
+            *plan = crate::shrink::until(plan, end);
+        }
+        if !violation.property.is_timed() && plan.baseline.overtime.is_some() {
+            plan.limit_overtime(whole.overtime_to_show(
+                Some(violation.property),
+                Some(seen),
+                execution,
+            ));
+            plan.checks.retain(|property| !property.is_timed());
+        }
     }
 }
 

@@ -59,11 +59,20 @@ pub struct Claim {
 }
 
 impl Claim {
+    /// How many trials a right fix takes, apart from controls.
+    pub fn trials(&self, plan: &Plan, world: WorldKind) -> u64 {
+        self.schedules(plan, world)
+            + ORIGINAL_SCHEDULES * self.originals.len() as u64
+            + self.new_runs.len() as u64
+    }
+
     /// How many neighbours of its plan must pass. A large plan costs more, and has many chances to fail in each.
     pub fn schedules(&self, plan: &Plan, world: WorldKind) -> u64 {
         let (Effort { min_passes, max_passes, .. }, fewest) =
             (self.effort, Effort::REGRESSION.min_passes);
-        let is_cheap = world.is_quick() || (Size::of(plan).is_readable() && !plan.has_patterns());
+        let is_cheap = world.is_quick()
+            || plan.is_derived_script()
+            || (Size::of(plan).is_readable() && !plan.has_patterns());
         let (min, max) = (
             if is_cheap { min_passes } else { fewest },
             if world.is_quick() { MAX_PASSES } else { max_passes },

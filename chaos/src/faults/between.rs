@@ -4,6 +4,7 @@ use super::source::{Reader, Victim};
 use super::strike::{Link, Struck};
 use super::victims::{NodeSpec, names};
 use crate::notation::{Diagnostic, Spanned};
+use crate::plan::Names;
 use chaos_node::NodeId;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -47,6 +48,22 @@ impl Between {
             true => error("a link needs two different nodes"),
             false => Ok(Some(between)),
         }
+    }
+
+    /// The keys that are read as this. None if a side is neither one node nor one service.
+    pub(super) fn keys(&self, names: &Names) -> Option<Vec<String>> {
+        let name = |side: &[NodeId]| {
+            let first = names.of(*side.first()?);
+            let name = if side.len() == 1 { &first } else { first.rsplit_once('-')?.0 };
+            (side.len() == 1 || names.find(name) == side).then(|| serde_json::json!(name))
+        };
+        if self.both_ways {
+            return Some(vec![format!("between: [{}, {}]", name(&self.from)?, name(&self.to)?)]);
+        }
+        let sides = [("from", &self.from), ("to", &self.to)]
+            .into_iter()
+            .filter(|(_, side)| !side.is_empty());
+        sides.map(|(key, side)| Some(format!("{key}: {}", name(side)?))).collect()
     }
 
     /// Those among these nodes.

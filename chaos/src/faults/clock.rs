@@ -156,6 +156,19 @@ impl Strikes for Clock {
         strike.trouble(self.victims, Trouble::Clock(self.skew), &format!("clock {}", self.skew))
     }
 
+    fn keys(&self) -> Option<Vec<String>> {
+        let rate = |ppm: i32| Ppm(ppm.unsigned_abs());
+        Some(vec![match self.skew {
+            Skew::Rate { ppm } if ppm < 0 => format!("kinds: [slow], rate: {}", rate(ppm)),
+            Skew::Rate { ppm } => format!("kinds: [fast], rate: {}", rate(ppm)),
+            Skew::Jump { by } => format!("kinds: [jump], jump: {by}"),
+            Skew::Back { by } => format!("kinds: [back], jump: {by}"),
+            Skew::Strobe { ppm, period } => {
+                format!("kinds: [strobe], rate: {}, period: {period}", rate(ppm))
+            }
+        }])
+    }
+
     fn trouble(&self) -> Option<Trouble> {
         Some(Trouble::Clock(self.skew))
     }

@@ -120,6 +120,13 @@ impl Strikes for Disk {
         strike.trouble(self.victims, Trouble::Disk(self.trouble), &what)
     }
 
+    fn keys(&self) -> Option<Vec<String>> {
+        Some(vec![match self.trouble {
+            DiskTrouble::Slow { sync } => format!("kinds: [slow], sync: {sync}"),
+            other => format!("kinds: [{}]", serde_json::json!(other).as_str()?),
+        }])
+    }
+
     fn trouble(&self) -> Option<Trouble> {
         Some(Trouble::Disk(self.trouble))
     }

@@ -65,6 +65,10 @@ impl Strikes for Dns {
         strike.trouble(self.victims, Trouble::Dns(self.failure), what)
     }
 
+    fn keys(&self) -> Option<Vec<String>> {
+        Some(vec![format!("kinds: [{}]", serde_json::json!(self.failure).as_str()?)])
+    }
+
     fn trouble(&self) -> Option<Trouble> {
         Some(Trouble::Dns(self.failure))
     }

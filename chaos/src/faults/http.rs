@@ -151,6 +151,16 @@ impl Strikes for Http {
         })
     }
 
+    fn keys(&self) -> Option<Vec<String>> {
+        let stage = if self.failure.is_after { "after" } else { "before" };
+        let kind = match self.failure.outcome {
+            Outcome::Status(status) => format!("kinds: [error-{stage}], statuses: [{status}]"),
+            Outcome::Delay(delay) => format!("kinds: [delay-{stage}], delay: {delay}"),
+            Outcome::Truncated => "kinds: [truncate]".to_owned(),
+        };
+        Some(vec![kind, format!("share: {}", self.share)])
+    }
+
     fn trouble(&self) -> Option<Trouble> {
         Some(Trouble::Http)
     }

@@ -48,6 +48,10 @@ impl Strikes for Kill {
         Struck::nodes("kill", strike.kill(&victims))
     }
 
+    fn keys(&self) -> Option<Vec<String>> {
+        Some(Vec::new())
+    }
+
     fn victims_mut(&mut self) -> Option<&mut NodeSpec> {
         Some(&mut self.victims)
     }

@@ -106,6 +106,20 @@ impl Strikes for Links {
         }
     }
 
+    fn keys(&self) -> Option<Vec<String>> {
+        let LinkParams { delay, jitter, loss, duplicate, reorder, hold, bandwidth, .. } =
+            self.params;
+        // Without any key it would do a bit of everything.
+        let mut keys = vec![format!("delay: {delay}")];
+        keys.extend((jitter > Nanos::ZERO).then(|| format!("jitter: {jitter}")));
+        for (key, share) in [("loss", loss), ("duplicate", duplicate), ("reorder", reorder)] {
+            keys.extend((share != Ppm(0)).then(|| format!("{key}: {share}")));
+        }
+        keys.extend((reorder != Ppm(0) || duplicate != Ppm(0)).then(|| format!("hold: {hold}")));
+        keys.extend(bandwidth.map(|bytes| format!("bandwidth: {}kbit/s", bytes.get() / 125)));
+        Some(keys)
+    }
+
     fn between_mut(&mut self) -> Option<&mut Between> {
         self.between.as_mut()
     }

@@ -53,7 +53,8 @@ pub(crate) use strike::{Strike, Struck};
 pub use victims::NodeSpec;
 pub(crate) use victims::names;
 
-use crate::notation::Diagnostic;
+use crate::notation::{Diagnostic, flow_mapping};
+use crate::plan::Names;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::FaultRecord;
 use schemars::JsonSchema;
@@ -162,6 +163,12 @@ trait Strikes {
     /// Strikes now. Returns what it did, for the reports.
     fn strike(&self, strike: &mut Strike<'_>) -> Struck;
 
+    /// The keys with which a workload gets just this form, apart from its victims and links. Without them, no
+    /// counterexample with this fault is a script.
+    fn keys(&self) -> Option<Vec<String>> {
+        None
+    }
+
     /// The rule that chooses its victims, if it has one.
     fn victims_mut(&mut self) -> Option<&mut NodeSpec> {
         None
@@ -237,6 +244,25 @@ impl Fault {
             other => *other.victims_mut()? = NodeSpec::Node(node),
         }
         Some(fault)
+    }
+
+    /// As a workload has it, such as `{ kill: { victims: [all] } }`, if that is possible.
+    pub(crate) fn entry(&self, names: &Names) -> Option<String> {
+        let (mut keys, mut fault) = (self.strikes().keys()?, self.clone());
+        keys.extend(fault.victims_mut().map(|victims| format!("victims: [{victims}]")));
+        if let Some(between) = fault.between_mut() {
+            keys.extend(between.keys(names)?);
+        }
+        Some(self.entry_with(&keys))
+    }
+
+    /// The same for a step that chooses the victims.
+    pub(crate) fn entry_without_victims(&self) -> Option<String> {
+        Some(self.entry_with(&self.strikes().keys()?))
+    }
+
+    fn entry_with(&self, keys: &[String]) -> String {
+        flow_mapping(&[format!("{}: {}", self.kind(), flow_mapping(keys))])
     }
 
     /// Whether its victims must start again at its end.
@@ -413,6 +439,22 @@ mod tests {
             let written = serde_json::to_value(&plan.faults[0].fault).expect("it is plain data");
             assert!(written.get(kind.name).is_some(), "{written}");
             assert_eq!(plan.faults[0].fault.kind(), kind.name);
+        }
+    }
+
+    #[test]
+    fn an_entry_is_read_as_the_fault_that_it_was_written_for() {
+        let forms = |entry: &str| {
+            let text = format!("target: raft\nfaults: [{entry}]");
+            let workload = crate::workload::load("w.yaml", &text, &crate::targets::Targets::own());
+            workload.unwrap_or_else(|error| panic!("{error}")).faults[0].forms()
+        };
+        let entries = "kill: {}; pause: {}; links: {}; links: { bandwidth: 8kbit/s, from: n1 }; partition: {}; \
+            partition: { between: [n1, n3] }; clock: { kinds: [fast, slow, jump, strobe, back], rate: 1.5% }; \
+            disk: { kinds: [slow, full, broken, bit-flip, unreadable] }; slow: {}; slow-link: {}; power-cut: {}; wipe: {}; \
+            terminate: { signal: SIGINT, grace: 1s }; terminate: { rolling: true }; reset: {}; dns: {}; http: { to: n2 }; split: {}";
+        for fault in entries.split("; ").flat_map(forms) {
+            assert_eq!(forms(&fault.entry(&super::Names::default()).unwrap()), [fault]);
         }
     }
 

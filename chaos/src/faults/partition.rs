@@ -176,6 +176,12 @@ impl Strikes for Partition {
         Struck { what: format!("{words}: {}", all.join(" | ")), victims, sides }
     }
 
+    fn keys(&self) -> Option<Vec<String>> {
+        Some(Vec::from_iter(
+            self.between.is_none().then(|| format!("shapes: [{}]", self.shape.name())),
+        ))
+    }
+
     fn between_mut(&mut self) -> Option<&mut Between> {
         self.between.as_mut()
     }

@@ -43,6 +43,10 @@ impl Strikes for Pause {
         Struck::nodes("pause", strike.pause(&victims))
     }
 
+    fn keys(&self) -> Option<Vec<String>> {
+        Some(Vec::new())
+    }
+
     fn victims_mut(&mut self) -> Option<&mut NodeSpec> {
         Some(&mut self.victims)
     }

@@ -91,6 +91,10 @@ impl Strikes for PowerCut {
         strike.cut_power(self.victims)
     }
 
+    fn keys(&self) -> Option<Vec<String>> {
+        Some(Vec::new())
+    }
+
     fn trouble(&self) -> Option<super::Trouble> {
         Some(super::Trouble::PowerCut)
     }

@@ -62,6 +62,10 @@ impl Strikes for Recreate {
         })
     }
 
+    fn keys(&self) -> Option<Vec<String>> {
+        Some(Vec::new())
+    }
+
     fn trouble(&self) -> Option<Trouble> {
         Some(Trouble::Terminate)
     }

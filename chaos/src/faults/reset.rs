@@ -67,6 +67,10 @@ impl Strikes for Reset {
         })
     }
 
+    fn keys(&self) -> Option<Vec<String>> {
+        Some(vec![format!("share: {}", self.share)])
+    }
+
     fn trouble(&self) -> Option<Trouble> {
         Some(Trouble::Reset(self.share))
     }

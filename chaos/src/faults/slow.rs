@@ -51,6 +51,10 @@ impl Strikes for Slow {
         strike.trouble(self.victims, Trouble::Slow(self.step), &what)
     }
 
+    fn keys(&self) -> Option<Vec<String>> {
+        Some(vec![format!("step: {}", self.step)])
+    }
+
     fn trouble(&self) -> Option<Trouble> {
         Some(Trouble::Slow(self.step))
     }

@@ -55,6 +55,10 @@ impl Strikes for SlowLink {
         Struck::nodes(&format!("slow link: {} later from and to", self.delay), victims)
     }
 
+    fn keys(&self) -> Option<Vec<String>> {
+        Some(vec![format!("delay: {}", self.delay)])
+    }
+
     fn delay(&mut self, times: u64, most: Nanos) {
         self.delay = later(self.delay, times, most);
     }

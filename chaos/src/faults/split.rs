@@ -57,6 +57,10 @@ impl Strikes for Split {
         })
     }
 
+    fn keys(&self) -> Option<Vec<String>> {
+        Some(vec![format!("share: {}", self.share)])
+    }
+
     fn trouble(&self) -> Option<Trouble> {
         Some(Trouble::Split)
     }

@@ -91,6 +91,15 @@ impl Strikes for Terminate {
         })
     }
 
+    fn keys(&self) -> Option<Vec<String>> {
+        let mut keys = Vec::from_iter(self.victims.is_none().then(|| "rolling: true".to_owned()));
+        keys.extend(
+            self.stop.signal.map(|signal| format!("signal: {}", serde_json::json!(signal))),
+        );
+        keys.extend(self.stop.grace.map(|grace| format!("grace: {grace}")));
+        Some(keys)
+    }
+
     fn trouble(&self) -> Option<Trouble> {
         Some(Trouble::Terminate)
     }

@@ -42,6 +42,10 @@ impl Strikes for Wipe {
         Struck::nodes("wipe", strike.replace(&victims, Order::Wipe))
     }
 
+    fn keys(&self) -> Option<Vec<String>> {
+        Some(Vec::new())
+    }
+
     fn victims_mut(&mut self) -> Option<&mut NodeSpec> {
         Some(&mut self.victims)
     }

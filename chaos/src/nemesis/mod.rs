@@ -17,7 +17,7 @@ mod drill;
 mod script;
 mod tour;
 
-pub use script::{PATTERN, Response, Script, Wish};
+pub use script::{Ending, PATTERN, Response, Script, Wish};
 
 use crate::faults::{Done, Fault, Limits, Order, Strike, Struck, View};
 use crate::plan::server::ServerPlan;

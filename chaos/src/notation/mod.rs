@@ -8,3 +8,8 @@ mod yaml;
 pub use diagnostic::{Diagnostic, Document, Location, Misfit, did_you_mean, unknown};
 pub use links::LinksFile;
 pub use yaml::{Spanned, Tree};
+
+/// A mapping of YAML in one line, from entries such as `delay: 5ms`.
+pub(crate) fn flow_mapping(entries: &[String]) -> String {
+    if entries.is_empty() { "{}".to_owned() } else { format!("{{ {} }}", entries.join(", ")) }
+}

@@ -1,10 +1,11 @@
 //! What a run records before the faults, and requires again after them.
 
-use super::Plan;
+use super::{Plan, Property};
 use crate::faults::partition::{self, Partition, Shape};
 use crate::faults::pause::{self, Pause};
 use crate::faults::{Fault, NodeSpec};
 use chaos_node::{Nanos, NodeId, Value};
+use chaos_property::Execution;
 use serde::{Deserialize, Serialize};
 
 /// The default records nothing, as in the plans of older releases and of protocols that chaos hosts.
@@ -95,6 +96,29 @@ impl Plan {
     /// Whether a recovery after the [time to recover](Plan::time_to_recover) is a violation.
     pub fn has_deadline(&self) -> bool {
         self.baseline.overtime.is_none_or(|overtime| overtime.has_deadline)
+    }
+
+    /// The overtime after which a similar plan has probably shown a violation that this execution showed at a time.
+    pub(crate) fn overtime_to_show(
+        &self,
+        violated: Option<Property>,
+        seen: Option<Nanos>,
+        execution: &Execution,
+    ) -> Nanos {
+        const MARGIN: Nanos = Nanos::from_secs(10);
+        let needed = match (seen, execution.phases.healed) {
+            (Some(seen), Some(healed)) if violated.is_some_and(|property| !property.is_timed()) => {
+                seen.saturating_sub(healed)
+            }
+            _ => Nanos::ZERO,
+        };
+        needed.max(self.settle + self.time_to_recover()) * 2 + MARGIN
+    }
+
+    pub(crate) fn limit_overtime(&mut self, most: Nanos) {
+        if let Some(overtime) = &mut self.baseline.overtime {
+            overtime.limit = overtime.limit.min(most);
+        }
     }
 
     /// How long a failover may take if the workload states neither `failover` nor `recovery`.

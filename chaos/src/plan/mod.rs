@@ -390,6 +390,14 @@ impl Plan {
 }
 
 impl Timeouts {
+    /// Whether an operation may be [patient](PlannedOperation::patient) with these checks.
+    pub(crate) fn allow_patience(self, checks: &[Property]) -> bool {
+        self == Timeouts::DEFAULT
+            // Other checks may need all writes to be over soon after the faults.
+            && checks.contains(&Property::LINEARIZABLE)
+            && !checks.contains(&Property::AVAILABILITY)
+    }
+
     /// Those of a workload that names none.
     pub const DEFAULT: Timeouts =
         Timeouts { attempt: Nanos::from_millis(300), operation: Nanos::from_secs(1) };

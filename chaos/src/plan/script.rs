@@ -1,6 +1,6 @@
 //! The steps of a script, as a plan has them.
 
-use super::{IoPoint, Plan, PlannedOperation};
+use super::{ClientPlan, IoPoint, Plan, PlannedOperation};
 use crate::faults::{Fault, NodeSpec};
 use crate::network::LinkParams;
 use crate::notation::units::string_schema;
@@ -22,6 +22,16 @@ pub const FAILOVER: Nanos = Nanos::from_secs(1);
 pub(crate) const ELECTION_LIMIT: u64 = 6;
 /// A system without a leader seems to fail over at once.
 const SHORTEST_FAILOVER: Nanos = Nanos::from_millis(100);
+
+/// For so long an [`Act::Send`] is repeated by default.
+pub(crate) const SEND_WITHIN: Nanos = Nanos::from_secs(10);
+/// The most operations of such steps that can be under way at once.
+const MOST_SENDERS: usize = 100;
+
+/// A request to a certain node, or one that nobody waits for, is not repeated by default.
+pub(crate) fn default_within(to: &Selection, waits: bool) -> Nanos {
+    if waits && to.nodes.is_empty() { SEND_WITHIN } else { Nanos::ZERO }
+}
 
 /// A step in a plan.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -159,6 +169,14 @@ pub enum Act {
         within: Nanos,
         optional: bool,
     },
+    /// An idle client sends one operation. For the time `within` it repeats a read that fails, or a write that
+    /// certainly had no effect.
+    Send {
+        operation: PlannedOperation,
+        to: Selection,
+        within: Nanos,
+        waits: bool,
+    },
     /// Marks the beginning of a pattern, which ends all of its faults. Workloads have neither this step nor those below.
     Pattern {
         name: String,
@@ -216,6 +234,27 @@ impl Plan {
         !self.script.is_empty() && !self.has_patterns()
     }
 
+    /// Whether its script comes from the search, but has only steps that a workload could have.
+    pub fn is_derived_script(&self) -> bool {
+        let is_internal = |step: &ScriptStep| {
+            use Act::{Drill, Load, Pattern, Watch};
+            step.scaled
+                || matches!(step.act, Pattern { .. } | Load { .. } | Drill { .. } | Watch { .. })
+        };
+        self.has_patterns() && !self.script.iter().any(is_internal)
+    }
+
+    /// Adds the clients for its [`Act::Send`] steps: one for those that wait, and one for each other.
+    pub(crate) fn add_senders(&mut self) {
+        let count = |wanted: bool| {
+            let is_such =
+                |step: &&ScriptStep| matches!(step.act, Act::Send { waits, .. } if waits == wanted);
+            self.script.iter().filter(is_such).count()
+        };
+        let senders = MOST_SENDERS.min(count(true).min(1) + count(false));
+        self.clients.extend(vec![ClientPlan { operations: Vec::new() }; senders]);
+    }
+
     /// The faults that have a time, and those of [`Act::Inject`].
     pub fn all_faults(&self) -> impl Iterator<Item = &Fault> {
         let injected = self.script.iter().filter_map(|step| match &step.act {
@@ -225,22 +264,43 @@ impl Plan {
         self.faults.iter().map(|planned| &planned.fault).chain(injected)
     }
 
-    /// The operations of its clients: those that have a time, and those of [`Act::Load`].
+    /// The operations of its clients: those that have a time, and those of its steps.
     pub fn operations(&self) -> impl Iterator<Item = &PlannedOperation> {
-        let loads = self.script.iter().flat_map(|step| match &step.act {
-            Act::Load { operations, .. } => &operations[..],
-            _ => &[],
-        });
+        let loads = self.script.iter().flat_map(|step| step.act.operations());
         self.clients.iter().flat_map(|client| &client.operations).chain(loads)
     }
 }
 
 impl Act {
+    pub(crate) fn send(op: Op, once: bool, to: Selection, within: Nanos, waits: bool) -> Act {
+        let stays = !to.nodes.is_empty();
+        let operation = PlannedOperation {
+            at: Nanos::ZERO,
+            op,
+            first: None,
+            stays,
+            once,
+            patient: false,
+            direct: stays && within == Nanos::ZERO,
+        };
+        Act::Send { operation, to, within, waits }
+    }
+
+    /// The operations that it gives to the clients of its plan.
+    pub fn operations(&self) -> &[PlannedOperation] {
+        match self {
+            Act::Load { operations, .. } => operations,
+            Act::Send { operation, .. } => std::slice::from_ref(operation),
+            _ => &[],
+        }
+    }
+
     pub fn selection(&self) -> Option<&Selection> {
         match self {
             Act::Inject { on, .. } => on.as_ref(),
             Act::Await { of: selection, .. }
             | Act::Watch { of: selection, .. }
+            | Act::Send { to: selection, .. }
             | Act::Load { to: selection, .. } => Some(selection),
             _ => None,
         }

@@ -78,6 +78,11 @@ impl<T: Send> Batch for FirstOf<'_, T> {
         }
     }
 
+    fn shares_boot(&self, _: usize, plan: &Plan) -> bool {
+        // Its candidates take turns on a few boots.
+        plan.is_derived_script()
+    }
+
     fn is_cancelled(&self, index: usize) -> bool {
         index >= self.end.load(Ordering::Relaxed) || (self.trials.stop)()
     }

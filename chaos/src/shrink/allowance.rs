@@ -39,6 +39,13 @@ impl Allowance {
         self.limit.store(if is_readable { READABLE } else { UNREADABLE }, Relaxed);
     }
 
+    /// Whether the search leaves this plan as it is.
+    pub(super) fn is_content_with(&self, plan: &Plan) -> bool {
+        self.deadline.keeps_slack
+            && (plan.is_derived_script()
+                || (plan.script.is_empty() && Size::of(plan).is_readable()))
+    }
+
     pub(super) fn begin_machine(&self, plan: &Plan) {
         self.is_readable.store(false, Relaxed);
         let more = if plan.is_preemptive() { PREEMPTIONS } else { MACHINE };

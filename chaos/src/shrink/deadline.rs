@@ -28,6 +28,8 @@ pub struct Deadline {
     enough: Option<Instant>,
     /// Whether the search has a budget of trials, which does not depend on the load of the machine.
     pub(super) counts_trials: bool,
+    /// Whether a readable case stays as it is. Making it minimal would remove its slack, so that it fails more rarely.
+    pub(super) keeps_slack: bool,
     interrupt: Interrupt,
 }
 
@@ -37,6 +39,7 @@ impl Deadline {
             end: Instant::now().checked_add(limit),
             enough: None,
             counts_trials: false,
+            keeps_slack: false,
             interrupt: interrupt.clone(),
         }
     }
@@ -56,6 +59,10 @@ impl Deadline {
         };
         let enough = Instant::now().checked_add(Duration::from_secs(enough));
         Deadline { enough, ..Deadline::after(Duration::from_secs(most), interrupt) }
+    }
+
+    pub(super) fn keeping_slack(&self) -> Deadline {
+        Deadline { keeps_slack: true, ..self.clone() }
     }
 
     /// Also ends after this time.

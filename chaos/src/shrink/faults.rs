@@ -2,6 +2,7 @@
 
 use super::Search;
 use crate::faults::Fault;
+use crate::plan::script::Act;
 use crate::plan::{Moment, Plan, PlannedFault};
 use chaos_node::Nanos;
 
@@ -35,7 +36,18 @@ pub(super) fn sparing_more(plan: &Plan) -> Vec<Plan> {
                 .map(move |fault| with(plan, index, PlannedFault { fault, ..planned.clone() })),
         )
     });
-    milder.flatten().collect()
+    let mut plans: Vec<_> = milder.flatten().collect();
+    for (index, step) in plan.script.iter().enumerate() {
+        let Act::Inject { fault: Fault::PowerCut(cut), .. } = &step.act else { continue };
+        for milder in cut.sparing_more() {
+            let mut plan = plan.clone();
+            if let Act::Inject { fault, .. } = &mut plan.script[index].act {
+                *fault = milder;
+            }
+            plans.push(plan);
+        }
+    }
+    plans
 }
 
 fn with(plan: &Plan, index: usize, fault: PlannedFault) -> Plan {

@@ -8,7 +8,8 @@
 //! candidates and try each: fewer nodes, clients and keys, a shorter run, milder faults, shorter scripts,
 //! a simpler network.
 //!
-//! **Exact runs** cost seconds each, so a [`guided`] search does most of the work before these passes begin.
+//! **Exact runs** cost seconds each, so a [`guided`] search does most of the work before these passes begin. A campaign
+//! first tries to derive a [`script`], and stops at a case that is readable.
 //!
 //! **Chaos.** Removing one operation changes much of the run after it, and a rare race may not happen again
 //! although nothing that matters was removed. In the simulator all random draws depend on the time, not on
@@ -27,12 +28,14 @@ mod ddmin;
 #[allow(clippy::disallowed_methods, reason = "an edge: it limits the real time of a search")]
 mod deadline;
 mod faults;
+mod goal;
 mod guided;
 mod machine;
 mod moves;
 mod operations;
 mod patterns;
 mod points;
+pub mod script;
 mod steps;
 mod time;
 #[allow(clippy::disallowed_methods, reason = "an edge: it measures how long trials take")]
@@ -43,7 +46,9 @@ use crate::experiment::vary::{self, Fork, reschedule};
 pub use crate::search::Trials;
 use ddmin::ddmin;
 pub use deadline::{Deadline, Interrupt};
-pub use trials::{Goal, Shrunk, another_seed, measure, shrink, shrink_to};
+pub use goal::Goal;
+pub(crate) use time::until;
+pub use trials::{Shrunk, another_seed, counterexample, measure, shrink, shrink_to};
 
 use crate::plan::{Plan, Size};
 use chaos_node::Nanos;
@@ -158,7 +163,7 @@ impl Search<'_> {
         let mut before = usize::MAX;
         while !self.shrinker.promised && size(&self.plan) < before && !self.over() {
             before = size(&self.plan);
-            if self.plan.has_patterns() {
+            if self.plan.has_patterns() && !self.plan.is_derived_script() {
                 time::end(self);
                 moves::remove(self);
                 moves::remove_operations(self);
@@ -229,6 +234,23 @@ impl Search<'_> {
                 list(&mut plan).drain(part(index));
                 plan
             })
+        });
+    }
+
+    /// Removes all parts that are not needed. `assemble` gives a plan just these parts.
+    fn thin_parts<T: Clone + Sync>(
+        &mut self,
+        mut parts: Vec<T>,
+        assemble: &(dyn Fn(&Plan, Vec<T>) -> Plan + Sync),
+    ) {
+        ddmin(parts.len(), self.pieces, &mut |count, removed| {
+            let plan = self.plan.clone();
+            let found = self.first(count, &|index| {
+                let removed = removed(index);
+                assemble(&plan, [&parts[..removed.start], &parts[removed.end..]].concat())
+            })?;
+            parts.drain(removed(found));
+            Some(found)
         });
     }
 

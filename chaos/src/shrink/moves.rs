@@ -3,7 +3,7 @@
 //! A move is a fault or a load, with the waits that follow it. Removing single steps would mostly give scripts that make
 //! no sense, in which a fault never ends or a step waits for operations that nobody sends, and each costs a trial.
 
-use super::{Search, ddmin};
+use super::Search;
 use crate::plan::Plan;
 use crate::plan::script::{Act, Condition, NodeRef, ScriptStep};
 use std::collections::BTreeSet;
@@ -64,34 +64,27 @@ fn begins_move(act: &Act) -> bool {
 /// Builds the script that has only these parts.
 type Assemble<'a, T> = dyn Fn(&BTreeSet<T>) -> Vec<ScriptStep> + Sync + 'a;
 
-fn thin<T: Copy + Ord + Sync>(
-    search: &mut Search<'_>,
-    mut parts: Vec<T>,
-    assemble: &Assemble<'_, T>,
-) {
-    ddmin(parts.len(), search.pieces, &mut |count, removed| {
-        let plan = search.plan.clone();
-        let found = search.first(count, &|index| {
-            let mut kept = parts.clone();
-            kept.drain(removed(index));
-            Plan {
-                script: without_idle_steps(assemble(&kept.into_iter().collect())),
-                ..plan.clone()
-            }
-        })?;
-        parts.drain(removed(found));
-        Some(found)
+fn thin<T: Copy + Ord + Sync>(search: &mut Search<'_>, parts: Vec<T>, assemble: &Assemble<'_, T>) {
+    search.thin_parts(parts, &|plan, kept| Plan {
+        script: without_idle_steps(assemble(&kept.into_iter().collect())),
+        ..plan.clone()
     });
 }
 
 /// Drops the steps whose fault or load is gone.
-fn without_idle_steps(mut steps: Vec<ScriptStep>) -> Vec<ScriptStep> {
+pub(super) fn without_idle_steps(mut steps: Vec<ScriptStep>) -> Vec<ScriptStep> {
     let (mut named, mut open, mut has_load) = (BTreeSet::new(), BTreeSet::new(), false);
-    steps.retain(|step| {
+    steps.retain_mut(|step| {
         let is_unknown =
             |node: &NodeRef| matches!(node, NodeRef::Named(name) if !named.contains(name));
         if step.act.selection().is_some_and(|selection| selection.nodes.iter().any(is_unknown)) {
             return false;
+        }
+        if let Act::Inject { on: Some(among), .. }
+        | Act::Await { of: among, .. }
+        | Act::Send { to: among, .. } = &mut step.act
+        {
+            among.not.retain(|node| !is_unknown(node));
         }
         match &step.act {
             Act::Inject { name, .. } => {

@@ -1,19 +1,12 @@
 //! Removes operations, clients and keys.
 
-use super::{Search, ddmin};
+use super::Search;
 use crate::plan::{ClientPlan, Plan, PlannedOperation};
 use chaos_node::Value;
 use std::collections::BTreeSet;
-use std::ops::Range;
 
 pub(super) fn remove(search: &mut Search<'_>) {
-    let mut all = flat(&search.plan);
-    ddmin(all.len(), search.pieces, &mut |count, part| {
-        let plan = search.plan.clone();
-        let found = search.first(count, &|index| without(&plan, &all, part(index)))?;
-        all.drain(part(found));
-        Some(found)
-    });
+    search.thin_parts(flat(&search.plan), &with_only);
 }
 
 /// All operations with their clients, ordered by time.
@@ -26,11 +19,10 @@ fn flat(plan: &Plan) -> Vec<(usize, PlannedOperation)> {
     all
 }
 
-/// The plan without this part of its operations.
-fn without(plan: &Plan, all: &[(usize, PlannedOperation)], part: Range<usize>) -> Plan {
+fn with_only(plan: &Plan, operations: Vec<(usize, PlannedOperation)>) -> Plan {
     let mut clients = vec![ClientPlan { operations: Vec::new() }; plan.clients.len()];
-    for (client, operation) in all[..part.start].iter().chain(&all[part.end..]) {
-        clients[*client].operations.push(operation.clone());
+    for (client, operation) in operations {
+        clients[client].operations.push(operation);
     }
     Plan { clients, ..plan.clone() }
 }
@@ -57,8 +49,8 @@ pub(super) fn without_unused_keys(plan: &Plan) -> Plan {
     }
     let mut less = plan.clone();
     less.final_reads.retain(|key| named.contains(key));
-    // The operations of a script are not among the named ones.
-    less.baseline.keys.retain(|key| named.contains(key) || !plan.script.is_empty());
+    // Submitted operations are not among the named ones.
+    less.baseline.keys.retain(|key| named.contains(key) || plan.submitted() > 0);
     less
 }
 

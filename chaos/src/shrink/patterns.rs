@@ -23,7 +23,7 @@ pub(super) fn search(
     progress: &mut dyn FnMut(&Plan),
 ) -> Plan {
     let mut plan = plan.clone();
-    while plan.has_patterns() {
+    while plan.has_patterns() && !plan.is_derived_script() {
         let mut candidates = fewer(&plan, &failed);
         let timetable = plan.as_executed(&failed.execution);
         if timetable.faults.len() <= MOST_FAULTS {

@@ -5,6 +5,7 @@
 //! with every system. Then only the steps after the failure are removed.
 
 use super::Search;
+use super::moves::without_idle_steps;
 use crate::plan::Plan;
 use crate::plan::script::Act;
 use chaos_node::Nanos;
@@ -14,7 +15,13 @@ const SHORT: Nanos = Nanos::from_millis(1);
 
 /// Removes steps.
 pub(super) fn remove(search: &mut Search<'_>) {
-    search.thin(|plan| &mut plan.script);
+    if search.plan.is_derived_script() {
+        let assemble =
+            |plan: &Plan, kept| Plan { script: without_idle_steps(kept), ..plan.clone() };
+        search.thin_parts(search.plan.script.clone(), &assemble);
+    } else {
+        search.thin(|plan| &mut plan.script);
+    }
 }
 
 /// Removes steps at the end.

@@ -1,7 +1,7 @@
 //! Makes the run shorter.
 
-use super::Search;
 use super::witness::Failed;
+use super::{Goal, Search};
 use crate::plan::{Baseline, Plan, Property};
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
@@ -31,7 +31,7 @@ pub(super) fn focus(search: &mut Search<'_>) {
 pub(super) fn end(search: &mut Search<'_>) -> Plan {
     let (plan, end) = (search.plan.clone(), search.seen + SHORT);
     let whole = until(&plan, end.min(plan.duration));
-    if whole.duration < plan.duration {
+    if whole.duration < plan.duration && !plan.is_derived_script() {
         search.first_of(1, 1, &|_| whole.clone());
     }
     whole
@@ -63,6 +63,12 @@ fn since(plan: &Plan, from: Nanos) -> Plan {
     plan
 }
 
+/// How long trials wait for a cluster that does not recover. They take a late recovery for none, so the result of a
+/// search has to fail with the whole overtime too.
+pub(super) fn overtime_of_trials(plan: &Plan, failed: &Failed, goal: &Goal) -> Nanos {
+    plan.overtime_to_show(goal.signature.property(), failed.evidence.time, &failed.execution)
+}
+
 /// The plan without a long wait for a cluster that does not recover, unless the violation needs that. It then checks
 /// no property with a time limit.
 pub(super) fn hurried(plan: &Plan, failed: &Failed, violated: Option<Property>) -> Plan {
@@ -91,6 +97,10 @@ pub(super) fn unhurried(plan: &Plan, original: &Plan) -> Plan {
 
 pub(super) fn shorten(search: &mut Search<'_>) {
     const SIXTEENTHS: [u64; 5] = [2, 4, 8, 12, 15];
+    // Its steps would no longer say all that happens.
+    if search.plan.is_derived_script() {
+        return;
+    }
     search.fixpoint(&|plan| {
         let lengths = SIXTEENTHS.iter().map(|part| plan.duration * *part / 16);
         let lengths = lengths.filter(|length| *length >= SHORT && plan.duration - *length >= SHORT);
@@ -99,7 +109,7 @@ pub(super) fn shorten(search: &mut Search<'_>) {
 }
 
 /// The plan without everything that begins at this time or later.
-pub(super) fn until(plan: &Plan, duration: Nanos) -> Plan {
+pub(crate) fn until(plan: &Plan, duration: Nanos) -> Plan {
     let mut plan = Plan { duration, ..plan.clone() };
     for client in &mut plan.clients {
         client.operations.retain(|operation| operation.at < duration);

@@ -10,24 +10,22 @@ use super::Deadline;
 use super::allowance::Allowance;
 use super::witness::Failed;
 use super::{
-    Failure, Oracle, Shrinker, Smallest, guided, identity, machine, patterns, points, reseeded,
-    time, witness,
+    Failure, Goal, Oracle, Shrinker, Smallest, guided, identity, machine, patterns, points,
+    reseeded, script, time, witness,
 };
-use crate::check::{ViolationKind, check};
+use crate::check::ViolationKind;
 use crate::experiment::Rate;
 use crate::experiment::vary::{Fork, reschedule};
 use crate::facts::Recorded;
-use crate::faults::disk::POSIX_ONLY;
 use crate::faults::power_cut::UNSYNCED;
-use crate::finding::Signature;
 use crate::machine_log::MachineLog;
 use crate::plan::{Boot, Machine, Plan, Property};
 use crate::search::{Found, Trials};
 use crate::targets::Targets;
 use crate::world::{World, WorldKind};
 use chaos_checker::Budget;
-use chaos_node::Observation;
-use chaos_property::{Evidence, Execution};
+use chaos_node::Nanos;
+use chaos_property::Evidence;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -67,32 +65,6 @@ pub struct Shrunk {
     pub is_out_of_time: bool,
 }
 
-/// What a smaller plan must show.
-#[derive(Clone, Debug)]
-pub struct Goal {
-    pub signature: Signature,
-    /// Text in the log of some node, which distinguishes the bug from others of its kind.
-    pub log: Option<String>,
-    /// Whether it may follow a disk state that POSIX allows but ext4 never produces.
-    posix_only: bool,
-}
-
-impl Goal {
-    pub fn new(kind: ViolationKind, log: Option<String>) -> Goal {
-        Goal { log, ..Goal::showing(Signature::Kind(kind)) }
-    }
-
-    pub fn showing(signature: Signature) -> Goal {
-        Goal { signature, log: None, posix_only: true }
-    }
-
-    /// Whether a node has logged the text, if there is one.
-    pub fn is_logged(&self, execution: &Execution) -> bool {
-        let is_in_log = |text: &String| execution.nodes.iter().any(|it| it.stderr.contains(text));
-        self.log.as_ref().is_none_or(is_in_log)
-    }
-}
-
 /// Shrinks a plan that shows a violation of this kind.
 pub fn shrink(
     plan: &Plan,
@@ -105,6 +77,39 @@ pub fn shrink(
     shrink_to((plan, None), &Goal::new(kind.clone(), None), world, targets, deadline, progress)
 }
 
+/// What a campaign reports. In exact runs that is a [`script`] if one fails, and else the first readable timetable.
+pub fn counterexample(
+    plan: &Plan,
+    goal: &Goal,
+    world: &dyn World,
+    targets: &Targets,
+    deadline: &Deadline,
+    progress: &mut dyn FnMut(&Plan),
+) -> Shrunk {
+    if world.kind() != WorldKind::Exact {
+        return shrink_to((plan, None), goal, world, targets, deadline, progress);
+    }
+    let (deadline, plan) = (&deadline.keeping_slack(), &changeable(world.complete(plan.clone())));
+    let trials = Trials { world, targets, stop: &|| deadline.is_over() };
+    let mut shrink =
+        |plan: &Plan, known| shrink_to((plan, known), goal, world, targets, deadline, progress);
+    let derive = |plan: &Plan, known: Option<&Recorded>| {
+        if plan.is_derived_script() { None } else { script::derive(plan, known?, goal, trials) }
+    };
+    let known = replays(plan, goal, world, targets, deadline, 1).1;
+    if let Some((script, execution)) = derive(plan, known.as_ref()) {
+        return shrink(&script, Some(execution));
+    }
+    let found = shrink(plan, known);
+    // Now it is known which events matter.
+    if Machine::of(&found.plan).is_ordinary()
+        && let Some((script, execution)) = derive(&found.plan, found.execution.as_ref())
+    {
+        return shrink(&script, Some(execution));
+    }
+    found
+}
+
 /// Shrinks a plan that shows the goal. In a deterministic world, an execution of the plan saves the first trial.
 pub fn shrink_to(
     (plan, known): (&Plan, Option<Recorded>),
@@ -114,7 +119,6 @@ pub fn shrink_to(
     deadline: &Deadline,
     progress: &mut dyn FnMut(&Plan),
 ) -> Shrunk {
-    let is_exact = world.kind() == WorldKind::Exact;
     let (began, plan) = (Instant::now(), &changeable(world.complete(plan.clone())));
     let (replays, failing) = match known.filter(|_| world.kind().is_deterministic()) {
         Some(execution) => (Rate { failed: 1, of: 1 }, Some(execution)),
@@ -131,11 +135,40 @@ pub fn shrink_to(
             is_out_of_time: deadline.is_over(),
         };
     };
-    let mut goal = goal.clone();
-    // Slow worlds have no time to keep the flaw of a history.
-    if !world.kind().is_quick() {
-        goal.signature = goal.signature.for_other_operations();
+    let (goal, failed) = goal.starting_from(
+        plan,
+        execution,
+        Trials { world, targets, stop: &|| deadline.is_over() },
+    );
+    let start = Start { plan, failed, goal, replays };
+    let deadline = (deadline, began);
+    if world.kind() == WorldKind::Exact && plan.baseline.overtime.is_some() {
+        let overtime = time::overtime_of_trials(plan, &start.failed, &start.goal);
+        if let Some(found) = search(&start, Some(overtime), (world, targets), deadline, progress) {
+            return found;
+        }
     }
+    search(&start, None, (world, targets), deadline, progress)
+        .expect("its trials had the whole overtime")
+}
+
+/// The failure from which a search starts.
+struct Start<'a> {
+    plan: &'a Plan,
+    failed: Failed,
+    goal: Goal,
+    replays: Rate,
+}
+
+/// With `overtime`, trials wait no longer than that. None if the result then passes with the whole overtime.
+fn search(
+    &Start { plan, ref failed, ref goal, replays }: &Start<'_>,
+    overtime: Option<Nanos>,
+    (world, targets): (&dyn World, &Targets),
+    (deadline, began): (&Deadline, Instant),
+    progress: &mut dyn FnMut(&Plan),
+) -> Option<Shrunk> {
+    let is_exact = world.kind() == WorldKind::Exact;
     let allowance = &Allowance::new(match world.kind().is_deterministic() {
         true => deadline.clone(),
         // Measuring the result will take as long again.
@@ -146,14 +179,12 @@ pub fn shrink_to(
         allowance.reached(plan);
         progress(plan);
     };
-    let budget = Budget { expired: &expired, ..Budget::default() };
-    let evidence = evidence(plan, &execution, &goal, &budget).unwrap_or_default();
-    goal.posix_only = is_posix_only(&evidence, &execution);
-    let candidates = Candidates {
+    let mut candidates = Candidates {
         trials: Trials { world, targets, stop: &expired },
-        goal: &goal,
+        goal,
+        overtime,
         tries: tries(replays),
-        last: Mutex::new(Failed { execution, evidence }),
+        last: Mutex::new(failed.clone()),
         passed: is_exact.then(Mutex::default),
         allowance,
     };
@@ -168,22 +199,30 @@ pub fn shrink_to(
         found.plan = candidates.simplest_machine(found.plan);
         found.minimal &= Machine::of(&found.plan).minimal;
     }
+    if candidates.overtime.take().is_some() && changeable(found.plan.clone()) != *plan {
+        candidates.passed = None;
+        // Even after an interruption, which would otherwise lose the whole search.
+        candidates.trials.stop = &|| false;
+        candidates.first(1, &|_| found.plan.clone())?;
+    } else if overtime.is_some() {
+        *candidates.last() = failed.clone();
+    }
     let replays = match (world.kind().is_deterministic(), found.plan == *plan) {
         (true, _) => None,
         (false, true) => Some(replays),
         (false, false) => {
-            Some(self::replays(&found.plan, &goal, world, targets, deadline, REPLAYS).0)
+            Some(self::replays(&found.plan, goal, world, targets, deadline, REPLAYS).0)
         }
     };
     let last = candidates.last.into_inner().unwrap_or_else(PoisonError::into_inner);
-    Shrunk {
+    Some(Shrunk {
         plan: found.plan,
         trials: if is_exact { allowance.spent() as u64 } else { found.trials },
         execution: Some(last.execution),
         replays: replays.filter(|replays| replays.of > 0),
         minimal: found.minimal,
         is_out_of_time: !found.minimal && (was_out_of_time || allowance.is_out_of_time()),
-    }
+    })
 }
 
 /// The plan without what is only known of exactly this plan.
@@ -203,7 +242,6 @@ pub fn another_seed(
     deadline: &Deadline,
 ) -> Option<Plan> {
     let stop = || deadline.is_over();
-    let budget = Budget { expired: &stop, ..Budget::default() };
     let mut plan = changeable(world.complete(plan.clone()));
     // Another seed has other events.
     plan.machine.iter_mut().for_each(|machine| machine.events = None);
@@ -212,7 +250,7 @@ pub fn another_seed(
         let boot = plan.boot.clone().map(|boot| Boot { seed, ..boot });
         reschedule(Plan { boot, ..plan.clone() }, Fork::Start, reseeded(plan.seed, 0, index))
     };
-    let fails = |plan: &Plan, execution: &Recorded| evidence(plan, execution, goal, &budget);
+    let fails = |plan: &Plan, execution: &Recorded| goal.evidence(plan, execution, &stop);
     let found = Trials { world, targets, stop: &stop }.first(MOST_SEEDS, &reseeded, &fails)?;
     Some(reseeded(found.index))
 }
@@ -243,8 +281,7 @@ fn replays(
     let stop = || deadline.is_over();
     let count = if world.kind().is_deterministic() { 1 } else { REPLAYS };
     Trials { world, targets, stop: &stop }.first(count, &|_| plan.clone(), &|plan, execution| {
-        let budget = Budget { expired: &stop, ..Budget::default() };
-        let fails = evidence(plan, execution, goal, &budget).is_some();
+        let fails = goal.evidence(plan, execution, &stop).is_some();
         let mut failures = 0;
         if fails {
             failures = failed.fetch_add(1, Ordering::Relaxed) + 1;
@@ -267,32 +304,13 @@ fn tries(replays: Rate) -> usize {
     (1..MAX_TRIES as u32).find(surely).map_or(MAX_TRIES, |tries| tries as usize)
 }
 
-/// What shows the goal in an execution, if anything does. Other properties are not checked.
-fn evidence(
-    plan: &Plan,
-    execution: &Recorded,
-    goal: &Goal,
-    budget: &Budget<'_>,
-) -> Option<Evidence> {
-    let property = goal.signature.property().filter(|_| goal.is_logged(execution))?;
-    let judged = Plan { checks: vec![property], ..plan.clone() };
-    let outcomes = check(&judged, execution, budget);
-    let evidence = goal.signature.violation(&judged, execution, &outcomes)?.evidence;
-    (goal.posix_only || !is_posix_only(&evidence, execution)).then_some(evidence)
-}
-
-fn is_posix_only(evidence: &Evidence, execution: &Execution) -> bool {
-    let mut before =
-        execution.trace.iter().filter(|it| evidence.time.is_none_or(|at| it.time <= at));
-    before
-        .any(|it| matches!(&it.observation, Observation::Note { topic, .. } if topic == POSIX_ONLY))
-}
-
 /// Candidates of a search, tried in a world.
 struct Candidates<'a> {
     trials: Trials<'a>,
     goal: &'a Goal,
     tries: usize,
+    /// The limit for the overtime of trials.
+    overtime: Option<Nanos>,
     /// What the last plan that failed did.
     last: Mutex<Failed>,
     /// The identities of plans that passed, where a second trial would cost much and show the same.
@@ -349,9 +367,13 @@ impl Candidates<'_> {
         let plan = &points::by_time(plan.clone(), &injections, self);
         let start = match kind == WorldKind::Exact && plan.script.is_empty() {
             true => self.guided(plan, progress),
+            false if plan.is_derived_script() => plan.clone(),
             false => self.witnessed(plan),
         };
         progress(&start);
+        if self.allowance.is_content_with(&start) {
+            return Smallest { plan: start, trials: 0, minimal: false };
+        }
         let seen = self.last().seen(&start);
         let shrinker = Shrinker {
             oracle: self,
@@ -428,7 +450,12 @@ impl Candidates<'_> {
             ..Budget::default()
         };
         let fails =
-            |plan: &Plan, execution: &Recorded| evidence(plan, execution, self.goal, &budget);
+            |plan: &Plan, execution: &Recorded| self.goal.evidence_within(plan, execution, &budget);
+        let plan = |index: usize| {
+            let mut plan = plan(index);
+            plan.limit_overtime(self.overtime.unwrap_or(Nanos::MAX));
+            plan
+        };
         let Some(passed) = &self.passed else {
             let found =
                 self.trials.first(count * self.tries, &|trial| plan(trial / self.tries), &fails)?;

@@ -2,12 +2,13 @@
 
 use super::Workload;
 use super::file::File;
+use super::script::Numbers;
 use crate::plan::{Baseline, Overtime, Plan, Property, Silence, TargetPlan};
 use chaos_node::behaviour::Api;
 use chaos_node::{Nanos, NodeId, Operation, Rng, is_compare_and_set};
 
 /// The most values that one operation writes: those of a transaction.
-const VALUES_PER_OPERATION: u64 = 4;
+pub(super) const VALUES_PER_OPERATION: u64 = 4;
 
 pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
     let startup = workload.startup.unwrap_or_default();
@@ -39,7 +40,10 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
             Vec::new()
         },
         operations: if compares { operations(workload, plan.seed) } else { Vec::new() },
-        values_above: (planned as u64 * VALUES_PER_OPERATION + 1).next_multiple_of(1000),
+        values_above: (Numbers::of(&workload.script).highest()
+            + planned as u64 * VALUES_PER_OPERATION
+            + 1)
+        .next_multiple_of(1000),
         timed_keys,
         startup,
         observe: Nanos::ZERO,

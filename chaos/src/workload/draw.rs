@@ -79,6 +79,8 @@ pub(crate) fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFau
         retries: workload.retries,
         template: None,
     };
+    plan.add_senders();
+    script::add_keys(&mut plan);
     if let Some(time) = slowdown(workload) {
         // Its default follows `recovery`, but elections are no slower.
         plan.failover = plan.failover.or(plan.failover());

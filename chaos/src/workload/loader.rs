@@ -166,11 +166,35 @@ impl Loader<'_> {
             .then(Vec::new)
             .or(raw.faults.as_mut().map(std::mem::take));
         let faults = reader.faults(written, raw.default_faults.unwrap_or(self.defaults.faults))?;
-        let has_clients = raw.clients.is_some() || target.is_clientless();
-        let script = script::read(reader, raw.steps.take(), profile(subject).write, has_clients)?;
+        let api = self.client_api(raw, (target, subject), nodes)?;
+        let script = script::read(reader, raw.steps.take(), api)?;
         let all: Vec<_> = faults.iter().chain(script::sources(&script)).collect();
         self.check_upgrade(&all, target, nodes)?;
         Ok((faults, script))
+    }
+
+    fn client_api(
+        &self,
+        raw: &File,
+        (target, subject): (&TargetPlan, &Subject),
+        nodes: u16,
+    ) -> Result<script::ClientApi, Diagnostic> {
+        let (profile, (keys, _)) =
+            (profile(subject), self.keys(raw.keys.clone(), None, target, &[])?);
+        let operations = profile.operations.iter();
+        Ok(script::ClientApi {
+            operations: operations
+                .filter(|known| !target.is_clientless() && subject.can(known.f))
+                .collect(),
+            write: profile.write,
+            // Runs with the default keys may have further ones.
+            most_keys: match keys.into_iter().max() {
+                Some(most) if most == 1 || raw.keys.is_some() => most,
+                _ => 1000,
+            },
+            serving: target.serving(nodes),
+            has_clients: raw.clients.is_some() || target.is_clientless(),
+        })
     }
 
     fn target_reader(&self) -> TargetReader<'_> {
@@ -600,6 +624,14 @@ mod tests {
         ("faults: [http: { statuses: [429], kinds: [error-after] }]", "add a 5xx"),
         ("faults: [recreate: {}]", "needs a Compose project"),
         ("faults: [idle: { lasts: 25h }]", "expected at most"),
+        ("steps: [send: { op: gett }]", "unknown operation `gett`"),
+        ("steps: [send: { op: get, key: x }]", "expected a key from k1 to k1000, found `x`"),
+        ("keys: 2\nsteps: [send: { op: get, key: k3 }]", "expected a key from k1 to k2"),
+        ("steps: [send: { op: get, value: 1 }]", "`get` has no value"),
+        ("steps: [send: { op: cas, value: [a] }]", "expected a value such as"),
+        ("steps: [send: { op: get, to: all }]", "`to` takes one node"),
+        ("steps: [send: { op: get, wait: false, within: 1s }]", "remove `within`"),
+        ("steps: [repeat: { times: 2, steps: [send: { op: put, value: a }] }]", "remove `value`"),
         ("steps: []", "`steps` is empty"),
         ("steps: [heal]\nfaults: []", "`steps` and `faults` exclude each other"),
         (

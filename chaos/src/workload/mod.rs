@@ -31,6 +31,7 @@ pub(crate) use loader::MOST_OPERATIONS;
 pub use loader::load;
 pub(crate) use long_fault::{ladder, longest_timeout};
 pub use sampling::Sampling;
+pub use script::steps_of;
 pub use variants::Variant;
 
 use crate::diagnostic::Diagnostic;

@@ -5,6 +5,7 @@
 
 use super::Workload;
 use super::draw::weighted;
+use super::script::Numbers;
 use crate::plan::{ClientPlan, PlannedFault, PlannedOperation, Property};
 use chaos_node::behaviour::POLL;
 use chaos_node::{KEY_VALUE, Nanos, NodeId, Op, Operation, Rng, Value, Values, is_transaction};
@@ -61,7 +62,7 @@ impl Workload {
     }
 
     /// A second attempt of a poll would hide that the first may have consumed messages.
-    fn sends_once(&self, operation: &Operation) -> bool {
+    pub(super) fn sends_once(&self, operation: &Operation) -> bool {
         operation.once
             || (operation.f == POLL
                 && self.target.keeps_poll_position()
@@ -95,7 +96,8 @@ impl<'a> Generator<'a> {
         let mut values = Values::new(
             workload.nodes,
             workload.keys + if moves_on { workload.cold_keys } else { 0 },
-        );
+        )
+        .above(Numbers::of(&workload.script).highest());
         // Other targets keep the plans of their seeds. Their failed writes and appends cause mismatches.
         if workload.target.server.is_some() && workload.sampling.has_stale_comparisons() {
             values.include_stale();

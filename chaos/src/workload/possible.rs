@@ -157,6 +157,9 @@ impl Plan {
                 Err(format!("this `{}` is impossible with {} nodes", fault.kind(), self.nodes))
             }
             Act::Drill { victims } => victims.iter().try_for_each(|it| it.check(self.nodes)),
+            Act::Send { .. } if self.clients.iter().all(|client| !client.operations.is_empty()) => {
+                Err("`send` needs a client without operations".to_owned())
+            }
             Act::Load { .. } if self.clients.is_empty() || !self.has_patterns() => {
                 Err("`load` needs clients, and a script that begins with a pattern".to_owned())
             }

@@ -15,6 +15,7 @@ pub use threads::on_threads;
 use crate::driver::Overdue;
 use crate::facts::Recorded;
 use crate::plan::Plan;
+use chaos_node::Nanos;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -100,6 +101,9 @@ pub trait Batch: Sync {
     fn keeps_waiting(&self, _plan: &Arc<Plan>, _overdue: Overdue) -> bool {
         true
     }
+
+    /// An exact run has reached this time of its plan.
+    fn reached(&self, _number: usize, _plan: &Plan, _time: Nanos) {}
 
     /// Receives an execution, unless it was cancelled. May take long: others go on meanwhile.
     fn ended(&self, number: usize, plan: Plan, execution: Recorded);

@@ -6,6 +6,11 @@ use crate::campaign::store::results::Results;
 use crate::record::{CampaignEvent, Control, Finding, State};
 use chaos::diagnostic::Step;
 use chaos::experiment::{control, needs};
+use chaos::finding::Case;
+use chaos::plan::{Plan, Property};
+use chaos::shrink::{Deadline, Goal, Trials, script};
+use chaos::world::WorldKind;
+use chaos_checker::Budget;
 use std::collections::BTreeSet;
 
 /// The most failures of a workload that are examined or measured. The ids of the others stay provisional.
@@ -22,6 +27,7 @@ impl Examiner<'_> {
             let (workload, property) = (run.workload.clone(), violation.property);
             if start.workloads[start.position(&workload)].expect.is_none()
                 && control::may_be_misdescribed(&plan, violation)
+                && !needs_faults(results, &workload, property)
                 && seen.insert((workload.clone(), property))
                 && let Some(case) = self.case(&run)
             {
@@ -49,21 +55,43 @@ impl Examiner<'_> {
                 let (Some(mut subject), false) = (next, self.interrupt.is_set()) else { break };
                 results.emit(&CampaignEvent::Examining(Box::new(subject.run.clone())));
                 let is_first = symptoms.insert(subject.cause.id.symptom().to_owned());
-                if let Some(case) = self.case(&subject.run) {
-                    let function =
-                        |lab| needs::narrow(lab, case, subject.signature.clone(), is_first);
-                    let narrowed = self.conclude(Step::Needs, &subject.run, results, function);
-                    subject.cause.is_provisional = narrowed.is_provisional;
-                    if let Some(case) = narrowed.case
-                        && let Some(failure) = case.find(&subject.signature)
-                    {
-                        subject.learn(failure, &self.context(&subject.run).accepted);
-                        subject.cause.plan = Some(Box::new(case.plan));
-                    }
-                }
+                self.find_cause(&mut subject, is_first, results);
                 results.examined(subject.cause);
             }
         }
+    }
+
+    fn find_cause(&self, subject: &mut Subject, is_first: bool, results: &mut Results) {
+        let Some(run) = self.case(&subject.run) else { return };
+        // The trials of a script take a fraction of the time.
+        let script = self.script(subject, &run);
+        let start = script.clone().unwrap_or(run);
+        let function = |lab| needs::narrow(lab, start, subject.signature.clone(), is_first);
+        let narrowed = self.conclude(Step::Needs, &subject.run, results, function);
+        subject.cause.is_provisional = narrowed.is_provisional;
+        if let Some(case) = narrowed.case.or(script)
+            && let Some(failure) = case.find(&subject.signature)
+        {
+            subject.learn(failure, &self.context(&subject.run).accepted);
+            subject.cause.plan = Some(Box::new(case.plan));
+        }
+    }
+
+    /// A short script with the failure of a run, unless an accepted finding could explain it there.
+    fn script(&self, subject: &Subject, run: &Case) -> Option<Case> {
+        if self.world.kind() != WorldKind::Exact || self.spec.options.no_shrink {
+            return None;
+        }
+        let deadline =
+            Deadline::for_shrinking(self.world, self.interrupt).within(self.time_limit());
+        let trials =
+            Trials { world: self.world, targets: self.targets, stop: &|| deadline.is_over() };
+        let goal = Goal::showing(subject.signature.clone());
+        let (plan, execution) = script::derive(&run.plan, &run.execution, &goal, trials)?;
+        let accepted = self.context(&subject.run).accepted;
+        let case = Case::check(plan, execution, &accepted, &Budget::default());
+        let id = &case.find(&subject.signature)?.id;
+        (id.needs_no_more_than(&subject.cause.id) && !id.is_covered_by(&accepted)).then_some(case)
     }
 
     /// Measures the findings that were not shrunk in this mode, for their regressions.
@@ -81,4 +109,19 @@ impl Examiner<'_> {
             }
         }
     }
+}
+
+/// Whether each finding of a property has a script that passes without its faults, which was its control.
+fn needs_faults(results: &Results, workload: &str, property: Property) -> bool {
+    let mut findings = results.so_far().findings();
+    findings.retain(|finding| {
+        finding.workload.name == workload && finding.failure.property() == Some(property)
+    });
+    let has_script = |finding: &Finding<'_>| {
+        let plan = finding.cause.and_then(|cause| cause.plan.as_deref());
+        finding.id.size() > 0
+            && !finding.is_provisional
+            && plan.is_some_and(Plan::is_derived_script)
+    };
+    !findings.is_empty() && findings.iter().all(has_script)
 }

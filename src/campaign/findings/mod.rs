@@ -1,4 +1,4 @@
-//! What a campaign does with its findings after the last run: controls, needed faults, shrinking and measurements.
+//! What a campaign does with its findings after the last run: needed faults, controls, shrinking and measurements.
 
 mod causes;
 mod elsewhere;

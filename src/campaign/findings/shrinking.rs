@@ -4,14 +4,15 @@ use super::elsewhere;
 use super::examiner::Examiner;
 use super::subject::Subject;
 use crate::campaign::store::results::Results;
-use crate::record::{CampaignEvent, SavedFinding, ShrunkRun, State};
+use crate::record::{CampaignEvent, ShrunkRun, State};
 use crate::report::folder::{SHRUNK, link_shrunk};
 use crate::report::reproducer::Reproducer;
 use chaos::diagnostic::{Diagnostic, Step};
-use chaos::finding::{Case, Signature};
+use chaos::finding::Case;
 use chaos::plan::{Plan, Size};
 use chaos::shrink::{self, Deadline, Goal, Shrunk};
 use chaos::story::machine::explanation;
+use chaos::workload::steps_of;
 use chaos::world::WorldKind;
 use chaos_checker::Budget;
 use chaos_node::fnv1a;
@@ -62,9 +63,7 @@ impl Examiner<'_> {
                 let replays = Some(shrink::measure(&plan, goal, world, targets, deadline));
                 (Shrunk { replays, ..again.shrunk }, Some((again.world, again.options)))
             }
-            None => {
-                (shrink::shrink_to((&plan, None), goal, world, targets, deadline, progress), None)
-            }
+            None => (shrink::counterexample(&plan, goal, world, targets, deadline, progress), None),
         };
         let there = match &elsewhere {
             Some((world, options)) => Examiner { world: &**world, options, ..*self },
@@ -82,21 +81,18 @@ impl Examiner<'_> {
         if let Some(folder) = &shrunk.folder
             && !is_expected
         {
-            let measured =
-                there.measure(&subject, small, elsewhere.is_none().then_some(plan), results);
-            let finding = SavedFinding {
-                id: subject.cause.id.clone(),
-                title: subject.cause.title.to_string(),
-                before: measured.rate,
-                witnesses: measured.witnesses.clone(),
-                needs_proof: matches!(
-                    subject.signature,
-                    Signature::Symptom { needs_proof: true, .. }
-                ),
-            };
-            let reproducer = Reproducer { finding, plan: measured.plan.clone() };
+            results.emit(&CampaignEvent::Shrunk(Box::new(shrunk.clone())));
+            let original =
+                if plan.is_derived_script() { self.spec.plan_of(&run) } else { Some(plan) };
+            let original = if elsewhere.is_none() { original } else { None };
+            let measured = there.measure(&subject, small, original, results);
+            let reproducer =
+                Reproducer { finding: subject.saved(&measured), plan: measured.plan.clone() };
             unsaved = unsaved.or(reproducer.write(&self.spec.start.out.join(folder)).err());
-            shrunk.rate = measured.rate;
+            (shrunk.rate, shrunk.rejected_rate) = (measured.rate, measured.rejected);
+            if shrunk.rate.is_some() {
+                results.emit(&CampaignEvent::Shrunk(Box::new(shrunk.clone())));
+            }
             if elsewhere.is_none() {
                 subject.measured(measured);
             }
@@ -121,6 +117,8 @@ impl Examiner<'_> {
             kind: subject.failure.kind.clone(),
             suspected: Some(subject.failure.id.clone()),
             rate: None,
+            rejected_rate: None,
+            steps: steps_of(&found.plan),
             summary: String::new(),
             cause: Vec::new(),
             is_test: plan.target.is_test(),

@@ -1,6 +1,6 @@
 //! What is known about a finding while it is examined and shrunk.
 
-use crate::record::{Cause, Finding, RunRecord};
+use crate::record::{Cause, Finding, RunRecord, SavedFinding};
 use chaos::experiment::measurement::Measurement;
 use chaos::finding::{Failure, Id, Signature};
 use std::collections::BTreeSet;
@@ -35,7 +35,18 @@ impl Subject {
         Subject { run, failure, signature, cause }
     }
 
-    pub fn measured(&mut self, Measurement { plan, rate, witnesses }: Measurement) {
+    /// What a verification needs to know about it.
+    pub fn saved(&self, measured: &Measurement) -> SavedFinding {
+        SavedFinding {
+            id: self.cause.id.clone(),
+            title: self.cause.title.to_string(),
+            before: measured.rate,
+            witnesses: measured.witnesses.clone(),
+            needs_proof: matches!(self.signature, Signature::Symptom { needs_proof: true, .. }),
+        }
+    }
+
+    pub fn measured(&mut self, Measurement { plan, rate, witnesses, .. }: Measurement) {
         (self.cause.plan, self.cause.rate, self.cause.witnesses) =
             (Some(Box::new(plan)), rate, witnesses);
     }

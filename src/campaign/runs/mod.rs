@@ -10,6 +10,7 @@ use super::store::folders::RunFolders;
 use super::store::logged_error::logged_error;
 use super::store::results::Results;
 use super::store::run_record::Store;
+use super::worlds::cached::Executions;
 use crate::record::{CampaignEvent, Coverage, RunRecord, Status};
 use crate::sync::lock;
 use chaos::check::{Outcome, Violation, ViolationKind, check_timeline, foremost};
@@ -32,12 +33,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 /// Executes the campaign's runs in its order. `recalled` are the finished runs that later plans depend on, and no run
-/// starts after `budget`.
+/// starts after `budget`. Exact failures are added to `known`.
 pub(super) fn execute(
     spec: &Spec,
     trials: Trials<'_>,
     recalled: BTreeMap<Turn, RunRecord>,
     budget: Option<Instant>,
+    known: &Executions,
     results: &mut Results,
 ) {
     let runs = Runs {
@@ -49,6 +51,7 @@ pub(super) fn execute(
         folders: RunFolders::new(spec),
         planner: Mutex::new(Planner::new(spec, recalled, trials.world.jobs())),
         budget,
+        known,
         owes_run: AtomicBool::new(!spec.sharers.is_empty()),
         is_decided: AtomicBool::new(results.is_full()),
         progress: Mutex::default(),
@@ -71,6 +74,7 @@ struct Runs<'a> {
     /// By workload.
     contexts: Vec<Arc<Context>>,
     folders: RunFolders,
+    known: &'a Executions,
     planner: Mutex<Planner<'a>>,
     budget: Option<Instant>,
     /// Whether boots were measured and no run has followed yet. One does, even if they took the whole budget.
@@ -112,13 +116,30 @@ impl RunSource<Checked> for Runs<'_> {
         if !self.trials.world.kind().is_quick() {
             // Simulated runs are over before anyone could read of their start.
             let (workload, seed) = (plan.workload.clone(), plan.id());
-            lock(&self.results).emit(&CampaignEvent::RunStarted { workload, seed });
+            let mut results = lock(&self.results);
+            results.emit(&CampaignEvent::RunStarted { workload, seed });
+            if !self.trials.world.kind().is_deterministic() && plan.script.is_empty() {
+                results.emit(&CampaignEvent::Reached { seed, time: None, duration: plan.duration });
+            }
         }
         Some(plan)
     }
 
     fn shares_boot(&self, plan: &Plan) -> bool {
         self.spec.sharers(self.spec.start.position(&plan.workload)) > 1
+    }
+
+    fn reached(&self, plan: &Plan, time: Nanos) {
+        if plan.script.is_empty() {
+            let (seed, time, duration) = (plan.id(), Some(time), plan.duration);
+            lock(&self.results).emit(&CampaignEvent::Reached { seed, time, duration });
+        }
+    }
+
+    fn trial_ended(&self, purpose: Purpose) {
+        if matches!(purpose, Purpose::AnotherSchedule | Purpose::OriginalPlan | Purpose::NewRun) {
+            lock(&self.results).emit(&CampaignEvent::VerificationAdvanced);
+        }
     }
 
     fn ended(&self, plan: Plan, execution: Recorded, opened: Option<OpenedFiles>) -> Task<Checked> {
@@ -139,7 +160,8 @@ impl RunSource<Checked> for Runs<'_> {
             && claim.survives(&case)
         {
             let schedules = claim.schedules(&case.plan, context.world);
-            lock(&self.results).emit(&CampaignEvent::Verifying { title, schedules });
+            let trials = claim.trials(&case.plan, context.world);
+            lock(&self.results).emit(&CampaignEvent::Verifying { title, schedules, trials });
             deadline = self.budget.filter(|_| case.status() == Status::Valid);
         }
         let function = async move |lab| Checked {
@@ -201,11 +223,20 @@ impl Runs<'_> {
             || Note::stalled(&execution).is_some()
             || trials.iter().any(|trial| trial.case.is_some());
         let folder = self.folders.choose(plan, has_failed, logged_error.is_some());
+        let store = Store { spec: self.spec, world: &self.spec.options.world };
+        let is_exact = self.trials.world.kind() == WorldKind::Exact;
+        if is_exact && status == Status::Invalid && folder.is_some() {
+            self.known.add(plan, &execution);
+            let run = RunRecord {
+                failures: failures.clone(),
+                ..store.record(plan, &execution, outcomes.clone(), None)
+            };
+            lock(&self.results).emit(&CampaignEvent::Failed(Box::new(run)));
+        }
         let execution = match folder {
             Some(_) => self.recorded(plan, execution, checked.opened, &outcomes),
             None => execution,
         };
-        let store = Store { spec: self.spec, world: &self.spec.options.world };
         let (mut run, unsaved) = store.save(plan, &execution, outcomes, folder);
         let unsaved = unsaved.or(store.save_trials(&run, trials, self.trials).err());
         run.diagnostics.extend(diagnostics);
@@ -214,7 +245,6 @@ impl Runs<'_> {
         let is_parent = status == Status::Valid && lock(&self.planner).observes(turn);
         let feedback = if is_parent { feedback(plan, &execution) } else { Vec::new() };
         // In a guest, that time is virtual.
-        let is_exact = self.trials.world.kind() == WorldKind::Exact;
         let node_cpu = if is_exact { Nanos::ZERO } else { execution.node_cpu };
         let run = RunRecord {
             logged_error,

@@ -53,7 +53,7 @@ impl Store<'_> {
         (self.record(plan, execution, outcomes, folder), unsaved)
     }
 
-    fn record(
+    pub fn record(
         &self,
         plan: &Plan,
         execution: &Recorded,

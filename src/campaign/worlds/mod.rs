@@ -1,5 +1,6 @@
 //! Opens the world that the options name.
 
+pub mod cached;
 pub mod needs;
 mod overtime;
 

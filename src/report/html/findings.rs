@@ -2,7 +2,7 @@
 
 use super::campaign::{linked, name, several};
 use super::machine::cause;
-use super::{exchanges, href, with_code};
+use super::{exchanges, href, steps, with_code};
 use crate::record::{CampaignEnd, Finding, Fixed, State};
 use crate::report::folder::PAGE;
 use crate::report::words;
@@ -90,6 +90,8 @@ fn details(finding: &Finding<'_>) -> Markup {
         @if let Some(shrunk) = finding.shrunk {
             (cause(&shrunk.cause))
             p { (words::shrunk(shrunk)) }
+            @if let Some(reliability) = words::reliability(shrunk) { p { (with_code(&reliability)) } }
+            (steps(&shrunk.steps))
         }
         pre.command { code { (text::one_line(finding.replay())) } }
         @if finding.verify().is_some() { p { "After a fix, add " code { "--verify" } " to this command." } }

@@ -96,6 +96,15 @@ fn exchanges<'a>(all: impl Iterator<Item = (Option<String>, &'a Exchange)>) -> M
     }
 }
 
+/// The lines of a script, for a workload.
+fn steps(lines: &[String]) -> Markup {
+    html! {
+        @if !lines.is_empty() {
+            pre.story { @for line in lines { (chaos::text::one_line(line)) "\n" } }
+        }
+    }
+}
+
 /// Sets what stands between backticks as code, if they come in pairs.
 fn with_code(text: &str) -> Markup {
     let parts: Vec<&str> = text.split('`').collect();

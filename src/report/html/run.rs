@@ -3,14 +3,16 @@
 
 use super::counterexample::counterexample;
 use super::data::Data;
-use super::{Stage, machine, page};
+use super::{Stage, machine, page, steps, with_code};
 use crate::record::Status;
 use crate::report::words;
 use chaos::check::{Fact, Outcome, Verdict, Violation};
+use chaos::finding::failures;
 use chaos::plan::{Names, Property};
 use chaos::story::Run;
 use chaos::story::{self, Operation, nodes, outages, roles};
 use chaos::text;
+use chaos::workload::steps_of;
 use chaos_node::{Nanos, NodeId, Role};
 use chaos_property::{FaultRecord, NodeRecord, Repeat, Timeline};
 use maud::{Markup, PreEscaped, html};
@@ -59,6 +61,14 @@ pub fn run_page(run: &Run<'_>) -> String {
         @if let Some(violation) = violation {
             (counterexample(run, violation, &operations))
             (facts(violation, &names))
+        }
+        @let script = steps_of(run.plan);
+        @if !script.is_empty() {
+            section #steps {
+                h2 { "Steps" }
+                p { "To keep them as a test, paste them into a copy of your workload, in the place of its " code { "faults" } "." }
+                (steps(&script))
+            }
         }
         (machine::section(run))
         (timeline(run))
@@ -118,6 +128,8 @@ fn header(run: &Run<'_>, violation: Option<&Violation>) -> Markup {
         None => (words::status(status).to_owned(), "Some properties could not be checked".into()),
     };
     let first = violation.map(|violation| violation.property);
+    let failures = failures(run.plan, run.execution, run.outcomes, &|_| false);
+    let failure = failures.iter().find(|failure| failure.property() == first);
     let others = run.outcomes.iter().filter(|outcome| {
         matches!(outcome.verdict, Verdict::Invalid(_)) && Some(outcome.property) != first
     });
@@ -133,7 +145,12 @@ fn header(run: &Run<'_>, violation: Option<&Violation>) -> Markup {
                     " · mutant " (text::one_line(mutant))
                 }
             }
-            h1 { (headline) }
+            @if let Some(failure) = failure {
+                h1 { (with_code(&text::one_line(&failure.title.to_string()))) }
+                p { (headline) }
+            } @else {
+                h1 { (headline) }
+            }
             @if let Some(violation) = violation {
                 (machine::cause(&story::machine::explanation(run.plan, run.execution)))
                 p.demands { (violation.property.demands()) }

@@ -37,7 +37,8 @@ fn a_page_begins_with_the_violation_and_its_command() {
     let places = places.map(|place| page.find(place).expect(place));
     assert!(places.is_sorted(), "{places:?}");
     let summary = &sample.run().violation().unwrap().summary;
-    assert!(page.contains(&format!("<h1>{summary}</h1>")), "{summary}");
+    assert!(page.contains(&format!("</h1><p>{summary}</p>")), "{summary}");
+    assert!(page.contains("<h1>Stale read"));
     assert!(page.contains("n1 considered itself leader of term 1"));
 }
 

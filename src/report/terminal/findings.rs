@@ -6,6 +6,9 @@ use crate::report::words;
 use chaos::text::{self, Paint};
 use std::fmt::Write;
 
+/// A script of so few lines is not worth shrinking further.
+const SHORT_SCRIPT: usize = 10;
+
 /// A finding of several workloads has one entry. Their expected failures have a line of their own already.
 pub(super) fn findings(out: &mut String, end: &CampaignEnd, paint: Paint) {
     let mut entries: Vec<(Finding<'_>, Vec<String>)> = Vec::new();
@@ -118,6 +121,13 @@ fn explanation(out: &mut String, finding: &Finding<'_>, end: &CampaignEnd) {
         if !shrunk.is_test || shrunk.unfinished || shrunk.exact != Some(true) {
             say(out, &words::shrunk(shrunk));
         }
+        if let Some(reliability) = words::reliability(shrunk) {
+            say(out, &reliability);
+        }
+        // Neither indented nor wrapped, so that they can be pasted into a workload.
+        if !shrunk.steps.is_empty() {
+            let _ = writeln!(out, "\n{}\n", text::lines(&shrunk.steps.join("\n")));
+        }
     }
     if let Some(control) = finding.control {
         say(out, &words::control(control));
@@ -145,7 +155,9 @@ fn commands(out: &mut String, finding: &Finding<'_>, end: &CampaignEnd) {
     }
     if let Some(folder) = folder
         && finding.counterexample().is_some_and(|it| {
-            it.unfinished && (it.is_test || it.size.operations + it.size.faults > 1)
+            it.unfinished
+                && !(1..=SHORT_SCRIPT).contains(&it.steps.len())
+                && (it.is_test || it.size.operations + it.size.faults > 1)
         })
     {
         field(out, "shrink", &format!("chaos shrink {} --time 20m", shown(&folder)));

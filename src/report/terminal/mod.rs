@@ -6,17 +6,20 @@
 
 mod cases;
 mod findings;
+mod progress;
 mod summary;
 
 use super::words;
-use crate::record::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, Sink, Status, Tally};
+use crate::record::{
+    CampaignEnd, CampaignEvent, CampaignStart, RunRecord, ShrunkRun, Sink, Status,
+};
 use crate::sync::lock;
 use chaos::diagnostic::Severity;
-use chaos::plan::{Property, Size};
+use chaos::plan::Property;
 use chaos::text;
 use chaos::text::Paint;
-use chaos_node::Nanos;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use progress::Progress;
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal, Write};
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
@@ -31,6 +34,8 @@ const REPORTED_AT_ONCE: u64 = 5;
 /// The least time between two updates of the table below the bar.
 const REDRAW: Duration = Duration::from_millis(100);
 
+const TICK: Duration = Duration::from_millis(200);
+
 /// Reports a campaign on the terminal.
 pub struct Terminal {
     progress: Progress,
@@ -39,6 +44,12 @@ pub struct Terminal {
     out: Box<dyn Write + Send>,
     /// Failures so far.
     failed: u64,
+    /// The runs whose failures were printed before they were saved, by workload and seed.
+    announced: BTreeSet<(String, u64)>,
+    /// Whether each finding takes so long that its commands should not wait for the summary.
+    is_slow: bool,
+    /// What the bar shows, also while no event comes.
+    shown: Arc<Mutex<Progress>>,
     /// Also reports runs that do not fail.
     verbose: bool,
     began: Instant,
@@ -68,7 +79,20 @@ impl Terminal {
     fn with(face: Face, paint: Paint, out: Box<dyn Write + Send>) -> Terminal {
         let (progress, began) = (Progress::default(), Instant::now());
         let (failed, verbose, drawn) = (0, false, None);
-        Terminal { progress, face, paint, out, failed, verbose, began, drawn }
+        let (announced, is_slow, shown) = Default::default();
+        Terminal {
+            progress,
+            face,
+            paint,
+            out,
+            failed,
+            announced,
+            is_slow,
+            shown,
+            verbose,
+            began,
+            drawn,
+        }
     }
 
     fn start(&mut self, start: &CampaignStart) -> io::Result<()> {
@@ -104,7 +128,15 @@ impl Terminal {
                 bar.set_style(style(start));
                 bar.set_message(self.progress.line(Duration::ZERO));
                 bar.set_draw_target(ProgressDrawTarget::stderr());
-                bar.enable_steady_tick(Duration::from_millis(200));
+                bar.enable_steady_tick(TICK);
+                let (bar, shown, began) = (bar.downgrade(), Arc::clone(&self.shown), self.began);
+                thread::spawn(move || {
+                    while let Some(bar) = bar.upgrade().filter(|bar| !bar.is_finished()) {
+                        let line = lock(&shown).line(began.elapsed());
+                        bar.set_message(line);
+                        thread::sleep(TICK);
+                    }
+                });
                 Ok(())
             }
             Face::Lines(lines) => lines.start(&self.progress),
@@ -113,6 +145,29 @@ impl Terminal {
 
     fn ended(&mut self, run: &RunRecord) -> io::Result<()> {
         self.progress.ended(run);
+        self.refresh();
+        if !self.announced.remove(&(run.workload.clone(), run.seed)) {
+            self.announce(run)?;
+        }
+        // A campaign may go on for hours.
+        let is_first =
+            run.status == Status::Invalid && !run.is_accepted() && self.failed <= REPORTED_AT_ONCE;
+        if is_first && self.is_slow && !self.progress.is_complete() {
+            self.say(&format!("reproduce it: {}", text::one_line(&run.replay)))?;
+        }
+        Ok(())
+    }
+
+    fn shrunk(&mut self, shrunk: &ShrunkRun) -> io::Result<()> {
+        let replay = text::one_line(&shrunk.replay);
+        match shrunk.rate {
+            _ if !self.is_slow => Ok(()),
+            None => self.say(&format!("its counterexample: {replay}")),
+            Some(_) => self.say(&format!("after a fix: {replay} --verify")),
+        }
+    }
+
+    fn announce(&mut self, run: &RunRecord) -> io::Result<()> {
         if self.verbose {
             self.say(&over(run, self.progress.several().is_some()))?;
         } else if run.status == Status::Invalid && !run.is_accepted() {
@@ -125,14 +180,12 @@ impl Terminal {
                 _ => {}
             }
         }
-        self.refresh();
         Ok(())
     }
 
     fn repeating(&mut self, run: &RunRecord, how: &str) {
         let run = words::recorded(run, self.progress.several().is_some());
         self.progress.follow_up(format!("repeating {run} {how}"));
-        self.refresh();
     }
 
     fn refresh(&mut self) {
@@ -140,6 +193,7 @@ impl Terminal {
         match &mut self.face {
             Face::Bar(bar) => {
                 bar.set_position(self.progress.done());
+                lock(&self.shown).clone_from(&self.progress);
                 bar.set_message(self.progress.line(elapsed));
                 let due = self.drawn.is_none_or(|drawn| drawn.elapsed() > REDRAW);
                 if let Some(parts) = self.progress.several().filter(|_| due) {
@@ -173,18 +227,20 @@ impl Terminal {
 impl Sink for Terminal {
     fn event(&mut self, event: &CampaignEvent) -> io::Result<()> {
         match event {
-            CampaignEvent::Started(start) => self.start(start),
+            CampaignEvent::Started(start) => return self.start(start),
             CampaignEvent::RunStarted { workload, seed } => {
+                self.is_slow = true;
                 self.progress.started(workload, *seed);
-                self.refresh();
-                Ok(())
             }
-            CampaignEvent::Recalled(run) => {
-                self.progress.recalled(run);
-                self.refresh();
-                Ok(())
+            &CampaignEvent::Reached { seed, time, duration } => {
+                self.progress.reached(seed, time, duration, self.began.elapsed());
             }
-            CampaignEvent::RunEnded(run) => self.ended(run),
+            CampaignEvent::Failed(run) => {
+                self.announced.insert((run.workload.clone(), run.seed));
+                self.announce(run)?;
+            }
+            CampaignEvent::Recalled(run) => self.progress.recalled(run),
+            CampaignEvent::RunEnded(run) => return self.ended(run),
             CampaignEvent::Watching { workload, seed, failure, containers, time } => {
                 let (workload, containers) = (text::one_line(workload), containers.join("`, `"));
                 self.say(&format!("run {seed} of {workload}: {}", text::one_line(failure)))?;
@@ -193,38 +249,35 @@ impl Sink for Terminal {
                      `x-chaos-job: false` in its service skips that",
                     text::one_line(&containers),
                     words::span(*time)
-                ))
+                ))?;
             }
-            CampaignEvent::Examining(run) => {
-                self.repeating(run, "with fewer faults");
-                Ok(())
-            }
-            CampaignEvent::Measuring(run) => {
-                self.repeating(run, "under other schedules");
-                Ok(())
-            }
-            CampaignEvent::Verifying { title, schedules } => {
+            CampaignEvent::Examining(run) => self.repeating(run, "with fewer faults"),
+            CampaignEvent::Measuring(run) => self.repeating(run, "under other schedules"),
+            CampaignEvent::Verifying { title, schedules, trials } => {
+                self.progress.verifying(*trials);
                 let title = text::one_line(title);
                 self.say(&format!(
                     "trying {schedules} other schedules, and then new runs, for: {title}"
-                ))
+                ))?;
             }
+            CampaignEvent::VerificationAdvanced => self.progress.verification_advanced(),
             CampaignEvent::Controlling { workload, seed } => {
                 let run = words::run(workload, *seed, self.progress.several().is_some());
                 self.progress.follow_up(format!("repeating {run} without faults, as a control"));
-                self.refresh();
-                Ok(())
             }
             CampaignEvent::Shrinking { run, size } => {
-                let several = self.progress.several().is_some();
-                let run = words::recorded(run, several);
+                let run = words::recorded(run, self.progress.several().is_some());
                 self.progress.shrinking(&run, *size);
-                self.refresh();
-                if size.is_none() { self.say(&format!("shrinking {run}")) } else { Ok(()) }
+                if size.is_none() {
+                    self.say(&format!("shrinking {run}"))?;
+                }
             }
-            CampaignEvent::Interrupted => self.say("interrupted: stopping the runs in progress"),
-            CampaignEvent::Ended(end) => self.finish(end),
+            CampaignEvent::Shrunk(shrunk) => self.shrunk(shrunk)?,
+            CampaignEvent::Interrupted => self.say("interrupted: stopping the runs in progress")?,
+            CampaignEvent::Ended(end) => return self.finish(end),
         }
+        self.refresh();
+        Ok(())
     }
 }
 
@@ -281,127 +334,6 @@ fn over(run: &RunRecord, several: bool) -> String {
         (None, None) => format!("valid, {}", words::span(run.cluster_time)),
     };
     format!("{}: {what}", words::recorded(run, several))
-}
-
-#[derive(Clone, Debug, Default)]
-struct Progress {
-    wanted: Option<u64>,
-    /// Runs from before `--resume`.
-    before: u64,
-    tally: Tally,
-    parts: Vec<Part>,
-    /// What happens after the runs.
-    follow_up: Option<String>,
-}
-
-impl Progress {
-    fn of(start: &CampaignStart) -> Progress {
-        let parts = start.workloads.iter().map(|workload| Part::new(&workload.name)).collect();
-        Progress { wanted: start.runs, parts, ..Progress::default() }
-    }
-
-    fn started(&mut self, workload: &str, seed: u64) {
-        self.parts(workload).for_each(|part| {
-            part.running.insert(seed);
-        });
-    }
-
-    fn recalled(&mut self, run: &RunRecord) {
-        self.before += 1;
-        self.ended(run);
-    }
-
-    fn ended(&mut self, run: &RunRecord) {
-        self.parts(&run.workload).for_each(|part| part.ended(run));
-        self.tally.add(run);
-    }
-
-    fn shrinking(&mut self, run: &str, size: Option<Size>) {
-        let size = size.map(|size| format!(": {size}")).unwrap_or_default();
-        self.follow_up(format!("shrinking {run}{size}"));
-    }
-
-    /// Runs that were cancelled have no event for their end.
-    fn follow_up(&mut self, what: String) {
-        self.parts.iter_mut().for_each(|part| part.running.clear());
-        self.follow_up = Some(what);
-    }
-
-    fn parts<'a>(&'a mut self, workload: &'a str) -> impl Iterator<Item = &'a mut Part> {
-        self.parts.iter_mut().filter(move |part| part.name == workload)
-    }
-
-    /// The workloads, if there are several.
-    fn several(&self) -> Option<&[Part]> {
-        (self.parts.len() > 1).then_some(&self.parts[..])
-    }
-
-    fn done(&self) -> u64 {
-        self.tally.runs()
-    }
-
-    /// `4/1000`
-    fn count(&self) -> String {
-        let done = self.done();
-        self.wanted.map_or_else(|| done.to_string(), |wanted| format!("{done}/{wanted}"))
-    }
-
-    fn line(&self, elapsed: Duration) -> String {
-        let Tally { valid, invalid, accepted, unknown, .. } = self.tally;
-        let invalid = invalid - accepted;
-        let mut parts = vec![clock(elapsed.as_secs())];
-        if let Some(follow_up) = &self.follow_up {
-            parts.push(follow_up.clone());
-            return parts.join(" · ");
-        }
-        match (self.done(), self.parts.iter().map(|part| part.running.len()).sum()) {
-            (0, 0) => parts.push("starting".to_owned()),
-            (0, running) => {
-                parts.push(format!("{} under way", words::count(running as u64, "run")));
-            }
-            _ => parts.push(format!("{valid} valid, {invalid} violated, {unknown} unknown")),
-        }
-        let rate = (self.done() - self.before) as f64 / elapsed.as_secs_f64().max(1e-3);
-        if self.done() > self.before {
-            let left = |wanted: u64| wanted.saturating_sub(self.done()) as f64 / rate;
-            let left =
-                self.wanted.map(|wanted| format!(", {} left", clock(left(wanted).ceil() as u64)));
-            parts.push(format!("{rate:.1}/s{}", left.unwrap_or_default()));
-        }
-        parts.extend(self.running());
-        parts.join(" · ")
-    }
-
-    /// The seeds of the running runs, the oldest first, because one that hangs is among them.
-    fn running(&self) -> Option<String> {
-        const SHOWN: usize = 3;
-        let mut runs: Vec<(u64, &str)> = Vec::new();
-        for part in &self.parts {
-            runs.extend(part.running.iter().map(|seed| (*seed, part.name.as_str())));
-        }
-        runs.sort_unstable();
-        let seeds = runs.iter().take(SHOWN).map(|(seed, workload)| match self.several() {
-            None => seed.to_string(),
-            Some(_) => format!("{} {seed}", text::one_line(workload)),
-        });
-        let seeds = seeds.collect::<Vec<_>>();
-        let (more, between) =
-            (runs.len() - seeds.len(), if self.several().is_some() { ", " } else { " " });
-        let seeds = seeds.join(between);
-        match (runs.len(), more) {
-            (0, _) => None,
-            (_, 0) => Some(format!("running {seeds}")),
-            _ => Some(format!("running {seeds} +{more}")),
-        }
-    }
-}
-
-/// A remaining time in whole seconds.
-fn clock(seconds: u64) -> String {
-    match seconds {
-        0..60 => format!("{seconds} s"),
-        _ => words::span(Nanos::from_secs(seconds)),
-    }
 }
 
 /// Plain lines are written this often, even if nothing has changed.

@@ -187,3 +187,33 @@ fn a_control_is_not_shown_as_the_run_that_was_cancelled() {
     let line = terminal.progress.line(Duration::from_secs(9));
     assert_eq!(line, "9 s · repeating seed 2 without faults, as a control");
 }
+
+#[test]
+fn a_long_run_and_a_verification_show_how_far_they_are() {
+    let (start, seconds) = (sample::campaign().start, chaos_node::Nanos::from_secs);
+    let mut progress = Progress::of(&start);
+    for (seed, time) in [(1, None), (2, Some(seconds(90)))] {
+        progress.started(&start.workloads[0].name, seed);
+        progress.reached(seed, time, seconds(100), Duration::ZERO);
+    }
+    assert!(progress.line(Duration::from_secs(1)).ends_with("running 1 2"));
+    assert!(progress.line(Duration::from_secs(40)).ends_with("running 1 (40 %) 2 (90 %)"));
+    progress.verifying(39);
+    progress.verification_advanced();
+    assert!(progress.line(Duration::ZERO).contains("verifying: 1 of 39 executions"));
+}
+
+#[test]
+fn a_failure_is_printed_once_and_before_it_is_saved() {
+    let end = sample::campaign();
+    let run =
+        Box::new(sample::runs(&end).into_iter().find(|run| run.violation().is_some()).unwrap());
+    let events = [
+        CampaignEvent::Started(Box::new(end.start)),
+        CampaignEvent::Failed(run.clone()),
+        CampaignEvent::RunEnded(run),
+    ];
+    for count in [2, 3] {
+        assert_eq!(tell(&events[..count]).0.matches(" violated: ").count(), 1);
+    }
+}

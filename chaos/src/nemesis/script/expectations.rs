@@ -52,6 +52,8 @@ impl Script {
             Act::Committed { within: limit } => within(limit, self.done() == self.batch.len()),
             Act::NoCommit { during: time } => during(time, cluster.committed() == start.committed),
             Act::Agree { within: limit } => within(limit, cluster.behind().is_empty()),
+            Act::Send { waits: true, .. } if !self.load.is_over() => Progress::Waiting(self.limit),
+            Act::Send { .. } if !self.load.has_started_all() => Progress::Waiting(self.limit),
             Act::Wait { time } => during(time, true),
             Act::Messages { most } => at_most(most, self.since_count(|sent| sent.messages)),
             Act::Bytes { most } => at_most(most, self.since_count(|sent| sent.bytes)),

@@ -1,4 +1,4 @@
-//! The load of a pattern: a queue of operations, of which the next idle client takes the first.
+//! The load of a script: a queue of operations, of which the next idle client takes the first.
 //!
 //! No operation has a fixed time, so a slow or absent system builds up no backlog.
 
@@ -6,9 +6,22 @@ use super::Wish;
 use crate::plan::{Plan, PlannedOperation};
 use chaos_node::{Nanos, NodeId};
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 
 /// Retries pause for this fraction of the time since the load began.
 const BACKOFF: u64 = 8;
+
+/// A refusal may take no time, so a `send` pauses at least this long.
+const LEAST_PAUSE: Nanos = Nanos::from_millis(30);
+
+/// How an operation of a client has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ending {
+    /// It has succeeded, or is a write that may have.
+    Executed,
+    FailedRead,
+    FailedWrite,
+}
 
 /// An operation that has succeeded.
 #[derive(Clone, Copy, Debug)]
@@ -25,6 +38,9 @@ pub(super) struct Load {
     /// The nodes that its operations go to first. Never empty while there are any.
     nodes: Vec<NodeId>,
     retry: bool,
+    /// Until when an operation that has failed goes to the same nodes again.
+    repeat_until: Nanos,
+    allows_patience: bool,
     /// The nodes that they never go to.
     avoid: Vec<NodeId>,
     began: Nanos,
@@ -40,7 +56,8 @@ impl Load {
     pub(super) fn new(plan: &Plan) -> Load {
         let is_free = |client: &usize| plan.clients[*client].operations.is_empty();
         let idle = (0..plan.clients.len()).filter(is_free).collect();
-        Load { serving: plan.serving(), idle, ..Load::default() }
+        let allows_patience = plan.timeouts.allow_patience(&plan.checks);
+        Load { serving: plan.serving(), idle, allows_patience, ..Load::default() }
     }
 
     pub(super) fn replace(
@@ -58,6 +75,24 @@ impl Load {
         self.pending.clear();
         self.avoid.clear();
         (self.nodes, self.retry, self.began, self.started) = (nodes, retry, now, now);
+        self.repeat_until = Nanos::ZERO;
+    }
+
+    /// Replaces the load by one operation, which goes to no other nodes than these.
+    pub(super) fn send(
+        &mut self,
+        mut operation: PlannedOperation,
+        nodes: Vec<NodeId>,
+        during: Range<Nanos>,
+    ) {
+        operation.patient &= self.allows_patience;
+        self.replace(&[operation], nodes, false, during.start);
+        self.avoid_others();
+        self.repeat_until = during.end;
+    }
+
+    pub(super) fn has_started_all(&self) -> bool {
+        self.queue.is_empty()
     }
 
     /// A request to a silent node would keep its client busy, and cost it the connection.
@@ -80,15 +115,22 @@ impl Load {
         }
     }
 
-    pub(super) fn release(&mut self, client: usize, is_failed_read: bool, now: Nanos) {
+    pub(super) fn release(&mut self, client: usize, ending: Ending, now: Nanos) {
         self.idle.push_back(client);
-        if let Some(read) = self.pending.remove(&client)
-            && is_failed_read
-            && self.retry
-        {
+        let Some(operation) = self.pending.remove(&client) else { return };
+        let again = PlannedOperation { at: self.pause(now), first: None, ..operation };
+        if ending == Ending::FailedRead && self.retry {
             // The chosen nodes may refuse all reads, as followers do.
             self.nodes = (1..=self.serving).map(NodeId).collect();
-            self.queue.push_back(PlannedOperation { at: self.pause(now), first: None, ..read });
+            self.queue.push_back(again);
+        } else if ending != Ending::Executed && now < self.repeat_until {
+            let next = self.nodes.iter().copied().find(|node| Some(*node) > operation.first);
+            let first = next.or(Some(self.nodes[0]));
+            self.queue.push_back(PlannedOperation {
+                at: again.at.max(LEAST_PAUSE),
+                first,
+                ..again
+            });
         }
     }
 

@@ -12,7 +12,7 @@ mod faults;
 mod load;
 mod points;
 
-pub use load::Response;
+pub use load::{Ending, Response};
 
 use super::Nemesis;
 use crate::faults::{NodeSpec, Order};
@@ -85,6 +85,7 @@ pub struct Script {
     /// When it began. The times of the nemesis count from then.
     origin: Nanos,
     has_patterns: bool,
+    has_sends: bool,
     load: Load,
     points: Points,
 }
@@ -138,6 +139,7 @@ impl Script {
             counted: None,
             origin: Nanos::ZERO,
             has_patterns: plan.has_patterns(),
+            has_sends: plan.script.iter().any(|step| matches!(step.act, Act::Send { .. })),
             load: Load::new(plan),
             held: BTreeMap::new(),
             points: Points::default(),
@@ -186,8 +188,8 @@ impl Script {
     }
 
     /// A client is done with a [`Wish::Assign`], and all that followed from it.
-    pub fn released(&mut self, client: usize, is_failed_read: bool, now: Nanos) {
-        self.load.release(client, is_failed_read, now);
+    pub fn released(&mut self, client: usize, ending: Ending, now: Nanos) {
+        self.load.release(client, ending, now);
     }
 
     /// A submitted operation is over. `ok` if it was acknowledged.
@@ -195,6 +197,11 @@ impl Script {
         if ok {
             self.acknowledged.insert(number);
         }
+    }
+
+    /// Whether idle clients of the plan may get further operations from it.
+    pub fn assigns_operations(&self) -> bool {
+        self.has_patterns || self.has_sends
     }
 
     /// When it must act next, if nothing happens before.
@@ -305,6 +312,11 @@ impl Script {
                 if to.nodes.is_empty() {
                     self.load.avoid_others();
                 }
+            }
+            Act::Send { operation, within, waits, .. } => {
+                let (first, patient) = (self.presumed_leader(), !waits && operation.direct);
+                let operation = PlannedOperation { first, patient, ..operation.clone() };
+                self.load.send(operation, nodes, now..now + *within);
             }
             Act::Pattern { name } => {
                 wishes.push(Wish::Note(Observation::Note {

@@ -3,7 +3,7 @@
 use super::faults::Faults;
 use crate::faults::{Fault, NodeSpec};
 use crate::plan::script::{Act, Condition, NodeRef, ScriptStep, Selection};
-use crate::plan::{Plan, PlannedOperation, Property, Timeouts};
+use crate::plan::{Plan, PlannedOperation, Property};
 use crate::workload::operations::Generator;
 use crate::workload::{Mix, Workload, draw, ladder, longest_timeout};
 use crate::world::WorldKind;
@@ -266,12 +266,7 @@ impl Builder<'_> {
 
     /// Whether a client may wait for a response until after a failover.
     pub(super) fn may_be_patient(&self) -> bool {
-        let workload = self.workload;
-        workload.timeouts == Timeouts::DEFAULT
-            && workload.clients > 1
-            // Other checks may need all writes to be over soon after the faults.
-            && workload.checks.contains(&Property::LINEARIZABLE)
-            && !workload.checks.contains(&Property::AVAILABILITY)
+        self.workload.clients > 1 && self.workload.timeouts.allow_patience(&self.workload.checks)
     }
 
     /// Sends each operation to one node only, and does not wait for responses, which may come after a failover or never.

@@ -4,6 +4,7 @@ use crate::faults::FaultFile;
 use crate::notation::units::{Percent, Time};
 use crate::notation::{LinksFile, Spanned};
 use crate::plan::script::NodeRef;
+use chaos_node::Value;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -18,6 +19,8 @@ pub enum StepFile {
     Inject(Box<InjectFile>),
     /// Ends the fault of the step that has this name in `as`.
     End(#[schemars(with = "String")] Spanned<String>),
+    /// Sends one operation, and waits until it is over. The step does not demand that it succeeds.
+    Send(Box<SendFile>),
     /// Waits for a reaction of the system.
     Await(AwaitFile),
     /// Expects that there is a leader that reaches a majority, or soon will be.
@@ -88,6 +91,30 @@ pub struct InjectFile {
     #[serde(rename = "as")]
     #[schemars(with = "Option<String>")]
     pub(super) name: Option<Spanned<NodeRef>>,
+}
+
+/// An operation to send.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SendFile {
+    /// An operation of the client API, such as `put`.
+    #[schemars(with = "String")]
+    pub(super) op: Spanned<String>,
+    /// Its key: k1 by default.
+    #[schemars(with = "Option<String>")]
+    pub(super) key: Option<Spanned<String>>,
+    /// Its argument, as in a history. By default each time a new one.
+    #[schemars(with = "Option<serde_json::Value>")]
+    pub(super) value: Option<Spanned<Value>>,
+    /// The only node that is asked. By default the client tries all nodes, the leader first.
+    pub(super) to: Option<Spanned<NodeRef>>,
+    /// Nodes that are not asked.
+    #[serde(default)]
+    pub(super) not: Vec<Spanned<NodeRef>>,
+    /// For so long a read that fails is repeated, and a write that certainly had no effect: 10s by default, and 0s with `to`.
+    pub(super) within: Option<Time>,
+    /// With false, the next step begins while the operation is under way, and it is not repeated.
+    pub(super) wait: Option<bool>,
 }
 
 /// A reaction to wait for.

@@ -6,9 +6,13 @@
 
 mod file;
 mod reader;
+mod send;
+mod writer;
 
 pub(super) use file::Steps;
 pub(super) use reader::read;
+pub(super) use send::{ClientApi, Numbers, add_keys};
+pub use writer::steps_of;
 
 use super::Workload;
 use crate::faults::Source;
@@ -25,6 +29,13 @@ pub enum Part {
         source: Source,
         on: Option<Selection>,
         name: Option<String>,
+    },
+    Send {
+        line: u64,
+        request: send::Request,
+        to: Selection,
+        within: Nanos,
+        waits: bool,
     },
     /// Waits for a random time.
     Wait {
@@ -59,7 +70,7 @@ pub(super) fn sources(parts: &[Part]) -> Vec<&Source> {
         match part {
             Part::Inject { source, .. } => all.push(source),
             Part::Repeat { parts, .. } | Part::Maybe { parts, .. } => all.extend(sources(parts)),
-            Part::Step(_) | Part::Wait { .. } | Part::Submit { .. } => {}
+            Part::Step(_) | Part::Send { .. } | Part::Wait { .. } | Part::Submit { .. } => {}
         }
     }
     all
@@ -67,19 +78,23 @@ pub(super) fn sources(parts: &[Part]) -> Vec<&Source> {
 
 /// The steps of a seed.
 pub(super) fn unroll(workload: &Workload, rng: &mut Rng) -> Vec<ScriptStep> {
-    let keys = Values::new(workload.nodes, workload.keys).keys().collect();
-    let mut unrolled = Unrolled { keys, steps: Vec::new(), written: 0 };
+    let values = Values::new(workload.nodes, workload.keys)
+        .above(Numbers::of(&workload.script).highest_stated);
+    let keys = values.keys().collect();
+    let mut unrolled = Unrolled { workload, keys, values, steps: Vec::new(), written: 0 };
     unrolled.all(&workload.script, rng);
     unrolled.steps
 }
 
-struct Unrolled {
+struct Unrolled<'a> {
+    workload: &'a Workload,
+    values: Values,
     keys: Vec<Value>,
     steps: Vec<ScriptStep>,
     written: usize,
 }
 
-impl Unrolled {
+impl Unrolled<'_> {
     fn all(&mut self, parts: &[Part], rng: &mut Rng) {
         for part in parts {
             self.one(part, rng);
@@ -97,6 +112,14 @@ impl Unrolled {
                     lasts: (!source.has_default_length).then_some(source.lasts),
                     name: name.clone(),
                 };
+                self.steps.push(ScriptStep::new(*line, act));
+            }
+            Part::Send { line, request, to, within, waits } => {
+                let send::Request { operation, key, value } = request.clone();
+                let value = value.unwrap_or_else(|| (operation.argument)(&mut self.values, rng));
+                let op = Op { f: operation.f.to_owned(), key, value };
+                let act =
+                    Act::send(op, self.workload.sends_once(operation), to.clone(), *within, *waits);
                 self.steps.push(ScriptStep::new(*line, act));
             }
             Part::Wait { line, least, most } => {

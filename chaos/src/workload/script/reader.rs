@@ -1,11 +1,11 @@
 //! Checks the steps of a workload file.
 
-use super::Part;
-use super::file::{AwaitFile, ConditionFile, InjectFile, StepFile, Steps};
+use super::file::{AwaitFile, ConditionFile, InjectFile, SendFile, StepFile, Steps};
+use super::{ClientApi, Part};
 use crate::faults::{self, NodeSpec};
 use crate::notation::{Diagnostic, Document, Spanned};
 use crate::plan::script::{
-    Act, Condition, MOST_STEPS, MOST_SUBMITTED, NodeRef, ScriptStep, Selection,
+    Act, Condition, MOST_STEPS, MOST_SUBMITTED, NodeRef, ScriptStep, Selection, default_within,
 };
 use chaos_node::NodeId;
 use std::collections::BTreeSet;
@@ -28,7 +28,7 @@ impl Size {
     fn of(parts: &[Part]) -> Size {
         parts.iter().fold(Size::default(), |sum, part| {
             let (times, one) = match part {
-                Part::Step(_) | Part::Inject { .. } | Part::Wait { .. } => {
+                Part::Step(_) | Part::Send { .. } | Part::Inject { .. } | Part::Wait { .. } => {
                     (1, Size { steps: 1, ..Size::default() })
                 }
                 Part::Submit { count, bytes, .. } => {
@@ -48,17 +48,16 @@ impl Size {
     }
 }
 
-/// Checks the steps of a file. `write` is the target's operation that writes a value.
+/// Checks the steps of a file.
 pub fn read(
     faults: faults::Reader<'_>,
     written: Option<Spanned<Steps>>,
-    write: Option<&'static str>,
-    has_clients: bool,
+    api: ClientApi,
 ) -> Result<Vec<Part>, Diagnostic> {
     let Some(written) = written else { return Ok(Vec::new()) };
     let (place, document) = (written.place, faults.document);
     let (names, fault_names) = (BTreeSet::new(), BTreeSet::new());
-    let mut reader = Reader { document, faults, write, has_clients, names, fault_names };
+    let mut reader = Reader { document, faults, api, is_repeated: false, names, fault_names };
     let parts = reader.parts(written.value, 0)?;
     let Size { steps, operations, bytes } = Size::of(&parts);
     let message = match () {
@@ -78,8 +77,8 @@ pub fn read(
 struct Reader<'a> {
     document: Document<'a>,
     faults: faults::Reader<'a>,
-    write: Option<&'static str>,
-    has_clients: bool,
+    api: ClientApi,
+    is_repeated: bool,
     /// The names that earlier steps gave.
     names: BTreeSet<String>,
     /// Those that also name a fault.
@@ -101,7 +100,10 @@ impl Reader<'_> {
         Ok(match written.value {
             StepFile::Repeat(raw) => {
                 let times = self.number(&raw.times, 1..=10_000, "times")? as u16;
-                Part::Repeat { times, parts: self.parts(raw.steps, depth + 1)? }
+                let was_repeated = std::mem::replace(&mut self.is_repeated, true);
+                let parts = self.parts(raw.steps, depth + 1)?;
+                self.is_repeated = was_repeated;
+                Part::Repeat { times, parts }
             }
             StepFile::Maybe(raw) => {
                 Part::Maybe { chance: raw.chance.0.0, parts: self.parts(raw.steps, depth + 1)? }
@@ -115,7 +117,7 @@ impl Reader<'_> {
                 Part::Wait { line, least, most }
             }
             StepFile::Submit(raw) => {
-                let Some(f) = self.write else {
+                let Some(f) = self.api.write else {
                     let message = "`submit`: the target has no operation that writes a value";
                     return Err(self.document.mistake(place, message.to_owned()));
                 };
@@ -126,6 +128,7 @@ impl Reader<'_> {
                 Part::Submit { line, f, to, count, bytes: bytes.transpose()?.unwrap_or(0) as u32 }
             }
             StepFile::Inject(raw) => self.inject(*raw, line)?,
+            StepFile::Send(raw) => self.send(&raw, line)?,
             plain => {
                 let act = self.act(plain)?;
                 if !matches!(act, Act::AwaitLeader { .. }) {
@@ -153,6 +156,32 @@ impl Reader<'_> {
         Ok(Part::Inject { line, source, on, name })
     }
 
+    fn send(&self, raw: &SendFile, line: u64) -> Result<Part, Diagnostic> {
+        let error = |message: &str| Err(self.document.mistake(raw.op.place, message.to_owned()));
+        let (request, waits) = (self.api.request(self.document, raw)?, raw.wait.unwrap_or(true));
+        let to = Selection { nodes: self.all(raw.to.as_slice())?, not: self.all(&raw.not)? };
+        match to.nodes[..] {
+            [NodeRef::Spec(NodeSpec::Node(node))] if node.0 > self.api.serving => {
+                return error("clients do not talk to the node in `to`");
+            }
+            [
+                NodeRef::Spec(NodeSpec::All | NodeSpec::Majority | NodeSpec::Minority)
+                | NodeRef::Followers,
+            ] => {
+                return error("`to` takes one node: write a step for each");
+            }
+            _ if self.is_repeated && request.value.is_some() => {
+                return error("checks need a new value in each repetition: remove `value`");
+            }
+            _ if !waits && raw.within.is_some() => {
+                return error("with `wait: false` an operation is not repeated: remove `within`");
+            }
+            _ => {}
+        }
+        let within = raw.within.map_or(default_within(&to, waits), |time| time.0);
+        Ok(Part::Send { line, request, to, within, waits })
+    }
+
     fn awaited(&self, raw: &AwaitFile) -> Result<Act, Diagnostic> {
         let error =
             |message: &str| Err(self.document.mistake(raw.condition.place, message.to_owned()));
@@ -167,7 +196,7 @@ impl Reader<'_> {
             (ConditionFile::Leader, None) => (Condition::Leader, !self.faults.leaders),
             (ConditionFile::Listening, None) => (Condition::Listening, false),
         };
-        if needs_clients && !self.has_clients {
+        if needs_clients && !self.api.has_clients {
             return error(
                 "only clients can see this, and a script has none by default: add `clients: 3`",
             );
@@ -219,6 +248,7 @@ impl Reader<'_> {
             StepFile::Log(raw) => Act::Log { most: raw.most },
             StepFile::Repeat(_)
             | StepFile::Inject(_)
+            | StepFile::Send(_)
             | StepFile::Maybe(_)
             | StepFile::WaitBetween(_)
             | StepFile::Submit(_) => unreachable!("`part` reads these"),

@@ -1,0 +1,84 @@
+//! What a smaller plan must show.
+
+use super::Trials;
+use super::witness::Failed;
+use crate::check::{ViolationKind, check};
+use crate::facts::Recorded;
+use crate::faults::disk::POSIX_ONLY;
+use crate::finding::Signature;
+use crate::plan::Plan;
+use chaos_checker::Budget;
+use chaos_node::Observation;
+use chaos_property::{Evidence, Execution};
+
+#[derive(Clone, Debug)]
+pub struct Goal {
+    pub signature: Signature,
+    /// Text in the log of some node, which distinguishes the bug from others of its kind.
+    pub log: Option<String>,
+    /// Whether it may follow a disk state that POSIX allows but ext4 never produces.
+    posix_only: bool,
+}
+
+impl Goal {
+    pub fn new(kind: ViolationKind, log: Option<String>) -> Goal {
+        Goal { log, ..Goal::showing(Signature::Kind(kind)) }
+    }
+
+    pub fn showing(signature: Signature) -> Goal {
+        Goal { signature, log: None, posix_only: true }
+    }
+
+    /// Whether a node has logged the text, if there is one.
+    pub fn is_logged(&self, execution: &Execution) -> bool {
+        let is_in_log = |text: &String| execution.nodes.iter().any(|it| it.stderr.contains(text));
+        self.log.as_ref().is_none_or(is_in_log)
+    }
+
+    /// The goal for the plans that are derived from a failed one, and its evidence there.
+    pub(super) fn starting_from(
+        &self,
+        plan: &Plan,
+        execution: Recorded,
+        trials: Trials<'_>,
+    ) -> (Goal, Failed) {
+        let mut goal = self.clone();
+        // Slow worlds have no time to keep the flaw of a history.
+        if !trials.world.kind().is_quick() {
+            goal.signature = goal.signature.for_other_operations();
+        }
+        let evidence = goal.evidence(plan, &execution, trials.stop).unwrap_or_default();
+        goal.posix_only = is_posix_only(&evidence, &execution);
+        (goal, Failed { execution, evidence })
+    }
+
+    /// What shows it in an execution, if anything does. Other properties are not checked.
+    pub(super) fn evidence(
+        &self,
+        plan: &Plan,
+        execution: &Recorded,
+        stop: &(dyn Fn() -> bool + Sync),
+    ) -> Option<Evidence> {
+        self.evidence_within(plan, execution, &Budget { expired: stop, ..Budget::default() })
+    }
+
+    pub(super) fn evidence_within(
+        &self,
+        plan: &Plan,
+        execution: &Recorded,
+        budget: &Budget<'_>,
+    ) -> Option<Evidence> {
+        let property = self.signature.property().filter(|_| self.is_logged(execution))?;
+        let judged = Plan { checks: vec![property], ..plan.clone() };
+        let outcomes = check(&judged, execution, budget);
+        let evidence = self.signature.violation(&judged, execution, &outcomes)?.evidence;
+        (self.posix_only || !is_posix_only(&evidence, execution)).then_some(evidence)
+    }
+}
+
+fn is_posix_only(evidence: &Evidence, execution: &Execution) -> bool {
+    let mut before =
+        execution.trace.iter().filter(|it| evidence.time.is_none_or(|at| it.time <= at));
+    before
+        .any(|it| matches!(&it.observation, Observation::Note { topic, .. } if topic == POSIX_ONLY))
+}

@@ -1,0 +1,252 @@
+//! The faults, requests and elections that preceded a violation. Times count from the start of the run.
+
+use crate::check::before_drill;
+use crate::faults::partition::{Partition, Shape};
+use crate::faults::{Fault, was_injected};
+use crate::plan::{Moment, Plan};
+use crate::shrink::witness::{Failed, Happened, happened};
+use chaos_node::{Nanos, NodeId, Op, Role};
+use chaos_property::{Execution, Operation, Timeline};
+use serde_json::json;
+use std::collections::BTreeMap;
+
+/// Each list is in order of time.
+pub(super) struct Events {
+    pub(super) injections: Vec<Injection>,
+    pub(super) requests: Vec<Request>,
+    /// Empty if the nodes have no leader that changes.
+    pub(super) elections: Vec<Election>,
+    /// The fewest requests that could show the violation, such as a write and the read that lacks it.
+    pub(super) core: Vec<usize>,
+    pub(super) ready: Nanos,
+    /// When the violation was visible, or when the faults ended if that was earlier.
+    pub(super) end: Nanos,
+}
+
+/// A fault of several nodes has one for each, so that a script can spare some.
+pub(super) struct Injection {
+    /// The index of the fault's record.
+    pub(super) record: usize,
+    pub(super) fault: Fault,
+    pub(super) draw: u64,
+    /// None if the fault cannot be aimed at a node.
+    pub(super) victim: Option<NodeId>,
+    /// For a partition of another shape, the node whose isolation may do the same.
+    pub(super) isolates: Option<NodeId>,
+    pub(super) from: Nanos,
+    pub(super) until: Nanos,
+    pub(super) is_at_point: bool,
+}
+
+pub(super) struct Request {
+    pub(super) op: Op,
+    /// The node that was asked last.
+    pub(super) node: Option<NodeId>,
+    pub(super) call: Nanos,
+    pub(super) end: Nanos,
+    /// When its follow-ups were over, such as the release of a lock.
+    pub(super) released: Nanos,
+    pub(super) is_ok: bool,
+    pub(super) is_read: bool,
+    pub(super) is_direct: bool,
+    pub(super) once: bool,
+    /// Whether the checker's explanation has it.
+    pub(super) is_named: bool,
+}
+
+pub(super) struct Election {
+    pub(super) time: Nanos,
+    pub(super) node: NodeId,
+    /// The request that revealed the leader, if nodes do not report it.
+    pub(super) write: Option<usize>,
+}
+
+impl Events {
+    pub(super) fn of(plan: &Plan, failed: &Failed) -> Events {
+        let execution = &*failed.execution;
+        let (timetable, timeline) = (plan.as_executed(execution), Timeline::of(execution));
+        let healed = execution.phases.healed.unwrap_or(execution.phases.end);
+        let end = failed.evidence.time.map_or(healed, |seen| seen.min(healed));
+        let mut requests = requests(&timetable, failed, &timeline);
+        let elections = elections(execution, &timeline, &requests);
+        requests.retain(|request| request.call <= end);
+        let mut events = Events {
+            injections: Vec::new(),
+            core: core(plan, failed, &timeline, &requests),
+            requests,
+            elections,
+            ready: execution.phases.ready.unwrap_or_default(),
+            end,
+        };
+        events.elections.retain(|election| election.time <= end);
+        events.add_injections(plan, &timetable, execution);
+        events
+    }
+
+    /// The writes that the baseline must leave to the script.
+    pub(super) fn taken_from_baseline(&self) -> impl Iterator<Item = &Op> {
+        self.requests.iter().filter(|request| request.call < self.ready).map(|request| &request.op)
+    }
+
+    pub(super) fn hits_leader(&self, fault: &Injection) -> bool {
+        self.leader_at(fault.from)
+            .is_some_and(|leader| fault.victim.or(fault.isolates) == Some(leader))
+    }
+
+    /// The node that was elected last before this time.
+    pub(super) fn leader_at(&self, time: Nanos) -> Option<NodeId> {
+        let last = self.elections.iter().rfind(|election| election.time <= time);
+        last.or(self.elections.first()).map(|election| election.node)
+    }
+
+    /// Leaves out the faults that had no effect, and those that no step can describe.
+    fn add_injections(&mut self, plan: &Plan, timetable: &Plan, execution: &Execution) {
+        let names = plan.target.aliases();
+        let records = before_drill(execution).iter().filter(|record| !record.victims.is_empty());
+        for (place, record) in records.enumerate() {
+            let index = if plan.has_patterns() { place } else { record.index };
+            let Some((planned, from)) = timetable.faults.get(index).zip(record.applied) else {
+                continue;
+            };
+            let is_void = record.ended == Some(from) && !planned.fault.kills();
+            if !was_injected(record)
+                || is_void
+                || from > self.end
+                || planned.fault.entry(&names).is_none()
+            {
+                continue;
+            }
+            let (mut fault, mut isolates) = (planned.fault.clone(), None);
+            if let Fault::Partition(Partition { shape, between: None, .. }) = fault {
+                let is_alone = [Shape::One, Shape::Leader, Shape::Halves].contains(&shape);
+                if is_alone && record.victims.len() == 1 {
+                    fault = Partition::of(Shape::One).into();
+                } else {
+                    let leader = self.leader_at(from).filter(|node| record.victims.contains(node));
+                    isolates = leader.or(Some(record.victims[0]));
+                }
+            }
+            let victims = match fault.aimed_at(NodeId(1)) {
+                Some(_) => record.victims.iter().copied().map(Some).collect(),
+                None => vec![None],
+            };
+            self.injections.extend(victims.into_iter().map(|victim| Injection {
+                record: record.index,
+                fault: fault.clone(),
+                draw: planned.draw,
+                victim,
+                isolates,
+                from,
+                until: record.ended.unwrap_or(Nanos::MAX),
+                is_at_point: matches!(planned.when, Moment::Point { .. }),
+            }));
+        }
+        self.injections.sort_by_key(|injection| injection.from);
+    }
+}
+
+fn ended(operation: &Operation<'_>) -> Nanos {
+    Nanos(operation.end.unwrap_or(operation.call).time.0)
+}
+
+fn is_read(plan: &Plan, operation: &Operation<'_>) -> bool {
+    operation.call.f == plan.read && !plan.reads_in_transactions()
+}
+
+fn requests(timetable: &Plan, failed: &Failed, timeline: &Timeline<'_>) -> Vec<Request> {
+    let mut planned = happened(timetable, &failed.execution, timeline).into_iter().peekable();
+    let (mut requests, mut last_of_client) = (Vec::<Request>::new(), BTreeMap::new());
+    for operation in &timeline.operations {
+        let (call, end) = (operation.call, ended(operation));
+        let mut events = [Some(call), operation.end].into_iter().flatten();
+        let is_named = events.any(|event| failed.evidence.events.contains(&event.index));
+        if let Some(Happened { planned, .. }) =
+            planned.next_if(|next| next.operation.call.index == call.index)
+        {
+            last_of_client.insert(call.process, requests.len());
+            requests.push(Request {
+                op: planned.op,
+                node: planned.first,
+                call: Nanos(call.time.0),
+                end,
+                released: end,
+                is_ok: operation.ok().is_some(),
+                is_read: is_read(timetable, operation),
+                is_direct: planned.direct,
+                once: planned.once,
+                is_named,
+            });
+        } else if is_named && let Some(request) = of_baseline(timetable, failed, operation) {
+            requests.push(request);
+        } else if let Some(&index) = last_of_client.get(&call.process) {
+            requests[index].released = end;
+            requests[index].is_named |= is_named;
+        }
+    }
+    requests
+}
+
+/// A write of the baseline becomes a step, so that the script says all that it needs.
+fn of_baseline(plan: &Plan, failed: &Failed, operation: &Operation<'_>) -> Option<Request> {
+    let (call, end) = (operation.call, ended(operation));
+    if end > failed.execution.phases.ready?
+        || call.value.is_nil()
+        || !plan.baseline.operations.contains(&call.f)
+    {
+        return None;
+    }
+    let op = json!({ "f": call.f, "key": call.key, "value": call.value });
+    Some(Request {
+        op: serde_json::from_value(op).ok()?,
+        node: Some(operation.ok()?.node.as_ref()?.parse().ok()?),
+        call: Nanos(call.time.0),
+        end,
+        released: end,
+        is_ok: true,
+        is_read: false,
+        is_direct: false,
+        once: false,
+        is_named: true,
+    })
+}
+
+/// Without reports of the nodes, the leader is the one that acknowledges the writes, if only faults change that.
+fn elections(
+    execution: &Execution,
+    timeline: &Timeline<'_>,
+    requests: &[Request],
+) -> Vec<Election> {
+    let reigns = timeline.roles.iter().filter(|span| span.role == Role::Leader);
+    let reported: Vec<_> =
+        reigns.map(|span| Election { time: span.from, node: span.node, write: None }).collect();
+    if !reported.is_empty() {
+        return reported;
+    }
+    let mut inferred = Vec::new();
+    for (index, request) in requests.iter().enumerate() {
+        if let (true, false, Some(node)) = (request.is_ok, request.is_read, request.node) {
+            inferred.push(Election { time: request.end, node, write: Some(index) });
+        }
+    }
+    inferred.sort_by_key(|election| election.time);
+    inferred.dedup_by_key(|election| election.node);
+    if (2..=execution.faults.len() + 1).contains(&inferred.len()) { inferred } else { Vec::new() }
+}
+
+fn core(plan: &Plan, failed: &Failed, timeline: &Timeline<'_>, requests: &[Request]) -> Vec<usize> {
+    let is_witness = |operation: &&Operation<'_>| {
+        operation.ok().is_some() && failed.evidence.events.contains(&operation.call.index)
+    };
+    let last = timeline.operations.iter().filter(is_witness).max_by_key(|witness| ended(witness));
+    let Some(read) = last.filter(|last| is_read(plan, last)) else {
+        return requests.iter().position(|request| request.is_named).into_iter().collect();
+    };
+    let call = Nanos(read.call.time.0);
+    let has_key = |request: &Request| crate::client::to_checker(&request.op.key) == read.key();
+    let write = requests
+        .iter()
+        .rposition(|write| has_key(write) && write.is_ok && !write.is_read && write.end <= call);
+    // A final read is no request, and every script is followed by those.
+    let own = requests.iter().position(|own| own.is_named && own.is_read && own.call == call);
+    write.into_iter().chain(own).collect()
+}

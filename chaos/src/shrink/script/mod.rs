@@ -1,0 +1,242 @@
+//! Derives a counterexample that is a short script: "isolate the leader; await another; write k1; read k1 at the old leader".
+//!
+//! A timetable names nodes and times, so it seldom fails on another boot, and verifies a fix badly. A script names roles
+//! and waits for reactions. The checker's explanation says which [`events`] matter, so the first [`mod@slice`] of them often
+//! fails already.
+//!
+//! Each candidate runs under a few schedules, and replaces the best so far only if it fails in as many. Scripts run on an
+//! ordinary machine. So races and failures that need a long history are left to the search of the parent module.
+
+mod events;
+mod slice;
+#[cfg(test)]
+mod tests;
+mod translate;
+
+use super::witness::Failed;
+use super::{Goal, Trials, ddmin, operations, time};
+use crate::experiment::vary::neighbour;
+use crate::facts::Recorded;
+use crate::plan::script::{Act, ScriptStep};
+use crate::plan::{Dimension, Machine, Plan, Property};
+use chaos_node::Nanos;
+use events::Events;
+use slice::{Pace, Slice};
+use translate::translate;
+
+/// A script is reliable if it fails in so many schedules, each with a boot of its own.
+const SCHEDULES: usize = 3;
+/// The number of the first of those neighbours. A measurement has others, or the search would bias it.
+const FIRST_NEIGHBOUR: u64 = 1_000_000;
+/// A script with so few steps keeps its operations and waits.
+const SHORT: usize = 6;
+/// One with more steps is no better than a timetable.
+const LONGEST: usize = 30;
+/// The trials to find a script that fails, and those to shorten it. Shrinking a pattern by other means costs far more.
+const FINDING: usize = 24;
+const FINDING_IN_PATTERNS: usize = 160;
+const SHORTENING: usize = 120;
+
+/// A script that shows the goal, and its execution. None if no short one fails often enough.
+pub fn derive(
+    plan: &Plan,
+    execution: &Recorded,
+    goal: &Goal,
+    trials: Trials<'_>,
+) -> Option<(Plan, Recorded)> {
+    if plan.has_written_steps() || plan.template.is_some() || plan.has_startup_faults() {
+        return None;
+    }
+    let (goal, failed) = goal.starting_from(plan, execution.clone(), trials);
+    let events = &Events::of(plan, &failed);
+    let mut search =
+        Search { plan, failed: &failed, goal: &goal, events, trials, first_schedule: 0, left: 0 };
+    let mut best = search.find()?;
+    search.reduce(&mut best);
+    let is_idle = best.slice.injections.is_empty() && best.slice.requests.is_empty();
+    if is_idle || best.acts.len() > LONGEST {
+        return None;
+    }
+    let script = search.plan_with(&best.acts);
+    let plan = |index: usize| schedule(&script, best.failures[index]);
+    let shows = |plan: &Plan, execution: &Recorded| goal.evidence(plan, execution, trials.stop);
+    let found = trials.first(best.failures.len(), &plan, &shows)?;
+    Some((plan(found.index), found.execution))
+}
+
+fn schedule(plan: &Plan, number: usize) -> Plan {
+    if number == 0 { plan.clone() } else { neighbour(plan, FIRST_NEIGHBOUR + number as u64) }
+}
+
+struct Candidate {
+    slice: Slice,
+    acts: Vec<Act>,
+    /// The schedules in which it fails.
+    failures: Vec<usize>,
+}
+
+struct Search<'a> {
+    plan: &'a Plan,
+    failed: &'a Failed,
+    goal: &'a Goal,
+    events: &'a Events,
+    trials: Trials<'a>,
+    /// Candidates run under this one and the next.
+    first_schedule: usize,
+    /// The trials of the present stage.
+    left: usize,
+}
+
+impl Search<'_> {
+    /// The first slice that is reliable, or else one that fails as often as any near it.
+    fn find(&mut self) -> Option<Candidate> {
+        self.left = if self.plan.has_patterns() { FINDING_IN_PATTERNS } else { FINDING };
+        let mut slices = self.events.slices();
+        loop {
+            let before = self.left;
+            let best = self.best_of(&slices);
+            if best.is_some() || self.left == before {
+                return best;
+            }
+            slices = self.events.failovers();
+            slices.retain(|slice| self.least_failures(slice) == 1);
+            self.first_schedule += SCHEDULES;
+        }
+    }
+
+    fn best_of(&mut self, slices: &[Slice]) -> Option<Candidate> {
+        let mut best: Option<Candidate> = None;
+        for slice in slices {
+            let to_beat = best.as_ref().map_or(0, |best| best.failures.len());
+            let least = self.least_failures(slice).max(to_beat + 1);
+            if let Some(found) = self.attempt(slice.clone(), least) {
+                self.left = self.left.min(FINDING / 2);
+                // More slack helps if it has to outlast a timeout.
+                let slower = Slice { pace: Pace::Timed(2), ..slice.clone() };
+                best = Some(self.attempt(slower, found.failures.len() + 1).unwrap_or(found));
+            }
+        }
+        best
+    }
+
+    /// How often a slice must fail to be better than what the other search would find.
+    fn least_failures(&self, slice: &Slice) -> usize {
+        // No step has an I/O point, which says more than a wait that happens to hit it.
+        if slice.injections.iter().any(|index| self.events.injections[*index].is_at_point) {
+            SCHEDULES
+        } else if slice.injections.len() > 1 && !self.events.elections.is_empty() {
+            1
+        } else {
+            SCHEDULES - 1
+        }
+    }
+
+    fn reduce(&mut self, best: &mut Candidate) {
+        self.left = SHORTENING;
+        let mut named = best.slice.clone();
+        named.requests.retain(|index| {
+            self.events.requests[*index].is_named || self.events.core.contains(index)
+        });
+        self.replace(best, named);
+        self.thin(best, |slice| &mut slice.injections);
+        if best.acts.len() <= SHORT && best.slice.requests == self.events.core {
+            return;
+        }
+        self.thin(best, |slice| &mut slice.requests);
+        self.replace(best, Slice { pace: Pace::Prompt, ..best.slice.clone() });
+        for index in (0..best.acts.len()).rev() {
+            let mut acts = best.acts.clone();
+            if acts.len() > SHORT
+                && matches!(acts.remove(index), Act::Wait { .. })
+                && let Some(failures) = self.failures(&acts, best.failures.len())
+            {
+                (best.acts, best.failures) = (acts, failures);
+            }
+        }
+    }
+
+    fn thin(&mut self, best: &mut Candidate, list: fn(&mut Slice) -> &mut Vec<usize>) {
+        let mut rejected = Vec::new();
+        ddmin(list(&mut best.slice).len(), usize::MAX, &mut |count, part| {
+            (0..count).find(|index| {
+                let mut slice = best.slice.clone();
+                list(&mut slice).drain(part(*index));
+                let is_new = !rejected.contains(&slice);
+                rejected.push(slice.clone());
+                is_new && self.replace(best, slice)
+            })
+        });
+    }
+
+    /// Takes this slice unless it fails more rarely.
+    fn replace(&mut self, best: &mut Candidate, slice: Slice) -> bool {
+        if slice == best.slice {
+            return false;
+        }
+        let Some(found) = self.attempt(slice, best.failures.len()) else { return false };
+        *best = found;
+        true
+    }
+
+    fn attempt(&mut self, slice: Slice, least: usize) -> Option<Candidate> {
+        let acts = translate(self.plan, self.events, &slice);
+        Some(Candidate { failures: self.failures(&acts, least)?, slice, acts })
+    }
+
+    /// The schedules in which these steps fail. None as soon as they cannot be so many.
+    fn failures(&mut self, acts: &[Act], least: usize) -> Option<Vec<usize>> {
+        if least > SCHEDULES || self.left == 0 {
+            return None;
+        }
+        let (goal, trials, mut plan) = (self.goal, self.trials, self.plan_with(acts));
+        plan.check(trials.targets).ok()?;
+        plan.limit_overtime(time::overtime_of_trials(self.plan, self.failed, goal));
+        let passes = |plan: &Plan, execution: &Recorded| {
+            goal.evidence(plan, execution, trials.stop).is_none().then_some(())
+        };
+        let (first, mut failures, mut next) = (self.first_schedule, Vec::new(), 0);
+        while next < SCHEDULES && failures.len() + SCHEDULES - next >= least {
+            let found = trials.first(
+                SCHEDULES - next,
+                &|index| schedule(&plan, first + next + index),
+                &passes,
+            );
+            let passed = found.map_or(SCHEDULES, |found| next + found.index);
+            failures.extend(first + next..first + passed);
+            next = SCHEDULES.min(passed + 1);
+        }
+        self.left = self.left.saturating_sub(next);
+        let is_cut_short = (trials.stop)() || trials.world.breakdown().is_some();
+        (failures.len() >= least && !is_cut_short).then_some(failures)
+    }
+
+    /// The plan of the failed run with nothing but these steps.
+    fn plan_with(&self, acts: &[Act]) -> Plan {
+        let longest = |act: &Act| match *act {
+            Act::Wait { time } | Act::Await { within: time, .. } => time,
+            Act::Send { within, .. } => within + self.plan.timeouts.operation + self.plan.recovery,
+            _ => Nanos::from_millis(1),
+        };
+        let mut plan = Plan {
+            script: acts.iter().map(|act| ScriptStep::new(0, act.clone())).collect(),
+            duration: acts.iter().map(longest).sum::<Nanos>() * 2,
+            clients: Vec::new(),
+            faults: Vec::new(),
+            drill: Vec::new(),
+            tour: Vec::new(),
+            noise: Vec::new(),
+            ..self.plan.clone()
+        };
+        plan.add_senders();
+        plan.baseline.operations.retain(|f| self.events.taken_from_baseline().all(|op| op.f != *f));
+        if let Some(machine) = &mut plan.machine {
+            let ordinary = machine.without(&Dimension::ALL);
+            **machine = Machine { events: None, loops: None, minimal: false, ..ordinary };
+        }
+        // Balances add up only over all accounts.
+        if plan.checks.contains(&Property::TRANSFERS) {
+            return plan;
+        }
+        operations::without_unused_keys(&plan)
+    }
+}

@@ -1,0 +1,90 @@
+use super::*;
+use crate::check::{Status, check, foremost};
+use crate::search::simulated_patterns;
+use crate::targets::Targets;
+use crate::workload::{draw, load, steps_of};
+use crate::world::sim::{Simulator, execute};
+use chaos_checker::Budget;
+
+fn workload(mutant: &str, rest: &str) -> crate::workload::Workload {
+    let text =
+        format!("target: {{ name: raft, {mutant} }}\nnodes: 3\nchecks: [linearizable]\n{rest}");
+    load("w.yaml", &text, &Targets::own()).unwrap_or_else(|error| panic!("{error}"))
+}
+
+/// The scripts for the first failures of these plans.
+fn derived(plans: impl Iterator<Item = Plan>, threads: usize) -> Vec<Plan> {
+    let targets = &Targets::own();
+    let trials = Trials {
+        world: &Simulator { targets, threads, run_timeout: None },
+        targets,
+        stop: &|| false,
+    };
+    let failures = plans.filter_map(|plan| {
+        let execution = execute(&plan, targets);
+        let goal = Goal::new(foremost(&check(&plan, &execution, &Budget::default()))?.kind(), None);
+        Some(derive(&plan, &execution, &goal, trials))
+    });
+    failures.take(4).flatten().map(|(plan, _)| plan).collect()
+}
+
+fn runs_with(status: Status, mutant: &str, steps: &str) -> usize {
+    let workload = workload(mutant, steps);
+    let plans = (0..20).map(|seed| draw::plan(&workload, seed));
+    let result =
+        |plan: &Plan| Status::of(&check(plan, &execute(plan, &Targets::own()), &Budget::default()));
+    plans.filter(|plan| result(plan) == status).count()
+}
+
+#[test]
+fn the_printed_steps_fail_in_a_workload_until_the_bug_is_fixed() {
+    let mutant = "mutant: answer-before-commit";
+    let broken = workload(mutant, "faults: [partition: {}]");
+    let timetables = derived((0..100).map(|seed| draw::plan(&broken, seed)), 1);
+    let patterns = derived((0..100).filter_map(simulated_patterns(&broken).unwrap()), 1);
+    assert!(
+        timetables.len() >= 2 && patterns.len() >= 2,
+        "{} {}",
+        timetables.len(),
+        patterns.len()
+    );
+    for script in timetables.iter().chain(&patterns) {
+        let steps = steps_of(script).join("\n");
+        assert!(script.script.len() <= 10, "{steps}");
+        assert!(runs_with(Status::Invalid, mutant, &steps) >= 10, "{steps}");
+        assert_eq!(runs_with(Status::Valid, "", &steps), 20, "{steps}");
+    }
+}
+
+#[test]
+fn a_script_is_the_same_on_any_number_of_cpus() {
+    let broken = workload("mutant: deposed-leader-read", "");
+    let [one, many] = [1, 5]
+        .map(|threads| derived((0..100).filter_map(simulated_patterns(&broken).unwrap()), threads));
+    assert!(!one.is_empty() && one == many);
+}
+
+#[test]
+fn a_send_outlasts_an_election_unless_it_names_its_node() {
+    let steps = "clients: 1\nduration: 20s\nrate: 5/s\noperations: { put: 1 }\nsteps:
+  - send: { op: put, key: k7, value: '2' }
+  - inject: { fault: { kill: { victims: [all] }, }, as: down-1 }
+  - wait: 10ms
+  - send: { op: get, key: k7, to: n1 }
+  - end: down-1
+  - inject: { fault: { kill: { victims: [all], lasts: 3s } } }
+  - send: { op: get, key: k7 }
+  - repeat: { times: 3, steps: [send: { op: put }] }";
+    let plan = draw::plan(&workload("", steps), 1);
+    assert!(plan.final_reads.contains(&"k7".into()));
+    let values: Vec<_> =
+        plan.operations().filter_map(|planned| planned.op.value.as_text()).collect();
+    assert_eq!(std::collections::BTreeSet::from_iter(&values).len(), values.len());
+
+    let execution = execute(&plan, &Targets::own());
+    let mut reads = chaos_property::Timeline::of(&execution).operations;
+    reads.retain(|operation| operation.call.process == 1 && operation.call.f == "get");
+    let (last, failed) = reads.split_last().unwrap();
+    assert!(failed.len() >= 3 && failed.iter().all(|read| read.ok().is_none()));
+    assert_eq!(last.ok().unwrap().value, "2".into());
+}

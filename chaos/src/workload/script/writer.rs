@@ -1,0 +1,101 @@
+//! Writes the script of a counterexample as the `steps` of a workload.
+
+use crate::faults::NodeSpec;
+use crate::notation::flow_mapping;
+use crate::plan::script::{Act, Condition, NodeRef, default_within};
+use crate::plan::{Names, Plan};
+use chaos_node::{Op, Value};
+use serde_json::json;
+
+/// The lines of YAML. Empty unless the plan is a script that chaos has derived, and that a workload can have.
+pub fn steps_of(plan: &Plan) -> Vec<String> {
+    if !plan.is_derived_script() {
+        return Vec::new();
+    }
+    let writer = Writer { plan, names: plan.target.aliases() };
+    let steps = plan.script.iter().map(|step| Some(format!("  - {}", writer.step(&step.act)?)));
+    [Some("steps:".to_owned())].into_iter().chain(steps).collect::<Option<_>>().unwrap_or_default()
+}
+
+struct Writer<'a> {
+    plan: &'a Plan,
+    names: Names,
+}
+
+impl Writer<'_> {
+    fn step(&self, act: &Act) -> Option<String> {
+        let mut keys = Vec::new();
+        let kind = match act {
+            Act::Wait { time } => return Some(format!("wait: {time}")),
+            Act::End { name } => return Some(format!("end: {name}")),
+            Act::Inject { fault, on: None, lasts: None, .. } => {
+                keys.push(format!("fault: {}", fault.entry(&self.names)?));
+                "inject"
+            }
+            Act::Inject { fault, on: Some(on), lasts: None, .. } => {
+                keys.push(format!("fault: {}", fault.entry_without_victims()?));
+                keys.extend(self.list("nodes", &on.nodes));
+                keys.extend(self.list("not", &on.not));
+                "inject"
+            }
+            // The script of a workload would fail where a derived one only ends.
+            Act::Await { condition: Condition::Leader, of, within, .. } => {
+                keys.push("for: leader".to_owned());
+                keys.extend(self.list("nodes", &of.nodes));
+                keys.extend(self.list("not", &of.not));
+                keys.push(format!("within: {within}, optional: true"));
+                "await"
+            }
+            Act::Send { operation, to, within, waits } => {
+                keys.extend(operation_keys(&operation.op));
+                keys.extend(to.nodes.first().map(|node| format!("to: {}", self.node(node))));
+                keys.extend(self.list("not", &to.not));
+                if *within != default_within(to, *waits) {
+                    keys.push(format!("within: {within}"));
+                }
+                if !waits {
+                    keys.push("wait: false".to_owned());
+                }
+                "send"
+            }
+            _ => return None,
+        };
+        keys.extend(act.name().filter(|name| self.is_used(name)).map(|name| format!("as: {name}")));
+        Some(format!("{kind}: {}", flow_mapping(&keys)))
+    }
+
+    fn acts(&self) -> impl Iterator<Item = &Act> {
+        self.plan.script.iter().map(|step| &step.act)
+    }
+
+    fn is_used(&self, name: &str) -> bool {
+        let (end, node) = (Act::End { name: name.to_owned() }, NodeRef::Named(name.to_owned()));
+        self.acts().any(|act| *act == end || act.references().any(|other| *other == node))
+    }
+
+    fn list(&self, key: &str, nodes: &[NodeRef]) -> Option<String> {
+        let nodes: Vec<_> = nodes.iter().map(|node| self.node(node)).collect();
+        (!nodes.is_empty()).then(|| format!("{key}: [{}]", nodes.join(", ")))
+    }
+
+    /// A service has its name, unless a step would take that for something else.
+    fn node(&self, node: &NodeRef) -> String {
+        if let NodeRef::Spec(NodeSpec::Node(id)) = node
+            && let Ok(NodeRef::Named(name)) = self.names.of(*id).parse()
+            && name != "null"
+            && self.acts().all(|act| act.name() != Some(&name))
+        {
+            return name;
+        }
+        node.to_string()
+    }
+}
+
+fn operation_keys(Op { f, key, value }: &Op) -> Vec<String> {
+    let mut keys = vec![format!("op: {f}")];
+    keys.extend(key.as_text().map(|key| format!("key: {key}")));
+    if *value != Value::Nil {
+        keys.push(format!("value: {}", json!(value)));
+    }
+    keys
+}

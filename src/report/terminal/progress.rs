@@ -1,0 +1,194 @@
+//! How far a campaign is, in one line.
+
+use super::summary::Part;
+use crate::record::{CampaignStart, RunRecord, Tally};
+use crate::report::words;
+use chaos::plan::Size;
+use chaos::text;
+use chaos_node::Nanos;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// A run that has taken so long shows how far it is.
+const LONG_RUN: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Copy, Debug)]
+struct Position {
+    /// In the time of the campaign.
+    began: Duration,
+    /// None in real time.
+    time: Option<Nanos>,
+    duration: Nanos,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Progress {
+    wanted: Option<u64>,
+    /// Runs from before `--resume`.
+    before: u64,
+    tally: Tally,
+    parts: Vec<Part>,
+    /// What happens after the runs.
+    follow_up: Option<String>,
+    /// By seed.
+    positions: BTreeMap<u64, Position>,
+    /// The trials of the verifications under way.
+    trials_done: u64,
+    trials: u64,
+    verifications: u64,
+}
+
+impl Progress {
+    pub(super) fn of(start: &CampaignStart) -> Progress {
+        let parts = start.workloads.iter().map(|workload| Part::new(&workload.name)).collect();
+        Progress { wanted: start.runs, parts, ..Progress::default() }
+    }
+
+    pub(super) fn started(&mut self, workload: &str, seed: u64) {
+        self.parts(workload).for_each(|part| {
+            part.running.insert(seed);
+        });
+    }
+
+    pub(super) fn recalled(&mut self, run: &RunRecord) {
+        self.before += 1;
+        self.ended(run);
+    }
+
+    pub(super) fn ended(&mut self, run: &RunRecord) {
+        self.parts(&run.workload).for_each(|part| part.ended(run));
+        self.tally.add(run);
+        self.positions.remove(&run.seed);
+        self.verifications = self.verifications.saturating_sub(run.verification.is_some().into());
+    }
+
+    pub(super) fn reached(
+        &mut self,
+        seed: u64,
+        time: Option<Nanos>,
+        duration: Nanos,
+        now: Duration,
+    ) {
+        self.positions.entry(seed).or_insert(Position { began: now, time, duration }).time = time;
+    }
+
+    pub(super) fn verifying(&mut self, trials: u64) {
+        if self.verifications == 0 {
+            (self.trials_done, self.trials) = (0, 0);
+        }
+        self.verifications += 1;
+        self.trials += trials;
+    }
+
+    /// A trial without a verdict is replaced by another.
+    pub(super) fn verification_advanced(&mut self) {
+        self.trials_done += 1;
+        self.trials = self.trials.max(self.trials_done);
+    }
+
+    /// ` (40 %)` for a long run. The boot and the recovery come on top, so it stops at 99.
+    fn position(&self, seed: u64, now: Duration) -> Option<String> {
+        let Position { began, time, duration } = *self.positions.get(&seed)?;
+        let taken = now.saturating_sub(began);
+        let percent =
+            (time.unwrap_or(taken.into()).as_millis() * 100).checked_div(duration.as_millis())?;
+        (taken >= LONG_RUN).then(|| format!(" ({} %)", percent.min(99)))
+    }
+
+    pub(super) fn shrinking(&mut self, run: &str, size: Option<Size>) {
+        let size = size.map(|size| format!(": {size}")).unwrap_or_default();
+        self.follow_up(format!("shrinking {run}{size}"));
+    }
+
+    /// Runs that were cancelled have no event for their end.
+    pub(super) fn follow_up(&mut self, what: String) {
+        self.parts.iter_mut().for_each(|part| part.running.clear());
+        self.follow_up = Some(what);
+    }
+
+    fn parts<'a>(&'a mut self, workload: &'a str) -> impl Iterator<Item = &'a mut Part> {
+        self.parts.iter_mut().filter(move |part| part.name == workload)
+    }
+
+    /// The workloads, if there are several.
+    pub(super) fn several(&self) -> Option<&[Part]> {
+        (self.parts.len() > 1).then_some(&self.parts[..])
+    }
+
+    pub(super) fn done(&self) -> u64 {
+        self.tally.runs()
+    }
+
+    pub(super) fn is_complete(&self) -> bool {
+        self.wanted == Some(self.done())
+    }
+
+    /// `4/1000`
+    pub(super) fn count(&self) -> String {
+        let done = self.done();
+        self.wanted.map_or_else(|| done.to_string(), |wanted| format!("{done}/{wanted}"))
+    }
+
+    pub(super) fn line(&self, elapsed: Duration) -> String {
+        let Tally { valid, invalid, accepted, unknown, .. } = self.tally;
+        let invalid = invalid - accepted;
+        let mut parts = vec![clock(elapsed.as_secs())];
+        if let Some(follow_up) = &self.follow_up {
+            parts.push(follow_up.clone());
+            return parts.join(" · ");
+        }
+        if self.verifications > 0 {
+            parts.push(format!("verifying: {} of {} executions", self.trials_done, self.trials));
+            if self.wanted == Some(1) {
+                return parts.join(" · ");
+            }
+        }
+        match (self.done(), self.parts.iter().map(|part| part.running.len()).sum()) {
+            (0, 0) => parts.push("starting".to_owned()),
+            (0, running) => {
+                parts.push(format!("{} under way", words::count(running as u64, "run")));
+            }
+            _ => parts.push(format!("{valid} valid, {invalid} violated, {unknown} unknown")),
+        }
+        let rate = (self.done() - self.before) as f64 / elapsed.as_secs_f64().max(1e-3);
+        if self.done() > self.before {
+            let left = |wanted: u64| wanted.saturating_sub(self.done()) as f64 / rate;
+            let left =
+                self.wanted.map(|wanted| format!(", {} left", clock(left(wanted).ceil() as u64)));
+            parts.push(format!("{rate:.1}/s{}", left.unwrap_or_default()));
+        }
+        parts.extend(self.running(elapsed));
+        parts.join(" · ")
+    }
+
+    /// The seeds of the running runs, the oldest first, because one that hangs is among them.
+    fn running(&self, now: Duration) -> Option<String> {
+        const SHOWN: usize = 3;
+        let mut runs: Vec<(u64, &str)> = Vec::new();
+        for part in &self.parts {
+            runs.extend(part.running.iter().map(|seed| (*seed, part.name.as_str())));
+        }
+        runs.sort_unstable();
+        let seeds = runs.iter().take(SHOWN).map(|(seed, workload)| match self.several() {
+            None => format!("{seed}{}", self.position(*seed, now).unwrap_or_default()),
+            Some(_) => format!("{} {seed}", text::one_line(workload)),
+        });
+        let seeds = seeds.collect::<Vec<_>>();
+        let (more, between) =
+            (runs.len() - seeds.len(), if self.several().is_some() { ", " } else { " " });
+        let seeds = seeds.join(between);
+        match (runs.len(), more) {
+            (0, _) => None,
+            (_, 0) => Some(format!("running {seeds}")),
+            _ => Some(format!("running {seeds} +{more}")),
+        }
+    }
+}
+
+/// A remaining time in whole seconds.
+fn clock(seconds: u64) -> String {
+    match seconds {
+        0..60 => format!("{seconds} s"),
+        _ => words::span(Nanos::from_secs(seconds)),
+    }
+}
