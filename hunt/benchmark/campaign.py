@@ -26,8 +26,8 @@ class Completed:
     cpu_seconds: float
 
 
-def cpu_seconds(pid: int) -> float:
-    """The CPU time of a running process and all its descendants."""
+def family(pid: int) -> dict[int, float]:
+    """A running process and all its descendants, each with its CPU seconds."""
     children: defaultdict[int, list[int]] = defaultdict(list)
     ticks: dict[int, int] = {}
     for process in filter(str.isdigit, os.listdir("/proc")):
@@ -35,10 +35,14 @@ def cpu_seconds(pid: int) -> float:
             fields = Path("/proc", process, "stat").read_bytes().rpartition(b")")[2].split()
             children[int(fields[1])].append(int(process))
             ticks[int(process)] = sum(map(int, fields[11:15]))
-    family = [pid]
-    for member in family:
-        family += children[member]
-    return sum(ticks.get(member, 0) for member in family) / os.sysconf("SC_CLK_TCK")
+    members = [pid]
+    for member in members:
+        members += children[member]
+    return {member: ticks.get(member, 0) / os.sysconf("SC_CLK_TCK") for member in members}
+
+
+def cpu_seconds(pid: int) -> float:
+    return sum(family(pid).values())
 
 
 def watch(command: list[str], out: Path, budget: float, stop: Event) -> Iterator[Completed]:
