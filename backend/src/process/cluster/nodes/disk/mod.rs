@@ -173,7 +173,7 @@ impl Disk {
 
     /// The node has printed this line.
     pub fn logged(&self, line: &str) {
-        self.faults.lock().logged(line);
+        syncs::logged(&self.faults, line);
     }
 
     /// The disk fault that made the node exit, if the disk is full or failed a moment ago.

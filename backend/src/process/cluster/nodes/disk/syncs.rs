@@ -93,19 +93,21 @@ impl Answers {
     }
 }
 
-impl State {
-    /// On a busy host a node can exit before the receiver has seen the interruption, which the kernel then forgets.
-    /// Only the node's own error is left. Exact runs have a device, and no interruptions.
-    pub(super) fn logged(&mut self, line: &str) {
-        let names_eintr =
-            || line.contains("EINTR") || line.to_lowercase().contains("interrupted system call");
-        if self.latest.is_some() && self.device.is_none() && line.contains("sync") && names_eintr()
-        {
-            self.interruptible_until =
-                self.interruptible_until.max(Some(Instant::now() + REACTION));
-        }
+/// On a busy host a node can exit before the receiver has seen the interruption, which the kernel then forgets.
+/// Only the node's own error is left. Exact runs have a device, and no interruptions.
+pub(super) fn logged(disk: &Shared, line: &str) {
+    let names_eintr =
+        || line.contains("EINTR") || line.to_lowercase().contains("interrupted system call");
+    if !(line.contains("sync") && names_eintr()) {
+        return;
     }
+    let mut state = disk.lock();
+    if state.latest.is_some() && state.device.is_none() {
+        state.interruptible_until = state.interruptible_until.max(Some(Instant::now() + REACTION));
+    }
+}
 
+impl State {
     /// Whether a fault applies to this sync here: not if the file is shared, nor if the volume does it.
     fn is_ours(&self, sync: &Sync) -> bool {
         let path = sync.path().unwrap_or_default();
@@ -121,7 +123,7 @@ impl State {
 
 #[cfg(test)]
 mod tests {
-    use super::State;
+    use super::{Shared, logged};
 
     #[test]
     fn an_interrupted_sync_in_the_log_excuses_an_exit_only_if_syncs_are_intercepted() {
@@ -132,9 +134,10 @@ mod tests {
             (Some(0), "fsync: Bad file descriptor", false),
             (None, "fdatasync: Interrupted system call", false),
         ] {
-            let mut state = State { latest, ..State::default() };
-            state.logged(line);
-            assert_eq!(state.interruptible_until.is_some(), expected, "{line}");
+            let disk = Shared::default();
+            disk.lock().latest = latest;
+            logged(&disk, line);
+            assert_eq!(disk.lock().interruptible_until.is_some(), expected, "{line}");
         }
     }
 }
