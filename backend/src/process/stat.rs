@@ -3,7 +3,8 @@
 use chaos_node::Nanos;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
-use std::fs;
+use std::fs::{self, File};
+use std::io::Read;
 
 const TICK: Nanos = Nanos::from_millis(10);
 
@@ -54,10 +55,10 @@ pub(super) fn is_alive(pid: i32) -> bool {
 /// The name of the program that it has executed. None for a zombie, and for a fork that runs its parent's program.
 pub(super) fn program(pid: i32) -> Option<String> {
     const PF_FORKNOEXEC: u64 = 0x40;
-    fields(pid, 9).filter(|[flags]| flags & PF_FORKNOEXEC == 0 && is_alive(pid))?;
-    Some(
-        String::from_utf8_lossy(&fs::read(format!("/proc/{pid}/comm")).ok()?).trim_end().to_owned(),
-    )
+    let stat = read_stat(pid)?;
+    let ([flags], [bytes]) = (parse_fields(&stat, 9)?, parse_fields(&stat, 23)?);
+    let name = stat.split_once(" (")?.1.rsplit_once(") ")?.0;
+    (flags & PF_FORKNOEXEC == 0 && bytes > 0).then(|| name.to_owned())
 }
 
 /// Whether it has a handler for a signal.
@@ -65,11 +66,20 @@ pub(super) fn handles(pid: i32, signal: Signal) -> bool {
     fields(pid, 34).is_some_and(|[caught]| caught >> (signal as u32 - 1) & 1 == 1)
 }
 
+fn fields<const N: usize>(pid: i32, first: usize) -> Option<[u64; N]> {
+    parse_fields(&read_stat(pid)?, first)
+}
+
+/// One read returns the whole line. `fs::read` would need several, because the file has no size.
+fn read_stat(pid: i32) -> Option<String> {
+    let mut line = [0; 2048];
+    let length = File::open(format!("/proc/{pid}/stat")).ok()?.read(&mut line).ok()?;
+    Some(String::from_utf8_lossy(&line[..length]).into_owned())
+}
+
 /// The fields from this one on, numbered as in proc(5). The second, the name, may hold any bytes and ends with the last
 /// parenthesis.
-fn fields<const N: usize>(pid: i32, first: usize) -> Option<[u64; N]> {
-    let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;
-    let stat = String::from_utf8_lossy(&stat);
+fn parse_fields<const N: usize>(stat: &str, first: usize) -> Option<[u64; N]> {
     let fields = stat.rsplit_once(") ")?.1.split(' ').skip(first - 3).take(N);
     fields.filter_map(|field| field.parse().ok()).collect::<Vec<u64>>().try_into().ok()
 }
