@@ -60,7 +60,7 @@ impl Inbox {
         Ok(self)
     }
 
-    fn directories(&self) -> Vec<PathBuf> {
+    pub(super) fn directories(&self) -> Vec<PathBuf> {
         let below = Writer::ALL.map(|writer| writer.directory(&self.directory));
         [self.directory.clone()].into_iter().chain(below).collect()
     }

@@ -3,12 +3,14 @@
 //! Each node has an output directory. An SDK writes its records there: through our [`LIBRARY`] in containers and in exact
 //! runs, and otherwise to the file that a variable names. Shell scripts write there by themselves.
 
+mod first_write;
 mod inbox;
 mod own_file;
 pub mod record;
 mod stop_faults;
 pub mod templates;
 
+pub(crate) use first_write::FirstWrite;
 pub(crate) use inbox::Inbox;
 pub use own_file::Writer;
 

@@ -173,7 +173,9 @@ impl Cluster {
         nodes.sweep();
         nodes.check_claims(context);
         context.assertions.acknowledge();
-        context.read_assertions();
+        if context.assertions.needs_polling() {
+            context.read_assertions();
+        }
         commands.poll(context, nodes);
         services.check_health(context, nodes);
         for id in context.site.spec.node_ids() {

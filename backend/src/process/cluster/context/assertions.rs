@@ -1,7 +1,7 @@
 //! Collects what the [SDKs](crate::antithesis) in a cluster report.
 
 use crate::antithesis::record::Record;
-use crate::antithesis::{self, IN_CONTAINER, Inbox, LIBRARY_PATH};
+use crate::antithesis::{self, FirstWrite, IN_CONTAINER, Inbox, LIBRARY_PATH};
 use crate::process::launcher::Site;
 use chaos::notes::{Assertion, AssertionKind, Hit};
 use chaos_node::{Nanos, NodeId};
@@ -16,6 +16,8 @@ const MOST: usize = 10_000;
 pub struct Assertions {
     /// n1 first. Only the user's own programs have them.
     inboxes: Vec<Inbox>,
+    /// Only in exact runs, where system calls are expensive. A host allows each user few inotify instances.
+    first_write: Option<FirstWrite>,
     declared: BTreeMap<(String, AssertionKind), Assertion>,
     /// Those that were true, or false.
     evaluated: BTreeSet<(String, AssertionKind, bool)>,
@@ -30,7 +32,7 @@ impl Assertions {
         let places = site.places.iter().filter(|_| site.spec.target.server.is_some());
         let inboxes = places
             .map(|place| Inbox::create(antithesis::directory(place))?.with_own_files())
-            .collect::<io::Result<_>>()?;
+            .collect::<io::Result<Vec<_>>>()?;
         // The library's path for a program that has cleared its environment. A guest has only this cluster.
         if site.world.is_deterministic()
             && fs::exists(LIBRARY_PATH)?
@@ -39,7 +41,14 @@ impl Assertions {
             let _ = fs::remove_file(IN_CONTAINER);
             symlink(antithesis::directory(first), IN_CONTAINER)?;
         }
-        Ok(Assertions { inboxes, ..Assertions::default() })
+        let first_write =
+            site.world.is_deterministic().then(|| FirstWrite::watch(&inboxes)).transpose()?;
+        Ok(Assertions { inboxes, first_write, ..Assertions::default() })
+    }
+
+    /// False while no program has written anything. It may lag, so a read that must be complete does not ask.
+    pub fn needs_polling(&self) -> bool {
+        self.first_write.as_ref().is_none_or(FirstWrite::has_happened)
     }
 
     /// Adds the first true and the first false of each assertion to `hits`. The error says why some may be missing.
