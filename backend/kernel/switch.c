@@ -22,8 +22,9 @@
 #include <net/ip.h>
 #include <net/sock.h>
 #include <chaos.h>
+#include "chaos_switch.h"
 
-enum { PLUG = 0xc500, AWAIT, FORECAST, RECALL };
+enum { PLUG = 0xc500, AWAIT, FORECAST, RECALL, SHARE, CONTACT };
 
 #define MOST_ENDPOINTS 256
 #define MOST_PASSAGES 4096
@@ -55,6 +56,13 @@ struct plug {
 	} aliases[MOST_ENDPOINTS];
 };
 
+/* A shared localhost: see localhost.c. Client programs then have a wire of their own, with the links of the clients. */
+struct sharing {
+	u32 programs_device;
+	__be32 programs_address;
+	const __be32 __user *owners;
+};
+
 struct forecast {
 	u32 link, count;
 	struct passage __user *passages;
@@ -82,6 +90,8 @@ struct held {
 /* A machine has one cluster, until its end. Link `from * plugged.count + to` connects two of its endpoints. */
 static struct plug plugged;
 static struct net_device *devices[MOST_ENDPOINTS];
+static struct sharing sharing;
+static struct net_device *programs;
 static struct link *links;
 static LIST_HEAD(starved);
 static DECLARE_WAIT_QUEUE_HEAD(tester);
@@ -90,6 +100,11 @@ static unsigned long held_bytes;
 static u32 lost;
 
 #define sent_at(frame) (*(u64 *)(frame)->cb)
+
+static struct net_device *wire_to(unsigned int endpoint, __be32 address)
+{
+	return programs && address == sharing.programs_address ? programs : devices[endpoint];
+}
 
 /* Shows a frame to the host. This neither allocates nor takes time, so the run is the same without it. */
 static void capture(struct link *link, struct sk_buff *frame, u64 sent, u64 arrived, u64 again, bool is_forged)
@@ -152,7 +167,7 @@ static struct sk_buff *rst(struct sk_buff *like, unsigned int to, const struct i
 	segment->check = csum_tcpudp_magic(ip->saddr, ip->daddr, sizeof(*tcp), IPPROTO_TCP,
 					   csum_partial(segment, sizeof(*tcp), 0));
 	frame->protocol = htons(ETH_P_IP);
-	frame->dev = devices[to];
+	frame->dev = wire_to(to, ip->daddr);
 	return frame;
 }
 
@@ -234,6 +249,8 @@ static int destination(struct sk_buff *frame)
 	if (frame->protocol != htons(ETH_P_IP) || !pskb_may_pull(frame, sizeof(struct iphdr)))
 		return -1;
 	address = ((struct iphdr *)frame->data)->daddr;
+	if (programs && address == sharing.programs_address)
+		return plugged.count - 1;
 	for (i = 0; i < plugged.count; i++)
 		if (plugged.endpoints[i].address == address)
 			return i;
@@ -247,9 +264,13 @@ static rx_handler_result_t receive(struct sk_buff **received)
 {
 	unsigned long from = (unsigned long)rcu_dereference((*received)->dev->rx_handler_data);
 	struct sk_buff *frame = skb_share_check(*received, GFP_ATOMIC);
-	int to = frame ? destination(frame) : -1;
 	struct link *link;
+	int to;
 
+	if (!frame)
+		return RX_HANDLER_CONSUMED;
+	chaos_admit(frame, frame->dev == programs ? sharing.programs_address : plugged.endpoints[from].address);
+	to = destination(frame);
 	if (to < 0) {
 		kfree_skb(frame);
 		return RX_HANDLER_CONSUMED;
@@ -257,8 +278,8 @@ static rx_handler_result_t receive(struct sk_buff **received)
 	/* It has left the sender, whose TCP would otherwise wait for it. */
 	skb_orphan(frame);
 	skb_clear_tstamp(frame);
+	frame->dev = wire_to(to, ((struct iphdr *)frame->data)->daddr);
 	skb_push(frame, ETH_HLEN);
-	frame->dev = devices[to];
 	sent_at(frame) = ktime_get_ns();
 	link = &links[from * plugged.count + to];
 	__skb_queue_tail(&link->waiting, frame);
@@ -295,6 +316,28 @@ static long plug(const void __user *from)
 	rtnl_lock();
 	for (i = 0; i < plugged.count && !error; i++)
 		error = netdev_rx_handler_register(devices[i], receive, (void *)i);
+	rtnl_unlock();
+	return error;
+}
+
+static long share(const void __user *from)
+{
+	unsigned long clients = plugged.count - 1, i;
+	int error;
+
+	if (programs)
+		return -EBUSY;
+	if (copy_from_user(&sharing, from, sizeof(sharing)))
+		return -EFAULT;
+	programs = dev_get_by_index(dev_net(devices[clients]), sharing.programs_device);
+	error = programs ? chaos_share_ports(sharing.owners) : -ENODEV;
+	if (error)
+		return error;
+	rtnl_lock();
+	error = netdev_rx_handler_register(programs, receive, (void *)clients) ?:
+		chaos_share_localhost(programs, sharing.programs_address);
+	for (i = 0; i < clients && !error; i++)
+		error = chaos_share_localhost(devices[i], plugged.endpoints[i].address);
 	rtnl_unlock();
 	return error;
 }
@@ -361,6 +404,10 @@ static long control(struct file *file, unsigned int command, unsigned long argum
 		return forecast(data);
 	case RECALL:
 		return recall(data);
+	case SHARE:
+		return share(data);
+	case CONTACT:
+		return chaos_next_contact(data);
 	default:
 		return -ENOTTY;
 	}

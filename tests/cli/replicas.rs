@@ -65,6 +65,32 @@ fn on_localhost_a_partition_is_silent_and_a_dead_peer_refuses() {
 }
 
 #[test(slow, needs(Kernel, Python))]
+fn on_localhost_both_switches_inject_faults_and_capture_packets() {
+    // The kernel forges the resets, and the tester splits the segments.
+    let home = probed(
+        "
+steps:
+  - inject: { fault: { split: { from: n2, share: 100%, lasts: 2s } } }
+  - wait: 3s
+  - inject: { fault: { reset: { victims: [n2], share: 100%, lasts: 1s } } }
+  - wait: 2s",
+    );
+    home.uncached("run w.yaml --exact --seed 1 --keep", &[]).code(0);
+    let run = home.campaign("reports").join("runs/1");
+    let log = fs::read_to_string(run.join("nodes/n1/stderr.log")).unwrap();
+    let (before, after) = log.split_once("ConnectionResetError").expect(&log);
+    assert!(before.matches("read 200000").count() > 5 && !before.contains("imeout"), "{log}");
+    assert!(after.contains("read 200000"), "{log}");
+    let logs = ["logs", run.to_str().unwrap(), "--topics", "send", "--width", "400"];
+    let story = home.chaos(&logs).code(0).words();
+    assert!(story.contains("→n1 RST (injected by a fault)"), "{story}");
+    assert!(
+        story.contains("dropped by fault 1") && !story.contains("dropped by fault 0"),
+        "{story}"
+    );
+}
+
+#[test(slow, needs(Kernel, Python))]
 fn an_election_without_clients_is_checked_and_a_wrong_rule_is_no_violation() {
     let read = |name| fs::read_to_string(repository("examples/election").join(name)).unwrap();
     let workload = read("bully.yaml").replace("python3", "/usr/bin/python3 -S")

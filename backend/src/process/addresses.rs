@@ -44,6 +44,11 @@ pub(super) fn local_ports(spec: &ClusterSpec) -> LocalPorts {
     spec.target.server.iter().flat_map(ServerPlan::local_ports).collect()
 }
 
+/// The same ports, each with the address of its node.
+pub(super) fn owners(slot: u8, nodes: u16, ports: &LocalPorts) -> BTreeMap<u16, Ipv4Addr> {
+    ports.iter().map(|(port, node)| (*port, on_wire(slot, *node, nodes))).collect()
+}
+
 /// The wire of the client programs of such a cluster. The links of the clients apply to it.
 pub(super) fn programs(nodes: u16) -> Endpoint {
     Endpoint(nodes + 1)

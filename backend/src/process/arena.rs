@@ -171,7 +171,7 @@ impl Arenas {
         let epoch = slot.links.open(links);
         if !slot.local.is_empty() {
             let localhost = SharedLocalhost::new(slot.number, slot.nodes, &slot.local);
-            slot.links.with_middlebox(|middlebox| middlebox.localhost = Some(localhost));
+            slot.links.share_localhost(localhost);
         }
         let (bodies, hosts) = (Mutex::default(), OnceLock::new());
         let rewiring = Mutex::new(Rewiring::new(slot.number, slot.nodes, slot.fixed.clone()));
@@ -237,6 +237,7 @@ impl Pool {
                 slot: number,
                 nodes,
                 fixed: fixed.clone(),
+                local: local.clone(),
                 tap: Arc::new(wires.tap),
                 loopbacks: wires.loopbacks,
                 links: links.clone(),

@@ -4,6 +4,7 @@
 //! refuse what is sent there. A tap on the loopback device passes those packets to the switch, which
 //! [translates their addresses](super::middlebox). No proxy accepts a connection: the peer's own kernel accepts or
 //! refuses it, and a partition is silent. This needs neither netfilter nor policy routing, which exact runs lack.
+//! Their kernel diverts and translates the packets itself: see `backend/kernel/localhost.c`.
 
 use super::addresses::LocalPorts;
 use super::rtnl::LOOPBACK;
@@ -71,6 +72,11 @@ impl Loopback {
             placeholders.extend([tcp, placeholder(Type::DGRAM, *port)?]);
         }
         Ok(Loopback { end, tap, _placeholders: placeholders })
+    }
+
+    /// The tap receives nothing from now on.
+    pub(super) fn mute(&self) -> io::Result<()> {
+        SockRef::from(&self.tap).attach_filter(&[DROP])
     }
 }
 

@@ -8,7 +8,7 @@
 
 use super::middlebox::Middlebox;
 use crate::sys::packet::PacketSocket;
-use crate::sys::switch::Device;
+use crate::sys::switch::{Contact, Device};
 use chaos::network::{Endpoint, Links};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -35,6 +35,11 @@ impl Offload {
     /// Whether the tester's switch gets copies of all frames, or only of multicasts and broadcasts.
     pub(super) fn copy_frames(&self, is_on: bool) {
         self.tap.eavesdrop(is_on).expect(SAME_MACHINE);
+    }
+
+    /// The new contacts of a cluster that shares its localhost.
+    pub(super) fn contacts(&self) -> impl Iterator<Item = Contact> {
+        std::iter::from_fn(|| self.device.next_contact().expect(SAME_MACHINE))
     }
 
     /// Waits for a link that needs a forecast.

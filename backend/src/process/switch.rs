@@ -9,11 +9,11 @@
 //! Like a bridge, it floods multicasts and broadcasts to all other nodes. Each copy follows the rules of its link.
 
 use super::addresses::{
-    Fixed, LONGEST_FRAME, VNET_HEADER, destination, fixed_destination, is_for_all, of_endpoint,
-    of_node,
+    Fixed, LONGEST_FRAME, LocalPorts, VNET_HEADER, destination, fixed_destination, is_for_all,
+    of_endpoint, of_node, owners, programs,
 };
 use super::loopback::Loopback;
-use super::middlebox::{Delivery, Middlebox, is_ipv6, reset};
+use super::middlebox::{Delivery, Middlebox, SharedLocalhost, is_ipv6, reset};
 use super::offload::Offload;
 use super::recording::Sent;
 use super::wire::{device, endpoint};
@@ -107,7 +107,19 @@ impl SharedLinks {
 
     /// The same for the middlebox.
     pub(super) fn with_middlebox<R>(&self, work: impl FnOnce(&mut Middlebox) -> R) -> R {
-        self.change(|run| work(&mut run.middlebox))
+        self.change(|run| {
+            if let Some((offload, localhost)) =
+                self.offload.get().zip(run.middlebox.localhost.as_mut())
+            {
+                offload.contacts().for_each(|contact| localhost.record(contact));
+            }
+            work(&mut run.middlebox)
+        })
+    }
+
+    pub(super) fn share_localhost(&self, mut localhost: SharedLocalhost) {
+        localhost.is_offloaded = self.offload.get().is_some();
+        self.with_middlebox(|middlebox| middlebox.localhost = Some(localhost));
     }
 
     fn change<R>(&self, work: impl FnOnce(&mut Run) -> R) -> R {
@@ -191,6 +203,7 @@ pub(super) struct Port {
     pub(super) slot: u8,
     pub(super) nodes: u16,
     pub(super) fixed: Fixed,
+    pub(super) local: LocalPorts,
     pub(super) tap: Arc<PacketSocket>,
     pub(super) loopbacks: Vec<Loopback>,
     pub(super) links: Arc<SharedLinks>,
@@ -219,6 +232,11 @@ impl Switch {
         let aliases: Vec<_> =
             port.fixed.iter().map(alias).chain((0..port.nodes).flat_map(later)).collect();
         if let Some(device) = Device::plug(port.tap.as_fd(), &ends, &aliases)? {
+            if !port.local.is_empty() {
+                let owners = owners(port.slot, port.nodes, &port.local);
+                device.share_localhost(end(programs(port.nodes)), &owners)?;
+                port.loopbacks.iter().try_for_each(Loopback::mute)?;
+            }
             offload(Offload::new(device, port.tap.clone(), ends.len()), port.links.clone())?;
         }
         let gone = |_| io::Error::other("the switch is gone");

@@ -5,9 +5,10 @@
 use chaos::network::Passage;
 use chaos_node::Nanos;
 use nix::errno::Errno;
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::fd::{AsRawFd, BorrowedFd};
 
 const MOST_ENDPOINTS: usize = 256;
@@ -18,6 +19,8 @@ enum Request {
     Await,
     Forecast,
     Recall,
+    Share,
+    Contact,
 }
 
 #[repr(C)]
@@ -33,6 +36,30 @@ struct Forecast {
     link: u32,
     count: u32,
     passages: *const [u64; 5],
+}
+
+#[repr(C)]
+struct Sharing {
+    programs_device: u32,
+    programs_address: [u8; 4],
+    owners: *const [u8; 4],
+}
+
+#[repr(C)]
+#[derive(Default)]
+struct RawContact {
+    sender: [u8; 4],
+    address: [u8; 16],
+    port: u16,
+    protocol: u16,
+}
+
+/// The destination of a SYN or a datagram.
+#[derive(Clone, Copy, Debug)]
+pub struct Contact {
+    pub sender: Ipv4Addr,
+    pub protocol: u8,
+    pub to: SocketAddr,
 }
 
 /// What a link did with its last forecast, and how many connections it reset since the last recall.
@@ -70,6 +97,38 @@ impl Device {
         // SAFETY: the kernel reads a `Plug`.
         unsafe { device.call(Request::Plug, &raw mut plug) }?;
         Ok(Some(device))
+    }
+
+    /// Lets these ports of localhost lead to the nodes with these addresses. The device and address are those of the
+    /// client programs.
+    pub fn share_localhost(
+        &self,
+        (device, address): (u32, Ipv4Addr),
+        owners: &BTreeMap<u16, Ipv4Addr>,
+    ) -> io::Result<()> {
+        let mut table = vec![[0; 4]; 1 << u16::BITS];
+        for (port, owner) in owners {
+            table[usize::from(*port)] = owner.octets();
+        }
+        let mut sharing = Sharing {
+            programs_device: device,
+            programs_address: address.octets(),
+            owners: table.as_ptr(),
+        };
+        // SAFETY: the kernel reads a `Sharing`, and an address for each port.
+        unsafe { self.call(Request::Share, &raw mut sharing) }.map(drop)
+    }
+
+    /// Returns each contact of a cluster that shares its localhost once.
+    pub fn next_contact(&self) -> io::Result<Option<Contact>> {
+        let mut contact = RawContact::default();
+        // SAFETY: the kernel writes a `RawContact`.
+        let count = unsafe { self.call(Request::Contact, &raw mut contact) }?;
+        Ok((count > 0).then(|| Contact {
+            sender: contact.sender.into(),
+            protocol: contact.protocol as u8,
+            to: SocketAddr::new(Ipv6Addr::from(contact.address).to_canonical(), contact.port),
+        }))
     }
 
     /// Waits until a link has a frame and has used up its forecast, and returns that link.

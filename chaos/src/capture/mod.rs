@@ -63,8 +63,6 @@ impl Capture {
     pub fn merge(&mut self, other: Capture) {
         let carried: FxHashSet<_> = other.packets.iter().map(|it| &it.bytes).collect();
         self.packets.retain(|it| !it.arrived.is_empty() || !carried.contains(&it.bytes));
-        // The second switch has what came from a shared localhost too, with the node's own address as its source.
-        self.packets.retain(|it| it.bytes.get(12..16) != Some(&[127, 0, 0, 1]));
         let ends = [&*self, &other].into_iter().filter(|it| it.left_out > 0);
         let end = ends.filter_map(|it| Some(it.packets.last()?.sent)).min().unwrap_or(Nanos::MAX);
         self.packets.extend(other.packets);

@@ -14,7 +14,7 @@ const HOOKS: &str = include_str!("../../../kernel/hooks.diff");
 const CONFIG: &str = include_str!("../../../kernel/config");
 
 /// Our files, and their places in the tree of Linux.
-const FILES: [(&str, &str); 27] = [
+const FILES: [(&str, &str); 29] = [
     ("arch/um/include/shared/chaos.h", include_str!("../../../kernel/chaos.h")),
     ("arch/um/include/shared/chaos_clock.h", include_str!("../../../kernel/clock.h")),
     ("arch/um/include/shared/chaos_disk.h", include_str!("../../../kernel/disk.h")),
@@ -25,6 +25,8 @@ const FILES: [(&str, &str); 27] = [
     ("arch/um/kernel/chaos_files.c", include_str!("../../../kernel/files.c")),
     ("arch/um/kernel/chaos_pages.c", include_str!("../../../kernel/pages.c")),
     ("arch/um/kernel/chaos_switch.c", include_str!("../../../kernel/switch.c")),
+    ("arch/um/kernel/chaos_switch.h", include_str!("../../../kernel/switch.h")),
+    ("arch/um/kernel/chaos_localhost.c", include_str!("../../../kernel/localhost.c")),
     ("arch/um/kernel/chaos_machine.h", include_str!("../../../kernel/machine.h")),
     ("arch/um/kernel/chaos_breakpoints.c", include_str!("../../../kernel/breakpoints.c")),
     ("arch/um/kernel/chaos_cpus.c", include_str!("../../../kernel/cpus.c")),

@@ -4,8 +4,9 @@
 //! receives at 127.0.0.1, and whoever sent to 127.0.0.1 gets the response from there.
 
 use super::segment::{Packet, UDP, contacted};
-use crate::process::addresses::{LocalPorts, VNET_HEADER, of_endpoint, on_wire, programs};
+use crate::process::addresses::{LocalPorts, VNET_HEADER, of_endpoint, owners, programs};
 use crate::process::wire::NODE_MAC;
+use crate::sys::switch::Contact;
 use chaos::network::Endpoint;
 use chaos_node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,24 +27,32 @@ pub(in crate::process) struct SharedLocalhost {
     reached: BTreeSet<u16>,
     /// The local addresses that nodes have contacted although they are not shared, by sender and port.
     unshared: BTreeMap<(NodeId, u16), SocketAddr>,
+    /// Whether the kernel translates. Only the frames that a fault intercepts come here then, and they leave with the
+    /// nodes' own addresses.
+    pub(in crate::process) is_offloaded: bool,
 }
 
 impl SharedLocalhost {
     pub(in crate::process) fn new(slot: u8, nodes: u16, ports: &LocalPorts) -> SharedLocalhost {
-        let owners =
-            ports.iter().map(|(port, node)| (*port, on_wire(slot, *node, nodes))).collect();
+        let owners = owners(slot, nodes, ports);
         let (local_flows, reached, unshared) = Default::default();
-        SharedLocalhost { slot, nodes, owners, local_flows, reached, unshared }
+        SharedLocalhost { slot, nodes, owners, local_flows, reached, unshared, is_offloaded: false }
     }
 
     /// Records where a node looks for its peers.
     pub(in crate::process) fn observe(&mut self, wire: Endpoint, frame: &[u8]) {
         let Some((protocol, to)) = contacted(frame) else { return };
-        if wire.0 >= self.nodes {
+        self.record(Contact { sender: of_endpoint(self.slot, wire, self.nodes), protocol, to });
+    }
+
+    pub(in crate::process) fn record(&mut self, Contact { sender, protocol, to }: Contact) {
+        let mut wires = (0..self.nodes).map(Endpoint);
+        let Some(wire) = wires.find(|wire| of_endpoint(self.slot, *wire, self.nodes) == sender)
+        else {
             return;
-        }
+        };
         match self.owners.get(&to.port()) {
-            Some(owner) if *owner == of_endpoint(self.slot, wire, self.nodes) => {}
+            Some(owner) if *owner == sender => {}
             Some(owner) if to.ip() == LOCALHOST || to.ip() == *owner => {
                 _ = self.reached.insert(to.port());
             }
@@ -94,7 +103,9 @@ impl SharedLocalhost {
         } else if is_listed(to) {
             packet.to.set_ip(LOCALHOST);
         }
-        packet.rewrite(frame);
+        if !self.is_offloaded {
+            packet.rewrite(frame);
+        }
         let programs = programs(self.nodes);
         if *to.ip() == of_endpoint(self.slot, programs, self.nodes) { programs } else { end }
     }

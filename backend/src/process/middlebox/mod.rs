@@ -109,7 +109,11 @@ impl Middlebox {
         self.rules.is_empty()
             && self.nat.moved.is_empty()
             && self.resetting.is_empty()
-            && self.localhost.is_none()
+            && !self.translates_localhost()
+    }
+
+    fn translates_localhost(&self) -> bool {
+        self.localhost.as_ref().is_some_and(|localhost| !localhost.is_offloaded)
     }
 
     /// Whether it must get the frames of a link.
@@ -119,7 +123,7 @@ impl Middlebox {
             || is_translated(from, to)
             || is_translated(to, from)
             || self.resetting.contains(&(from, to))
-            || self.localhost.is_some()
+            || self.translates_localhost()
     }
 
     pub(super) fn hits(&self, fault: usize) -> impl Iterator<Item = (Link, u64)> {
