@@ -98,8 +98,9 @@ void chaos_before_store(struct uml_pt_regs *regs, unsigned long address);
 
 /* loops.c */
 void chaos_before_slice(void);
-int chaos_is_looping(unsigned long long computed);
-void chaos_found_loop(unsigned long ip, unsigned long sp);
+int chaos_synchronizes(unsigned long ip);
+unsigned long long chaos_loop_time(unsigned long long computed, int polls, int is_last_chance);
+void chaos_found_loop(unsigned long ip, unsigned long sp, unsigned long long time);
 
 /* hooks.diff */
 void chaos_each_mm(void (*each)(struct mm_id *mm));

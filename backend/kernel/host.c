@@ -212,7 +212,21 @@ static int period(int count, int longest)
 	return 0;
 }
 
-enum thread { COMPUTES, SPINS, NEEDS_KERNEL };
+/* Whether a quarter of the first `count` states occur again. A computation has new values in its registers all the time. */
+static bool often_repeats(int count)
+{
+	int repeated = 0, i, later;
+
+	for (i = 0; i < count; i++) {
+		for (later = i + 1; later < count && states[later] != states[i]; later++)
+			;
+		repeated += later < count;
+	}
+	return repeated > count / 4;
+}
+
+/* One that POLLS synchronizes with others and seems to make no progress, but has no period: Go's `select` is randomized. */
+enum thread { COMPUTES, POLLS, SPINS, NEEDS_KERNEL };
 
 /* The place of a loop at which its thread stops. It differs each time, because the thread may hold a lock there. */
 static int stop(int length)
@@ -234,15 +248,17 @@ static int stop(int length)
 /* Finds out what the thread does. One that spins then stands at the one state of its loop. */
 static enum thread examine(struct mm_id *mm, struct stub_data *data, int longest)
 {
+	bool synchronizes = false;
 	int length, place, i;
 
 	for (i = 0; i < STEPS(longest); i++) {
 		if (!step(mm, data))
 			return NEEDS_KERNEL;
 		states[i] = state(data, longest == SHORT);
+		synchronizes |= longest == LONG && chaos_synchronizes(registers(data)[REG_RIP]);
 		/* Most threads compute, and should not wait for this. */
 		if (i == 2 * longest && !period(i, longest))
-			return COMPUTES;
+			return synchronizes && often_repeats(i) ? POLLS : COMPUTES;
 	}
 	length = period(i, longest);
 	if (!length || (longest == LONG && length <= SHORT))
@@ -254,7 +270,7 @@ static enum thread examine(struct mm_id *mm, struct stub_data *data, int longest
 }
 
 /* Reports the first instruction in the outermost function of the loop. Returns only if the thread needs the kernel. */
-static void report_loop(struct mm_id *mm, struct stub_data *data)
+static void report_loop(struct mm_id *mm, struct stub_data *data, unsigned long long time)
 {
 	greg_t ip = 0, sp = 0;
 	int i;
@@ -268,13 +284,14 @@ static void report_loop(struct mm_id *mm, struct stub_data *data)
 		if (now[REG_RSP] > sp || (now[REG_RSP] == sp && now[REG_RIP] < ip))
 			ip = now[REG_RIP], sp = now[REG_RSP];
 	}
-	chaos_found_loop(ip, sp);
+	chaos_found_loop(ip, sp, time);
 }
 
 /* Lets the process run until it needs the kernel, or spins: then the signal is SIGALRM. */
 static void run(struct mm_id *mm, struct stub_data *data)
 {
-	unsigned long long start = 0, limit = chaos_settings.patience ?: patience;
+	unsigned long long seconds = chaos_settings.patience ?: patience, limit = seconds * 1000 * MS ?: ~0ULL;
+	unsigned long long start = 0, computed, time;
 	enum thread thread;
 
 	if (chaos_before_step(registers(data)[REG_RIP]) && !chaos_after_step(step(mm, data)))
@@ -288,14 +305,9 @@ static void run(struct mm_id *mm, struct stub_data *data)
 		chaos_watch_soon();
 		if (!start)
 			start = chaos_used_by(mm);
-		else if (limit && chaos_used_by(mm) - start > limit * 1000 * MS)
-			chaos_give_up(limit);
+		computed = chaos_used_by(mm) - start;
 
 		thread = examine(mm, data, SHORT);
-		if (thread == COMPUTES && chaos_is_looping(chaos_used_by(mm) - start)) {
-			report_loop(mm, data);
-			break;
-		}
 		/* With a limit of its own, a run uses loops.c, which is deterministic for all loops. */
 		if (thread == COMPUTES && wait > 100 * MS && !chaos_settings.patience)
 			thread = examine(mm, data, LONG);
@@ -307,7 +319,15 @@ static void run(struct mm_id *mm, struct stub_data *data)
 			return;
 		case NEEDS_KERNEL:
 			break;
+		case POLLS:
 		case COMPUTES:
+			time = chaos_loop_time(computed, thread == POLLS, computed > limit);
+			if (time) {
+				report_loop(mm, data, time);
+				break;
+			}
+			if (computed > limit)
+				chaos_give_up(seconds);
 			wait = wait < 1000 * MS ? 2 * wait : wait;
 			resume(mm, data);
 		}

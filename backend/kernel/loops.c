@@ -7,6 +7,9 @@
  * plan again with a breakpoint there, at which the thread sleeps. The loop may also be a long computation. So it gets
  * only a few times as much virtual time as it took real time, and then runs at full speed. If it is reported again,
  * both times are four times as long. If it ends instead, chaos executes the plan once more, with no time for it.
+ *
+ * Mistaking a computation for such a loop is expensive. So a boot, and a run without preemption, reports a loop early
+ * only if it looks like polling. Any other is reported when the run would otherwise be given up.
  */
 
 #include "chaos_machine.h"
@@ -14,10 +17,14 @@
 /* The CPU time after which a loop is first reported, and the virtual time that it then gets. */
 #define FIRST_REPORT (400 * NSEC_PER_MSEC)
 #define FIRST_TIME (2ULL * NSEC_PER_SEC)
+/* The time for a loop that does not poll, once in each process. If it is a computation, it has really taken as long. */
+#define LAST_TIME (10ULL * NSEC_PER_SEC)
 /* Stacks are aligned to this, so threads in the same function agree in the lower bits of their stack pointers. */
 #define STACK_ALIGNMENT 2048
 /* In an interpreter other code hits the breakpoint too. After so many such hits in a row the loop is over. */
 #define OTHER_HITS 4096
+#define LOCK_BYTE 0xf0
+#define PAUSE_BYTES 0x90f3
 
 /* How often threads of nodes have left the kernel. */
 static u64 slices;
@@ -54,6 +61,7 @@ void chaos_before_slice(void)
 
 		if (loop->slice != slice || code_at(loop->address) != loop->code)
 			continue;
+		this_leader()->had_last_chance |= loop->time == LAST_TIME;
 		if (!loop->time) {
 			/* More will follow, and each would cost two executions. */
 			computation = slice;
@@ -74,16 +82,37 @@ static int level(void)
 	return 2 * this_leader()->long_loops + (thread_group_empty(current) ? 4 : 0);
 }
 
-/* Whether a thread that has computed for so many nanoseconds is reported. */
-int chaos_is_looping(unsigned long long computed)
+/* Whether the instruction is atomic, or `pause`. */
+int chaos_synchronizes(unsigned long ip)
 {
-	return chaos_settings.loop_patience && is_node(current) && slices != computation &&
-	       computed > chaos_settings.loop_patience * FIRST_REPORT << level();
+	u64 code = code_at(ip);
+
+	if ((u8)code == LOCK_BYTE || (u16)code == PAUSE_BYTES)
+		return true;
+	/* `xchg` with memory, perhaps after a REX prefix. */
+	if ((code & 0xf0) == 0x40)
+		code >>= 8;
+	return (code & 0xfe) == 0x86 && (code & 0xc000) != 0xc000;
 }
 
-void chaos_found_loop(unsigned long ip, unsigned long sp)
+/*
+ * The virtual time for a thread that has computed for so many nanoseconds, or 0 if it is not reported. At the last chance,
+ * the run is then given up.
+ */
+unsigned long long chaos_loop_time(unsigned long long computed, int polls, int is_last_chance)
 {
-	struct chaos_loop loop = { slices, ip, sp % STACK_ALIGNMENT, code_at(ip), FIRST_TIME << level() };
+	u64 patience = is_last_chance ? 1 : chaos_settings.loop_patience;
+
+	if (!chaos_settings.loop_patience || !is_node(current) || slices == computation)
+		return 0;
+	if (polls || chaos_settings.patience)
+		return computed > patience * FIRST_REPORT << level() ? FIRST_TIME << level() : 0;
+	return is_last_chance && !level() && !this_leader()->had_last_chance ? LAST_TIME : 0;
+}
+
+void chaos_found_loop(unsigned long ip, unsigned long sp, unsigned long long time)
+{
+	struct chaos_loop loop = { slices, ip, sp % STACK_ALIGNMENT, code_at(ip), time };
 
 	chaos_report_loop(&loop);
 }

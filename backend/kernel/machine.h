@@ -54,6 +54,8 @@ struct thread {
 	bool peeks;
 	/* There too: how many of its loops have used up their time. */
 	u8 long_loops;
+	/* There too: it has had a loop that was reported instead of giving up. */
+	bool had_last_chance;
 	/* `operation` in a legacy class: see points.c. */
 	char legacy_operation[OPERATION_SIZE];
 	/* How many random numbers it has used at file operations. */

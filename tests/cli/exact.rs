@@ -1,6 +1,7 @@
 //! Exact runs.
 
 mod disks;
+mod loops;
 mod shell;
 mod snapshots;
 mod why;

@@ -115,6 +115,8 @@ pub(super) struct Machine {
     cpu_time: Duration,
     /// The packets that it has reported since its boot.
     capture: Capture,
+    /// The busy loops with which it has booted.
+    pub(super) boot_loops: Vec<BusyLoop>,
 }
 
 impl Machine {
@@ -162,6 +164,7 @@ impl Machine {
         let pid = Pid::from_raw(fork.header(&watch)? as i32);
         (fork.processes, fork.is_fork) = (Group(Some(pid)), true);
         fork.capture = self.capture.clone();
+        fork.boot_loops.clone_from(&self.boot_loops);
         let mut only = CpuSet::new();
         only.set(cpu).and_then(|()| sched_setaffinity(pid, &only)).map_err(io::Error::from)?;
         fork.output(&watch)?;
@@ -182,6 +185,7 @@ impl Machine {
                 is_fork: false,
                 cpu_time,
                 capture: Capture::default(),
+                boot_loops: Vec::new(),
             },
             theirs,
         ))
@@ -259,6 +263,7 @@ impl Machine {
                     stack,
                     code,
                     time: Nanos(word()?),
+                    boot: None,
                 }));
             }
             // The kernel writes no more than its log at a time. One that has corrupted its memory may write anything.

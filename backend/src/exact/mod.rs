@@ -28,6 +28,7 @@ mod inside;
 mod inventory;
 pub mod kernel;
 mod limits;
+mod loops;
 mod machine;
 mod memory;
 mod opened;

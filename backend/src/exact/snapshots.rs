@@ -6,6 +6,7 @@
 use super::machine::{Machine, POLL, Stop, Watch};
 use super::memory::Memory;
 use super::protocol::Booted;
+use chaos::plan::BusyLoop;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
 /// The most snapshots of one workload. A campaign needs one for each size of cluster and kind of disk that its seeds
@@ -20,6 +21,7 @@ pub(super) struct Key {
     pub(super) workload: String,
     /// All that the machine has read.
     pub(super) order: Vec<u8>,
+    pub(super) loops: Vec<BusyLoop>,
     /// A second execution has a boot of its own. Otherwise it could not show that the boot is deterministic.
     pub(super) is_second: bool,
 }

@@ -11,10 +11,12 @@ use super::host::Host;
 use super::inventory::Inventory;
 use super::kernel::Kernel;
 use super::limits::{self, Unfit};
+use super::loops::BootLoops;
 use super::machine::{Stop, Watch};
 use super::prefixes::Prefixes;
 use super::protocol::{Report, Task};
 use super::root::Root;
+use super::settings::Detection;
 use super::snapshots::{Cpu, Snapshots};
 use super::symbols::Symbols;
 use crate::image::Store;
@@ -42,6 +44,7 @@ pub struct Exact {
     kernel: Kernel,
     snapshots: Snapshots,
     prefixes: Prefixes,
+    boot_loops: BootLoops,
     symbols: Symbols,
     /// How many machines run at a time, each on a processor of its own.
     jobs: usize,
@@ -87,6 +90,7 @@ impl Exact {
             kernel,
             snapshots,
             prefixes,
+            boot_loops: BootLoops::default(),
             symbols: Symbols::default(),
             jobs,
             free,
@@ -147,11 +151,12 @@ impl Exact {
     /// What a task without a cluster prints.
     fn print(&self, task: Task) -> Result<Vec<u8>, String> {
         let order = self.order(task);
-        let printed =
-            self.on_cpu(&|| false, |cpu, watch| match self.start(&order, cpu.number, watch)? {
+        let printed = self.on_cpu(&|| false, |cpu, watch| {
+            match self.start(&order, &[], Detection::Off, cpu.number, watch)? {
                 (_, Report::Printed(printed)) => Ok(printed),
                 _ => Err(out_of_turn()),
-            });
+            }
+        });
         printed.map(Option::unwrap_or_default)
     }
 

@@ -65,7 +65,7 @@ pub struct Machine {
     /// The ids of the only events that happen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<Vec<u32>>,
-    /// None until an execution has looked for them.
+    /// None until an execution has looked for them. Without preemption, until it has found one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loops: Option<Vec<BusyLoop>>,
     /// Whether the failure needs all that is left.
@@ -86,6 +86,9 @@ pub struct BusyLoop {
     pub code: u64,
     /// How much may pass. 0 if it turned out to be a computation, which ends by itself.
     pub time: Nanos,
+    /// The seed of the boot during which it began. None if it began later.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub boot: Option<u64>,
 }
 
 impl Machine {
@@ -192,7 +195,7 @@ impl Plan {
         self.preemption || self.target.is_test()
     }
 
-    /// Whether an exact run looks for busy loops.
+    /// Whether an exact run takes any long computation for a busy loop. Other runs need more evidence.
     pub fn has_loops(&self) -> bool {
         self.machine.is_some() && self.is_preemptive()
     }
@@ -200,8 +203,9 @@ impl Plan {
     /// With the busy loops that an execution has found, so that a replay does not depend on the host's speed.
     #[must_use]
     pub fn with_loops(self, loops: Vec<BusyLoop>) -> Plan {
+        let is_stored = self.has_loops() || (self.machine.is_some() && !loops.is_empty());
         let machine = Machine { loops: Some(loops), ..Machine::of(&self) };
-        if self.has_loops() { self.on(machine) } else { self }
+        if is_stored { self.on(machine) } else { self }
     }
 
     #[must_use]

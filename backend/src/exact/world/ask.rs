@@ -2,10 +2,11 @@
 
 use super::boot::{BootUse, Started};
 use super::{Exact, out_of_turn};
+use crate::exact::loops;
 use crate::exact::machine::Stop;
 use crate::exact::protocol::{Report, Run, Time};
 use crate::exact::schedule::Schedule;
-use crate::exact::settings::Settings;
+use crate::exact::settings::{Detection, Settings};
 use crate::process::cluster::{Activity, Keys, Question, Screen};
 use chaos::plan::Plan;
 use chaos::story::words::span;
@@ -30,21 +31,27 @@ impl Exact {
             let Started { mut machine, booted, spec } =
                 self.cluster(plan, BootUse::Unknown, cpu, watch)?;
             let mut report = Report::Booted(booted);
+            let loops = loops::join(&machine.boot_loops, loops);
             if at < booted.at {
                 drop(machine);
-                (machine, report) =
-                    self.start(&self.boot_order(plan, spec, pause), cpu.number, watch)?;
+                (machine, report) = self.start(
+                    &self.boot_order(plan, spec, pause),
+                    &loops,
+                    Detection::Off,
+                    cpu.number,
+                    watch,
+                )?;
             }
             loop {
                 report = match report {
                     Report::Booted(_) => {
-                        machine.set(&Settings::of(plan, loops))?;
+                        machine.set(&Settings::of(plan, &loops))?;
                         machine.exchange(&Run::new(head.clone(), plan, pause), watch)?
                     }
                     Report::Checkpoint => machine.exchange(&schedule.next(), watch)?,
                     Report::Paused => {
                         // Nothing is injected into the user's commands.
-                        machine.set(&Settings::of(&head, loops))?;
+                        machine.set(&Settings::unvaried(&loops, Detection::Off))?;
                         machine.exchange(question, watch)?
                     }
                     Report::Screen(screen) => {

@@ -1,12 +1,13 @@
 //! Provides a machine with a booted cluster, from a snapshot or from scratch.
 
 use super::{Exact, out_of_turn};
-use crate::exact::limits;
 use crate::exact::machine::{Machine, Stop, Watch};
 use crate::exact::protocol::{Booted, Order, Report, Time};
 use crate::exact::root::Root;
+use crate::exact::settings::{Detection, Settings};
 use crate::exact::snapshots::{Cpu, Key};
-use chaos::plan::{Boot, ClusterSpec, Plan};
+use crate::exact::{events, limits, loops};
+use chaos::plan::{self, Boot, BusyLoop, ClusterSpec, Plan};
 use std::io;
 
 /// A machine that waits for a plan.
@@ -37,24 +38,10 @@ impl Exact {
         cpu: &mut Cpu,
         watch: &Watch<'_>,
     ) -> Result<Started, Stop> {
-        let is_second = usage == BootUse::Second;
-        let is_shared = !is_second
-            && !plan.has_startup_faults()
-            && (plan.target.is_test() || usage == BootUse::Shared);
         let mut boot = Boot::of(plan);
         loop {
             let spec = ClusterSpec::shared(plan, &boot);
-            let order =
-                Order { captures: is_second, ..self.boot_order(plan, spec.clone(), Time::NEVER) };
-            let bytes = serde_json::to_vec(&order).map_err(io::Error::from)?;
-            let (key, number) =
-                (Key { workload: plan.workload.clone(), order: bytes, is_second }, cpu.number);
-            let start = || match self.start(&order, number, watch)? {
-                (machine, Report::Booted(booted)) => Ok((machine, booted)),
-                _ => Err(out_of_turn()),
-            };
-            let (machine, booted) =
-                self.snapshots.machine((&key, is_shared), cpu, watch, &start)?;
+            let (machine, booted) = self.boot(plan, &spec, usage, cpu, watch)?;
             self.prefixes.trim(self.snapshots.room());
             if booted.serves || boot.seed == plan.seed {
                 return Ok(Started { machine, booted, spec });
@@ -64,10 +51,53 @@ impl Exact {
         }
     }
 
+    /// A machine with this cluster. The boot starts again for each busy loop that it finds.
+    fn boot(
+        &self,
+        plan: &Plan,
+        spec: &ClusterSpec,
+        usage: BootUse,
+        cpu: &mut Cpu,
+        watch: &Watch<'_>,
+    ) -> Result<(Machine, Booted), Stop> {
+        let is_second = usage == BootUse::Second;
+        let is_shared = !is_second
+            && !plan.has_startup_faults()
+            && (plan.target.is_test() || usage == BootUse::Shared);
+        let order =
+            Order { captures: is_second, ..self.boot_order(plan, spec.clone(), Time::NEVER) };
+        let bytes = serde_json::to_vec(&order).map_err(io::Error::from)?;
+        let mut saved = plan::Machine::of(plan).loops.unwrap_or_default();
+        saved.retain(|known| known.boot == Some(spec.seed));
+        let detection = if saved.is_empty() { Detection::Prompt } else { Detection::Late };
+        let mut key =
+            Key { workload: plan.workload.clone(), order: bytes, loops: saved, is_second };
+        let number = cpu.number;
+        loop {
+            let start = || {
+                let (mut machine, report) =
+                    self.start(&order, &key.loops, detection, number, watch)?;
+                let Report::Booted(booted) = report else { return Err(out_of_turn()) };
+                let (_, expired) = events::read(&machine.log(watch)?, None);
+                loops::reject_computations(&key.loops, 0, &expired)?;
+                Ok((machine, booted))
+            };
+            let attempt = || self.boot_loops.attempt(&key.order, &key.loops, start);
+            match self.snapshots.machine((&key, is_shared), cpu, watch, &attempt) {
+                Err(Stop::Loop(found)) => {
+                    loops::add(&mut key.loops, BusyLoop { boot: Some(spec.seed), ..found });
+                }
+                result => return result,
+            }
+        }
+    }
+
     /// Boots a machine from scratch, and waits for its first report.
     pub(super) fn start(
         &self,
         order: &Order,
+        loops: &[BusyLoop],
+        detection: Detection,
         cpu: usize,
         watch: &Watch<'_>,
     ) -> Result<(Machine, Report), Stop> {
@@ -77,6 +107,8 @@ impl Exact {
         let cpu_time = limits::cpu_time(self.run_timeout.is_some()).unwrap_or_default();
         let mut machine =
             Machine::boot(&self.kernel, order, root.map(Root::path), cpu, cpu_time, watch)?;
+        machine.set(&Settings::unvaried(loops, detection))?;
+        machine.boot_loops = loops.to_vec();
         let report = machine.exchange(order, watch)?;
         Ok((machine, report))
     }

@@ -2,13 +2,13 @@
 
 use super::boot::BootUse;
 use super::{Exact, out_of_turn};
-use crate::exact::events;
 use crate::exact::machine::{Machine, Stop, Watch};
 use crate::exact::prefixes::Prefix;
 use crate::exact::protocol::{Report, Run, Time};
 use crate::exact::schedule::Schedule;
 use crate::exact::settings::Settings;
 use crate::exact::snapshots::Cpu;
+use crate::exact::{events, loops};
 use crate::process::Recording;
 use chaos::facts::Recorded;
 use chaos::machine_log::MachineLog;
@@ -64,7 +64,7 @@ impl Exact {
                 (trail, report) = (self.prefixes.trail(shared), Ok(Report::Checkpoint));
             } else {
                 (machine, index) = (self.cluster(plan, usage, cpu, watch)?.machine, 0);
-                machine.set(&settings)?;
+                machine.set(&Settings::of(plan, &loops::join(&machine.boot_loops, loops)))?;
                 (trail, report) = (self.prefixes.trail(shared), machine.exchange(&run, watch));
             }
             let resumed = inputs.get(index).map_or(Nanos::ZERO, |(time, _)| *time);
@@ -96,7 +96,7 @@ impl Exact {
         let ended = self.with_loops(plan, cancelled, |loops, cpu, watch| {
             let (head, mut schedule) = Schedule::of(plan, None);
             let mut machine = self.cluster(plan, BootUse::Second, cpu, watch)?.machine;
-            machine.set(&Settings::of(plan, loops))?;
+            machine.set(&Settings::of(plan, &loops::join(&machine.boot_loops, loops)))?;
             let mut report = machine.exchange(&Run::new(head, plan, Time::NEVER), watch);
             while let Ok(Report::Checkpoint) = report {
                 report = machine.exchange(&schedule.next(), watch);
@@ -125,11 +125,9 @@ impl Exact {
         let Report::Executed(mut execution) = report else { return Err(out_of_turn()) };
         let symbols = (!plan.target.has_containers()).then_some(&self.symbols);
         let (log, expired) = events::read(&machine.log(watch)?, symbols);
-        // These have used up their time, and then ended by themselves.
-        if let Some(first) = (0..loops.len()).rev().take_while(|it| expired.contains(it)).last() {
-            return Err(Stop::Loop(BusyLoop { time: Nanos::ZERO, ..loops[first] }));
-        }
-        MachineLog { loops: loops.to_vec(), ..log }.add_to(&mut execution);
+        let loops = loops::join(&machine.boot_loops, loops);
+        loops::reject_computations(&loops, machine.boot_loops.len(), &expired)?;
+        MachineLog { loops, ..log }.add_to(&mut execution);
         Ok(*execution)
     }
 
@@ -144,10 +142,7 @@ impl Exact {
         self.on_cpu(is_cancelled, |cpu, watch| {
             loop {
                 match work(&loops, cpu, watch) {
-                    Err(Stop::Loop(found)) => {
-                        loops.retain(|known| found.time > Nanos::ZERO || known.slice < found.slice);
-                        loops.push(found);
-                    }
+                    Err(Stop::Loop(found)) => loops::add(&mut loops, found),
                     Err(Stop::Overrun(overrun)) if !plan.target.has_containers() => {
                         return Err(Stop::Failed(overrun.explain(Some(&self.symbols))));
                     }
