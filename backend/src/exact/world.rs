@@ -209,7 +209,10 @@ impl Exact {
     fn work(&self, number: usize, plan: Plan, batch: &dyn Batch) -> ControlFlow<()> {
         let usage =
             if batch.shares_boot(number, &plan) { BootUse::Shared } else { BootUse::Unknown };
-        if let Some(first) = self.first(&plan, None, usage, &|| batch.is_cancelled(number)) {
+        let reached = |time| batch.reached(number, &plan, time);
+        if let Some(first) =
+            self.first(&plan, None, usage, &|| batch.is_cancelled(number), &reached)
+        {
             let plan = plan.with_loops(MachineLog::of(&first.execution).loops);
             if first.resumed > Nanos::ZERO {
                 batch.resumed(number);

@@ -29,7 +29,7 @@ pub(super) struct First {
 impl Exact {
     /// Executes a plan only up to this time of the plan. None if it was cancelled.
     pub fn until(&self, plan: &Plan, end: Nanos, cancelled: &dyn Fn() -> bool) -> Option<Recorded> {
-        Some(self.first(plan, Some(end), BootUse::Unknown, cancelled)?.execution)
+        Some(self.first(plan, Some(end), BootUse::Unknown, cancelled, &|_| {})?.execution)
     }
 
     /// The first execution of a plan, which resumes from a snapshot inside an earlier run if it can. None if it was
@@ -40,6 +40,7 @@ impl Exact {
         end: Option<Nanos>,
         usage: BootUse,
         cancelled: &dyn Fn() -> bool,
+        reached: &dyn Fn(Nanos),
     ) -> Option<First> {
         let ended = self.with_loops(plan, cancelled, |loops, cpu, watch| {
             let (head, mut schedule) = Schedule::of(plan, end);
@@ -69,6 +70,7 @@ impl Exact {
             }
             let resumed = inputs.get(index).map_or(Nanos::ZERO, |(time, _)| *time);
             while let Ok(Report::Checkpoint) = report {
+                reached(inputs.get(index).map_or(schedule.time(), |(time, _)| *time));
                 trail.pass(index, &machine, self.snapshots.room(), cpu);
                 report = match inputs.get(index) {
                     Some((_, input)) => machine.exchange(input, watch),
