@@ -61,6 +61,7 @@ impl Run<'_> {
             self.die(node);
         }
         if self.machine(node).crashed.is_none() {
+            self.machine(node).is_starting = true;
             let now = self.now;
             self.queue.push(now, Event::Boot { node });
         }

@@ -70,6 +70,8 @@ pub(super) struct Machine {
     pub(super) held: Vec<Event>,
     /// A fault keeps it down.
     pub(super) down: bool,
+    /// Its boot is in the queue. A kill of the same instant cancels that.
+    pub(super) is_starting: bool,
     /// The node ended because its disk refused a write.
     pub(super) refused: bool,
     /// The step during which the node dies.
@@ -152,6 +154,7 @@ impl Machine {
             paused: false,
             rest: None,
             overdue: false,
+            is_starting: true,
             held: Vec::new(),
             down: false,
             refused: false,
@@ -251,7 +254,7 @@ impl Machine {
     pub(super) fn strike(&mut self, soon: bool, now: Nanos) -> bool {
         let goes_on = self.is_up() && !self.is_busy();
         let fate = self.fate.at(now);
-        self.down = true;
+        (self.down, self.is_starting) = (true, false);
         if goes_on && fate.chance(500_000) {
             let replaces = !soon && fate.chance(REPLACES);
             self.doom =

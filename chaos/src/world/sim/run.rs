@@ -229,6 +229,9 @@ impl<'a> Run<'a> {
 
     #[cold]
     fn start(&mut self, node: NodeId) {
+        if !std::mem::take(&mut self.machine(node).is_starting) {
+            return;
+        }
         let (target, now) = (self.target, self.now);
         if let Err(error) = self.machine(node).boot(target) {
             self.trouble = Some(format!("{node} cannot start: {error}"));
