@@ -48,6 +48,8 @@ impl Property {
     pub(crate) const AVAILABILITY: Property = Property(&super::availability::PROPERTY);
     /// Only targets with leaders check it.
     pub(crate) const ELECTION_SAFETY: Property = Property(&super::election_safety::PROPERTY);
+    pub(crate) const STATE_MACHINE_SAFETY: Property =
+        Property(&super::state_machine_safety::PROPERTY);
 
     pub(crate) const AGREEMENT: Property = Property(&super::agreement::PROPERTY);
 

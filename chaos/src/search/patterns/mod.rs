@@ -121,8 +121,10 @@ fn sample(workload: &Workload, world: WorldKind, share: Share, rng: &mut Rng) ->
         // Among other services, replicas without a leader are mostly stateless.
         Share::Churn => {
             let are_all = faults.replicas.len() == usize::from(workload.nodes);
+            let has_log = workload.checks.contains(&Property::STATE_MACHINE_SAFETY);
             let fails_over = reports_leaders(workload)
-                || (are_all && (workload.is_external || workload.profile.spare.is_some()));
+                || (are_all
+                    && (workload.is_external || has_log || workload.profile.spare.is_some()));
             faults.has_outage() && faults.spare() > 0 && fails_over
         }
         Share::CrashLoop => faults.crash().is_some(),
