@@ -114,6 +114,7 @@ impl<'a> Finding<'a> {
             mutant: mutant.map(str::to_owned),
             seed: run.seed,
             stored: None,
+            original: None,
             boot: run.boot,
             machine: run.machine.clone(),
             plan: run.plan.clone()?,

@@ -211,11 +211,28 @@ pub struct Regression {
     /// The whole plan. `seed` then only identifies it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored: Option<StoredPlan>,
+    /// The plan of the run that `stored` was derived from, if that is a script. Half a fix may cover just the script.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub original: Option<StoredPlan>,
 }
 
 /// Regressions differ in their fingerprints already, so it has no part in their order.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct StoredPlan(pub Box<Plan>);
+
+impl StoredPlan {
+    fn new(mut plan: Plan, id: u64) -> StoredPlan {
+        // Commands may have secrets, and the file is committed.
+        plan.invariants.clear();
+        if plan.target.has_test_command() {
+            plan.template = None;
+        }
+        (plan.target.server, plan.target.program) = (None, None);
+        plan.template.iter_mut().for_each(|template| template.env.clear());
+        let lineage = Some(Lineage { id, strategy: "regression".to_owned(), parent: None });
+        StoredPlan(Box::new(Plan { lineage, ..plan }))
+    }
+}
 
 impl Ord for StoredPlan {
     fn cmp(&self, _: &StoredPlan) -> Ordering {
@@ -253,9 +270,14 @@ impl Regression {
             && (new.id.covers(&old.id) || old.id.covers(&new.id))
     }
 
+    #[must_use]
+    pub fn with_original(self, plan: Plan) -> Regression {
+        Regression { original: Some(StoredPlan::new(plan, self.seed)), ..self }
+    }
+
     /// With its whole plan, and an id above the seeds of campaigns.
     #[must_use]
-    pub fn storing(mut self, mut plan: Plan) -> Regression {
+    pub fn storing(mut self, plan: Plan) -> Regression {
         const FIRST: u64 = 1_000_000_000_000;
         self.plan = plan.fingerprint();
         self.boot = plan.boot.as_ref().map(|boot| boot.seed);
@@ -266,15 +288,7 @@ impl Regression {
         // One plan may show several findings.
         let symptom = self.finding.as_ref().map_or("", |it| it.id.symptom());
         let seed = FIRST + chaos_node::fnv1a(format!("{}{symptom}", self.plan).as_bytes()) % FIRST;
-        // Commands may have secrets, and the file is committed.
-        plan.invariants.clear();
-        if plan.target.has_test_command() {
-            plan.template = None;
-        }
-        (plan.target.server, plan.target.program) = (None, None);
-        plan.template.iter_mut().for_each(|template| template.env.clear());
-        let lineage = Some(Lineage { id: seed, strategy: "regression".to_owned(), parent: None });
-        Regression { seed, stored: Some(StoredPlan(Box::new(Plan { lineage, ..plan }))), ..self }
+        Regression { seed, stored: Some(StoredPlan::new(plan, seed)), ..self }
     }
 }
 

@@ -185,9 +185,14 @@ faults: [kill: { every: 10s, lasts: 10s }]
 #[test(slow, needs(Kernel, Python))]
 fn half_a_fix_fails_a_verification_and_a_whole_one_states_its_limits() {
     let home = store("volatile", "");
-    let found = home.uncached("run w.yaml --exact --seed 1 --format json", &[]).code(1).json();
+    let found = home
+        .uncached("run w.yaml --exact --seed 1 --format json --keep-regressions", &[])
+        .code(1)
+        .json();
     let command = found["findings"][0]["verify"].as_str().unwrap().strip_prefix("chaos ").unwrap();
     home.write("edit", "inserts");
+    let regression = run(&home, "--exact --seed 1 -j 1 --fail-fast").code(1);
+    assert!(regression.err.contains("(original plan)"), "{regression}");
     let half = home.uncached(command, &[]).code(1);
     assert!(half.out.contains("✗ not fixed"), "{half}");
     home.write("edit", "right");

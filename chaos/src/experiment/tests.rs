@@ -463,7 +463,7 @@ fn a_fix_needs_evidence_and_breadth() {
         assert!(verification.scope().contains(words), "row {row}: {verification:?}");
     }
     let (stopped, _) = verified(&plan("kill"), volatile, durable, 6);
-    assert!(stopped.now.of == 30 && stopped.unfinished && !stopped.is_fixed(), "{stopped:?}");
+    assert!(stopped.now.of == 25 && stopped.unfinished && !stopped.is_fixed(), "{stopped:?}");
 }
 
 #[test]

@@ -46,6 +46,9 @@ impl Effort {
 /// Each original plan runs under so many schedules, of which the first is its own.
 const ORIGINAL_SCHEDULES: u64 = 3;
 
+/// So many neighbours precede those.
+const FIRST_NEIGHBOURS: u64 = 5;
+
 /// The claim that a saved failure is fixed.
 #[derive(Clone)]
 pub struct Claim {
@@ -202,17 +205,20 @@ pub(super) async fn verify(lab: &Lab, run: &Case, claim: &Claim) -> (Verificatio
         refutation: None,
         unrelated: None,
     };
-    verifier.neighbours().await;
+    let needed = claim.schedules(&run.plan, lab.context.world);
+    verifier.neighbours(needed.min(FIRST_NEIGHBOURS)).await;
+    // Half a fix passes all neighbours, so the original plan need not wait for the rest of them.
+    let is_early = verifier.is_open() && verifier.unseen.is_empty();
+    if is_early {
+        verifier.originals().await;
+    }
+    verifier.neighbours(needed).await;
     if verifier.is_open() {
         verifier.evidence().await;
     }
-    let schedules = |plan: &Plan| {
-        let others = (1..ORIGINAL_SCHEDULES).map(|number| neighbour(plan, number));
-        [plan.clone()].into_iter().chain(others).collect::<Vec<_>>()
-    };
-    let originals: Vec<Plan> = claim.originals.iter().flat_map(schedules).collect();
-    verifier.result.original =
-        verifier.others(Purpose::OriginalPlan, "original plan", &originals).await;
+    if !is_early {
+        verifier.originals().await;
+    }
     verifier.result.new_runs = verifier.others(Purpose::NewRun, "new run", &claim.new_runs).await;
     let has_other = verifier.unrelated.is_some()
         || run.open().next().is_some()
@@ -272,12 +278,22 @@ impl Verifier<'_> {
         Some(result == TrialResult::SameFailure)
     }
 
-    async fn neighbours(&mut self) {
-        let needed = self.claim.schedules(&self.run.plan, self.lab.context.world);
+    async fn originals(&mut self) {
+        let schedules = |plan: &Plan| {
+            let others = (1..ORIGINAL_SCHEDULES).map(|number| neighbour(plan, number));
+            [plan.clone()].into_iter().chain(others).collect::<Vec<_>>()
+        };
+        let plans: Vec<Plan> = self.claim.originals.iter().flat_map(schedules).collect();
+        self.result.original = self.others(Purpose::OriginalPlan, "original plan", &plans).await;
+    }
+
+    /// Goes on until so many have a verdict.
+    async fn neighbours(&mut self, needed: u64) {
+        let first = self.result.now.of + self.result.inconclusive;
         let center = on_behalf_of(&self.run.plan, "another schedule", self.run.plan.clone());
         let count = (needed + MAX_INCONCLUSIVE) as usize;
         let mut trials = self.lab.series(Purpose::AnotherSchedule, count, move |number| {
-            neighbour(&center, number as u64)
+            neighbour(&center, first + number as u64)
         });
         while self.result.now.of < needed
             && self.refutation.is_none()

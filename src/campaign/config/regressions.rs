@@ -146,6 +146,11 @@ pub fn plan(saved: &Regression, workload: &Workload) -> Option<Plan> {
     })
 }
 
+/// The same for the run in which it was found, if that is stored too.
+pub fn original(saved: &Regression, workload: &Workload) -> Option<Plan> {
+    plan(&Regression { stored: Some(saved.original.clone()?), ..saved.clone() }, workload)
+}
+
 /// Adds the failure of any plan to those of a workload. Returns their file.
 pub fn keep(
     plan: &Plan,
@@ -167,6 +172,7 @@ pub fn keep(
         violation: failure.summary.clone(),
         finding: Some(finding),
         stored: None,
+        original: None,
     }
     .storing(plan.clone());
     if self::plan(&regression, workload).is_none() {
@@ -216,16 +222,17 @@ impl Sink for RegressionSink {
             let Some(regression) = finding.regression(self.world, self.mutant.as_deref()) else {
                 continue;
             };
-            let plan =
+            let read = |folder: &PathBuf| read_plan(&end.start.out.join(folder).join("plan.json"));
+            let regression =
                 match (finding.cause.and_then(|it| it.plan.as_deref()), &finding.example.folder) {
-                    (Some(plan), _) => plan.clone(),
-                    (None, Some(folder)) => {
-                        read_plan(&end.start.out.join(folder).join("plan.json"))?
+                    (Some(plan), Some(folder)) if plan.is_derived_script() => {
+                        regression.storing(plan.clone()).with_original(read(folder)?)
                     }
+                    (Some(plan), _) => regression.storing(plan.clone()),
+                    (None, Some(folder)) => regression.storing(read(folder)?),
                     // That it has no folder was reported already.
                     (None, None) => continue,
                 };
-            let regression = regression.storing(plan);
             if let Some(path) = self.files.get(&regression.workload) {
                 found.entry(path).or_default().push(regression);
             }

@@ -101,11 +101,11 @@ impl Spec {
         }
         let (workload, effort) =
             (&workloads[self.start.position(&plan.workload)], Effort::REGRESSION);
+        let original = regressions::original(saved, workload);
+        let originals =
+            Vec::from_iter(original.map(|plan| self.options.world.machine.restore(plan, None)));
         let new_runs = new_runs(workload, plan, &self.options, effort);
-        Some((
-            title,
-            Claim { signature, before, witnesses, originals: Vec::new(), new_runs, effort },
-        ))
+        Some((title, Claim { signature, before, witnesses, originals, new_runs, effort }))
     }
 
     /// The plan that a run had, unless it could not be stored. A resumed campaign may have runs of a release that chose other boots.
