@@ -122,6 +122,7 @@ pub(crate) fn shrunk(shrunk: &ShrunkRun) -> String {
         None => "",
     };
     let case = match shrunk.unshrunk {
+        true if shrunk.exact.is_some() && shrunk.size.is_readable() => "counterexample",
         true => "no smaller counterexample was found in time",
         false if shrunk.unfinished => "smallest counterexample so far",
         false => "minimal counterexample",

@@ -42,7 +42,7 @@ pub struct Why<'a> {
 impl Why<'_> {
     /// Without `keep` it chooses what futures keep. `progress` gets the finding after each round.
     pub fn find(&self, keep: Option<Keep>, progress: &mut dyn FnMut(&Finding)) -> Finding {
-        let has_script = !self.plan.script.is_empty();
+        let has_script = !self.plan.script.is_empty() && !self.plan.is_derived_script();
         let first = keep.unwrap_or(if has_script { Keep::All } else { Keep::Operations });
         let mut found = self.search(first, None, progress);
         if keep.is_none() && !has_script && found.is_complete && found.fails_from_the_start() {

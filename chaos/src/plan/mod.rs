@@ -195,7 +195,7 @@ pub struct Noise {
     pub keep: Option<Keep>,
 }
 
-/// What a run still does of the part of its plan that has not begun. Scripts and the final reads always stay.
+/// What a run still does of the part of its plan that has not begun. A user's steps and the final reads always stay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Keep {
@@ -446,15 +446,17 @@ impl fmt::Display for Size {
         let Size { operations, faults, steps, nodes, clients, duration } = self;
         let s = |number: usize| if number == 1 { "" } else { "s" };
         let (events, kind) = if *steps > 0 { (*steps, "step") } else { (*faults, "fault") };
-        let (millis, plural) = (duration.as_millis(), s(usize::from(*nodes)));
+        let plural = s(usize::from(*nodes));
+        // The duration of a script is only a limit.
+        let time =
+            if *steps > 0 { String::new() } else { format!(", {} ms", duration.as_millis()) };
         // The baseline and the final reads are not counted, so there may be operations all the same.
         if (*operations, *clients) == (0, 0) {
-            return write!(f, "{events} {kind}{} and {nodes} node{plural}, {millis} ms", s(events));
+            return write!(f, "{events} {kind}{} and {nodes} node{plural}{time}", s(events));
         }
         write!(
             f,
-            "{operations} operation{} and {events} {kind}{}, {clients} client{} and {nodes} node{plural}, \
-             {millis} ms",
+            "{operations} operation{} and {events} {kind}{}, {clients} client{} and {nodes} node{plural}{time}",
             s(*operations),
             s(events),
             s(*clients),

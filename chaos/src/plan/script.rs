@@ -281,7 +281,7 @@ impl Act {
             stays,
             once,
             patient: false,
-            direct: stays && within == Nanos::ZERO,
+            direct: stays,
         };
         Act::Send { operation, to, within, waits }
     }

@@ -43,7 +43,9 @@ impl Allowance {
     pub(super) fn is_content_with(&self, plan: &Plan) -> bool {
         self.deadline.keeps_slack
             && (plan.is_derived_script()
-                || (plan.script.is_empty() && Size::of(plan).is_readable()))
+                || (!plan.has_patterns()
+                    && plan.script.len() <= super::script::LONGEST
+                    && Size::of(plan).is_readable()))
     }
 
     pub(super) fn begin_machine(&self, plan: &Plan) {

@@ -31,7 +31,7 @@ pub(super) fn focus(search: &mut Search<'_>) {
 pub(super) fn end(search: &mut Search<'_>) -> Plan {
     let (plan, end) = (search.plan.clone(), search.seen + SHORT);
     let whole = until(&plan, end.min(plan.duration));
-    if whole.duration < plan.duration && !plan.is_derived_script() {
+    if whole != plan && end < plan.duration && !plan.is_derived_script() {
         search.first_of(1, 1, &|_| whole.clone());
     }
     whole
@@ -110,7 +110,9 @@ pub(super) fn shorten(search: &mut Search<'_>) {
 
 /// The plan without everything that begins at this time or later.
 pub(crate) fn until(plan: &Plan, duration: Nanos) -> Plan {
-    let mut plan = Plan { duration, ..plan.clone() };
+    // A user's script that exceeds its duration fails, and may take longer once the bug is fixed.
+    let limit = if plan.has_written_steps() { plan.duration } else { duration };
+    let mut plan = Plan { duration: limit, ..plan.clone() };
     for client in &mut plan.clients {
         client.operations.retain(|operation| operation.at < duration);
     }

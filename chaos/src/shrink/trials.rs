@@ -93,9 +93,7 @@ pub fn counterexample(
     let trials = Trials { world, targets, stop: &|| deadline.is_over() };
     let mut shrink =
         |plan: &Plan, known| shrink_to((plan, known), goal, world, targets, deadline, progress);
-    let derive = |plan: &Plan, known: Option<&Recorded>| {
-        if plan.is_derived_script() { None } else { script::derive(plan, known?, goal, trials) }
-    };
+    let derive = |plan: &Plan, known: Option<&Recorded>| script::derive(plan, known?, goal, trials);
     let known = replays(plan, goal, world, targets, deadline, 1).1;
     if let Some((script, execution)) = derive(plan, known.as_ref()) {
         return shrink(&script, Some(execution));

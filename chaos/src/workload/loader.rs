@@ -631,7 +631,8 @@ mod tests {
         ("steps: [send: { op: cas, value: [a] }]", "expected a value such as"),
         ("steps: [send: { op: get, to: all }]", "`to` takes one node"),
         ("steps: [send: { op: get, wait: false, within: 1s }]", "remove `within`"),
-        ("steps: [repeat: { times: 2, steps: [send: { op: put, value: a }] }]", "remove `value`"),
+        ("steps: [repeat: { times: 2, steps: [send: { op: put, value: '1' }] }]", "remove `value`"),
+        ("steps: [send: { op: put, value: hello }]", "expected a value such as"),
         ("steps: []", "`steps` is empty"),
         ("steps: [heal]\nfaults: []", "`steps` and `faults` exclude each other"),
         (

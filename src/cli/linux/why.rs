@@ -130,7 +130,10 @@ fn keep(args: &WhyArgs, plan: &Plan) -> Result<Option<Keep>, Failure> {
         KeepArg::Operations => Keep::Operations,
         KeepArg::Nothing => Keep::Nothing,
     });
-    if !plan.script.is_empty() && keep.is_some_and(|keep| keep != Keep::All) {
+    if !plan.script.is_empty()
+        && !plan.is_derived_script()
+        && keep.is_some_and(|keep| keep != Keep::All)
+    {
         return Err(anyhow!(
             "the futures of a run with `steps` or patterns keep all of them: leave --keep out"
         ))

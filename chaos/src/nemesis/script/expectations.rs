@@ -52,8 +52,18 @@ impl Script {
             Act::Committed { within: limit } => within(limit, self.done() == self.batch.len()),
             Act::NoCommit { during: time } => during(time, cluster.committed() == start.committed),
             Act::Agree { within: limit } => within(limit, cluster.behind().is_empty()),
+            Act::Send { .. } if start.nodes.is_empty() => {
+                Progress::Unseen("a `send` step has excluded all nodes")
+            }
             Act::Send { waits: true, .. } if !self.load.is_over() => Progress::Waiting(self.limit),
             Act::Send { .. } if !self.load.has_started_all() => Progress::Waiting(self.limit),
+            Act::Send { to, within: Nanos(1..), .. }
+                if to.nodes.is_empty() && self.load.has_failed && !self.has_patterns =>
+            {
+                Progress::Unseen(
+                    "no node served a `send` step: raise its `within`, or set that to 0s if it may fail",
+                )
+            }
             Act::Wait { time } => during(time, true),
             Act::Messages { most } => at_most(most, self.since_count(|sent| sent.messages)),
             Act::Bytes { most } => at_most(most, self.since_count(|sent| sent.bytes)),

@@ -41,6 +41,8 @@ pub(super) struct Load {
     /// Until when an operation that has failed goes to the same nodes again.
     repeat_until: Nanos,
     allows_patience: bool,
+    /// Whether the last of its operations to end has failed.
+    pub(super) has_failed: bool,
     /// The nodes that they never go to.
     avoid: Vec<NodeId>,
     began: Nanos,
@@ -118,6 +120,7 @@ impl Load {
     pub(super) fn release(&mut self, client: usize, ending: Ending, now: Nanos) {
         self.idle.push_back(client);
         let Some(operation) = self.pending.remove(&client) else { return };
+        self.has_failed = ending != Ending::Executed;
         let again = PlannedOperation { at: self.pause(now), first: None, ..operation };
         if ending == Ending::FailedRead && self.retry {
             // The chosen nodes may refuse all reads, as followers do.

@@ -83,9 +83,11 @@ impl Events {
         events
     }
 
-    /// The writes that the baseline must leave to the script.
-    pub(super) fn taken_from_baseline(&self) -> impl Iterator<Item = &Op> {
-        self.requests.iter().filter(|request| request.call < self.ready).map(|request| &request.op)
+    /// Whether the baseline must not write, lest a script fail by a write that none of its steps has.
+    pub(super) fn replaces_baseline(&self) -> bool {
+        let reveals_leader = self.elections.iter().any(|election| election.write.is_some());
+        (!reveals_leader && self.core.iter().any(|index| !self.requests[*index].is_read))
+            || self.requests.first().is_some_and(|request| request.call < self.ready)
     }
 
     pub(super) fn hits_leader(&self, fault: &Injection) -> bool {

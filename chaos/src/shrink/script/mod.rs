@@ -31,7 +31,7 @@ const FIRST_NEIGHBOUR: u64 = 1_000_000;
 /// A script with so few steps keeps its operations and waits.
 const SHORT: usize = 6;
 /// One with more steps is no better than a timetable.
-const LONGEST: usize = 30;
+pub(super) const LONGEST: usize = 30;
 /// The trials to find a script that fails, and those to shorten it. Shrinking a pattern by other means costs far more.
 const FINDING: usize = 24;
 const FINDING_IN_PATTERNS: usize = 160;
@@ -44,7 +44,8 @@ pub fn derive(
     goal: &Goal,
     trials: Trials<'_>,
 ) -> Option<(Plan, Recorded)> {
-    if plan.has_written_steps() || plan.template.is_some() || plan.has_startup_faults() {
+    let is_script = plan.has_written_steps() || plan.is_derived_script();
+    if is_script || plan.template.is_some() || plan.has_startup_faults() {
         return None;
     }
     let (goal, failed) = goal.starting_from(plan, execution.clone(), trials);
@@ -228,7 +229,7 @@ impl Search<'_> {
             ..self.plan.clone()
         };
         plan.add_senders();
-        plan.baseline.operations.retain(|f| self.events.taken_from_baseline().all(|op| op.f != *f));
+        plan.baseline.operations.retain(|f| *f == plan.read || !self.events.replaces_baseline());
         if let Some(machine) = &mut plan.machine {
             let ordinary = machine.without(&Dimension::ALL);
             **machine = Machine { events: None, loops: None, minimal: false, ..ordinary };

@@ -88,3 +88,20 @@ fn a_send_outlasts_an_election_unless_it_names_its_node() {
     assert!(failed.len() >= 3 && failed.iter().all(|read| read.ok().is_none()));
     assert_eq!(last.ok().unwrap().value, "2".into());
 }
+
+#[test]
+fn a_script_whose_operation_nobody_serves_is_unknown() {
+    for (keys, status) in [
+        ("within: 1s", Status::Unknown),
+        ("not: [all]", Status::Unknown),
+        ("within: 0s", Status::Valid),
+    ] {
+        let text = format!(
+            "target: raft\nsteps: [cut: {{ nodes: [all] }}, send: {{ op: get, {keys} }}, heal, send: {{ op: put }}]"
+        );
+        let plan = draw::plan(&load("w.yaml", &text, &Targets::own()).unwrap(), 1);
+        let outcomes = check(&plan, &execute(&plan, &Targets::own()), &Budget::default());
+        assert_eq!(Status::of(&outcomes), status, "{keys}");
+        assert_eq!(time::until(&plan, Nanos(1)).duration, plan.duration);
+    }
+}

@@ -311,7 +311,12 @@ impl Translator<'_> {
             }
             _ => Selection { nodes: Vec::new(), not: self.victims(None, |fault| fault.is_open) },
         };
-        let retries = waits && (to.nodes.is_empty() || !(is_single || self.faults.is_empty()));
+        // Without a failover, the fix may be to refuse it during the fault.
+        let may_refuse =
+            self.events.elections.is_empty() && self.faults.iter().any(|fault| fault.is_open);
+        let retries = waits
+            && !is_single
+            && if to.nodes.is_empty() { !may_refuse } else { !self.faults.is_empty() };
         let within = if retries { limit } else { Nanos::ZERO };
         self.acts.push(Act::send(request.op.clone(), request.once, to, within, waits));
     }

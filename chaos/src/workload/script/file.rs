@@ -19,7 +19,7 @@ pub enum StepFile {
     Inject(Box<InjectFile>),
     /// Ends the fault of the step that has this name in `as`.
     End(#[schemars(with = "String")] Spanned<String>),
-    /// Sends one operation, and waits until it is over. The step does not demand that it succeeds.
+    /// Sends one operation, and waits until it is over, with what a client does after it, such as holding and releasing a lock.
     Send(Box<SendFile>),
     /// Waits for a reaction of the system.
     Await(AwaitFile),
@@ -87,6 +87,8 @@ pub struct InjectFile {
     /// Nodes that are spared. Without `nodes`, all others are victims.
     #[serde(default)]
     pub(super) not: Vec<Spanned<NodeRef>>,
+    /// Fixes its random choices, such as what a power cut loses. By default they differ in each run.
+    pub(super) seed: Option<u64>,
     /// A name by which later steps can refer to the fault and its victims.
     #[serde(rename = "as")]
     #[schemars(with = "Option<String>")]
@@ -100,10 +102,10 @@ pub struct SendFile {
     /// An operation of the client API, such as `put`.
     #[schemars(with = "String")]
     pub(super) op: Spanned<String>,
-    /// Its key: k1 by default.
+    /// Its key: k1, k2 and so on. The default is k1.
     #[schemars(with = "Option<String>")]
     pub(super) key: Option<Spanned<String>>,
-    /// Its argument, as in a history. By default each time a new one.
+    /// Its argument, in the form that histories have, such as `"7"`. By default each time a new one.
     #[schemars(with = "Option<serde_json::Value>")]
     pub(super) value: Option<Spanned<Value>>,
     /// The only node that is asked. By default the client tries all nodes, the leader first.

@@ -27,6 +27,7 @@ pub enum Part {
     Inject {
         line: u64,
         source: Source,
+        seed: Option<u64>,
         on: Option<Selection>,
         name: Option<String>,
     },
@@ -104,10 +105,10 @@ impl Unrolled<'_> {
     fn one(&mut self, part: &Part, rng: &mut Rng) {
         match part {
             Part::Step(step) => self.steps.push(step.clone()),
-            Part::Inject { line, source, on, name } => {
+            Part::Inject { line, source, seed, on, name } => {
                 let act = Act::Inject {
                     fault: source.draw.fault(rng),
-                    draw: rng.next_u64(),
+                    draw: seed.unwrap_or_else(|| rng.next_u64()),
                     on: on.clone(),
                     lasts: (!source.has_default_length).then_some(source.lasts),
                     name: name.clone(),

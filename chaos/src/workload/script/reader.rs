@@ -153,7 +153,7 @@ impl Reader<'_> {
         }
         let name = self.name(raw.name)?;
         self.fault_names.extend(name.clone());
-        Ok(Part::Inject { line, source, on, name })
+        Ok(Part::Inject { line, source, seed: raw.seed, on, name })
     }
 
     fn send(&self, raw: &SendFile, line: u64) -> Result<Part, Diagnostic> {

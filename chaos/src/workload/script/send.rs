@@ -76,21 +76,30 @@ fn key_number(key: &str) -> Option<u16> {
 /// Clients and models rely on the form that generated arguments have.
 fn argument(operation: &Operation, value: &Value) -> Result<Value, String> {
     let (values, rng) = (&mut Values::new(3, 3), &mut Rng::new(0));
-    let samples: Vec<_> = (0..SAMPLES).map(|_| (operation.argument)(values, rng)).collect();
+    let mut samples = Vec::new();
+    for _ in 0..SAMPLES {
+        samples.push((operation.argument)(values, rng));
+        // Some arguments refer to what other operations have written.
+        values.write();
+    }
     if has_form(value, &Vec::from_iter(&samples)) {
         return Ok(value.clone());
     }
     Err(match &samples[1] {
         Value::Nil => format!("`{}` has no value: remove it", operation.f),
+        only if samples.iter().all(|sample| sample == only) => {
+            format!("the value of `{}` is always {only}", operation.f)
+        }
         sample => format!("expected a value such as {}, found {value}", serde_json::json!(sample)),
     })
 }
 
 fn has_form(value: &Value, samples: &[&Value]) -> bool {
     let Value::List(parts) = value else {
+        let is_constant = samples.iter().all(|sample| *sample == samples[0]);
         return samples
             .iter()
-            .any(|sample| std::mem::discriminant(*sample) == std::mem::discriminant(value));
+            .any(|sample| *sample == value || (!is_constant && is_alike(sample, value)));
     };
     let mut lists = Vec::new();
     for sample in samples {
@@ -106,6 +115,24 @@ fn has_form(value: &Value, samples: &[&Value]) -> bool {
     }
     let elements = Vec::from_iter(lists.into_iter().flatten());
     !parts.is_empty() && parts.iter().all(|part| has_form(part, &elements))
+}
+
+/// Whether they differ only in a number.
+fn is_alike(sample: &Value, value: &Value) -> bool {
+    let without_number = |text: &str| {
+        let start = text.find(|c: char| c.is_ascii_digit())?;
+        Some(
+            [&text[..start], text[start..].trim_start_matches(|c: char| c.is_ascii_digit())]
+                .map(str::to_owned),
+        )
+    };
+    match (sample, value) {
+        (Value::Int(sample), Value::Int(value)) => (*sample < 0) == (*value < 0),
+        (Value::Text(sample), Value::Text(text)) => {
+            without_number(text).is_some_and(|rest| Some(rest) == without_number(sample))
+        }
+        _ => false,
+    }
 }
 
 fn scalars(value: &Value) -> Vec<&Value> {
@@ -167,6 +194,24 @@ pub fn add_keys(plan: &mut Plan) {
         for key in keys {
             if key.as_text().and_then(key_number).is_some() && !plan.final_reads.contains(key) {
                 plan.final_reads.push(key.clone());
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Rng, Values, argument};
+    use chaos_node::behaviour::Api;
+
+    #[test]
+    fn each_generated_argument_can_be_stated() {
+        let (values, rng) = (&mut Values::new(5, 60).above(5000), &mut Rng::new(1));
+        for operation in Api::all().flat_map(|api| api.profile.operations) {
+            for _ in 0..50 {
+                values.next_key(rng);
+                let value = (operation.argument)(values, rng);
+                assert_eq!(argument(operation, &value), Ok(value), "{}", operation.f);
             }
         }
     }

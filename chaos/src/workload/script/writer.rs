@@ -1,6 +1,7 @@
 //! Writes the script of a counterexample as the `steps` of a workload.
 
-use crate::faults::NodeSpec;
+use crate::faults::partition::Partition;
+use crate::faults::{Fault, NodeSpec};
 use crate::notation::flow_mapping;
 use crate::plan::script::{Act, Condition, NodeRef, default_within};
 use crate::plan::{Names, Plan};
@@ -60,6 +61,12 @@ impl Writer<'_> {
             }
             _ => return None,
         };
+        if let Act::Inject { fault, draw, on, .. } = act {
+            let has_random_sides =
+                on.is_none() && matches!(fault, Fault::Partition(Partition { between: None, .. }));
+            let damages_files = matches!(fault, Fault::PowerCut(_) | Fault::Disk(_));
+            keys.extend((has_random_sides || damages_files).then(|| format!("seed: {draw}")));
+        }
         keys.extend(act.name().filter(|name| self.is_used(name)).map(|name| format!("as: {name}")));
         Some(format!("{kind}: {}", flow_mapping(&keys)))
     }
