@@ -11,6 +11,7 @@ use crate::faults::links::Links;
 use crate::faults::slow_link::SlowLink;
 use crate::faults::{Between, Fault, NodeSpec};
 use crate::network::{LinkParams, Ppm};
+use crate::plan::Property;
 use crate::plan::script::{Condition, ELECTION_LIMIT, FAILOVER, NodeRef, Selection};
 use crate::workload::ladder;
 use chaos_node::{Nanos, Rng};
@@ -212,7 +213,9 @@ impl Episode<'_, '_> {
 
     /// Takes the leader out, with as many followers as a majority can spare. Those that were away return.
     fn depose(&mut self) {
-        let fault = if self.has(self.chances.late) {
+        // A correct leader may stay while its messages are late, and then serves nobody in time.
+        let may_limp = !self.builder.workload.checks.contains(&Property::AVAILABILITY);
+        let fault = if self.has(self.chances.late) && may_limp {
             let delay = ladder(FAILOVER, FAILOVER * 3, &mut self.builder.rng);
             Some(SlowLink { victims: NodeSpec::One, delay }.into())
         } else {

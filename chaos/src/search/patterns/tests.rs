@@ -159,7 +159,9 @@ fn a_timetable_has_the_faults_of_its_churn_with_their_scaled_delays() {
         injected.map(|fault| fault.what.clone()).collect()
     };
     let mut delays = 0;
-    for plan in plans(&workload(RAFT), 12).iter().step_by(2) {
+    for plan in
+        plans(&workload(&format!("{RAFT}\nchecks: [election-safety]")), 12).iter().step_by(2)
+    {
         let execution = run(plan);
         delays += execution.faults.iter().filter(|fault| fault.kind == "slow-link").count();
         assert_eq!(faults(&run(&plan.as_executed(&execution))), faults(&execution));
@@ -199,4 +201,17 @@ fn a_replica_that_is_far_behind_catches_up_and_is_needed() {
         .filter_map(|write| write.ok())
         .filter(|end| absence.contains(&end.time.0));
     assert!(missed.count() >= 2000);
+}
+
+#[test]
+fn churn_slows_down_no_leader_that_must_stay_available() {
+    for (check, expected) in [("election-safety", true), ("availability", false)] {
+        let workload = workload(&format!("target: raft\nchecks: [{check}]"));
+        let patterns = Patterns::open(&workload, WorldKind::Sim).unwrap();
+        let mut plans = (0..20).map(|turn| patterns.plan(Share::Churn, turn, turn).unwrap());
+        assert_eq!(
+            plans.any(|plan| plan.all_faults().any(|fault| fault.kind() == "slow-link")),
+            expected
+        );
+    }
 }
