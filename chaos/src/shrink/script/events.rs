@@ -6,7 +6,7 @@ use crate::faults::{Fault, was_injected};
 use crate::plan::{Moment, Plan};
 use crate::shrink::witness::{Failed, Happened, happened};
 use chaos_node::{Nanos, NodeId, Op, Role};
-use chaos_property::{Execution, Operation, Timeline};
+use chaos_property::{Evidence, Execution, Operation, Timeline};
 use serde_json::json;
 use std::collections::BTreeMap;
 
@@ -235,19 +235,29 @@ fn elections(
     if (2..=execution.faults.len() + 1).contains(&inferred.len()) { inferred } else { Vec::new() }
 }
 
-fn core(plan: &Plan, failed: &Failed, timeline: &Timeline<'_>, requests: &[Request]) -> Vec<usize> {
-    let is_witness = |operation: &&Operation<'_>| {
-        operation.ok().is_some() && failed.evidence.events.contains(&operation.call.index)
+/// The read that shows a violation, if its explanation ends with one.
+pub(super) fn wrong_read<'a>(
+    plan: &Plan,
+    evidence: &Evidence,
+    timeline: &Timeline<'a>,
+) -> Option<Operation<'a>> {
+    let is_witness = |operation: &Operation<'_>| {
+        operation.ok().is_some() && evidence.events.contains(&operation.call.index)
     };
-    let last = timeline.operations.iter().filter(is_witness).max_by_key(|witness| ended(witness));
-    let Some(read) = last.filter(|last| is_read(plan, last)) else {
+    let last = timeline.operations.iter().copied().filter(is_witness).max_by_key(ended);
+    last.filter(|last| is_read(plan, last))
+}
+
+fn core(plan: &Plan, failed: &Failed, timeline: &Timeline<'_>, requests: &[Request]) -> Vec<usize> {
+    let Some(read) = wrong_read(plan, &failed.evidence, timeline) else {
         return requests.iter().position(|request| request.is_named).into_iter().collect();
     };
     let call = Nanos(read.call.time.0);
     let has_key = |request: &Request| crate::client::to_checker(&request.op.key) == read.key();
-    let write = requests
-        .iter()
-        .rposition(|write| has_key(write) && write.is_ok && !write.is_read && write.end <= call);
+    let is_earlier =
+        |write: &Request| has_key(write) && write.is_ok && !write.is_read && write.end <= call;
+    let writes = (0..requests.len()).filter(|index| is_earlier(&requests[*index]));
+    let write = writes.max_by_key(|index| requests[*index].is_named);
     // A final read is no request, and every script is followed by those.
     let own = requests.iter().position(|own| own.is_named && own.is_read && own.call == call);
     write.into_iter().chain(own).collect()

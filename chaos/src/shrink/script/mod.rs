@@ -19,7 +19,9 @@ use crate::experiment::vary::neighbour;
 use crate::facts::Recorded;
 use crate::plan::script::{Act, ScriptStep};
 use crate::plan::{Dimension, Machine, Plan, Property};
+use chaos_checker::{EventType, Value};
 use chaos_node::Nanos;
+use chaos_property::Timeline;
 use events::Events;
 use slice::{Pace, Slice};
 use translate::translate;
@@ -28,6 +30,9 @@ use translate::translate;
 const SCHEDULES: usize = 3;
 /// The number of the first of those neighbours. A measurement has others, or the search would bias it.
 const FIRST_NEIGHBOUR: u64 = 1_000_000;
+/// So many further violations of a run are examined, and so many trials go to the simplest of all.
+const LATER_VIOLATIONS: usize = 12;
+const FINDING_SIMPLE: usize = 4;
 /// A script with so few steps keeps its operations and waits.
 const SHORT: usize = 6;
 /// One with more steps is no better than a timetable.
@@ -50,9 +55,10 @@ pub fn derive(
     }
     let (goal, failed) = goal.starting_from(plan, execution.clone(), trials);
     let events = &Events::of(plan, &failed);
+    let later = later_violations(plan, &failed, &goal, trials);
     let mut search =
         Search { plan, failed: &failed, goal: &goal, events, trials, first_schedule: 0, left: 0 };
-    let mut best = search.find()?;
+    let mut best = search.find_simple(&later).or_else(|| search.find())?;
     search.reduce(&mut best);
     let is_idle = best.slice.injections.is_empty() && best.slice.requests.is_empty();
     if is_idle || best.acts.len() > LONGEST {
@@ -63,6 +69,22 @@ pub fn derive(
     let shows = |plan: &Plan, execution: &Recorded| goal.evidence(plan, execution, trials.stop);
     let found = trials.first(best.failures.len(), &plan, &shows)?;
     Some((plan(found.index), found.execution))
+}
+
+/// A checker explains only its first violation. The next ones appear if that read is taken to have failed.
+fn later_violations(plan: &Plan, failed: &Failed, goal: &Goal, trials: Trials<'_>) -> Vec<Events> {
+    let (mut rest, mut later) = (failed.clone(), Vec::new());
+    while later.len() < LATER_VIOLATIONS {
+        let read = events::wrong_read(plan, &rest.evidence, &Timeline::of(&rest.execution));
+        let Some(end) = read.and_then(|read| Some(read.end?.index)) else { break };
+        for event in rest.execution.history.iter_mut().filter(|event| event.index == end) {
+            (event.kind, event.value) = (EventType::Fail, Value::Nil);
+        }
+        let Some(evidence) = goal.evidence(plan, &rest.execution, trials.stop) else { break };
+        rest.evidence = evidence;
+        later.push(Events::of(plan, &rest));
+    }
+    later
 }
 
 fn schedule(plan: &Plan, number: usize) -> Plan {
@@ -88,7 +110,28 @@ struct Search<'a> {
     left: usize,
 }
 
-impl Search<'_> {
+impl<'a> Search<'a> {
+    /// A reliable script with one fault. The first violation of a run may be a narrow race, and a later one plain.
+    fn find_simple(&mut self, later: &'a [Events]) -> Option<Candidate> {
+        let first = self.events;
+        self.left = FINDING_SIMPLE;
+        for events in [first].into_iter().chain(later) {
+            let Some(slice) = events.at_victim() else { continue };
+            // A fault that did not precede the first violation would make it another finding.
+            let own = &events.injections[slice.injections[0]];
+            let is_suspect = first.injections.iter().any(|earlier| {
+                earlier.fault.kind() == own.fault.kind()
+                    && (earlier.victim == own.victim || !self.plan.target.has_roles())
+            });
+            self.events = events;
+            if is_suspect && let Some(found) = self.attempt(slice, SCHEDULES) {
+                return Some(found);
+            }
+        }
+        self.events = first;
+        None
+    }
+
     /// The first slice that is reliable, or else one that fails as often as any near it.
     fn find(&mut self) -> Option<Candidate> {
         self.left = if self.plan.has_patterns() { FINDING_IN_PATTERNS } else { FINDING };
@@ -140,7 +183,9 @@ impl Search<'_> {
         });
         self.replace(best, named);
         self.thin(best, |slice| &mut slice.injections);
-        if best.acts.len() <= SHORT && best.slice.requests == self.events.core {
+        if (best.acts.len() <= SHORT || best.slice.pace == Pace::Spread)
+            && best.slice.requests == self.events.core
+        {
             return;
         }
         self.thin(best, |slice| &mut slice.requests);

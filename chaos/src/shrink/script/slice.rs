@@ -30,11 +30,33 @@ pub(super) struct Slice {
 pub(super) enum Pace {
     /// Each step waits only for the reaction to the one before.
     Prompt,
+    /// The same, but a few more writes follow the first over half a second. One of them may meet a timer in the right phase.
+    Spread,
     /// Steps also keep the distances of their events, times this factor.
     Timed(u64),
 }
 
+impl Pace {
+    pub(super) fn is_timed(self) -> bool {
+        matches!(self, Pace::Timed(_))
+    }
+}
+
 impl Events {
+    /// The slice with the fault that lasted at the node that gave the wrong response, if there is one.
+    pub(super) fn at_victim(&self) -> Option<Slice> {
+        let read = &self.requests[*self.core.get(1)?];
+        let mut open = self.during(&(read.call..=read.call));
+        open.retain(|index| {
+            self.injections[*index].victim.or(self.injections[*index].isolates) == read.node
+        });
+        Some(Slice {
+            injections: vec![*open.first()?],
+            requests: self.core.clone(),
+            pace: Pace::Prompt,
+        })
+    }
+
     /// The cheapest first.
     pub(super) fn slices(&self) -> Vec<Slice> {
         let (core, named) = (&self.core, &self.named());
@@ -50,6 +72,9 @@ impl Events {
         let (singles, near) = (self.single_faults(&span), self.during(&span));
         for injections in singles.iter().chain([&near]) {
             add(injections, core, Pace::Prompt);
+        }
+        if let (Some(injections), [_]) = (singles.first(), &core[..]) {
+            add(injections, core, Pace::Spread);
         }
         for injections in singles.iter().take(1).chain([&near]) {
             add(injections, named, Pace::Timed(1));

@@ -16,6 +16,10 @@ const SLACK: Nanos = Nanos::from_secs(1);
 /// The longest wait while no fault lasts.
 const LONGEST_CALM: Nanos = Nanos::from_secs(3);
 
+/// For [`Pace::Spread`].
+const FURTHER_WRITES: usize = 3;
+const BETWEEN_WRITES: Nanos = Nanos::from_millis(150);
+
 /// Events of one instant have this order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Event {
@@ -108,7 +112,7 @@ impl Translator<'_> {
                 && fault.from < request.call
                 && request.call < fault.until
         };
-        self.slice.pace == Pace::Prompt
+        !self.slice.pace.is_timed()
             && request.is_ok
             && request.is_read
             && self.injections().any(cuts_off)
@@ -133,7 +137,7 @@ impl Translator<'_> {
         !request.is_ok
             || edges.iter().chain(&calls).any(is_held)
             || ((request.is_direct || is_at_victim) && edges.iter().any(is_pending))
-            || (self.slice.pace != Pace::Prompt
+            || (self.slice.pace.is_timed()
                 && request.is_named
                 && calls.iter().any(|call| *call < request.end))
     }
@@ -149,12 +153,12 @@ impl Translator<'_> {
         self.now = self.now.max(time);
         self.wait(match (self.slice.pace, self.acts.last()) {
             (Pace::Timed(factor), _) => gap * factor,
-            (Pace::Prompt, Some(Act::Send { waits: false, .. })) => gap.min(MOMENT),
+            (_, Some(Act::Send { waits: false, .. })) => gap.min(MOMENT),
             // Nothing else shows how far the system has reacted.
-            (Pace::Prompt, None) if self.slice.requests.is_empty() => gap,
-            (Pace::Prompt, Some(Act::Inject { fault, .. })) if fault.kills() => gap.min(MOMENT),
-            (Pace::Prompt, Some(Act::Inject { .. })) => gap * 2,
-            (Pace::Prompt, _) => Nanos::ZERO,
+            (_, None) if self.slice.requests.is_empty() => gap,
+            (_, Some(Act::Inject { fault, .. })) if fault.kills() => gap.min(MOMENT),
+            (_, Some(Act::Inject { .. })) => gap * 2,
+            _ => Nanos::ZERO,
         });
     }
 
@@ -226,7 +230,7 @@ impl Translator<'_> {
     fn inject(&mut self, index: usize) {
         let injection = &self.events.injections[index];
         let (mut fault, mut victim) = (injection.fault.clone(), injection.victim);
-        if self.slice.pace == Pace::Prompt && injection.isolates.is_some() {
+        if !self.slice.pace.is_timed() && injection.isolates.is_some() {
             (fault, victim) = (Partition::of(Shape::One).into(), injection.isolates);
         }
         let parts = self.injections().filter(|other| other.record == injection.record).count();
@@ -318,7 +322,21 @@ impl Translator<'_> {
             && !is_single
             && if to.nodes.is_empty() { !may_refuse } else { !self.faults.is_empty() };
         let within = if retries { limit } else { Nanos::ZERO };
-        self.acts.push(Act::send(request.op.clone(), request.once, to, within, waits));
+        let send =
+            |like: &Request| Act::send(like.op.clone(), like.once, to.clone(), within, waits);
+        self.acts.push(send(request));
+        if self.slice.pace == Pace::Spread && self.events.core == [index] {
+            let is_unused = |other: &usize| {
+                *other != index
+                    && self.events.elections.iter().all(|election| election.write != Some(*other))
+            };
+            let others = (0..self.events.requests.len())
+                .filter(is_unused)
+                .map(|other| &self.events.requests[other]);
+            for other in others.filter(|other| other.op.f == request.op.f).take(FURTHER_WRITES) {
+                self.acts.extend([Act::Wait { time: BETWEEN_WRITES }, send(other)]);
+            }
+        }
     }
 
     fn finish(mut self) -> Vec<Act> {
