@@ -191,8 +191,9 @@ fn half_a_fix_fails_a_verification_and_a_whole_one_states_its_limits() {
         .json();
     let command = found["findings"][0]["verify"].as_str().unwrap().strip_prefix("chaos ").unwrap();
     home.write("edit", "inserts");
-    let regression = run(&home, "--exact --seed 1 -j 1 --fail-fast").code(1);
-    assert!(regression.err.contains("(original plan)"), "{regression}");
+    let regression = run(&home, "--exact --seed 1 -j 1 --fail-fast --out again").code(1).json();
+    let folder = home.campaign("again").join(regression["findings"][0]["folder"].as_str().unwrap());
+    assert!(fs::read_to_string(folder.join("trials.jsonl")).unwrap().contains("original-plan"));
     let half = home.uncached(command, &[]).code(1);
     assert!(half.out.contains("✗ not fixed"), "{half}");
     home.write("edit", "right");
