@@ -65,24 +65,26 @@ pub async fn narrow(
             }
         }
         let is_provisional = passed.len() < candidates.len() || lab.is_unfinished();
-        if let Some(case) = &mut narrowed {
-            restore_checks(&lab, case, &run.plan, &signature).await;
-        }
-        return Narrowed { case: narrowed, is_provisional };
+        let Some(case) = narrowed else { return Narrowed { case: None, is_provisional } };
+        let case = with_all_checks(&lab, case, &run.plan, &signature).await;
+        return Narrowed { is_provisional: is_provisional || case.is_none(), case };
     }
 }
 
-/// Gives a [shortened](shorten) case all checks and the whole overtime again, if it then still fails.
-async fn restore_checks(lab: &Lab, case: &mut Case, original: &Plan, signature: &Signature) {
+/// Gives a [shortened](shorten) case all checks and the whole overtime again. None if it then no longer fails.
+async fn with_all_checks(
+    lab: &Lab,
+    case: Case,
+    original: &Plan,
+    signature: &Signature,
+) -> Option<Case> {
     let mut plan = Plan { checks: original.checks.clone(), ..case.plan.clone() };
     plan.baseline.overtime = original.baseline.overtime;
     let id = |case: &Case| case.find(signature).map(|failure| failure.id.clone());
-    if plan != case.plan
-        && let Some(whole) = lab.execute(Purpose::FewerFaults, plan).await
-        && id(&whole) == id(case)
-    {
-        *case = whole;
+    if plan == case.plan {
+        return Some(case);
     }
+    lab.execute(Purpose::FewerFaults, plan).await.filter(|whole| id(whole) == id(&case))
 }
 
 /// Ends trials soon after the time of the violation. Only one of a time limit needs the whole overtime.

@@ -14,7 +14,7 @@ use chaos_node::Nanos;
 /// How often the timetable is tried, each time with other noise.
 const TRIES: u64 = 4;
 /// A timetable names its victims, so without one election the later faults hit the wrong nodes. Longer runs keep their steps.
-const MOST_FAULTS: usize = 20;
+pub(super) const MOST_FAULTS: usize = 20;
 
 pub(super) fn search(
     plan: &Plan,

@@ -14,7 +14,7 @@ mod tests;
 mod translate;
 
 use super::witness::Failed;
-use super::{Goal, Trials, ddmin, operations, time};
+use super::{Goal, Trials, ddmin, operations, patterns, time};
 use crate::experiment::vary::neighbour;
 use crate::facts::Recorded;
 use crate::plan::script::{Act, ScriptStep};
@@ -61,7 +61,8 @@ pub fn derive(
     let mut best = search.find_simple(&later).or_else(|| search.find())?;
     search.reduce(&mut best);
     let is_idle = best.slice.injections.is_empty() && best.slice.requests.is_empty();
-    if is_idle || best.acts.len() > LONGEST {
+    let has_timetable = !plan.has_patterns() || events.injections.len() <= patterns::MOST_FAULTS;
+    if is_idle || (has_timetable && best.acts.len() > LONGEST) {
         return None;
     }
     let script = search.plan_with(&best.acts);

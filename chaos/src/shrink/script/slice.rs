@@ -91,12 +91,15 @@ impl Events {
     pub(super) fn failovers(&self) -> Vec<Slice> {
         let (named, mut slices) = (self.named(), Vec::new());
         for injections in self.windows(&named, &self.major_faults()) {
-            let slice = Slice { injections, requests: named.clone(), pace: Pace::Timed(1) };
-            if !self.elections.is_empty()
-                && (2..=MOST_FAULTS).contains(&slice.injections.len())
-                && !slices.contains(&slice)
-            {
-                slices.push(slice);
+            if self.elections.is_empty() || !(2..=MOST_FAULTS).contains(&injections.len()) {
+                continue;
+            }
+            for requests in [named.clone(), self.with_context(&named, &injections)] {
+                let slice =
+                    Slice { injections: injections.clone(), requests, pace: Pace::Timed(1) };
+                if !slices.contains(&slice) {
+                    slices.push(slice);
+                }
             }
         }
         slices
@@ -108,7 +111,7 @@ impl Events {
         (0..self.injections.len()).filter(|index| is_major(&self.injections[*index])).collect()
     }
 
-    /// The last of these faults, those around the first operation, and those before each.
+    /// The last of these faults, those around the missing write and the first operation, and those before each.
     fn windows(&self, named: &[usize], faults: &[usize]) -> Vec<Vec<usize>> {
         let witnesses =
             named.iter().map(|index| &self.requests[*index]).filter(|request| request.is_named);
@@ -123,6 +126,10 @@ impl Events {
             };
             windows.push(before(faults.len(), length).to_vec());
             // A write may be lost long before anybody reads it.
+            if let Some(write) = self.core.first().map(|index| place(&self.requests[*index].end)) {
+                windows.push(before(write + length / 2, length).to_vec());
+                windows.push(before(write + length - 1, length).to_vec());
+            }
             if let Some(first) =
                 calls.first().map(place).filter(|first| first + length <= faults.len())
             {

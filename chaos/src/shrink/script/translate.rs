@@ -342,7 +342,7 @@ impl Translator<'_> {
     fn finish(mut self) -> Vec<Act> {
         let last = self.slice.requests.last().map(|index| &self.events.requests[*index]);
         match (last, self.acts.last()) {
-            // A read at the others tells a stale read from a lost write.
+            // A read at the others distinguishes a stale read from a lost write.
             (Some(read), Some(Act::Send { waits: true, .. }))
                 if read.is_read && self.is_away(read) =>
             {
