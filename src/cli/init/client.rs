@@ -1,8 +1,8 @@
 //! The keys `api` and `client` of a new workload.
 
-use super::candidate::Candidate;
+use super::candidate::{Api, Candidate, Check, field_is, rule};
 use chaos::notation::unknown;
-use serde_json::json;
+use chaos::plan::http::{DetailedRule, Locator};
 
 pub(super) const REDIS: &str = "redis";
 pub(super) const KINDS: [&str; 8] =
@@ -10,43 +10,58 @@ pub(super) const KINDS: [&str; 8] =
 
 /// Example rules for a kind of service.
 pub(super) fn of_kind(kind: &str) -> anyhow::Result<Candidate> {
-    let rules = match kind {
-        "kv" => json!({ "get": "GET /kv/${key}", "put": "PUT /kv/${key}" }),
-        "notes" => json!({
-            "create": { "request": r#"POST /notes {"text": "${value}"}"#, "id": "/id" },
-            "get": { "request": "GET /notes/${id}", "value": "/text" },
-            "put": r#"PUT /notes/${id} {"text": "${value}"}"#,
-        }),
-        "cart" => json!({
-            "add": r#"POST /carts/${key}/items {"sku": "${value}"}"#,
-            "remove": "DELETE /carts/${key}/items/${value}",
-            "list": { "request": "GET /carts/${key}", "value": "/items", "each": "/sku" },
-        }),
-        "counter" => json!({ "add": "POST /counters/${key}", "read": "GET /counters/${key}" }),
-        "queue" => json!({
-            "enqueue": r#"POST /queues/${key} {"body": "${value}"}"#,
-            "dequeue": { "request": "POST /queues/${key}/next", "value": "/body", "id": "/id" },
-            "ack": "DELETE /queues/${key}/${id}",
-        }),
-        "lock" => json!({
-            "acquire": "PUT /locks/${key}/${value}",
-            "release": "DELETE /locks/${key}/${value}",
-            "holder": "GET /locks/${key}",
-        }),
-        "orders" => json!({
-            "submit": r#"POST /orders {"note": "${value}"}"#,
-            "confirm": { "request": "GET /orders/${id}", "until": { "/status": "paid" } },
-        }),
-        REDIS => return Ok(Candidate::new(json!({ "client": REDIS }))),
+    let read = |request, pointer: &str| DetailedRule {
+        value: Some(Locator::Text(pointer.to_owned())),
+        ..rule(request)
+    };
+    let with_id = |rule| DetailedRule { id: Some("/id".to_owned()), ..rule };
+    Ok(match kind {
+        "kv" => Candidate::http(
+            Api::Kv,
+            [("get", rule("GET /kv/${key}")), ("put", rule("PUT /kv/${key}"))],
+        ),
+        "notes" => {
+            let create = with_id(rule(r#"POST /notes {"text": "${value}"}"#));
+            let get = read("GET /notes/${id}", "/text");
+            let put = rule(r#"PUT /notes/${id} {"text": "${value}"}"#);
+            Candidate::http(Api::Kv, [("create", create), ("get", get), ("put", put)])
+        }
+        "cart" => {
+            let add = rule(r#"POST /carts/${key}/items {"sku": "${value}"}"#);
+            let remove = rule("DELETE /carts/${key}/items/${value}");
+            let list = DetailedRule {
+                each: Some("/sku".to_owned()),
+                ..read("GET /carts/${key}", "/items")
+            };
+            Candidate::http(Api::Set, [("add", add), ("remove", remove), ("list", list)])
+        }
+        "counter" => Candidate::http(
+            Api::Counter,
+            [("add", rule("POST /counters/${key}")), ("read", rule("GET /counters/${key}"))],
+        ),
+        "queue" => {
+            let enqueue = rule(r#"POST /queues/${key} {"body": "${value}"}"#);
+            let dequeue = with_id(read("POST /queues/${key}/next", "/body"));
+            let ack = rule("DELETE /queues/${key}/${id}");
+            Candidate::http(Api::Queue, [("enqueue", enqueue), ("dequeue", dequeue), ("ack", ack)])
+        }
+        "lock" => Candidate::http(
+            Api::Lock,
+            [
+                ("acquire", rule("PUT /locks/${key}/${value}")),
+                ("release", rule("DELETE /locks/${key}/${value}")),
+                ("holder", rule("GET /locks/${key}")),
+            ],
+        ),
+        "orders" => {
+            let submit = rule(r#"POST /orders {"note": "${value}"}"#);
+            let until = Some(field_is("/status", "paid"));
+            let confirm = DetailedRule { until, ..rule("GET /orders/${id}") };
+            Candidate::http(Api::Submit, [("submit", submit), ("confirm", confirm)])
+        }
+        REDIS => Candidate::checking(Check::Redis),
         _ => return Err(unknown("kind", kind, &KINDS).into()),
-    };
-    let api = match kind {
-        "notes" => "kv",
-        "cart" => "set",
-        "orders" => "submit",
-        same => same,
-    };
-    Ok(Candidate::http(api, rules))
+    })
 }
 
 /// Stands in for the keys of a client.

@@ -3,7 +3,7 @@
 use super::containers::{build, directory, servers};
 use super::read;
 use crate::platform::compose::{Project, Service};
-use serde_json::{Value, json};
+use chaos::plan::setup::{DetailedStep, SetupStep};
 use std::path::{Path, PathBuf};
 
 /// The file that shows a tool, and its command. None of them downloads anything.
@@ -19,7 +19,7 @@ const TOOLS: [(&str, &str); 6] = [
 const SIGNS: [&str; 4] = ["migrate", "upgrade head", "db upgrade", "db:prepare"];
 
 /// A step of `setup`.
-pub(super) fn propose(folder: &Path, project: &Project) -> Option<Value> {
+pub(super) fn propose(folder: &Path, project: &Project) -> Option<SetupStep> {
     let directory = directory(folder, project);
     // Where the files of its image come from.
     let sources = |service: &Service| {
@@ -40,7 +40,11 @@ pub(super) fn propose(folder: &Path, project: &Project) -> Option<Value> {
         let sources = sources(service);
         let (_, run) =
             TOOLS.iter().find(|(file, _)| sources.iter().any(|it| it.join(file).exists()))?;
-        Some(json!({ "in": service.name, "run": run }))
+        Some(SetupStep::Detailed(DetailedStep {
+            node: Some(service.name.clone()),
+            run: Some((*run).to_owned()),
+            ..DetailedStep::default()
+        }))
     })
 }
 

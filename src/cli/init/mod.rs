@@ -22,7 +22,7 @@ use super::exit::{Blame, ExitCode, Failure};
 use super::say::{complain, say};
 use crate::platform::compose::{self, Project};
 use anyhow::{Context, anyhow};
-use candidate::{Candidate, choose};
+use candidate::{Candidate, Check, choose};
 use chaos::targets::Targets;
 use chaos::text::one_line;
 use chaos::workload::load;
@@ -96,7 +96,7 @@ pub(super) fn init(args: &InitArgs, targets: &Targets) -> Result<ExitCode, Failu
     let advice = save(&chosen, graphql.as_deref(), &start, targets, &mut notes)?;
     let has_failed = matches!((&start, &tried), (Start::Containers(_), Some(Err(_))));
     if let Some(suite) = suites.first()
-        && chosen.target()["tests"].is_null()
+        && !matches!(chosen.check, Some(Check::Suite(_)))
         && !has_failed
     {
         notes.push(format!(
@@ -115,15 +115,19 @@ fn save(
     targets: &Targets,
     notes: &mut Vec<String>,
 ) -> Result<&'static str, Failure> {
-    let (advice, example) = match (chosen.target().get("client"), chosen.target().get("tests")) {
-        (Some(_), _) => ("compare its `client` with your server", String::new()),
-        (_, Some(_)) => ("it runs your tests before, during and after the faults", String::new()),
-        _ => (
+    let (advice, example) = match chosen.check {
+        Some(Check::Http { .. } | Check::Redis) => {
+            ("compare its `client` with your server", String::new())
+        }
+        Some(Check::Suite(_)) => {
+            ("it runs your tests before, during and after the faults", String::new())
+        }
+        None => (
             "add a `client` to check your data too, or let `chaos init --curl` derive one",
             graphql.map_or(EXAMPLE.to_owned(), graphql_example),
         ),
     };
-    let text = yaml::document(&chosen.workload, &example);
+    let text = yaml::document(&chosen.workload(), &example);
     match (load(FILE, &text, targets), start) {
         // The workload stays right when the user has set a variable or changed the project.
         (Err(error), Start::Containers(_)) => {
@@ -156,14 +160,14 @@ fn existing(trials: &Trials<'_>, examples: Option<&Examples>) -> Result<ExitCode
         .with_context(|| format!("{FILE} has no `target` with `run` or `compose`"))
         .usage()?;
     target.retain(|key, _| !["client", "api", "tests"].contains(&key.as_str()));
-    let base = Candidate { workload, evidence: Vec::new() };
+    let base = Candidate::starting(workload);
     match trials.learn(&base, &mut None, examples, &mut Vec::new()) {
         Ok(client) => {
             let head = format!(
                 "add these keys to the target of {FILE}:\n\n{}\n",
-                yaml::document(&client.workload, "")
+                yaml::document(&client.workload(), "")
             );
-            report(&head, Some(trials.works(&base.and(&client).workload)), &client.evidence)
+            report(&head, Some(trials.works(&base.and(&client).workload())), &client.evidence)
         }
         Err(why) => report_examples(&why, &[]),
     }
@@ -286,7 +290,7 @@ impl Start {
         if let Some(patience) = args.patience {
             workload["target"]["patience"] = patience.to_string().into();
         }
-        Candidate { workload, evidence: Vec::new() }
+        Candidate::starting(workload)
     }
 }
 

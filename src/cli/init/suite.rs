@@ -2,13 +2,14 @@
 //!
 //! A suite whose files name a public host is not proposed: it may be aimed at a deployment that others use.
 
-use super::candidate::Candidate;
+use super::candidate::{Candidate, Check};
 use super::containers::{build, directory, servers};
 use super::{files, read, subfolders};
 use crate::campaign::quoted;
 use crate::platform::compose::{Project, Service, Source};
 use regex_lite::Regex;
-use serde_json::json;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
@@ -40,6 +41,7 @@ const HARMLESS: [&str; 12] = [
 const COMMENTS: [&str; 5] = ["#", "//", "/*", "* ", "\"description\":"];
 const MOST_FILES: usize = 2000;
 
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Suite {
     run: String,
     /// The service in which it runs.
@@ -57,10 +59,15 @@ struct Found {
 
 impl Suite {
     pub(super) fn candidate(&self) -> Candidate {
-        Candidate::new(match &self.service {
-            None => json!({ "tests": self.run }),
-            Some(service) => json!({ "tests": { "in": service, "run": self.run } }),
-        })
+        Candidate::checking(Check::Suite(self.clone()))
+    }
+
+    /// The value of the key `tests`.
+    pub(super) fn notation(&self) -> Value {
+        match &self.service {
+            None => json!(self.run),
+            Some(service) => json!({ "in": service, "run": self.run }),
+        }
     }
 }
 

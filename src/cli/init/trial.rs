@@ -3,7 +3,7 @@
 //! A run enters namespaces, which a process can do only once, so each is a child process.
 
 use super::FILE;
-use super::candidate::Candidate;
+use super::candidate::{Candidate, merge};
 use super::describe::{Question, answer_file};
 use super::examples::Examples;
 use super::openapi::served::Served;
@@ -12,6 +12,7 @@ use crate::campaign::quoted;
 use crate::cli::args::InitArgs;
 use crate::cli::say::complain;
 use chaos::plan::server::ServerPlan;
+use chaos::plan::setup::SetupStep;
 use chaos::targets::Targets;
 use chaos::workload::load;
 use serde::de::DeserializeOwned;
@@ -83,7 +84,7 @@ impl Trials<'_> {
     pub(super) fn learn(
         &self,
         base: &Candidate,
-        migration: &mut Option<Value>,
+        migration: &mut Option<SetupStep>,
         examples: &Examples,
         notes: &mut Vec<String>,
     ) -> Result<Candidate, Failed> {
@@ -96,7 +97,7 @@ impl Trials<'_> {
             {
                 notes.push(format!(
                     "the migration `{}` is left out, because it fails: {why}",
-                    flow(&step)
+                    flow(&json!(step))
                 ));
                 self.learn(base, migration, examples, notes)
             }
@@ -115,7 +116,8 @@ impl Trials<'_> {
         let [chaos, path] = [&env::current_exe()?, &file].map(|it| quoted(&it.to_string_lossy()));
         let variables = examples.map(Examples::variables).unwrap_or_default();
         let step = json!({ "setup": [{ "run": format!("{chaos} describe {path}") }], "tests": "true", "env": variables });
-        let mut workload = base.clone().and(&Candidate::new(step)).workload;
+        let mut workload = base.workload();
+        merge(&mut workload["target"], &step);
         if let Some(keys) = workload.as_object_mut() {
             keys.retain(|key, _| ["target", "nodes"].contains(&key.as_str()));
         }

@@ -7,13 +7,13 @@
 //! | by such a key | changes nothing | `submit`, with the value as the key |
 //! | by an id in the write's response | | `submit` |
 
-use super::super::candidate::Candidate;
+use super::super::candidate::{Api, Candidate, Check};
 use super::curl::{Request, located};
 use super::response::Response;
 use super::session::{Server, Session};
 use super::slots::{self, Kind, Slot, replaced};
 use super::{Examples, choice};
-use serde_json::{Value, json};
+use chaos::plan::http::{DetailedRule, Locator};
 
 const KEY: &str = "${key}";
 const VALUE: &str = "${value}";
@@ -155,14 +155,13 @@ async fn stored(
     if has_key && absent.shows(second.as_ref().map_or(&first, |(value, _)| value)) {
         return None;
     }
-    let written = session.rule(write, json!({}));
+    let written = session.rule(write);
     match second {
         Some((_, both))
             if both.shows(&first)
-                && let Some(list) = both.list(&first, &key) =>
+                && let Some(list) = both.list(&first, &key, session.rule(read)) =>
         {
-            let mut found =
-                Candidate::http("set", json!({ "add": written, "list": session.rule(read, list) }));
+            let mut found = Candidate::http(Api::Set, [("add", written), ("list", list)]);
             found.evidence.push(
                 "the list must be complete: if it has pages, add `next` to its rule".to_owned(),
             );
@@ -172,10 +171,11 @@ async fn stored(
         Some((_, both)) if both.shows(&first) && !has_key => None,
         Some((value, last)) => {
             let locator = last.locator(&value, &key);
-            let get = session.rule(read, json!({ "value": locator }));
-            let mut found = Candidate::http("kv", json!({ "get": get, "put": written }));
-            if has_key && let Some(missing) = absent.missing(&unused, locator.as_deref()) {
-                found.workload["target"]["client"]["missing"] = missing;
+            let get =
+                DetailedRule { value: locator.clone().map(Locator::Text), ..session.rule(read) };
+            let mut found = Candidate::http(Api::Kv, [("get", get), ("put", written)]);
+            if has_key && let Some(Check::Http { missing, .. }) = &mut found.check {
+                *missing = absent.missing(&unused, locator.as_deref());
             }
             Some(found)
         }
@@ -184,10 +184,10 @@ async fn stored(
                 let [target, body] = [&it.target, &it.body].map(|it| it.replace(KEY, "k${value}"));
                 Request { target, body, ..it.clone() }
             });
-            let confirm = session.rule(&read, json!({ "until": until(&shown, &first) }));
+            let confirm = DetailedRule { until: shown.condition(&first), ..session.rule(&read) };
             Some(Candidate::http(
-                "submit",
-                json!({ "submit": session.rule(&write, json!({})), "confirm": confirm }),
+                Api::Submit,
+                [("submit", session.rule(&write)), ("confirm", confirm)],
             ))
         }
         None => None,
@@ -219,17 +219,15 @@ async fn by_id(session: &mut Session<impl Server>, write: &Request) -> Option<Ca
             if !is_found(&shown) || is_found(&session.send(&read).await) {
                 continue;
             }
-            let details = match &shown.location {
-                Some(_) if shown.redirects_to(&value) => {
-                    json!({ "value": { "header": "Location" } })
-                }
-                _ => json!({ "until": until(&shown, &value) }),
-            };
-            let submit = session.rule(write, json!({ "id": locator }));
-            let mut found = Candidate::http(
-                "submit",
-                json!({ "submit": submit, "confirm": session.rule(&read, details) }),
-            );
+            let mut confirm = session.rule(&read);
+            if shown.redirects_to(&value) {
+                confirm.value = Some(Locator::Header { header: "Location".to_owned() });
+            } else {
+                confirm.until = shown.condition(&value);
+            }
+            let submit = DetailedRule { id: locator, ..session.rule(write) };
+            let mut found =
+                Candidate::http(Api::Submit, [("submit", submit), ("confirm", confirm)]);
             found.evidence.push("`confirm` checks that each object is stored: if it must also reach a state, add that to `until`".to_owned());
             return Some(found);
         }
@@ -252,15 +250,4 @@ fn ids(response: &Response) -> Vec<(Option<String>, String)> {
         !id.is_empty() && id.chars().all(|c| c.is_ascii_graphic() && !"/?#\"".contains(c))
     });
     ids
-}
-
-/// The condition that a response has this value.
-fn until(response: &Response, value: &str) -> Value {
-    match response.field_with(value) {
-        Some(field) if !field.pointer.is_empty() => {
-            json!({ field.pointer: field.text.replace(value, VALUE) })
-        }
-        _ if response.shows(value) => VALUE.into(),
-        _ => Value::Null,
-    }
 }

@@ -1,5 +1,7 @@
 //! Finds marked values in a response, and says in the terms of rules where they are.
 
+use super::super::candidate::{Missing, field_is};
+use chaos::plan::http::{Condition, DetailedRule, Locator};
 use regex_lite::escape;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -80,32 +82,42 @@ impl Response {
         ))
     }
 
-    /// The `value` and `each` of a rule that reads the list with this mark.
-    pub(super) fn list(&self, mark: &str, key: &str) -> Option<Value> {
+    /// The rule with the `value` and `each` that read the list with this mark.
+    pub(super) fn list(&self, mark: &str, key: &str, rule: DetailedRule) -> Option<DetailedRule> {
         let (pointer, json) = (self.field_with(mark)?.pointer, self.json());
         let mut splits =
             pointer.match_indices('/').map(|(at, _)| (&pointer[..at], &pointer[at + 1..]));
         let (list, element) =
             splits.find(|(list, _)| json.pointer(list).is_some_and(Value::is_array))?;
         let list = (!list.is_empty()).then(|| list.replace(key, "${key}"));
-        Some(json!({ "value": list, "each": element.find('/').map(|at| &element[at..]) }))
+        let each = element.find('/').map(|at| element[at..].to_owned());
+        Some(DetailedRule { value: list.map(Locator::Text), each, ..rule })
+    }
+
+    /// The condition that a response has the value in the place of this mark.
+    pub(super) fn condition(&self, mark: &str) -> Option<Condition> {
+        match self.field_with(mark) {
+            Some(field) if !field.pointer.is_empty() => {
+                Some(field_is(&field.pointer, &field.text.replace(mark, "${value}")))
+            }
+            _ => self.shows(mark).then(|| Condition::Pattern("${value}".to_owned())),
+        }
     }
 
     /// The `missing` for which this is the response to a key that was never written. None if the default fits.
-    pub(super) fn missing(&self, key: &str, locator: Option<&str>) -> Option<Value> {
+    pub(super) fn missing(&self, key: &str, locator: Option<&str>) -> Option<Missing> {
         let pointer = locator.map(|it| it.replace("${key}", key));
         let value = pointer.and_then(|it| self.json().pointer(&it).cloned());
         if self.status == 404 || (self.is_success() && value == Some(Value::Null)) {
             return None;
         } else if self.is_success() && (self.body.is_empty() || value == Some(json!(""))) {
-            return Some(json!(""));
+            return Some(Missing::EmptyValue);
         }
         let numbers = regex_lite::Regex::new(r"\d+").expect("it is valid");
         let parts =
             self.body.split(key).map(|it| numbers.replace_all(&escape(it), r"\d+").into_owned());
-        Some(
-            json!({ "status": self.status, "body": format!(r"^{}\s*$", Vec::from_iter(parts).join(".*")) }),
-        )
+        let pattern = format!(r"^{}\s*$", Vec::from_iter(parts).join(".*"));
+        Some(Missing::Response { status: self.status, pattern })
     }
 }
 

@@ -5,8 +5,8 @@ use super::choice::Choice;
 use super::curl::Request;
 use super::response::{Field, Response};
 use super::slots::content_type;
-use chaos::plan::http::names;
-use serde_json::{Value, json};
+use chaos::plan::http::{DetailedRule, Locator, names};
+use chaos::plan::setup::{DetailedStep, SetupStep};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::io;
@@ -203,41 +203,46 @@ impl<S: Server> Session<S> {
     }
 
     /// The headers that the write and the read both have.
-    fn shared_headers(&self) -> BTreeMap<&String, &String> {
-        let Choice { write, read, .. } = &self.examples;
-        write
-            .headers
-            .iter()
-            .filter(|(name, value)| read.headers.get(*name) == Some(value))
-            .collect()
+    fn shared_headers(&self) -> BTreeMap<String, String> {
+        let mut shared = self.examples.write.headers.clone();
+        shared.retain(|name, value| self.examples.read.headers.get(name) == Some(value));
+        shared
     }
 
-    pub(super) fn rule(&self, request: &Request, mut details: Value) -> Value {
-        let shared = self.shared_headers();
-        let own = request.headers.iter().filter(|(name, value)| shared.get(name) != Some(value));
-        details["headers"] = json!(BTreeMap::from_iter(own));
-        rule(&line(request), &details)
+    pub(super) fn rule(&self, request: &Request) -> DetailedRule {
+        let (shared, mut headers) = (self.shared_headers(), request.headers.clone());
+        headers.retain(|name, value| shared.get(name) != Some(value));
+        DetailedRule { headers, ..rule(&line(request)) }
     }
 
-    /// The keys that any client of this session has.
+    /// The step of `setup` for the login with this index.
+    fn step(&self, index: usize) -> SetupStep {
+        let DetailedRule { request, headers, mut capture, .. } =
+            self.rule(&self.examples.logins[index]);
+        if let Some((login, pointer)) = &self.token
+            && *login == index
+        {
+            capture.insert("token".to_owned(), Locator::Text(pointer.clone()));
+        } else if headers.is_empty() {
+            return SetupStep::Request(request);
+        }
+        SetupStep::Detailed(DetailedStep {
+            request: Some(request),
+            headers,
+            capture,
+            ..DetailedStep::default()
+        })
+    }
+
+    /// The parts that any client of this session has.
     pub(super) fn candidate(&self) -> Candidate {
-        let (Choice { logins, write, .. }, mut target) = (&self.examples, json!({}));
-        let step = |(number, login): (usize, &Request)| match &self.token {
-            Some((at, token)) if number == *at => {
-                self.rule(login, json!({ "capture": { "token": token } }))
-            }
-            _ => self.rule(login, json!({})),
+        let Choice { logins, write, .. } = &self.examples;
+        let mut candidate = Candidate {
+            setup: (0..logins.len()).map(|index| self.step(index)).collect(),
+            headers: self.shared_headers(),
+            is_https: write.is_https,
+            ..Candidate::default()
         };
-        if !logins.is_empty() {
-            target["setup"] = logins.iter().enumerate().map(step).collect();
-        }
-        if !self.shared_headers().is_empty() {
-            target["client"]["headers"] = json!(self.shared_headers());
-        }
-        if write.is_https {
-            target["client"]["https"] = true.into();
-        }
-        let mut candidate = Candidate::new(target);
         for name in [AUTHORIZATION, COOKIE] {
             if write.headers.get(name).is_some_and(|it| !it.contains("${")) {
                 candidate.evidence.push(format!("the workload has the header `{name}` of your example: if that is a secret, replace it with a `${{VARIABLE}}`"));

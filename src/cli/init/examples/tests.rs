@@ -117,7 +117,7 @@ fn derived(commands: &[&str]) -> String {
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     runtime
         .block_on(experiment::derive(&mut session, &examples, true))
-        .map_or_else(|| session.failure(), |it| flow(it.target()))
+        .map_or_else(|| session.failure(), |found| flow(&found.workload()["target"]))
 }
 
 #[test]

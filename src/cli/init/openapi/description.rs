@@ -2,6 +2,7 @@
 
 use super::super::candidate::is_idempotency_key;
 use serde_json::{Map, Value};
+use std::collections::BTreeMap;
 
 /// How many schemas a body may be made of. They can refer to each other.
 const MOST_SCHEMAS: usize = 64;
@@ -45,7 +46,7 @@ pub(super) struct Operation<'a> {
     pub(super) example: Option<&'a Map<String, Value>>,
     pub(super) parameters: Vec<&'a Value>,
     /// Those that it requires.
-    pub(super) headers: Map<String, Value>,
+    pub(super) headers: BTreeMap<String, String>,
 }
 
 impl<'a> Description<'a> {
@@ -136,7 +137,7 @@ impl<'a> Description<'a> {
     }
 
     /// The name and the value of a parameter, if it is a header for which there is one.
-    fn header(self, parameter: &'a Value) -> Option<(String, Value)> {
+    fn header(self, parameter: &'a Value) -> Option<(String, String)> {
         let (name, schema) = (
             parameter["name"].as_str()?,
             self.resolved(parameter.get("schema").unwrap_or(parameter)),

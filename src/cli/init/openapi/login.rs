@@ -2,6 +2,8 @@
 
 use super::super::candidate::Candidate;
 use super::description::{Description, Object, content, is_json};
+use chaos::plan::http::Locator;
+use chaos::plan::setup::{DetailedStep, SetupStep};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Map, Value, json};
 
@@ -47,19 +49,25 @@ impl<'a> Description<'a> {
         } else {
             NAME
         };
-        let mut steps = Vec::from_iter(signup.map(|it| json!(self.request(&it, name))));
+        let mut steps =
+            Vec::from_iter(signup.map(|form| SetupStep::Request(self.request(&form, name))));
         let (request, token) = (self.request(&login, name), self.token(&login));
-        steps.push(json!({ "request": request, "capture": { "token": token } }));
+        steps.push(SetupStep::Detailed(DetailedStep {
+            request: Some(request),
+            capture: [("token".to_owned(), Locator::Text(token))].into(),
+            ..DetailedStep::default()
+        }));
         let is_bearer =
             schemes.values().any(|it| it["type"] == "oauth2" || it["scheme"] == "bearer");
         let own =
             schemes.values().find(|it| it["in"] == "header").and_then(|it| it["name"].as_str());
-        let header = match own.filter(|_| !is_bearer) {
-            None => json!({ "Authorization": "Bearer ${token}" }),
-            Some("Authorization") => json!({ "Authorization": "Token ${token}" }),
-            Some(name) => json!({ name: "${token}" }),
+        let (header, value) = match own.filter(|_| !is_bearer) {
+            None => ("Authorization", "Bearer ${token}"),
+            Some("Authorization") => ("Authorization", "Token ${token}"),
+            Some(name) => (name, "${token}"),
         };
-        Some(Candidate::new(json!({ "setup": steps, "client": { "headers": header } })))
+        let headers = [(header.to_owned(), value.to_owned())].into();
+        Some(Candidate { setup: steps, headers, ..Candidate::default() })
     }
 
     fn form(self, words: &[&str], except: &str) -> Option<Form<'a>> {
@@ -152,8 +160,8 @@ paths:
             r#"'POST /users/signup {"email":"chaos@example.com","password":"Chaos-test-2030"}'"#,
             "{ request: 'POST /login/token password=Chaos-test-2030&username=chaos@example.com', capture: { token: /data/jwt } }",
         ];
-        assert_eq!(flow(&login.target()["setup"]), format!("[{}]", steps.join(", ")));
-        assert_eq!(login.target()["client"]["headers"]["Authorization"], "Bearer ${token}");
+        assert_eq!(flow(&login.workload()["target"]["setup"]), format!("[{}]", steps.join(", ")));
+        assert_eq!(login.headers["Authorization"], "Bearer ${token}");
     }
 
     #[test]
@@ -163,7 +171,8 @@ securityDefinitions: { a: { type: apiKey, in: header, name: X-Key } }
 paths: { /login: { post: { parameters: [{ in: formData, name: username }, { in: formData, name: password }] } } }";
         let login = Description(&parse(text).unwrap()).login(&mut Vec::new()).unwrap();
         assert!(
-            flow(login.target()).contains("'POST /login password=Chaos-test-2030&username=chaos'")
+            flow(&login.workload())
+                .contains("'POST /login password=Chaos-test-2030&username=chaos'")
         );
     }
 }

@@ -10,7 +10,7 @@ pub(super) mod served;
 use super::candidate::Candidate;
 use super::{FOREIGN, read};
 use description::Description;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -60,7 +60,7 @@ pub(super) fn clients(
         ));
         return clients;
     }
-    let mut shared = description.login(notes).unwrap_or_else(|| Candidate::new(json!({})));
+    let mut shared = description.login(notes).unwrap_or_default();
     shared.evidence.push(format!("the rules for HTTP come from {name}"));
     clients.into_iter().map(|client| client.and(&shared)).collect()
 }

@@ -7,10 +7,11 @@
 //! 3. `POST` and `GET` of `/notes`, if that lists all of them;
 //! 4. `POST /orders` and `GET /orders/{id}`, as `submit` and `confirm`.
 
-use super::super::candidate::{Candidate, rule};
+use super::super::candidate::{Api, Candidate, field_is, rule};
 use super::description::{Description, Operation, escaped};
 use super::readme;
-use serde_json::{Value, json};
+use chaos::plan::http::{Condition, DetailedRule, Locator};
+use serde_json::Value;
 
 /// Resources that are accepted first and done later, and the states in which they are done.
 const JOBS: [&str; 2] = ["job", "task"];
@@ -67,7 +68,7 @@ impl<'a> Description<'a> {
             None => self.body(schema, shared.as_ref().map_or("", |(field, _)| field), None)?,
         };
         let shown = shared.filter(|_| get.response.is_some());
-        let stored = shown.map(|(_, pointer)| json!({ pointer: "${value}" }));
+        let stored = shown.map(|(_, pointer)| field_is(&pointer, "${value}"));
         let is_described = get.response.is_some_and(|it| !self.unwrapped(it).fields.is_empty());
         let conditions = match self.done(get.response) {
             Some(done) if post.is_asynchronous || is_job(before) => vec![Some(done)],
@@ -77,25 +78,29 @@ impl<'a> Description<'a> {
             }
             _ => vec![stored],
         };
-        let submit = post.rule(&format!("POST {base}{parent} {body}"), json!({ "id": id }));
-        let client = |until: Option<Value>| {
+        let submit =
+            DetailedRule { id: Some(id), ..post.rule(&format!("POST {base}{parent} {body}")) };
+        let client = |until| {
             let confirm =
-                get.rule(&format!("GET {base}{before}${{id}}{after}"), json!({ "until": until }));
-            Candidate::http("submit", json!({ "submit": submit, "confirm": confirm }))
+                DetailedRule { until, ..get.rule(&format!("GET {base}{before}${{id}}{after}")) };
+            Candidate::http(Api::Submit, [("submit", submit.clone()), ("confirm", confirm)])
         };
         Some(conditions.into_iter().map(client).collect())
     }
 
     /// The condition that a job is done, if its response is not described or lists such a state.
-    fn done(self, response: Option<&'a Value>) -> Option<Value> {
+    fn done(self, response: Option<&'a Value>) -> Option<Condition> {
         let object = response.map(|it| self.unwrapped(it)).unwrap_or_default();
         if object.fields.is_empty() {
-            return Some(Value::from(format!(r#"(?i)(status|state)": *"({})""#, DONE.join("|"))));
+            return Some(Condition::Pattern(format!(
+                r#"(?i)(status|state)": *"({})""#,
+                DONE.join("|")
+            )));
         }
         object.fields.iter().find_map(|(name, schema)| {
             let mut states = schema["enum"].as_array()?.iter().filter_map(Value::as_str);
             let done = states.find(|state| DONE.contains(&state.to_lowercase().as_str()))?;
-            Some(json!({ object.pointer(name): done }))
+            Some(field_is(&object.pointer(name), done))
         })
     }
 
@@ -110,12 +115,10 @@ impl<'a> Description<'a> {
         let create = self.body(post.body?, field, Some((parameter, "${key}")))?;
         let create = format!("POST {base}{parent} {create}");
         let body = self.body(put.body?, field, Some((parameter, "${id}")))?;
-        let rules = json!({
-            "create": post.rule(&create, json!({ "id": id })),
-            "get": get.rule(&format!("GET {item}"), json!({ "value": pointer })),
-            "put": put.rule(&format!("{} {item} {body}", method.to_uppercase()), json!({})),
-        });
-        Some(Candidate::http("kv", rules))
+        let create = DetailedRule { id: Some(id), ..post.rule(&create) };
+        let get = get.read(&item, Some(pointer));
+        let put = put.rule(&format!("{} {item} {body}", method.to_uppercase()));
+        Some(Candidate::http(Api::Kv, [("create", create), ("get", get), ("put", put)]))
     }
 
     fn named(self, path: &str) -> Option<Candidate> {
@@ -137,8 +140,10 @@ impl<'a> Description<'a> {
             let body = self.body(put.body?, field, Some((parameter, "${key}")))?;
             (format!("PUT {item} {body}"), Some(pointer))
         };
-        let read = get.rule(&format!("GET {item}"), json!({ "value": pointer }));
-        Some(Candidate::http("kv", json!({ "get": read, "put": put.rule(&write, json!({})) })))
+        Some(Candidate::http(
+            Api::Kv,
+            [("get", get.read(&item, pointer)), ("put", put.rule(&write))],
+        ))
     }
 
     fn listed(self, path: &str) -> Option<Candidate> {
@@ -156,8 +161,8 @@ impl<'a> Description<'a> {
         let (field, pointer) = self.shared_field(&[post.body?], element, "")?;
         let path = format!("{}{path}", self.base());
         let add = format!("POST {path} {}", self.body(post.body?, field, None)?);
-        let list = get.rule(&format!("GET {path}"), json!({ "value": place, "each": pointer }));
-        Some(Candidate::http("set", json!({ "add": post.rule(&add, json!({})), "list": list })))
+        let list = DetailedRule { each: Some(pointer), ..get.read(&path, place) };
+        Some(Candidate::http(Api::Set, [("add", post.rule(&add)), ("list", list)]))
     }
 }
 
@@ -173,9 +178,12 @@ fn split(path: &str) -> Option<(&str, &str, &str)> {
 }
 
 impl Operation<'_> {
-    fn rule(&self, request: &str, mut details: Value) -> Value {
-        details["headers"] = self.headers.clone().into();
-        rule(request, &details)
+    fn rule(&self, request: &str) -> DetailedRule {
+        DetailedRule { headers: self.headers.clone(), ..rule(request) }
+    }
+
+    fn read(&self, path: &str, pointer: Option<String>) -> DetailedRule {
+        DetailedRule { value: pointer.map(Locator::Text), ..self.rule(&format!("GET {path}")) }
     }
 }
 
