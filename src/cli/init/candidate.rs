@@ -225,6 +225,7 @@ pub(super) fn choose(
 #[cfg(test)]
 mod tests {
     use super::{Api, Candidate, Failed, SetupStep, Value, choose, rule};
+    use crate::cli::init::trial::Works;
     use std::cell::Cell;
 
     #[test]
@@ -237,7 +238,7 @@ mod tests {
         let trial = |workload: &Value| {
             boots.set(boots.get() + 1);
             match workload["target"].get("setup") {
-                None => Ok(String::new()),
+                None => Ok(Works::default()),
                 Some(_) => Err(Failed { why: "no".to_owned(), step: Some(1) }),
             }
         };
@@ -260,7 +261,7 @@ mod tests {
             if *workload == candidates[0].workload() {
                 Err(Failed { why: "pending".into(), step: None })
             } else {
-                Ok(String::new())
+                Ok(Works::default())
             }
         };
         let mut notes = Vec::new();

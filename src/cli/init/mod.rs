@@ -35,7 +35,7 @@ use serde_json::{Value, json};
 use std::fs::{self, File};
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
-use trial::{Failed, Trials, Tried};
+use trial::{Failed, Trials, Tried, Works};
 
 const FILE: &str = "workload.yaml";
 /// Directories of dependencies and builds.
@@ -224,8 +224,8 @@ fn report(head: &str, tried: Option<Tried>, notes: &[String]) -> Result<ExitCode
     let notes = noted(notes);
     let (result, next, code) = match tried {
         None => (String::new(), format!("chaos run {FILE} -n 10"), ExitCode::Valid),
-        Some(Ok(parts)) => (
-            format!("works    {parts}, without faults\n"),
+        Some(Ok(Works { parts, doubts })) => (
+            format!("{}works    {parts}, without faults\n", noted(&doubts)),
             format!("chaos run {FILE} -n 10"),
             ExitCode::Valid,
         ),

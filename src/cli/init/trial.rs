@@ -20,8 +20,37 @@ use serde_json::{Value, json};
 use std::process::{Command, Stdio};
 use std::{env, fs, io};
 
-/// The parts of a workload that work, or why it does not.
-pub(super) type Tried = Result<String, Failed>;
+pub(super) type Tried = Result<Works, Failed>;
+
+/// A workload that works.
+#[derive(Debug, Default)]
+pub(super) struct Works {
+    /// The parts that ran.
+    pub(super) parts: String,
+    /// What only a campaign can decide.
+    pub(super) doubts: Vec<String>,
+}
+
+impl Works {
+    /// A standby may be idle for the one second of a trial, so that alone does not fail it.
+    fn of(report: &Value, parts: String) -> Tried {
+        let diagnostics = report["diagnostics"].as_array().into_iter().flatten();
+        let (idle, others): (Vec<_>, Vec<_>) = diagnostics
+            .filter(|diagnostic| diagnostic["severity"] == "unknown")
+            .partition(|diagnostic| diagnostic["code"] == "never-joined");
+        let is_only_idle = !idle.is_empty() && others.is_empty() && report["runs"]["valid"] == 1;
+        if report["status"] != "valid" && !is_only_idle {
+            return Err(Failed::of(report));
+        }
+        let doubt = |idle: &Value| {
+            format!(
+                "the nodes {} served nothing and had no traffic with other nodes: if that stays so, `chaos run` exits with 2",
+                flow(&idle["facts"]["nodes"])
+            )
+        };
+        Ok(Works { parts, doubts: idle.into_iter().map(doubt).collect() })
+    }
+}
 
 /// Why a workload does not work.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -71,7 +100,7 @@ impl Trials<'_> {
         let parts = if parts.is_empty() { "the start".to_owned() } else { parts.join(", ") };
         complain(&format!("trying {parts} without faults"));
         let report = self.run(workload, self.args.exact)?;
-        if report["status"] == "valid" { Ok(parts) } else { Err(Failed::of(&report)) }
+        Works::of(&report, parts)
     }
 
     /// What the project says about its API.
@@ -156,5 +185,26 @@ impl Trials<'_> {
             eprint!("{}", String::from_utf8_lossy(&output.stderr));
             Failed::new("the run could not begin, for the reason above".to_owned())
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Works, json};
+
+    #[test]
+    fn idle_standbys_are_a_doubt_but_excuse_nothing_else() {
+        let doubts = |valid: u8, codes: &[&str]| {
+            let all = Vec::from_iter(
+                codes.iter().map(|code| json!({ "code": code, "severity": "unknown" })),
+            );
+            let report =
+                json!({ "status": "unknown", "runs": { "valid": valid }, "diagnostics": all });
+            Works::of(&report, String::new()).ok().map(|works| works.doubts.len())
+        };
+        assert_eq!(doubts(1, &["never-joined"]), Some(1));
+        assert_eq!(doubts(1, &["never-joined", "suite-unconnected"]), None);
+        assert_eq!(doubts(0, &["never-joined"]), None);
+        assert_eq!(doubts(1, &[]), None);
     }
 }

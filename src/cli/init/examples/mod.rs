@@ -137,10 +137,12 @@ impl Server for SocketAddr {
     }
 }
 
-/// Tries each node until one serves. The error shows the exchange that failed.
+/// Tries each node until one serves. The `size` of the cluster also counts nodes without an address.
+/// The error shows the exchange that failed.
 pub(super) async fn learn(
     examples: &Examples,
     nodes: &[SocketAddr],
+    size: usize,
     variables: &BTreeMap<String, String>,
     patience: Duration,
 ) -> Result<Candidate, String> {
@@ -159,11 +161,17 @@ pub(super) async fn learn(
             }
         }
         // A single node means its 4xx. In a cluster it may say that no node leads yet.
-        if (nodes.len() == 1 && !sessions[0].is_starting()) || began.elapsed() > patience * 2 / 3 {
+        if (size == 1 && !sessions[0].is_starting()) || began.elapsed() > patience * 2 / 3 {
             let best = sessions.iter().max_by_key(|it| it.progress());
             let mut why = best.map(Session::failure).unwrap_or_default();
             if began.elapsed() >= patience * 9 / 10 {
                 why += "\nthe time ran out: raise --patience, or give only the write and the read";
+            }
+            if nodes.len() < size {
+                why += &format!(
+                    "\nchaos asked {} of {size} nodes: to have the others asked, make each a service with a published port",
+                    nodes.len()
+                );
             }
             return Err(why);
         }

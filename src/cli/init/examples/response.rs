@@ -26,9 +26,9 @@ impl Response {
         matches!(self.status, 200..300 | 302 | 303)
     }
 
-    /// Whether a server that is still starting may respond so.
+    /// Whether a server that is still starting, or not yet the leader, may respond so.
     pub(super) fn is_transient(&self) -> bool {
-        matches!(self.status, 0 | 429 | 500..)
+        matches!(self.status, 0 | 421 | 425 | 429 | 500..)
     }
 
     /// The URL of a new object: the `Location`, or a body that is nothing else.
