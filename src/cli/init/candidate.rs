@@ -9,6 +9,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
+/// The usual names of the state in which a job is done.
+pub(super) const DONE: [&str; 6] =
+    ["success", "succeeded", "done", "complete", "completed", "finished"];
+
 /// A workload that may fit the project. A detector proposes only the parts that it knows about.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Candidate {

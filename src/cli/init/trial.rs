@@ -171,8 +171,10 @@ impl Trials<'_> {
         let mut keys = workload.as_object().cloned().unwrap_or_default();
         keys.retain(|key, _| !["steps", "calm", "variants", "expect"].contains(&key.as_str()));
         keys.extend([("faults".to_owned(), json!([])), ("duration".to_owned(), json!("1s"))]);
-        // A wrong guess must not cost minutes.
-        keys.entry("recovery").or_insert(json!(if has_containers { "30s" } else { "3s" }));
+        // A wrong guess must not cost minutes, but containers and jobs take their time.
+        let is_slow =
+            has_containers || !workload["target"]["client"]["http"]["confirm"]["until"].is_null();
+        keys.entry("recovery").or_insert(json!(if is_slow { "30s" } else { "3s" }));
         fs::write(&file, Value::from(keys).to_string())?;
         let mut command = Command::new(env::current_exe()?);
         command.arg("run").arg(file).args(["--seed", "1", "--no-shrink", "--format", "json"]);

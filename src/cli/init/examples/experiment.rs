@@ -12,6 +12,7 @@ use super::curl::{Request, located};
 use super::response::Response;
 use super::session::{Server, Session};
 use super::slots::{self, Kind, Slot, replaced};
+use super::watch::{self, ONLY_STORED, Requests, Until};
 use super::{Examples, choice};
 use chaos::plan::http::{DetailedRule, Locator};
 
@@ -184,11 +185,9 @@ async fn stored(
                 let [target, body] = [&it.target, &it.body].map(|it| it.replace(KEY, "k${value}"));
                 Request { target, body, ..it.clone() }
             });
-            let confirm = DetailedRule { until: shown.condition(&first), ..session.rule(&read) };
-            Some(Candidate::http(
-                Api::Submit,
-                [("submit", session.rule(&write)), ("confirm", confirm)],
-            ))
+            let requests = Requests { write: &write, read: &read, id: &|_| Some(String::new()) };
+            let until = watch::until(session, &requests, &shown, &first).await;
+            Some(submission(session.rule(&write), session.rule(&read), until))
         }
         None => None,
     }
@@ -220,19 +219,28 @@ async fn by_id(session: &mut Session<impl Server>, write: &Request) -> Option<Ca
                 continue;
             }
             let mut confirm = session.rule(&read);
-            if shown.redirects_to(&value) {
+            let until = if shown.redirects_to(&value) {
                 confirm.value = Some(Locator::Header { header: "Location".to_owned() });
+                Until { condition: None, note: ONLY_STORED.to_owned() }
             } else {
-                confirm.until = shown.condition(&value);
-            }
+                let id = &|created: &Response| {
+                    Some(ids(created).into_iter().find(|(place, _)| *place == locator)?.1)
+                };
+                watch::until(session, &Requests { write, read: &read, id }, &shown, &value).await
+            };
             let submit = DetailedRule { id: locator, ..session.rule(write) };
-            let mut found =
-                Candidate::http(Api::Submit, [("submit", submit), ("confirm", confirm)]);
-            found.evidence.push("`confirm` checks that each object is stored: if it must also reach a state, add that to `until`".to_owned());
-            return Some(found);
+            return Some(submission(submit, confirm, until));
         }
     }
     None
+}
+
+fn submission(submit: DetailedRule, confirm: DetailedRule, until: Until) -> Candidate {
+    let confirm = DetailedRule { until: until.condition, ..confirm };
+    Candidate {
+        evidence: vec![until.note],
+        ..Candidate::http(Api::Submit, [("submit", submit), ("confirm", confirm)])
+    }
 }
 
 /// What could be an id, each with the `id` of a rule that takes it. That of a URL is its last segment.

@@ -1,7 +1,7 @@
 //! `chaos init --curl`: derives a client from examples, among which is a request that writes and one that reads.
 //!
-//! No name is interpreted. `experiment` puts marked values into the `slots` of the examples, sends them to the
-//! running project in a `session`, and sees where they return.
+//! `experiment` puts marked values into the `slots` of the examples, sends them to the
+//! running project in a `session`, and sees where they return. `watch` then sees whether a new object changes its state.
 
 mod choice;
 pub(super) mod curl;
@@ -11,6 +11,7 @@ mod session;
 mod slots;
 #[cfg(test)]
 mod tests;
+mod watch;
 
 use super::candidate::{Candidate, is_idempotency_key};
 use crate::platform::compose::read_text;
@@ -147,7 +148,9 @@ pub(super) async fn learn(
     patience: Duration,
 ) -> Result<Candidate, String> {
     let began = Instant::now();
-    let mut sessions = Vec::from_iter(nodes.iter().map(|node| Session::new(*node, variables)));
+    let deadline = began + patience * 8 / 10;
+    let mut sessions =
+        Vec::from_iter(nodes.iter().map(|node| Session::new(*node, variables, deadline)));
     loop {
         let may_be_starting = began.elapsed() < patience / 2;
         for session in &mut sessions {

@@ -10,6 +10,7 @@ use chaos::plan::setup::{DetailedStep, SetupStep};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::io;
+use tokio::time::Instant;
 
 const AUTHORIZATION: &str = "authorization";
 const COOKIE: &str = "cookie";
@@ -26,6 +27,8 @@ pub(super) trait Server {
 
 pub(super) struct Session<S> {
     pub(super) server: S,
+    /// When all watching must be over.
+    pub(super) deadline: Instant,
     pub(super) examples: Choice,
     /// What the placeholders stand for.
     values: BTreeMap<String, String>,
@@ -52,10 +55,25 @@ struct Attempt {
 }
 
 impl<S: Server> Session<S> {
-    pub(super) fn new(server: S, variables: &BTreeMap<String, String>) -> Session<S> {
+    pub(super) fn new(
+        server: S,
+        variables: &BTreeMap<String, String>,
+        deadline: Instant,
+    ) -> Session<S> {
         let (examples, cookies, logins, done, attempts) = Default::default();
         let values = variables.clone();
-        Session { server, examples, values, cookies, logins, token: None, marks: 0, done, attempts }
+        Session {
+            server,
+            deadline,
+            examples,
+            values,
+            cookies,
+            logins,
+            token: None,
+            marks: 0,
+            done,
+            attempts,
+        }
     }
 
     pub(super) fn begin_round(&mut self) {

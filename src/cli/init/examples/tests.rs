@@ -4,9 +4,11 @@ use super::{Examples, Response, Server, Session, experiment, slots};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use serde_json::{Value, json};
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::io;
+use std::time::Duration;
+use tokio::time::Instant;
 
 #[test]
 fn commands_are_read_as_they_are_pasted() {
@@ -109,15 +111,17 @@ impl Server for Mock {
     async fn settle(&self) {}
 }
 
-/// The target on one line, or the error.
-fn derived(commands: &[&str]) -> String {
+/// The target on one line with its notes, or the error.
+fn derived(server: impl Server, commands: &[&str]) -> String {
     let commands = Vec::from_iter(commands.iter().map(|it| format!("curl localhost{it}")));
     let examples = Examples::of(&commands).unwrap().unwrap();
-    let mut session = Session::new(Mock::default(), &BTreeMap::new());
-    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    runtime
-        .block_on(experiment::derive(&mut session, &examples, true))
-        .map_or_else(|| session.failure(), |found| flow(&found.workload()["target"]))
+    let deadline = Instant::now() + Duration::from_secs(86_400);
+    let mut session = Session::new(server, &BTreeMap::new(), deadline);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
+    runtime.block_on(experiment::derive(&mut session, &examples, true)).map_or_else(
+        || session.failure(),
+        |found| flow(&found.workload()["target"]) + &found.evidence.join("; "),
+    )
 }
 
 #[test]
@@ -151,8 +155,72 @@ fn experiments_find_the_key_the_value_the_id_and_the_token() {
         (&[order, "/orders/1"], &["→ POST /orders", "← 401 \"log in\""]),
         (&[set, "/wrong/a"], &["the write succeeds", "← 404"]),
     ] {
-        let found = derived(commands);
+        let found = derived(Mock::default(), commands);
         assert!(parts.iter().all(|part| found.contains(part)), "{found}");
+    }
+}
+
+/// Its clock counts the calls of `settle`. A job that arrives within five of the last one never starts.
+struct Jobs {
+    /// Each response with the age from which a job has it.
+    stages: &'static [(u32, &'static str)],
+    now: Cell<u32>,
+    /// When each job started, and whether it has been read.
+    jobs: RefCell<Vec<(Option<u32>, bool)>>,
+}
+
+impl Server for Jobs {
+    async fn send(&self, request: &Request) -> io::Result<Response> {
+        let (mut jobs, now) = (self.jobs.borrow_mut(), self.now.get());
+        let id = request.target.strip_prefix("/jobs/").and_then(|id| id.parse::<usize>().ok());
+        let (status, body) = if request.method == "POST" && request.target == "/jobs" {
+            let is_idle = jobs.iter().filter_map(|job| job.0).all(|start| now > start + 5);
+            jobs.push((is_idle.then_some(now), false));
+            (200, json!({ "id": jobs.len() - 1 }).to_string())
+        } else if let Some((start, was_read)) = id.and_then(|id| jobs.get_mut(id)) {
+            let age = now - start.unwrap_or(now);
+            let (_, body) = self.stages.iter().rfind(|(from, _)| *from <= age).unwrap();
+            (200, body.replace("WAS_READ", &std::mem::replace(was_read, true).to_string()))
+        } else {
+            (404, String::new())
+        };
+        Ok(Response { status, body, ..Response::default() })
+    }
+
+    async fn settle(&self) {
+        self.now.set(self.now.get() + 1);
+    }
+}
+
+#[test]
+fn the_state_in_which_a_job_stays_becomes_until() {
+    const PENDING: (u32, &str) = (0, r#"{"status":"pending"}"#);
+    let confirm = |stages| {
+        let server = Jobs { stages, now: Cell::new(0), jobs: RefCell::default() };
+        derived(server, &["/jobs -X POST", "/jobs/$JOB_ID"])
+    };
+    for (stages, until) in [
+        (&[PENDING, (5, r#"{"status":"complete"}"#)][..], "{ /status: complete }"),
+        (
+            &[PENDING, (40, r#"{"status":"charging"}"#), (90, r#"{"status":"paid"}"#)],
+            "{ /status: paid }",
+        ),
+        (&[(0, r#"{"a":{"b":"neu"}}"#), (5, r#"{"a":{"b":"fertig"}}"#)], "{ /a/b: fertig }"),
+        (&[(0, r#"{"ready":false}"#), (5, r#"{"ready":true}"#)], "{ /ready: true }"),
+        (&[(0, r#"{"state":"DONE"}"#)], "{ /state: DONE }"),
+        (&[(0, "queued"), (5, "ok")], r"'^\W*ok\W*$'"),
+    ] {
+        let found = confirm(stages);
+        assert!(found.contains(&format!("until: {until}")), "{found}");
+    }
+    for (stages, note) in [
+        (&[PENDING, (5, r#"{"status":"running"}"#)][..], "`/status` was \"running\""),
+        (&[PENDING, (5, r#"{"status":"failed"}"#)], "`/status` was \"failed\""),
+        (&[(0, r#"{"cached":WAS_READ}"#)], "if it must also"),
+        (&[(0, r#"{"title":"Shopping"}"#)], "if it must also"),
+    ] {
+        let found = confirm(stages);
+        assert!(found.contains(note) && !found.contains("until:"), "{found}");
     }
 }
 

@@ -7,15 +7,14 @@
 //! 3. `POST` and `GET` of `/notes`, if that lists all of them;
 //! 4. `POST /orders` and `GET /orders/{id}`, as `submit` and `confirm`.
 
-use super::super::candidate::{Api, Candidate, field_is, rule};
+use super::super::candidate::{Api, Candidate, DONE, field_is, rule};
 use super::description::{Description, Operation, escaped};
 use super::readme;
 use chaos::plan::http::{Condition, DetailedRule, Locator};
 use serde_json::Value;
 
-/// Resources that are accepted first and done later, and the states in which they are done.
+/// Resources that are accepted first and done later.
 const JOBS: [&str; 2] = ["job", "task"];
-const DONE: [&str; 6] = ["success", "succeeded", "done", "complete", "completed", "finished"];
 
 impl<'a> Description<'a> {
     /// The first resource of each shape.
