@@ -132,6 +132,11 @@ fn a_list_continues_after_an_empty_page_and_a_403_repeats_the_login() {
     links(keys, "add: POST /tags/, list: GET /tags/0").code(0);
 }
 
+#[test(slow, needs(Kernel, Python))]
+fn a_login_that_only_sets_a_cookie_is_repeated() {
+    links("api: set, setup: [GET /login/]", "add: POST /tags/, list: GET /tags/0").code(0);
+}
+
 #[test]
 fn an_error_in_a_rule_has_its_line() {
     for (protocol, line, said) in [

@@ -15,6 +15,7 @@ mod headers;
 mod html;
 mod issued;
 mod lines;
+mod login;
 mod meaning;
 mod pages;
 mod redirect;

@@ -3,6 +3,7 @@
 //! The setup's session is that of all clients. Each operation works on a copy, so a cookie that it receives neither
 //! disturbs a concurrent operation nor grows for the whole run.
 
+use super::login::Cookies;
 use super::response::{Argument, Response};
 use chaos::plan::http::Locator;
 use cookie::Cookie;
@@ -37,6 +38,17 @@ impl Session {
                 self.store(&Cookie::build(cookie.name_value()).path(path).build());
             }
         }
+    }
+
+    pub(super) fn cookies_since(&self, earlier: &Session) -> Cookies {
+        let mut found = Cookies::None;
+        for cookie in self.cookies.iter_any() {
+            if !earlier.cookies.contains(HOST, &cookie.path, cookie.name()) {
+                return Cookies::New;
+            }
+            found = Cookies::Known;
+        }
+        found
     }
 
     fn store(&mut self, cookie: &Cookie<'_>) {

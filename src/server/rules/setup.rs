@@ -11,7 +11,7 @@ use super::session::Session;
 use super::step::Step;
 use super::transcript::Transcript;
 use super::wire::Wire;
-use super::{headers, issued};
+use super::{headers, issued, login};
 use crate::sync::lock;
 use chaos::plan::http::{PLACEHOLDERS, names};
 use chaos::plan::server::ServerPlan;
@@ -55,8 +55,9 @@ impl Setup {
         let mut session = lock(&self.learned).session.clone();
         let did = self.at_any(&step, &mut roots, &hosts, output, &mut session).await?;
         let learned = &mut *lock(&self.learned);
+        let cookies = session.cookies_since(&learned.session);
         learned.session = session;
-        if self.is_login(&step) {
+        if login::is_repeated(&self.plan, &step, cookies) {
             learned.logins.push((step.into_owned(), roots));
         }
         Ok(did)
@@ -153,14 +154,6 @@ impl Setup {
         lock(&self.learned).issued.extend(received.filter(|value| !workload.contains(value)));
     }
 
-    fn is_login(&self, step: &DetailedStep) -> bool {
-        let is_in_header =
-            |name: &String| self.plan.http().is_some_and(|it| it.has_in_header(name));
-        let is_any_marked = self.plan.setup.iter().any(|it| it.detailed().login == Some(true));
-        let is_likely = !is_any_marked && step.capture.keys().any(is_in_header);
-        step.request.is_some() && step.login.unwrap_or(is_likely)
-    }
-
     /// Repeats the steps of the login, unless that is under way. It is a task of its own, because hashing a password
     /// may take longer than a client waits.
     pub(super) fn log_in_again(&self, hosts: &Hosts) {
@@ -174,7 +167,14 @@ impl Setup {
         let hosts = hosts.clone();
         let login = async move {
             for (step, mut roots) in steps {
-                setup.at_any(&step, &mut roots, &hosts, "", &mut session).await.ok()?;
+                let mut next = session.clone();
+                match setup.at_any(&step, &mut roots, &hosts, "", &mut next).await {
+                    Ok(_) => session = next,
+                    Err(error)
+                        if Refused::reason(&error).is_some()
+                            && !login::is_required(&setup.plan, &step) => {}
+                    Err(_) => return None,
+                }
             }
             lock(&setup.learned).session = session;
             Some(())
