@@ -51,8 +51,9 @@ pub(super) fn init(args: &InitArgs, targets: &Targets) -> Result<ExitCode, Failu
     let (trials, folder, mut notes) = (Trials { args, targets }, Path::new("."), Vec::new());
     let examples = Examples::of(&args.curl).usage()?;
     examples.iter().flat_map(|it| &it.skipped).for_each(|why| complain(&one_line(why)));
+    notes.extend(examples.as_ref().and_then(Examples::left_out));
     if Path::new(FILE).exists() {
-        return existing(&trials, examples.as_ref());
+        return existing(&trials, examples.as_ref(), notes);
     }
     let start = Start::of(args, &mut notes)?;
     if !args.without.is_empty() && start.project().is_none() {
@@ -140,7 +141,11 @@ fn save(
 }
 
 /// Tries the workload that is there, or prints a client for it. The file stays as it is.
-fn existing(trials: &Trials<'_>, examples: Option<&Examples>) -> Result<ExitCode, Failure> {
+fn existing(
+    trials: &Trials<'_>,
+    examples: Option<&Examples>,
+    mut notes: Vec<String>,
+) -> Result<ExitCode, Failure> {
     let args = trials.args;
     if !args.tries && !args.exact && examples.is_none() {
         return Err(anyhow!("{FILE} exists already: run it with `chaos run {FILE}`, or remove it"))
@@ -161,15 +166,16 @@ fn existing(trials: &Trials<'_>, examples: Option<&Examples>) -> Result<ExitCode
         .usage()?;
     target.retain(|key, _| !["client", "api", "tests"].contains(&key.as_str()));
     let base = Candidate::starting(workload);
-    match trials.learn(&base, &mut None, examples, &mut Vec::new()) {
+    match trials.learn(&base, &mut None, examples, &mut notes) {
         Ok(client) => {
             let head = format!(
                 "add these keys to the target of {FILE}:\n\n{}\n",
                 yaml::document(&client.workload(), "")
             );
-            report(&head, Some(trials.works(&base.and(&client).workload())), &client.evidence)
+            notes.extend_from_slice(&client.evidence);
+            report(&head, Some(trials.works(&base.and(&client).workload())), &notes)
         }
-        Err(why) => report_examples(&why, &[]),
+        Err(why) => report_examples(&why, &notes),
     }
 }
 

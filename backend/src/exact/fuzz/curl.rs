@@ -2,11 +2,11 @@
 
 #![no_main]
 
-#[path = "../../../../src/cli/init/examples/curl.rs"]
+#[path = "../../../../src/cli/init/examples/curl/mod.rs"]
 mod curl;
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
-    for request in curl::parse(&format!("curl {text}")).into_iter().flatten() {
+    for request in curl::parse(&format!("curl {text}"), &Default::default()).into_iter().flatten() {
         assert!(request.target.starts_with('/'));
     }
 });

@@ -22,15 +22,15 @@ use curl::Request;
 use response::Response;
 use serde::{Deserialize, Serialize};
 use session::{Server, Session};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 /// How the names of headers begin that a browser or the transport adds by itself.
-const AUTOMATIC: &str = "accept- cache-control connection content-length dnt if-modified- if-none- origin pragma priority \
-    referer sec- upgrade- user-agent";
+const AUTOMATIC: &str = "accept-charset accept-encoding accept-language cache-control connection content-length dnt \
+    if-modified- if-none- origin pragma priority referer sec- upgrade- user-agent";
 const MOST_COMMANDS: usize = 200;
 const PAUSE: Duration = Duration::from_millis(500);
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -51,7 +51,7 @@ impl Examples {
         let text = |it: &String| if it == "-" { read_text(io::stdin()) } else { Ok(it.clone()) };
         let text = arguments.iter().map(text).collect::<io::Result<Vec<_>>>()?.join("\n");
         let (mut requests, mut skipped) = (Vec::new(), Vec::new());
-        for command in curl::parse(&text) {
+        for command in curl::parse(&text, &crate::environment::variables().collect()) {
             match command {
                 Ok(request) => requests.push(request),
                 Err(why) => skipped.push(format!("skipped {why}")),
@@ -71,6 +71,22 @@ impl Examples {
             );
         }
         Ok(Some(Examples { requests, skipped }))
+    }
+
+    /// Names the parts of the commands that are not sent.
+    pub(super) fn left_out(&self) -> Option<String> {
+        let parts: BTreeSet<&str> = self
+            .requests
+            .iter()
+            .flat_map(|request| &request.left_out)
+            .map(String::as_str)
+            .collect();
+        (!parts.is_empty()).then(|| {
+            format!(
+                "chaos leaves out these parts of the examples: {}",
+                Vec::from_iter(parts).join(", ")
+            )
+        })
     }
 
     /// That of the likeliest write.
@@ -96,10 +112,17 @@ fn tidy(request: &mut Request) {
         request.body = Vec::from_iter(request.body.lines().map(str::trim)).join(" ");
     }
     let implied = slots::content_type(&request.body);
-    request.headers.retain(|name, value| match name.as_str() {
-        "content-type" => Some(value.as_str()) != implied && !request.body.is_empty(),
-        "accept" => value != "*/*",
-        _ => !AUTOMATIC.split(' ').any(|start| name.starts_with(start)),
+    request.headers.retain(|name, value| {
+        let is_kept = match name.as_str() {
+            "content-type" if Some(value.as_str()) == implied => return false,
+            "accept" if value == "*/*" => return false,
+            "content-type" => !request.body.is_empty(),
+            _ => !AUTOMATIC.split(' ').any(|start| name.starts_with(start)),
+        };
+        if !is_kept {
+            request.left_out.push(format!("the header `{name}`"));
+        }
+        is_kept
     });
     for (_, value) in request.headers.iter_mut().filter(|(name, _)| is_idempotency_key(name)) {
         "${request_id}".clone_into(value);

@@ -7,8 +7,9 @@ use super::response::{Field, Response};
 use super::slots::content_type;
 use chaos::plan::http::{DetailedRule, Locator, names};
 use chaos::plan::setup::{DetailedStep, SetupStep};
+use chaos::secret_names::is_secret;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use tokio::time::Instant;
 
@@ -52,6 +53,8 @@ struct Attempt {
     /// The logins that failed, the write and the read.
     exchanges: Vec<(String, Response)>,
     has_written: bool,
+    /// What it leaves out of the examples.
+    notes: Vec<String>,
 }
 
 impl<S: Server> Session<S> {
@@ -136,9 +139,13 @@ impl<S: Server> Session<S> {
             self.values.remove("token");
         }
         (self.examples, self.cookies, self.logins) = (choice, BTreeMap::new(), Vec::new());
-        let mut exchanges = Vec::new();
+        let (mut exchanges, mut notes) = (Vec::new(), Vec::new());
         for mut login in std::mem::take(&mut self.examples.logins) {
-            login.headers.remove(COOKIE);
+            // Its body has a password.
+            let name = format!("{} {}", login.method, login.target);
+            if login.headers.remove(COOKIE).is_some() {
+                notes.push(format!("`{name}` is sent without the cookies of your example"));
+            }
             let response = self.send_once(login.clone()).await;
             if response.is_success() {
                 self.cookies.extend(response.cookies.clone());
@@ -146,17 +153,14 @@ impl<S: Server> Session<S> {
                 self.examples.logins.push(login);
                 continue;
             }
-            // Its body has a password.
-            exchanges.push((format!("{} {}", login.method, login.target), response.clone()));
+            notes.push(format!("`{name}` is left out of `setup`, because it fails"));
+            exchanges.push((name, response.clone()));
             if may_be_starting && response.is_transient() {
-                self.attempts.push(Attempt { exchanges, has_written: false });
+                self.attempts.push(Attempt { exchanges, has_written: false, notes });
                 return None;
             }
         }
-        if !self.cookies.is_empty() {
-            self.examples.write.headers.remove(COOKIE);
-            self.examples.read.headers.remove(COOKIE);
-        }
+        notes.extend(self.replace_cookies());
         let written = self.write().await;
         let has_written = written.is_success();
         exchanges.push((line(&self.examples.write), written.clone()));
@@ -164,7 +168,7 @@ impl<S: Server> Session<S> {
             exchanges
                 .push((line(&self.examples.read), self.send(&self.examples.read.clone()).await));
         }
-        self.attempts.push(Attempt { exchanges, has_written });
+        self.attempts.push(Attempt { exchanges, has_written, notes });
         has_written.then_some(written)
     }
 
@@ -200,7 +204,7 @@ impl<S: Server> Session<S> {
         fields
     }
 
-    /// The token goes into the header that has a variable without a value, or else into `Authorization`.
+    /// The token goes into the header that has a variable without a value or with a sample, or else into `Authorization`.
     fn use_token(&mut self, place: Token, token: &str) {
         self.set("token", token);
         if self.token.replace(place).is_some() {
@@ -209,7 +213,15 @@ impl<S: Server> Session<S> {
         let headers = &self.examples.write.headers;
         let open =
             headers.iter().find(|(_, value)| names(value).any(|it| !self.values.contains_key(it)));
-        let name = open.map_or(AUTHORIZATION, |(name, _)| name).to_owned();
+        let is_sample = |name: &&String| {
+            is_secret(name) && headers.get(*name).is_some_and(|value| !value.contains("${"))
+        };
+        let samples = self.examples.write.variable_headers.iter().filter(is_sample);
+        let name = open
+            .map(|(name, _)| name)
+            .or(samples.min())
+            .map_or(AUTHORIZATION, String::as_str)
+            .to_owned();
         let value = match headers.get(&name).map(|it| it.split_once(' ')) {
             None => "Bearer ${token}".to_owned(),
             Some(None) => "${token}".to_owned(),
@@ -255,18 +267,39 @@ impl<S: Server> Session<S> {
     /// The parts that any client of this session has.
     pub(super) fn candidate(&self) -> Candidate {
         let Choice { logins, write, .. } = &self.examples;
-        let mut candidate = Candidate {
+        Candidate {
+            evidence: self.notes(),
             setup: (0..logins.len()).map(|index| self.step(index)).collect(),
             headers: self.shared_headers(),
             is_https: write.is_https,
             ..Candidate::default()
-        };
-        for name in [AUTHORIZATION, COOKIE] {
-            if write.headers.get(name).is_some_and(|it| !it.contains("${")) {
-                candidate.evidence.push(format!("the workload has the header `{name}` of your example: if that is a secret, replace it with a `${{VARIABLE}}`"));
-            }
         }
-        candidate
+    }
+
+    /// Names what the present choice leaves out, and the secrets that it copies.
+    fn notes(&self) -> Vec<String> {
+        let Choice { logins, write, read } = &self.examples;
+        let mut notes =
+            self.attempts.last().map(|attempt| attempt.notes.clone()).unwrap_or_default();
+        let headers = logins.iter().chain([write, read]).flat_map(|request| &request.headers);
+        let secrets = headers.filter(|(name, value)| is_secret(name) && !value.contains("${"));
+        for name in BTreeSet::from_iter(secrets.map(|(name, _)| name)) {
+            notes.push(format!("the workload has the header `{name}` of your example: if that is a secret, replace it with a `${{VARIABLE}}`"));
+        }
+        notes
+    }
+
+    /// Lets the cookies of the logins replace those of the examples. Returns a note if any are lost.
+    fn replace_cookies(&mut self) -> Option<String> {
+        let Choice { write, read, .. } = &mut self.examples;
+        if self.cookies.is_empty() {
+            let file = write.cookie_file.as_ref().or(read.cookie_file.as_ref())?;
+            return Some(format!(
+                "chaos does not read the cookies in `{file}`: if they are needed, add the command that logs in"
+            ));
+        }
+        write.headers.remove(COOKIE).or(read.headers.remove(COOKIE))?;
+        Some("the cookies of the login replace those of your examples".to_owned())
     }
 
     /// Whether the failure may pass by itself.
@@ -283,7 +316,7 @@ impl<S: Server> Session<S> {
 
     /// Shows the likeliest choice.
     pub(super) fn failure(&self) -> String {
-        let Some(Attempt { exchanges, has_written }) = self.attempts.first() else {
+        let Some(Attempt { exchanges, has_written, notes }) = self.attempts.first() else {
             return "the project did not respond".to_owned();
         };
         let mut text = match self.attempts.len() {
@@ -308,6 +341,9 @@ impl<S: Server> Session<S> {
             let to = response.location.as_ref().map(|it| format!(" to {it}")).unwrap_or_default();
             let body: String = response.body.replace('\n', " ").chars().take(SHOWN).collect();
             text += &format!("\n→ {request}\n← {status}{to} {body}");
+        }
+        for note in notes {
+            text += &format!("\n{note}");
         }
         text
     }

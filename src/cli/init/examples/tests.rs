@@ -1,5 +1,5 @@
 use super::super::yaml::flow;
-use super::curl::{Request, parse};
+use super::curl::{self, Request};
 use super::{Examples, Response, Server, Session, experiment, slots};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
@@ -9,6 +9,64 @@ use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 use tokio::time::Instant;
+
+fn parse(text: &str) -> Vec<Result<Request, String>> {
+    let environment = [("API", "http://localhost:81/v1"), ("API_KEY", "real")];
+    curl::parse(text, &environment.map(|(name, value)| (name.to_owned(), value.to_owned())).into())
+}
+
+#[test]
+fn prompts_markdown_windows_and_variables_are_understood() {
+    for (text, wanted) in [
+        ("* Use `curl a/b -d 'c'`, then `$ curl a/d`.", "/b c, /d "),
+        ("```sh\nme@laptop:~$ curl a/b \\\n> -d c\n```", "/b c"),
+        ("PS C:\\> curl.exe a/b `\n -d \"\\\"c\"", "/b \"c"),
+        (
+            "curl ^\"a/b^\" ^\r\n -d ^\"^{^\\^\"c^\\^\":1^}^\" &\ncurl ^\"a/d^\"",
+            "/b {\"c\":1}, /d ",
+        ),
+        ("H=a\nexport B=\"http://$H/api\"\ncurl $B/b", "/api/b "),
+        ("curl $API/b; curl ${B:-http://a/v2}/c", "/v1/b , /v2/c "),
+        ("API_KEY=sample\nT=a\nT=$(id)\ncurl a/$API_KEY/$T", "/${API_KEY}/${T} "),
+        (r"curl 'a/b\[0\]'; curl -g 'a/b\['", r"/b[0] , /b\[ "),
+        ("curl a/b > out 2>&1 -d c", "/b c"),
+        ("Use curl for this.\n# curl a/b", ""),
+    ] {
+        let found = parse(text)
+            .into_iter()
+            .map(Result::unwrap)
+            .map(|request| format!("{} {}", request.target, request.body));
+        assert_eq!(Vec::from_iter(found).join(", "), wanted, "{text}");
+    }
+}
+
+#[test]
+fn what_is_not_sent_is_named() {
+    for (text, said) in [
+        ("curl $CHAOS_UNSET/a", "`${CHAOS_UNSET}`"),
+        ("curl a.example/b", "the host `a.example`"),
+        ("curl a:$B@localhost", "the credentials"),
+        ("curl localhost -A b", "`user-agent`"),
+        ("curl localhost --retry 3", "`--retry`"),
+        ("curl localhost -H 'A: 1' -H 'A: 2'", "an earlier value"),
+        ("curl localhost\n  -d a", "a line of options"),
+        ("curl localhost -d a -F b=c", "one body"),
+        ("curl localhost --data-urlencode a@b", "reads no file"),
+        ("docker exec a curl localhost/b", "the text before"),
+        ("Invoke-WebRequest -Uri localhost", "PowerShell"),
+    ] {
+        let examples = Examples::of(&[format!("curl localhost -d a\ncurl localhost\n{text}")])
+            .unwrap()
+            .unwrap();
+        let found = examples.left_out().unwrap_or_default() + &examples.skipped.concat();
+        assert!(found.contains(said), "{text}: {found}");
+    }
+    let write = r#"/set -b jar -H 'X-Api-Key: a' -d '{"k":"a","v":"b"}'"#;
+    let found = derived(Mock::default(), &["/gone", write, "/get/a"]);
+    for said in ["`GET /gone` is left out", "`jar`", "`x-api-key`"] {
+        assert!(found.contains(said), "{found}");
+    }
+}
 
 #[test]
 fn commands_are_read_as_they_are_pasted() {
@@ -231,6 +289,33 @@ proptest! {
     fn a_quoted_body_stays_as_it_is(body in "[!-~é][ -~\né]{0,9}[!-~]") {
         let command = format!("curl a --data-raw {}", crate::campaign::quoted(&body));
         prop_assert_eq!(&parse(&command).remove(0).unwrap().body, &body);
+    }
+
+    #[test]
+    fn a_body_that_is_quoted_for_cmd_stays_as_it_is(body in "[!-~é][ -~\né]{0,9}[!-~]") {
+        let escaped = regex_lite::Regex::new(r#"(\\*)""#).unwrap().replace_all(&body, r#"${1}${1}\""#);
+        let backslashes = &body[body.trim_end_matches('\\').len()..];
+        let quoted: String = format!("\"{escaped}{backslashes}\"").chars().flat_map(|c| ['^', c]).collect();
+        let command = format!("curl a --data-raw {}", quoted.replace("^ ", " ").replace('\n', "\n\n"));
+        prop_assert_eq!(&parse(&command).remove(0).unwrap().body, &body);
+    }
+
+    #[test]
+    fn credentials_in_a_url_are_those_of_the_option(password in "[a:@/%# é]{0,6}") {
+        let encoded = percent_encoding::utf8_percent_encode(&password, percent_encoding::NON_ALPHANUMERIC);
+        let in_url = parse(&format!("curl http://ann:{encoded}@localhost/a")).remove(0).unwrap();
+        prop_assert_eq!(parse(&format!("curl -u 'ann:{password}' localhost/a")), [Ok(in_url)]);
+    }
+
+    #[test]
+    fn a_variable_may_hold_any_start_of_a_url(url in "https?://(a:b@)?localhost(:81)?(/[ab]{1,2}){1,3}", at in 0..18_usize) {
+        let (start, rest) = url.split_at(at);
+        prop_assert_eq!(parse(&format!("B={start}\ncurl ${{B}}{rest}")), parse(&format!("curl {url}")));
+    }
+
+    #[test]
+    fn any_text_gives_paths_or_errors(text in r#"(curl |curl\.exe |A=|\$A|http://|[é/@`^"'\\\n>${} ]){0,16}"#) {
+        prop_assert!(parse(&text).into_iter().flatten().all(|request| request.target.starts_with('/')));
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use super::super::examples::curl;
 use super::super::read;
 use serde_json::{Map, Value};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 pub(super) fn text(folder: &Path) -> String {
@@ -13,7 +14,9 @@ pub(super) fn text(folder: &Path) -> String {
 /// The JSON object that is posted to this path. The host of the example is ignored.
 pub(super) fn body(readme: &str, path: &str) -> Option<Map<String, Value>> {
     readme.replace("\\\n", " ").lines().find_map(|line| {
-        let request = curl::parse(&line[line.find("curl ")?..].replace('`', "")).pop()?.ok()?;
+        let request = curl::parse(&line[line.find("curl ")?..].replace('`', ""), &BTreeMap::new())
+            .pop()?
+            .ok()?;
         let is_it = request.target.trim_end_matches('/') == path.trim_end_matches('/');
         if is_it { serde_json::from_str(&request.body).ok() } else { None }
     })

@@ -1,0 +1,238 @@
+//! Turns the arguments of curl into a request. Each one that says what to send is used, refused, or named as left out.
+
+use super::variables::Variables;
+use super::{BOUNDARY, Request};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use std::collections::BTreeMap;
+
+/// The options that concern curl's output, or ask for what clients do anyway: without an argument, and with one.
+const IGNORED: &str = "-s --silent -S --show-error -v --verbose -i --include -k --insecure -L --location -f --fail \
+    --fail-with-body -N --no-buffer -4 --http1.1 --no-progress-meter --path-as-is";
+const IGNORED_WITH_ARGUMENT: &str = "-o --output -w --write-out -c --cookie-jar -D --dump-header";
+/// The other options without an argument.
+const FLAGS: &str = "-G --get -g --globoff --compressed --http2";
+const LOCAL_HOSTS: [&str; 4] = ["localhost", "127.0.0.1", "0.0.0.0", "[::1]"];
+
+/// What the options of a command have said so far.
+#[derive(Default)]
+struct Command {
+    method: Option<String>,
+    url: Option<String>,
+    headers: BTreeMap<String, String>,
+    /// The headers of other options than `-H`, which overrides them.
+    implied: BTreeMap<String, String>,
+    data: Vec<String>,
+    form: String,
+    is_query: bool,
+    is_literal: bool,
+    cookie_file: Option<String>,
+    variable_headers: Vec<String>,
+    left_out: Vec<String>,
+}
+
+/// `input` is the command's standard input.
+pub(super) fn request(
+    words: Vec<String>,
+    input: Option<&str>,
+    variables: &Variables<'_>,
+) -> Result<Request, String> {
+    let mut command = Command::default();
+    for (name, argument) in options(words)? {
+        if matches!(name.as_str(), "-H" | "--header")
+            && let Some((header, value)) = argument.split_once(':')
+            && value.contains("${")
+        {
+            command.variable_headers.push(header.trim().to_lowercase());
+        }
+        command.add(&name, variables.expand(&argument), input)?;
+    }
+    command.finish(variables)
+}
+
+/// Each option with its argument. The URL is that of `--url`.
+fn options(words: Vec<String>) -> Result<Vec<(String, String)>, String> {
+    let is_in = |list: &str, name: &str| list.split(' ').any(|it| it == name);
+    let is_flag = |name: &str| is_in(IGNORED, name) || is_in(FLAGS, name);
+    let (mut words, mut options) = (words.into_iter(), Vec::new());
+    while let Some(mut name) = words.next() {
+        // Short options can be joined, as in `-sXPOST`.
+        while name.len() > 2 && name.get(..2).is_some_and(is_flag) {
+            options.push((format!("-{}", name.remove(1)), String::new()));
+        }
+        let argument = if !name.starts_with('-') {
+            std::mem::replace(&mut name, "--url".to_owned())
+        } else if is_flag(&name) {
+            String::new()
+        } else if !name.starts_with("--") && name.len() > 2 && name.is_char_boundary(2) {
+            name.split_off(2)
+        } else {
+            words
+                .next()
+                .ok_or_else(|| format!("`{name}` is not supported, or lacks its argument"))?
+        };
+        options.push((name, argument));
+    }
+    options.retain(|(name, _)| !is_in(IGNORED, name) && !is_in(IGNORED_WITH_ARGUMENT, name));
+    Ok(options)
+}
+
+impl Command {
+    fn add(&mut self, name: &str, argument: String, input: Option<&str>) -> Result<(), String> {
+        match name {
+            "--url" if self.url.is_some() => {
+                return Err(format!("expected one URL, but `{argument}` follows it"));
+            }
+            "--url" => self.url = Some(argument),
+            "-X" | "--request" => self.method = Some(argument),
+            "-G" | "--get" => self.is_query = true,
+            "-g" | "--globoff" => self.is_literal = true,
+            "-H" | "--header" => {
+                let (name, value) = argument
+                    .split_once([':', ';'])
+                    .ok_or("expected a header such as `Name: value`")?;
+                self.header(&name.trim().to_lowercase(), value.trim());
+            }
+            "-A" | "--user-agent" => self.imply("user-agent", argument),
+            "-e" | "--referer" => self.imply("referer", argument),
+            "-u" | "--user" if argument.contains("${") => {
+                return Err(format!("`{name}` cannot have a variable"));
+            }
+            "-u" | "--user" => self.imply("authorization", basic(argument.as_bytes())),
+            "-b" | "--cookie" if argument.contains('=') => self.header("cookie", argument.trim()),
+            "-b" | "--cookie" => self.cookie_file = Some(argument),
+            "-d" | "--data" | "--data-binary" => self.data.push(content(&argument, &['@'], input)?),
+            "--data-raw" => self.data.push(argument),
+            "--data-urlencode" => self.data.push(url_encoded(&argument, input)?),
+            "-F" | "--form" => self.form += &part(&argument, input)?,
+            "--json" => {
+                self.imply("content-type", "application/json".to_owned());
+                self.imply("accept", "application/json".to_owned());
+                self.data.push(content(&argument, &['@'], input)?);
+            }
+            "--compressed" | "--http2" | "-m" | "--max-time" | "--connect-timeout" | "--retry"
+            | "--cacert" => self.left_out.push(format!("the option `{name}`")),
+            _ => {
+                return Err(format!(
+                    "the option `{name}` is not supported: remove it, or write the rule by hand"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn imply(&mut self, name: &str, value: String) {
+        self.implied.insert(name.to_owned(), value);
+    }
+
+    /// A rule has each header once, so further cookies join the first, and of other values the last one wins.
+    fn header(&mut self, name: &str, value: &str) {
+        let mut value = value.to_owned();
+        match self.headers.get(name) {
+            Some(earlier) if name == "cookie" => value = format!("{earlier}; {value}"),
+            Some(earlier) if *earlier != value => {
+                self.left_out.push(format!("an earlier value of the header `{name}`"));
+            }
+            _ => {}
+        }
+        self.headers.insert(name.to_owned(), value);
+    }
+
+    fn finish(self, variables: &Variables<'_>) -> Result<Request, String> {
+        let Command { data, form, is_query, cookie_file, variable_headers, .. } = self;
+        let mut url = variables.expand_host(&self.url.ok_or("the URL is missing")?);
+        if !self.is_literal {
+            for bracket in ["[", "]", "{", "}"] {
+                url = url.replace(&format!("\\{bracket}"), bracket);
+            }
+        }
+        let mut request = Request { cookie_file, variable_headers, ..located(&url) };
+        request.headers.extend(self.implied.into_iter().chain(self.headers));
+        request.left_out.extend(self.left_out);
+        request.method = self.method.unwrap_or_else(|| {
+            if is_query || (data.is_empty() && form.is_empty()) { "GET" } else { "POST" }.to_owned()
+        });
+        if is_query && !data.is_empty() {
+            request.target.push(if request.target.contains('?') { '&' } else { '?' });
+            request.target += &data.join("&");
+        } else {
+            data.join("&").trim().clone_into(&mut request.body);
+        }
+        if !form.is_empty() {
+            if !request.body.is_empty() {
+                return Err("a request has one body: remove either `-F` or `-d`".to_owned());
+            }
+            let content_type = format!("multipart/form-data; boundary={BOUNDARY}");
+            request.headers.insert("content-type".to_owned(), content_type);
+            request.body = format!("{form}--{BOUNDARY}--\r\n");
+        }
+        request.target = request.target.replace(char::is_whitespace, "%20");
+        Ok(request)
+    }
+}
+
+fn basic(credentials: &[u8]) -> String {
+    format!("Basic {}", BASE64_STANDARD.encode(credentials))
+}
+
+/// The argument is `TEXT`, `=TEXT`, `NAME=TEXT`, `@FILE` or `NAME@FILE`.
+fn url_encoded(argument: &str, input: Option<&str>) -> Result<String, String> {
+    let (name, text) = match (argument.split_once('='), argument.find('@')) {
+        (Some((name, text)), _) => (name, text.to_owned()),
+        (None, Some(at)) => (&argument[..at], content(&argument[at..], &['@'], input)?),
+        (None, None) => ("", argument.to_owned()),
+    };
+    let equals = if name.is_empty() { "" } else { "=" };
+    Ok(format!("{name}{equals}{}", utf8_percent_encode(&text, NON_ALPHANUMERIC)))
+}
+
+/// The text of an argument, which names a file if it begins with one of the signs.
+fn content(argument: &str, signs: &[char], input: Option<&str>) -> Result<String, String> {
+    match (argument.strip_prefix(signs), input) {
+        (None, _) => Ok(argument.to_owned()),
+        (Some("-"), Some(input)) => Ok(input.to_owned()),
+        _ => Err(format!(
+            "chaos reads no file and runs no command: write the content of `{argument}` in its place"
+        )),
+    }
+}
+
+/// A field of a multipart form (RFC 7578).
+fn part(argument: &str, input: Option<&str>) -> Result<String, String> {
+    let (name, value) = argument.split_once('=').ok_or("expected a field such as `name=value`")?;
+    let file = if value.starts_with('@') { "; filename=\"-\"" } else { "" };
+    let value = content(value, &['@', '<'], input)?;
+    Ok(format!(
+        "--{BOUNDARY}\r\nContent-Disposition: form-data; name=\"{name}\"{file}\r\n\r\n{value}\r\n"
+    ))
+}
+
+/// The URL may lack its scheme, or begin with a variable.
+pub fn located(url: &str) -> Request {
+    let rest = url.strip_prefix("http://").or(url.strip_prefix("https://")).unwrap_or(url);
+    let rest = rest.split('#').next().unwrap_or_default();
+    let (authority, target) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+    let (user, host) = authority.rsplit_once('@').unwrap_or(("", authority));
+    let is_https = url.starts_with("https://");
+    // The port of a public host says nothing about that of the project.
+    let default = LOCAL_HOSTS.contains(&host).then_some(if is_https { 443 } else { 80 });
+    let stated = host.rsplit_once(':').and_then(|(name, port)| Some((name, port.parse().ok()?)));
+    let (host, port) = stated.map_or((host, default), |(name, port)| (name, Some(port)));
+    let target = format!("/{}", target.strip_prefix('/').unwrap_or(target));
+    let mut request = Request { target, port, is_https, ..Request::default() };
+    if host.contains("${") {
+        request.left_out.push(format!("`{host}` (if it holds a port or a path, set the variable)"));
+    } else if !host.is_empty() && !LOCAL_HOSTS.contains(&host) {
+        request.left_out.push(format!("the host `{host}`"));
+    }
+    if user.contains("${") {
+        request.left_out.push("the credentials in a URL (they cannot have a variable)".to_owned());
+    } else if !user.is_empty() {
+        let mut credentials = Vec::from_iter(percent_decode_str(user));
+        if !user.contains(':') {
+            credentials.push(b':');
+        }
+        request.headers.insert("authorization".to_owned(), basic(&credentials));
+    }
+    request
+}
