@@ -18,6 +18,8 @@ pub(super) struct Events {
     pub(super) elections: Vec<Election>,
     /// The fewest requests that could show the violation, such as a write and the read that lacks it.
     pub(super) core: Vec<usize>,
+    /// The node that gave the wrong response, or else the last leader.
+    pub(super) witness: Option<NodeId>,
     pub(super) ready: Nanos,
     /// When the violation was visible, or when the faults ended if that was earlier.
     pub(super) end: Nanos,
@@ -73,12 +75,16 @@ impl Events {
         let mut events = Events {
             injections: Vec::new(),
             core: core(plan, failed, &timeline, &requests),
+            witness: None,
             requests,
             elections,
             ready: execution.phases.ready.unwrap_or_default(),
             end,
         };
         events.elections.retain(|election| election.time <= end);
+        let read = wrong_read(plan, &failed.evidence, &timeline);
+        events.witness =
+            read.and_then(|read| read.ok()?.node.as_ref()?.parse().ok()).or(events.leader_at(end));
         events.add_injections(plan, &timetable, execution);
         events
     }

@@ -10,6 +10,7 @@ use std::ops::RangeInclusive;
 const SINGLE_FAULTS: usize = 3;
 /// The numbers of consecutive faults that are tried together.
 const WINDOWS: [usize; 3] = [2, 4, 8];
+const WITNESS_SLICES: usize = 6;
 const MOST_FAULTS: usize = 12;
 /// Between two faults a window keeps so many acknowledged writes, and so many that went to a victim.
 const WRITES: [usize; 2] = [2, 6];
@@ -79,6 +80,9 @@ impl Events {
         for injections in singles.iter().take(1).chain([&near]) {
             add(injections, named, Pace::Timed(1));
         }
+        for injections in self.of_witness() {
+            add(&injections, &self.with_context(named, &injections), Pace::Timed(1));
+        }
         for faults in [self.major_faults(), Vec::from_iter(0..self.injections.len())] {
             for window in self.windows(named, &faults) {
                 add(&window, &self.with_context(named, &window), Pace::Timed(1));
@@ -90,7 +94,9 @@ impl Events {
     /// Slices with several elections, of which each may have the wrong winner. They are cheap enough for many schedules.
     pub(super) fn failovers(&self) -> Vec<Slice> {
         let (named, mut slices) = (self.named(), Vec::new());
-        for injections in self.windows(&named, &self.major_faults()) {
+        for injections in
+            self.of_witness().into_iter().chain(self.windows(&named, &self.major_faults()))
+        {
             if self.elections.is_empty() || !(2..=MOST_FAULTS).contains(&injections.len()) {
                 continue;
             }
@@ -102,6 +108,27 @@ impl Events {
                 }
             }
         }
+        slices
+    }
+
+    /// The node that gave the wrong response may have had wrong data since a restart, however long ago. These slices have
+    /// such a restart, an earlier fault that deposed the node, and the failover that let clients see its data.
+    fn of_witness(&self) -> Vec<Vec<usize>> {
+        let fault = |index: &usize| &self.injections[*index];
+        let (own, others): (Vec<_>, Vec<_>) =
+            self.major_faults().into_iter().partition(|index| fault(index).victim == self.witness);
+        let failover = others.into_iter().rfind(|index| self.hits_leader(fault(index)));
+        let mut slices = Vec::new();
+        for restart in own.iter().rev().filter(|index| fault(index).fault.kills()) {
+            let is_earlier = |index: &&usize| {
+                fault(index).until < fault(restart).from && self.hits_leader(fault(index))
+            };
+            for deposition in own.iter().rev().filter(is_earlier).take(2) {
+                let faults = [*deposition, *restart].into_iter().chain(failover);
+                slices.push(Vec::from_iter(BTreeSet::from_iter(faults)));
+            }
+        }
+        slices.truncate(WITNESS_SLICES);
         slices
     }
 
