@@ -160,6 +160,16 @@ diagnostics! {
     => ("the client program keeps exiting"),
     fix: "Correct the error in the reason of the run. If a request fails, the program must respond with `fail` or `info`";
 
+    /// Before the cluster served, the client program hung or printed something that is no response.
+    Unknown "client-unresponsive" ClientUnresponsive
+    => ("the client program does not respond as it must"),
+    fix: "For each request, print one line of JSON with its `id`, and flush it. Print all else to standard error";
+
+    /// In every run, an operation of your own never succeeded, or a client program never gave the outcome of an operation.
+    Unknown "operation-untested" OperationUntested { name: String }
+    => ("no `{name}` succeeded, so it was not tested"),
+    fix: "Correct the client by the errors that `-v` prints, or remove the operation from `operations`";
+
     /// No test of the project's suite passes twice before the faults.
     Unknown "suite-failed" SuiteFailed
     => ("the suite fails before the faults"),
@@ -178,7 +188,7 @@ diagnostics! {
     /// In every valid run, a replica served no operation, named no leader, and exchanged no packet with another node.
     Unknown "never-joined" NeverJoined { nodes: Vec<String> }
     => ("the cluster never formed: {} served nothing, and had no traffic with other nodes", listed(nodes)),
-    fix: "Check the addresses of their peers, and let them retry until they have joined. `--keep` saves their logs";
+    fix: "Check the addresses of their peers, and let them retry until they have joined, or start them in order with `first_boot`. `--keep` saves their logs";
 
     /// In every run, operations with an unknown outcome left `transfers` or `lock-liveness` nothing to check.
     Warning "outcomes-unknown" OutcomesUnknown { property: Property }
@@ -279,6 +289,11 @@ diagnostics! {
     Warning "losses-excused" LossesExcused { messages: u64 }
     => ("excused {} that a `dequeue` without a response may have taken", count(*messages, "lost message")),
     fix: "A queue with `ack` needs no such excuse (docs/HTTP.md)";
+
+    /// The workload has operations of its own, but no program that checks their results.
+    Warning "operations-unchecked" OperationsUnchecked { names: Vec<String> }
+    => ("nothing checks the results of {}", quoted(names, '`')),
+    fix: "Add a `check` program to `invariants`";
 
     /// No operation of a client succeeded.
     Warning "no-success" NoSuccess
@@ -385,10 +400,15 @@ diagnostics! {
     => ("fsync was not tested, because a kill loses nothing that was written"),
     fix: "Add `power-cut` to `faults`, or replace that key by `default_faults: thorough`";
 
-    /// A client program exited during an operation, whose outcome is then unknown. chaos started it again.
+    /// A client program exited, hung or printed no valid response during an operation, whose outcome is then unknown. chaos started it again.
     Note "client-restarted" ClientRestarted { error: String }
     => ("{}", crate::text::shortened(error, 300)),
     fix: "Catch that error in the client, and respond with `info` or `fail`";
+
+    /// Client processes took most of the CPU time of a run. In exact runs the share is that of system calls.
+    Note "costly-clients" CostlyClients { percent: u64, processes: u64 }
+    => ("clients took {percent} % of the CPU time of a run, in {processes} processes"),
+    fix: "Keep an interactive client open with `console: true`, or lower `rate`. A client program that never hangs starts only once";
 
     /// More can be checked of your server, with the keys in parentheses.
     Note "not-checked" NotChecked { items: Vec<String> }
@@ -483,6 +503,7 @@ impl Diagnostic {
                 | Diagnostic::NeverJoined { .. }
                 | Diagnostic::NeverResponded { .. }
                 | Diagnostic::PromiseUnmatched { .. }
+                | Diagnostic::OperationUntested { .. }
                 | Diagnostic::OlderRelease { .. }
         )
     }
@@ -495,6 +516,7 @@ impl Diagnostic {
                 | Diagnostic::LateConvergence { .. }
                 | Diagnostic::LeaderOverlap { .. }
                 | Diagnostic::ClientRestarted { .. }
+                | Diagnostic::CostlyClients { .. }
         )
     }
 

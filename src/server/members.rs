@@ -1,4 +1,4 @@
-//! The keys `peers`, `names` and `localhost`, and the variables that they give.
+//! The keys `peers`, `names`, `first_boot` and `localhost`, and the variables that they give.
 
 use chaos::plan::members::{Member, NodeNames, Peers, check_template};
 use chaos::plan::server::{ClientRules, Mistake, ServerPlan};
@@ -37,8 +37,21 @@ pub(super) fn check(plan: &ServerPlan) -> Result<(), Mistake> {
     for (each, _) in plan.peers.iter().flat_map(Peers::formats) {
         check_template(each).map_err(|message| Mistake { key: "peers", message })?;
     }
+    check_first_boot(plan)
+        .map_err(|message| Mistake { key: "first_boot", message: message.to_owned() })?;
     check_localhost(plan).map_err(|message| Mistake { key: "localhost", message })?;
     check_names(plan).map_err(|message| Mistake { key: "names", message })
+}
+
+fn check_first_boot(plan: &ServerPlan) -> Result<(), &'static str> {
+    if plan.first_boot.is_some()
+        && (plan.has_containers() || plan.test.is_some() || plan.client == ClientRules::Maelstrom)
+    {
+        return Err(
+            "`first_boot` does not work with containers, a `test` or nodes for Maelstrom: remove it. Compose has `depends_on`",
+        );
+    }
+    Ok(())
 }
 
 fn check_names(plan: &ServerPlan) -> Result<(), String> {

@@ -22,6 +22,7 @@ use crate::secrets;
 use chaos::crash_reports::matching_form;
 use chaos::election;
 use chaos::plan::TargetPlan;
+use chaos::plan::own::NO_API;
 use chaos::plan::server::{ClientRules, Mistake, NAME, ServerPlan, User};
 use chaos::plan::template::Templates;
 use chaos_node::behaviour::Api;
@@ -53,7 +54,8 @@ impl Server {
     /// # Errors
     /// The first mistake in the plan.
     pub fn new(plan: &ServerPlan) -> Result<Server, Mistake> {
-        let Some(api) = APIS.iter().find(|api| api.name == plan.api) else {
+        let without_api = plan.own_operations.read.is_some().then_some(&&NO_API);
+        let Some(api) = APIS.iter().chain(without_api).find(|api| api.name == plan.api) else {
             let known: Vec<&str> = APIS.iter().map(|api| api.name).collect();
             let message =
                 format!("unknown API `{}`, expected one of: {}", plan.api, known.join(", "));
@@ -65,6 +67,7 @@ impl Server {
             }
             _ => *api,
         };
+        let api = plan.own_operations.extend(api);
         election::Rules::new(plan)?;
         members::check(plan)?;
         let client = match &plan.client {

@@ -26,6 +26,13 @@ impl Channel {
         Ok(serde_json::from_slice(&input)?)
     }
 
+    /// The host gets it before the next report.
+    pub(super) fn send_line(&mut self, line: &impl Serialize) -> io::Result<()> {
+        let mut bytes = serde_json::to_vec(line)?;
+        bytes.push(b'\n');
+        self.0.write_all(&bytes)
+    }
+
     /// Reports, and receives the next input.
     pub(super) fn exchange<T: DeserializeOwned>(
         &mut self,

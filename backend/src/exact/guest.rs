@@ -4,13 +4,15 @@ use super::chance::Chance;
 use super::channel::Channel;
 use super::inside::{allow_more_files, settle, switch_off, tune_memory};
 use super::protocol::{Booted, Input, Order, Report, Run, Task, Time};
-use crate::process::cluster::{Activity, Change, Guest, Keys, Outcome, Question, Screen};
+use crate::process::cluster::{Activity, Change, Guest, Host, Keys, Outcome, Question, Screen};
 use crate::process::launcher::launcher;
 use crate::process::{Arenas, Isolation, Recording, enter};
 use crate::sys::random::reseed;
 use anyhow::Context;
+use chaos::facts::Recorded;
 use chaos::plan::ClusterSpec;
 use chaos::targets::Targets;
+use chaos_node::Nanos;
 use nix::sys::sysinfo::sysinfo;
 use nix::sys::time::TimeSpec;
 use nix::time::{ClockId, clock_settime};
@@ -77,14 +79,8 @@ async fn run(
         let chance = Chance::of(head.seed);
         follow(chance)?;
         date.map_or(Ok(()), set_clock)?;
-        let mut source = || {
-            let Input { change, next } = channel.exchange(&Report::Checkpoint)?;
-            if let Change::Branch { seed, .. } = change {
-                follow(chance.reseeded(seed))?;
-            }
-            Ok((change, next.0))
-        };
-        guest = match guest.run(&head, &mut source, chance.links(), pause.0).await? {
+        let mut host = Checkpoints { channel, chance };
+        guest = match guest.run(&head, &mut host, chance.links(), pause.0).await? {
             Outcome::Executed(execution, recording) => {
                 return Ok((Report::Executed(execution), recording));
             }
@@ -93,6 +89,25 @@ async fn run(
     }
     let question = channel.exchange(&Report::Paused).context("read the question")?;
     Ok((Report::Screen(converse(channel, &guest, &question)?), Recording::default()))
+}
+
+struct Checkpoints<'a> {
+    channel: &'a mut Channel,
+    chance: Chance,
+}
+
+impl Host for Checkpoints<'_> {
+    fn checkpoint(&mut self) -> io::Result<(Change, Nanos)> {
+        let Input { change, next } = self.channel.exchange(&Report::Checkpoint)?;
+        if let Change::Branch { seed, .. } = change {
+            follow(self.chance.reseeded(seed))?;
+        }
+        Ok((change, next.0))
+    }
+
+    fn store(&mut self, part: &Recorded) -> io::Result<()> {
+        self.channel.send_line(part)
+    }
 }
 
 /// The context switches so far, and the pages in use. Each costs the host some tens of microseconds.

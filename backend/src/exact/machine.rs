@@ -12,6 +12,8 @@ use super::settings::Settings;
 use super::{events, python};
 use crate::sys::process::{die_with_parent, pass_descriptors, pin_to_cpu, reap};
 use chaos::capture::{Capture, Packet, SNAP_LENGTH};
+use chaos::client::SharedTexts;
+use chaos::facts::Recorded;
 use chaos::plan::{BusyLoop, Date};
 use chaos_node::{Nanos, NodeId};
 use nix::errno::Errno;
@@ -35,7 +37,7 @@ use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::Path;
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Sender, channel};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
@@ -117,6 +119,9 @@ pub(super) struct Machine {
     capture: Capture,
     /// The busy loops with which it has booted.
     pub(super) boot_loops: Vec<BusyLoop>,
+    /// The parts of the history that have left it.
+    history: Vec<Arc<Recorded>>,
+    texts: SharedTexts,
 }
 
 impl Machine {
@@ -165,6 +170,7 @@ impl Machine {
         (fork.processes, fork.is_fork) = (Group(Some(pid)), true);
         fork.capture = self.capture.clone();
         fork.boot_loops.clone_from(&self.boot_loops);
+        fork.history.clone_from(&self.history);
         let mut only = CpuSet::new();
         only.set(cpu).and_then(|()| sched_setaffinity(pid, &only)).map_err(io::Error::from)?;
         fork.output(&watch)?;
@@ -186,6 +192,8 @@ impl Machine {
                 cpu_time,
                 capture: Capture::default(),
                 boot_loops: Vec::new(),
+                history: Vec::new(),
+                texts: SharedTexts::default(),
             },
             theirs,
         ))
@@ -200,8 +208,22 @@ impl Machine {
         watch.check()?;
         let input = serde_json::to_vec(input).map_err(io::Error::from)?;
         self.send(&[input.len() as u64], &input)?;
-        serde_json::from_slice(&self.output(watch)?)
-            .map_err(|error| Stop::Failed(format!("cannot parse the guest's result: {error}")))
+        let unreadable = |error| Stop::Failed(format!("cannot parse the guest's result: {error}"));
+        let output = self.output(watch)?;
+        let mut lines = output.split(|byte| *byte == b'\n');
+        let report = lines.next_back().unwrap_or_default();
+        for line in lines {
+            let mut part: Recorded = serde_json::from_slice(line).map_err(unreadable)?;
+            for event in &mut part.history {
+                self.texts.share(&mut event.value);
+            }
+            self.history.push(Arc::new(part));
+        }
+        serde_json::from_slice(report).map_err(unreadable)
+    }
+
+    pub(super) fn take_history(&mut self) -> Vec<Recorded> {
+        self.history.drain(..).map(Arc::unwrap_or_clone).collect()
     }
 
     /// They hold from the next input on, also in forks.

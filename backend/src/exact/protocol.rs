@@ -8,6 +8,8 @@
 //!    () ─→ the Recording of its own switch, with the secrets to hide in packets
 //! ```
 //!
+//! Lines with parts of a long history may precede any report.
+//!
 //! At the time of a pause the guest reports `Paused` instead. It then gets a `Question`, and reports a `Screen`, and
 //! another for each input of `Keys`.
 //!

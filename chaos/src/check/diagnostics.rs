@@ -48,6 +48,7 @@ pub fn diagnostics(
         all.extend(super::with_run(plan, execution, |run| tolerated(plan, run)));
     }
     let Some(server) = &plan.target.server else { return all };
+    all.extend(without_result(plan, &execution.history));
     if plan.invariants.iter().any(|it| it.never_logged.is_some())
         && execution.nodes.iter().all(|node| node.stderr.is_empty())
     {
@@ -59,6 +60,26 @@ pub fn diagnostics(
         }
     }
     all
+}
+
+/// The user's own operations that never succeeded, and those of a client program that never had an outcome.
+fn without_result(plan: &Plan, history: &[Event]) -> Vec<Diagnostic> {
+    const ENOUGH: usize = 3;
+    let lacks_result = |f: &&String| {
+        let count =
+            |kind| history.iter().filter(|event| event.kind == kind && event.f == **f).count();
+        let is_suspect = plan.target.is_own_operation(f)
+            || (plan.target.has_client_program()
+                && count(EventType::Info) >= ENOUGH
+                && count(EventType::Fail) == 0);
+        is_suspect && count(EventType::Ok) == 0
+    };
+    let names = BTreeSet::from_iter(history.iter().map(|event| &event.f));
+    names
+        .into_iter()
+        .filter(lacks_result)
+        .map(|f| Diagnostic::OperationUntested { name: f.clone() })
+        .collect()
 }
 
 /// What the checks of a valid run have allowed, and a user may still want to know.

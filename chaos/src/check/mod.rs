@@ -128,6 +128,13 @@ pub fn check_timeline(
     timeline: &Timeline<'_>,
     budget: &Budget<'_>,
 ) -> Vec<Outcome> {
+    let whole = RecordedRun::new(execution, timeline, terms(plan), budget);
+    let of_api = plan
+        .unmodelled
+        .iter()
+        .any(|f| plan.is_outside_api(f))
+        .then(|| plan.api_timeline(execution));
+    let timeline = of_api.as_ref().unwrap_or(timeline);
     let run = RecordedRun::new(execution, timeline, terms(plan), budget);
     let names = plan.target.names();
     let unexcused = without_excuses(plan, execution);
@@ -137,11 +144,12 @@ pub fn check_timeline(
     let outcome = |property: &Property| {
         let judged = match &unexcused {
             Some(unexcused) if is_awaited(*property) => unexcused,
+            _ if [Property::INVARIANTS, Property::REFUSALS].contains(property) => &whole,
             _ => &run,
         };
         let verdict = named(judge(*property, plan, judged), &names);
         let is_decided = !matches!(verdict, Verdict::Unknown(_));
-        let checked = if is_decided { property.measure().of(&run) } else { 0 };
+        let checked = if is_decided { property.measure().of(judged) } else { 0 };
         Outcome { property: *property, verdict, checked: Some(checked) }
     };
     let applies = |property: &&Property| {
@@ -190,7 +198,12 @@ pub(crate) fn with_run<T>(
     execution: &Recorded,
     read: impl FnOnce(&RecordedRun<'_>) -> T,
 ) -> T {
-    read(&RecordedRun::new(execution, &Timeline::of(execution), terms(plan), &Budget::default()))
+    read(&RecordedRun::new(
+        execution,
+        &plan.api_timeline(execution),
+        terms(plan),
+        &Budget::default(),
+    ))
 }
 
 pub fn terms(plan: &Plan) -> Terms<'_> {

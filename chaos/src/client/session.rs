@@ -119,6 +119,7 @@ pub struct Session {
     sequence: u64,
     /// The node to ask next.
     node: NodeId,
+    last_asked: NodeId,
     operation: Option<Operation>,
 }
 
@@ -191,6 +192,7 @@ impl Session {
             rng,
             sequence: 0,
             node,
+            last_asked: node,
             operation: None,
         }
     }
@@ -238,6 +240,16 @@ impl Session {
         while !self.knows(self.node) {
             self.node = NodeId(self.node.0 % self.nodes + 1);
         }
+    }
+
+    /// Where an operation can begin instead of at this node.
+    pub fn instead_of(&self, node: NodeId, first: Option<NodeId>) -> Option<NodeId> {
+        if first.unwrap_or(self.node) != node {
+            return first;
+        }
+        (0..self.nodes)
+            .map(|step| NodeId((node.0 + step) % self.nodes + 1))
+            .find(|next| self.knows(*next))
     }
 
     /// Starts an operation.
@@ -297,12 +309,8 @@ impl Session {
     /// The node refused the request and did nothing. The next operation asks another node.
     pub fn refused(&mut self, why: String) -> Todo {
         let kind = if self.current().doubt { EventType::Info } else { EventType::Fail };
-        let refused = self.node;
         self.advance();
-        let next = std::mem::replace(&mut self.node, refused);
-        let done = self.done(kind, Value::Nil, Some(why));
-        self.node = next;
-        Todo::Done(done)
+        Todo::Done(self.done(kind, Value::Nil, Some(why)))
     }
 
     /// The connection failed. `sent` says whether the request may have reached the node.
@@ -362,6 +370,7 @@ impl Session {
         operation.asked = true;
         let until = (now + attempt).min(operation.deadline);
         let request = Request { session: id, sequence, op: operation.op.clone() };
+        self.last_asked = self.node;
         Todo::Send { node: self.node, request, until }
     }
 
@@ -418,7 +427,7 @@ impl Session {
             EventType::Fail if operation.asked => Some(Remark::Refused),
             _ => None,
         });
-        Completion { kind, value, error, setback: None, node: self.node, remark }
+        Completion { kind, value, error, setback: None, node: self.last_asked, remark }
     }
 }
 

@@ -27,6 +27,8 @@ pub(super) struct Client<'a> {
     pub(super) succeeded: Option<bool>,
     /// Whether that step certainly had no effect.
     pub(super) has_failed: bool,
+    /// The last node that left its program without an outcome, and until when it begins its operations elsewhere.
+    shunned: Option<(NodeId, Nanos)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,6 +52,7 @@ impl<'a> Client<'a> {
             follow_up: None,
             succeeded: None,
             has_failed: false,
+            shunned: None,
         }
     }
 
@@ -190,11 +193,26 @@ impl<'a> Driver<'a> {
         let command = self.test_command(index);
         let is_trial = self.is_trial(index);
         let is_recording = self.is_recording();
-        let Client { session, operations, next, follow_up, state, began, .. } =
+        let is_aimed = is_trial || self.has_assigned_operations();
+        let Client { session, operations, next, follow_up, state, began, shunned, .. } =
             &mut self.clients[index];
         let mut planned = Cow::Borrowed(follow_up.as_ref().unwrap_or_else(|| &operations[*next]));
-        if !self.deduplicates && !is_idempotent(&self.profile, &planned.op.f) {
+        // Even a read may change the state of a client program.
+        if !self.deduplicates
+            && (self.plan.target.has_client_program()
+                || !is_idempotent(&self.profile, &planned.op.f))
+        {
             planned.to_mut().once = true;
+        }
+        if let Some(home) = self.plan.home_of(index) {
+            let planned = planned.to_mut();
+            (planned.first, planned.stays, planned.direct) =
+                (Some(home), true, self.plan.retries == 0);
+        } else if let Some((node, until)) = *shunned
+            && self.now <= until
+            && !(planned.stays || planned.direct || (is_aimed && planned.first.is_some()))
+        {
+            planned.to_mut().first = session.instead_of(node, planned.first);
         }
         if let Some(command) = command {
             let planned = planned.to_mut();
@@ -239,6 +257,7 @@ impl<'a> Driver<'a> {
         {
             // A compare-and-set that returns false has changed nothing.
             let has_written = done.value != Value::Bool(false)
+                && !self.plan.is_outside_api(&op.f)
                 && self.profile.operation(&op.f).is_some_and(|it| !it.reads);
             script.succeeded(Response { began: client.began, node: done.node, has_written });
         }
@@ -259,6 +278,9 @@ impl<'a> Driver<'a> {
             EventType::Fail if is_response => Outcome::Failed,
             EventType::Fail => Outcome::NotExecuted,
             EventType::Info | EventType::Invoke => {
+                if self.plan.target.has_client_program() {
+                    client.shunned = Some((done.node, self.now + (self.now - client.began)));
+                }
                 self.sessions.renew(&mut client.session);
                 Outcome::Unknown
             }

@@ -8,7 +8,7 @@ use crate::check::{Property, of_final_reads, terms};
 use crate::probe::{Samples, Stage};
 use chaos_checker::Budget;
 use chaos_node::{Nanos, NodeId};
-use chaos_property::{Execution, Phases, Run, Terms, Timeline, Verdict};
+use chaos_property::{Execution, Phases, Run, Terms, Verdict};
 use std::collections::BTreeSet;
 
 const LEAST_PAUSE: Nanos = Nanos::from_millis(500);
@@ -44,12 +44,11 @@ impl Driver<'_> {
 
     /// Whether a property blames a read of this round. No wait repairs an earlier violation.
     fn lacks_writes(&self, round: Nanos) -> bool {
-        let (history, phases) =
-            (self.recorder.events().to_vec(), Phases { end: self.now, ..self.phases });
+        let (history, phases) = (self.recorder.known(), Phases { end: self.now, ..self.phases });
         let execution = &Execution { history, phases, ..Execution::default() };
         let run = Run {
             execution,
-            timeline: &Timeline::of(execution),
+            timeline: &self.plan.api_timeline(execution),
             terms: Terms { settle: round - self.disturbed, ..terms(self.plan) },
             budget: &Budget { configurations: CONFIGURATIONS, ..Budget::default() },
         };

@@ -438,6 +438,18 @@ impl<'a> Driver<'a> {
             .collect()
     }
 
+    /// The history since the last export, if it takes more than about so many bytes. [`Driver::finish`] leaves it out.
+    pub fn export_history(&mut self, bytes: usize) -> Option<Vec<chaos_checker::Event>> {
+        let events = self.recorder.export(bytes)?;
+        if self.plan.baseline.awaits_convergence {
+            self.recorder.keep_outline(&events, &self.plan.read);
+        }
+        for client in &mut self.clients[..self.plan.clients.len()] {
+            client.operations.to_mut().drain(..std::mem::take(&mut client.next));
+        }
+        Some(events)
+    }
+
     /// The history, the faults, the script's result and the phases. The backend adds the rest.
     pub fn finish(self, now: Nanos) -> Execution {
         let ready = self.ready();

@@ -15,7 +15,7 @@ use crate::log_times::LogTimes;
 use crate::machine_log::MachineLog;
 use crate::notes::{Assertion, Note};
 use crate::probe::Samples;
-use chaos_checker::Budget;
+use chaos_checker::{Budget, Event};
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::{Execution, Fact, Repeat, Run, Terms, Timeline, Traced};
 use serde::{Deserialize, Serialize};
@@ -108,6 +108,38 @@ impl Recorded {
         }
         self.facts.entries.sort_by_key(|(stamp, _)| (stamp.time, stamp.node));
         self.trace.sort_by_key(|traced| (traced.time, traced.node));
+    }
+
+    /// Makes a part of a long run from a part of its history, and from the requests and responses so far.
+    #[must_use]
+    pub fn split_off(&mut self, history: Vec<Event>) -> Recorded {
+        let is_exchange = |(_, payload): &mut (Stamp, Payload)| {
+            matches!(payload, Payload::Note(Note::Exchange(_)))
+        };
+        let entries = self.facts.entries.extract_if(.., is_exchange).collect();
+        Recorded {
+            execution: Execution { history, ..Execution::default() },
+            facts: Facts { entries, ..Facts::default() },
+        }
+    }
+
+    /// Puts those parts back into a sorted run.
+    pub fn rejoin(&mut self, parts: Vec<Recorded>) {
+        if parts.is_empty() {
+            return;
+        }
+        let last = std::mem::take(&mut self.history);
+        for Recorded { execution, facts } in parts {
+            self.history.extend(execution.history);
+            for (stamp, payload) in facts.entries {
+                let position = self.trace.partition_point(|traced| {
+                    (traced.time, traced.node) <= (stamp.time, stamp.node)
+                });
+                self.facts.entries.push((Stamp { position, ..stamp }, payload));
+            }
+        }
+        self.history.extend(last);
+        self.facts.entries.sort_by_key(|(stamp, _)| (stamp.position, stamp.time, stamp.node));
     }
 
     /// Compares this with a second execution of its plan, facts included.

@@ -1,7 +1,8 @@
 //! The user's own command as a fault, such as a failover, a compaction or a membership change.
 //!
 //! It **may** do whatever the command does, and lasts until that and its `heal` have exited. It **never** overlaps with
-//! another such fault. A run whose `heal` does not succeed is inconclusive.
+//! another such fault. A run whose `heal` does not succeed is inconclusive. With `restart` it owns the downtime of its
+//! victims: no other fault stops or starts them, and their exit is no crash.
 
 use super::source::{Draw, Keys, Reader, Victims, keys, one_of};
 use super::strike::{Strike, Struck, Trouble};
@@ -19,6 +20,8 @@ pub(super) const KIND: Kind = Kind {
     outage: None,
 };
 
+pub const NO_HEAL_IN_CONTAINERS: &str = "with `restart`, `heal` runs while its node is down, which is not possible in a container: remove one of them";
+
 keys! {
     /// Runs a shell command for each victim: in its container, or else among the clients with the victim's variables.
     pub struct CommandFile, lasts 300 ms {
@@ -27,6 +30,9 @@ keys! {
         /// The command that ends the fault, even if `run` failed. It is repeated until it exits with 0, so it must be
         /// idempotent.
         heal: Option<Spanned<String>>,
+        /// Whether the victim may exit once `run` has started. After `lasts` it is killed if it still runs, and it starts again when
+        /// `heal` has succeeded.
+        restart: Option<bool>,
         /// The nodes that it is about. Each injection samples a rule: `one` by default.
         victims: Option<Victims>,
         /// The time limit of `run`, and of all attempts of `heal` together: 30s by default.
@@ -42,12 +48,17 @@ impl Keys for CommandFile {
         };
         let missing = || reader.mistake(reader.place, "the fault `command` needs `run`".to_owned());
         let (run, heal) = (text(self.run.ok_or_else(missing)?)?, self.heal.map(text).transpose()?);
+        let restart = self.restart.unwrap_or_default();
+        if restart && heal.is_some() && reader.names.are_services() {
+            return Err(reader.mistake(reader.place, NO_HEAL_IN_CONTAINERS.to_owned()));
+        }
         let timeout = self.timeout.map_or(Nanos::from_secs(30), |time| time.0);
         let victims = reader.victims(self.victims, &[NodeSpec::One])?;
         Ok(Draw::new(move |rng| Command {
             victims: one_of(&victims, rng),
             run: run.clone(),
             heal: heal.clone(),
+            restart,
             timeout,
         }))
     }
@@ -59,6 +70,8 @@ pub struct Command {
     pub run: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heal: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restart: bool,
     pub timeout: Nanos,
 }
 
@@ -82,10 +95,14 @@ impl Command {
 
 impl Strikes for Command {
     fn strike(&self, strike: &mut Strike<'_>) -> Struck {
-        let what = format!("command {}", self.label(Stage::Run));
+        let what = format!(
+            "command {}{}",
+            self.label(Stage::Run),
+            if self.restart { " and restart" } else { "" }
+        );
         strike.if_supported(Trouble::Command, &what, |strike| {
             let victims = strike.choose(self.victims);
-            strike.run(victims, self.heal.is_some())
+            strike.done.begin_command(strike.fault, victims, self, strike.orders)
         })
     }
 

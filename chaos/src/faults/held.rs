@@ -1,7 +1,7 @@
 //! What faults hold, and how they release it at their ends.
 
 use super::Order;
-use super::command::Stage;
+use super::command::{Command, Stage};
 use chaos_node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,6 +29,8 @@ struct ActiveCommand {
     fault: usize,
     running: Vec<NodeId>,
     unhealed: Vec<NodeId>,
+    /// The victims to kill before the healing.
+    unstopped: Vec<NodeId>,
 }
 
 impl Done {
@@ -42,21 +44,26 @@ impl Done {
             .collect()
     }
 
-    /// False if the command of another fault is under way.
+    /// Returns its victims: none if the command of another fault is under way. It restarts only nodes that run.
     pub(super) fn begin_command(
         &mut self,
         fault: usize,
-        nodes: &[NodeId],
-        heals: bool,
+        mut nodes: Vec<NodeId>,
+        command: &Command,
         orders: &mut Vec<Order>,
-    ) -> bool {
-        if self.command.is_some() {
-            return false;
+    ) -> Vec<NodeId> {
+        nodes.retain(|node| {
+            !(command.restart && (held(&self.killers, *node) || held(&self.pausers, *node)))
+        });
+        if self.command.is_some() || nodes.is_empty() {
+            return Vec::new();
         }
-        let unhealed = if heals { nodes.to_vec() } else { Vec::new() };
-        self.command = Some(ActiveCommand { fault, running: nodes.to_vec(), unhealed });
+        let unhealed = if command.heal.is_some() { nodes.clone() } else { Vec::new() };
+        let unstopped =
+            if command.restart { hold(&mut self.killers, &nodes, fault) } else { Vec::new() };
+        self.command = Some(ActiveCommand { fault, running: nodes.clone(), unhealed, unstopped });
         orders.extend(nodes.iter().map(|&node| Order::Run { fault, node, stage: Stage::Run }));
-        true
+        nodes
     }
 
     /// The world has finished an order that takes time.
@@ -74,6 +81,7 @@ impl Done {
         let Done { killers, pausers, lifted, stopping, idling, command, .. } = self;
         if let Some(own) = command.as_mut().filter(|it| it.fault == fault && it.running.is_empty())
         {
+            orders.extend(own.unstopped.drain(..).map(Order::Kill));
             own.running = std::mem::take(&mut own.unhealed);
             orders.extend(own.running.iter().map(|&node| Order::Run {
                 fault,

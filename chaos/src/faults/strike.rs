@@ -312,15 +312,6 @@ impl Strike<'_> {
         next
     }
 
-    /// Runs the fault's command for these nodes, unless that of another is under way. Returns them.
-    pub(super) fn run(&mut self, nodes: Vec<NodeId>, heals: bool) -> Vec<NodeId> {
-        if self.done.begin_command(self.fault, &nodes, heals, self.orders) {
-            nodes
-        } else {
-            Vec::new()
-        }
-    }
-
     /// Cuts the power of nodes until the fault ends.
     pub(super) fn cut_power(&mut self, victims: NodeSpec) -> Struck {
         self.if_supported(Trouble::PowerCut, "power cut", |strike| {

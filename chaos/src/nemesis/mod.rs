@@ -533,8 +533,13 @@ mod tests {
     fn a_command_is_healed_after_its_exit_and_excludes_others() {
         let (node, view) = (NodeId(1), View::default());
         let (run, heal) = ("a".to_owned(), Some("b".to_owned()));
-        let command =
-            Fault::from(Command { victims: NodeSpec::Node(node), run, heal, timeout: Nanos(99) });
+        let command = Fault::from(Command {
+            restart: false,
+            victims: NodeSpec::Node(node),
+            run,
+            heal,
+            timeout: Nanos(99),
+        });
         let mut nemesis =
             Nemesis::new(&plan([10, 20, 50].map(|at| (at, 5, command.clone())).into()), no_limits);
         let order = |fault, stage| [Order::Run { fault, node, stage }];
@@ -543,6 +548,22 @@ mod tests {
         assert_eq!(nemesis.executed(0, node, Nanos(30)), order(0, Stage::Heal));
         assert_eq!(nemesis.executed(0, node, Nanos(40)), []);
         assert_eq!(nemesis.act(Nanos(50), &view), order(2, Stage::Run));
+    }
+
+    #[test]
+    fn a_command_that_restarts_heals_while_its_node_is_down_and_no_kill_interferes() {
+        let (node, view) = (NodeId(1), View::default());
+        let (run, heal) = ("a".to_owned(), Some("b".to_owned()));
+        let command =
+            Command { restart: true, victims: NodeSpec::Node(node), run, heal, timeout: Nanos(99) };
+        let mut nemesis =
+            Nemesis::new(&plan(vec![(10, 20, command.into()), (15, 0, kill(1))]), no_limits);
+        let order = |stage| Order::Run { fault: 0, node, stage };
+        assert_eq!(nemesis.act(Nanos(10), &view), [order(Stage::Run)]);
+        assert_eq!(nemesis.executed(0, node, Nanos(12)), []);
+        assert_eq!(nemesis.act(Nanos(15), &view), []);
+        assert_eq!(nemesis.act(Nanos(30), &view), [Order::Kill(node), order(Stage::Heal)]);
+        assert_eq!(nemesis.executed(0, node, Nanos(40)), [Order::Start(node)]);
     }
 
     #[test]

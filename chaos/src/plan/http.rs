@@ -47,6 +47,9 @@ pub struct HttpRules {
     /// Instead of `http`, the command that each operation runs, without a shell: `./kvctl ${address} get ${key}`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub command: BTreeMap<String, Rule>,
+    /// Whether the command stays open, and reads the `input` of one request after the other.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub console: bool,
     /// Whether requests are sent over TLS. The server's certificate is not verified.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub https: bool,

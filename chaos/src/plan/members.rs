@@ -30,6 +30,16 @@ impl LocalPorts {
     }
 }
 
+/// The arguments of a node that starts without data. A shell expands the variables in them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct FirstBoot {
+    /// Those with which n1 founds the cluster, such as `--bootstrap`.
+    pub bootstrap: String,
+    /// Those of the other nodes, and of any node that has lost its data, such as `--join $CHAOS_PEERS`.
+    pub join: String,
+}
+
 /// The format of a list of nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(

@@ -16,6 +16,7 @@ mod machine;
 pub mod matcher;
 pub mod members;
 mod names;
+pub mod own;
 mod part;
 mod point;
 pub mod script;
@@ -119,6 +120,9 @@ pub struct Plan {
     /// How often a client repeats a write whose outcome is unknown.
     #[serde(default, skip_serializing_if = "is_unnamed")]
     pub retries: u32,
+    /// See [`Plan::home_of`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sticky: bool,
     pub clients: Vec<ClientPlan>,
     /// The test commands that the operations name, instead of a client API.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -281,6 +285,12 @@ pub enum Moment {
 }
 
 impl Plan {
+    /// The only node that this client asks, if clients are sticky. The reader asks any.
+    pub(crate) fn home_of(&self, client: usize) -> Option<NodeId> {
+        (self.sticky && client < self.clients.len())
+            .then(|| NodeId(client as u16 % self.serving() + 1))
+    }
+
     /// Sixteen hexadecimal digits that identify the plan: a hash of its JSON. The first rules, the boot, the machine, the baseline and the
     /// checks of promises, refusals and assertions have no part in it, because plans did not always name them. Nor have pinned images, because
     /// a saved failure is meant to be tried on later builds.

@@ -251,7 +251,8 @@ impl Plan {
                 |step: &&ScriptStep| matches!(step.act, Act::Send { waits, .. } if waits == wanted);
             self.script.iter().filter(is_such).count()
         };
-        let senders = MOST_SENDERS.min(count(true).min(1) + count(false));
+        let homes = if self.sticky { self.serving().into() } else { 1 };
+        let senders = MOST_SENDERS.max(homes).min((count(true).min(1) + count(false)) * homes);
         self.clients.extend(vec![ClientPlan { operations: Vec::new() }; senders]);
     }
 

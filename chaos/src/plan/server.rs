@@ -1,7 +1,8 @@
 //! What a workload says about the user's own server.
 
 use super::http::{HttpRules, PLACEHOLDERS, Rule, names};
-use super::members::{LocalPorts, Member, NodeNames, Peers};
+use super::members::{FirstBoot, LocalPorts, Member, NodeNames, Peers};
+use super::own::OwnOperations;
 use super::setup::SetupStep;
 use super::template::{CommandKind, Suite, Templates, TestCommand, TestPlan};
 use crate::faults::upgrade;
@@ -44,6 +45,10 @@ pub struct ServerPlan {
     pub client: ClientRules,
     /// The name of the client API.
     pub api: String,
+    #[serde(default, skip_serializing_if = "OwnOperations::is_empty")]
+    pub own_operations: OwnOperations,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_boot: Option<FirstBoot>,
     /// Matches the log line of a node that becomes leader. Its first group is the term.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<String>,
@@ -387,7 +392,14 @@ impl ServerPlan {
         let roles = self.roles.iter().flat_map(|role| role.upgrade.iter().chain([&role.run]));
         let test = self.test.iter().flat_map(|test| test.variables.values().chain([&test.run]));
         let tests = test.chain(self.template_directory()).chain(self.host_commands());
-        self.run.iter().chain(&self.upgrade).chain(roles).chain(client).chain(tests)
+        let arguments = self.first_boot.iter().flat_map(|first| [&first.bootstrap, &first.join]);
+        self.run
+            .iter()
+            .chain(arguments)
+            .chain(&self.upgrade)
+            .chain(roles)
+            .chain(client)
+            .chain(tests)
     }
 
     /// The variables of the environment that it needs.

@@ -113,6 +113,14 @@ impl TargetPlan {
         self.server.as_ref().is_some_and(|server| !server.reports_step_downs())
     }
 
+    pub fn has_client_program(&self) -> bool {
+        self.server.as_ref().is_some_and(|server| matches!(server.client, ClientRules::Program(_)))
+    }
+
+    pub fn is_own_operation(&self, f: &str) -> bool {
+        self.server.as_ref().is_some_and(|server| server.own_operations.names.contains(f))
+    }
+
     /// Whether a poll may move its consumer on although chaos gets no response. For Maelstrom, chaos keeps the position.
     pub(crate) fn keeps_poll_position(&self) -> bool {
         self.server.as_ref().is_some_and(|server| {

@@ -108,6 +108,7 @@ pub fn plan() -> Plan {
         refusals: crate::plan::Refusals::default(),
         invariants: Vec::new(),
         retries: 0,
+        sticky: false,
         template: None,
         checks: RAFT.iter().filter_map(|name| Property::named(name)).collect(),
     }

@@ -77,6 +77,7 @@ pub(crate) fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFau
         invariants: workload.invariants.clone(),
         refusals: workload.refusals.clone(),
         retries: workload.retries,
+        sticky: workload.sticky,
         template: None,
     };
     plan.add_senders();

@@ -45,7 +45,7 @@ pub(super) struct File {
     #[schemars(with = "Option<u16>")]
     pub(super) hot_keys: Option<Spanned<String>>,
     /// The operations with their weights: an operation of weight 20 is chosen twice as often as one of
-    /// weight 10. The target's own by default.
+    /// weight 10. The target's own by default. A client program or rules may also get operations that no API has.
     pub(super) operations: Option<Spanned<OneOf<BTreeMap<String, u32>>>>,
     /// The timeouts of clients. For a server of your own the defaults grow if its first responses are slow.
     #[serde(default)]
@@ -54,6 +54,10 @@ pub(super) struct File {
     /// default. The history has one operation, so a write that takes effect twice is a violation.
     #[schemars(with = "Option<u16>")]
     pub(super) retries: Option<Spanned<String>>,
+    /// Whether each client stays with one node, as in Jepsen: the first with n1, the second with n2, and so on. A redirect
+    /// then ends its operation. By default clients follow redirects, and move on when a node does not serve.
+    #[serde(default)]
+    pub(super) sticky: bool,
     /// Whether nodes see four CPUs, and their threads are preempted between instructions, slowed and stalled, as in
     /// `chaos test`: false by default. The workload then gets exact runs.
     pub(super) preemption: Option<bool>,

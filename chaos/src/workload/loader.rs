@@ -6,7 +6,7 @@ use super::possible::known_model;
 use super::script::{self, Part};
 use super::target::{TargetFile, TargetReader};
 use super::{Choices, Mix, Sampling, Workload};
-use super::{baseline, checks};
+use super::{baseline, checks, own};
 use crate::faults::{self, Source, upgrade};
 use crate::notation::units::{OneOf, Rate, Time};
 use crate::notation::{Diagnostic, Document, Location, Spanned, Tree};
@@ -31,10 +31,13 @@ pub fn load(file: &str, text: &str, targets: &Targets) -> Result<Workload, Diagn
     let document = Document { name: file, text };
     let tree = Tree::parse(text).map_err(|misfit| document.misfit(misfit))?;
     let read = || tree.read::<File>().map_err(|misfit| document.misfit(misfit));
+    let mut raw = read()?;
+    let own = own::read(document, &raw)?;
     let load = |mut raw: File| {
         let mut defaults = Defaults::USUAL;
         if let Some(target) = &mut raw.target {
             TargetReader { document, targets }.read_project(&mut target.value)?;
+            target.value.add_operations(&own);
             defaults = target.value.defaults();
         }
         if let Some(lease) = &raw.lease {
@@ -43,14 +46,21 @@ pub fn load(file: &str, text: &str, targets: &Targets) -> Result<Workload, Diagn
         let loader = Loader { document, targets, defaults };
         let sizes = loader.sizes(raw.nodes.clone(), raw.target.as_ref())?;
         let smallest = sizes.iter().copied().min().unwrap_or(1);
-        let mut workload = loader.workload(raw, sizes, smallest)?;
+        let target = loader.target(&mut raw, &sizes)?;
+        let mut workload = loader.workload(raw, target, sizes, smallest)?;
         if workload.has_default_duration {
             let cut = workload.faults.iter().filter_map(|it| it.cut_short(workload.duration));
             workload.diagnostics.extend(cut);
         }
+        if !own.is_empty() && workload.invariants.iter().all(|invariant| invariant.check.is_none())
+        {
+            let names = own.names.iter().cloned().collect();
+            workload
+                .diagnostics
+                .insert(crate::diagnostic::Diagnostic::OperationsUnchecked { names });
+        }
         Ok(workload)
     };
-    let mut raw = read()?;
     let variants = std::mem::take(&mut raw.variants);
     let workload = load(raw)?;
     let variants = variants.into_iter().map(|variant| variant.load(document, read()?, load));
@@ -65,8 +75,13 @@ struct Loader<'a> {
 
 impl Loader<'_> {
     /// `nodes` is the smallest of the sizes, which limits what is possible.
-    fn workload(&self, mut raw: File, sizes: Vec<u16>, nodes: u16) -> Result<Workload, Diagnostic> {
-        let (target, subject, options) = self.target(&mut raw, &sizes)?;
+    fn workload(
+        &self,
+        mut raw: File,
+        (target, subject, options): (TargetPlan, Subject, OptionValues),
+        sizes: Vec<u16>,
+        nodes: u16,
+    ) -> Result<Workload, Diagnostic> {
         let (document, profile, scripted) = (self.document, profile(&subject), raw.steps.is_some());
         let duration = self.duration(raw.duration.clone(), scripted)?;
         let checks = checks::properties(self.document, &raw, &profile, &target)?;
@@ -101,6 +116,7 @@ impl Loader<'_> {
             timeouts: self.timeouts(&raw.timeouts)?,
             preemption: raw.preemption.unwrap_or_default(),
             retries: self.retries(raw.retries)?,
+            sticky: raw.sticky,
             templates: Vec::new(),
             network: raw.network.params(),
             faults,

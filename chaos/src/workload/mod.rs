@@ -17,6 +17,7 @@ mod file;
 mod loader;
 mod long_fault;
 pub(crate) mod operations;
+mod own;
 mod possible;
 mod sampling;
 mod script;
@@ -82,6 +83,7 @@ pub struct Workload {
     pub profile: Profile,
     pub timeouts: Timeouts,
     pub retries: u32,
+    pub sticky: bool,
     /// Whether threads are preempted between instructions.
     pub preemption: bool,
     /// The commands of its test templates. The caller finds them, because they may be in images.

@@ -4,7 +4,8 @@ use super::defaults::Defaults;
 use super::possible::check_size;
 use crate::notation::units::{Bytes, OneOf, Time};
 use crate::notation::{Diagnostic, Document, Location, Spanned, Tree, did_you_mean};
-use crate::plan::members::{LocalPorts, NodeNames, Peers};
+use crate::plan::members::{FirstBoot, LocalPorts, NodeNames, Peers};
+use crate::plan::own::OwnOperations;
 use crate::plan::server::{
     self, ClientRules, ComposePlan, Mistake, RolePlan, ServerPlan, StatusRequest, User,
 };
@@ -63,6 +64,11 @@ pub(super) struct TargetSettings {
     /// What was read of the Compose project.
     #[serde(skip)]
     project: Option<(ComposePlan, Nanos)>,
+    #[serde(skip)]
+    own_operations: OwnOperations,
+    /// For a cluster that forms by joining. Its nodes start one after the other, and get arguments in `CHAOS_FIRST_BOOT`
+    /// when they start without data.
+    first_boot: Option<Spanned<FirstBoot>>,
     /// How clients talk to your server: a command that starts a client, `redis`, `maelstrom`, or rules
     /// for HTTP. Without it, containers are only checked for crashes and health.
     client: Option<Spanned<ClientRules>>,
@@ -76,6 +82,7 @@ pub(super) struct TargetSettings {
     /// `build/**/*.xml`. The command passes only if it has written a test there.
     test_results: Option<Spanned<String>>,
     /// The client API of your server: `kv` by default, and `submit` if a rule has that name. `chaos list` prints all of them.
+    /// With `none`, all `operations` are your own.
     api: Option<Spanned<String>>,
     /// A regular expression that matches the log line of a node of yours that becomes leader. Its
     /// first group is the term.
@@ -136,6 +143,18 @@ pub(super) struct TargetSettings {
 }
 
 impl TargetSettings {
+    fn api(&self) -> &str {
+        match (&self.api, self.client.as_ref().map(|client| &client.value)) {
+            (Some(api), _) => &api.value,
+            (None, Some(ClientRules::Http(rules)))
+                if rules.operations().contains_key(SUBMIT.name) =>
+            {
+                SUBMIT.name
+            }
+            (None, _) => KEY_VALUE.name,
+        }
+    }
+
     fn describes_election(&self) -> bool {
         self.leader.is_some()
             || self.follows.is_some()
@@ -155,6 +174,7 @@ impl TargetSettings {
             "steps_down" => place(&self.steps_down),
             "status" => place(&self.status),
             "names" => place(&self.names),
+            "first_boot" => place(&self.first_boot),
             "peers" => place(&self.peers),
             "localhost" => place(&self.localhost),
             "ready" => place(&self.ready),
@@ -201,6 +221,19 @@ impl TargetFile {
                     ..TargetSettings::default()
                 }));
             }
+        }
+    }
+
+    /// The name of its API, if its client can do further operations.
+    pub(super) fn open_api(&self) -> Option<&str> {
+        let TargetFile::Settings(settings) = self else { return None };
+        matches!(settings.client.as_ref()?.value, ClientRules::Program(_) | ClientRules::Http(_))
+            .then(|| settings.api())
+    }
+
+    pub(super) fn add_operations(&mut self, own: &OwnOperations) {
+        if let TargetFile::Settings(settings) = self {
+            settings.own_operations.clone_from(own);
         }
     }
 
@@ -410,6 +443,7 @@ impl TargetReader<'_> {
             || raw.describes_election()
             || raw.names.is_some()
             || raw.peers.is_some()
+            || raw.first_boot.is_some()
             || raw.localhost.is_some()
             || raw.setup.is_some()
             || raw.memory.or(raw.disk).is_some()
@@ -429,9 +463,6 @@ impl TargetReader<'_> {
         let boot = if raw.has_containers() { BOOT_OF_CONTAINERS + start_period } else { BOOT };
         let text = |text: &Option<Spanned<String>>| text.as_ref().map(|text| text.value.clone());
         let client = raw.client.as_ref().map(|client| client.value.clone()).unwrap_or_default();
-        let submits =
-            matches!(&client, ClientRules::Http(it) if it.operations().contains_key(SUBMIT.name));
-        let api = if submits { SUBMIT.name } else { KEY_VALUE.name };
         let described = ServerPlan {
             run: text(&raw.run),
             image: raw.image.clone(),
@@ -439,7 +470,9 @@ impl TargetReader<'_> {
             compose: raw.project.as_ref().map(|(plan, _)| plan.clone()),
             pinned: None,
             client,
-            api: text(&raw.api).unwrap_or_else(|| api.to_owned()),
+            api: raw.api().to_owned(),
+            own_operations: raw.own_operations.clone(),
+            first_boot: raw.first_boot.clone().map(|arguments| arguments.value),
             leader: text(&raw.leader),
             follows: text(&raw.follows),
             steps_down: text(&raw.steps_down),

@@ -23,7 +23,7 @@ pub use execution::{
 #[doc(hidden)]
 pub use punctuality::WAITS_PER_OPERATION;
 pub use punctuality::{OVERLOADED, is_late};
-pub use timeline::{Operation, Outage, OutageKind, RoleSpan, Timeline};
+pub use timeline::{Operation, Outage, OutageKind, RoleSpan, STOPPED, Timeline};
 pub use verdict::{Cycle, Evidence, Fact, Verdict};
 
 use chaos_checker::Budget;

@@ -176,6 +176,34 @@ pub enum OutageKind {
     Crashed,
 }
 
+/// The topic of the note that a node is down until a `command` starts it again.
+#[doc(hidden)]
+pub const STOPPED: &str = "stopped";
+
+fn stopped_by(command: &FaultRecord, execution: &Execution) -> Vec<Outage> {
+    let Some(applied) = command.applied else { return Vec::new() };
+    let later = &execution.trace[execution.trace.partition_point(|traced| traced.time < applied)..];
+    // Without `heal`, the kill is noted just after the end of the fault.
+    let next = execution
+        .faults
+        .iter()
+        .filter(|other| other.kind == command.kind)
+        .filter_map(|other| other.applied)
+        .filter(|time| *time > applied)
+        .min();
+    let stops = later
+        .iter()
+        .take_while(|traced| next.is_none_or(|next| traced.time < next))
+        .filter(|traced| traced.observation.event() == STOPPED);
+    let outage = |from: Nanos, node| Outage {
+        node,
+        kind: OutageKind::Killed,
+        from,
+        to: command.ended.map(|end| end.max(from)),
+    };
+    stops.map(|traced| outage(traced.time, traced.node)).collect()
+}
+
 fn outages(execution: &Execution) -> Vec<Outage> {
     let struck = |fault: &FaultRecord| {
         let kind = match fault.kind.as_str() {
@@ -183,6 +211,7 @@ fn outages(execution: &Execution) -> Vec<Outage> {
                 OutageKind::Killed
             }
             "pause" => OutageKind::Paused,
+            "command" => return stopped_by(fault, execution),
             _ => return Vec::new(),
         };
         let Some(from) = fault.applied else { return Vec::new() };

@@ -232,6 +232,25 @@ impl std::error::Error for Refused {}
 /// Runs a process among the clients, with a text as its standard input. Dropping the future kills it.
 pub type Runner = Rc<dyn Fn(Process, String) -> Promise<'static, io::Result<std::process::Output>>>;
 
+/// Interactive programs among the clients, which stay open between operations.
+#[doc(hidden)]
+pub trait Console {
+    /// Sends the line that was made from a rule, and waits for the response.
+    fn ask<'a>(
+        &'a mut self,
+        process: &'a Process,
+        rule: &'a str,
+        line: &'a str,
+        is_explained: &'a dyn Fn(&[u8]) -> bool,
+    ) -> Promise<'a, io::Result<()>>;
+
+    /// The response to the last line, or what has arrived of it.
+    fn output(&self) -> &[u8];
+
+    /// Ends an operation. All its lines went to one process.
+    fn release(&mut self, has_succeeded: bool);
+}
+
 /// Hears of messages between nodes.
 pub type Witness = Rc<dyn Fn(Passage)>;
 
@@ -284,6 +303,9 @@ pub trait Client {
     fn transcript(&mut self) -> Option<(String, Option<String>)> {
         None
     }
+
+    #[doc(hidden)]
+    fn use_console(&mut self, _console: Box<dyn Console>) {}
 
     /// The HTTP status that decided the last call, if one did.
     fn http_status(&self) -> Option<u16> {

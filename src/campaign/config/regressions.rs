@@ -136,6 +136,7 @@ pub fn plan(saved: &Regression, workload: &Workload) -> Option<Plan> {
         lease: new.lease,
         timeouts: new.timeouts,
         retries: new.retries,
+        sticky: new.sticky,
         leader_changes: new.leader_changes,
         messages_per_operation: new.messages_per_operation,
         checks: new.checks,

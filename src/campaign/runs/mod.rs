@@ -304,6 +304,7 @@ impl Runs<'_> {
                     | Diagnostic::SuiteFailed
                     | Diagnostic::Unauthorized
                     | Diagnostic::ClientExits
+                    | Diagnostic::ClientUnresponsive
             )
         };
         !progress.has_served

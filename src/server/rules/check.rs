@@ -55,7 +55,7 @@ pub(in crate::server) fn check(
             }
             let unknown = unknown("operation", f, &known);
             return Err(at(protocol.key())(format!(
-                "{unknown}; these are those of `api: {}`",
+                "{unknown}; these are those of `api: {}`. List an operation of your own in `operations`",
                 api.name
             )));
         };
@@ -81,11 +81,12 @@ pub(in crate::server) fn check(
             "`redirect_to` needs `redirect`, which says which responses redirect".to_owned(),
         ));
     }
-    check_operations(rules, api).map_err(at(protocol.key()))
+    command::check_console(rules).map_err(at("console"))?;
+    check_operations(plan, rules, api).map_err(at(protocol.key()))
 }
 
 /// Checks that no rule is missing or in the way.
-fn check_operations(rules: &HttpRules, api: &Profile) -> Result<(), String> {
+fn check_operations(plan: &ServerPlan, rules: &HttpRules, api: &Profile) -> Result<(), String> {
     let lacks = |f: &str| format!("`{}` needs a rule for `{f}`", rules.protocol().key());
     let has_ids = offers(rules, CREATE) || handles().any(|(_, needs)| needs_handle(rules, needs));
     if rules.has_in_header("id") && !has_ids {
@@ -102,7 +103,9 @@ fn check_operations(rules: &HttpRules, api: &Profile) -> Result<(), String> {
     if let Some(f) = [read].iter().chain(Api::of(api).required).find(|f| !offers(rules, f)) {
         return Err(lacks(f));
     }
-    match api.operations.iter().any(|known| known.weight > 0 && offers(rules, known.f)) {
+    match api.operations.iter().any(|known| {
+        (known.weight > 0 || plan.own_operations.names.contains(known.f)) && offers(rules, known.f)
+    }) {
         true => Ok(()),
         false => Err(lacks(api.operations[0].f)),
     }

@@ -22,7 +22,7 @@ use chaos::plan::lookup::{CREATE, needs_handle, offers, rule};
 use chaos_connection::http::Connection;
 use chaos_node::behaviour::{Probe, Returns};
 use chaos_node::{Op, OperationId, Profile, Reply, Request, Value};
-use chaos_system::{Client, Place, Promise};
+use chaos_system::{Client, Console, Place, Promise};
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
@@ -117,7 +117,11 @@ impl Client for RuleClient {
                     self.rules.protocol().key()
                 )));
             }
-            let reply = self.operation(op).await?;
+            let reply = self.operation(op).await;
+            if let Wire::Command(commands) = &mut self.wire {
+                commands.release(matches!(reply, Ok(Reply::Ok(_))));
+            }
+            let reply = reply?;
             if matches!(reply, Reply::Ok(_)) {
                 self.calibrate(op).await?;
             }
@@ -131,10 +135,19 @@ impl Client for RuleClient {
 
     fn unanswered(&self) -> Option<String> {
         let request = self.transcript.last_request();
-        match self.wire {
+        match &self.wire {
             Wire::Http(_) => None,
             Wire::Tcp(_) => Some(format!("`{request}`")),
-            Wire::Command(_) => Some(format!("`{request}`, which did not exit in time")),
+            Wire::Command(commands) => Some(match commands.printed(&self.transcript) {
+                Some(printed) => format!("`{request}`; the console printed {printed}"),
+                None => format!("`{request}`, which did not exit in time"),
+            }),
+        }
+    }
+
+    fn use_console(&mut self, console: Box<dyn Console>) {
+        if let (Wire::Command(commands), true) = (&mut self.wire, self.rules.console) {
+            commands.console = Some(console);
         }
     }
 
@@ -150,6 +163,21 @@ impl Client for RuleClient {
 impl RuleClient {
     pub(super) fn id(&self, op: &Op, element: &Value) -> Option<String> {
         lock(&self.learned).ids.get(&(op.key.clone(), element.clone())).cloned()
+    }
+
+    fn is_own(&self, op: &Op) -> bool {
+        self.setup.plan.own_operations.names.contains(&op.f)
+    }
+
+    /// An operation of the user's own has a result if its rule says where that is.
+    pub(super) fn returns(&self, op: &Op) -> Returns {
+        if !self.is_own(op) {
+            return returns(self.api, &op.f);
+        }
+        match rule(&self.rules, &op.f).and_then(|rule| rule.details()?.value.as_ref()) {
+            Some(_) => Returns::Text,
+            None => Returns::Nothing,
+        }
     }
 
     pub(super) fn reads(&self, op: &Op) -> bool {
@@ -197,7 +225,7 @@ impl RuleClient {
         if !is_trial && let Some(failure) = self.prepare(op).await? {
             return Ok(failure);
         }
-        match returns(self.api, &op.f) {
+        match self.returns(op) {
             _ if op.f == CONFIRM => self.confirm(op).await,
             Returns::Texts | Returns::Numbers if self.reads(op) => self.read_list(op).await,
             _ => Ok(self.send_last(op, None).await?.0),
@@ -301,8 +329,9 @@ impl RuleClient {
         let reader = Reader {
             rules,
             rule: &rule,
-            shape: returns(self.api, &op.f),
+            shape: self.returns(op),
             reads: self.reads(op),
+            is_own: self.is_own(op),
             argument,
         };
         let response = self
@@ -320,12 +349,13 @@ impl RuleClient {
         let request_id = self.request_id(op);
         let arguments =
             Arguments { request_id: &request_id, ..self.arguments(&sent, id.as_deref()) };
-        let (shape, reads) = (returns(self.api, &op.f), self.reads(op));
+        let (shape, reads) = (self.returns(op), self.reads(op));
         read(&Reader {
             rules: &self.rules,
             rule: &rule,
             shape,
             reads,
+            is_own: self.is_own(op),
             argument: &|name| arguments.text(name),
         })
     }

@@ -1,4 +1,4 @@
-//! The project's own command-line client, which runs once for each request.
+//! The project's own command-line client, which runs once for each request or stays open as a console.
 //!
 //! A rule is split into words before its placeholders are filled in, and no shell reads the result. So a key, a value
 //! or an id that a server chose stays inside its argument.
@@ -7,10 +7,10 @@ use super::request::{Arguments, line, word};
 use super::response::Response;
 use super::transcript::Transcript;
 use crate::server::{environment, members};
-use chaos::plan::http::{DetailedRule, Protocol, names};
+use chaos::plan::http::{DetailedRule, HttpRules, Protocol, Rule, names};
 use chaos::plan::server::ServerPlan;
 use chaos_node::{NodeId, Options};
-use chaos_system::{Place, Process, Runner};
+use chaos_system::{Console, Place, Process, Runner};
 use regex_lite::Regex;
 use std::collections::BTreeMap;
 use std::io;
@@ -31,6 +31,7 @@ pub(in crate::server) struct Commands {
     of_node: BTreeMap<String, String>,
     env: Vec<(String, String)>,
     runner: Runner,
+    pub(super) console: Option<Box<dyn Console>>,
 }
 
 impl Commands {
@@ -53,14 +54,16 @@ impl Commands {
             of_node: OF_NODE.map(|name| (name.to_owned(), value(name))).into(),
             env: environment(plan, to),
             runner,
+            console: None,
         }
     }
 
     pub(super) async fn run(
-        &self,
+        &mut self,
         rule: &DetailedRule,
         arguments: &Arguments<'_>,
         transcript: &mut Transcript,
+        is_explained: &dyn Fn(&Response) -> bool,
     ) -> io::Result<Response> {
         let mut values = self.of_node.clone();
         values.extend(arguments.captured.clone());
@@ -71,11 +74,69 @@ impl Commands {
         let input = rule.input.as_ref().map(|it| line(it, &arguments)).transpose()?;
         let shown = input.as_ref().map(|it| format!("<<< {it:?}")).unwrap_or_default();
         transcript.sent(&format!("{} {} {shown}", process.program, process.args.join(" ")));
+        if let (Some(console), Some(template), Some(input)) =
+            (&mut self.console, &rule.input, &input)
+        {
+            let is_explained = |output: &[u8]| is_explained(&of_console(output));
+            let Err(error) = console.ask(&process, template, input, &is_explained).await else {
+                return Ok(of_console(console.output()));
+            };
+            let (request, printed) =
+                (transcript.last_request(), self.printed(transcript).unwrap_or_default());
+            return Err(io::Error::other(format!("{error}: `{request}` printed {printed}")));
+        }
         let output = (self.runner)(process, input.unwrap_or_default()).await?;
         // A shell reports a signal so.
         let code = output.status.code().unwrap_or(128 + output.status.signal().unwrap_or_default());
         Ok(Response::of_text(Protocol::Command, code as u16, &output.stdout, &output.stderr))
     }
+
+    /// What its console has printed since the last request, for an error.
+    pub(super) fn printed(&self, transcript: &Transcript) -> Option<String> {
+        let output = transcript.excerpt(&of_console(self.console.as_ref()?.output()));
+        Some(if output.is_empty() { "nothing".to_owned() } else { format!("`{output}`") })
+    }
+
+    /// An operation is over.
+    pub(super) fn release(&mut self, has_succeeded: bool) {
+        if let Some(console) = &mut self.console {
+            console.release(has_succeeded);
+        }
+    }
+}
+
+/// Like the lines of a connection, it has no status, and silence acknowledges nothing.
+fn of_console(output: &[u8]) -> Response {
+    Response::of_text(Protocol::Tcp, 0, output, &[])
+}
+
+/// Checks that one process can serve all requests.
+pub(super) fn check_console(rules: &HttpRules) -> Result<(), String> {
+    if !rules.console {
+        return Ok(());
+    }
+    let steps = Vec::from_iter(rules.command.values().flat_map(Rule::steps).map(Rule::detailed));
+    let command = &steps.first().ok_or("`console` needs rules in `command`")?.request;
+    if let Some(name) = names(command).find(|name| chaos::plan::http::PLACEHOLDERS.contains(name)) {
+        return Err(format!(
+            "a console serves many requests: move `${{{name}}}` from `request` to `input`"
+        ));
+    }
+    for step in &steps {
+        if step.request != *command {
+            return Err(format!(
+                "all rules of a console need the same `request`, found `{command}` and `{}`",
+                step.request
+            ));
+        } else if step
+            .input
+            .as_ref()
+            .is_none_or(|input| input.lines().count() != 1 || input.trim().is_empty())
+        {
+            return Err("each rule of a console needs an `input` of one line. Leave out the line that quits it, and write several lines as a list of rules".to_owned());
+        }
+    }
+    Ok(())
 }
 
 fn process(

@@ -5,7 +5,7 @@ use super::headers;
 use super::redirect::{self, Route, Url};
 use super::request::{Arguments, Template};
 use super::response::Response;
-use super::result::{self, returns};
+use super::result;
 use super::step::needs_login;
 use super::transcript::Transcript;
 use super::wire::Wire;
@@ -236,7 +236,7 @@ impl RuleClient {
         let reads_body = own.is_some_and(|own| {
             own.value.is_some() || own.ok.is_some() || own.capture.values().any(Locator::is_in_body)
         });
-        result::needs_no_body(returns(self.api, &op.f)) && !reads_body
+        result::needs_no_body(self.returns(op)) && !reads_body
     }
 }
 

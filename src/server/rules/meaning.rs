@@ -42,6 +42,8 @@ pub(super) struct Reader<'a> {
     pub(super) rule: &'a DetailedRule,
     pub(super) shape: Returns,
     pub(super) reads: bool,
+    /// Whether no API has the operation.
+    pub(super) is_own: bool,
     pub(super) argument: Argument<'a>,
 }
 
@@ -118,6 +120,9 @@ impl Reader<'_> {
     pub(super) fn result(&self, response: &Response) -> Result<Value, String> {
         let each = self.rule.each.as_ref().map(|each| pointer(each, self.argument));
         let read = |text: &str, place: Option<&str>| {
+            if let (true, Some(place)) = (self.is_own, place) {
+                return result::own(text, place);
+            }
             result::read(self.shape, text, place, each.as_deref())
         };
         // As with HTTP, fields say whether any request has succeeded. A pattern such as `STORED` fits only writes.
@@ -194,6 +199,7 @@ mod tests {
                 _ => Returns::Nothing,
             };
             let reader = Reader {
+                is_own: false,
                 rules,
                 rule: &DetailedRule::default(),
                 shape,

@@ -5,7 +5,7 @@ use super::client::{EMPTY, RuleClient};
 use super::meaning::{NO_VALUE, Stated};
 use super::redirect;
 use super::response::{Response, pointer};
-use super::result::{self, returns};
+use super::result;
 use super::step::Step;
 use super::submit::CONFIRM;
 use crate::sync::lock;
@@ -20,7 +20,7 @@ use std::io;
 impl RuleClient {
     /// The error is a [`Refused`].
     pub(super) fn reply(&mut self, op: &Op, response: &Response) -> io::Result<Reply> {
-        let shape = returns(self.api, &op.f);
+        let shape = self.returns(op);
         let stated = match self.with_reader(op, |reader| reader.stated(response)) {
             Some(Stated::Redirect(hint)) => Some(self.redirect(hint)),
             Some(Stated::Refused) if self.reads(op) => Some(Reply::Redirect(None)),
@@ -53,7 +53,7 @@ impl RuleClient {
         let (Protocol::Command, Reply::Ok(result)) = (response.protocol, &reply) else {
             return reply;
         };
-        let is_stated = match result::needs_no_body(returns(self.api, &op.f)) {
+        let is_stated = match result::needs_no_body(self.returns(op)) {
             true => {
                 self.rules.ok.is_some() || self.with_reader(op, |reader| reader.rule.ok.is_some())
             }
@@ -115,8 +115,7 @@ impl RuleClient {
 
     /// None if the status says nothing about the operation.
     fn by_status(&self, op: &Op, response: &Response) -> Option<Reply> {
-        let (shape, status, node) =
-            (returns(self.api, &op.f), response.answer.status, self.root.node);
+        let (shape, status, node) = (self.returns(op), response.answer.status, self.root.node);
         match status {
             202 if response.is_http() && (!self.rules.accepted || self.reads(op)) => {
                 Some(Reply::Info(format!("{node} answered 202: accepted, but not done yet")))
@@ -142,7 +141,7 @@ impl RuleClient {
 
     /// Reads the result of an answer, and keeps the id that a later request needs.
     fn result(&self, op: &Op, response: &Response) -> Result<Value, String> {
-        let shape = returns(self.api, &op.f);
+        let shape = self.returns(op);
         let gives_handle =
             handles().any(|(gives, needs)| gives == op.f && needs_handle(&self.rules, needs));
         let (result, is_located) =

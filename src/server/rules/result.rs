@@ -74,6 +74,14 @@ pub(super) fn read(
     })
 }
 
+/// The result of an operation of the user's own, which may be any JSON.
+pub(super) fn own(body: &str, place: &str) -> Result<Value, String> {
+    let json = serde_json::from_str::<Json>(body).map_err(|_| "the response is not JSON")?;
+    json.pointer(place)
+        .map(chaos::plan::own::result)
+        .ok_or_else(|| format!("no value at `{place}` in the response"))
+}
+
 fn convert(returns: Returns, found: &Json, each: &str) -> Option<Value> {
     let list = |element: fn(&Json) -> Option<Value>| {
         let all = found.as_array()?.iter().map(|one| element(one.pointer(each)?));

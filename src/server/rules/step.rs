@@ -88,6 +88,7 @@ impl Step<'_> {
         let argument = &|name: &str| self.arguments(session).text(name);
         let reader = Reader {
             rules: self.rules?,
+            is_own: false,
             rule: self.rule,
             shape: Returns::Nothing,
             reads: false,

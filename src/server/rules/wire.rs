@@ -63,7 +63,9 @@ impl Wire {
                 transcript.sent(&line);
                 lines.send(request, &line, is_explained).await
             }
-            Wire::Command(commands) => commands.run(step.rule, &arguments, transcript).await,
+            Wire::Command(commands) => {
+                commands.run(step.rule, &arguments, transcript, is_explained).await
+            }
         }
     }
 }

@@ -320,6 +320,15 @@ processes:
   - code: client-restarted
     workload: '{ target: { run: sh serve, api: g-counter, client: sh adds exit }, nodes: 1, clients: 1, duration: 200ms, faults: [], checks: [no-crash] }'
     advice: { Catch that error: [adds exit, adds true] }
+  - code: client-unresponsive
+    workload: '{ target: { run: sh serve, api: g-counter, client: echo hello; sh adds true, patience: 1s }, nodes: 1, clients: 1, duration: 200ms, faults: [], checks: [no-crash] }'
+    advice: { Print all else to standard error: [hello, hello >&2] }
+  - code: operation-untested
+    workload: '{ target: { run: sh serve, api: g-counter, client: sh adds exit }, nodes: 1, clients: 1, duration: 1s, faults: [], checks: [no-crash] }'
+    advice: { Correct the client: [adds exit, adds true] }
+  - code: operations-unchecked
+    workload: '{ target: { run: sh serve, api: g-counter, client: sh adds true }, operations: { add: 1, scan: 1 }, nodes: 1, duration: 200ms, faults: [], checks: [no-crash] }'
+    advice: { Add a `check` program: [nodes, 'invariants: [{ name: a, check: grep -q scan }], nodes'] }
   - code: needless-refusal
     workload: |
       target: { run: sleep 999, api: lock, client: { command: { acquire: 'sh try ${value}', release: echo OK, holder: echo OK } } }
@@ -364,6 +373,7 @@ tested_by:
   leader-overlap: defects::two_leaders_without_terms_may_overlap_but_not_stay
   not-checked: defects::two_leaders_without_terms_may_overlap_but_not_stay
   leader-unconfirmed: defects::a_sole_leader_that_exits_below_a_supervisor_is_reported
+  costly-clients: jepsen::a_console_stays_open_whatever_else_it_prints
   never-joined: defects::a_cluster_that_never_formed_is_unknown
   loss-unnoticed: defects::the_positive_control_warns_of_data_that_no_fault_reaches
   refused-without-faults: deadlines::a_refusal_is_blamed_on_a_fault_only_after_a_control

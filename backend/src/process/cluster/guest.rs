@@ -2,7 +2,7 @@
 //! so that somebody looks at a node.
 
 use super::console::{Console, Question};
-use super::phases::checkpoints::{Alarm, Source};
+use super::phases::checkpoints::{Alarm, Host};
 use super::phases::probe::Served;
 use super::phases::{boot, run};
 use super::state::Cluster;
@@ -74,14 +74,14 @@ impl Guest {
         Ok(Some(matches!(self.served, Ok(Some(_)))))
     }
 
-    /// Runs the head of a plan and what follows from the source, with other delays of messages.
+    /// Runs the head of a plan and what follows from the host, with other delays of messages.
     ///
     /// # Errors
     /// If it cannot wait for the pause.
     pub async fn run(
         mut self,
         plan: &Plan,
-        source: &mut Source<'_>,
+        host: &mut dyn Host,
         delays: LinkParams,
         pause: Nanos,
     ) -> io::Result<Outcome> {
@@ -91,7 +91,7 @@ impl Guest {
             let Some(served) = adopt(&mut self.cluster, booted, plan, delays).await? else {
                 return Ok(());
             };
-            run::run(&mut self.cluster, plan, served, Some(source), &mut driver).await
+            run::run(&mut self.cluster, plan, served, Some(host), &mut driver).await
         });
         let ended = tokio::select! {
             biased;

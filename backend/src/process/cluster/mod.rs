@@ -32,7 +32,7 @@ mod traffic;
 pub use console::{Activity, Console, Keys, Question, Screen, Size, Stdin};
 pub use guest::{Guest, Outcome};
 pub use overtime::Overtime;
-pub use phases::checkpoints::Change;
+pub use phases::checkpoints::{Change, Host};
 
 use crate::process::addresses::local_ports;
 use crate::process::launcher::Launcher;

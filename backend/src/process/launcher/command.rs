@@ -5,6 +5,7 @@ use super::system::Installed;
 use crate::process::NodeCommand;
 use chaos::plan::ClusterSpec;
 use chaos::plan::http::HttpRules;
+use chaos::plan::members::FirstBoot;
 use chaos::plan::server::{ClientRules, ServerPlan};
 use chaos_node::{Nanos, NodeId};
 use std::collections::BTreeSet;
@@ -18,6 +19,23 @@ pub(super) struct Commands {
     /// It has the shell commands and the client.
     pub(super) system: Installed,
     pub(super) server: ServerPlan,
+}
+
+impl Commands {
+    /// A role needs those after it.
+    fn roles(&self, spec: &ClusterSpec) -> Vec<Group> {
+        if self.server.roles.is_empty() {
+            return self.system.groups(spec);
+        }
+        let (nodes, role): (Vec<NodeId>, _) =
+            (spec.node_ids().collect(), |node| self.server.role_of(node));
+        let group = |nodes: &[NodeId]| Group {
+            nodes: nodes.to_vec(),
+            announces: role(nodes[0]).is_some_and(|role| role.ready.is_some()),
+            is_joined: false,
+        };
+        nodes.chunk_by(|one, next| role(*one) == role(*next)).rev().map(group).collect()
+    }
 }
 
 impl Launcher for Commands {
@@ -37,22 +55,34 @@ impl Launcher for Commands {
         site.arena.name_nodes(&site.spec.node_ids().flat_map(names).collect::<Vec<_>>())
     }
 
-    /// A role needs those after it.
     fn groups(&self, spec: &ClusterSpec) -> Vec<Group> {
-        if self.server.roles.is_empty() {
-            return self.system.groups(spec);
+        let mut groups = self.roles(spec);
+        if self.server.first_boot.is_some()
+            && let Some(Group { nodes, announces, .. }) = groups.pop()
+        {
+            let alone = |node: &NodeId| Group {
+                nodes: vec![*node],
+                announces,
+                is_joined: nodes.last() != Some(node),
+            };
+            groups.extend(nodes.iter().map(alone));
         }
-        let (nodes, role): (Vec<NodeId>, _) =
-            (spec.node_ids().collect(), |node| self.server.role_of(node));
-        let group = |nodes: &[NodeId]| Group {
-            nodes: nodes.to_vec(),
-            announces: role(nodes[0]).is_some_and(|role| role.ready.is_some()),
-        };
-        nodes.chunk_by(|one, next| role(*one) == role(*next)).rev().map(group).collect()
+        groups
     }
 
     fn launch(&self, site: &Site, start: Start) -> io::Result<(Vec<NodeCommand>, Nanos)> {
         let (mut commands, delay) = self.system.launch(site, start)?;
+        if let Some(FirstBoot { bootstrap, join }) = &self.server.first_boot
+            && let Some(script) = commands[0].args.last_mut()
+        {
+            let arguments = match (start.is_first_boot, start.node, start.number) {
+                (false, ..) => "",
+                (true, NodeId(1), 1) => bootstrap,
+                (true, ..) => join,
+            };
+            let quoted = arguments.trim().replace('"', "\\\"");
+            *script = format!("export CHAOS_FIRST_BOOT=\"{quoted}\"; {}", script.display()).into();
+        }
         if !self.server.localhost.is_empty() {
             for command in &mut commands {
                 command.binds.extend(site.view.clone());

@@ -1,5 +1,7 @@
 //! What the process backend asks of a target.
 
+use super::client_process::ClientCosts;
+use super::consoles::Consoles;
 use super::link::Link;
 use crate::container::cgroup::Used;
 use crate::container::{Lifecycle, Manifest, Mounted};
@@ -11,6 +13,7 @@ use chaos_node::behaviour::Probe;
 use chaos_node::{Nanos, NodeId, Observation, Profile};
 use chaos_property::Execution;
 use chaos_system::{Place, Promise, Witness};
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -239,7 +242,7 @@ pub struct Habits {
     pub clusters_per_cpu: usize,
 }
 
-/// Where one cluster runs. It does not change once nodes have started.
+/// Where one cluster runs. Only its client processes change once nodes have started.
 #[derive(Debug)]
 pub struct Site {
     pub spec: ClusterSpec,
@@ -248,6 +251,8 @@ pub struct Site {
     pub mounts: Vec<Mounted>,
     /// A copy-on-write view of the working directory, and that directory.
     pub view: Option<(PathBuf, PathBuf)>,
+    pub consoles: RefCell<Consoles>,
+    pub client_costs: Rc<Cell<ClientCosts>>,
     pub arena: Arena,
     /// n1 first.
     pub places: Vec<Place>,
@@ -276,6 +281,8 @@ pub struct Group {
     pub nodes: Vec<NodeId>,
     /// Whether they print [`Output::Ready`].
     pub announces: bool,
+    /// Whether the next group joins these nodes, so that they must serve before it starts.
+    pub is_joined: bool,
 }
 
 /// One start of a node.
@@ -286,6 +293,8 @@ pub struct Start {
     pub number: u32,
     /// Whether it has never run on its present files.
     pub is_new: bool,
+    /// Whether it gets the arguments of `first_boot`.
+    pub is_first_boot: bool,
     pub is_upgraded: bool,
     /// How many writable layers a container has had before.
     pub layer: u32,

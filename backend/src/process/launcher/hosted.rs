@@ -35,7 +35,7 @@ impl Launcher for Hosted {
     }
 
     fn groups(&self, spec: &ClusterSpec) -> Vec<Group> {
-        vec![Group { nodes: spec.node_ids().collect(), announces: true }]
+        vec![Group { nodes: spec.node_ids().collect(), announces: true, is_joined: false }]
     }
 
     fn launch(

@@ -36,27 +36,31 @@ impl Link {
         }
     }
 
-    pub fn is_usable(&self) -> bool {
-        !matches!(self, Link::Program(program) if program.hangs())
-    }
-
     /// Whether it can be used after a timeout. Without numbers, a late response could be taken for the next one.
     pub fn survives_timeouts(&self) -> bool {
         match self {
             Link::Hosted(connection) => !connection.is_sending,
-            Link::System(_) => false,
-            Link::Program(_) => true,
+            Link::System(_) | Link::Program(_) => false,
         }
     }
 
     /// What is known about a request without a response.
-    pub fn silence(&self) -> Option<String> {
+    pub fn silence(&self) -> Option<io::Error> {
         match self {
             Link::Hosted(_) => None,
             Link::System(client) => {
-                client.unanswered().map(|request| format!("no answer to {request}"))
+                Some(io::Error::other(format!("no answer to {}", client.unanswered()?)))
             }
-            Link::Program(_) => Some("the client program did not respond in time".to_owned()),
+            Link::Program(program) => Some(program.hang()),
+        }
+    }
+
+    /// See [`Client::transcript`].
+    pub fn transcript(&mut self) -> Option<(String, Option<String>)> {
+        match self {
+            Link::Hosted(_) => None,
+            Link::System(client) => client.transcript(),
+            Link::Program(program) => Some(program.transcript()),
         }
     }
 }

@@ -8,7 +8,9 @@
 //! | `container` | the same with images, or a Compose project |
 //! | `test` | none: the command of `chaos test` runs by itself |
 
+mod client_process;
 mod command;
+mod consoles;
 mod container;
 mod contract;
 mod hosted;
@@ -22,7 +24,7 @@ pub(super) use contract::{Group, Output, Site, Software, Start, Symptoms};
 pub use contract::{Habits, Launcher};
 pub use hosted::Hosted;
 pub(super) use link::Link;
-pub(super) use program::ClientExits;
+pub(super) use program::ClientFailures;
 
 use super::{Kind, NodeCommand, find_program};
 use chaos::plan::{TargetKind, TargetPlan};

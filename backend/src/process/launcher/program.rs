@@ -5,70 +5,119 @@
 //! → {"id":1,"f":"put","key":"x","value":"1","node":"n2","address":"10.0.0.2:10000","addresses":[…]}
 //! ← {"id":1,"ok":null}
 //! ```
+//!
+//! It has one request at a time. If it exits, hangs or prints anything else, a new process replaces it.
 
+use super::client_process::{ClientProcess, HANG, START};
+use super::contract::Site;
 use crate::antithesis::is_banner;
 use crate::host::AnswerLine;
-use crate::process::{Arena, NodeCommand, NodeProcess};
+use crate::process::{NodeCommand, NodeProcess};
 use chaos::client::LeaderHints;
+use chaos::diagnostic::Diagnostic;
+use chaos::plan::own;
+use chaos::text::shortened;
 use chaos_node::{NodeId, Reply, Request};
 use chaos_system::Place;
 use serde_json::{Value as Json, json};
+use std::fmt;
 use std::fs::File;
 use std::io::{self, Seek};
-use std::time::{Duration, Instant};
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
+use std::rc::Rc;
+use std::time::Duration;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::unix::pipe;
 
-/// The longest answer that is read.
+/// The longest response that is read.
 const LONGEST_LINE: u64 = 16 << 20;
+/// Characters of a request or a response in reports.
+const SHOWN: usize = 200;
 
-/// A program that does not answer for so long is replaced by a new one.
-const TIMEOUT: Duration = Duration::from_secs(3);
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Symptom {
+    Exit,
+    Hang,
+    /// With the reason why it is no response.
+    Garbage(String),
+}
 
-/// The same for its first answer.
-const START: Duration = Duration::from_secs(10);
-
-/// The error of a call during which the program exited.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the client ended on `{operation}`: {last_error}")]
-pub(in crate::process) struct ClientExit {
-    operation: String,
-    last_error: String,
-    /// Whether it certainly never used the network, so that no node can have caused the exit.
+/// The error of a call that ends the program.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(in crate::process) struct ClientFailure {
+    symptom: Symptom,
+    request: String,
+    output: Option<String>,
+    last_error: Option<String>,
+    /// Whether it certainly never used the network, so that no node can be the cause.
     was_offline: bool,
 }
 
-/// The exits of a client program in a row with the same error.
+impl ClientFailure {
+    pub(in crate::process) fn is_hang(&self) -> bool {
+        self.symptom == Symptom::Hang
+    }
+}
+
+impl fmt::Display for ClientFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ClientFailure { symptom, request, output, last_error, .. } = self;
+        let output = output.as_deref().unwrap_or_default();
+        match symptom {
+            Symptom::Exit => {
+                let error = last_error.as_deref().unwrap_or("it printed no error");
+                return write!(f, "the client ended on `{request}`: {error}");
+            }
+            Symptom::Garbage(why) => {
+                return write!(f, "the client answered `{output}` to `{request}`: {why}");
+            }
+            Symptom::Hang => {
+                write!(f, "the client program did not respond in time to `{request}`")?;
+            }
+        }
+        if !output.is_empty() {
+            write!(f, "; its output `{output}` has another `id`, or no line break")?;
+        }
+        last_error.as_ref().map_or(Ok(()), |line| write!(f, "; the client printed: {line}"))
+    }
+}
+
+/// The failures of a client program in a row that are alike.
 #[derive(Default)]
-pub(in crate::process) struct ClientExits {
-    last: Option<ClientExit>,
-    count: u32,
+pub(in crate::process) struct ClientFailures {
+    last: Option<ClientFailure>,
+    pub(in crate::process) count: u32,
     /// How many of the latest ones were offline.
     offline: u32,
 }
 
-impl ClientExits {
+impl ClientFailures {
     const ENOUGH: u32 = 3;
 
     pub(in crate::process) fn record(&mut self, error: &io::Error) {
-        let Some(exit) = error.get_ref().and_then(|inner| inner.downcast_ref::<ClientExit>())
+        let Some(failure) = error.get_ref().and_then(|inner| inner.downcast_ref::<ClientFailure>())
         else {
             return;
         };
-        if self.last.as_ref().is_some_and(|last| last.last_error != exit.last_error) {
-            *self = ClientExits::default();
+        if self.last.as_ref().is_some_and(|last| {
+            last.symptom != failure.symptom || last.last_error != failure.last_error
+        }) {
+            *self = ClientFailures::default();
         }
         self.count += 1;
-        self.offline = if exit.was_offline { self.offline + 1 } else { 0 };
-        self.last = Some(exit.clone());
+        self.offline = if failure.was_offline { self.offline + 1 } else { 0 };
+        self.last = Some(failure.clone());
     }
 
-    pub(in crate::process) fn last(&self) -> Option<&ClientExit> {
+    pub(in crate::process) fn last(&self) -> Option<&ClientFailure> {
         self.last.as_ref()
     }
 
-    pub(in crate::process) fn is_repeated(&self) -> bool {
-        self.count >= Self::ENOUGH
+    /// What to report if the cluster has not served.
+    pub(in crate::process) fn diagnostic(&self) -> Option<Diagnostic> {
+        match self.last()?.symptom {
+            Symptom::Exit => (self.count >= Self::ENOUGH).then_some(Diagnostic::ClientExits),
+            Symptom::Hang | Symptom::Garbage(_) => Some(Diagnostic::ClientUnresponsive),
+        }
     }
 
     /// Many programs exit on any error of a cluster that still boots. Waiting is only futile if they did not contact it.
@@ -108,61 +157,52 @@ impl NetworkUse {
 
 /// A running client program. Dropping it kills it.
 pub struct ClientProgram {
-    process: NodeProcess,
+    process: ClientProcess,
     /// Until its first response.
     network: Option<NetworkUse>,
     requests: pipe::Sender,
-    answers: BufReader<pipe::Receiver>,
-    /// The beginning of an answer.
+    responses: BufReader<pipe::Receiver>,
+    /// The line that is being read.
     line: Vec<u8>,
     id: u64,
-    /// Since when it owes an answer.
-    busy: Option<Instant>,
-    has_answered: bool,
-    /// Whether requests are repeated, and so need a `request_id`.
-    has_retries: bool,
+    /// The last operation, and the last line that followed it.
+    request: String,
+    output: Option<String>,
     hints: Option<LeaderHints>,
+    site: Rc<Site>,
 }
 
 impl ClientProgram {
     pub(super) fn start(
-        arena: &Arena,
+        site: &Rc<Site>,
         command: &NodeCommand,
-        has_retries: bool,
         hints: Option<LeaderHints>,
     ) -> io::Result<ClientProgram> {
-        let mut process = arena.spawn_client(command)?;
-        let missing = || io::Error::other("a pipe is missing");
-        let requests = pipe::Sender::from_owned_fd(process.take_stdin().ok_or_else(missing)?)?;
-        let answers = pipe::Receiver::from_owned_fd(process.take_stdout().ok_or_else(missing)?)?;
-        let answers = BufReader::new(answers);
+        let (process, requests, responses) = ClientProcess::start(site, command)?;
         Ok(ClientProgram {
             network: NetworkUse::watch(&process),
             process,
             requests,
-            answers,
+            responses: BufReader::new(responses),
             line: Vec::new(),
             id: 0,
-            busy: None,
-            has_answered: false,
-            has_retries,
+            request: String::new(),
+            output: None,
             hints,
+            site: site.clone(),
         })
     }
 
-    /// Whether it still waits for an earlier request, for example because a node is paused and the
-    /// program has no timeout.
-    pub(super) fn hangs(&self) -> bool {
-        let timeout = if self.has_answered { TIMEOUT } else { START };
-        self.busy.is_some_and(|since| since.elapsed() > timeout)
+    /// How long its next response may take, if such a program takes this time to start. Zero means unknown.
+    pub(in crate::process) fn timeout(&self, start: Duration) -> Duration {
+        match self.id {
+            0 if start.is_zero() => START,
+            0 => HANG + start,
+            _ => HANG,
+        }
     }
 
-    pub(in crate::process) fn has_answered(&self) -> bool {
-        self.has_answered
-    }
-
-    /// Sends a request for a node and waits for the answer. After a timeout, it can be called again:
-    /// it skips late answers. After an error, the program must be dropped.
+    /// Sends a request for a node and waits for the response. After an error or a timeout, the program must be dropped.
     pub(super) async fn call(
         &mut self,
         request: &Request,
@@ -171,7 +211,6 @@ impl ClientProgram {
     ) -> io::Result<Reply> {
         let addresses: Vec<String> = all.iter().map(|place| place.socket(0).to_string()).collect();
         self.id += 1;
-        self.busy.get_or_insert_with(Instant::now);
         let op = &request.op;
         let mut line = json!({
             "id": self.id,
@@ -182,62 +221,83 @@ impl ClientProgram {
             "address": to.socket(0).to_string(),
             "addresses": addresses,
         });
-        if self.has_retries {
+        if self.site.spec.sessions.retries > 0 {
             line["request_id"] = chaos::client::request_id(request.id(), 0).into();
         }
-        let operation = format!("{} {}", op.f, op.key);
-        let line = format!("{line}\n");
-        self.requests.writable().await?;
-        // A pipe has room for many requests. If it is full, the program does not read them.
-        if self.requests.try_write(line.as_bytes()).ok() != Some(line.len()) {
-            return Err(io::Error::other(self.last_words(&operation)));
-        }
+        let value =
+            if line["value"].is_null() { String::new() } else { format!(" {}", line["value"]) };
+        (self.request, self.output) =
+            (shown(format!("{} {}{value}", op.f, op.key).as_bytes()), None);
+        // If it has exited, the end of its output shows that.
+        let _ = self.requests.write_all(format!("{line}\n").as_bytes()).await;
         loop {
-            let mut limited = (&mut self.answers).take(LONGEST_LINE);
+            let mut limited = (&mut self.responses).take(LONGEST_LINE);
             if limited.read_until(b'\n', &mut self.line).await? == 0 {
-                return Err(io::Error::other(self.last_words(&operation)));
+                return Err(self.failure(Symptom::Exit));
             }
             let line = std::mem::take(&mut self.line);
             if is_banner(&line) {
                 continue;
             }
-            let answer = self.parse(&line, to.node).map_err(|error| {
-                let text: String =
-                    String::from_utf8_lossy(&line).trim().chars().take(200).collect();
-                io::Error::new(
-                    io::ErrorKind::InvalidData,
-                    format!("the client answered `{text}`: {error}"),
-                )
-            })?;
-            (self.has_answered, self.network) = (true, None);
-            if answer.id == Some(self.id) {
-                self.busy = None;
-                return Ok(answer.reply);
+            self.output = Some(shown(&line));
+            let response = self.parse(&line, &op.f, to.node);
+            let response =
+                response.map_err(|error| self.failure(Symptom::Garbage(error.to_string())))?;
+            self.network = None;
+            if response.id == Some(self.id) {
+                return Ok(response.reply);
             }
         }
     }
 
     /// A `redirect` may name the leader as the server does.
-    fn parse(&mut self, line: &[u8], from: NodeId) -> serde_json::Result<AnswerLine> {
-        let mut answer: Json = serde_json::from_slice(line)?;
-        if let Some(hint @ (Json::String(_) | Json::Number(_))) = answer.get_mut("redirect") {
+    fn parse(&mut self, line: &[u8], f: &str, from: NodeId) -> serde_json::Result<AnswerLine> {
+        let mut response: Json = serde_json::from_slice(line)?;
+        if let Some(hint @ (Json::String(_) | Json::Number(_))) = response.get_mut("redirect") {
             let text = hint.as_str().map_or_else(|| hint.to_string(), str::to_owned);
             let node =
                 text.parse::<NodeId>().ok().or_else(|| self.hints.as_mut()?.resolve(&text, from));
             *hint = node.map(|node| node.to_string()).into();
         }
-        serde_json::from_value(answer)
+        if self.site.spec.target.is_own_operation(f)
+            && let Some(result) = response.get_mut("ok")
+        {
+            *result = serde_json::to_value(own::result(result))?;
+        }
+        serde_json::from_value(response)
     }
 
-    fn last_words(&self, operation: &str) -> ClientExit {
+    pub(super) fn transcript(&self) -> (String, Option<String>) {
+        (self.request.clone(), self.output.clone())
+    }
+
+    /// The error of a call that has timed out.
+    pub(super) fn hang(&self) -> io::Error {
+        self.failure(Symptom::Hang)
+    }
+
+    fn failure(&self, symptom: Symptom) -> io::Error {
         self.process.kill();
-        let last_error = self.last_error().unwrap_or_else(|| "it printed no error".to_owned());
-        let was_offline = self.network.as_ref().is_some_and(NetworkUse::is_unused);
-        ClientExit { operation: operation.to_owned(), last_error, was_offline }
+        io::Error::other(ClientFailure {
+            symptom,
+            request: self.request.clone(),
+            output: if self.line.is_empty() {
+                self.output.clone()
+            } else {
+                Some(shown(&self.line))
+            },
+            last_error: self.last_error(),
+            was_offline: self.network.as_ref().is_some_and(NetworkUse::is_unused),
+        })
     }
 
     /// The last line of its standard error.
     pub(in crate::process) fn last_error(&self) -> Option<String> {
         String::from_utf8_lossy(&self.process.stderr()).trim_end().lines().last().map(str::to_owned)
     }
+}
+
+fn shown(line: &[u8]) -> String {
+    shortened(String::from_utf8_lossy(&line[..line.len().min(SHOWN * 8)]).trim(), SHOWN)
+        .into_owned()
 }

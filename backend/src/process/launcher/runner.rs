@@ -1,5 +1,6 @@
 //! Runs a project's command-line client, once for each request.
 
+use super::client_process::ClientProcess;
 use super::contract::Site;
 use crate::process::{Kind, NodeCommand, find_program};
 use chaos_node::NodeId;
@@ -10,7 +11,6 @@ use std::process::Output;
 use std::rc::Rc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::unix::pipe;
 
 /// Bytes of standard output that are read.
 const LONGEST: u64 = 1 << 20;
@@ -23,12 +23,9 @@ pub(super) fn runner(site: Rc<Site>, node: NodeId) -> Runner {
 
 async fn run(site: Rc<Site>, node: NodeId, process: Process, input: String) -> io::Result<Output> {
     let name = &process.program;
-    let mut child = command(&site, node, &process)
-        .and_then(|command| site.arena.spawn_client(&command))
+    let (child, mut stdin, output) = command(&site, node, &process)
+        .and_then(|command| ClientProcess::start(&site, &command))
         .map_err(|error| io::Error::other(format!("cannot start `{name}`: {error}")))?;
-    let missing = || io::Error::other("a pipe is missing");
-    let mut stdin = pipe::Sender::from_owned_fd(child.take_stdin().ok_or_else(missing)?)?;
-    let output = pipe::Receiver::from_owned_fd(child.take_stdout().ok_or_else(missing)?)?;
     // If it has exited without reading, its output says why.
     let _ = stdin.write_all(input.as_bytes()).await;
     drop(stdin);
@@ -47,7 +44,7 @@ async fn run(site: Rc<Site>, node: NodeId, process: Process, input: String) -> i
 }
 
 /// It resolves the names of nodes, and has temporary files that no fault reaches.
-fn command(site: &Site, node: NodeId, process: &Process) -> io::Result<NodeCommand> {
+pub(super) fn command(site: &Site, node: NodeId, process: &Process) -> io::Result<NodeCommand> {
     let (drive, path) =
         (site.place(node).drive.as_os_str(), std::env::var_os("PATH").unwrap_or_default());
     let usual = [("PATH", path.as_os_str()), ("HOME", drive), ("TMPDIR", drive)];

@@ -1,5 +1,6 @@
 //! Software that was not written for chaos, as a [`System`] describes it.
 
+use super::consoles::Borrower;
 use super::contract::{Group, Habits, Launcher, Output, Probing, Site, Software, Start, Symptoms};
 use super::link::Link;
 use super::program::ClientProgram;
@@ -76,7 +77,11 @@ impl Launcher for Installed {
     }
 
     fn groups(&self, spec: &ClusterSpec) -> Vec<Group> {
-        vec![Group { nodes: spec.node_ids().collect(), announces: self.system.announces() }]
+        vec![Group {
+            nodes: spec.node_ids().collect(),
+            announces: self.system.announces(),
+            is_joined: false,
+        }]
     }
 
     fn launch(&self, site: &Site, start: Start) -> io::Result<(Vec<NodeCommand>, Nanos)> {
@@ -243,7 +248,9 @@ impl Software for Installed {
             let place = site.place(node);
             let Some(mut process) = self.system.client(place) else {
                 let runner = runner(site.clone(), node);
-                return self.system.connect_in(place, &site.places, runner).await.map(Link::System);
+                let mut client = self.system.connect_in(place, &site.places, runner).await?;
+                client.use_console(Box::new(Borrower::new(site.clone(), node)));
+                return Ok(Link::System(client));
             };
             process.env.extend(antithesis::environment(
                 &antithesis::directory(place),
@@ -256,7 +263,7 @@ impl Software for Installed {
                 .server
                 .as_ref()
                 .map(|it| LeaderHints::new(it, &place.addresses, place.port(0)));
-            ClientProgram::start(&site.arena, &command, site.spec.sessions.retries > 0, hints)
+            ClientProgram::start(site, &command, hints)
                 .map(|program| Link::Program(Box::new(program)))
         })
     }

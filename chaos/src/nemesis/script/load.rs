@@ -49,6 +49,8 @@ pub(super) struct Load {
     /// When the last operation was started.
     started: Nanos,
     idle: VecDeque<usize>,
+    /// The node of each of its clients, if they are sticky.
+    homes: BTreeMap<usize, NodeId>,
     /// The operations of this load that are under way, by client.
     pending: BTreeMap<usize, PlannedOperation>,
     last_writer: Option<NodeId>,
@@ -57,9 +59,11 @@ pub(super) struct Load {
 impl Load {
     pub(super) fn new(plan: &Plan) -> Load {
         let is_free = |client: &usize| plan.clients[*client].operations.is_empty();
-        let idle = (0..plan.clients.len()).filter(is_free).collect();
+        let idle: VecDeque<_> = (0..plan.clients.len()).filter(is_free).collect();
+        let homes =
+            idle.iter().filter_map(|client| Some((*client, plan.home_of(*client)?))).collect();
         let allows_patience = plan.timeouts.allow_patience(&plan.checks);
-        Load { serving: plan.serving(), idle, allows_patience, ..Load::default() }
+        Load { serving: plan.serving(), idle, homes, allows_patience, ..Load::default() }
     }
 
     pub(super) fn replace(
@@ -144,7 +148,7 @@ impl Load {
             if due > now {
                 return Some(due);
             }
-            let (client, next) = (self.idle.pop_front()?, self.queue.pop_front()?);
+            let (client, next) = (self.take_client()?, self.queue.pop_front()?);
             let operation =
                 PlannedOperation { at: Nanos::ZERO, first: self.route(next.first), ..next };
             self.started = now;
@@ -156,6 +160,19 @@ impl Load {
                 avoid: self.avoid.clone(),
             });
         }
+    }
+
+    /// An idle client for the next operation. A sticky one must be at a node of the load, if any is.
+    fn take_client(&mut self) -> Option<usize> {
+        if !self.homes.values().any(|home| self.nodes.contains(home)) {
+            return self.idle.pop_front();
+        }
+        let wanted = self.queue.front()?.first;
+        let homes = self.idle.iter().map(|client| self.homes.get(client).copied()).enumerate();
+        let suitable =
+            homes.filter(|(_, home)| home.is_some_and(|home| self.nodes.contains(&home)));
+        let (place, _) = suitable.min_by_key(|(_, home)| *home != wanted)?;
+        self.idle.remove(place)
     }
 
     fn pause(&self, now: Nanos) -> Nanos {

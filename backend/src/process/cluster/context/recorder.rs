@@ -14,6 +14,8 @@ pub struct Recorder {
     sent: BTreeMap<(NodeId, u32), Sent>,
     /// The first reason why the run cannot be checked.
     trouble: Option<String>,
+    /// Whether a part of the history that has left the guest showed that the client works.
+    pub has_working_client: bool,
 }
 
 impl Recorder {
@@ -44,6 +46,11 @@ impl Recorder {
 
     pub fn inconclusive(&mut self, reason: String) {
         self.trouble.get_or_insert(reason);
+    }
+
+    /// See [`Recorded::split_off`].
+    pub fn split_off(&mut self, history: Vec<chaos_checker::Event>) -> Recorded {
+        self.recorded.split_off(history)
     }
 
     /// Adds the record to the driver's part of an execution.

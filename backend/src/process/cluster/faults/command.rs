@@ -3,14 +3,14 @@
 use crate::process::cluster::nodes::Node;
 use crate::process::launcher::{Launcher, Site, on_host};
 use crate::process::{Kind, NodeProcess};
-use chaos::faults::command::{Command, Stage};
+use chaos::faults::command::{Command, NO_HEAL_IN_CONTAINERS, Stage};
 use chaos::text::shortened;
 use chaos_node::{Nanos, NodeId};
 use std::fs::File;
 use std::io::Read;
 use std::process::ExitStatus;
 
-/// Between two attempts to heal.
+/// The least time between two attempts to heal.
 const PAUSE: Nanos = Nanos::from_millis(250);
 /// Bytes of output that are read at a time.
 const CHUNK: u64 = 1 << 20;
@@ -21,6 +21,7 @@ pub(super) struct FaultCommand {
     pub(super) node: NodeId,
     command: Command,
     stage: Stage,
+    began: Nanos,
     deadline: Nanos,
     running: Option<(NodeProcess, File)>,
     next_attempt: Nanos,
@@ -40,22 +41,33 @@ pub(super) enum Outcome {
 impl FaultCommand {
     pub(super) fn new(
         fault: usize,
-        node: NodeId,
-        command: Command,
+        node: &mut Node,
+        command: &Command,
         stage: Stage,
         now: Nanos,
     ) -> FaultCommand {
         let (deadline, last_line) = (now + command.timeout, String::new());
+        if command.restart {
+            node.downtime = Some(fault);
+        }
         FaultCommand {
             fault,
-            node,
-            command,
+            node: node.id,
+            command: command.clone(),
+            began: now,
             stage,
             deadline,
             running: None,
             next_attempt: now,
             last_line,
             failure: None,
+        }
+    }
+
+    /// Another fault lasts, which may keep it from healing.
+    pub(super) fn renew_deadline(&mut self, now: Nanos) {
+        if self.stage == Stage::Heal {
+            self.deadline = now + self.command.timeout;
         }
     }
 
@@ -67,9 +79,8 @@ impl FaultCommand {
         node: &mut Node,
     ) -> Option<Outcome> {
         let (now, label) = (site.arena.now(), self.command.label(self.stage));
-        // Another fault keeps the node down, which ends by itself.
-        if self.stage == Stage::Heal && node.is_killed() {
-            self.deadline = now + self.command.timeout;
+        if self.command.restart && self.command.heal.is_some() && launcher.is_container(self.node) {
+            return Some(Outcome::Inconclusive(NO_HEAL_IN_CONTAINERS.to_owned()));
         }
         let failure = match self.status(node, now) {
             Some(status) if status.success() => return Some(Outcome::Succeeded(self.stage)),
@@ -95,7 +106,8 @@ impl FaultCommand {
                 self.node
             ))),
             Stage::Heal => {
-                (self.failure, self.next_attempt) = (Some(failure), now + PAUSE);
+                let pause = ((now - self.began).min(self.command.timeout) / 8).max(PAUSE);
+                (self.failure, self.next_attempt) = (Some(failure), now + pause);
                 None
             }
         }

@@ -40,6 +40,7 @@ impl Faults {
         decided: Nanos,
     ) -> Result<Restart, String> {
         let site = context.site.clone();
+        self.lasting.extend(lasts_until_lifted(order));
         match order {
             Order::Arm { fault } => super::points::arm(context, fault, &faults[fault])?,
             Order::Kill(node) => self.kill(context, nodes, node, decided, false),
@@ -58,10 +59,10 @@ impl Faults {
                 };
                 self.commands.push(FaultCommand::new(
                     fault,
-                    node,
-                    command.clone(),
+                    &mut nodes[node],
+                    command,
                     stage,
-                    context.now(),
+                    decided,
                 ));
                 self.poll_commands(context, nodes);
             }
@@ -117,12 +118,13 @@ impl Faults {
         decided: Nanos,
         has_lost_power: bool,
     ) {
-        let missed = self.kill_node(
-            context,
-            &mut nodes[node],
-            "was killed by another fault",
-            has_lost_power,
-        ) == Signalled::Dead;
+        let outcome = if nodes[node].downtime.is_some() {
+            "was killed"
+        } else {
+            "was killed by another fault"
+        };
+        let missed =
+            self.kill_node(context, &mut nodes[node], outcome, has_lost_power) == Signalled::Dead;
         self.misses.extend(missed.then_some((decided, node)));
     }
 
@@ -193,6 +195,7 @@ impl Faults {
     }
 
     fn lift(&mut self, context: &mut Context, nodes: &mut Nodes, lifted: usize) -> io::Result<()> {
+        self.lasting.remove(&lifted);
         context.events.cancel(|timer| matches!(timer, Timer::Slow { fault, .. } | Timer::Clock { fault, .. } if *fault == lifted));
         for node in nodes.iter_mut() {
             node.release(Hold::Slow(lifted));
@@ -200,6 +203,16 @@ impl Faults {
         }
         self.clocks.lift(lifted, |node| nodes[node].processes());
         nodes.repair_dns(lifted)
+    }
+}
+
+fn lasts_until_lifted(order: Order) -> Option<usize> {
+    match order {
+        Order::Cut { fault, .. }
+        | Order::Degrade { fault, .. }
+        | Order::Reset { fault, .. }
+        | Order::Trouble { fault, .. } => Some(fault),
+        _ => None,
     }
 }
 

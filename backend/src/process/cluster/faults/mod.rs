@@ -14,11 +14,11 @@ use super::nodes::{Hold, Node, Nodes};
 use crate::process::Signalled;
 use chaos::faults::command::Stage;
 use chaos::world::troubles::Harm;
-use chaos_node::{Nanos, NodeId};
-use chaos_property::FaultRecord;
+use chaos_node::{Nanos, NodeId, Observation};
+use chaos_property::{FaultRecord, STOPPED};
 use clocks::ClockFaults;
 use command::{FaultCommand, Outcome};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How long a slow node runs at a time.
 const SLICE: Nanos = Nanos::from_millis(1);
@@ -30,6 +30,8 @@ pub(super) struct Faults {
     clocks: ClockFaults,
     harm: BTreeMap<usize, Harm>,
     commands: Vec<FaultCommand>,
+    /// The faults of links and machines that have not been lifted.
+    lasting: BTreeSet<usize>,
     /// What shutdowns and commands did, by fault, and why commands did nothing.
     outcomes: BTreeMap<usize, Vec<Result<String, String>>>,
     /// Nodes that had already exited when a fault hit them, and when that was.
@@ -89,6 +91,12 @@ impl Faults {
         has_lost_power: bool,
     ) -> Signalled {
         let (now, id) = (context.now(), node.id);
+        if node.downtime.is_some() && node.has_processes() {
+            context.note(
+                id,
+                Observation::Note { topic: STOPPED.to_owned(), text: outcome.to_owned() },
+            );
+        }
         let (fault, signalled, crashed) = (
             node.shutdown().map(|it| it.fault),
             node.kill(now, has_lost_power),
@@ -139,6 +147,11 @@ impl Faults {
     pub(super) fn poll_commands(&mut self, context: &mut Context, nodes: &mut Nodes) {
         for mut command in std::mem::take(&mut self.commands) {
             let (fault, node) = (command.fault, command.node);
+            let is_disturbed =
+                |node: &Node| node.is_held() || (node.is_killed() && node.downtime.is_none());
+            if !self.lasting.is_empty() || nodes.iter().any(is_disturbed) {
+                command.renew_deadline(context.now());
+            }
             let outcome = match command.poll(&context.site, &*context.launcher, &mut nodes[node]) {
                 None => {
                     self.commands.push(command);

@@ -6,7 +6,7 @@ use super::log;
 use super::node::{Hold, Node, Phase};
 use super::service::Exit;
 use crate::process::cluster::context::{Context, News, Source, TICK, Timer};
-use crate::process::launcher::Start;
+use crate::process::launcher::{Site, Start};
 use chaos::check::EXITED;
 use chaos::network::Endpoint;
 use chaos_node::{Nanos, NodeId, Observation};
@@ -30,10 +30,12 @@ pub fn launch(context: &mut Context, node: &mut Node, now: Nanos) -> Result<Nano
     node.release(Hold::Throttled);
     node.service.iter_mut().for_each(|service| service.start(node.starts == 1, node.started));
     let is_new = std::mem::take(&mut node.is_new);
-    let start = Start {
+    node.downtime = None;
+    let mut start = Start {
         node: id,
         number: node.starts,
         is_new,
+        is_first_boot: false,
         is_upgraded: node.is_upgraded,
         layer: node.layer,
     };
@@ -41,6 +43,7 @@ pub fn launch(context: &mut Context, node: &mut Node, now: Nanos) -> Result<Nano
     for note in notes.map_err(|error| format!("the disk of {id}: {error}"))? {
         context.note(id, note);
     }
+    start.is_first_boot = is_first_boot(&site, node);
     site.arena.with_links(|links, _| links.power_on(Endpoint::of(id)));
     let launched = context.launcher.launch(&site, start);
     let (commands, delay) = launched.map_err(|error| format!("cannot prepare {id}: {error}"))?;
@@ -61,6 +64,19 @@ pub fn launch(context: &mut Context, node: &mut Node, now: Nanos) -> Result<Nano
     Ok(delay)
 }
 
+/// Whether a node has no data, or has not been ready since it had none.
+fn is_first_boot(site: &Site, node: &mut Node) -> bool {
+    let Some(server) = &site.spec.target.server else { return false };
+    if server.first_boot.is_none() || node.id.0 > site.spec.sessions.nodes {
+        return false;
+    }
+    let mut entries = std::fs::read_dir(&site.place(node.id).data).into_iter().flatten().flatten();
+    let is_first = node.is_joining || entries.all(|entry| entry.file_name() == "lost+found");
+    node.is_joining =
+        is_first && server.role_of(node.id).map_or(&server.ready, |role| &role.ready).is_some();
+    is_first
+}
+
 /// Handles the exit of this start. If it still runs, a timer repeats the check after the pause.
 pub fn check_exit(
     context: &mut Context,
@@ -78,6 +94,11 @@ pub fn check_exit(
         let status = node.processes[0].try_wait().map(|it| format!(" ({it})")).unwrap_or_default();
         let outcome = format!("exited after {} ms{status}", (now - since).as_millis());
         return Some(Exited::OnRequest { outcome });
+    }
+    if node.downtime.is_some() && node.is_at(start) {
+        let status =
+            node.processes[0].try_wait().map(|status| format!(" ({status})")).unwrap_or_default();
+        return Some(Exited::OnRequest { outcome: format!("exited{status}") });
     }
     let (exit, crash, lacks_names) = node.own_end(start, now)?;
     // Most programs exit when an fsync fails. That is no crash.

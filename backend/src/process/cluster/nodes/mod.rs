@@ -236,7 +236,8 @@ impl Nodes {
         let node = &mut self[id];
         match output {
             Output::Log => node.log(line, now),
-            Output::Ready => node.ready |= node.starts == start,
+            Output::Ready if node.starts == start => (node.ready, node.is_joining) = (true, false),
+            Output::Ready => {}
             // Without a time of its own, it would stand behind the newer promises of the next start.
             Output::Observed(observation, None)
                 if observation.is_passive() && node.starts != start => {}

@@ -7,7 +7,7 @@ use crate::process::Arena;
 use crate::process::cluster::context::TICK;
 use crate::process::cluster::nodes::{Disk, Node, log_end};
 use crate::process::cluster::state::Cluster;
-use crate::process::launcher::{ClientExits, Group, Launcher, Site, Symptoms};
+use crate::process::launcher::{ClientFailures, Group, Launcher, Site, Symptoms};
 use crate::process::sockets::listeners;
 use chaos::crash_reports::{Report, STILL_RUNNING};
 use chaos::diagnostic::Diagnostic;
@@ -35,6 +35,8 @@ pub fn prepare(
         world,
         mounts: Vec::new(),
         view: None,
+        consoles: RefCell::default(),
+        client_costs: Rc::default(),
         arena,
     };
     let prepared =
@@ -61,6 +63,10 @@ pub async fn boot(cluster: &mut Cluster) -> Result<Option<Served>, String> {
                 cluster.faults.startup().iter().filter_map(|it| it.ended).max().unwrap_or(since);
         }
         match await_ready(cluster, &group, since).await {
+            Ok(()) if group.is_joined => {
+                await_service(cluster, &group).await?;
+                since = cluster.now();
+            }
             Ok(()) => {}
             Err(_) if is_disturbed(cluster) => return Ok(None),
             Err(reason) => {
@@ -126,7 +132,7 @@ pub async fn probe(
 ) -> Result<Option<Served>, String> {
     let is_first = earlier.is_none();
     let mut transport = Transport::new(&cluster.context.site, &cluster.context.launcher);
-    let client = ClientWatch { exits: transport.exits.clone(), counts: Cell::new(false) };
+    let client = ClientWatch { failures: transport.failures.clone(), counts: Cell::new(false) };
     let mut prober = Prober::new(&mut transport, cluster.context.site.spec.sessions, since);
     let probe = async {
         if is_first {
@@ -152,14 +158,13 @@ pub async fn probe(
             return Err(format!("the client is not authorized: {why}"));
         }
         failed => {
-            let exits = client.exits.take();
-            if let Some(exit) = exits.last()
-                && exits.is_repeated()
+            let failures = client.failures.take();
+            if let Some((failure, diagnostic)) = failures.last().zip(failures.diagnostic())
                 && !cluster.has_crashed()
             {
-                cluster.diagnose(Diagnostic::ClientExits);
-                if exits.is_hopeless() {
-                    return Err(exit.to_string());
+                cluster.diagnose(diagnostic);
+                if failures.is_hopeless() {
+                    return Err(failure.to_string());
                 }
             }
             return not_serving(cluster, &failed.and_then(Result::err).unwrap_or_default())
@@ -172,19 +177,20 @@ pub async fn probe(
 
 /// Watches a client program during the probe. Its exits count once all nodes listen, since it may need their files.
 struct ClientWatch {
-    exits: Rc<RefCell<ClientExits>>,
+    failures: Rc<RefCell<ClientFailures>>,
     counts: Cell<bool>,
 }
 
 impl ClientWatch {
     fn is_hopeless(&self, cluster: &Cluster) -> bool {
-        if !self.counts.get() && self.exits.take().last().is_some() {
+        if !self.counts.get() && self.failures.borrow().last().is_some_and(|last| !last.is_hang()) {
+            self.failures.take();
             let serving = usize::from(cluster.context.site.spec.sessions.nodes);
             self.counts.set(
                 !is_disturbed(cluster) && cluster.nodes.iter().take(serving).all(template::listens),
             );
         }
-        self.exits.borrow().is_hopeless()
+        self.failures.borrow().is_hopeless()
     }
 }
 
@@ -210,7 +216,7 @@ async fn start(cluster: &mut Cluster, nodes: &[NodeId]) -> Result<(), String> {
 
 /// Waits until nodes that have started are ready. Its time limit counts from `since`.
 async fn await_ready(cluster: &mut Cluster, group: &Group, since: Nanos) -> Result<(), String> {
-    let Group { nodes, announces } = group;
+    let Group { nodes, announces, .. } = group;
     if !announces {
         nodes.iter().for_each(|node| cluster.node(*node).assume_ready());
     }
@@ -228,6 +234,39 @@ async fn await_ready(cluster: &mut Cluster, group: &Group, since: Nanos) -> Resu
     }
     let (site, launcher) = (cluster.context.site.clone(), cluster.context.launcher.clone());
     late(cluster).map_or(Ok(()), |node| Err(launcher.not_ready(&symptoms(cluster, &site, node))))
+}
+
+/// Waits until further nodes can join: this group listens, and the nodes so far serve a read or have a leader.
+async fn await_service(cluster: &mut Cluster, group: &Group) -> Result<(), String> {
+    let (site, last, began) = (cluster.context.site.clone(), group.nodes[0], cluster.now());
+    let server = site.spec.target.server.as_ref().expect("only the user's nodes join");
+    // Without its setup, no read may work.
+    let can_read = !server.client.is_none() && server.setup.is_empty();
+    let is_up = |cluster: &Cluster| {
+        let has_leader =
+            cluster.nodes.election.as_ref().is_none_or(|election| election.observer.has_leader());
+        (group.announces || template::listens(&cluster.nodes[last])) && (can_read || has_leader)
+    };
+    cluster
+        .until(sleep(server.patience.into()), |cluster| cluster.has_crashed() || is_up(cluster))
+        .await?;
+    let mut served = Err(format!("{last} does not listen, or no node leads"));
+    if is_up(cluster) && can_read {
+        let (mut transport, mut sessions) =
+            (Transport::new(&site, &cluster.context.launcher), site.spec.sessions);
+        sessions.nodes = last.0;
+        let mut prober = Prober::new(&mut transport, sessions, began);
+        served = cluster.until(prober.read(), Cluster::has_crashed).await?.unwrap_or(served);
+    } else if is_up(cluster) {
+        return Ok(());
+    }
+    served.map(drop).map_err(|why| {
+        let why = format!(
+            "with `first_boot`, n{} starts only when the nodes before it serve: {why}",
+            last.0 + 1
+        );
+        not_serving(cluster, &why).unwrap_or(why)
+    })
 }
 
 fn not_serving(cluster: &mut Cluster, why: &str) -> Option<String> {

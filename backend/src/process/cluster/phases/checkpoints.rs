@@ -1,6 +1,7 @@
 //! The moments at which an exact run takes its next input, and the alarm that announces them.
 
 use chaos::driver::Keep;
+use chaos::facts::Recorded;
 use chaos::plan::Part;
 use chaos_node::Nanos;
 use nix::sys::time::TimeSpec;
@@ -21,8 +22,14 @@ pub enum Change {
     End,
 }
 
-/// Returns the change at this checkpoint, and the plan's time of the next. The first is at 0.
-pub type Source<'a> = dyn FnMut() -> io::Result<(Change, Nanos)> + 'a;
+/// The other side of an exact run.
+pub trait Host {
+    /// Returns the change at this checkpoint, and the plan's time of the next. The first is at 0.
+    fn checkpoint(&mut self) -> io::Result<(Change, Nanos)>;
+
+    /// Takes a part of the history, which the guest then forgets.
+    fn store(&mut self, part: &Recorded) -> io::Result<()>;
+}
 
 /// A timer of the kernel. One among those of the tester would change when the tester wakes up for the others, so the
 /// run would depend on the alarm's time before it has come.

@@ -292,7 +292,10 @@ impl<'a> Prober<'a> {
                     attempt
                 }
                 Todo::Wait { until } => {
-                    sleep(until.saturating_sub(began).into()).await;
+                    // Each further attempt would start a process.
+                    let backoff =
+                        TICK * u64::from(self.transport.failures.borrow().count.min(10).pow(2));
+                    sleep(until.saturating_sub(began).max(backoff).into()).await;
                     Attempt::Elapsed
                 }
             };

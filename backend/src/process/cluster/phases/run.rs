@@ -1,6 +1,6 @@
 //! Runs a plan on a booted cluster: passes events to the driver, and executes its commands.
 
-use super::checkpoints::{self, Change, Source};
+use super::checkpoints::{self, Change, Host};
 use super::probe::{Prober, Served};
 use super::transport::Transport;
 use super::{election, health, suite, template};
@@ -23,17 +23,21 @@ use std::collections::BTreeMap;
 use std::io;
 use tokio::task::JoinSet;
 
+/// About how many bytes of its history a guest holds.
+const HISTORY_IN_GUEST: usize = 4 << 20;
+
 struct Run<'a, 'p> {
     cluster: &'a mut Cluster,
     driver: &'a mut Driver<'p>,
     checkpoints: Option<Checkpoints<'a>>,
-    template: Option<&'p Template>,
+    plan: &'p Plan,
     /// By the number of the client, unless a task has it.
     transports: BTreeMap<usize, Transport>,
     /// Each returns a client's transport, with the result of an attempt or after the restart of its program.
     tasks: JoinSet<(usize, Transport, Option<Attempt>)>,
     has_ended: bool,
-    has_client_exited: bool,
+    has_client_failed: bool,
+    has_injected: bool,
 }
 
 /// Why a run stops handling events.
@@ -46,17 +50,17 @@ enum Pause {
 
 /// Where the rest of a plan comes from.
 struct Checkpoints<'a> {
-    source: &'a mut Source<'a>,
+    host: &'a mut dyn Host,
     alarm: checkpoints::Alarm,
 }
 
-/// With a source, the plan is only a head. The driver is left in `driver`, so that a run can be [finished](finish)
+/// With a host, the plan is only a head. The driver is left in `driver`, so that a run can be [finished](finish)
 /// however it ends.
 pub async fn run<'p>(
     cluster: &mut Cluster,
     plan: &'p Plan,
     served: Served,
-    source: Option<&mut Source<'_>>,
+    host: Option<&mut dyn Host>,
     driver: &mut Option<Driver<'p>>,
 ) -> Result<(), String> {
     let reads = served.read_time * plan.timed_reads() as u64;
@@ -66,8 +70,7 @@ pub async fn run<'p>(
             "even without faults, reading all keys takes longer than `recovery` ({recovery}): try `recovery: {enough}s`"
         ));
     }
-    let template = plan.template.as_ref();
-    let has_ending = template.is_some_and(Template::has_ending);
+    let has_ending = plan.template.as_ref().is_some_and(Template::has_ending);
     let listening =
         if has_ending && !plan.target.has_containers() { template::listening(cluster) } else { 0 };
     template::run(cluster, plan, CommandKind::First).await?;
@@ -97,9 +100,9 @@ pub async fn run<'p>(
     if plan.has_deadline() && !cluster.context.site.world.is_deterministic() {
         driver.end_overtime();
     }
-    let checkpoints = match source {
-        Some(source) => {
-            Some(Checkpoints { source, alarm: checkpoints::Alarm::new().map_err(no_checkpoint)? })
+    let checkpoints = match host {
+        Some(host) => {
+            Some(Checkpoints { host, alarm: checkpoints::Alarm::new().map_err(no_checkpoint)? })
         }
         None => None,
     };
@@ -107,11 +110,12 @@ pub async fn run<'p>(
         cluster,
         driver,
         checkpoints,
-        template,
+        plan,
         transports,
         tasks: JoinSet::new(),
         has_ended: false,
-        has_client_exited: false,
+        has_client_failed: false,
+        has_injected: false,
     }
     .drive()
     .await?;
@@ -218,6 +222,7 @@ impl Run<'_, '_> {
         loop {
             self.pass_news()?;
             self.pass(Event::Poll(self.cluster.context.recorder.sent()))?;
+            self.export_history()?;
             if self.cluster.overtime.is_cancelled() {
                 self.driver.end_overtime();
             }
@@ -237,7 +242,7 @@ impl Run<'_, '_> {
                     let (client, mut transport, attempt) =
                         ended.map_err(|error| format!("a client failed: {error}"))?;
                     transport.malformed.take().into_iter().for_each(|reason| self.cluster.inconclusive(reason));
-                    self.note_client_exit(&transport);
+                    self.note_client_failure(&transport);
                     if let Some(status) = transport.status.take() {
                         self.pass(Event::Status { client, status })?;
                     }
@@ -249,10 +254,20 @@ impl Run<'_, '_> {
         }
     }
 
+    fn export_history(&mut self) -> Result<(), String> {
+        let Some(Checkpoints { host, .. }) = &mut self.checkpoints else { return Ok(()) };
+        let Some(history) = self.driver.export_history(HISTORY_IN_GUEST) else { return Ok(()) };
+        let Context { recorder, launcher, site, .. } = &mut self.cluster.context;
+        let mut part = recorder.split_off(history);
+        recorder.has_working_client |= launcher.software().doubt(&part).is_none();
+        chaos::secrets::hide(&mut part, self.plan, &launcher.software().secrets(site));
+        host.store(&part).map_err(|error| format!("cannot send the history to the host: {error}"))
+    }
+
     /// Takes the next input. False if it ends the run.
     fn checkpoint(&mut self, ready: Nanos) -> Result<bool, String> {
-        let Some(Checkpoints { source, alarm }) = &mut self.checkpoints else { return Ok(true) };
-        let (change, next) = source().map_err(no_checkpoint)?;
+        let Some(Checkpoints { host, alarm }) = &mut self.checkpoints else { return Ok(true) };
+        let (change, next) = host.checkpoint().map_err(no_checkpoint)?;
         let arena = &self.cluster.context.site.arena;
         match change {
             Change::Part(part) => {
@@ -354,7 +369,9 @@ impl Run<'_, '_> {
             let (at, news) = match command {
                 Command::Wake { at, alarm } => (at, News::Alarm(alarm)),
                 Command::Sleep { client, until } => (until, News::Slept { client }),
-                Command::Send { client, request, .. } if let Some(template) = self.template => {
+                Command::Send { client, request, .. }
+                    if let Some(template) = &self.plan.template =>
+                {
                     let command = template.named(&request.op.f);
                     let command = command
                         .ok_or_else(|| format!("the template has no command `{}`", request.op.f))?;
@@ -376,6 +393,7 @@ impl Run<'_, '_> {
                     continue;
                 }
                 Command::Inject(order) => {
+                    self.has_injected = true;
                     self.cluster.inject(self.driver.faults(), order, now)?;
                     continue;
                 }
@@ -406,13 +424,14 @@ impl Run<'_, '_> {
         Ok(())
     }
 
-    /// Records the first exit of a client program.
-    fn note_client_exit(&mut self, transport: &Transport) {
-        if !self.has_client_exited
-            && let Some(exit) = transport.exits.borrow().last()
+    /// Records the first failure of a client program. A fault may rightly block one.
+    fn note_client_failure(&mut self, transport: &Transport) {
+        if !self.has_client_failed
+            && let Some(failure) = transport.failures.borrow().last()
+            && !(failure.is_hang() && self.has_injected)
         {
-            self.has_client_exited = true;
-            self.cluster.diagnose(Diagnostic::ClientRestarted { error: exit.to_string() });
+            self.has_client_failed = true;
+            self.cluster.diagnose(Diagnostic::ClientRestarted { error: failure.to_string() });
         }
     }
 
@@ -450,6 +469,14 @@ pub fn finish(
     let declared = context.assertions.declared();
     cluster.lag.record(context.events.overdue(end));
     let node_cpu = nodes.iter().map(|end| end.cpu).sum();
+    cluster.context.site.consoles.take();
+    if let Some(diagnostic) = cluster.context.site.client_costs.get().diagnostic(node_cpu)
+        && driven.phases.ready.is_some()
+    {
+        cluster.diagnose(diagnostic);
+    }
+    let is_proven =
+        cluster.context.recorder.has_working_client || cluster.context.site.spec.has_template;
     let (nodes, log_times): (_, Vec<_>) =
         nodes.into_iter().map(|end| (end.record, end.log_times)).unzip();
     let mut execution = cluster.context.recorder.complete(Execution {
@@ -463,7 +490,7 @@ pub fn finish(
         ..driven
     });
     execution.facts.declared = declared;
-    if execution.trouble.is_none() && !cluster.context.site.spec.has_template {
+    if execution.trouble.is_none() && !is_proven {
         execution.trouble = cluster.context.launcher.software().doubt(&execution);
     }
     let secrets = cluster.context.launcher.software().secrets(&cluster.context.site);

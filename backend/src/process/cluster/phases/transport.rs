@@ -1,6 +1,6 @@
 //! The connections of one client.
 
-use crate::process::launcher::{ClientExits, Launcher, Link, Site};
+use crate::process::launcher::{ClientFailures, Launcher, Link, Site};
 use chaos::client::Attempt;
 use chaos_node::{Nanos, NodeId, Reply, Request, is_removal};
 use chaos_system::{Malformed, Refused};
@@ -25,7 +25,7 @@ pub(super) struct Transport {
     /// The first response that broke the protocol. It makes the run unknown.
     pub(super) malformed: Option<String>,
     /// Since the last response. The boot watches them while its probe has the transport.
-    pub(super) exits: Rc<RefCell<ClientExits>>,
+    pub(super) failures: Rc<RefCell<ClientFailures>>,
     /// The HTTP status of the last attempt.
     pub(super) status: Option<u16>,
     /// The last node that got a request, with the [transcript](chaos_system::Client::transcript).
@@ -42,7 +42,7 @@ impl Transport {
             opened: BTreeMap::new(),
             program,
             malformed: None,
-            exits: Rc::default(),
+            failures: Rc::default(),
             transcript: None,
             status: None,
         }
@@ -50,15 +50,17 @@ impl Transport {
 
     /// What a client program printed last, or that it is silent, as the end of a sentence.
     pub(super) fn last_error(&self) -> Option<String> {
-        let Link::Program(program) = self.links.get(&ALL_NODES)? else { return None };
-        const SILENT: &str = "; either it waits for the cluster, or it does not flush its output";
-        let printed = program.last_error().map(|line| format!("; the client printed: {line}"));
-        printed.or_else(|| (!program.has_answered()).then(|| SILENT.to_owned()))
+        let Some(Link::Program(program)) = self.links.get(&ALL_NODES) else {
+            const SILENT: &str =
+                "; either it waits for the cluster, or it does not flush its output";
+            return self.failures.borrow().last()?.is_hang().then(|| SILENT.to_owned());
+        };
+        program.last_error().map(|line| format!("; the client printed: {line}"))
     }
 
     /// Whether its program has exited or hangs.
     pub(super) fn needs_restart(&self) -> bool {
-        self.program.is_some() && !self.links.get(&ALL_NODES).is_some_and(Link::is_usable)
+        self.program.is_some() && !self.links.contains_key(&ALL_NODES)
     }
 
     /// Starts its program and gives it its time, so that no operation times out because of that.
@@ -105,7 +107,7 @@ impl Transport {
         let (site, launcher) = (self.site.clone(), self.launcher.clone());
         let limit = Instant::now() + Duration::from(until.saturating_sub(site.arena.now()));
         let key = if self.program.is_some() { ALL_NODES } else { node };
-        let mut link = match self.links.remove(&key).filter(Link::is_usable) {
+        let mut link = match self.links.remove(&key) {
             Some(link) => link,
             None => match timeout_at(limit, launcher.software().connect(&site, node)).await {
                 Ok(Ok(link)) => {
@@ -117,41 +119,46 @@ impl Transport {
                 Err(_) => return Attempt::Elapsed,
             },
         };
+        let limit = limit.max(Instant::now() + self.least_timeout(&link));
         let serving = &site.places[..usize::from(site.spec.sessions.nodes)];
         let has_rules = site.spec.target.server.as_ref().is_some_and(|it| it.http().is_some());
         let (attempt, mut keeps) =
             match timeout_at(limit, link.call(request, site.place(node), serving)).await {
                 Ok(Ok(Reply::Info(why))) if has_rules => (Attempt::Unexplained(why), true),
                 Ok(Ok(reply)) => (Attempt::Answered(reply), true),
-                Ok(Err(error))
-                    if self.program.is_some() && error.kind() == io::ErrorKind::InvalidData =>
-                {
-                    (Attempt::Unexplained(error.to_string()), false)
-                }
                 Ok(Err(error)) => match Refused::reason(&error) {
                     Some(why) => (Attempt::Refused(why.to_owned()), true),
                     None => (self.failed(node, true, &error), false),
                 },
                 Err(_) => {
-                    let failed =
-                        link.silence().map(|why| self.failed(node, true, &io::Error::other(why)));
+                    let failed = link.silence().map(|error| self.failed(node, true, &error));
                     (failed.unwrap_or(Attempt::Elapsed), link.survives_timeouts())
                 }
             };
         if matches!(attempt, Attempt::Answered(_)) {
-            self.exits.take();
+            self.failures.take();
         }
         if let Link::System(client) = &mut link {
             keeps &= client.is_reusable();
             self.status = client.http_status();
-            self.transcript = client.transcript().map(|transcript| (node, transcript));
         }
+        self.transcript = link.transcript().map(|transcript| (node, transcript));
         self.links.extend(keeps.then_some((key, link)));
         attempt
     }
 
+    /// A process that stays open is costly to replace, so chaos waits for its late response.
+    fn least_timeout(&self, link: &Link) -> Duration {
+        let rules = self.site.spec.target.server.as_ref().and_then(|server| server.http());
+        match link {
+            Link::Program(program) => program.timeout(self.program.unwrap_or_default().into()),
+            _ if rules.is_some_and(|rules| rules.console) => self.site.consoles.borrow().timeout(),
+            _ => Duration::ZERO,
+        }
+    }
+
     fn failed(&mut self, node: NodeId, sent: bool, error: &io::Error) -> Attempt {
-        self.exits.borrow_mut().record(error);
+        self.failures.borrow_mut().record(error);
         if error.get_ref().is_some_and(|inner| inner.is::<Malformed>()) {
             self.malformed.get_or_insert_with(|| error.to_string());
         }

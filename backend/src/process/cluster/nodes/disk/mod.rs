@@ -248,8 +248,14 @@ mod tests {
         disk.inject(3, Full);
         disk.lift(3);
         assert_eq!(disk.culprit(), Some(3), "a program needs a moment to exit");
-        let start =
-            Start { node: NodeId(1), number: 2, is_new: false, is_upgraded: false, layer: 0 };
+        let start = Start {
+            is_first_boot: false,
+            node: NodeId(1),
+            number: 2,
+            is_new: false,
+            is_upgraded: false,
+            layer: 0,
+        };
         disk.power_on(1, start).unwrap();
         assert_eq!(disk.culprit(), None);
     }
