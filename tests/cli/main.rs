@@ -37,6 +37,8 @@ mod http;
 mod images;
 mod init;
 mod invariants;
+#[cfg(backend)]
+mod jepsen;
 mod kernel_source;
 mod leaves_nothing;
 mod logs;
