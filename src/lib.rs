@@ -18,6 +18,7 @@
 mod campaign;
 #[allow(clippy::disallowed_methods, reason = "an edge: it reads the user's files")]
 mod cli;
+mod debug_log;
 #[allow(clippy::disallowed_methods, reason = "an edge: it opens real clusters")]
 mod platform;
 #[doc(hidden)]

@@ -7,7 +7,7 @@ use crate::sync::lock;
 use chaos::experiment::{Conclusion, Experiment, Purpose, Trial, TrialId};
 use chaos::facts::Recorded;
 use chaos::finding::Case;
-use chaos::plan::Plan;
+use chaos::plan::{Plan, Size};
 use chaos::shrink::Trials;
 use chaos::world::{Batch, OpenedFiles};
 use chaos_checker::Budget;
@@ -183,7 +183,23 @@ impl<'a, T> Scheduler<'a, T> {
         }
     }
 
+    fn label(&self, number: usize, plan: &Plan) -> String {
+        match lock(&self.state).running.get(&number) {
+            Some((_, trial)) => format!("trial {number} ({:?})", trial.purpose),
+            None if number == RUN => format!("run {}", plan.id()),
+            None => format!("trial {number}"),
+        }
+    }
+
     fn route(&self, number: usize, plan: Plan, execution: Recorded, opened: Option<OpenedFiles>) {
+        log::debug!(
+            "{} has ended: {} events, {} faults, inconclusive: {}, {:?}",
+            self.label(number, &plan),
+            execution.history.len(),
+            execution.faults.len(),
+            execution.trouble.is_some(),
+            execution.phases
+        );
         match self.runs {
             Some(runs) if number == RUN => self.add(runs.ended(plan, execution, opened)),
             _ => self.trial_ended(number, plan, execution),
@@ -200,6 +216,9 @@ impl<T> Batch for Scheduler<'_, T> {
         self.propose(0)
             .or_else(|| Some((RUN, self.runs?.next()?)))
             .or_else(|| self.propose(self.ahead))
+            .inspect(|(number, plan)| {
+                log::debug!("{} begins: {:?}", self.label(*number, plan), Size::of(plan));
+            })
     }
 
     fn shares_boot(&self, number: usize, plan: &Plan) -> bool {

@@ -59,6 +59,7 @@ pub fn main(more: &[&'static dyn chaos_node::Target]) -> process::ExitCode {
     if let Some(code) = linux::in_cluster(&cli.command, &targets, more.is_empty()) {
         return code;
     }
+    crate::debug_log::start();
     // No state of the command is used after a panic.
     let work = AssertUnwindSafe(|| command(cli.command, &targets));
     let result = std::panic::catch_unwind(work);

@@ -144,3 +144,24 @@ fn an_old_source_tree_is_refused_by_its_version() {
     machine.0.write("linux/Makefile", "VERSION = 6\nPATCHLEVEL = 16\n");
     assert!(machine.fails(&["linux"]).contains("Linux 6.16 is too old"));
 }
+
+#[test(needs(Program("script")))]
+fn only_a_terminal_gets_the_offer_to_build_a_missing_kernel() {
+    let home = Home::with("target: raft");
+    // Without a `PATH`, the build ends before any download.
+    let chaos = crate::cli_support::program().display();
+    home.write("run", &format!("exec env -i PATH=/none HOME=$PWD {chaos} run w.yaml --exact 2>&1"));
+    for (line, asks, builds) in [
+        ("echo y | sh run", false, false),
+        ("echo n | script -qec 'sh run' /dev/null", true, false),
+        ("echo y | script -qec 'sh run' /dev/null", true, true),
+    ] {
+        let output = Command::new("sh").args(["-c", line]).current_dir(home.path()).output();
+        let ended = Ended::from(output.unwrap()).code(69);
+        assert_eq!(
+            (ended.out.contains("[Y/n]"), ended.out.contains("bison")),
+            (asks, builds),
+            "{ended}"
+        );
+    }
+}

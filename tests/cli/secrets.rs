@@ -71,3 +71,17 @@ fn a_setup_that_fails_shows_no_secret() {
         assert!(ended.words().contains(shown), "{ended}");
     }
 }
+
+#[test(slow, needs(Kernel))]
+fn the_debug_log_has_no_secret_and_does_not_reach_a_test() {
+    let home = Home::new();
+    let test =
+        ["test", "-n", "1", "--", "sh", "-c", r#"echo "$RUST_TOKEN"; [ "$RUST_LOG" = info ]"#];
+    for (filter, logs) in [("info,chaos=trace", true), ("info", false)] {
+        let output =
+            home.command(&test).env("RUST_LOG", filter).env("RUST_TOKEN", "hunter-22").output();
+        let ended = Ended::from(output.unwrap()).code(0);
+        assert_eq!(ended.err.contains("DEBUG chaos_backend"), logs, "{ended}");
+        assert!(!ended.err.contains("hunter-22"), "{ended}");
+    }
+}

@@ -148,6 +148,11 @@ impl Machine {
         // Across two CPUs, a context switch between the kernel and its processes costs several times as much.
         pin_to_cpu(&mut command, cpu)?;
         machine.processes = spawn(command)?;
+        log::debug!(
+            "guest {:?} boots on CPU {cpu} with {} MiB",
+            machine.processes.0,
+            order.memory >> 20
+        );
         drop(socket);
         machine.output(watch)?;
         Ok(machine)
@@ -168,6 +173,7 @@ impl Machine {
         let watch = Watch { deadline: Some(Instant::now() + HANGS), is_cancelled: &|| false };
         let pid = Pid::from_raw(fork.header(&watch)? as i32);
         (fork.processes, fork.is_fork) = (Group(Some(pid)), true);
+        log::debug!("guest {pid} is a fork on CPU {cpu}");
         fork.capture = self.capture.clone();
         fork.boot_loops.clone_from(&self.boot_loops);
         fork.history.clone_from(&self.history);
@@ -375,6 +381,7 @@ impl Machine {
     /// Why the kernel has closed its socket.
     fn exited(&mut self) -> Stop {
         let status = self.processes.kill().unwrap_or_default();
+        log::debug!("a guest has exited: {status}");
         let mut console = Vec::new();
         let _ = self.console.rewind().and_then(|()| self.console.read_to_end(&mut console));
         let said = last_words(&String::from_utf8_lossy(&console));

@@ -73,6 +73,7 @@ impl Exact {
     ) -> Exact {
         let inventory = Inventory::of(&kernel, programs);
         let jobs = host.processors.len();
+        log::debug!("kernel {} on the CPUs {:?}", kernel.version, host.processors);
         // Runs take the last one, and the host names the likeliest to be idle first.
         let free = Mutex::new(host.processors.into_iter().rev().map(Cpu::new).collect());
         let mut visible = Visible::default();

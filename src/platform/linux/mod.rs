@@ -1,6 +1,7 @@
 //! The platform with the backend.
 
 pub mod containers;
+mod kernel;
 mod workloads;
 mod world;
 

@@ -2,7 +2,7 @@
 
 use super::container::{Manifest, beyond_reach};
 use super::containers;
-use super::exact::{Exact, Host, kernel};
+use super::exact::{Exact, Host};
 use super::process::launcher::{Habits, LaunchError, launcher, storage, unsimulated};
 use super::process::{
     Isolation, Launchers, Load, MOST_SLOTS, Processes, Throttle, enter, enter_with_ids,
@@ -115,7 +115,7 @@ impl WorldNeeds<'_> {
         let launchers = self.launchers(targets)?;
         let programs: Vec<PathBuf> =
             launchers.iter().flat_map(|(_, it)| it.software().programs()).collect();
-        let kernel = kernel::find(None).unavailable()?;
+        let kernel = super::kernel::find_or_offer().unavailable()?;
         let host = Host::look(self.jobs.map(NonZeroUsize::get)).usage()?;
         let exact = Exact::new(kernel, host, &programs, self.run_timeout);
         let exact =

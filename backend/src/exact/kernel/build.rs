@@ -8,7 +8,12 @@ use std::cell::LazyCell;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::thread::available_parallelism;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread::{self, available_parallelism};
+use std::time::Duration;
+
+/// About how many object files a build makes.
+const OBJECTS: usize = 850;
 
 const HOOKS: &str = include_str!("../../../kernel/hooks.diff");
 const CONFIG: &str = include_str!("../../../kernel/config");
@@ -92,7 +97,7 @@ pub fn build(
         add_files(&tree)?;
         let jobs = available_parallelism().map_or(1, usize::from);
         report(&format!("building with {jobs} CPUs: this takes some minutes"));
-        make(interrupt, &tree, jobs)?;
+        make(interrupt, &tree, jobs, report)?;
         install(interrupt, &tree.join("linux"), output)
     })();
     // A program that Ctrl-C ended has failed, too.
@@ -162,7 +167,12 @@ fn add_files(tree: &Path) -> Result<(), BuildError> {
     Ok(hooks::put(HOOKS, tree)?)
 }
 
-fn make(interrupt: &Interrupt, tree: &Path, jobs: usize) -> Result<(), BuildError> {
+fn make(
+    interrupt: &Interrupt,
+    tree: &Path,
+    jobs: usize,
+    report: &dyn Fn(&str),
+) -> Result<(), BuildError> {
     let config = tree.join("chaos.config");
     fs::write(&config, CONFIG).map_err(|error| BuildError::File(config.clone(), error))?;
     let make = || {
@@ -175,8 +185,28 @@ fn make(interrupt: &Interrupt, tree: &Path, jobs: usize) -> Result<(), BuildErro
         make
     };
     run(interrupt, make().arg("allnoconfig"))?;
-    run(interrupt, make().arg(format!("-j{jobs}")).arg("linux"))?;
-    Ok(())
+    let (sender, result) = mpsc::channel();
+    thread::scope(|scope| {
+        scope.spawn(move || {
+            sender.send(run(interrupt, make().arg(format!("-j{jobs}")).arg("linux")))
+        });
+        loop {
+            match result.recv_timeout(Duration::from_secs(20)) {
+                Err(RecvTimeoutError::Timeout) => {
+                    report(&format!("compiled {} of about {OBJECTS} files", objects(tree)));
+                }
+                built => return built.expect("the build does not panic").map(drop),
+            }
+        }
+    })
+}
+
+fn objects(directory: &Path) -> usize {
+    let count = |entry: fs::DirEntry| match entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+        true => objects(&entry.path()),
+        false => entry.path().extension().is_some_and(|extension| extension == "o").into(),
+    };
+    fs::read_dir(directory).into_iter().flatten().flatten().map(count).sum()
 }
 
 /// Puts the kernel at its place at once, so that a reader never sees half of it.

@@ -69,6 +69,11 @@ impl Exact {
                 (trail, report) = (self.prefixes.trail(shared), machine.exchange(&run, watch));
             }
             let resumed = inputs.get(index).map_or(Nanos::ZERO, |(time, _)| *time);
+            log::debug!(
+                "seed {} starts at {resumed} of its plan, with {} busy loops",
+                plan.seed,
+                loops.len()
+            );
             while let Ok(Report::Checkpoint) = report {
                 reached(inputs.get(index).map_or(schedule.time(), |(time, _)| *time));
                 trail.pass(index, &machine, self.snapshots.room(), cpu);

@@ -234,6 +234,7 @@ impl Cluster {
         context.read_assertions();
         faults.before_start(context, nodes, id)?;
         let now = context.now();
+        log::debug!("seed {} at {now}: {id} starts", context.site.spec.seed);
         services.reset(id, now);
         let delay = nodes::launch(context, &mut nodes[id], now)?;
         faults.after_start(&nodes[id]);
@@ -255,6 +256,7 @@ impl Cluster {
         order: Order,
         decided: Nanos,
     ) -> Result<(), String> {
+        log::trace!("seed {} at {decided}: {order:?}", self.context.site.spec.seed);
         match self.faults.inject(&mut self.context, &mut self.nodes, planned, order, decided)? {
             Restart::Nobody => Ok(()),
             Restart::Node(id) => self.start(id).map(drop),
