@@ -155,19 +155,19 @@ diagnostics! {
     => ("the server rejects the client with 401"),
     fix: "Send credentials in `headers`, or log in with `setup` (docs/ORDERS.md). If the account appears later, raise `patience`";
 
-    /// Before the cluster served, the client program exited three times in a row with the same error.
+    /// Before or after the faults, the client program exited three times in a row with the same error.
     Unknown "client-exits" ClientExits
     => ("the client program keeps exiting"),
     fix: "Correct the error in the reason of the run. If a request fails, the program must respond with `fail` or `info`";
 
-    /// Before the cluster served, the client program hung or printed something that is no response.
+    /// Before or after the faults, the client program hung or printed something that is no response.
     Unknown "client-unresponsive" ClientUnresponsive
     => ("the client program does not respond as it must"),
     fix: "For each request, print one line of JSON with its `id`, and flush it. Print all else to standard error";
 
-    /// In every run, an operation of your own never succeeded, or a client program never gave the outcome of an operation.
+    /// In every run, an operation of your own never succeeded or never found its `value`, or a client program never gave the outcome of an operation.
     Unknown "operation-untested" OperationUntested { name: String }
-    => ("no `{name}` succeeded, so it was not tested"),
+    => ("no `{name}` gave a result, so it was not tested"),
     fix: "Correct the client by the errors that `-v` prints, or remove the operation from `operations`";
 
     /// No test of the project's suite passes twice before the faults.
@@ -408,7 +408,7 @@ diagnostics! {
     /// Client processes took most of the CPU time of a run. In exact runs the share is that of system calls.
     Note "costly-clients" CostlyClients { percent: u64, processes: u64 }
     => ("clients took {percent} % of the CPU time of a run, in {processes} processes"),
-    fix: "Keep an interactive client open with `console: true`, or lower `rate`. A client program that never hangs starts only once";
+    fix: "Lower `rate`, or keep the client running: an interactive one needs `console: true`, and none should exit or hang after an error";
 
     /// More can be checked of your server, with the keys in parentheses.
     Note "not-checked" NotChecked { items: Vec<String> }

@@ -197,6 +197,42 @@ fn a_history_that_leaves_the_guest_in_parts_is_whole_and_reproduces() {
     assert!(saved(&home, "verdict.json").contains("alike"));
 }
 
+#[test(slow, needs(Kernel, Python))]
+fn after_a_restart_an_own_operation_must_work_and_a_broken_client_is_not_the_servers_fault() {
+    let keys = "operations: { get: 1, put: 1, stats: 1 }\ninvariants: [{ name: a, check: 'true' }]\nnodes: 1\nrecovery: 2s
+steps: [inject: { fault: { command: { run: touch broken, restart: true, lasts: 10ms } } }, wait: 1s]";
+    let is_broken = r#"__import__("os").path.exists("broken")"#;
+    for (habit, code, said) in [
+        (
+            format!(r#"request["address"] += "9" * ({is_broken} and request["f"] == "stats")"#),
+            1,
+            "✗ recovery",
+        ),
+        (format!(r#"socket.gethostbyname("n1"); assert not {is_broken}"#), 2, "client-exits"),
+    ] {
+        let ended = run(&store(&program(&habit), keys)).code(code);
+        assert!(ended.words().contains(said) && ended.words().contains("1 restart"), "{ended}");
+    }
+}
+
+#[test(slow, needs(Kernel))]
+fn same_set_reads_each_node_that_serves() {
+    for (at_n1, at_n2, code) in
+        [("", "", 0), ("head -3", "", 1), ("", "head -3", 1), ("false", "", 0)]
+    {
+        let home = Home::with("target:
+  run: sleep 999
+  api: set
+  client: { command: { add: 'sh add ${key} ${value}', read: 'sh read ${key} ${node}' }, redirect: 1 }
+nodes: 2\nkeys: 1\nrate: 10/s\noperations: { add: 1 }\nfaults: []\nchecks: [same-set]\nsettle: 100ms");
+        home.write("add", "echo $2 >> $1");
+        home.write("read", &format!("case $2 in n1) f='{at_n1}';; *) f='{at_n2}';; esac; touch $1; all=$(${{f:-cat}} $1) && echo [$all] | tr ' ' ,"));
+        let ended = run(&home);
+        assert_eq!(ended.words().contains("✗ same-set"), code == 1, "{ended}");
+        assert!(ended.words().contains("same-set ("), "{ended}");
+    }
+}
+
 /// An example of the guide is valid, and violates a property after these edits of a file.
 fn example(name: &str, keys: &str, file: &str, edits: &[(&str, &str)], property: &str) {
     let home = Home::like("examples/jepsen");

@@ -72,7 +72,14 @@ fn without_result(plan: &Plan, history: &[Event]) -> Vec<Diagnostic> {
             || (plan.target.has_client_program()
                 && count(EventType::Info) >= ENOUGH
                 && count(EventType::Fail) == 0);
-        is_suspect && count(EventType::Ok) == 0
+        // With a wrong path, each response says that there is no such key.
+        let rules = plan.target.server.as_ref().and_then(|server| server.http());
+        let has_value =
+            rules.and_then(|rules| rules.operations().get(*f)?.details()?.value.as_ref()).is_some();
+        let is_result = |event: &Event| {
+            event.kind == EventType::Ok && event.f == **f && !(has_value && event.value.is_nil())
+        };
+        is_suspect && !history.iter().any(is_result)
     };
     let names = BTreeSet::from_iter(history.iter().map(|event| &event.f));
     names

@@ -182,6 +182,15 @@ impl<'a> Driver<'a> {
         Timeouts { attempt: usual.attempt.max(least), operation: usual.operation.max(least) }
     }
 
+    /// Whether a final read still waits for its own node, which may have just restarted. Later any node will do.
+    fn insists_on_node(&self, client: usize) -> bool {
+        self.plan.baseline.tries_each_node
+            && client == self.reader()
+            && matches!(self.phase, Phase::Recovery { deaths: 0, .. })
+            && !self.plan.has_deadline()
+            && self.now < self.disturbed + self.plan.settle + self.plan.time_to_recover() / 2
+    }
+
     fn send(&mut self, index: usize) {
         if self.has_slow_reads && index == self.reader() {
             let timeouts = self.reader_timeouts();
@@ -193,6 +202,7 @@ impl<'a> Driver<'a> {
         let command = self.test_command(index);
         let is_trial = self.is_trial(index);
         let is_recording = self.is_recording();
+        let insists = self.insists_on_node(index);
         let is_aimed = is_trial || self.has_assigned_operations();
         let Client { session, operations, next, follow_up, state, began, shunned, .. } =
             &mut self.clients[index];
@@ -208,6 +218,8 @@ impl<'a> Driver<'a> {
             let planned = planned.to_mut();
             (planned.first, planned.stays, planned.direct) =
                 (Some(home), true, self.plan.retries == 0);
+        } else if insists {
+            planned.to_mut().stays = true;
         } else if let Some((node, until)) = *shunned
             && self.now <= until
             && !(planned.stays || planned.direct || (is_aimed && planned.first.is_some()))
@@ -317,7 +329,14 @@ impl<'a> Driver<'a> {
     fn advance(&mut self, index: usize, succeeded: bool) {
         let reader = self.reader();
         let is_open = self.phase == Phase::Faults && self.plan_time() < self.duration;
+        let moves_on = self.plan.baseline.tries_each_node
+            && index == reader
+            && !succeeded
+            && !self.insists_on_node(index);
         let client = &mut self.clients[index];
+        if moves_on && let Some(read) = client.operations.to_mut().get_mut(client.next) {
+            read.first = None;
+        }
         client.next = match index == reader {
             // The reader repeats an operation until it succeeds.
             true => client.next + usize::from(succeeded),

@@ -438,6 +438,12 @@ impl<'a> Driver<'a> {
             .collect()
     }
 
+    /// Whether this client is doing the final reads.
+    pub fn is_final_reader(&self, client: usize) -> bool {
+        client == self.reader()
+            && matches!(self.phase, Phase::Recovery { deaths: 0, .. } | Phase::Convergence { .. })
+    }
+
     /// The history since the last export, if it takes more than about so many bytes. [`Driver::finish`] leaves it out.
     pub fn export_history(&mut self, bytes: usize) -> Option<Vec<chaos_checker::Event>> {
         let events = self.recorder.export(bytes)?;

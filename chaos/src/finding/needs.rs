@@ -112,7 +112,13 @@ impl Classifier<'_> {
             return Vec::new();
         }
         let is_earlier = |fault: &FaultRecord| until.is_none_or(|time| fault.applied <= Some(time));
-        execution.faults.iter().filter(|it| was_injected(it) && is_earlier(it)).collect()
+        execution.faults.iter().filter(|it| self.may_matter(it) && is_earlier(it)).collect()
+    }
+
+    /// A command restarts its victim even if it has failed.
+    fn may_matter(&self, record: &FaultRecord) -> bool {
+        let restarts = |fault: &Fault| matches!(fault, Fault::Command(command) if command.restart);
+        was_injected(record) || (record.applied.is_some() && self.plan.all_faults().any(restarts))
     }
 
     pub(super) fn of(&self, fault: &FaultRecord) -> Needs {
@@ -166,7 +172,7 @@ impl Classifier<'_> {
 
     /// What stays of a fault: all of it, or its effect on some victims, or a kill of them.
     fn parts(&self, fault: &Fault, record: &FaultRecord, kept: &Needs) -> Vec<Fault> {
-        let Some(class) = Class::of(&record.kind).filter(|_| was_injected(record)) else {
+        let Some(class) = Class::of(&record.kind).filter(|_| self.may_matter(record)) else {
             return Vec::new();
         };
         if self.of(record).is_subset(kept) {

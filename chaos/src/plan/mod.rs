@@ -360,13 +360,14 @@ impl Plan {
 
     /// The reads that show whether the cluster serves again, and what it knows then.
     pub fn last_reads(&self) -> Vec<PlannedOperation> {
-        let nodes: Vec<Option<NodeId>> = match self.read_each_node {
+        let nodes: Vec<Option<NodeId>> = match self.read_each_node || self.baseline.tries_each_node
+        {
             true => (1..=self.serving()).map(|node| Some(NodeId(node))).collect(),
             false => vec![None],
         };
         let read = |key, first: &Option<NodeId>| PlannedOperation {
             first: *first,
-            stays: first.is_some(),
+            stays: self.read_each_node,
             ..self.read_of(key)
         };
         let keys = self.final_reads.iter();

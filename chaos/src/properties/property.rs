@@ -73,6 +73,9 @@ impl Property {
         Property::OFFSETS,
         Property::TRANSFERS,
     ];
+    /// Those of them that demand the same state of each node.
+    pub(crate) const OF_EACH_NODE: [Property; 2] =
+        [Property(&super::same_set::PROPERTY), Property(&super::same_sum::PROPERTY)];
     /// Operations with an unknown outcome can leave these nothing to check.
     pub const OF_KNOWN_OUTCOMES: [Property; 2] = [Property::LOCK_LIVENESS, Property::TRANSFERS];
     /// A lock never has two holders.

@@ -32,6 +32,10 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
         awaits_convergence: overtime.is_some()
             && workload.default_settle.is_some()
             && plan.checks.iter().any(|check| Property::OF_FINAL_READS.contains(check)),
+        tries_each_node: plan.serving() > 1
+            && !plan.read_each_node
+            && workload.sampling.has_final_checks()
+            && plan.checks.iter().any(|check| Property::OF_EACH_NODE.contains(check)),
         silence: silence(plan, workload),
         ignores_roles: false,
         keys: if may_have_data || plan.checks.contains(&Property::TRANSFERS) {
@@ -88,7 +92,10 @@ fn operations(workload: &Workload, seed: u64) -> Vec<String> {
     let mut used: Vec<_> = workload.profile.operations.iter().filter(is_used).collect();
     let writes =
         !may_be_scarce(workload, &used) || Rng::stream(seed, "baseline writes").below(2) == 0;
-    used.retain(|it| Api::variant(it.f).is_none() && (it.reads || writes));
+    used.retain(|it| {
+        Api::variant(it.f).is_none()
+            && (it.reads || writes || workload.target.is_own_operation(it.f))
+    });
     used.iter().map(|operation| operation.f.to_owned()).collect()
 }
 

@@ -86,7 +86,7 @@ impl Loader<'_> {
         let duration = self.duration(raw.duration.clone(), scripted)?;
         let checks = checks::properties(self.document, &raw, &profile, &target)?;
         let (faults, script) = self.faults(&mut raw, (&target, &subject), nodes, duration)?;
-        let clients = self.clients(raw.clients.clone(), scripted && !target.is_clientless())?;
+        let clients = self.clients(&raw, &target, &sizes)?;
         let every = self.every(&raw, duration * u64::from(clients != [0]))?;
         let (keys, hot) = self.keys(raw.keys.clone(), raw.hot_keys.take(), &target, &checks)?;
         let operations = self.operations(raw.operations.take(), &profile, &subject)?;
@@ -321,13 +321,22 @@ impl Loader<'_> {
         }
     }
 
-    /// A script needs none.
+    /// A script needs none. A node without a sticky client would seem not to serve.
     fn clients(
         &self,
-        written: Option<Spanned<OneOf<String>>>,
-        scripted: bool,
+        raw: &File,
+        target: &TargetPlan,
+        sizes: &[u16],
     ) -> Result<Vec<u16>, Diagnostic> {
-        self.bounded(written, if scripted { 0 } else { self.defaults.clients }, 1..=100, "clients")
+        let (least, what) = match sizes.iter().map(|nodes| target.serving(*nodes)).max() {
+            Some(nodes) if raw.sticky => {
+                (nodes, "clients, because `sticky` needs one for each node")
+            }
+            _ => (1, "clients"),
+        };
+        let is_scripted = raw.steps.is_some() && !target.is_clientless();
+        let default = if is_scripted { 0 } else { self.defaults.clients.max(least) };
+        self.bounded(raw.clients.clone(), default, least..=100, what)
     }
 
     fn retries(&self, written: Option<Spanned<String>>) -> Result<u32, Diagnostic> {
@@ -596,6 +605,7 @@ mod tests {
         ("nodes: [3, 26]", "expected 1 to 25 nodes, found 26"),
         ("logged_crashes: { allow: ['('] }", "`(` is not a regular expression"),
         ("logged_crashes: { alow: [x] }", "expected true, false, or `allow`"),
+        ("sticky: true\nclients: 4", "expected 5 to 100 clients, because `sticky`"),
         ("retries: 101", "expected 0 to 100 retries"),
         ("invariants: [{ name: a }]", "needs either `never_logged` or `check`"),
         ("invariants: [{ name: a, check: x, never_logged: y }]", "needs either"),

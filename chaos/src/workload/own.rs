@@ -11,11 +11,12 @@ pub(super) fn read(document: Document<'_>, file: &File) -> Result<OwnOperations,
     let Some(Spanned { value: target, place }) = &file.target else { return Ok(own) };
     let Some(api) = target.open_api() else { return Ok(own) };
     let mut named = Vec::new();
-    if let Some(Spanned { value: mixes, place }) = &file.operations {
+    let of_variants = file.variants.iter().flat_map(|variant| &variant.operations);
+    for Spanned { value: mixes, place } in file.operations.iter().chain(of_variants) {
         named.extend(mixes.0.iter().flat_map(|mix| mix.keys()).map(|f| (f, *place)));
     }
     if api == NO_API.name {
-        let (Some(read), false) = (&file.read, named.is_empty()) else {
+        let (Some(read), Some(_)) = (&file.read, &file.operations) else {
             let message = "`api: none` needs `operations`, and `read` with the one that shows that the cluster serves";
             return Err(document.mistake(*place, message.to_owned()));
         };
@@ -27,7 +28,8 @@ pub(super) fn read(document: Document<'_>, file: &File) -> Result<OwnOperations,
     let is_word =
         |f: &str| !f.is_empty() && f.chars().all(|c| c.is_alphanumeric() || "-_.".contains(c));
     for (f, place) in named {
-        if is_reserved(f) {
+        let is_plain_read = f == "read" && own.read.as_ref() == Some(f);
+        if is_reserved(f) && !is_plain_read {
             if api == NO_API.name {
                 let message =
                     format!("`{f}` is an operation of a built-in API: give yours another name");

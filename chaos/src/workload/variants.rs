@@ -41,7 +41,7 @@ pub(super) struct VariantFile {
     /// Replaces the workload's `duration`.
     duration: Option<Spanned<Time>>,
     /// Replaces the workload's `operations`.
-    operations: Option<Spanned<OneOf<BTreeMap<String, u32>>>>,
+    pub(super) operations: Option<Spanned<OneOf<BTreeMap<String, u32>>>>,
     /// Replaces the workload's `timeouts`.
     timeouts: Option<TimeoutsFile>,
     /// Replaces the workload's `faults`.

@@ -81,7 +81,11 @@ impl Launcher for Commands {
                 (true, ..) => join,
             };
             let quoted = arguments.trim().replace('"', "\\\"");
-            *script = format!("export CHAOS_FIRST_BOOT=\"{quoted}\"; {}", script.display()).into();
+            *script = format!(
+                "CHAOS_FIRST_BOOT=\"{quoted}\" || exit; export CHAOS_FIRST_BOOT; {}",
+                script.display()
+            )
+            .into();
         }
         if !self.server.localhost.is_empty() {
             for command in &mut commands {

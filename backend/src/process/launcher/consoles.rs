@@ -74,6 +74,8 @@ struct Open {
     output: pipe::Receiver,
     /// The end of its prompt, if it has one. The rest may have a counter.
     prompt: Vec<u8>,
+    /// Whether it prints each character that it reads, as a line editor does.
+    echoes: bool,
     has_exited: bool,
 }
 
@@ -84,7 +86,15 @@ impl Open {
         merged.env.extend(process.env.iter().cloned());
         let command = NodeCommand { is_line_buffered: true, ..command(site, node, &merged)? };
         let (process, input, output) = ClientProcess::start(site, &command)?;
-        Ok(Open { pool, process, input, output, prompt: Vec::new(), has_exited: false })
+        Ok(Open {
+            pool,
+            process,
+            input,
+            output,
+            prompt: Vec::new(),
+            echoes: false,
+            has_exited: false,
+        })
     }
 
     /// Sends the first byte of a request. All that the console prints until it has read that is its greeting.
@@ -99,6 +109,8 @@ impl Open {
             return Err(io::Error::other("the console exited before its first request"));
         }
         let prompt = &greeting[whole_lines(greeting).len()..];
+        self.echoes = prompt.ends_with(first);
+        let prompt = prompt.strip_suffix(first).unwrap_or(prompt);
         self.prompt = prompt[prompt.len().saturating_sub(2)..].to_vec();
         Ok(())
     }
@@ -124,13 +136,21 @@ impl Open {
         !self.prompt.is_empty() && received.ends_with(&self.prompt)
     }
 
-    /// Reads a response. Returns whether a rule explains it, or a prompt has followed.
+    /// Reads the response to a line, without its echo. Returns whether a rule explains it, or a prompt has followed.
     async fn respond(
         &mut self,
+        line: &str,
         received: &mut Vec<u8>,
         is_explained: &dyn Fn(&[u8]) -> bool,
     ) -> io::Result<bool> {
+        let mut may_echo = true;
         loop {
+            if may_echo && let Some(end) = received.iter().position(|byte| *byte == b'\n') {
+                may_echo = false;
+                if self.echoes || received[..end].trim_ascii().ends_with(line.trim().as_bytes()) {
+                    received.drain(..=end);
+                }
+            }
             let (lines, has_prompted) = (whole_lines(received), self.has_prompted(received));
             let may_be_over =
                 !lines.trim_ascii().is_empty() && (has_prompted || self.prompt.is_empty());
@@ -143,8 +163,7 @@ impl Open {
                 (false, false) => Duration::MAX,
             };
             if !self.read(received, time).await? {
-                // A console that prompts at once may print its response later.
-                return Ok(has_prompted && may_be_over);
+                return Ok(has_prompted);
             }
         }
     }
@@ -226,7 +245,7 @@ impl Console for Borrower {
     ) -> Promise<'a, io::Result<()>> {
         Box::pin(async move {
             let mut open = self.send(process, line.as_bytes()).await?;
-            let is_over = open.respond(&mut self.received, is_explained).await?;
+            let is_over = open.respond(line, &mut self.received, is_explained).await?;
             if is_over && open.prompt.is_empty() {
                 self.read_trailer(&mut open, rule).await?;
             }
@@ -244,8 +263,10 @@ impl Console for Borrower {
     }
 
     fn release(&mut self, has_succeeded: bool) {
-        // Several requests may have left a transaction open.
-        let is_clean = std::mem::take(&mut self.requests) == 1 || has_succeeded;
+        // Several requests may have left a transaction open, and a console that prompts at once may still respond.
+        let is_clean = (std::mem::take(&mut self.requests) == 1
+            && !self.received.trim_ascii().is_empty())
+            || has_succeeded;
         if let (Some(open), true) = (self.held.take(), is_clean) {
             self.site.consoles.borrow_mut().release(open, has_succeeded);
         }

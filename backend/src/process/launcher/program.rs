@@ -120,6 +120,12 @@ impl ClientFailures {
         }
     }
 
+    /// Whether it keeps breaking the protocol. One that hangs may rightly wait for a node.
+    pub(in crate::process) fn is_broken(&self) -> bool {
+        self.is_hopeless()
+            || (self.count >= Self::ENOUGH && self.last().is_some_and(|last| !last.is_hang()))
+    }
+
     /// Many programs exit on any error of a cluster that still boots. Waiting is only futile if they did not contact it.
     pub(in crate::process) fn is_hopeless(&self) -> bool {
         self.offline >= Self::ENOUGH

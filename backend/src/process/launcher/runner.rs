@@ -50,12 +50,17 @@ pub(super) fn command(site: &Site, node: NodeId, process: &Process) -> io::Resul
     let usual = [("PATH", path.as_os_str()), ("HOME", drive), ("TMPDIR", drive)];
     let usual = usual.into_iter().map(|(name, value)| (name.into(), value.to_owned()));
     let own = process.env.iter().map(|(name, value)| (name.into(), value.into()));
-    let hosts = Some(PathBuf::from("/etc/hosts")).filter(|path| path.exists());
     Ok(NodeCommand {
         args: process.args.iter().map(Into::into).collect(),
         env: usual.chain(own).collect(),
         folder: std::env::current_dir().ok(),
-        binds: Vec::from_iter(site.arena.hosts_of_clients().zip(hosts)),
+        binds: hosts(site),
         ..NodeCommand::new(find_program(&process.program)?, Kind::Client)
     })
+}
+
+/// The mount that lets a client resolve the names of nodes.
+pub(super) fn hosts(site: &Site) -> Vec<(PathBuf, PathBuf)> {
+    let place = Some(PathBuf::from("/etc/hosts")).filter(|path| path.exists());
+    Vec::from_iter(site.arena.hosts_of_clients().zip(place))
 }

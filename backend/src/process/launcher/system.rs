@@ -4,7 +4,7 @@ use super::consoles::Borrower;
 use super::contract::{Group, Habits, Launcher, Output, Probing, Site, Software, Start, Symptoms};
 use super::link::Link;
 use super::program::ClientProgram;
-use super::runner::runner;
+use super::runner::{hosts, runner};
 use crate::antithesis;
 use crate::process::{Kind, NodeCommand, find_program};
 use chaos::client::{INITIAL_STATE, LeaderHints};
@@ -256,7 +256,8 @@ impl Software for Installed {
                 &antithesis::directory(place),
                 antithesis::Writer::Node,
             ));
-            let command = self.command(place, &process, Kind::Client);
+            let command =
+                NodeCommand { binds: hosts(site), ..self.command(place, &process, Kind::Client) };
             let hints = site
                 .spec
                 .target

@@ -213,7 +213,7 @@ impl Patterns {
 
     fn churn(&self, mut workload: Workload, turn: u64, seed: u64, rng: &mut Rng) -> Option<Plan> {
         if workload.has_default_clients && workload.checks.contains(&Property::LINEARIZABLE) {
-            workload.clients = CHURN_CLIENTS;
+            workload.clients = workload.clients.max(CHURN_CLIENTS);
         }
         let faults = sample(&workload, self.world, Share::Churn, rng)?;
         let mut builder = Builder::new(&workload, self.world, faults, seed)?;

@@ -43,7 +43,13 @@ impl ClientApi {
             let known: Vec<_> = self.operations.iter().map(|known| known.f).collect();
             return Err(match known.is_empty() {
                 true => document.mistake(*place, "`send` needs `client` in the target".to_owned()),
-                false => document.unknown(*place, "operation", f, &known),
+                false => {
+                    let mut error = document.unknown(*place, "operation", f, &known);
+                    error.help.get_or_insert_with(|| {
+                        "list an operation of your own in `operations`".to_owned()
+                    });
+                    error
+                }
             });
         };
         let key = match &raw.key {

@@ -265,6 +265,7 @@ fn the_state_in_which_a_job_stays_becomes_until() {
         ),
         (&[(0, r#"{"a":{"b":"neu"}}"#), (5, r#"{"a":{"b":"fertig"}}"#)], "{ /a/b: fertig }"),
         (&[(0, r#"{"ready":false}"#), (5, r#"{"ready":true}"#)], "{ /ready: true }"),
+        (&[(0, "queued"), (5, "picked_up"), (40, "done")], r"'^\W*done\W*$'"),
         (&[(0, r#"{"state":"DONE"}"#)], "{ /state: DONE }"),
         (&[(0, "queued"), (5, "ok")], r"'^\W*ok\W*$'"),
     ] {
@@ -274,6 +275,7 @@ fn the_state_in_which_a_job_stays_becomes_until() {
     for (stages, note) in [
         (&[PENDING, (5, r#"{"status":"running"}"#)][..], "`/status` was \"running\""),
         (&[PENDING, (5, r#"{"status":"failed"}"#)], "`/status` was \"failed\""),
+        (&[PENDING, (5, r#"{"status":"dead_letter"}"#)], "was \"dead_letter\""),
         (&[(0, r#"{"cached":WAS_READ}"#)], "if it must also"),
         (&[(0, r#"{"title":"Shopping"}"#)], "if it must also"),
     ] {

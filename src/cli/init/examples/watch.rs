@@ -33,8 +33,11 @@ const UNFINISHED: [&str; 9] = [
     "started",
     "submitted",
 ];
-const FAILED: [&str; 8] =
-    ["canceled", "cancelled", "declined", "error", "expired", "failed", "failure", "rejected"];
+/// Parts of the names of failures.
+const FAILED: [&str; 15] = [
+    "abort", "cancel", "crash", "dead", "declin", "denied", "discard", "error", "expir", "fail",
+    "invalid", "kill", "reject", "timedout", "timeout",
+];
 
 pub(super) const ONLY_STORED: &str = "`confirm` checks that each object is stored: if it must also reach a state, add that to `until`";
 
@@ -83,7 +86,7 @@ pub(super) async fn until(
         return until;
     };
     let Some(state) = object.state() else { return until };
-    if state.is_unfinished() || state.is_among(&FAILED) {
+    if state.is_unfinished() || state.is_failure() {
         until.note = format!(
             "{} was {} when chaos stopped watching, so `confirm` checks only that each object is stored: add the state \
              of success to `until`, or raise --patience",
@@ -112,8 +115,12 @@ async fn watch(session: &mut Session<impl Server>, requests: &Requests<'_>) -> O
         object.read(session, requests.read).await;
         let state = object.state();
         quiet_reads = if state == before { quiet_reads + 1 } else { 0 };
+        // A word that is not known may be a long step.
+        let is_known =
+            state.as_ref().is_none_or(|state| state.is_among(&DONE) || state.is_failure());
+        let enough = if is_known { QUIET_READS } else { QUIET_READS * 3 };
         let is_unfinished = state.is_some_and(|state| state.is_unfinished());
-        if (quiet_reads >= QUIET_READS && !is_unfinished) || began.elapsed() > limit {
+        if (quiet_reads >= enough && !is_unfinished) || began.elapsed() > limit {
             break;
         }
         wait(&session.server, POLL).await;
@@ -161,7 +168,7 @@ impl Object {
             let signs = [
                 has_changed && (is_done || history().any(State::is_unfinished)),
                 has_changed && state.is_named_so(),
-                state.is_named_so() && (state.is_unfinished() || state.is_among(&FAILED)),
+                state.is_named_so() && (state.is_unfinished() || state.is_failure()),
                 has_changed,
                 state.is_named_so() && is_done,
             ];
@@ -178,6 +185,10 @@ impl State {
 
     fn is_among(&self, words: &[&str]) -> bool {
         words.contains(&self.word().as_str())
+    }
+
+    fn is_failure(&self) -> bool {
+        FAILED.iter().any(|part| self.word().contains(part))
     }
 
     fn is_unfinished(&self) -> bool {

@@ -38,6 +38,8 @@ struct Run<'a, 'p> {
     has_ended: bool,
     has_client_failed: bool,
     has_injected: bool,
+    /// Why the program of the reader keeps failing although all nodes listen. The cluster is then not to blame.
+    broken_reader: Option<(Diagnostic, String)>,
 }
 
 /// Why a run stops handling events.
@@ -116,6 +118,7 @@ pub async fn run<'p>(
         has_ended: false,
         has_client_failed: false,
         has_injected: false,
+        broken_reader: None,
     }
     .drive()
     .await?;
@@ -205,7 +208,10 @@ impl Run<'_, '_> {
         let ready = self.cluster.now();
         self.driver.start(ready);
         while self.checkpoint(ready)? && self.work().await? == Pause::Checkpoint {}
-        Ok(())
+        self.broken_reader.take().map_or(Ok(()), |(diagnostic, reason)| {
+            self.cluster.diagnose(diagnostic);
+            Err(reason)
+        })
     }
 
     async fn record_baseline(&mut self) -> Result<(), String> {
@@ -243,6 +249,7 @@ impl Run<'_, '_> {
                         ended.map_err(|error| format!("a client failed: {error}"))?;
                     transport.malformed.take().into_iter().for_each(|reason| self.cluster.inconclusive(reason));
                     self.note_client_failure(&transport);
+                    self.watch_reader(client, &transport);
                     if let Some(status) = transport.status.take() {
                         self.pass(Event::Status { client, status })?;
                     }
@@ -432,6 +439,22 @@ impl Run<'_, '_> {
         {
             self.has_client_failed = true;
             self.cluster.diagnose(Diagnostic::ClientRestarted { error: failure.to_string() });
+        }
+    }
+
+    fn watch_reader(&mut self, client: usize, transport: &Transport) {
+        if !self.driver.is_final_reader(client) {
+            return;
+        }
+        let (failures, mut serving) = (
+            transport.failures.borrow(),
+            self.cluster.nodes.iter().take(self.plan.serving().into()),
+        );
+        self.broken_reader = None;
+        if failures.is_broken() && serving.all(template::listens) {
+            self.broken_reader =
+                failures.diagnostic().zip(failures.last().map(ToString::to_string));
+            self.has_ended |= failures.is_hopeless();
         }
     }
 
