@@ -4,6 +4,7 @@ mod conformance;
 mod docker;
 mod faults;
 mod health;
+mod sidecars;
 
 use crate::cli_support::images::{BUSYBOX, Layer, Layout, busybox_layer};
 use crate::cli_support::{Ended, Home, program, repository};

@@ -1,7 +1,7 @@
-//! What services need of each other: `depends_on`, `links` and `volumes_from`.
+//! What services need of each other: `depends_on`, `links`, `network_mode` and `volumes_from`.
 
 use super::mounts::{Mount, Source, in_order};
-use super::service::{Condition, Service};
+use super::service::{Condition, Service, network_owner};
 use super::variables::Interpolator;
 use super::yaml::Node;
 use indexmap::IndexMap;
@@ -25,6 +25,7 @@ pub(super) fn resolve(
     let mut order = Order { services, positions: &positions, path: Vec::new(), done: Vec::new() };
     (0..services.len()).try_for_each(|at| order.visit(at))?;
     for at in order.done {
+        join_network(services, at, &positions);
         let mut inherited = Vec::new();
         for entry in nodes[at].strings("volumes_from") {
             let (name, mode) = entry.split_once(':').unwrap_or((entry, ""));
@@ -51,6 +52,17 @@ pub(super) fn resolve(
     Ok(())
 }
 
+/// Follows a chain of `network_mode` to its end. The service's dependencies have had their turn.
+fn join_network(services: &mut [Service], at: usize, positions: &Positions) {
+    let Some(name) = services[at].network_owner.clone() else { return };
+    match positions.get(&name).map(|owner| &services[*owner]) {
+        Some(owner) if owner.replicas > 0 => {
+            services[at].network_owner = owner.network_owner.clone().or(Some(name));
+        }
+        _ => services[at].refuse(&format!("uses the network of `{name}`, which does not run")),
+    }
+}
+
 /// The mounts that others inherit. Anonymous volumes get a name, by which they are shared.
 fn shared(service: &mut Service) -> Vec<Mount> {
     for (number, mount) in service.mounts.iter_mut().enumerate() {
@@ -69,7 +81,7 @@ fn dependencies(
 ) -> Result<IndexMap<String, Condition>, String> {
     let mut all = IndexMap::new();
     let lenders = node.strings("volumes_from").filter(|entry| !entry.starts_with("container:"));
-    for entry in node.strings("links").chain(lenders) {
+    for entry in node.strings("links").chain(lenders).chain(network_owner(node)) {
         all.insert(entry.split(':').next().unwrap_or_default().to_owned(), Condition::Started);
     }
     for (name, details) in node.entries_of("depends_on") {

@@ -43,6 +43,8 @@ pub struct Service {
     pub container_name: Option<String>,
     /// Its other host names: `container_name`, `hostname`, and those in `networks`.
     pub aliases: Vec<String>,
+    /// The service whose network namespace it shares, by `network_mode: service:NAME`.
+    pub network_owner: Option<String>,
     /// `default` if it names none.
     pub networks: Vec<String>,
     /// Docker's names for those of them that do not begin with the project's name.
@@ -56,7 +58,7 @@ pub struct Service {
     pub links: Vec<(String, String)>,
     /// The container's side of `ports`, followed by `expose`, each once.
     pub ports: Vec<Port>,
-    /// From `depends_on`, `links` and `volumes_from`.
+    /// From `depends_on`, `links`, `network_mode` and `volumes_from`.
     pub depends_on: IndexMap<String, Condition>,
     pub health: Option<HealthCheck>,
     pub restart: Restart,
@@ -164,6 +166,7 @@ impl Service {
             post_start: hooks(name, node, problems).map_err(within("post_start"))?,
             hostname: node.owned("hostname")?,
             container_name: node.owned("container_name")?,
+            network_owner: network_owner(node).map(str::to_owned),
             ports: ports(node)?,
             health: node
                 .get("healthcheck")
@@ -273,6 +276,10 @@ impl Service {
             None => Ok(()),
         }
     }
+}
+
+pub(super) fn network_owner(service: &Node) -> Option<&str> {
+    service.string("network_mode")?.strip_prefix("service:")
 }
 
 pub(super) fn within(key: &str) -> impl Fn(String) -> String {

@@ -39,23 +39,26 @@ const REFUSED: [(&str, &str); 10] = [
 
 /// Keys that can name the namespace of the host or of another container.
 const NAMESPACES: [(&str, &str); 3] = [
-    ("network_mode", "each node needs a network of its own, so that chaos can partition it"),
+    ("network_mode", "chaos must control the network, so only `service:NAME` can be shared"),
     ("pid", "each node needs processes of its own, so that chaos can kill and pause it"),
     ("ipc", "nodes share no memory"),
 ];
 
 pub(super) fn review(service: &mut Service, node: &Node) -> Result<(), String> {
-    let mut refused = Vec::new();
+    let mut reviewed = Vec::new();
     for (key, why) in REFUSED {
         if node.at(&Vec::from_iter(key.split('.'))).is_some_and(has_effect) {
             service.refuse(&format!("has `{key}`: {why}"));
-            refused.push(key);
+            reviewed.push(key);
         }
     }
     for (key, why) in NAMESPACES {
-        if let Some(mode) = node.owned(key)?.filter(|it| it == "host" || it.contains(':')) {
+        if key == "network_mode" && service.network_owner.is_some() {
+            review_sidecar(service, node);
+            reviewed.push(key);
+        } else if let Some(mode) = node.owned(key)?.filter(|it| it == "host" || it.contains(':')) {
             service.refuse(&format!("has `{key}: {mode}`: {why}"));
-            refused.push(key);
+            reviewed.push(key);
         }
     }
     let context = node.get("build").and_then(|build| build.string("context"));
@@ -64,12 +67,21 @@ pub(super) fn review(service: &mut Service, node: &Node) -> Result<(), String> {
             "is built from `{url}`: chaos builds only local directories, so clone it"
         ));
     }
-    let handled = APPLIED.split_whitespace().chain(refused);
+    let handled = APPLIED.split_whitespace().chain(reviewed);
     let handled: Vec<Vec<&str>> = handled.map(|key| key.split('.').collect()).collect();
     add_ignored(node, "", &Vec::from_iter(handled.iter().map(Vec::as_slice)), &mut service.ignored);
     service.ignored.sort();
     service.ignored.dedup();
     Ok(())
+}
+
+/// These keys configure a network namespace, so they belong to its owner.
+fn review_sidecar(service: &mut Service, node: &Node) {
+    for key in ["extra_hosts", "hostname", "links", "mac_address", "networks", "ports"] {
+        if node.get(key).is_some_and(has_effect) {
+            service.refuse(&format!("has `{key}`: move that to the service in its `network_mode`"));
+        }
+    }
 }
 
 /// Whether a key of a top-level network asks for more than services that reach each other.

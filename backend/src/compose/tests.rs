@@ -378,6 +378,8 @@ fn a_key_is_applied_or_named_or_refused() {
         ("volumes_from: ['container:x']", "outside the project"),
         ("privileged: true", "`privileged`"),
         ("network_mode: host", "`network_mode: host`"),
+        ("network_mode: 'container:b'", "only `service:NAME`"),
+        ("network_mode: 'service:b', ports: [80]", "`ports`: move that"),
         ("pid: 'service:b'", "`pid: service:b`"),
         ("devices: [/dev/fuse]", "`devices`"),
         ("secrets: [swarm]", "external secret `swarm`"),
@@ -397,6 +399,7 @@ fn errors_name_the_key_and_the_cause() {
     for (keys, said) in [
         ("depends_on: [c]", "a: it depends on `c`, which is not a service"),
         ("depends_on: [off]", "a: it depends on `off`, whose profile is not active"),
+        ("network_mode: 'service:c'", "a: it depends on `c`, which is not a service"),
         ("links: [a]", "depend on each other: `a` → `a`"),
         ("volumes: ['lost:/x']", "a: volumes: `lost` is not in the top-level `volumes`"),
         ("volumes: ['$NO:/x']", "found `:/x`; the variable `NO` is not set"),

@@ -112,6 +112,9 @@ pub struct Network {
     /// address. Roles keep their identity, and so do the services in runs that earlier releases saved.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_ephemeral: bool,
+    /// The role whose first container lends it its network namespace, host name and name server.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub owner: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -175,6 +178,9 @@ pub struct Lifecycle {
     /// Whether it logs a line when it is ready.
     #[serde(skip)]
     pub announces: bool,
+    /// Whether its network has an [owner](Network::owner).
+    #[serde(skip)]
+    pub is_sidecar: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

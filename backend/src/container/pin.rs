@@ -297,6 +297,7 @@ impl Pinner<'_> {
                 millicpus: service.resources.millicpus,
             },
             announces: false,
+            is_sidecar: false,
         }
     }
 
@@ -306,6 +307,7 @@ impl Pinner<'_> {
             own.unwrap_or_else(|| format!("{}_{key}", self.project.name))
         };
         Network {
+            owner: service.network_owner.clone(),
             container_name: service.container_name.clone(),
             mac_address: service.mac_address,
             domains: service.networks.iter().map(domain).collect(),

@@ -1,6 +1,7 @@
 //! Reads the Compose project of a workload from the disk, and makes a role of each service.
 
 use crate::compose::{self, Condition, Project, Selection, Service};
+use chaos::faults::Kind;
 use chaos::notation::did_you_mean;
 use chaos::plan::MOST_NODES;
 use chaos::plan::server::{ComposePlan, Mistake, PublishedPort, RolePlan};
@@ -50,8 +51,7 @@ pub fn read(workload: &str, mut plan: ComposePlan) -> Result<targets::Project, M
     let role = |service: &&Service| RolePlan {
         name: service.name.clone(),
         nodes: service.replicas as u16,
-        // It has exited before the faults begin.
-        faults: is_job(service, &project).then(Vec::new),
+        faults: faults(service, &project),
         ..RolePlan::default()
     };
     for service in &services {
@@ -65,6 +65,20 @@ pub fn read(workload: &str, mut plan: ComposePlan) -> Result<targets::Project, M
     let periods = services.iter().filter_map(|service| service.health.as_ref()?.start_period);
     let start_period = periods.max().map_or(Nanos::ZERO, Nanos::from);
     Ok(targets::Project { roles: services.iter().map(role).collect(), plan, start_period })
+}
+
+/// The faults that may be injected into a service, unless all may.
+fn faults(service: &Service, project: &Project) -> Option<Vec<String>> {
+    /// These reach a sidecar through the owner of its network.
+    const OF_NETWORK: [&str; 7] =
+        ["dns", "http", "links", "partition", "reset", "slow-link", "split"];
+    if is_job(service, project) {
+        // It has exited before the faults begin.
+        return Some(Vec::new());
+    }
+    service.network_owner.as_ref()?;
+    let kinds = Kind::ALL.iter().filter(|kind| !OF_NETWORK.contains(&kind.name));
+    Some(kinds.map(|kind| kind.name.to_owned()).collect())
 }
 
 fn check_serving(serving: &[String], project: &Project) -> Result<(), String> {

@@ -24,6 +24,7 @@ use chaos::network::{Endpoint, Links};
 use chaos_node::{Nanos, NodeId, Options};
 use chaos_system::Place;
 use socket2::{Domain, Protocol, Socket, Type};
+use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
@@ -51,6 +52,8 @@ pub struct Arena {
     rewiring: Mutex<Rewiring>,
     /// The file that clients see as `/etc/hosts`. Each node has a copy.
     hosts: OnceLock<PathBuf>,
+    /// The nodes that run in the network of another one, each with that node.
+    sidecars: BTreeMap<NodeId, NodeId>,
 }
 
 /// Why there is no arena.
@@ -176,8 +179,17 @@ impl Arenas {
         let (bodies, hosts) = (Mutex::default(), OnceLock::new());
         let rewiring = Mutex::new(Rewiring::new(slot.number, slot.nodes, slot.fixed.clone()));
         // From here on, whatever fails: the drop gives the slot back.
-        let mut arena =
-            Arena { pool, slot: Some(slot), epoch, ports, relays: None, bodies, rewiring, hosts };
+        let mut arena = Arena {
+            pool,
+            slot: Some(slot),
+            epoch,
+            ports,
+            relays: None,
+            bodies,
+            rewiring,
+            hosts,
+            sidecars: BTreeMap::new(),
+        };
         prepared.map_err(ArenaError::system("make the nodes' folders"))?;
         arena.relays = arena.relay().map_err(ArenaError::system("relay between nodes"))?;
         Ok(arena)
@@ -447,6 +459,19 @@ impl Arena {
         self.in_network(end, Rtnl::open)
     }
 
+    /// Lets a node start in the network of another one. Its own stays empty.
+    pub(super) fn share_network(&mut self, sidecar: NodeId, owner: NodeId) {
+        self.sidecars.insert(sidecar, owner);
+    }
+
+    fn network_owner(&self, node: NodeId) -> NodeId {
+        self.sidecars.get(&node).copied().unwrap_or(node)
+    }
+
+    fn home(&self, node: NodeId) -> Option<Arc<Netns>> {
+        self.slot().homes.get(index(self.network_owner(node))).cloned()
+    }
+
     /// Gives a node a MAC address of its own.
     pub(super) fn set_mac(&self, node: NodeId, mac: [u8; 6]) -> io::Result<()> {
         let end = Endpoint::of(node);
@@ -480,7 +505,7 @@ impl Arena {
     /// If the program cannot be started.
     pub fn spawn(&self, node: NodeId, command: &NodeCommand) -> io::Result<NodeProcess> {
         let folder = command.folder.clone().unwrap_or_else(|| self.data_dir(node));
-        let (pool, own) = (&self.pool, self.slot().homes.get(index(node)).cloned());
+        let (pool, own) = (&self.pool, self.home(node));
         let fork = |own: &Netns| lock(&pool.forking).start(&pool.launcher, (command, &folder), own);
         let process = match own.as_deref().and_then(fork) {
             Some(started) => {
@@ -493,7 +518,7 @@ impl Arena {
     }
 
     fn exec(&self, node: NodeId, command: NodeCommand, folder: PathBuf) -> io::Result<NodeProcess> {
-        let (pool, own) = (self.pool.clone(), self.slot().homes.get(index(node)).cloned());
+        let (pool, own) = (self.pool.clone(), self.home(node));
         let hosts = self.hosts(node);
         self.pool.launcher.run(move || match (&pool.base.home, own) {
             (Some(home), Some(own)) => {
@@ -569,7 +594,7 @@ impl Arena {
     }
 
     fn address(&self, node: NodeId) -> Ipv4Addr {
-        let (slot, node) = (self.slot(), self.known(node));
+        let (slot, node) = (self.slot(), self.network_owner(self.known(node)));
         match self.pool.network {
             Network::Wired { .. } => on_wire(slot.number, node, slot.nodes),
             Network::Relayed { .. } => on_loopback(slot.number, node.0),

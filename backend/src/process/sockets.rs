@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
 use std::time::Duration;
 
 /// The addresses on which anything but our name server listens in the network namespace of a process.
@@ -18,6 +19,18 @@ pub(super) fn listeners(pid: i32) -> BTreeSet<SocketAddr> {
         .filter_map(listener)
         .filter(|it| *it != (NAME_SERVER, 53).into())
         .collect()
+}
+
+/// Those that these processes have open. They are in one network namespace.
+pub(super) fn own_listeners(pids: &[i32]) -> BTreeSet<SocketAddr> {
+    let files = pids.iter().flat_map(|pid| fs::read_dir(format!("/proc/{pid}/fd"))).flatten();
+    let open: BTreeSet<_> = files.flatten().flat_map(|file| fs::read_link(file.path())).collect();
+    let is_own = |row: &&str| {
+        let inode = row.split_whitespace().nth(9).unwrap_or_default();
+        open.contains(Path::new(&format!("socket:[{inode}]")))
+    };
+    let table = pids.first().map(|pid| sockets(*pid, "tcp")).unwrap_or_default();
+    table.lines().filter(is_own).filter_map(listener).collect()
 }
 
 /// Whether anything has bound this UDP port in the network namespace of a process.

@@ -48,6 +48,17 @@ impl Containers {
         self.manifest.containers.get(self.role(node))
     }
 
+    /// The node in whose network a sidecar runs.
+    fn network_owner(&self, node: NodeId) -> Option<NodeId> {
+        let role = self.container(node)?.network.owner.as_ref()?;
+        (1..=self.server().nodes()?).map(NodeId).find(|other| self.role(*other) == role)
+    }
+
+    fn has_sidecar(&self, node: NodeId) -> bool {
+        let mut others = (1..=self.server().nodes().unwrap_or(0)).map(NodeId);
+        others.any(|other| self.network_owner(other) == Some(node))
+    }
+
     fn command(&self, site: &Site, node: NodeId, words: &[String]) -> NodeCommand {
         let mut args = vec!["container".into(), state(site, node).into(), "--".into()];
         args.extend(words.iter().map(Into::into));
@@ -65,12 +76,17 @@ impl Containers {
     }
 
     fn hostname(&self, node: NodeId, layer: u32) -> String {
+        if let Some(owner) = self.network_owner(node) {
+            return self.hostname(owner, 0);
+        }
         let own = self.container(node).and_then(|it| it.network.hostname.clone());
         own.or_else(|| self.container_id(node, layer)).unwrap_or_else(|| self.name(node))
     }
 
     /// The `/etc/hosts` of a container. As under Docker it names no other container, unless there is no name server.
     fn hosts(&self, site: &Site, node: NodeId, own: &Container, hostname: &str) -> String {
+        let node = self.network_owner(node).unwrap_or(node);
+        let own = self.container(node).unwrap_or(own);
         let mut text = "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n".to_owned();
         let mut add = |address: &dyn std::fmt::Display, name: &str| {
             if !name.is_empty() && !name.contains(|c: char| c.is_whitespace() || c == '#') {
@@ -141,6 +157,12 @@ impl Launcher for Containers {
     }
 
     fn prepare(&self, site: &mut Site) -> io::Result<()> {
+        for node in site.spec.node_ids() {
+            if let Some(owner) = self.network_owner(node) {
+                site.arena.share_network(node, owner);
+                site.places = site.arena.places(&site.spec.target.options);
+            }
+        }
         for place in &mut site.places {
             let port = self.container(place.node).and_then(|it| it.network.port);
             place.first_port = port.unwrap_or(place.first_port);
@@ -168,6 +190,7 @@ impl Launcher for Containers {
     fn lifecycle(&self, node: NodeId) -> Option<Lifecycle> {
         let (server, container) = (self.server(), self.container(node));
         let mut lifecycle = container.map(|it| it.lifecycle.clone()).unwrap_or_default();
+        lifecycle.is_sidecar = self.network_owner(node).is_some();
         lifecycle.announces = server.role_of(node).map_or(&server.ready, |it| &it.ready).is_some();
         if let Some(port) = server.role_of(node).and_then(|role| role.port) {
             lifecycle.ports = vec![port];
@@ -238,7 +261,7 @@ impl Launcher for Containers {
     fn names(&self, spec: &ClusterSpec, node: NodeId) -> Vec<(String, NodeId)> {
         let Some(own) = self.container(node) else { return self.commands.names(spec, node) };
         let mut all = Vec::new();
-        for other in spec.node_ids() {
+        for other in spec.node_ids().filter(|other| self.network_owner(*other).is_none()) {
             let theirs = self.container(other).map(|it| it.network.clone()).unwrap_or_default();
             let is_near = |network| own.network.networks.contains(network);
             if !theirs.networks.is_empty() && !theirs.networks.iter().any(is_near) {
@@ -273,11 +296,13 @@ impl Launcher for Containers {
     }
 
     fn asks_name_server(&self, node: NodeId) -> bool {
-        self.container(node).is_some_and(|it| !it.network.serves_dns)
+        self.container(node).is_some_and(|it| !it.network.serves_dns && it.network.owner.is_none())
     }
 
     fn may_renumber(&self, node: NodeId) -> bool {
         self.container(node).is_some_and(|it| it.network.addresses.is_empty())
+            && self.network_owner(node).is_none()
+            && !self.has_sidecar(node)
             && self.manifest.containers.values().all(|it| !it.network.serves_dns)
     }
 

@@ -2,7 +2,7 @@
 
 use crate::process::cluster::nodes::{Node, Service};
 use crate::process::family::family;
-use crate::process::sockets::listeners;
+use crate::process::sockets::{listeners, own_listeners};
 use crate::process::stat::program;
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
@@ -47,7 +47,11 @@ pub fn closed(node: &Node, port: u16) -> String {
     }
 }
 
+/// The owner of a network also has those of its sidecars, because it declares their ports.
 fn addresses(node: &Node) -> BTreeSet<SocketAddr> {
+    if service(node).lifecycle.is_sidecar {
+        return own_listeners(&node.processes());
+    }
     node.leaders().first().copied().map(listeners).unwrap_or_default()
 }
 

@@ -132,7 +132,9 @@ impl Services {
     /// Samples the traffic of the nodes without ports. With `restarts` they forget what came before.
     pub(super) fn sample_activity(&mut self, nodes: &Nodes, restarts: bool, now: Nanos) {
         for node in nodes.iter() {
-            if !node.service.as_ref().is_some_and(|it| it.baseline.ports.is_empty()) {
+            let Some(service) = &node.service else { continue };
+            // The kernel counts the segments of a whole network namespace.
+            if !service.baseline.ports.is_empty() || service.lifecycle.is_sidecar {
                 continue;
             }
             let activity = &mut self.monitor(node.id).activity;
