@@ -205,3 +205,42 @@ fn no_fault_is_under_way_in_a_quiet_period() {
         run(&home, "--exact --no-shrink").code(code);
     }
 }
+
+/// The client's main process waits for its only command, and then runs this script.
+fn with_main_driver(script: &str, keys: &str) -> Home {
+    let always = r#"always() { echo '{"antithesis_assert":{"hit":true,"must_hit":true,"assert_type":"always","display_type":"Always","id":"kept","message":"kept","condition":'$1',"location":{"file":"start","begin_line":1}}}' >> $ANTITHESIS_OUTPUT_DIR/sdk.jsonl; }"#;
+    let start =
+        format!("{always}\n{SETUP}\nalways true\nuntil [ -e /tmp/go ]; do sleep 1; done\n{script}");
+    let keys = format!(
+        ", patience: 12s }}\nswarm: false\nfaults: [kill: {{ every: 1s, lasts: 300ms }}]\n{keys}"
+    );
+    project(&start, &[("first_go", "touch /tmp/go")], &keys)
+}
+
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
+fn the_exit_of_a_main_driver_ends_the_run() {
+    let early = with_main_driver("sleep 4; exit 0", "duration: 5m");
+    run(&early, "--exact").code(0);
+    let faults = &early.runs("reports")[0]["faults"];
+    assert!((1..20).contains(&faults["applied"].as_u64().unwrap()), "{faults}");
+    for (ending, said) in [("always false; exit 0", "\"kept\" was false"), ("exit 3", "status: 3")]
+    {
+        let late = with_main_driver(&format!("sleep 20; {ending}"), "duration: 3s");
+        let ended = run(&late, "--exact --no-shrink").code(1);
+        assert!(ended.words().contains(said), "{ended}");
+    }
+}
+
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
+fn an_endless_main_driver_must_be_declared_and_must_assert() {
+    let keys = "duration: 3s\ntimeouts: { operation: 5s }";
+    let (working, idle) = (with_main_driver("always true", keys), with_main_driver("", keys));
+    let undeclared = run(&working, "--exact").code(2);
+    assert!(undeclared.words().contains("add `x-chaos-job: false`"), "{undeclared}");
+    for (home, code) in [(working, 0), (idle, 2)] {
+        let services =
+            "services: { db: { image: db }, client: { image: client, x-chaos-job: false } }";
+        home.write("compose.yaml", services);
+        run(&home, "--exact").code(code);
+    }
+}

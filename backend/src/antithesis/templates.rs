@@ -2,7 +2,7 @@
 
 use crate::container::{Container, Manifest, Source};
 use crate::image::Store;
-use chaos::plan::server::ServerPlan;
+use chaos::plan::server::{RolePlan, ServerPlan};
 use chaos::plan::template::{CommandKind, Templates};
 use chaos::workload::{TemplateFile, Workload};
 use std::collections::BTreeMap;
@@ -46,9 +46,13 @@ pub fn find(workload: &mut Workload) -> Result<Vec<String>, String> {
             format!("`{IN_IMAGES}` of any container")
         }
     };
+    let has_main_driver = found.has_main_driver();
     let all = std::mem::take(&mut found.files);
     let has_test = |file: &TemplateFile| {
-        all.iter().any(|other| other.template == file.template && other.kind != CommandKind::First)
+        has_main_driver
+            || all
+                .iter()
+                .any(|other| other.template == file.template && other.kind != CommandKind::First)
     };
     workload.templates = all.iter().filter(|file| has_test(file)).cloned().collect();
     if workload.templates.is_empty() && (server.templates.is_some() || !found.warnings.is_empty()) {
@@ -78,6 +82,13 @@ struct Found {
 }
 
 impl Found {
+    /// See [`Template::main_driver`](chaos::plan::template::Template::main_driver). A file that does not run may have
+    /// been meant as the driver.
+    fn has_main_driver(&self) -> bool {
+        self.warnings.is_empty()
+            && self.files.iter().all(|file| file.kind == CommandKind::First && file.role.is_some())
+    }
+
     /// The directory has templates, or is one.
     fn on_host(&mut self, directory: &Path) -> io::Result<()> {
         let directory = &Path::new(".").join(directory);
@@ -95,23 +106,34 @@ impl Found {
         let store = Store::open()?;
         let manifest = Manifest::load(&store, pinned)?;
         for (role, container) in manifest.containers.iter().filter(|(_, it)| !it.lifecycle.is_job) {
-            let (known, list) = (self.files.len(), |path: &Path| {
-                list_container(&store, &manifest, container, path)
-            });
+            let list = |path: &Path| list_container(&store, &manifest, container, path);
             for template in list(Path::new(IN_IMAGES))?.keys() {
                 let path = Path::new(IN_IMAGES).join(template);
                 self.add(template, Some(role), &path, &list(&path)?);
             }
-            // It is the test's client. To kill it would only lose what it knows.
-            let is_driver = self.files.len() > known && container.lifecycle.ports.is_empty();
-            let has_others = server.roles.len() > 1;
-            for own in
-                server.roles.iter_mut().filter(|it| it.name == *role && is_driver && has_others)
-            {
-                own.faults.get_or_insert_with(|| OF_NETWORK.map(str::to_owned).into());
+        }
+        if server.roles.len() > 1 {
+            for role in &mut server.roles {
+                self.spare_client(role, &manifest);
             }
         }
         Ok(())
+    }
+
+    /// To kill the test's client would only lose what it knows. Harnesses exclude a main driver from all faults.
+    fn spare_client(&self, role: &mut RolePlan, manifest: &Manifest) {
+        if self.files.iter().all(|file| file.role.as_ref() != Some(&role.name)) {
+            return;
+        }
+        let container = &manifest.containers[&role.name];
+        let has_ports = !container.lifecycle.ports.is_empty();
+        if container.network.owner.is_some() && (self.has_main_driver() || !has_ports) {
+            role.faults = Some(Vec::new());
+        } else if self.has_main_driver() {
+            role.faults.get_or_insert_default();
+        } else if !has_ports {
+            role.faults.get_or_insert_with(|| OF_NETWORK.map(str::to_owned).into());
+        }
     }
 
     fn add(&mut self, template: &str, role: Option<&str>, directory: &Path, listing: &Listing) {

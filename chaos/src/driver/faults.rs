@@ -51,6 +51,14 @@ impl Driver<'_> {
         }
     }
 
+    /// A script is played to its end.
+    pub(super) fn end_early(&mut self) {
+        if self.phase == Phase::Faults && self.script.is_none() {
+            self.nemesis.cancel();
+            self.heal();
+        }
+    }
+
     pub(super) fn heal(&mut self) {
         assert_eq!(self.phase, Phase::Faults, "faults end once");
         let orders = self.nemesis.heal(self.plan_time());

@@ -63,6 +63,8 @@ pub enum Event<'a> {
     Held { fault: usize },
     /// A program under test has asked for a period without faults.
     Quiet { until: Nanos },
+    /// The program that was the only load has finished, so further faults would test nothing.
+    LoadEnded,
     /// The result of a [`Command::FindListener`], if there is one. This causes no command.
     Listening(NodeId),
     /// In real time, the waits since the last such event. This causes no command.
@@ -340,7 +342,9 @@ impl<'a> Driver<'a> {
                 self.schedule_nemesis();
             }
             Event::Alarm(Alarm::Script) => {}
+            Event::Alarm(Alarm::Heal) if self.phase != Phase::Faults => {}
             Event::Alarm(Alarm::Heal) => self.heal(),
+            Event::LoadEnded => self.end_early(),
             Event::Attempt { client, attempt } => {
                 let is_response = matches!(attempt, Attempt::Answered(Reply::Fail(_)));
                 self.response.has_arrived |= self.is_trial(client)

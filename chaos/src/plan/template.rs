@@ -149,6 +149,14 @@ impl Template {
         self.commands.iter().find(|command| command.kind == kind)
     }
 
+    /// The container whose main process is the whole test, because a lone `first_` command only lets it begin.
+    pub fn main_driver(&self) -> Option<NodeId> {
+        match self.commands[..] {
+            [TestCommand { kind: CommandKind::First, node, .. }] => node,
+            _ => None,
+        }
+    }
+
     pub fn has_ending(&self) -> bool {
         let kinds = [CommandKind::Eventually, CommandKind::Finally, CommandKind::Suite];
         kinds.into_iter().any(|kind| self.of_kind(kind).is_some())

@@ -22,6 +22,8 @@ pub struct Assertions {
     /// Those that were true, or false.
     evaluated: BTreeSet<(String, AssertionKind, bool)>,
     has_sdk: bool,
+    /// How many evaluations were reported.
+    evaluations: u64,
     is_set_up: bool,
     /// The new requests for quiet periods, with their lengths.
     pub(super) quiet: Vec<(NodeId, Nanos)>,
@@ -81,6 +83,7 @@ impl Assertions {
             }
             Record::SetupComplete | Record::Other => return None,
         };
+        self.evaluations += u64::from(hit.is_some());
         let (message, kind) = (assertion.message.clone(), assertion.kind);
         (self.declared.len() <= MOST).then_some(())?;
         self.declared.entry((message.clone(), kind)).or_insert(assertion);
@@ -95,6 +98,10 @@ impl Assertions {
     /// Whether any program has written a record.
     pub fn has_sdk(&self) -> bool {
         self.has_sdk
+    }
+
+    pub fn evaluations(&self) -> u64 {
+        self.evaluations
     }
 
     /// Whether a program has sent `setup_complete`.

@@ -56,6 +56,8 @@ pub enum Timer {
 /// An event for the driver.
 #[derive(Clone, Copy, Debug)]
 pub enum News {
+    /// The main driver of a test template has exited with 0.
+    Driven,
     Alarm(Alarm),
     /// A thread is held at the I/O point of this fault.
     Held {

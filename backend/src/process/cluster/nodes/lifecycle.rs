@@ -115,6 +115,9 @@ pub fn check_exit(
         }
         (None, Exit::Crash) => node.record_crash(crash),
         (None, Exit::Restart) => restart_later(context, node, &crash),
+        (None, Exit::Done) if node.service.as_ref().is_some_and(|service| service.is_driver) => {
+            context.events.announce(News::Driven);
+        }
         (None, Exit::Done) => {
             note_exit(context, id, "exited with 0, and counts as a finished job".to_owned());
         }

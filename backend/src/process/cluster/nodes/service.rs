@@ -48,6 +48,8 @@ pub struct Service {
     /// Until the boot is over, only the ports that are open so far.
     pub baseline: ServiceState,
     pub is_done: bool,
+    /// Whether its main process is the test.
+    pub(super) is_driver: bool,
     pub restarts: u32,
     /// The exit after which it was last restarted, or waits for that.
     pub last_exit: Option<String>,
@@ -82,6 +84,12 @@ impl Service {
 
     pub fn booted(&mut self, baseline: ServiceState) {
         (self.has_booted, self.baseline) = (true, baseline);
+    }
+
+    /// Its main process begins the test. It may change its processes and ports for that, and exit once.
+    pub fn begin_driving(&mut self) {
+        (self.is_driver, self.baseline) = (true, ServiceState::default());
+        (self.lifecycle.is_job, self.lifecycle.restart) = (true, Restart::No);
     }
 
     /// Whether it was restarted after an exit, and has not outlived that start yet. A service without ports that exits

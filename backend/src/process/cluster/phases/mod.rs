@@ -14,6 +14,7 @@ mod boot_faults;
 pub(super) mod checkpoints;
 mod election;
 mod health;
+mod main_driver;
 pub(super) mod probe;
 pub(super) mod run;
 mod setup;

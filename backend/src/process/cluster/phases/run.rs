@@ -1,6 +1,7 @@
 //! Runs a plan on a booted cluster: passes events to the driver, and executes its commands.
 
 use super::checkpoints::{self, Change, Host};
+use super::main_driver::MainDriver;
 use super::probe::{Prober, Served};
 use super::transport::Transport;
 use super::{election, health, suite, template};
@@ -75,6 +76,7 @@ pub async fn run<'p>(
     let has_ending = plan.template.as_ref().is_some_and(Template::has_ending);
     let listening =
         if has_ending && !plan.target.has_containers() { template::listening(cluster) } else { 0 };
+    let main_driver = MainDriver::begin(cluster, plan);
     template::run(cluster, plan, CommandKind::First).await?;
     suite::start_early(cluster, plan).await?;
     if plan.target.server.is_some() {
@@ -122,7 +124,13 @@ pub async fn run<'p>(
     }
     .drive()
     .await?;
-    last_tasks(cluster, plan, driver.last_tasks(), listening).await
+    last_tasks(cluster, plan, driver.last_tasks(), listening).await?;
+    match main_driver {
+        Some(main_driver) if !driver.last_tasks().is_empty() => {
+            main_driver.finish(cluster, plan).await
+        }
+        _ => Ok(()),
+    }
 }
 
 /// `listening` is the number of listeners before the faults.
@@ -309,6 +317,7 @@ impl Run<'_, '_> {
                     });
                 }
                 News::Alarm(alarm) => self.pass(Event::Alarm(alarm))?,
+                News::Driven => self.pass(Event::LoadEnded)?,
                 News::Held { fault } => self.pass(Event::Held { fault })?,
                 News::Quiet { until } => self.pass(Event::Quiet { until })?,
                 News::Slept { client } => {
