@@ -5,7 +5,7 @@ inputs:
     description: Workload files, folders or patterns
     required: true
   args:
-    description: More arguments for `chaos run`, such as `-n 500 --sim`
+    description: More arguments for `chaos run`, such as `-n 500 --tests 'pytest tests/e2e'`
     default: ""
 runs:
   using: composite
@@ -21,6 +21,10 @@ runs:
           v*.*.*) release=download/$REF ;;
           *) release=latest/download ;;
         esac
+        # A commit gets the release of its own version.
+        if [[ $REF =~ ^[0-9a-fA-F]{40}$ ]]; then
+          release=download/v$(sed -n '/^version = /{s/.*"\(.*\)"/\1/p;q}' "$GITHUB_ACTION_PATH/Cargo.toml")
+        fi
         mkdir -p "$RUNNER_TEMP/chaos"
         curl --fail --silent --show-error --location --retry 3 \
           "$GITHUB_SERVER_URL/$REPOSITORY/releases/$release/chaos-linux-$(uname -m).tar.gz" |
@@ -35,5 +39,8 @@ runs:
       env:
         WORKLOAD: ${{ inputs.workload }}
         ARGS: ${{ inputs.args }}
-      # Both inputs can be several words.
-      run: chaos run $WORKLOAD $ARGS
+      # Both inputs can be several words. xargs honours quotes, and executes nothing in them.
+      run: |
+        xargs --no-run-if-empty printf '%s\0' <<<"$ARGS" >"$RUNNER_TEMP/chaos-args"
+        mapfile -d '' args <"$RUNNER_TEMP/chaos-args"
+        chaos run $WORKLOAD "${args[@]}"

@@ -113,33 +113,41 @@ fn the_action_installs_a_release_and_runs_a_campaign() {
     assert!(allow.starts_with("sudo sysctl "), "{allow}");
     let folder = home.path().display();
     let path = std::env::var("PATH").unwrap_or_default();
-    for release in ["v1", "v1.2.3"] {
+    for release in ["v1", "v1.2.3", &"0a".repeat(20)] {
         let env = [
             ("PATH", &*format!("{folder}:{path}")),
             ("ARCHIVE", archive),
             ("REPOSITORY", "o/chaos"),
             ("REF", release),
+            ("GITHUB_ACTION_PATH", env!("CARGO_MANIFEST_DIR")),
             ("GITHUB_SERVER_URL", "https://github.com"),
             ("RUNNER_TEMP", &*format!("{folder}/temp")),
             ("GITHUB_PATH", &*format!("{folder}/path")),
         ];
         shell(&home, install, &env).code(0);
     }
-    let urls = fs::read_to_string(home.path().join("urls")).expect("two downloads");
+    let urls = fs::read_to_string(home.path().join("urls")).expect("the downloads");
     let releases = "https://github.com/o/chaos/releases";
-    let expected =
-        format!("{releases}/latest/download/{name}\n{releases}/download/v1.2.3/{name}\n");
-    assert_eq!(urls, expected);
+    let paths =
+        ["latest/download", "download/v1.2.3", concat!("download/v", env!("CARGO_PKG_VERSION"))];
+    assert_eq!(urls, paths.map(|path| format!("{releases}/{path}/{name}\n")).concat());
 
+    run_the_action(&home, run);
+}
+
+fn run_the_action(home: &Home, step: &str) {
+    let path = std::env::var("PATH").unwrap_or_default();
     let installed = fs::read_to_string(home.path().join("path")).expect("a path for later steps");
     let installed = installed.lines().next().expect("a folder");
     let env = [
         ("PATH", &*format!("{installed}:{path}")),
         ("WORKLOAD", "w.yaml"),
-        ("ARGS", "--sim --seed 1 -n 12 --no-shrink"),
+        ("ARGS", "--sim --seed 1 -n 12 --no-shrink\n--out \"my $(pwd)\" --junit 'a b'"),
+        ("RUNNER_TEMP", "temp"),
         ("GITHUB_ACTIONS", "true"),
     ];
-    let ended = shell(&home, run, &env).code(1);
+    let ended = shell(home, step, &env).code(1);
+    assert!(home.path().join("my $(pwd)").is_dir() && home.path().join("a b").is_file(), "{ended}");
     assert!(ended.err.contains("::error title="), "{ended}");
     for file in ["man/man1/chaos.1", "bash-completion/completions/chaos"] {
         let file = home.path().join("temp/chaos/share").join(file);
