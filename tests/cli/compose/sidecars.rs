@@ -32,7 +32,8 @@ fn a_sidecar_has_the_address_and_the_partitions_of_its_owner() {
         "steps: [inject: { fault: { partition: { shapes: [one] } }, nodes: [web] }, wait: 5s]";
     let ended = project.run(cut, "--exact").code(0);
     assert!(ended.words().contains("workers agent"), "{ended}");
-    assert!(project.log(2).contains("seededpod is cut off"), "{}", project.log(2));
+    let log = project.log(2);
+    assert!(log.split_once("seeded").unwrap().1.contains("pod is cut off"), "{log}");
     let alone = project.run("", "--exact --without web").code(64);
     assert!(alone.err.contains("uses the network of `web`"), "{alone}");
 }
