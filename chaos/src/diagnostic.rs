@@ -105,6 +105,11 @@ diagnostics! {
     => ("no run has finished"),
     fix: "Give the campaign more time, or run this workload by itself";
 
+    /// A job of `--on` ended without all of its runs, or `--budget` ended before a saved failure had run.
+    Unknown "runs-missing" RunsMissing { seed: u64 }
+    => ("runs are missing, the first with seed {seed}"),
+    fix: "Continue the campaign with `chaos run --resume`";
+
     /// No property was checked in any run.
     Unknown "no-checks" NoChecks
     => ("no property was checked"),
@@ -384,6 +389,11 @@ diagnostics! {
     Warning "no-namespaces" NoNamespaces { detail: String }
     => ("{detail}"),
     fix: "Allow user namespaces, or use `--exact`";
+
+    /// A job of `--on` may have used other programs or files than the submitting machine has.
+    Warning "cluster-differs" ClusterDiffers { differences: Vec<String> }
+    => ("on the cluster, {}", listed(differences)),
+    fix: "Install the same files on both sides, or check that the test does not depend on them (docs/CLUSTERS.md)";
 
     /// `chaos merge` did not get all shards. It exits like an interrupted campaign.
     Warning "shards-missing" ShardsMissing { detail: String }

@@ -108,12 +108,14 @@ pub struct Targets {
     known: Vec<Subject>,
     server: Option<Describe>,
     compose: Option<ReadProject>,
+    project: Option<Project>,
 }
 
 /// Reads the Compose project that a workload names. The text is the path of the workload.
 pub type ReadProject = fn(&str, ComposePlan) -> Result<Project, Mistake>;
 
 /// What a workload needs to know of a Compose project.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Project {
     /// With paths from the working directory, and with the services that clients talk to.
     pub plan: ComposePlan,
@@ -128,18 +130,24 @@ pub type Describe = fn(&ServerPlan) -> Result<Arc<dyn System>, Mistake>;
 impl Targets {
     /// No target, and no server that a workload describes.
     pub fn none() -> Targets {
-        Targets { known: Vec::new(), server: None, compose: None }
+        Targets { known: Vec::new(), server: None, compose: None, project: None }
     }
 
     /// These.
     pub fn new(known: Vec<Subject>, server: Describe) -> Targets {
-        Targets { known, server: Some(server), compose: None }
+        Targets { known, server: Some(server), compose: None, project: None }
     }
 
     /// With a reader of Compose projects.
     #[must_use]
     pub fn with_compose(self, read: ReadProject) -> Targets {
         Targets { compose: Some(read), ..self }
+    }
+
+    /// With a Compose project that was read before, and takes the place of any other.
+    #[must_use]
+    pub fn with_project(self, project: Option<Project>) -> Targets {
+        Targets { project, ..self }
     }
 
     /// These as well; one of the same name as an earlier one takes its place.
@@ -193,6 +201,9 @@ impl Targets {
     /// # Errors
     /// If it cannot be read or run.
     pub fn project(&self, workload: &str, named: ComposePlan) -> Result<Project, Mistake> {
+        if let Some(project) = &self.project {
+            return Ok(project.clone());
+        }
         let message = "only the program `chaos` runs Compose projects".to_owned();
         self.compose.ok_or(Mistake { key: "compose", message })?(workload, named)
     }

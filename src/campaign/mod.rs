@@ -51,9 +51,11 @@ use chaos::world::{World, WorldKind};
 use config::source::Source;
 use config::spec::Spec;
 use findings::Examiner;
-use remote::{Engine, Follower, Problems};
+use remote::agent::Agent;
+use remote::expiry::{Expiry, watch_lease};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 use store::coverage;
 use store::results::Results;
@@ -65,8 +67,8 @@ pub struct Campaign {
     spec: Spec,
     /// The interrupted campaign that this one continues, and the file to continue.
     resumed: Option<(Journal, fs::File)>,
-    /// Whether it is a shard of `--on`, whose controls the whole campaign runs.
-    is_job: bool,
+    /// For a shard of `--on`, the folder of the whole campaign, which runs the controls.
+    whole: Option<PathBuf>,
 }
 
 impl Campaign {
@@ -77,9 +79,12 @@ impl Campaign {
         last: Option<Box<dyn Sink>>,
     ) -> Result<Finished, Failure> {
         check_junit(&self.spec.options.report)?;
-        self.spec.options.engine.check()?;
+        let agent = Agent::start(&self.spec.options.engine).unavailable()?;
         let world = self.open(targets)?;
         let interrupt = interrupt_on_signals().unavailable()?;
+        if let Some(whole) = &self.whole {
+            watch_lease(whole, &interrupt).unavailable()?;
+        }
         let mut sinks = reports(&self.spec, self.resumed.as_ref().map(|(_, file)| file))?;
         sinks.extend(last);
         let mut results = Results::new(self.spec.start.clone(), sinks);
@@ -94,20 +99,17 @@ impl Campaign {
                 results.recalled(run);
             }
         }
-        match self.spec.options.engine.engine(&self.spec.start.out) {
+        match agent {
             None => {
-                // An overflowing deadline means no deadline.
-                let budget = self
-                    .spec
-                    .options
-                    .budget
-                    .and_then(|time| Instant::now().checked_add(time.into()));
+                let budget = self.deadline()?;
                 self.spec.measure_boots(&*world, &interrupt);
                 let trials = Trials { world: &*world, targets, stop: &|| interrupt.is_set() };
                 runs::execute(&self.spec, trials, recalled, budget, known, &mut results);
             }
-            Some((engine, shards)) => {
-                if let Err(failure) = self.follow(&*engine, shards, &interrupt, &mut results) {
+            Some(agent) => {
+                if let Err(failure) =
+                    remote::follow(agent, &self.spec, targets, &interrupt, &mut results)
+                {
                     // The failure is the reason, not a Ctrl-C.
                     results.left();
                     results.finish();
@@ -136,7 +138,10 @@ impl Campaign {
     ) {
         let (spec, options) = (&self.spec, &self.spec.options.world);
         let examiner = Examiner { spec, world, options, targets, interrupt };
-        if !interrupt.is_set() && !self.is_job && matches!(spec.source, Source::Workloads(_)) {
+        if !interrupt.is_set()
+            && self.whole.is_none()
+            && matches!(spec.source, Source::Workloads(_))
+        {
             positive_control::run(
                 spec,
                 Trials { world, targets, stop: &|| interrupt.is_set() },
@@ -153,26 +158,15 @@ impl Campaign {
         }
     }
 
-    /// Lets the jobs of a cluster execute the runs.
-    fn follow(
-        &self,
-        engine: &dyn Engine,
-        shards: u64,
-        interrupt: &Interrupt,
-        results: &mut Results,
-    ) -> Result<(), Failure> {
-        let follower = Follower {
-            engine,
-            campaign: &self.spec.start.out,
-            world: &self.spec.options.world,
-            stops_at_violation: self.spec.stops_at_violation(),
-            interrupt,
-            problems: Problems::default(),
-        };
-        follower.follow(shards, results).inspect_err(|_| {
-            // The first failure is the one to report.
-            let _ = engine.cancel();
-        })
+    /// When the last run may start. All jobs of a cluster have the same deadline.
+    fn deadline(&self) -> Result<Option<Instant>, Failure> {
+        let Some(mut left) = self.spec.options.budget.map(Duration::from) else { return Ok(None) };
+        if let Some(shared) = self.whole.as_deref().map(Expiry::deadline) {
+            shared.set_once(left).unavailable()?;
+            left = shared.left().map_or(left, |shared| shared.min(left));
+        }
+        // An overflowing deadline means no deadline.
+        Ok(Instant::now().checked_add(left))
     }
 
     /// Opens the world and creates the folder.
@@ -198,8 +192,14 @@ impl Campaign {
             world.throttled().filter(|_| self.spec.start.runs.is_none_or(|runs| runs > 2));
         let mut diagnostics: BTreeSet<_> =
             warnings.into_iter().map(|detail| Diagnostic::ComposeDiffers { detail }).collect();
-        diagnostics.extend(world.warning().map(|detail| Diagnostic::NoNamespaces { detail }));
-        diagnostics.extend(throttled.map(|detail| Diagnostic::Throttled { detail }));
+        if self.whole.is_some() {
+            // Its earlier runs may be from other machines.
+            diagnostics.append(&mut self.spec.start.diagnostics);
+        }
+        if self.spec.options.engine.is_local() {
+            diagnostics.extend(world.warning().map(|detail| Diagnostic::NoNamespaces { detail }));
+            diagnostics.extend(throttled.map(|detail| Diagnostic::Throttled { detail }));
+        }
         self.spec.start.set_diagnostics(diagnostics);
         self.spec.start.marks = coverage::marks(&self.spec.source.systems(), targets);
         Ok(world)

@@ -9,6 +9,8 @@ use super::config::spec::Spec;
 use super::config::verifying::Surroundings;
 use super::config::{origin, regressions, workloads};
 use super::failure::{Blame, Failure};
+use super::remote::Inputs;
+use super::remote::expiry::LEASE;
 use super::{Campaign, remote};
 use crate::platform;
 use crate::record::{CampaignStart, SavedFailure, SavedFinding};
@@ -23,7 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 impl Campaign {
     /// A new campaign.
@@ -41,6 +43,9 @@ impl Campaign {
         saved.origin = origin::here(&loaded);
         platform::suit(&mut saved.options.world, &loaded, targets)?;
         saved.pin(&mut loaded)?;
+        if !options.engine.is_local() {
+            saved.keep_projects(&loaded, targets)?;
+        }
         let single = options.runs.is_none_or(|runs| runs.get() == 1)
             && options.budget.is_none()
             && !options.until_fail;
@@ -78,7 +83,6 @@ impl Campaign {
         saved.options.verbose = options.verbose;
         saved.options.keep_regressions |= options.keep_regressions;
         saved.options.report.deny_warnings |= options.report.deny_warnings;
-        let recipe = Some(serde_json::to_value(&saved).usage()?);
         let origin = saved.origin.clone().map(PathBuf::from);
         let origin = origin.or_else(|| origin::above(folder, &journal.start.out));
         let mut out = folder.to_owned();
@@ -90,6 +94,10 @@ impl Campaign {
         let systems: Vec<_> = loaded.iter().map(|own| &own.target).collect();
         origin::enter_for(origin.as_deref(), &systems, &mut [&mut out])?;
         saved.pin(&mut loaded)?;
+        if !saved.options.engine.is_local() {
+            saved.keep_projects(&loaded, targets)?;
+        }
+        let recipe = Some(serde_json::to_value(&saved).usage()?);
         let (source, files) = (Source::Workloads(loaded), saved.files());
         let start = CampaignStart { out, recipe, ..journal.start.clone() };
         if !saved.options.engine.is_local() {
@@ -104,20 +112,30 @@ impl Campaign {
 
     /// A shard of a campaign that runs on several machines. Goes on if it was interrupted.
     pub fn shard(folder: &Path, index: u64, targets: &Targets) -> Result<Campaign, Failure> {
+        let warning = Inputs::read(folder).unavailable()?.compare().unavailable()?;
+        let mut campaign = Campaign::part(folder, index, targets)?;
+        campaign.spec.start.diagnostics.extend(warning);
+        Ok(Campaign { whole: Some(folder.to_owned()), ..campaign })
+    }
+
+    fn part(folder: &Path, index: u64, targets: &Targets) -> Result<Campaign, Failure> {
         let start = begun(folder).usage()?;
         let SavedOptions { options, workloads, sampling, overtime, .. } =
             SavedOptions::of(&start, folder)?;
         platform::check_world(&options.world)?;
         let of = options.engine.shards.map_or(1, NonZeroU64::get);
         let shard = Shard::new(index, of).ok_or_else(|| anyhow!("shard {index} of {of}"));
-        let out = folder.join(remote::pod::folder(index));
+        let out = folder.join(remote::folder(index));
         if out.join("campaign.json").exists() {
             // The cluster may have lost a machine that still works.
-            while is_running(&out) {
+            let began = Instant::now();
+            while is_running(&out) && began.elapsed() < LEASE {
                 thread::sleep(Duration::from_secs(1));
             }
-            let resumed = Campaign::resume(&out, &CampaignOptions::default(), targets)?;
-            return Ok(Campaign { is_job: true, ..resumed });
+            let CampaignOptions { jobs, budget, run_timeout, .. } = options;
+            let renewed =
+                CampaignOptions { jobs, budget, run_timeout, ..CampaignOptions::default() };
+            return Campaign::resume(&out, &renewed, targets);
         }
         let options = CampaignOptions {
             shard: Some(shard.usage()?),
@@ -135,8 +153,7 @@ impl Campaign {
         saved.pin(&mut loaded)?;
         let (source, files) = (Source::Workloads(loaded), saved.files());
         let start = CampaignStart { out, recipe, ..start };
-        let campaign = Campaign::of(saved.options, source, files, start, BTreeSet::new());
-        Ok(Campaign { is_job: true, ..campaign })
+        Ok(Campaign::of(saved.options, source, files, start, BTreeSet::new()))
     }
 
     /// Repeats a plan as often as the options say. `changes` are those of a saved exact run's inputs.
@@ -190,7 +207,7 @@ impl Campaign {
         start.runs = order.total();
         let (sharers, surroundings) = (BTreeMap::new(), Surroundings::default());
         let spec = Spec { options, source, files, start, order, sharers, surroundings };
-        Campaign { spec, resumed: None, is_job: false }
+        Campaign { spec, resumed: None, whole: None }
     }
 }
 

@@ -82,6 +82,9 @@ pub(super) enum Command {
     /// Run a shard of a campaign in a pod of Kubernetes
     #[command(hide = true)]
     Pod(PodArgs),
+    /// Talk to a cluster for the campaign that has started this process
+    #[command(hide = true)]
+    Agent,
     /// Find out how a running project is used, for `chaos init`
     #[command(hide = true)]
     Describe { file: PathBuf },

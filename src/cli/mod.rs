@@ -99,7 +99,8 @@ fn command(command: Command, targets: &Targets) -> Result<ExitCode, Failure> {
         Command::Completions(args) => manual::completions(&args),
         Command::Man => manual::man(),
         Command::Shard(args) => run::shard(&args, targets),
-        Command::Pod(args) => run::pod(&args, targets),
+        Command::Pod(args) => run::pod(&args),
+        Command::Agent => run::agent(),
         other => platform_command(other, targets),
     }
 }

@@ -2,9 +2,10 @@
 
 use super::args::{PodArgs, ShardArgs};
 use super::exit::{Blame, ExitCode, Failure};
-use crate::campaign::remote::pod;
-use crate::campaign::{Campaign, CampaignOptions, interrupt_on_signals};
+use crate::campaign::remote::{agent, pod};
+use crate::campaign::{Campaign, CampaignOptions};
 use chaos::targets::Targets;
+use std::io;
 
 /// `chaos shard`: a part of a campaign, as a job of a cluster. A violation is no failure of the job.
 pub(super) fn shard(args: &ShardArgs, targets: &Targets) -> Result<ExitCode, Failure> {
@@ -16,18 +17,17 @@ pub(super) fn shard(args: &ShardArgs, targets: &Targets) -> Result<ExitCode, Fai
 }
 
 /// `chaos pod`: a shard in a pod, or an errand to one.
-pub(super) fn pod(args: &PodArgs, targets: &Targets) -> Result<ExitCode, Failure> {
+pub(super) fn pod(args: &PodArgs) -> Result<ExitCode, Failure> {
     if let Some(errand) = &args.errand {
-        return pod::run(errand, &args.folder).map(|()| ExitCode::Valid);
+        errand.run(&args.folder, io::stdin().lock(), io::stdout().lock()).unavailable()?;
+        return Ok(ExitCode::Valid);
     }
-    let interrupt = interrupt_on_signals().unavailable()?;
-    let campaign = args.folder.clone();
-    let shard = ShardArgs { shard: pod::wait(&campaign, &interrupt)?, campaign };
-    let code = self::shard(&shard, targets)?;
-    if code == ExitCode::Valid {
-        pod::wait_to_leave(&args.folder, &interrupt)?;
-    }
-    Ok(code)
+    let has_finished = pod::serve(&args.folder).unavailable()?;
+    Ok(if has_finished { ExitCode::Valid } else { ExitCode::Unavailable })
+}
+
+pub(super) fn agent() -> Result<ExitCode, Failure> {
+    agent::serve().unavailable().map(|()| ExitCode::Valid)
 }
 
 pub(super) fn run(options: &CampaignOptions, targets: &Targets) -> Result<ExitCode, Failure> {

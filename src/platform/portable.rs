@@ -135,3 +135,16 @@ pub fn versions(_: &WorldNeeds<'_>, _: &Targets) -> Vec<String> {
 pub fn warnings(_: &WorldNeeds<'_>, _: &Targets) -> Vec<String> {
     Vec::new()
 }
+
+/// Simulated targets need no other program than chaos.
+pub fn programs(_: &TargetPlan, _: &Targets) -> Vec<PathBuf> {
+    Vec::new()
+}
+
+pub fn kernel_file() -> Option<PathBuf> {
+    None
+}
+
+pub fn image_files(_: &str) -> std::io::Result<Vec<(PathBuf, PathBuf)>> {
+    Err(std::io::Error::other(needs_linux("a container").to_string()))
+}

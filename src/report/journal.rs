@@ -161,6 +161,22 @@ struct End {
     remarks: BTreeSet<Remark>,
     #[serde(flatten)]
     took: Took,
+    #[serde(default)]
+    tally: Counts,
+}
+
+#[derive(Default, Deserialize)]
+struct Counts {
+    valid: u64,
+    invalid: u64,
+    unknown: u64,
+}
+
+/// A campaign that has ended without interruption.
+#[derive(Clone, Copy, Debug)]
+pub struct Ended {
+    pub took: Took,
+    pub runs: u64,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -220,10 +236,12 @@ impl Journal {
     }
 }
 
-/// What a campaign took, if it has ended without interruption. It may still be running.
-pub fn ended(folder: &Path) -> Option<Took> {
+/// None if the campaign was interrupted, or is still running.
+pub fn ended(folder: &Path) -> Option<Ended> {
     let end = campaign(&folder.join("campaign.json")).ok()?.end?;
-    (!end.interrupted).then_some(end.took)
+    let Counts { valid, invalid, unknown } = end.tally;
+    let runs = valid.saturating_add(invalid).saturating_add(unknown);
+    (!end.interrupted).then_some(Ended { took: end.took, runs })
 }
 
 /// Whether a tester works on a campaign now.

@@ -176,7 +176,11 @@ impl Store {
 
     /// Whether the cache has a blob. It may still be damaged.
     pub fn has_blob(&self, digest: &Digest) -> bool {
-        self.entry(BLOBS, digest).is_file()
+        self.blob_file(digest).is_file()
+    }
+
+    pub fn blob_file(&self, digest: &Digest) -> PathBuf {
+        self.entry(BLOBS, digest)
     }
 
     /// Adds a tree from a source that is not trusted.

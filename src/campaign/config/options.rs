@@ -263,7 +263,7 @@ pub struct EngineOptions {
 pub enum EngineOption {
     /// An array job; all machines must see the folder of --out
     Slurm,
-    /// An indexed job; see --template
+    /// A job for each shard; see --template
     Kubernetes,
 }
 

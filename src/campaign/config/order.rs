@@ -37,6 +37,13 @@ impl Order {
         Box::new(first.into_iter().chain(others).filter(move |turn| !done.contains(turn)))
     }
 
+    /// Whether a run is one of its own, finished or not.
+    pub fn contains(&self, turn: Turn) -> bool {
+        turn.workload < self.workloads
+            && self.shard.has(turn.number)
+            && (self.runs.is_none_or(|runs| turn.number < runs) || self.first.contains(&turn))
+    }
+
     /// The first runs, without duplicates and runs of other shards.
     fn first(&self) -> Vec<Turn> {
         let mut known = BTreeSet::new();
@@ -95,6 +102,11 @@ impl Shard {
     /// The number of shards.
     pub fn of(self) -> u64 {
         self.of
+    }
+
+    /// The number of its run at this position.
+    pub fn number(self, position: u64) -> u64 {
+        self.index + position * self.of
     }
 
     fn has(self, number: u64) -> bool {

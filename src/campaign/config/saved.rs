@@ -7,6 +7,7 @@ use crate::campaign::failure::{Blame, Failure};
 use crate::platform;
 use crate::record::CampaignStart;
 use anyhow::{Context, anyhow};
+use chaos::plan::server::ComposePlan;
 use chaos::targets::Targets;
 use chaos::workload::{Sampling, Workload};
 use serde::{Deserialize, Serialize};
@@ -53,6 +54,19 @@ impl SavedOptions {
         }
         workloads::check_names(&self.workloads, &loaded)?;
         Ok(loaded)
+    }
+
+    /// Remembers the Compose projects of the loaded workloads, so that they load without their files.
+    pub fn keep_projects(&mut self, loaded: &[Workload], targets: &Targets) -> Result<(), Failure> {
+        for (text, workload) in self.workloads.iter_mut().zip(loaded) {
+            let compose = workload.target.server.as_ref().and_then(|server| server.compose.clone());
+            if let (Some(compose), None) = (compose, &text.project) {
+                // Its paths start at the working directory by now.
+                let project = targets.project("", ComposePlan { published: Vec::new(), ..compose });
+                text.project = Some(project.map_err(|error| anyhow!(error.message)).usage()?);
+            }
+        }
+        Ok(())
     }
 
     /// Gets the images of the loaded workloads, and remembers them.

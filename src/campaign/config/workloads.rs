@@ -7,7 +7,7 @@ use crate::platform;
 use crate::report::file::{MOST_JSON, read as read_file};
 use anyhow::{Context, anyhow};
 use chaos::plan::{PLAN_VERSION, Plan};
-use chaos::targets::Targets;
+use chaos::targets::{Project, Targets};
 use chaos::workload::{Workload, did_you_mean, draw, load};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -27,13 +27,16 @@ pub struct WorkloadText {
     /// The manifest of its containers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pinned: Option<String>,
+    /// Its Compose project, for the jobs of a cluster. They have neither its files nor its variables.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project: Option<Project>,
 }
 
 impl WorkloadText {
     /// Reads a workload file, or makes one for a Compose file.
     pub fn read(file: PathBuf) -> Result<WorkloadText, Failure> {
         let text = platform::workload_text(&file, || text(&file).usage())?;
-        Ok(WorkloadText { text, file, pinned: None })
+        Ok(WorkloadText { text, file, pinned: None, project: None })
     }
 
     /// Gives its target the keys that flags stand for. Those of `--without` add to its own.
@@ -80,6 +83,7 @@ impl WorkloadText {
         targets: &Targets,
     ) -> Result<Workload, Failure> {
         let place = self.file.display();
+        let targets = &targets.clone().with_project(self.project.clone());
         let mut workload = match load(&place.to_string(), &self.text, targets) {
             Err(error) if self.is_generated() => {
                 return Err(anyhow!(error.message.clone())).usage();

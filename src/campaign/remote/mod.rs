@@ -1,139 +1,113 @@
 //! Clusters that run the shards of a campaign as jobs: Slurm and Kubernetes.
 //!
-//! Each job runs one shard and writes an ordinary campaign into `shards/N`. The command that started it
-//! reads their journals ([`follow`]) and reports as if all runs were its own. With Slurm, all machines
-//! share the campaign's folder. With Kubernetes, files are exchanged with each [`pod`].
+//! Each job runs one shard and writes an ordinary campaign into `shards/N`. The command that started it reads their
+//! journals and reports as if all runs were its own.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `follow` | the loop, with its clock and signals |
+//! | `shards`, `counted` | which runs count, which jobs to submit, and when to give up |
+//! | `agent` | the process in which an [`Engine`] runs |
+//! | `slurm`, `kubernetes`, `call` | the engines, and their calls of the cluster's programs |
+//! | `pod`, `parcel` | the other end on Kubernetes, where machines share no folder |
+//! | `inputs`, `project` | the files that a job gets or compares |
+//! | `expiry` | the budget's deadline, and the lease without which a job exits |
 
+pub mod agent;
+mod call;
+mod counted;
+pub(super) mod expiry;
 mod follow;
+mod inputs;
 mod kubernetes;
 mod parcel;
 pub mod pod;
+mod project;
+mod shards;
 mod slurm;
+#[cfg(test)]
+mod tests;
 
 pub use kubernetes::TEMPLATE;
 
-pub(super) use follow::{Follower, Problems};
+pub(super) use follow::follow;
+pub(super) use inputs::Inputs;
 
-use crate::campaign::config::options::{EngineOption, EngineOptions};
-use crate::campaign::failure::{Blame, Failure};
-use anyhow::{Context, anyhow};
-use kubernetes::Kubernetes;
-use slurm::Slurm;
-use std::collections::BTreeSet;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::num::NonZeroU64;
-use std::path::Path;
-use std::process::Command;
-
-impl EngineOptions {
-    /// Rejects Slurm if it is not installed, before anything starts. With Kubernetes, mistakes in the
-    /// template are reported first.
-    pub(super) fn check(&self) -> Result<(), Failure> {
-        match self.on {
-            Some(EngineOption::Slurm) if which::which("sbatch").is_err() => {
-                Err(missing("sbatch", "Slurm")).unavailable()
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// The cluster, with the number of shards.
-    pub(super) fn engine(&self, campaign: &Path) -> Option<(Box<dyn Engine>, u64)> {
-        let args = self.on_args.as_deref().unwrap_or_default();
-        let engine: Box<dyn Engine> = match self.on? {
-            EngineOption::Slurm => Box::new(Slurm::new(campaign, args)),
-            EngineOption::Kubernetes => {
-                Box::new(Kubernetes::new(campaign, args, self.template.as_deref()))
-            }
-        };
-        Some((engine, self.shards.map_or(1, NonZeroU64::get)))
-    }
-}
+use std::path::PathBuf;
 
 /// A cluster that runs shards as jobs. Shards are counted from 0.
-pub(super) trait Engine: Sync {
+trait Engine {
     /// Starts one job per shard.
-    fn submit(&self, shards: &BTreeSet<u64>) -> Result<(), Failure>;
+    fn submit(&mut self, shards: &BTreeSet<u64>) -> Result<(), EngineError>;
 
-    /// The shards with a job that is queued or running.
-    fn alive(&self) -> io::Result<BTreeSet<u64>>;
-
-    /// Brings new results into the campaign's folder, if the machines do not share it.
-    fn fetch(&self) -> io::Result<()> {
-        Ok(())
-    }
-
-    /// Why a job is waiting to start, in the words of the cluster.
-    fn waits(&self) -> Option<String>;
+    /// Renews the lease of the jobs, lets their results reach the campaign's folder, and returns their states. A shard
+    /// without a job may be left out.
+    fn poll(&mut self) -> Result<Jobs, EngineError>;
 
     /// Ends all jobs.
-    fn cancel(&self) -> io::Result<()>;
+    fn cancel(&mut self) -> Result<(), EngineError>;
 
-    /// What a job printed last, if it can be read.
-    fn last_words(&self, shard: u64) -> Option<String>;
+    /// Lets the jobs go on without a lease that anybody renews.
+    fn detach(&mut self) -> Result<(), EngineError>;
 }
 
-/// The output of a program of the cluster.
-fn ask(command: &mut Command) -> io::Result<String> {
-    let output = command.output()?;
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
-    match output.status.success() {
-        true => Ok(text(&output.stdout)),
-        false => Err(io::Error::other(text(&output.stderr))),
+/// By shard.
+type Jobs = BTreeMap<u64, JobState>;
+
+/// Reasons are in the words of the cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+enum JobState {
+    Waiting(Wait, String),
+    Running,
+    /// It will bring no more results. If its shard is unfinished, the text says why.
+    Gone(String),
+}
+
+/// The prospects of a job that has not started, the worst last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+enum Wait {
+    /// It has a place in a queue.
+    Queued,
+    /// Something is in its way, and may or may not go away.
+    Blocked,
+    /// It cannot start as it is.
+    Refused,
+}
+
+#[derive(Debug, thiserror::Error, Serialize, Deserialize)]
+enum EngineError {
+    #[error("{0}")]
+    Template(String),
+    #[error("{0}")]
+    Cluster(String),
+    #[error("the campaign was interrupted")]
+    Interrupted,
+    #[error("the process `chaos agent`, which talks to the cluster, has exited")]
+    NoAgent,
+}
+
+impl From<io::Error> for EngineError {
+    fn from(error: io::Error) -> EngineError {
+        EngineError::Cluster(error.to_string())
     }
 }
 
-/// Submits a job. An error says which program failed, and why.
-fn order(command: &mut Command, cluster: &str) -> Result<String, Failure> {
-    let program = command.get_program().to_string_lossy().into_owned();
-    match ask(command) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            Err(missing(&program, cluster)).unavailable()
-        }
-        answer => answer.with_context(|| format!("{program} refused the job")).unavailable(),
+/// The folder of a shard in that of its campaign.
+pub(super) fn folder(shard: u64) -> PathBuf {
+    PathBuf::from(format!("shards/{}", shard + 1))
+}
+
+/// The end of a job's output for the user: from its last error on, or else its last line.
+fn last_words(log: &str) -> String {
+    let mut lines: Vec<&str> =
+        log.lines().filter(|line| !line.trim().is_empty()).rev().take(8).collect();
+    lines.truncate(lines.iter().position(|line| line.starts_with("error: ")).unwrap_or(0) + 1);
+    lines.reverse();
+    if lines.is_empty() {
+        return "it printed nothing".to_owned();
     }
-}
-
-fn missing(program: &str, cluster: &str) -> anyhow::Error {
-    anyhow!("this machine has no {cluster}: the program `{program}` was not found")
-}
-
-/// Writes numbers as `0-3,7`.
-fn ranges(numbers: &BTreeSet<u64>) -> String {
-    let mut ranges: Vec<(u64, u64)> = Vec::new();
-    for number in numbers {
-        match ranges.last_mut() {
-            Some((_, last)) if *last + 1 == *number => *last = *number,
-            _ => ranges.push((*number, *number)),
-        }
-    }
-    let range = |(first, last): &(u64, u64)| match first == last {
-        true => first.to_string(),
-        false => format!("{first}-{last}"),
-    };
-    ranges.iter().map(range).collect::<Vec<_>>().join(",")
-}
-
-/// Reads what [`ranges`] writes, up to this number.
-fn numbers(ranges: &str, most: u64) -> BTreeSet<u64> {
-    let range = |text: &str| {
-        let (first, last) = text.split_once('-').unwrap_or((text, text));
-        Some(first.parse().ok()?..=last.parse::<u64>().ok()?.min(most))
-    };
-    ranges.split(',').filter_map(range).flatten().collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{numbers, ranges};
-    use std::collections::BTreeSet;
-
-    #[test]
-    fn neighbours_are_a_range() {
-        let shards = BTreeSet::from([0, 1, 2, 3, 7, 9, 10]);
-        assert_eq!(ranges(&shards), "0-3,7,9-10");
-        assert_eq!(numbers("0-3,7,9-10", 100), shards);
-        assert_eq!(numbers("0-18446744073709551615,x", 3), BTreeSet::from([0, 1, 2, 3]));
-        assert_eq!(numbers("", 3), BTreeSet::new());
-    }
+    lines.join("\n").trim_start_matches("error: ").to_owned()
 }

@@ -4,9 +4,11 @@ use crate::campaign::store::folders::inside;
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
-use std::fs::{self, OpenOptions};
-use std::io::{self, Read, Write};
+use std::fs::{self, File, OpenOptions, Permissions};
+use std::io::{self, Read, Seek, Write};
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+use std::time::{Duration, UNIX_EPOCH};
 use tar::{Archive, Builder, EntryType, Header};
 
 /// The most bytes that one parcel may unpack to.
@@ -28,6 +30,24 @@ impl<W: Write> Parcel<W> {
         self.0.append_data(&mut header, name, content)
     }
 
+    /// Adds a file with its permissions and its time.
+    pub(super) fn copy(&mut self, name: &Path, mut file: &File) -> io::Result<()> {
+        let (metadata, mut header) = (file.metadata()?, Header::new_gnu());
+        header.set_metadata(&metadata);
+        file.rewind()?;
+        // Its size may change meanwhile.
+        self.0.append_data(&mut header, name, file.chain(io::repeat(0)).take(metadata.len()))
+    }
+
+    pub(super) fn copy_if_present(&mut self, name: &Path, path: &Path) -> io::Result<()> {
+        match File::open(path).and_then(|file| self.copy(name, &file)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                Err(io::Error::other(format!("cannot send `{}`: {error}", path.display())))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Adds all files below `from`.
     pub(super) fn folder(&mut self, name: &Path, from: &Path) -> io::Result<()> {
         self.0.append_dir_all(name, from)
@@ -38,7 +58,8 @@ impl<W: Write> Parcel<W> {
     }
 }
 
-/// Writes the files of a parcel into a folder. One of them may continue a file that is there already.
+/// Writes the files of a parcel into a folder. One of them may continue a file that is there already, and each other one
+/// arrives whole or not at all.
 pub(super) fn unpack(parcel: impl Read, folder: &Path, continued: Option<&str>) -> io::Result<()> {
     let mut archive = Archive::new(GzDecoder::new(parcel).take(MOST));
     for file in archive.entries()? {
@@ -50,13 +71,24 @@ pub(super) fn unpack(parcel: impl Read, folder: &Path, continued: Option<&str>) 
         }
         let place = folder.join(&path);
         place.parent().map_or(Ok(()), fs::create_dir_all)?;
-        let append = continued.is_some_and(|name| path == Path::new(name));
-        let mut options = OpenOptions::new();
-        let mut to =
-            options.create(true).write(true).append(append).truncate(!append).open(place)?;
-        io::copy(&mut file, &mut to)?;
+        if continued.is_some_and(|name| path == Path::new(name)) {
+            io::copy(&mut file, &mut OpenOptions::new().create(true).append(true).open(place)?)?;
+            continue;
+        }
+        let mode = Permissions::from_mode(file.header().mode()? & 0o755 | 0o600);
+        let mut new = tempfile::Builder::new().permissions(mode).tempfile_in(folder)?;
+        if io::copy(&mut file, &mut new)? < file.size() {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        if let Ok(seconds @ 1..) = file.header().mtime()
+            && let Some(time) = UNIX_EPOCH.checked_add(Duration::from_secs(seconds))
+        {
+            new.as_file().set_modified(time)?;
+        }
+        new.persist(place)?;
     }
-    Ok(())
+    // The checksum comes last.
+    io::copy(&mut archive.into_inner(), &mut io::sink()).map(drop)
 }
 
 #[cfg(test)]

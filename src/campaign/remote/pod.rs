@@ -1,96 +1,179 @@
 //! A pod of a campaign on Kubernetes. It has a folder of its own.
 //!
-//! The pod waits until it is *given* a shard. Meanwhile and afterwards its results are *taken*, a piece
-//! at a time, through `kubectl exec`. It ends when it may *leave*, so that nothing is lost. If it dies, the
-//! next pod is given what was taken, and goes on from there.
+//! The pod waits until it is *given* a shard, and runs that in a child process. Meanwhile and afterwards its results
+//! are *taken*, a piece at a time, through `kubectl exec`. It stays until its job is deleted or its lease expires, so
+//! that nothing is lost. If it dies, the next pod is given what was taken, and goes on from there.
 
+use super::expiry::{Expiry, LEASE, watch_lease};
+use super::folder;
+use super::inputs::{CACHE, CHAOS, Inputs, KERNEL, build, hash};
 use super::parcel::{Parcel, unpack};
-use crate::campaign::failure::{Blame, Failure};
+use crate::campaign::interrupt_on_signals;
 use crate::campaign::store::folders::{inside, stored_plan};
 use crate::record::RunRecord;
-use anyhow::{Context, anyhow};
-use chaos::shrink::Interrupt;
 use clap::Subcommand;
+use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader, Seek, SeekFrom, Write};
-use std::path::{Path, PathBuf};
+use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom, Write};
+use std::os::unix::fs::symlink;
+use std::path::Path;
+use std::process::Command;
 use std::thread::sleep;
 use std::time::Duration;
 
 /// About how much is taken at once, in bytes before compression.
 const PIECE: u64 = 64 << 20;
 /// The number of the pod's shard.
-const SHARD: &str = "shard";
-/// Exists when the pod may end.
-const LEAVE: &str = "leave";
+pub(super) const SHARD: &str = "shard";
+/// Exists in the shard's folder when its process has succeeded.
+pub(super) const FINISHED: &str = "finished";
+/// The lease of a pod that the user has left running.
+const DETACHED: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// What is said to a pod through `kubectl exec`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Errand {
+    /// Describe the pod on standard output
+    Hello,
+    /// Standard input has files
+    Put,
     /// Standard input has the campaign, and what the shard has done so far
     Give { shard: u64 },
     /// Write new results to standard output
     Take { known: u64 },
-    /// End
-    Leave,
+    /// Go on without visits
+    Stay,
 }
 
-/// The folder of a shard, which is counted from 0, in that of its campaign.
-pub fn folder(shard: u64) -> PathBuf {
-    PathBuf::from(format!("shards/{}", shard + 1))
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Hello {
+    pub(super) has_shard: bool,
+    /// The hashes of the image's [`build`].
+    pub(super) build: BTreeMap<String, u64>,
 }
 
-/// Waits for the pod's shard.
-pub fn wait(campaign: &Path, interrupt: &Interrupt) -> Result<u64, Failure> {
-    wait_for(&campaign.join(SHARD), interrupt)?;
-    shard(campaign)
-}
-
-/// Waits until all results were taken.
-pub fn wait_to_leave(campaign: &Path, interrupt: &Interrupt) -> Result<(), Failure> {
-    wait_for(&campaign.join(LEAVE), interrupt)
-}
-
-fn wait_for(file: &Path, interrupt: &Interrupt) -> Result<(), Failure> {
-    while !file.exists() {
-        if interrupt.is_set() {
-            return Err(anyhow!("the pod was stopped")).unavailable();
+impl Errand {
+    pub(super) fn words(&self) -> String {
+        match self {
+            Errand::Hello => "hello".to_owned(),
+            Errand::Put => "put".to_owned(),
+            Errand::Give { shard } => format!("give {shard}"),
+            Errand::Take { known } => format!("take {known}"),
+            Errand::Stay => "stay".to_owned(),
         }
-        sleep(Duration::from_millis(100));
     }
-    Ok(())
-}
 
-fn shard(campaign: &Path) -> Result<u64, Failure> {
-    let text = fs::read_to_string(campaign.join(SHARD));
-    text.context("this pod has no shard yet").usage()?.parse().context(SHARD).unavailable()
-}
-
-/// Runs an errand in the pod.
-pub fn run(errand: &Errand, campaign: &Path) -> Result<(), Failure> {
-    match errand {
-        Errand::Give { shard } => give(*shard, campaign).context("give").unavailable(),
-        Errand::Take { known } => {
-            let place = campaign.join(folder(shard(campaign)?));
-            take(&place, *known, io::stdout().lock()).context("take").unavailable()
+    /// Runs it in the pod with this folder.
+    pub fn run(&self, campaign: &Path, input: impl Read, output: impl Write) -> io::Result<()> {
+        fs::create_dir_all(campaign)?;
+        Expiry::lease(campaign).set(LEASE)?;
+        match self {
+            Errand::Hello => {
+                let hashes =
+                    build().into_iter().filter_map(|(name, path)| Some((name, hash(&path).ok()?)));
+                let hello = Hello { has_shard: shard(campaign).is_ok(), build: hashes.collect() };
+                Ok(serde_json::to_writer(output, &hello)?)
+            }
+            Errand::Put => unpack(input, campaign, None),
+            Errand::Give { shard } => {
+                // An errand that has timed out may still arrive, beside its repetition.
+                let new = campaign.join("shard.new");
+                write!(File::create_new(&new)?, "{shard}")?;
+                unpack(input, campaign, None)?;
+                symlink("shard.new", campaign.join(SHARD))
+            }
+            Errand::Take { known } => {
+                take(&campaign.join(folder(shard(campaign)?)), *known, output)
+            }
+            Errand::Stay => Expiry::lease(campaign).set(DETACHED),
         }
-        Errand::Leave => File::create(campaign.join(LEAVE)).map(drop).context(LEAVE).unavailable(),
     }
 }
 
-fn give(shard: u64, campaign: &Path) -> io::Result<()> {
-    unpack(io::stdin().lock(), campaign, None)?;
-    let new = campaign.join("shard.new");
-    fs::write(&new, shard.to_string())?;
-    fs::rename(new, campaign.join(SHARD))
+fn shard(campaign: &Path) -> io::Result<u64> {
+    fs::read_to_string(campaign.join(SHARD))?.parse().map_err(io::Error::other)
 }
 
-/// Sends the next lines of the journal behind the folders and plans of their runs. `campaign.json`, which says
-/// whether the shard has ended, comes last, with the last line.
+/// The first process of the pod, whose exit ends all others. Returns whether its shard has finished.
+pub fn serve(campaign: &Path) -> io::Result<bool> {
+    let (campaign, interrupt) = (&std::path::absolute(campaign)?, interrupt_on_signals()?);
+    fs::create_dir_all(campaign)?;
+    Expiry::lease(campaign).set_once(LEASE)?;
+    watch_lease(campaign, &interrupt)?;
+    let (mut child, mut has_finished) = (None, false);
+    while !interrupt.is_set() {
+        if child.is_none()
+            && let Ok(shard) = shard(campaign)
+        {
+            child = Some(shard_command(campaign, shard)?.spawn()?.id() as i32);
+        }
+        // It also inherits all orphans.
+        match waitpid(None, Some(WaitPidFlag::WNOHANG)) {
+            Ok(WaitStatus::StillAlive) | Err(_) => sleep(Duration::from_millis(100)),
+            Ok(status) if has_finished || status.pid().map(i32::from) != child => {}
+            Ok(WaitStatus::Exited(_, 0)) => {
+                File::create(campaign.join(folder(shard(campaign)?)).join(FINISHED))?;
+                has_finished = true;
+            }
+            Ok(WaitStatus::Signaled(_, signal, _)) => {
+                return Err(io::Error::other(format!("the shard was killed by {signal}")));
+            }
+            Ok(_) => break,
+        }
+    }
+    Ok(has_finished)
+}
+
+/// It uses what was sent, unless a program does not start here. Then the shard notices the difference.
+fn shard_command(campaign: &Path, shard: u64) -> io::Result<Command> {
+    let mut programs = build();
+    for name in [CHAOS, KERNEL] {
+        let version = Command::new(campaign.join(name)).arg("--version").output();
+        if version.is_ok_and(|output| output.status.success()) {
+            programs.insert(name.to_owned(), campaign.join(name));
+        }
+    }
+    let mut inputs = Inputs::read(campaign)?;
+    let (directory, image) = (campaign.join(&inputs.directory), std::env::current_dir()?);
+    fs::create_dir_all(&directory)?;
+    inputs.borrowed.retain(|path| link(&image.join(path), &directory.join(path)));
+    inputs.write(campaign)?;
+    let mut command = Command::new(programs.get(CHAOS).ok_or(io::ErrorKind::NotFound)?);
+    command.arg("shard").arg(campaign).arg(shard.to_string()).current_dir(directory);
+    command.env("XDG_CACHE_HOME", campaign.join(CACHE));
+    command.envs(programs.get(KERNEL).map(|kernel| ("CHAOS_KERNEL", kernel)));
+    Ok(command)
+}
+
+/// Completes the files that were sent with those of the image. Returns whether any was missing.
+fn link(original: &Path, place: &Path) -> bool {
+    if !place.exists() {
+        return original.exists()
+            && fs::create_dir_all(place.with_file_name("."))
+                .and_then(|()| symlink(original, place))
+                .is_ok();
+    }
+    let mut has_linked = false;
+    if !place.is_symlink() {
+        for entry in fs::read_dir(original).into_iter().flatten().flatten() {
+            has_linked |= link(&entry.path(), &place.join(entry.file_name()));
+        }
+    }
+    has_linked
+}
+
+/// Sends the next lines of the journal behind the folders and plans of their runs, and behind `campaign.json`, without
+/// which no other pod could continue them.
 fn take(shard: &Path, known: u64, to: impl Write) -> io::Result<()> {
     let mut parcel = Parcel::new(to);
-    // Read before the journal: if it says that the shard has ended, the journal is complete.
-    let state = fs::read(shard.join("campaign.json")).unwrap_or_default();
+    // Read before the journal: if the shard has finished, that is complete.
+    let has_finished = shard.join(FINISHED).exists();
+    let Ok(state) = fs::read(shard.join("campaign.json")) else { return parcel.close() };
+    // Nor could a pod continue that file without a journal.
+    parcel.file("runs.jsonl", &[])?;
+    parcel.file("campaign.json", &state)?;
     let (mut lines, mut size) = (Vec::new(), 0);
     if let Ok(mut journal) = File::open(shard.join("runs.jsonl")) {
         journal.seek(SeekFrom::Start(known))?;
@@ -112,8 +195,8 @@ fn take(shard: &Path, known: u64, to: impl Write) -> io::Result<()> {
         }
     }
     parcel.file("runs.jsonl", &lines)?;
-    if size < PIECE && !state.is_empty() {
-        parcel.file("campaign.json", &state)?;
+    if size < PIECE && has_finished {
+        parcel.file(FINISHED, &[])?;
     }
     parcel.close()
 }

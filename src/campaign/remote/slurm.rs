@@ -1,14 +1,17 @@
 //! Slurm: the shards are an array job.
 
-use super::{Engine, ask, order, ranges};
+use super::agent::Setup;
+use super::call::ask;
+use super::expiry::{Expiry, LEASE};
+use super::{Engine, EngineError, JobState, Jobs, Wait, last_words};
 use crate::campaign::config::options::quoted;
-use crate::campaign::failure::{Blame, Failure};
-use anyhow::Context;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::thread::sleep;
+use std::time::Duration;
 
 /// The campaign's jobs, for a command that comes back to it. Each line is a [`Job`].
 const JOBS: &str = "slurm-jobs";
@@ -16,9 +19,13 @@ const JOBS: &str = "slurm-jobs";
 /// The most tasks in an array. Slurm accepts no higher number unless its `MaxArraySize` is raised.
 const LARGEST_ARRAY: u64 = 1_000;
 
-pub struct Slurm {
+pub(super) struct Slurm {
     campaign: PathBuf,
     args: String,
+    /// The arrays that may still have tasks.
+    jobs: Vec<Job>,
+    /// The shards that had a task at the last poll, or have got one since.
+    expected: BTreeSet<u64>,
 }
 
 /// An array job: `123`, `123;cluster` if there are several clusters, or `123;cluster;2000`.
@@ -48,36 +55,77 @@ impl Job {
         command
     }
 
-    /// A column of the list of its tasks. With several clusters, the list names the cluster first.
-    fn tasks(&self, options: &[&str]) -> io::Result<Vec<String>> {
+    /// Its tasks that wait or run. With several clusters, the list names the cluster first.
+    fn tasks(&self) -> io::Result<Jobs> {
         let mut squeue = self.command("squeue");
-        squeue.arg("--noheader").args(options).args(["--jobs", &self.number]);
-        match ask(&mut squeue) {
-            Ok(tasks) => {
-                let tasks =
-                    tasks.lines().map(str::trim).filter(|line| !line.starts_with("CLUSTER:"));
-                Ok(tasks.map(str::to_owned).collect())
-            }
+        squeue.args(["--noheader", "--array", "--format=%K|%T|%r", "--jobs", &self.number]);
+        let task = |line: &str| {
+            let [task, name, reason] = Vec::from_iter(line.trim().splitn(3, '|'))[..] else {
+                return None;
+            };
+            Some((self.first + task.parse::<u64>().ok()?, state(name, reason)))
+        };
+        // With the user's default, it could list tasks that have ended.
+        match ask(squeue.env_remove("SQUEUE_STATES")) {
+            Ok(tasks) => Ok(tasks.lines().filter_map(task).collect()),
             // Slurm forgets a job some minutes after its end.
-            Err(error) if error.to_string().contains("Invalid job id") => Ok(Vec::new()),
+            Err(error) if error.to_string().contains("Invalid job id") => Ok(Jobs::new()),
             Err(error) => Err(error),
         }
     }
 }
 
+/// What a state and a reason code of `squeue` mean.
+fn state(name: &str, reason: &str) -> JobState {
+    const REFUSED: [&str; 9] = [
+        "BadConstraints",
+        "DependencyNeverSatisfied",
+        "Invalid",
+        "NotAllowed",
+        "PartitionConfig",
+        "PartitionNodeLimit",
+        "PartitionTimeLimit",
+        "PerJob",
+        "PerNode",
+    ];
+    const BLOCKED: [&str; 5] =
+        ["JobHeldAdmin", "JobHoldMaxRequeue", "PartitionDown", "PartitionInactive", "held"];
+    let has = |signs: &[&str]| signs.iter().any(|sign| reason.contains(sign));
+    match name {
+        "RUNNING" => JobState::Running,
+        "PENDING" if has(&REFUSED) => JobState::Waiting(Wait::Refused, reason.to_owned()),
+        "PENDING" if has(&BLOCKED) => JobState::Waiting(Wait::Blocked, reason.to_owned()),
+        "PENDING" => JobState::Waiting(Wait::Queued, reason.to_owned()),
+        "CONFIGURING" | "SUSPENDED" => JobState::Waiting(Wait::Queued, name.to_owned()),
+        _ => JobState::Waiting(Wait::Blocked, name.to_owned()),
+    }
+}
+
 impl Slurm {
-    pub fn new(campaign: &Path, args: &str) -> Slurm {
-        // Jobs may start in another folder.
-        let campaign = std::path::absolute(campaign).unwrap_or_else(|_| campaign.to_owned());
-        Slurm { campaign, args: args.to_owned() }
+    pub(super) fn open(Setup { campaign, options, .. }: Setup) -> io::Result<Slurm> {
+        let jobs = match fs::read_to_string(campaign.join(JOBS)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+            text => text?.lines().filter_map(Job::parse).collect(),
+        };
+        Ok(Slurm {
+            campaign,
+            args: options.on_args.unwrap_or_default(),
+            jobs,
+            expected: BTreeSet::new(),
+        })
     }
 
-    /// All jobs so far.
-    fn jobs(&self) -> io::Result<Vec<Job>> {
-        match fs::read_to_string(self.campaign.join(JOBS)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-            text => Ok(text?.lines().filter_map(Job::parse).collect()),
+    /// Forgets the arrays that have no task left.
+    fn tasks(&mut self) -> io::Result<Jobs> {
+        let mut all = Jobs::new();
+        for job in self.jobs.clone() {
+            let tasks = job.tasks()?;
+            if tasks.is_empty() {
+                self.jobs.retain(|other| *other != job);
+            }
+            all.extend(tasks);
         }
+        Ok(all)
     }
 
     /// The array job. A user can read it, and submit it again by hand.
@@ -93,17 +141,8 @@ impl Slurm {
         Ok(script)
     }
 
-    fn log(&self, shard: &str) -> PathBuf {
-        self.campaign.join(format!("shards/{shard}.log"))
-    }
-
     /// Starts tasks of an array whose task 0 is the shard `first`.
-    fn submit_array(
-        &self,
-        script: &Path,
-        first: u64,
-        tasks: &BTreeSet<u64>,
-    ) -> Result<(), Failure> {
+    fn submit_array(&mut self, script: &Path, first: u64, tasks: &BTreeSet<u64>) -> io::Result<()> {
         // A log has the number of its shard.
         let log = match first / LARGEST_ARRAY {
             0 => "%a".to_owned(),
@@ -112,17 +151,17 @@ impl Slurm {
         let mut sbatch = Command::new("sbatch");
         sbatch.args(["--parsable", "--job-name=chaos", "--open-mode=append"]);
         sbatch.arg(format!("--array={}", ranges(tasks)));
-        sbatch.arg(format!("--output={}", self.log(&log).display()));
+        let campaign = self.campaign.to_string_lossy().replace('%', "%%");
+        sbatch.arg(format!("--output={campaign}/shards/{log}.log"));
         sbatch.args(self.args.split_whitespace()).arg(script).arg(first.to_string());
-        let answer = order(&mut sbatch, "Slurm")?;
-        let job = Job::parse(&answer).with_context(|| format!("sbatch answered `{answer}`"));
-        let Job { number, cluster, .. } = job.unavailable()?;
-        let keep = || {
-            let path = self.campaign.join(JOBS);
-            let mut jobs = OpenOptions::new().append(true).create(true).open(path)?;
-            writeln!(jobs, "{number};{cluster};{first}")
-        };
-        keep().context(JOBS).unavailable()
+        let printed = ask(&mut sbatch)
+            .map_err(|error| io::Error::other(format!("sbatch refused the job: {error}")))?;
+        let job = Job::parse(&printed)
+            .ok_or_else(|| io::Error::other(format!("sbatch printed `{printed}`")))?;
+        self.jobs.push(Job { first, ..job.clone() });
+        let mut jobs =
+            OpenOptions::new().append(true).create(true).open(self.campaign.join(JOBS))?;
+        writeln!(jobs, "{};{};{first}", job.number, job.cluster)
     }
 }
 
@@ -136,45 +175,74 @@ fn arrays(shards: &BTreeSet<u64>) -> BTreeMap<u64, BTreeSet<u64>> {
     arrays
 }
 
-impl Engine for Slurm {
-    fn submit(&self, shards: &BTreeSet<u64>) -> Result<(), Failure> {
-        let script = self.script().context("job.sh").unavailable()?;
-        fs::create_dir_all(self.campaign.join("shards")).context("shards").unavailable()?;
-        let mut arrays = arrays(shards).into_iter();
-        arrays.try_for_each(|(first, tasks)| self.submit_array(&script, first, &tasks))
-    }
-
-    fn alive(&self) -> io::Result<BTreeSet<u64>> {
-        let mut alive = BTreeSet::new();
-        for job in self.jobs()? {
-            let tasks = job.tasks(&["--array", "--format=%K"])?;
-            alive.extend(
-                tasks.iter().filter_map(|task| Some(job.first + task.parse::<u64>().ok()?)),
-            );
+/// Writes numbers as `0-3,7`.
+fn ranges(numbers: &BTreeSet<u64>) -> String {
+    let mut ranges: Vec<(u64, u64)> = Vec::new();
+    for number in numbers {
+        match ranges.last_mut() {
+            Some((_, last)) if *last + 1 == *number => *last = *number,
+            _ => ranges.push((*number, *number)),
         }
-        Ok(alive)
+    }
+    let range = |(first, last): &(u64, u64)| match first == last {
+        true => first.to_string(),
+        false => format!("{first}-{last}"),
+    };
+    ranges.iter().map(range).collect::<Vec<_>>().join(",")
+}
+
+impl Engine for Slurm {
+    fn submit(&mut self, shards: &BTreeSet<u64>) -> Result<(), EngineError> {
+        let script = self.script()?;
+        self.expected.extend(shards);
+        for (first, tasks) in arrays(shards) {
+            self.submit_array(&script, first, &tasks)?;
+        }
+        Ok(())
     }
 
-    fn waits(&self) -> Option<String> {
-        let pending = |job: Job| job.tasks(&["--states=PENDING", "--format=%r"]).ok();
-        self.jobs().ok()?.into_iter().filter_map(pending).flatten().next()
+    fn poll(&mut self) -> Result<Jobs, EngineError> {
+        Expiry::lease(&self.campaign).set(LEASE)?;
+        let mut jobs = self.tasks()?;
+        for shard in std::mem::replace(&mut self.expected, jobs.keys().copied().collect()) {
+            let log = self.campaign.join(format!("shards/{shard}.log"));
+            jobs.entry(shard).or_insert_with(|| {
+                JobState::Gone(match fs::read(&log) {
+                    Ok(log) => last_words(&String::from_utf8_lossy(&log)),
+                    Err(_) => format!(
+                        "it wrote no `{}`: all machines must share that directory",
+                        log.display()
+                    ),
+                })
+            });
+        }
+        Ok(jobs)
     }
 
-    fn cancel(&self) -> io::Result<()> {
-        let jobs = self.jobs()?;
-        jobs.iter().try_for_each(|job| ask(job.command("scancel").arg(&job.number)).map(drop))
+    /// Waits a moment for the last lines of the journals.
+    fn cancel(&mut self) -> Result<(), EngineError> {
+        // This also reaches the jobs if Slurm does not respond.
+        let _ = Expiry::lease(&self.campaign).set(Duration::ZERO);
+        for job in &self.jobs {
+            ask(job.command("scancel").arg(&job.number))?;
+        }
+        for _ in 0..10 {
+            if self.tasks()?.is_empty() {
+                return self.detach();
+            }
+            sleep(Duration::from_millis(500));
+        }
+        Ok(())
     }
 
-    fn last_words(&self, shard: u64) -> Option<String> {
-        let log = fs::read(self.log(&shard.to_string())).ok()?;
-        let log = String::from_utf8_lossy(&log);
-        log.lines().rfind(|line| !line.trim().is_empty()).map(str::to_owned)
+    fn detach(&mut self) -> Result<(), EngineError> {
+        Ok(Expiry::lease(&self.campaign).clear()?)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Job, arrays};
+    use super::{Job, JobState, Wait, arrays, ranges, state};
     use std::collections::{BTreeMap, BTreeSet};
 
     #[test]
@@ -187,6 +255,23 @@ mod tests {
         assert_eq!(Job::parse("123;;2000"), job("123", "", 2000));
         assert_eq!(Job::parse(""), None);
         assert_eq!(Job::parse("123;east;x"), None);
+    }
+
+    #[test]
+    fn neighbours_are_a_range() {
+        assert_eq!(ranges(&BTreeSet::from([0, 1, 2, 3, 7, 9, 10])), "0-3,7,9-10");
+    }
+
+    #[test]
+    fn a_limit_that_one_job_exceeds_is_a_refusal() {
+        for (reason, wait) in [
+            ("Priority", Wait::Queued),
+            ("QOSMaxJobsPerUserLimit", Wait::Queued),
+            ("QOSMaxWallDurationPerJobLimit", Wait::Refused),
+            ("PartitionDown", Wait::Blocked),
+        ] {
+            assert_eq!(state("PENDING", reason), JobState::Waiting(wait, reason.to_owned()));
+        }
     }
 
     #[test]

@@ -93,8 +93,15 @@ impl Results {
         self.emit(&CampaignEvent::RunEnded(Box::new(run)));
     }
 
-    /// Adds the processor time of a shard on another machine.
-    pub fn elsewhere(&mut self, took: Took) {
+    /// Adds the warnings, the versions and the CPU time of a shard on another machine.
+    pub fn elsewhere(&mut self, shard: &CampaignStart, took: Took) {
+        let start = &mut self.end.start;
+        let mut diagnostics = &start.diagnostics() | &shard.diagnostics();
+        // Each machine would have its own.
+        diagnostics.retain(|diagnostic| !matches!(diagnostic, Diagnostic::Throttled { .. }));
+        start.set_diagnostics(diagnostics);
+        start.versions.extend(shard.versions.iter().cloned());
+        start.world.clone_from(&shard.world);
         self.end.node_cpu += took.node_cpu;
         self.end.tester_cpu += took.tester_cpu;
     }

@@ -11,7 +11,8 @@ use anyhow::anyhow;
 use chaos::plan::TargetPlan;
 use chaos::world::WorldKind;
 use chaos_node::Nanos;
-use std::path::Path;
+use std::io;
+use std::path::{Path, PathBuf};
 
 /// Builds or pulls the images of a target, unless it is pinned to ones that the cache has. `out` is the directory for
 /// results.
@@ -44,6 +45,20 @@ pub fn pin(target: &mut TargetPlan, world: &WorldOptions, out: &Path) -> Result<
         );
     }
     Ok(())
+}
+
+/// The cached files of a manifest, each by its path below `XDG_CACHE_HOME` and by its whole path.
+pub fn image_files(pinned: &str) -> io::Result<Vec<(PathBuf, PathBuf)>> {
+    let store = Store::open()?;
+    let (manifest, own) = (Manifest::load(&store, pinned)?, Manifest::digest(pinned)?);
+    let blobs = manifest.support.values().chain([&own]).map(|blob| Ok(store.blob_file(blob)));
+    let cache = store.path().ancestors().nth(2).expect("the store is `chaos/images` in it");
+    let mut files = Vec::new();
+    for path in manifest.trees().into_iter().map(|tree| store.squashfs(tree)).chain(blobs) {
+        let path = path?;
+        files.push((path.strip_prefix(cache).expect("it is in the store").to_owned(), path));
+    }
+    Ok(files)
 }
 
 /// The longest start that a health check of a pinned target allows.

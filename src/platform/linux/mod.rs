@@ -7,7 +7,9 @@ mod world;
 
 pub use chaos_backend::{antithesis, compose, container, exact, image, process};
 pub use chaos_host as host;
+pub use containers::image_files;
 pub use workloads::{check_target, complete, targets, workload_text};
 pub use world::{
-    check_simulated, check_world, open_exact, open_processes, suit, versions, warnings,
+    check_simulated, check_world, kernel_file, open_exact, open_processes, programs, suit,
+    versions, warnings,
 };

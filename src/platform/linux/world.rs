@@ -98,6 +98,16 @@ pub fn versions(needs: &WorldNeeds<'_>, targets: &Targets) -> Vec<String> {
     images.chain(needs.printed_versions(targets)).collect()
 }
 
+/// The installed programs that chaos starts for a target.
+pub fn programs(plan: &TargetPlan, targets: &Targets) -> Vec<PathBuf> {
+    launcher(plan, targets).map(|launcher| launcher.software().programs()).unwrap_or_default()
+}
+
+/// The kernel of exact runs, if this machine has one.
+pub fn kernel_file() -> Option<PathBuf> {
+    kernel::find(None).ok().map(|kernel| kernel.path)
+}
+
 /// What chaos does differently from what the targets' files say.
 pub fn warnings(needs: &WorldNeeds<'_>, targets: &Targets) -> Vec<String> {
     let is_real_time = needs.options.kind() == WorldKind::Processes;
