@@ -14,6 +14,7 @@ jobs:
       options: --init --privileged --tmpfs /dev/shm:exec,size=4g
     steps:
       - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       # Some tests create namespaces as an unprivileged user.
       - run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns

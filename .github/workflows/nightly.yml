@@ -57,6 +57,21 @@ jobs:
       # cargo-semver-checks reads the rustdoc JSON of certain versions of Rust only.
       - run: rustup default 1.95
       - run: .ci/run api
+  clusters:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: rust:1.95-bookworm
+      options: --init --privileged --tmpfs /dev/shm:exec,size=4g
+    steps:
+      - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2
+      - run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/chaos
+          key: kernel-bookworm-${{ hashFiles('backend/kernel/*') }}
+      - run: .ci/run packages kernel clusters
   release:
     runs-on: ubuntu-24.04
     timeout-minutes: 60

@@ -1,11 +1,12 @@
 //! Campaigns on a cluster of this machine alone: see `tests/slurm/cluster.sh` and
-//! `tests/kubernetes/cluster.py`.
+//! `tests/kubernetes/cluster.sh`. The nightly workflow runs the other cases of `tests/clusters/cases.sh`.
 
-use crate::cli_support::{Ended, Home, program, repository};
+use crate::cli_support::{CALM, Ended, Home, program, repository};
 use crate::harness::Need;
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 use std::process::Command;
 
 /// Some seeds fail.
@@ -27,31 +28,34 @@ const SLURM: Cluster = Cluster {
 };
 
 const KUBERNETES: Cluster = Cluster {
-    script: "tests/kubernetes/cluster.py",
-    options: "--on kubernetes --template job.yaml",
-    kill: r#"echo 1 > "$KUBERNETES_TEST/kill""#,
+    script: "tests/kubernetes/cluster.sh",
+    options: "--on kubernetes --template job.yaml --on-args=--namespace=modes",
+    kill: "kubectl --namespace=modes delete pods --all --wait=false",
 };
 
 impl Cluster {
-    /// Runs a shell script on the cluster. `$chaos` is the program.
+    /// Runs a shell script on the cluster. Its template has the image of the case `modes`.
     fn run(&self, home: &Home, script: &str) -> Ended {
         let job = home.chaos(&["schema", "kubernetes"]).code(0).out;
-        let command = "command: [chaos, pod, /campaign]";
-        assert!(job.contains(command), "{job}");
-        let own = format!("command: ['{}', pod, campaign]", program().display());
-        home.write("job.yaml", &job.replace(command, &own));
+        home.write("job.yaml", &job.replace("registry.example.org/chaos", "modes"));
         let mut command = Command::new(repository(self.script));
         command.args(["bash", "-c", script]).current_dir(home.path());
-        command.env("chaos", program()).env("NO_COLOR", "1");
+        command.env("PATH", first_in_path(program().parent().unwrap())).env("NO_COLOR", "1");
+        command.env("cases", repository("tests/clusters/cases.sh"));
         command.output().expect("a shell").into()
     }
 
-    fn equals_this_machine(&self) {
+    /// One cluster serves all modes, because its start takes a while.
+    fn runs_each_mode(&self) {
         let home = Home::with(UNWELL);
         // Half-way, a machine dies. Its shard goes on elsewhere.
         let script = r#"
-            $chaos run w.yaml -n 300 --sim --seed 1 OPTIONS --shards 3 --out far & campaign=$!
-            until [ "$(cat far/*/shards/*/runs.jsonl 2>/dev/null | wc -l)" -gt 50 ]; do sleep 0.1; done
+            "$cases" modes >&2 || exit 99
+            chaos run w.yaml -n 300 --sim --seed 1 OPTIONS --shards 3 --out far & campaign=$!
+            until [ "$(cat far/*/shards/*/runs.jsonl 2>/dev/null | wc -l)" -gt 50 ]; do
+                kill -0 $campaign || break
+                sleep 0.1
+            done
             KILL
             wait $campaign
         "#;
@@ -70,6 +74,10 @@ impl Cluster {
     }
 }
 
+fn first_in_path(directory: &Path) -> String {
+    format!("{}:{}", directory.display(), std::env::var("PATH").unwrap_or_default())
+}
+
 /// The runs by seed: their results, and the hashes of all their events.
 fn runs(home: &Home, out: &str) -> BTreeMap<u64, (String, String)> {
     let runs = home.runs(out);
@@ -83,45 +91,35 @@ fn runs(home: &Home, out: &str) -> BTreeMap<u64, (String, String)> {
 }
 
 fn slurm() -> Result<(), String> {
-    let needs = [Need::Program("sbatch"), Need::Program("/usr/sbin/munged"), Need::Root];
+    let needs = [Need::Program("sbatch"), Need::Program("/usr/sbin/munged"), Need::Mounts];
     needs.into_iter().try_for_each(Need::check)
 }
 
-/// Since 1.31, `kubectl exec` speaks WebSocket, as the cluster of the test does.
-fn kubectl() -> Result<(), String> {
-    let version = Command::new("kubectl").args(["version", "--client"]).output();
-    let version = version.map(|out| String::from_utf8_lossy(&out.stdout).into_owned());
-    let minor = version.ok().and_then(|text| text.split('.').nth(1)?.parse::<u32>().ok());
-    let speaks = minor.is_some_and(|minor| minor >= 31);
-    speaks.then_some(()).ok_or_else(|| "needs `kubectl` 1.31 or later".to_owned())
+fn kubernetes() -> Result<(), String> {
+    let programs = [
+        "kube-apiserver",
+        "kube-controller-manager",
+        "kubectl",
+        "etcd",
+        "bwrap",
+        "openssl",
+        "curl",
+    ];
+    programs
+        .map(Need::Program)
+        .into_iter()
+        .chain([Need::Python, Need::Mounts])
+        .try_for_each(Need::check)
 }
 
-#[test(slow, needs(Check(slurm)))]
-fn a_campaign_on_slurm_equals_the_one_on_this_machine() {
-    SLURM.equals_this_machine();
+#[test(slow, needs(Check(slurm), Root, Namespaces, Kernel))]
+fn each_mode_runs_on_slurm() {
+    SLURM.runs_each_mode();
 }
 
-#[test(slow, needs(Check(kubectl), Python))]
-fn a_campaign_on_kubernetes_equals_the_one_on_this_machine() {
-    KUBERNETES.equals_this_machine();
-}
-
-#[test(slow, needs(Check(slurm)))]
-fn a_job_that_slurm_refuses_is_explained() {
-    let args = "--sim --on slurm --shards 2 --on-args --partition=none";
-    let refused =
-        SLURM.run(&Home::with(UNWELL), &format!("$chaos run w.yaml -n 4 {args}")).code(69);
-    assert!(refused.err.contains("sbatch refused the job: "), "{refused}");
-    assert!(refused.err.contains("Invalid partition name"), "{refused}");
-}
-
-#[test(slow, needs(Check(kubectl), Python))]
-fn a_pod_that_always_fails_ends_the_campaign_with_its_last_words() {
-    let script = "sed -i 's/, pod,/, pods,/' job.yaml
-                  $chaos run w.yaml -n 4 --sim --on kubernetes --template job.yaml --shards 2";
-    let failed = KUBERNETES.run(&Home::with(UNWELL), script).code(69);
-    assert!(failed.err.contains("shards/1 failed 3 times: "), "{failed}");
-    assert!(failed.err.contains("chaos run --resume "), "{failed}");
+#[test(slow, needs(Check(kubernetes), Root, Namespaces, Kernel))]
+fn each_mode_runs_on_kubernetes() {
+    KUBERNETES.runs_each_mode();
 }
 
 #[test]
@@ -143,26 +141,61 @@ fn a_machine_without_the_cluster_says_so() {
     assert!(wrong.err.contains("w.yaml: not a job "), "{wrong}");
 }
 
+fn executable(home: &Home, name: &str, script: &str) {
+    let file = home.write(name, &format!("#!/bin/sh\n{script}\n"));
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).expect("it is ours");
+}
+
+/// Runs chaos with a mock of what one machine cannot show: a Slurm with several clusters, whose nodes have other
+/// programs in the directory `node`.
+fn on_mock(home: &Home, line: &str) -> Ended {
+    let sbatch = r#"for word; do case $word in */job.sh) job=$word;; esac; done
+        PATH=$PWD/node:$PATH SLURM_ARRAY_TASK_ID=0 sh $job 0 >${job%/*}/shards/0.log 2>&1
+        echo '7;east'"#;
+    executable(home, "sbatch", sbatch);
+    executable(home, "squeue", "[ \"$1\" = --clusters=east ] && echo 'CLUSTER: east'");
+    let mut command = home.command(&line.split(' ').collect::<Vec<_>>());
+    command.env("PATH", first_in_path(home.path())).output().expect("it starts").into()
+}
+
+const ON_SLURM: &str = "run w.yaml --seed 1 -j 1 --no-shrink --out far --on slurm --shards 1";
+
 /// With several clusters, Slurm names that of a job: `7;east`. Its commands need the name again.
 #[test]
 fn slurm_may_have_several_clusters() {
     let home = Home::with(UNWELL);
-    let folder = home.path().display().to_string();
-    let sbatch = "#!/bin/sh\nfor word; do case $word in --array=0-1) tasks='0 1';; */job.sh) job=$word;; esac; done\n\
-                  for task in $tasks; do SLURM_ARRAY_TASK_ID=$task sh $job 0 >/dev/null 2>&1; done\necho '7;east'\n";
-    let squeue = "#!/bin/sh\n[ \"$1\" = --clusters=east ] || exit 1\necho 'CLUSTER: east'\n";
-    for (name, text) in [("sbatch", sbatch), ("squeue", squeue)] {
-        let file = home.write(name, text);
-        fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).expect("it is ours");
-    }
-    let mut command = home.command(
-        &"run w.yaml --sim -n 4 --seed 1 --no-shrink --out far --on slurm --shards 2"
-            .split(' ')
-            .collect::<Vec<_>>(),
-    );
-    let path = format!("{folder}:{}", std::env::var("PATH").unwrap_or_default());
-    let ended: Ended = command.env("PATH", path).output().expect("it starts").into();
+    let ended = on_mock(&home, &format!("{ON_SLURM} --sim -n 4"));
     assert_eq!(runs(&home, "far").len(), 4, "{ended}");
     let jobs = fs::read_to_string(home.campaign("far").join("slurm-jobs")).expect("the jobs");
     assert_eq!(jobs, "7;east;0\n");
+}
+
+#[test(slow)]
+fn a_job_compares_its_programs_with_those_of_the_campaign() {
+    let home = Home::with(&format!("{CALM}invariants: [{{ name: own, check: ruby checker }}]"));
+    let line = format!("{ON_SLURM} --sim");
+    fs::create_dir(home.path().join("node")).unwrap();
+    for name in ["checker", "ruby"] {
+        executable(&home, name, "true");
+        executable(&home, &format!("node/{name}"), "true older");
+        let older = fs::File::open(home.path().join("node").join(name)).unwrap();
+        older.set_modified(std::time::UNIX_EPOCH).unwrap();
+    }
+    let refused = on_mock(&home, &line).code(69);
+    assert!(refused.err.contains("`checker` differs"), "{refused}");
+    executable(&home, "node/checker", "true");
+    assert!(on_mock(&home, &line).code(0).out.contains("`ruby` differs"));
+    executable(&home, "node/ruby", "true");
+    assert!(!on_mock(&home, &line).code(0).out.contains("cluster-differs"));
+}
+
+/// A shard stops after five clusters that never served.
+#[test(slow, needs(Namespaces))]
+fn a_shard_that_gives_up_leaves_runs_for_a_resumed_campaign() {
+    let home = Home::with("target: { run: exit 1, leader: 'leads (\\d+)' }\nnodes: 1\nfaults: []");
+    let short = on_mock(&home, &format!("{ON_SLURM} -n 8")).code(2);
+    assert!(short.words().contains("runs are missing, the first with seed 6"), "{short}");
+    let resumed =
+        on_mock(&home, &format!("run --resume {}", home.campaign("far").display())).code(2);
+    assert!(!resumed.out.contains("runs-missing") && runs(&home, "far").len() == 8, "{resumed}");
 }

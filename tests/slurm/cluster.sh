@@ -1,6 +1,6 @@
 #!/bin/bash
 # Runs a command on a Slurm cluster of this machine alone, for tests: a controller and two nodes with
-# one processor each. Needs root and the Debian packages slurm-wlm and munge.
+# one CPU each, in a network namespace that has only loopback. Needs root and the Debian packages slurm-wlm and munge.
 #
 #     tests/slurm/cluster.sh chaos run workloads/raft-kv.yaml -n 100 --sim --on slurm --shards 4
 #
@@ -8,26 +8,22 @@
 # with it. `$SLURM_TEST/kill node2` lets a node die with everything on it.
 set -euo pipefail
 
-here=$(mktemp -d /tmp/slurm-test.XXXXXX)
+if [ "${1:-}" != --inside ]; then
+    SLURM_TEST=$(mktemp -d /tmp/slurm-test.XXXXXX)
+    export SLURM_TEST
+    trap 'rm -rf "$SLURM_TEST"' EXIT
+    # All processes of a PID namespace exit with its first one.
+    unshare --net --pid --kill-child --mount-proc "$0" --inside "$@"
+    exit
+fi
+shift
+ip link set lo up
+# With only 127.0.0.1, `getaddrinfo` gives Slurm no IPv4 address at all.
+ip address add 127.0.0.2/8 dev lo
+here=$SLURM_TEST
 chmod 755 "$here"
 host=$(hostname -s)
-port=$((20000 + RANDOM % 20000))
-daemons=()
-
-stop() {
-    # A job outlives the daemon that started it.
-    squeue --noheader --format=%A | sort -u | xargs --no-run-if-empty scancel || true
-    for _ in $(seq 50); do
-        [ -n "$(squeue --noheader 2>/dev/null)" ] || break
-        sleep 0.2
-    done
-    for pid in "${daemons[@]}" $(cat "$here"/node*.pid 2>/dev/null); do
-        kill "$pid" 2>/dev/null || true
-    done
-    wait
-    rm -rf "$here"
-}
-trap stop EXIT
+port=6817
 
 install -d -o munge -g munge -m 755 "$here/munge"
 dd if=/dev/urandom of="$here/munge/key" bs=1024 count=1 status=none
@@ -53,7 +49,7 @@ SelectTypeParameters=CR_CPU
 ReturnToService=2
 SlurmdTimeout=10
 MinJobAge=30
-SchedulerParameters=sched_min_interval=100000
+SchedulerParameters=sched_min_interval=100000,batch_sched_delay=0,sched_interval=2
 NodeName=node1 NodeHostname=$host NodeAddr=127.0.0.1 Port=$((port + 1)) CPUs=1
 NodeName=node2 NodeHostname=$host NodeAddr=127.0.0.1 Port=$((port + 2)) CPUs=1
 PartitionName=test Nodes=node1,node2 Default=YES State=UP
@@ -69,14 +65,12 @@ for process in /proc/[0-9]*; do
 done
 KILL
 chmod +x "$here/kill"
-export SLURM_CONF="$here/slurm.conf" SLURM_TEST="$here"
+export SLURM_CONF="$here/slurm.conf"
 
 setpriv --reuid munge --regid munge --clear-groups munged --foreground --force \
     --socket "$here/munge/socket" --key-file "$here/munge/key" --pid-file "$here/munge/pid" \
     --log-file "$here/munge/log" --seed-file "$here/munge/seed" 2> "$here/munged.log" &
-daemons+=($!)
 slurmctld -D -i > "$here/slurmctld.log" 2>&1 &
-daemons+=($!)
 for node in node1 node2; do
     slurmd -D -N "$node" > "$here/$node.log" 2>&1 &
     echo $! > "$here/$node.pid"

@@ -365,6 +365,8 @@ processes:
     advice: { Let nodes create their schema: [SHARED, DATA] }
 
 tested_by:
+  runs-missing: clusters::a_shard_that_gives_up_leaves_runs_for_a_resumed_campaign
+  cluster-differs: clusters::a_job_compares_its_programs_with_those_of_the_campaign
   no-failover: patterns::a_leader_stays_silent_until_a_slow_standby_takes_over
   no-drill: patterns::a_stuck_replica_needs_a_drill_which_leaves_it_alive
   reaction-missed: defects::what_survives_a_dead_peer_must_survive_a_silent_one
