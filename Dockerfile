@@ -1,19 +1,21 @@
-# An image with chaos alone, for `chaos run --on kubernetes`:
+# An image with chaos and the kernel of exact runs, for `chaos run --on kubernetes`:
 #
 #     docker build -t registry.example.org/chaos .
 #
-# To test your own system, copy chaos into the system's image instead:
+# Add the interpreters and libraries of your system to it, or copy both programs into an image that has `e2fsprogs`:
 #
-#     COPY --from=registry.example.org/chaos /bin/chaos /bin/chaos
+#     COPY --from=registry.example.org/chaos /bin/chaos* /bin/
 
 FROM rust:1.95 AS build
 WORKDIR /chaos
 COPY . .
-# A static program needs no other file in its image. `--target` keeps the flag from procedural macros.
-RUN RUSTFLAGS="-C target-feature=+crt-static" cargo build --locked --profile dist --bin chaos \
-        --target "$(rustc -vV | sed -n 's/^host: //p')" \
-    && install -D target/*/dist/chaos /image/bin/chaos && install -d /image/campaign -m 1777 /image/tmp
+# Both programs are static. Only x86-64 has the kernel.
+RUN .ci/setup kernel && .ci/release program kernel && cd target/archives-build \
+    && install -D chaos /image/chaos && if [ -e linux ]; then install linux /image/chaos-linux; fi
 
-FROM scratch
-COPY --from=build /image /
+# Commands need a shell, and the disks of exact runs need mke2fs.
+FROM debian:13-slim
+RUN apt-get update && apt-get install -y --no-install-recommends e2fsprogs && rm -r /var/lib/apt/lists \
+    && install -d -m 1777 /campaign
+COPY --from=build /image /usr/bin/
 ENTRYPOINT ["/bin/chaos"]
