@@ -10,11 +10,16 @@ use crate::nemesis::PATTERN;
 use crate::plan::Plan;
 use crate::plan::script::{Act, ScriptStep};
 use chaos_node::Nanos;
+use chaos_property::Execution;
 
 /// How often the timetable is tried, each time with other noise.
 const TRIES: u64 = 4;
 /// A timetable names its victims, so without one election the later faults hit the wrong nodes. Longer runs keep their steps.
-pub(super) const MOST_FAULTS: usize = 20;
+const MOST_FAULTS: usize = 20;
+
+pub(super) fn has_timetable(plan: &Plan, execution: &Execution) -> bool {
+    !plan.has_patterns() || plan.as_executed(execution).faults.len() <= MOST_FAULTS
+}
 
 pub(super) fn search(
     plan: &Plan,

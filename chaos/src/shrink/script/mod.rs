@@ -39,8 +39,11 @@ const SHORT: usize = 6;
 pub(super) const LONGEST: usize = 30;
 /// The trials to find a script that fails, and those to shorten it. Shrinking a pattern by other means costs far more.
 const FINDING: usize = 24;
-const FINDING_IN_PATTERNS: usize = 160;
+const FINDING_IN_PATTERNS: usize = 100;
 const SHORTENING: usize = 120;
+/// If a long run gives no script, so many other failing executions of its plan are tried, from so many schedules.
+const FURTHER_EXECUTIONS: usize = 3;
+const FURTHER_SCHEDULES: usize = 40;
 
 /// A script that shows the goal, and its execution. None if no short one fails often enough.
 pub fn derive(
@@ -54,15 +57,43 @@ pub fn derive(
         return None;
     }
     let (goal, failed) = goal.starting_from(plan, execution.clone(), trials);
-    let events = &Events::of(plan, &failed);
-    let later = later_violations(plan, &failed, &goal, trials);
-    let mut search =
-        Search { plan, failed: &failed, goal: &goal, events, trials, first_schedule: 0, left: 0 };
+    let found = from_execution(plan, &failed, &goal, trials);
+    if found.is_some() || patterns::has_timetable(plan, &failed.execution) {
+        return found;
+    }
+    // Many elections in a row can reach one bug in many ways, of which some are simpler.
+    let (shows, mut next) =
+        (|plan: &Plan, execution: &Recorded| goal.evidence(plan, execution, trials.stop), 1);
+    for _ in 0..FURTHER_EXECUTIONS {
+        let other = trials.first(
+            FURTHER_SCHEDULES.saturating_sub(next),
+            &|index| schedule(plan, next + index),
+            &shows,
+        )?;
+        let failed = Failed { execution: other.execution, evidence: other.what };
+        if let found @ Some(_) =
+            from_execution(&schedule(plan, next + other.index), &failed, &goal, trials)
+        {
+            return found;
+        }
+        next += other.index + 1;
+    }
+    None
+}
+
+fn from_execution(
+    plan: &Plan,
+    failed: &Failed,
+    goal: &Goal,
+    trials: Trials<'_>,
+) -> Option<(Plan, Recorded)> {
+    let events = &Events::of(plan, failed);
+    let later = later_violations(plan, failed, goal, trials);
+    let mut search = Search { plan, failed, goal, events, trials, first_schedule: 0, left: 0 };
     let mut best = search.find_simple(&later).or_else(|| search.find())?;
     search.reduce(&mut best);
     let is_idle = best.slice.injections.is_empty() && best.slice.requests.is_empty();
-    let has_timetable = !plan.has_patterns() || events.injections.len() <= patterns::MOST_FAULTS;
-    if is_idle || (has_timetable && best.acts.len() > LONGEST) {
+    if is_idle || (best.acts.len() > LONGEST && patterns::has_timetable(plan, &failed.execution)) {
         return None;
     }
     let script = search.plan_with(&best.acts);
