@@ -1,6 +1,6 @@
 //! `chaos` finds the bugs that distributed systems hide until production.
 //!
-//! The straight line, each step a module (see `docs/ARCHITECTURE.md`):
+//! The straight line, each step a module (see `docs/internals/ARCHITECTURE.md`):
 //!
 //! ```text
 //! YAML ─load→ Workload ─plan(seed)→ Plan ─execute(world)→ Execution ─check→ Verdict ─report→ files

@@ -13,7 +13,7 @@
 //! * [`node`] is the contract of every other protocol.
 //! * [`property`] is the contract of a property of your own.
 //!
-//! `docs/YOUR_PROTOCOL.md` in the repository is a guide. The hidden modules are the parts of the simulator,
+//! `docs/guides/YOUR_PROTOCOL.md` in the repository is a guide. The hidden modules are the parts of the simulator,
 //! which the program `chaos` uses, too. They may change at any time.
 
 #![allow(unreachable_pub, reason = "`pub` says what a module offers to the others")]

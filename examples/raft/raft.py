@@ -1,4 +1,4 @@
-"""A key-value store on Raft, without snapshots, and with one bug: see docs/YOUR_RAFT.md.
+"""A key-value store on Raft, without snapshots, and with one bug: see docs/guides/YOUR_RAFT.md.
 
 usage: raft.py PORT PEER_PORT,PEER_PORT DIRECTORY
 

@@ -241,8 +241,10 @@ fn an_accepted_test_that_stops_its_runner_leaves_the_campaign_unknown() {
 
 #[test(slow, needs(Kernel, Python))]
 fn the_raft_of_the_guide_has_its_bug_and_its_fix() {
-    let (guide, source) =
-        (include_str!("../../docs/YOUR_RAFT.md"), include_str!("../../examples/raft/raft.py"));
+    let (guide, source) = (
+        include_str!("../../docs/guides/YOUR_RAFT.md"),
+        include_str!("../../examples/raft/raft.py"),
+    );
     let block =
         |language: &str| guide.split("```").find_map(|it| it.strip_prefix(language)).unwrap();
     assert_eq!(block("yaml\n"), include_str!("../../examples/raft/raft.yaml"));

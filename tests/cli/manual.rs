@@ -40,9 +40,9 @@ fn help_and_version_succeed() {
 fn the_generated_documentation_is_current() {
     for (what, file) in [
         ("workload", "docs/workload.schema.json"),
-        ("reference", "docs/REFERENCE.md"),
-        ("properties", "docs/PROPERTIES.md"),
-        ("diagnostics", "docs/DIAGNOSTICS.md"),
+        ("reference", "docs/reference/REFERENCE.md"),
+        ("properties", "docs/reference/PROPERTIES.md"),
+        ("diagnostics", "docs/reference/DIAGNOSTICS.md"),
     ] {
         let printed = Home::new().chaos(&["schema", what]).code(0);
         let committed = fs::read_to_string(repository(file)).unwrap_or_default();

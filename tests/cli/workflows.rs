@@ -171,7 +171,7 @@ fn git_bisect_finds_the_first_bad_commit() {
         home.write("other", &commit.to_string());
         git(&format!("git add . && git commit -qm c{commit} && git tag v1.{commit}")).code(0);
     }
-    let page = fs::read_to_string(repository("docs/CI.md")).expect("the page");
+    let page = fs::read_to_string(repository("docs/guides/CI.md")).expect("the page");
     let block = page.split("```sh\n").find(|block| block.starts_with("git bisect start"));
     let block = block.and_then(|block| block.split("```").next()).expect("the lines");
     // Seed 12 is one that fails.

@@ -82,7 +82,7 @@ prepare() {
     ln "$work/chaos" "$image/bin"
     chaos schema kubernetes | sed "s,image: .*,image: $space," >job.yaml
     k create namespace "$space"
-    sed -n '/^apiVersion: rbac/,/^```/p' "$repository/docs/CLUSTERS.md" | sed '$d' | k create -f -
+    sed -n '/^apiVersion: rbac/,/^```/p' "$repository/docs/guides/CLUSTERS.md" | sed '$d' | k create -f -
     k create rolebinding chaos --role chaos --user tester
 }
 

@@ -1,4 +1,4 @@
-//! The conventions of Antithesis, which existing SDKs and test harnesses follow: see `docs/ANTITHESIS.md`.
+//! The conventions of Antithesis, which existing SDKs and test harnesses follow: see `docs/guides/ANTITHESIS.md`.
 //!
 //! Each node has an output directory. An SDK writes its records there: through our [`LIBRARY`] in containers and in exact
 //! runs, and otherwise to the file that a variable names. Shell scripts write there by themselves.

@@ -71,7 +71,7 @@ fn an_excluded_test_explains_a_failed_suite_only_if_the_others_ran() {
     assert_eq!(lost(&whole, &whole[1..])[0].probe, Probe::Suite);
 }
 
-/// `docs/TESTING.md` says how a run with a wrong verdict becomes a line of that file.
+/// `docs/internals/TESTING.md` says how a run with a wrong verdict becomes a line of that file.
 #[test]
 fn recorded_samples_get_their_verdicts() {
     #[derive(Deserialize)]

@@ -26,7 +26,7 @@ pub(super) fn schema(args: &SchemaArgs) -> Result<ExitCode, Failure> {
     Ok(ExitCode::Valid)
 }
 
-/// `docs/PROPERTIES.md`
+/// `docs/reference/PROPERTIES.md`
 fn properties() -> String {
     let row = |property: &Property| {
         format!("| `{property}` | {} | {} |\n", property.demands(), property.source())
@@ -34,12 +34,12 @@ fn properties() -> String {
     let rows: String = Property::all().iter().map(row).collect();
     format!(
         "# Properties\n\nThe key `checks` of a workload names what is checked. A property that only your system \
-         has is a function: see\n[Checks](YOUR_PROTOCOL.md#checks). `chaos schema properties` prints this \
+         has is a function: see\n[Checks](../guides/YOUR_PROTOCOL.md#checks). `chaos schema properties` prints this \
          page.\n\n| property | demands | source |\n| --- | --- | --- |\n{rows}"
     )
 }
 
-/// `docs/DIAGNOSTICS.md`
+/// `docs/reference/DIAGNOSTICS.md`
 fn diagnostics() -> String {
     let mut page = "# Diagnostics\n\nEvery report lists the same diagnostics, each with a stable code. \
         [Verdicts](VERDICTS.md#no-evidence-no-pass) explains\nhow to gate on them. `chaos schema diagnostics` prints this page.\n"

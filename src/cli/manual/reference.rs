@@ -6,7 +6,7 @@ use std::fmt::Write;
 const HEAD: &str = "\
 # Workload reference
 
-All keys of a workload file. [Workloads and campaigns](WORKLOADS.md) is the introduction. This page is printed by
+All keys of a workload file. [Workloads and campaigns](../guides/WORKLOADS.md) is the introduction. This page is printed by
 `chaos schema reference`.
 ";
 

@@ -101,10 +101,10 @@ fn the_manual_lists_the_intended_differences() {
         assert_ne!(docker[&key], under_chaos, "`{key}` does not differ");
         list += &format!("* {}\n", reason.replace('\n', "\n  "));
     }
-    let manual = fs::read_to_string(repository("docs/COMPOSE.md")).unwrap();
+    let manual = fs::read_to_string(repository("docs/guides/COMPOSE.md")).unwrap();
     assert!(
         manual.contains(&format!("\n\n{list}\n")),
-        "docs/COMPOSE.md must have this list:\n{list}"
+        "docs/guides/COMPOSE.md must have this list:\n{list}"
     );
 }
 
