@@ -293,7 +293,7 @@ diagnostics! {
     /// Accepted messages were never delivered, but for each a `dequeue` with an unknown outcome may have taken it.
     Warning "losses-excused" LossesExcused { messages: u64 }
     => ("excused {} that a `dequeue` without a response may have taken", count(*messages, "lost message")),
-    fix: "A queue with `ack` needs no such excuse (docs/reference/HTTP.md)";
+    fix: "A queue with `ack` needs no such excuse (docs/reference/CLIENTS.md)";
 
     /// The workload has operations of its own, but no program that checks their results.
     Warning "operations-unchecked" OperationsUnchecked { names: Vec<String> }
