@@ -51,7 +51,7 @@ def print_half(title: str, trials: list[Trial]) -> None:
 
 
 def print_tables(trials: list[Trial]) -> None:
-    for title, held_out in ("design half", False), ("held-out half", True):
+    for title, held_out in ("design half", False), ("second half", True):
         if half := [it for it in trials if it.bug.held_out == held_out]:
             print_half(title, half)
     for arm, own in by_arm(trials).items():
