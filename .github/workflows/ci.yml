@@ -5,7 +5,17 @@ on:
 permissions:
   contents: read
 jobs:
+  # Together, these jobs have the steps of a plain `.ci/run`.
   all:
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { name: lints, cache: lints, steps: format scripts lints fuzzers documentation }
+          - { name: quick tests, cache: tests, steps: packages build kernel tests }
+          - { name: slow tests 1, cache: tests, steps: packages build kernel slow_tests_1 }
+          - { name: slow tests 2, cache: tests, steps: packages build kernel slow_tests_2 }
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     # Debian 12 has the databases that the tests need. They run as root, create namespaces and mount.
@@ -24,12 +34,13 @@ jobs:
             /usr/local/cargo/registry
             ~/.cache/chaos-ci
             target
-          key: ci-bookworm-${{ hashFiles('Cargo.lock') }}
+          key: ci-bookworm-${{ matrix.cache }}-${{ hashFiles('Cargo.lock') }}
       - uses: actions/cache@v4
+        if: matrix.cache == 'tests'
         with:
           path: ~/.cache/chaos
           key: kernel-bookworm-${{ hashFiles('backend/kernel/*') }}
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.steps }}
   docker:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
