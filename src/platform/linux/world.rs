@@ -105,7 +105,7 @@ pub fn programs(plan: &TargetPlan, targets: &Targets) -> Vec<PathBuf> {
 
 /// The kernel of exact runs, if this machine has one.
 pub fn kernel_file() -> Option<PathBuf> {
-    kernel::find(None).ok().map(|kernel| kernel.path)
+    super::exact::kernel::find(None).ok().map(|kernel| kernel.path)
 }
 
 /// What chaos does differently from what the targets' files say.
