@@ -2,14 +2,14 @@
 
 import json
 import sys
-from functools import cache
+from functools import cache, partial
 from threading import Thread
 from typing import Any
 
 import grpc
 from etcd3 import etcdrpc as rpc
 
-channel = cache(grpc.insecure_channel)
+channel = cache(partial(grpc.insecure_channel, options=[("grpc.use_local_subchannel_pool", 1)]))
 events: list[Any] = []
 watcher, reported = Thread(), 0
 
@@ -37,4 +37,5 @@ for request in map(json.loads, sys.stdin):
             response, reported = {"ok": versions}, reported + max(len(versions) - 1, 0)
     except grpc.RpcError as error:
         response = {"info": error.details()}
+        channel.cache_clear()  # Or gRPC would back off for seconds.
     print(json.dumps({"id": request["id"], **response}), flush=True)

@@ -86,7 +86,7 @@ impl Loader<'_> {
         let duration = self.duration(raw.duration.clone(), scripted)?;
         let checks = checks::properties(self.document, &raw, &profile, &target)?;
         let (faults, script) = self.faults(&mut raw, (&target, &subject), nodes, duration)?;
-        let clients = self.clients(&raw, &target, &sizes)?;
+        let clients = self.clients(&raw, &target, &sizes, scripted)?;
         let every = self.every(&raw, duration * u64::from(clients != [0]))?;
         let (keys, hot) = self.keys(raw.keys.clone(), raw.hot_keys.take(), &target, &checks)?;
         let operations = self.operations(raw.operations.take(), &profile, &subject)?;
@@ -327,6 +327,7 @@ impl Loader<'_> {
         raw: &File,
         target: &TargetPlan,
         sizes: &[u16],
+        scripted: bool,
     ) -> Result<Vec<u16>, Diagnostic> {
         let (least, what) = match sizes.iter().map(|nodes| target.serving(*nodes)).max() {
             Some(nodes) if raw.sticky => {
@@ -334,8 +335,8 @@ impl Loader<'_> {
             }
             _ => (1, "clients"),
         };
-        let is_scripted = raw.steps.is_some() && !target.is_clientless();
-        let default = if is_scripted { 0 } else { self.defaults.clients.max(least) };
+        let default =
+            if scripted && !target.is_clientless() { 0 } else { self.defaults.clients.max(least) };
         self.bounded(raw.clients.clone(), default, least..=100, what)
     }
 

@@ -324,7 +324,7 @@ processes:
     workload: '{ target: { run: sh serve, api: g-counter, client: echo hello; sh adds true, patience: 1s }, nodes: 1, clients: 1, duration: 200ms, faults: [], checks: [no-crash] }'
     advice: { Print all else to standard error: [hello, hello >&2] }
   - code: operation-untested
-    workload: '{ target: { run: sh serve, api: g-counter, client: sh adds exit }, nodes: 1, clients: 1, duration: 1s, faults: [], checks: [no-crash] }'
+    workload: '{ target: { run: sh serve, api: g-counter, client: sh adds exit }, operations: { add: 1, scan: 1 }, nodes: 1, clients: 1, duration: 1s, faults: [], checks: [no-crash] }'
     advice: { Correct the client: [adds exit, adds true] }
   - code: operations-unchecked
     workload: '{ target: { run: sh serve, api: g-counter, client: sh adds true }, operations: { add: 1, scan: 1 }, nodes: 1, duration: 200ms, faults: [], checks: [no-crash] }'
