@@ -132,6 +132,11 @@ impl Exchange {
 }
 
 impl ServiceState {
+    /// Whether it listens, or the user has declared that it never exits.
+    pub fn is_service(&self) -> bool {
+        self.is_permanent || !self.ports.is_empty()
+    }
+
     pub fn kind(&self) -> ServiceKind {
         match (self.is_job, self.ports.is_empty()) {
             (true, _) => ServiceKind::Job,

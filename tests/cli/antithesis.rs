@@ -208,13 +208,17 @@ fn no_fault_is_under_way_in_a_quiet_period() {
 
 /// The client's main process waits for its only command, and then runs this script.
 fn with_main_driver(script: &str, keys: &str) -> Home {
+    with_main_driver_and(&[("first_go", "touch /tmp/go")], script, keys)
+}
+
+fn with_main_driver_and(commands: &[(&str, &str)], script: &str, keys: &str) -> Home {
     let always = r#"always() { echo '{"antithesis_assert":{"hit":true,"must_hit":true,"assert_type":"always","display_type":"Always","id":"kept","message":"kept","condition":'$1',"location":{"file":"start","begin_line":1}}}' >> $ANTITHESIS_OUTPUT_DIR/sdk.jsonl; }"#;
     let start =
         format!("{always}\n{SETUP}\nalways true\nuntil [ -e /tmp/go ]; do sleep 1; done\n{script}");
     let keys = format!(
         ", patience: 12s }}\nswarm: false\nfaults: [kill: {{ every: 1s, lasts: 300ms }}]\n{keys}"
     );
-    project(&start, &[("first_go", "touch /tmp/go")], &keys)
+    project(&start, commands, &keys)
 }
 
 #[test(slow, needs(Kernel, Program(BUSYBOX)))]
@@ -228,6 +232,7 @@ fn the_exit_of_a_main_driver_ends_the_run() {
         let late = with_main_driver(&format!("sleep 20; {ending}"), "duration: 3s");
         let ended = run(&late, "--exact --no-shrink").code(1);
         assert!(ended.words().contains(said), "{ended}");
+        assert!(!ended.err.contains("slow job"), "{ended}");
     }
 }
 
@@ -242,5 +247,43 @@ fn an_endless_main_driver_must_be_declared_and_must_assert() {
             "services: { db: { image: db }, client: { image: client, x-chaos-job: false } }";
         home.write("compose.yaml", services);
         run(&home, "--exact").code(code);
+    }
+}
+
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
+fn an_assertion_of_the_first_command_is_not_one_of_the_driver() {
+    let first = r#"eval "$(grep '^always' /start)"; touch /tmp/go"#;
+    let home = with_main_driver_and(&[("first_go", first)], "", "duration: 3s");
+    let services = "services: { db: { image: db }, client: { image: client, x-chaos-job: false } }";
+    home.write("compose.yaml", services);
+    let ended = run(&home, "--exact").code(2);
+    assert!(ended.words().contains("evaluated no assertion"), "{ended}");
+}
+
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
+fn all_main_drivers_are_awaited_and_a_sidecar_may_close_its_port() {
+    let start = format!("httpd -p 8081; {SETUP}; sleep $TIME; exit $CODE");
+    let keys = " }\nduration: 1s\nfaults: []\nrecovery: 10s\ntimeouts: { operation: 40s }";
+    let home = project(&start, &[("first_go", "true")], keys);
+    for (time, exit, code) in [(25, 0, 0), (25, 3, 1), (999, 0, 2)] {
+        let services = format!(
+            "services:
+  db: {{ image: db }}
+  a: {{ image: client, environment: [TIME=6, CODE=0], network_mode: 'service:db' }}
+  b: {{ image: client, environment: [TIME={time}, CODE={exit}] }}"
+        );
+        home.write("compose.yaml", &services);
+        run(&home, "--exact --no-shrink").code(code);
+    }
+}
+
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
+fn a_last_command_waits_for_a_main_driver_but_not_for_an_idle_container() {
+    let commands = [("first_go", "touch /tmp/go"), ("finally_check", "true")];
+    for (script, code) in
+        [("always true; sleep 25; always false; exit 0", 1), ("exit 0", 2), ("", 0)]
+    {
+        let home = with_main_driver_and(&commands, script, "duration: 3s");
+        run(&home, "--exact --no-shrink").code(code);
     }
 }

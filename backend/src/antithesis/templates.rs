@@ -56,8 +56,12 @@ pub fn find(workload: &mut Workload) -> Result<Vec<String>, String> {
     };
     workload.templates = all.iter().filter(|file| has_test(file)).cloned().collect();
     if workload.templates.is_empty() && (server.templates.is_some() || !found.warnings.is_empty()) {
-        let prefixes: Vec<&str> =
-            CommandKind::PREFIXES[1..].iter().map(|(prefix, _)| *prefix).collect();
+        // On the host, `first_` alone is no test.
+        let prefixes: Vec<&str> = CommandKind::PREFIXES
+            [usize::from(server.template_directory().is_some())..]
+            .iter()
+            .map(|(prefix, _)| *prefix)
+            .collect();
         let why = found.warnings.first().map(|it| format!("; {it}")).unwrap_or_default();
         let prefixes = prefixes.join(", ");
         return Err(format!(
@@ -82,7 +86,7 @@ struct Found {
 }
 
 impl Found {
-    /// See [`Template::main_driver`](chaos::plan::template::Template::main_driver). A file that does not run may have
+    /// See [`Template::is_main_driver`](chaos::plan::template::Template::is_main_driver). A file that does not run may have
     /// been meant as the driver.
     fn has_main_driver(&self) -> bool {
         self.warnings.is_empty()

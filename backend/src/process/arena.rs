@@ -464,7 +464,7 @@ impl Arena {
         self.sidecars.insert(sidecar, owner);
     }
 
-    fn network_owner(&self, node: NodeId) -> NodeId {
+    pub(super) fn network_owner(&self, node: NodeId) -> NodeId {
         self.sidecars.get(&node).copied().unwrap_or(node)
     }
 

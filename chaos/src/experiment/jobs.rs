@@ -47,6 +47,9 @@ impl Watch {
         }
         let (crashed, unhealthy) = (crashed(execution), unhealthy(execution));
         let mut states = ServiceState::all(execution);
+        if let Some(template) = &plan.template {
+            states.retain(|node, state| !template.is_main_driver(*node, state.is_service()));
+        }
         states.retain(|node, state| match state.kind() {
             _ if state.is_permanent => false,
             ServiceKind::Server => {

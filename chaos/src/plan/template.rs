@@ -74,7 +74,8 @@ pub enum Templates {
 #[serde(deny_unknown_fields)]
 pub struct Template {
     pub name: String,
-    /// At most one is of the kind `first`, and at most one is `eventually` or `finally`.
+    /// At most one is `eventually` or `finally`. Only the first of the kind `first` runs: its copies name further
+    /// [main drivers](Template::is_main_driver).
     pub commands: Vec<TestCommand>,
     /// More variables for all of them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -149,12 +150,20 @@ impl Template {
         self.commands.iter().find(|command| command.kind == kind)
     }
 
-    /// The container whose main process is the whole test, because a lone `first_` command only lets it begin.
-    pub fn main_driver(&self) -> Option<NodeId> {
-        match self.commands[..] {
-            [TestCommand { kind: CommandKind::First, node, .. }] => node,
-            _ => None,
-        }
+    /// Whether the main process of a container is the test, which `first_` only lets begin. A
+    /// template with a last command is a test by itself, so its servers and declared workers stay what they are.
+    pub fn is_main_driver(&self, node: NodeId, is_service: bool) -> bool {
+        let is_its_first = |command: &TestCommand| {
+            command.kind == CommandKind::First && command.node == Some(node)
+        };
+        let stays = self.has_ending() && is_service;
+        !self.has_load() && !stays && self.commands.iter().any(is_its_first)
+    }
+
+    /// Whether any command runs under faults.
+    pub(crate) fn has_load(&self) -> bool {
+        use CommandKind::{Eventually, Finally, First};
+        self.commands.iter().any(|command| !matches!(command.kind, First | Eventually | Finally))
     }
 
     pub fn has_ending(&self) -> bool {

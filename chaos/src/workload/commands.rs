@@ -4,7 +4,7 @@ use super::Workload;
 use crate::plan::template::{CommandKind, Template, TestCommand};
 use crate::plan::{ClientPlan, Plan, PlannedOperation, Property, Timeouts};
 use chaos_node::{Nanos, NodeId, Op, Rng, Value};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How long a command may take by default: a minute more than `go test` allows, which prints its goroutines then.
 const TIMEOUT: Nanos = Nanos::from_secs(11 * 60);
@@ -64,16 +64,30 @@ fn sample(workload: &Workload, rng: &mut Rng) -> Option<Template> {
     commands.extend(of(&[Anytime]));
     commands.extend(rng.pick(&of(&[First])).cloned());
     commands.extend(rng.pick(&of(&[Eventually, Finally])).cloned());
-    Some(Template { name: (*name).to_owned(), commands, env: BTreeMap::new() })
+    let mut template = Template { name: (*name).to_owned(), commands, env: BTreeMap::new() };
+    if !template.has_load()
+        && let Some(first) = template.of_kind(First).cloned()
+    {
+        let firsts = files.values().flatten().filter(|file| file.kind == First);
+        let nodes: BTreeSet<_> = firsts.flat_map(|file| nodes_with(workload, file)).collect();
+        let others = nodes.into_iter().map(Some).filter(|node| *node != first.node);
+        template.commands.extend(others.map(|node| TestCommand { node, ..first.clone() }));
+    }
+    Some(template)
+}
+
+fn nodes_with(workload: &Workload, file: &TemplateFile) -> Vec<NodeId> {
+    let Some(server) = &workload.target.server else { return Vec::new() };
+    let has_it = |node: &NodeId| {
+        Some(server.role_of(*node).map_or("", |role| &role.name)) == file.role.as_deref()
+    };
+    (1..=workload.nodes).map(NodeId).filter(has_it).collect()
 }
 
 /// Several containers may have a command. One of them runs it throughout a run.
 fn command(workload: &Workload, files: &[&TemplateFile], rng: &mut Rng) -> Option<TestCommand> {
-    let (file, server) = (rng.pick(files)?, workload.target.server.as_ref()?);
-    let has_it = |node: &NodeId| {
-        Some(server.role_of(*node).map_or("", |it| &it.name)) == file.role.as_deref()
-    };
-    let nodes: Vec<NodeId> = (1..=workload.nodes).map(NodeId).filter(has_it).collect();
+    let file = rng.pick(files)?;
+    let nodes = nodes_with(workload, file);
     let (name, argv) = (file.name.clone(), vec![file.path.clone()]);
     Some(TestCommand { name, kind: file.kind, node: rng.pick(&nodes).copied(), argv })
 }

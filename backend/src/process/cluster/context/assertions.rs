@@ -22,8 +22,8 @@ pub struct Assertions {
     /// Those that were true, or false.
     evaluated: BTreeSet<(String, AssertionKind, bool)>,
     has_sdk: bool,
-    /// How many evaluations were reported.
-    evaluations: u64,
+    /// How many evaluations each node has reported.
+    evaluations: BTreeMap<NodeId, u64>,
     is_set_up: bool,
     /// The new requests for quiet periods, with their lengths.
     pub(super) quiet: Vec<(NodeId, Nanos)>,
@@ -83,7 +83,7 @@ impl Assertions {
             }
             Record::SetupComplete | Record::Other => return None,
         };
-        self.evaluations += u64::from(hit.is_some());
+        *self.evaluations.entry(node).or_default() += u64::from(hit.is_some());
         let (message, kind) = (assertion.message.clone(), assertion.kind);
         (self.declared.len() <= MOST).then_some(())?;
         self.declared.entry((message.clone(), kind)).or_insert(assertion);
@@ -100,8 +100,8 @@ impl Assertions {
         self.has_sdk
     }
 
-    pub fn evaluations(&self) -> u64 {
-        self.evaluations
+    pub fn evaluations(&self, node: NodeId) -> u64 {
+        self.evaluations.get(&node).copied().unwrap_or_default()
     }
 
     /// Whether a program has sent `setup_complete`.

@@ -49,7 +49,7 @@ pub struct Service {
     pub baseline: ServiceState,
     pub is_done: bool,
     /// Whether its main process is the test.
-    pub(super) is_driver: bool,
+    pub is_driver: bool,
     pub restarts: u32,
     /// The exit after which it was last restarted, or waits for that.
     pub last_exit: Option<String>,

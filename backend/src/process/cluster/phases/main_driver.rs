@@ -1,68 +1,139 @@
-//! A container whose main process is the whole test, behind a lone `first_` command.
+//! Containers whose main processes are the test, behind a `first_` command.
 //!
 //! Some such drivers end with a final check and exit, and others never do. SDKs report only the first evaluation of
 //! each assertion, so an endless driver looks like one that hangs before its check. The user must declare it.
 
+use super::template;
 use crate::process::cluster::services::inspect::service;
 use crate::process::cluster::state::Cluster;
 use chaos::notes::{CommandEnd, CommandResult, Note};
 use chaos::plan::Plan;
+use chaos::plan::template::{CommandKind, Template};
 use chaos_node::NodeId;
 use tokio::time::sleep;
 
 pub(super) struct MainDriver {
     node: NodeId,
-    /// The evaluations of assertions during the boot, which do not show that it works.
+    /// Its container's evaluations of assertions until `first_` ended, which do not show that it works.
     earlier: u64,
 }
 
-impl MainDriver {
-    /// The `first_` command must follow.
-    pub(super) fn begin(cluster: &mut Cluster, plan: &Plan) -> Option<MainDriver> {
-        let node = plan.template.as_ref()?.main_driver()?;
-        cluster.node(node).service.as_mut()?.begin_driving();
+/// Runs the `first_` command, and returns the drivers that it lets begin.
+pub(super) async fn begin(cluster: &mut Cluster, plan: &Plan) -> Result<Vec<MainDriver>, String> {
+    let Some(commands) = &plan.template else { return Ok(Vec::new()) };
+    let mut nodes = Vec::new();
+    for node in (1..=plan.nodes).map(NodeId) {
+        let Some(service) = &mut cluster.node(node).service else { continue };
+        if !commands.is_main_driver(node, service.baseline.is_service()) {
+            continue;
+        }
+        let ports = service.baseline.ports.clone();
+        service.begin_driving();
+        // The owner of a network also has the ports of its sidecars.
+        let owner = cluster.context.site.arena.network_owner(node);
+        if let Some(owner) = &mut cluster.node(owner).service {
+            owner.baseline.ports.retain(|port| !ports.contains(port));
+        }
+        nodes.push(node);
+    }
+    template::run(cluster, plan, CommandKind::First).await?;
+    if !nodes.is_empty() {
         cluster.context.read_assertions();
-        Some(MainDriver { node, earlier: cluster.context.assertions.evaluations() })
+    }
+    let driver = |node| MainDriver { node, earlier: cluster.context.assertions.evaluations(node) };
+    Ok(nodes.into_iter().map(driver).collect())
+}
+
+pub(super) fn are_done(cluster: &Cluster) -> bool {
+    let mut services = cluster.nodes.iter().filter_map(|node| node.service.as_ref());
+    services.all(|service| !service.is_driver || service.is_done)
+}
+
+/// Waits for them after the faults, and records their results like those of test commands.
+pub(super) async fn finish(
+    cluster: &mut Cluster,
+    plan: &Plan,
+    mut drivers: Vec<MainDriver>,
+) -> Result<(), String> {
+    if drivers.is_empty() {
+        return Ok(());
+    }
+    if plan.template.as_ref().is_some_and(Template::has_ending) {
+        // The main process may only keep the container alive for that command.
+        cluster.context.read_assertions();
+        drivers
+            .retain(|driver| driver.has_asserted(cluster) || cluster.nodes[driver.node].is_over());
+    }
+    let is_awaited = |driver: &MainDriver, cluster: &Cluster| {
+        !driver.is_endless(cluster) && !cluster.nodes[driver.node].is_over()
+    };
+    // A failed assertion does not end the wait, because it may be accepted and precede another one.
+    let is_over = |cluster: &Cluster| {
+        cluster.has_crashed() || !drivers.iter().any(|driver| is_awaited(driver, cluster))
+    };
+    if !plan.checks.is_empty() && !is_over(cluster) {
+        cluster.until(sleep(plan.timeouts.operation.into()), is_over).await?;
+    }
+    cluster.context.read_assertions();
+    for driver in drivers {
+        let result = driver.result(cluster, plan);
+        record(cluster, driver.node, plan.target.names().of(driver.node), result);
+    }
+    Ok(())
+}
+
+/// Runs the last command of this kind, unless its container has exited with a driver.
+pub(super) async fn run_ending(
+    cluster: &mut Cluster,
+    plan: &Plan,
+    kind: CommandKind,
+) -> Result<(), String> {
+    if let Some(command) = plan.template.as_ref().and_then(|template| template.of_kind(kind))
+        && let Some(node) = command.node
+        && cluster.nodes[node].service.as_ref().is_some_and(|own| own.is_driver && own.is_done)
+    {
+        let name = command.name.clone();
+        let reason = format!(
+            "`{name}` cannot run, because its container exited with the driver: move it to another service"
+        );
+        record(cluster, node, name, CommandResult::Inconclusive(reason));
+        return Ok(());
+    }
+    template::run(cluster, plan, kind).await
+}
+
+fn record(cluster: &mut Cluster, node: NodeId, command: String, result: CommandResult) {
+    let end = CommandEnd { command, client: None, is_setup: false, result, subtests: [].into() };
+    cluster.record(node, Note::Command(end));
+}
+
+impl MainDriver {
+    fn is_endless(&self, cluster: &Cluster) -> bool {
+        service(&cluster.nodes[self.node]).lifecycle.is_permanent
     }
 
-    /// Waits for it after the faults, and records its result like that of a test command.
-    pub(super) async fn finish(self, cluster: &mut Cluster, plan: &Plan) -> Result<(), String> {
-        let MainDriver { node, earlier } = self;
-        let is_endless = service(&cluster.nodes[node]).lifecycle.is_permanent;
-        let (limit, name) = (plan.timeouts.operation, plan.target.names().of(node));
-        if !is_endless && !plan.checks.is_empty() {
-            // A failed assertion does not end the wait, because it may be accepted and precede another one.
-            let is_over =
-                |cluster: &Cluster| cluster.nodes[node].is_over() || cluster.has_crashed();
-            cluster.set_overdue(None);
-            cluster.until(sleep(limit.into()), is_over).await?;
+    fn has_asserted(&self, cluster: &Cluster) -> bool {
+        cluster.context.assertions.evaluations(self.node) > self.earlier
+    }
+
+    fn result(&self, cluster: &Cluster, plan: &Plan) -> CommandResult {
+        let (limit, name) = (plan.timeouts.operation, plan.target.names().of(self.node));
+        let is_endless = self.is_endless(cluster);
+        if service(&cluster.nodes[self.node]).is_done || (is_endless && self.has_asserted(cluster))
+        {
+            return CommandResult::Passed;
         }
-        cluster.context.read_assertions();
-        let has_worked = is_endless && cluster.context.assertions.evaluations() > earlier;
-        let result = if service(&cluster.nodes[node]).is_done || has_worked {
-            CommandResult::Passed
-        } else if cluster.has_crashed() {
-            CommandResult::Inconclusive(format!(
-                "the driver `{name}` did not finish before a crash"
-            ))
+        CommandResult::Inconclusive(if cluster.has_crashed() {
+            format!("the driver `{name}` did not finish before a crash")
         } else if is_endless {
-            CommandResult::Inconclusive(format!(
-                "no assertion was evaluated after the driver `{name}` began: raise `duration`"
-            ))
+            format!(
+                "the driver `{name}` evaluated no assertion after the `first_` command: raise `duration`"
+            )
         } else {
-            CommandResult::Inconclusive(format!(
+            format!(
                 "the driver `{name}` still ran {limit} after the faults: raise `timeouts.operation`, or add \
                  `x-chaos-job: false` to its service if it never exits"
-            ))
-        };
-        let end = CommandEnd {
-            command: name,
-            client: None,
-            is_setup: false,
-            result,
-            subtests: [].into(),
-        };
-        cluster.record(node, Note::Command(end));
-        Ok(())
+            )
+        })
     }
 }

@@ -1,7 +1,7 @@
 //! Runs a plan on a booted cluster: passes events to the driver, and executes its commands.
 
 use super::checkpoints::{self, Change, Host};
-use super::main_driver::MainDriver;
+use super::main_driver::{self, MainDriver};
 use super::probe::{Prober, Served};
 use super::transport::Transport;
 use super::{election, health, suite, template};
@@ -16,7 +16,7 @@ use chaos::diagnostic::Diagnostic;
 use chaos::driver::{Alarm, Booted, Command, Driver, Event, Task};
 use chaos::facts::Recorded;
 use chaos::notes::{Exchange, Note};
-use chaos::plan::template::{CommandKind, Template};
+use chaos::plan::template::Template;
 use chaos::plan::{Plan, PlannedFault, Property};
 use chaos_node::{Nanos, NodeId, Reply, Request, Value};
 use chaos_property::{Execution, Phases};
@@ -76,8 +76,7 @@ pub async fn run<'p>(
     let has_ending = plan.template.as_ref().is_some_and(Template::has_ending);
     let listening =
         if has_ending && !plan.target.has_containers() { template::listening(cluster) } else { 0 };
-    let main_driver = MainDriver::begin(cluster, plan);
-    template::run(cluster, plan, CommandKind::First).await?;
+    let main_drivers = main_driver::begin(cluster, plan).await?;
     suite::start_early(cluster, plan).await?;
     if plan.target.server.is_some() {
         cluster.nodes.find_name_servers();
@@ -124,13 +123,7 @@ pub async fn run<'p>(
     }
     .drive()
     .await?;
-    last_tasks(cluster, plan, driver.last_tasks(), listening).await?;
-    match main_driver {
-        Some(main_driver) if !driver.last_tasks().is_empty() => {
-            main_driver.finish(cluster, plan).await
-        }
-        _ => Ok(()),
-    }
+    last_tasks(cluster, plan, driver.last_tasks(), listening, main_drivers).await
 }
 
 /// `listening` is the number of listeners before the faults.
@@ -139,6 +132,7 @@ async fn last_tasks(
     plan: &Plan,
     tasks: Vec<Task>,
     listening: usize,
+    mut main_drivers: Vec<MainDriver>,
 ) -> Result<(), String> {
     for task in tasks {
         cluster.set_overdue(None);
@@ -149,7 +143,10 @@ async fn last_tasks(
                 template::await_listeners(cluster, listening, deadline).await?;
             }
             Task::AwaitElection(deadline) => election::settle(cluster, plan, deadline).await?,
-            Task::Run(kind) => template::run(cluster, plan, kind).await?,
+            Task::Run(kind) => {
+                main_driver::finish(cluster, plan, std::mem::take(&mut main_drivers)).await?;
+                main_driver::run_ending(cluster, plan, kind).await?;
+            }
             Task::Suite(deadline) => suite::repeat(cluster, plan, deadline).await?,
         }
     }
@@ -317,6 +314,7 @@ impl Run<'_, '_> {
                     });
                 }
                 News::Alarm(alarm) => self.pass(Event::Alarm(alarm))?,
+                News::Driven if !main_driver::are_done(self.cluster) => {}
                 News::Driven => self.pass(Event::LoadEnded)?,
                 News::Held { fault } => self.pass(Event::Held { fault })?,
                 News::Quiet { until } => self.pass(Event::Quiet { until })?,
