@@ -248,10 +248,24 @@ case_differences() {
     says "\`checker\` differs"
 }
 
+# The image has another version of a program that only a script names.
+case_project() {
+    mkdir bin empty test
+    git init --quiet && echo secret >.gitignore && touch test/secret
+    printf '#!/bin/sh\n' | tee bin/tool >"$image/bin/tool"
+    echo 'exit 1' >>"$image/bin/tool"
+    chmod +x bin/tool "$image/bin/tool"
+    echo 'tool && [ -d empty ] && [ ! -e test/secret ]' >check.sh
+    sed -i "s/sleep 1/test 1 \&\& sh check.sh \$MODE/" slow.yaml
+    MODE=1 PATH=$PWD/bin:$PATH run 0 slow.yaml --sim
+    says "not sent: \`test"
+    says "the variable \`MODE\` is not set"
+}
+
 mkdir -p "$work"
 if has_pods; then
     [ -e "$work/chaos" ] || ln -L "$(command -v chaos)" "$work" 2>/dev/null || cp "$(command -v chaos)" "$work"
-    own=(overlap silent template refusals warnings differences)
+    own=(overlap silent template refusals warnings differences project)
 else
     own=(partition)
 fi

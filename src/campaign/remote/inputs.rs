@@ -4,7 +4,7 @@
 //! on Slurm is everything, the job compares with [`Inputs`]. It refuses another version of the user's own code, and warns
 //! of other differences.
 
-use super::project::Project;
+use super::project::{Project, entries};
 use crate::campaign::config::options::EngineOption;
 use crate::campaign::config::saved::SavedOptions;
 use crate::campaign::config::spec::Spec;
@@ -54,6 +54,12 @@ pub(in crate::campaign) struct Inputs {
     pub(super) directory: PathBuf,
     /// What a pod takes from the working directory of its image. It removes those that the image lacks.
     pub(super) borrowed: BTreeSet<PathBuf>,
+    /// Those of the project, which may be empty.
+    #[serde(default)]
+    pub(super) directories: BTreeSet<PathBuf>,
+    /// Those of them that are in `PATH`.
+    #[serde(default)]
+    pub(super) search_path: Vec<PathBuf>,
     expected: Vec<Expected>,
     /// The manifests of containers.
     pinned: Vec<String>,
@@ -128,19 +134,23 @@ impl Inputs {
         let (systems, here) = (spec.source.systems(), env::current_dir()?);
         let is_shared = spec.options.engine.on == Some(EngineOption::Slurm);
         let servers = || systems.iter().filter_map(|target| target.server.as_ref());
+        let words = words(spec);
         let variables = servers().flat_map(|server| server.variables());
         let mut inputs = Inputs {
             directory: in_pod(&here),
             pinned: servers().filter_map(|server| server.pinned.clone()).collect(),
             variables: variables
+                .chain(words.iter().flat_map(|word| variables_in(word)))
                 .filter(|name| env::var_os(name).is_some())
                 .map(Into::into)
                 .collect(),
             ..Inputs::default()
         };
         inputs.add_programs(spec, targets);
-        let words = words(spec);
-        let mut project = if words.is_empty() { Project::default() } else { Project::here() };
+        let mut project = if words.is_empty() { Project::default() } else { Project::at(&here) };
+        if !is_shared && !project.files.is_empty() {
+            inputs.add_search_path(&project, &here);
+        }
         for word in &words {
             inputs.add_word(word, &mut project);
         }
@@ -157,9 +167,9 @@ impl Inputs {
             return Ok((inputs, shipment));
         }
         if !words.is_empty() {
-            let files = count(project.files.len() as u64, "file");
-            print_error(&format!("each pod gets {files} from {}", here.display()));
+            announce(&project, &here);
         }
+        inputs.directories = project.directories;
         inputs.borrowed = project.left_out;
         shipment
             .files
@@ -198,6 +208,26 @@ impl Inputs {
         }
     }
 
+    /// Scripts may call any program of the project that is in `PATH`.
+    fn add_search_path(&mut self, project: &Project, here: &Path) {
+        let all = env::var_os("PATH").unwrap_or_default();
+        for directory in env::split_paths(&all).filter_map(|path| project.resolve(&path)) {
+            for path in entries(here, &directory) {
+                let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+                let program = Input::Program(name);
+                if program.find().is_some_and(|found| Some(found) != Input::Chaos.find()) {
+                    let mut expected = Expected::of(program);
+                    // An ignored directory, such as a virtual environment, has many that nothing calls.
+                    expected.is_own_code &= project.files.contains(&path);
+                    self.expected.push(expected);
+                }
+            }
+            if project.directories.contains(&directory) {
+                self.search_path.push(directory);
+            }
+        }
+    }
+
     fn add_word(&mut self, word: &str, project: &mut Project) {
         let path = Path::new(word.trim_start_matches("./"));
         let is_special =
@@ -210,7 +240,7 @@ impl Inputs {
         } else if is_runtime(path) && path.is_symlink() {
             // That of a virtual environment works only beside its installation.
             project.left_out.insert(path.to_owned());
-        } else {
+        } else if !(path.is_dir() && is_command(word)) {
             project.add(path);
         }
         if !word.contains('/') {
@@ -261,6 +291,38 @@ impl Inputs {
         doubts.extend(unset.map(|name| format!("the variable `{name}` is not set")));
         Ok((!doubts.is_empty()).then_some(Diagnostic::ClusterDiffers { differences: doubts }))
     }
+}
+
+fn announce(project: &Project, here: &Path) {
+    let quoted = |path: &PathBuf| format!("`{}`", path.display());
+    let files = count(project.files.len() as u64, "file");
+    print_error(&format!("each pod gets {files} from {}", here.display()));
+    let extras: Vec<_> = project.extras.iter().map(quoted).collect();
+    if !extras.is_empty() {
+        print_error(&format!(
+            "sent although ignored or outside the project: {}",
+            extras.join(", ")
+        ));
+    }
+    let omitted: Vec<_> = project.omitted().into_iter().map(quoted).collect();
+    if !omitted.is_empty() {
+        print_error(&format!("not sent: {}", listed(&omitted)));
+    }
+}
+
+/// Whether a shell could run the word without a file of the working directory.
+fn is_command(word: &str) -> bool {
+    const BUILTINS: [&str; 9] =
+        ["command", "done", "eval", "exec", "export", "local", "set", "source", "test"];
+    BUILTINS.contains(&word) || (!word.contains('/') && which::which(word).is_ok())
+}
+
+/// The names in `$NAME` and `${NAME}`, except for those that chaos or the shell sets.
+fn variables_in(word: &str) -> impl Iterator<Item = &str> {
+    let ends_name = |c: char| !c.is_ascii_alphanumeric() && c != '_';
+    let uses = word.split('$').skip(1);
+    uses.filter_map(move |rest| rest.trim_start_matches('{').split(ends_name).next())
+        .filter(|name| !["", "_", "OLDPWD", "PWD"].contains(name) && !name.starts_with("CHAOS_"))
 }
 
 /// This machine's chaos and kernel, by their paths in a pod's folder.
@@ -341,5 +403,17 @@ pub(super) fn hash(path: &Path) -> io::Result<u64> {
         }
         part.clear();
         part.extend(hash.to_le_bytes());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{is_command, variables_in};
+
+    #[test]
+    fn words_name_variables_and_commands() {
+        let names: Vec<_> = variables_in("a$BUG/${MODE_2:-x}$$ $PWD $CHAOS_PORT").collect();
+        assert_eq!(names, ["BUG", "MODE_2"]);
+        assert!(is_command("test") && is_command("env") && !is_command("./test"));
     }
 }

@@ -138,10 +138,17 @@ fn shard_command(campaign: &Path, shard: u64) -> io::Result<Command> {
     let mut inputs = Inputs::read(campaign)?;
     let (directory, image) = (campaign.join(&inputs.directory), std::env::current_dir()?);
     fs::create_dir_all(&directory)?;
+    for path in &inputs.directories {
+        fs::create_dir_all(directory.join(path))?;
+    }
+    let of_image = std::env::var_os("PATH").unwrap_or_default();
+    let sent = inputs.search_path.iter().map(|path| directory.join(path));
+    let search_path = std::env::join_paths(sent.chain(std::env::split_paths(&of_image)));
     inputs.borrowed.retain(|path| link(&image.join(path), &directory.join(path)));
     inputs.write(campaign)?;
     let mut command = Command::new(programs.get(CHAOS).ok_or(io::ErrorKind::NotFound)?);
     command.arg("shard").arg(campaign).arg(shard.to_string()).current_dir(directory);
+    command.env("PATH", search_path.map_err(io::Error::other)?);
     command.env("XDG_CACHE_HOME", campaign.join(CACHE));
     command.envs(programs.get(KERNEL).map(|kernel| ("CHAOS_KERNEL", kernel)));
     Ok(command)

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::rc::Rc;
 use std::{env, fs};
 
 /// The limits of one directory.
@@ -13,87 +14,174 @@ const MOST_BYTES: u64 = 256 << 20;
 /// Symbolic links may form a cycle.
 const DEEPEST: usize = 32;
 
-/// Its paths are relative to the working directory.
+/// Its paths are relative to its root.
 #[derive(Default)]
 pub(super) struct Project {
+    root: PathBuf,
     pub(super) files: BTreeSet<PathBuf>,
+    pub(super) directories: BTreeSet<PathBuf>,
     /// Files and directories that commands may use, but that are not among `files`.
     pub(super) left_out: BTreeSet<PathBuf>,
+    /// The symbolic links and the paths of commands that bring in ignored or outside files.
+    pub(super) extras: BTreeSet<PathBuf>,
 }
 
 impl Project {
-    /// Outside a repository, hidden entries count as ignored. A home directory is no project.
-    pub(super) fn here() -> Project {
-        let (hidden, visible): (Vec<_>, Vec<_>) = entries(Path::new(""))
-            .into_iter()
-            .partition(|path| path.to_string_lossy().starts_with('.'));
-        let (listed, ignored) = match git(&["--cached"]) {
-            listed if listed.is_empty() => (visible.clone(), hidden),
-            listed => (listed, git(&["--ignored", "--directory"])),
-        };
-        let is_home = env::current_dir().ok() == env::home_dir();
-        let (files, left_out) = match if is_home { None } else { files_below(listed) } {
-            Some(files) => (files, ignored),
-            None => (BTreeSet::new(), [visible, ignored].concat()),
-        };
-        Project { files, left_out: left_out.into_iter().filter(|path| !is_derived(path)).collect() }
+    /// `root` is canonical. A home directory is no project.
+    pub(super) fn at(root: &Path) -> Project {
+        let (top, is_home) = (Path::new(""), env::home_dir().is_some_and(|home| home == root));
+        let whole = if is_home { None } else { Project::below(root, top) };
+        whole.unwrap_or_else(|| Project {
+            root: root.to_owned(),
+            left_out: entries(root, top).into_iter().collect(),
+            ..Project::default()
+        })
     }
 
-    /// Adds what a command names, even if it is ignored.
+    /// None if the directory exceeds a limit.
+    fn below(root: &Path, top: &Path) -> Option<Project> {
+        let mut project = Project { root: root.to_owned(), ..Project::default() };
+        let mut pending = vec![(top.to_owned(), Rules::of(root, top))];
+        let (mut bytes, mut links) = (0, Vec::new());
+        while let Some((directory, rules)) = pending.pop() {
+            for path in entries(root, &directory) {
+                let place = root.join(&path);
+                let Ok(metadata) = place.metadata() else { continue };
+                let is_link = place.is_symlink();
+                if rules.ignore(&path, metadata.is_dir() && !is_link) {
+                    project.left_out.insert(path);
+                    continue;
+                }
+                links.extend(is_link.then(|| path.clone()));
+                if metadata.is_file() {
+                    bytes += metadata.len();
+                    project.files.insert(path);
+                } else if metadata.is_dir() && path.iter().count() < DEEPEST {
+                    let has_own = is_link || place.join(".git").exists();
+                    let rules = if has_own { Rules::of(root, &path) } else { rules.clone() };
+                    pending.push((path, rules));
+                }
+            }
+            project.directories.insert(directory);
+            if project.files.len() + project.directories.len() > MOST_FILES || bytes > MOST_BYTES {
+                return None;
+            }
+        }
+        links.retain(|link| !project.resolve(link).is_some_and(|target| project.has(&target)));
+        project.extras.extend(links);
+        Some(project)
+    }
+
+    /// Where a path leads, unless that is outside.
+    pub(super) fn resolve(&self, path: &Path) -> Option<PathBuf> {
+        Some(self.root.join(path).canonicalize().ok()?.strip_prefix(&self.root).ok()?.to_owned())
+    }
+
+    fn has(&self, path: &Path) -> bool {
+        self.files.contains(path) || self.directories.contains(path)
+    }
+
+    /// Adds what a command names, even if it is ignored itself.
     pub(super) fn add(&mut self, path: &Path) {
-        if path.is_file() {
+        if self.has(path) {
+            return;
+        }
+        let place = self.root.join(path);
+        if place.is_file() {
             self.files.insert(path.to_owned());
-        } else if path.is_dir()
-            && let Some(files) = files_below(vec![path.to_owned()])
+        } else if place.is_dir()
+            && !is_derived(&place)
+            && let Some(part) = Project::below(&self.root, path)
         {
-            self.files.extend(files);
+            self.files.extend(part.files);
+            self.directories.extend(part.directories);
+            self.left_out.extend(part.left_out);
+            self.extras.extend(part.extras);
         } else {
             self.left_out.insert(path.to_owned());
+            return;
+        }
+        self.extras.insert(path.to_owned());
+    }
+
+    /// What exists here and is left out, the top entries first.
+    pub(super) fn omitted(&self) -> Vec<&PathBuf> {
+        let mut paths = Vec::from_iter(&self.left_out);
+        paths.retain(|path| !self.has(path) && self.root.join(path).exists());
+        paths.sort_by_key(|path| path.iter().count());
+        paths
+    }
+}
+
+/// What git says about a directory. It does not look into other repositories or behind symbolic links.
+struct Rules {
+    listed: BTreeSet<PathBuf>,
+    ignored: BTreeSet<PathBuf>,
+}
+
+impl Rules {
+    fn of(root: &Path, directory: &Path) -> Rc<Rules> {
+        let list = |options: &[&str]| {
+            let mut git = Command::new("git");
+            git.args(["ls-files", "-z", "--others", "--exclude-standard"]).args(options);
+            let output = git.current_dir(root.join(directory)).stdin(Stdio::null()).output();
+            let paths = output.map(|output| output.stdout).unwrap_or_default();
+            let paths = String::from_utf8_lossy(&paths);
+            paths.split_terminator('\0').map(|path| directory.join(path)).collect()
+        };
+        Rc::new(Rules { listed: list(&["--cached"]), ignored: list(&["--ignored", "--directory"]) })
+    }
+
+    /// Outside a repository, and in a directory that is ignored as a whole, hidden entries count as ignored.
+    fn ignore(&self, path: &Path, is_directory: bool) -> bool {
+        if self.listed.is_empty() {
+            path.file_name().is_some_and(|name| name.to_string_lossy().starts_with('.'))
+        } else if is_directory {
+            self.ignored.contains(path)
+        } else {
+            !self.listed.contains(path)
         }
     }
 }
 
-/// Untracked files, with these options. Nothing outside a repository.
-fn git(options: &[&str]) -> Vec<PathBuf> {
-    let mut git = Command::new("git");
-    git.args(["ls-files", "-z", "--others", "--exclude-standard"]).args(options);
-    let listed = git.stdin(Stdio::null()).output().map(|output| output.stdout).unwrap_or_default();
-    let listed = String::from_utf8_lossy(&listed);
-    listed.split_terminator('\0').map(|path| path.trim_end_matches('/').into()).collect()
+/// Those that are not derived.
+pub(super) fn entries(root: &Path, directory: &Path) -> Vec<PathBuf> {
+    let all = fs::read_dir(root.join(directory)).into_iter().flatten().flatten();
+    let own = all.filter(|entry| !is_derived(&entry.path()));
+    own.filter_map(|entry| Some(directory.join(entry.file_name().to_str()?))).collect()
 }
 
-fn entries(directory: &Path) -> Vec<PathBuf> {
-    let all = fs::read_dir(Path::new(".").join(directory)).into_iter().flatten().flatten();
-    all.filter_map(|entry| Some(directory.join(entry.file_name().to_str()?))).collect()
-}
-
-/// None if they exceed a limit.
-fn files_below(mut pending: Vec<PathBuf>) -> Option<BTreeSet<PathBuf>> {
-    let (mut files, mut bytes, mut visited) = (BTreeSet::new(), 0, 0);
-    while let Some(path) = pending.pop() {
-        let Ok(metadata) = path.metadata() else { continue };
-        if is_derived(&path) || path.iter().count() > DEEPEST {
-            continue;
-        } else if metadata.is_dir() {
-            pending.extend(entries(&path));
-        } else if metadata.is_file() {
-            bytes += metadata.len();
-            files.insert(path);
-        }
-        visited += 1;
-        if visited > MOST_FILES || bytes > MOST_BYTES {
-            return None;
-        }
-    }
-    Some(files)
-}
-
-/// Whether it belongs to a campaign's results, an image, a cache or git.
+/// Whether it holds a campaign's results, an image, a cache or git's data.
 fn is_derived(path: &Path) -> bool {
-    path.ancestors().any(|above| {
-        let Some(name) = above.file_name() else { return false };
-        name == ".git"
-            || name == "__pycache__"
-            || ["runs.jsonl", "oci-layout"].iter().any(|sign| above.join(sign).exists())
-    })
+    path.ends_with(".git")
+        || path.ends_with("__pycache__")
+        || ["runs.jsonl", "oci-layout"].iter().any(|sign| path.join(sign).exists())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ignore_rules_hold_at_every_depth_and_exceptions_are_named() {
+        let home = tempfile::tempdir().unwrap();
+        let script = "mkdir -p p/app p/empty p/lib/inner p/lib/gen; touch outside; cd p
+            touch app/a app/.env lib/key lib/inner/token lib/gen/b lib/gen/.env
+            git init -q lib; printf 'key\ngen\n' >lib/.gitignore
+            git init -q lib/inner; echo token >lib/inner/.gitignore
+            ln -s ../outside far; ln -s app/a near";
+        let made = Command::new("sh").args(["-ec", script]).current_dir(&home).status();
+        assert!(made.unwrap().success());
+        let mut project = Project::at(&home.path().join("p").canonicalize().unwrap());
+        for named in ["app", "lib", "lib/gen", "missing"] {
+            project.add(Path::new(named));
+        }
+        let paths = |text: &str| text.split(' ').map(PathBuf::from).collect::<BTreeSet<_>>();
+        let files = "app/a far near lib/.gitignore lib/inner/.gitignore lib/gen/b";
+        assert_eq!(project.files, paths(files));
+        assert_eq!(project.extras, paths("far lib/gen"));
+        let omitted: BTreeSet<_> = project.omitted().into_iter().cloned().collect();
+        assert_eq!(omitted, paths("app/.env lib/key lib/inner/token lib/gen/.env"));
+        assert!(project.directories.contains(Path::new("empty")));
+    }
 }
