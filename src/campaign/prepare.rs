@@ -86,6 +86,9 @@ impl Campaign {
         let origin = saved.origin.clone().map(PathBuf::from);
         let origin = origin.or_else(|| origin::above(folder, &journal.start.out));
         let mut out = folder.to_owned();
+        if let Some(origin) = &saved.origin {
+            origin::return_to(Path::new(origin), &journal.start.out, &mut out)?;
+        }
         // A Compose file is read with its workload.
         if saved.workloads.iter().any(|own| own.pinned.is_some() && !own.file.exists()) {
             origin.iter().try_for_each(|origin| origin::change_to(origin, &mut [&mut out]))?;
@@ -93,6 +96,11 @@ impl Campaign {
         let mut loaded = saved.load(targets)?;
         let systems: Vec<_> = loaded.iter().map(|own| &own.target).collect();
         origin::enter_for(origin.as_deref(), &systems, &mut [&mut out])?;
+        if let Some(origin) = &origin
+            && origin::here(&loaded).is_some()
+        {
+            origin::warn_if_elsewhere(origin);
+        }
         saved.pin(&mut loaded)?;
         if !saved.options.engine.is_local() {
             saved.keep_projects(&loaded, targets)?;

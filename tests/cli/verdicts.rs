@@ -148,6 +148,21 @@ fn a_campaign_resumes_from_another_directory() {
     assert!(ended.code(0).last_line().starts_with("✓ 2 runs valid"));
 }
 
+#[test(needs(Namespaces))]
+fn a_resumed_campaign_does_not_run_the_files_of_another_directory() {
+    let home = Home::with(
+        "{ target: raft, duration: 300ms, invariants: [{ name: own, check: sh c.sh }] }",
+    );
+    home.write("c.sh", "echo wrong; exit 1");
+    home.uncached("run w.yaml --sim -n 2 --no-shrink --out o --budget 1ns", &[]).code(2);
+    let elsewhere = home.path().join("elsewhere");
+    fs::create_dir(&elsewhere).unwrap();
+    fs::write(elsewhere.join("c.sh"), "true").unwrap();
+    let campaign = format!("../o/{}", names(&home.path().join("o"))[0]);
+    let mut resume = home.command(&["run", "--resume", &campaign, "--budget", "1h"]);
+    Ended::from(resume.current_dir(elsewhere).output().unwrap()).code(1);
+}
+
 #[test(needs(Namespaces, Python))]
 fn a_campaign_whose_faults_all_fail_is_unknown() {
     let keys = "nodes: 1\nrate: 10/s\nduration: 1s\nchecks: [no-crash]\nswarm: false";

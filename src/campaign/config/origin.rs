@@ -11,7 +11,9 @@ use std::path::{Path, PathBuf, absolute};
 
 /// The working directory, if a workload has commands of the user's.
 pub fn here(workloads: &[Workload]) -> Option<String> {
-    let is_needed = workloads.iter().any(|workload| has_commands(&workload.target));
+    let is_needed = workloads
+        .iter()
+        .any(|workload| has_commands(&workload.target) || !workload.invariants.is_empty());
     env::current_dir().ok().filter(|_| is_needed).map(|here| here.display().to_string())
 }
 
@@ -20,6 +22,26 @@ pub fn above(folder: &Path, out: &Path) -> Option<PathBuf> {
     let folder =
         folder.canonicalize().ok().filter(|folder| out.is_relative() && folder.ends_with(out))?;
     folder.ancestors().nth(out.components().count()).map(Path::to_owned)
+}
+
+/// Goes to the origin of a campaign whose folder is still at `out`, as seen from there. One that was moved or copied
+/// may have taken its project along.
+pub fn return_to(origin: &Path, out: &Path, folder: &mut PathBuf) -> Result<(), Failure> {
+    let is_in_place = origin.join(out).canonicalize().ok() == folder.canonicalize().ok();
+    if is_in_place && is_elsewhere(origin) { change_to(origin, &mut [folder]) } else { Ok(()) }
+}
+
+pub fn warn_if_elsewhere(origin: &Path) {
+    if is_elsewhere(origin) {
+        print_error(&format!(
+            "warning: the campaign began in {}, but goes on with the files of this directory",
+            origin.display()
+        ));
+    }
+}
+
+fn is_elsewhere(origin: &Path) -> bool {
+    origin.is_dir() && env::current_dir().is_ok_and(|here| here != origin)
 }
 
 fn has_commands(target: &TargetPlan) -> bool {
