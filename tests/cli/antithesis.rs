@@ -280,9 +280,12 @@ fn all_main_drivers_are_awaited_and_a_sidecar_may_close_its_port() {
 #[test(slow, needs(Kernel, Program(BUSYBOX)))]
 fn a_last_command_waits_for_a_main_driver_but_not_for_an_idle_container() {
     let commands = [("first_go", "touch /tmp/go"), ("finally_check", "true")];
-    for (script, code) in
-        [("always true; sleep 25; always false; exit 0", 1), ("exit 0", 2), ("", 0)]
-    {
+    for (script, code) in [
+        ("always true; sleep 25; always false; exit 0", 1),
+        ("exit 0", 2),
+        ("", 0),
+        ("always true", 0),
+    ] {
         let home = with_main_driver_and(&commands, script, "duration: 3s");
         run(&home, "--exact --no-shrink").code(code);
     }

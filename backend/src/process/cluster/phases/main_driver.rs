@@ -58,7 +58,8 @@ pub(super) async fn finish(
     if drivers.is_empty() {
         return Ok(());
     }
-    if plan.template.as_ref().is_some_and(Template::has_ending) {
+    let has_ending = plan.template.as_ref().is_some_and(Template::has_ending);
+    if has_ending {
         // The main process may only keep the container alive for that command.
         cluster.context.read_assertions();
         drivers
@@ -75,6 +76,8 @@ pub(super) async fn finish(
         cluster.until(sleep(plan.timeouts.operation.into()), is_over).await?;
     }
     cluster.context.read_assertions();
+    // The last command is the check for a process that never exits.
+    drivers.retain(|driver| !(has_ending && is_awaited(driver, cluster)));
     for driver in drivers {
         let result = driver.result(cluster, plan);
         record(cluster, driver.node, plan.target.names().of(driver.node), result);
