@@ -48,7 +48,7 @@ impl FaultCommand {
     ) -> FaultCommand {
         let (deadline, last_line) = (now + command.timeout, String::new());
         if command.restart {
-            node.downtime = Some(fault);
+            node.may_exit = true;
         }
         FaultCommand {
             fault,

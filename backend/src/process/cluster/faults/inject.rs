@@ -118,11 +118,8 @@ impl Faults {
         decided: Nanos,
         has_lost_power: bool,
     ) {
-        let outcome = if nodes[node].downtime.is_some() {
-            "was killed"
-        } else {
-            "was killed by another fault"
-        };
+        let outcome =
+            if nodes[node].may_exit { "was killed" } else { "was killed by another fault" };
         let missed =
             self.kill_node(context, &mut nodes[node], outcome, has_lost_power) == Signalled::Dead;
         self.misses.extend(missed.then_some((decided, node)));

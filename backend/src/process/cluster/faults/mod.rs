@@ -91,7 +91,7 @@ impl Faults {
         has_lost_power: bool,
     ) -> Signalled {
         let (now, id) = (context.now(), node.id);
-        if node.downtime.is_some() && node.has_processes() {
+        if node.may_exit && node.has_processes() {
             context.note(
                 id,
                 Observation::Note { topic: STOPPED.to_owned(), text: outcome.to_owned() },
@@ -147,8 +147,7 @@ impl Faults {
     pub(super) fn poll_commands(&mut self, context: &mut Context, nodes: &mut Nodes) {
         for mut command in std::mem::take(&mut self.commands) {
             let (fault, node) = (command.fault, command.node);
-            let is_disturbed =
-                |node: &Node| node.is_held() || (node.is_killed() && node.downtime.is_none());
+            let is_disturbed = |node: &Node| node.is_held() || (node.is_killed() && !node.may_exit);
             if !self.lasting.is_empty() || nodes.iter().any(is_disturbed) {
                 command.renew_deadline(context.now());
             }

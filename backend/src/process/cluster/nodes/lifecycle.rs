@@ -30,7 +30,7 @@ pub fn launch(context: &mut Context, node: &mut Node, now: Nanos) -> Result<Nano
     node.release(Hold::Throttled);
     node.service.iter_mut().for_each(|service| service.start(node.starts == 1, node.started));
     let is_new = std::mem::take(&mut node.is_new);
-    node.downtime = None;
+    node.may_exit = false;
     let mut start = Start {
         node: id,
         number: node.starts,
@@ -95,7 +95,7 @@ pub fn check_exit(
         let outcome = format!("exited after {} ms{status}", (now - since).as_millis());
         return Some(Exited::OnRequest { outcome });
     }
-    if node.downtime.is_some() && node.is_at(start) {
+    if node.may_exit && node.is_at(start) {
         let status =
             node.processes[0].try_wait().map(|status| format!(" ({status})")).unwrap_or_default();
         return Some(Exited::OnRequest { outcome: format!("exited{status}") });

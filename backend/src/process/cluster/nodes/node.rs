@@ -60,8 +60,8 @@ pub struct Node {
     pub(super) is_new: bool,
     /// It has started without data, and has not been ready since.
     pub(super) is_joining: bool,
-    /// The `command` that will restart it. Until then, no exit is a crash.
-    pub downtime: Option<usize>,
+    /// A `command` will restart it. Until then, no exit is a crash.
+    pub may_exit: bool,
     pub(super) is_upgraded: bool,
     /// See [`Start::layer`](crate::process::launcher::Start::layer).
     pub(super) layer: u32,
@@ -102,7 +102,7 @@ impl Node {
             starts: 0,
             is_new: true,
             is_joining: false,
-            downtime: None,
+            may_exit: false,
             is_upgraded: false,
             layer: 0,
             ready: false,
@@ -277,12 +277,12 @@ impl Node {
         let dead = dead.filter(|_| !has_lost_power);
         let Some(dead) = self.culprit.take().or(dead) else { return Signalled::Alive };
         // It ended by itself a moment before.
-        let has_crashed = match was_asked || self.downtime.is_some() {
+        let has_crashed = match was_asked || self.may_exit {
             true => processes[dead].try_wait().is_some_and(is_fatal),
             false => self.classify(&processes[dead], now) == Exit::Crash,
         };
         if has_crashed
-            && self.downtime.is_none()
+            && !self.may_exit
             && self.disk.culprit().is_none()
             && !self.lacks_names(&processes[dead], now)
         {
@@ -316,8 +316,7 @@ impl Node {
         for line in String::from_utf8_lossy(bytes).lines() {
             self.disk.logged(line);
             // To panic is a right response to a failed fsync.
-            self.scanner
-                .line(now, line, || self.downtime.is_some() || self.disk.culprit().is_some());
+            self.scanner.line(now, line, || self.may_exit || self.disk.culprit().is_some());
         }
         self.output.add("", bytes, now);
     }
