@@ -233,6 +233,26 @@ nodes: 2\nkeys: 1\nrate: 10/s\noperations: { add: 1 }\nfaults: []\nchecks: [same
     }
 }
 
+#[test(slow, needs(Kernel))]
+fn same_set_waits_for_a_node_without_missing_a_stated_deadline() {
+    for (at_n2, code) in [("[ $(cat asked | wc -l) -gt 4 ] && echo []", 1), ("false", 0)] {
+        let home = Home::with("target:
+  run: sleep 999
+  api: set
+  client: { command: { add: 'sh add ${value}', read: 'sh read-${node}' }, redirect: 1 }
+nodes: 2\nkeys: 1\nrate: 10/s\noperations: { add: 1 }\nfaults: []\nchecks: [same-set, recovery]\nsettle: 100ms\nrecovery: 3s");
+        home.write("add", "echo $1 >> set; : > asked");
+        home.write("read-n1", "touch set; echo [$(cat set)] | tr ' ' ,");
+        home.write("read-n2", &format!("echo >> asked; {at_n2}"));
+        let ended = run(&home);
+        assert_eq!(ended.words().contains("✗ same-set"), code == 1, "{ended}");
+        assert!(
+            ended.words().contains("same-set (") && !ended.words().contains("✗ recovery"),
+            "{ended}"
+        );
+    }
+}
+
 /// An example of the guide is valid, and violates a property after these edits of a file.
 fn example(name: &str, keys: &str, file: &str, edits: &[(&str, &str)], property: &str) {
     let home = Home::like("examples/jepsen");

@@ -184,11 +184,9 @@ impl<'a> Driver<'a> {
 
     /// Whether a final read still waits for its own node, which may have just restarted. Later any node will do.
     fn insists_on_node(&self, client: usize) -> bool {
-        self.plan.baseline.tries_each_node
-            && client == self.reader()
-            && matches!(self.phase, Phase::Recovery { deaths: 0, .. })
-            && !self.plan.has_deadline()
-            && self.now < self.disturbed + self.plan.settle + self.plan.time_to_recover() / 2
+        client == self.reader()
+            && self.clients[client].planned().is_some_and(|read| read.first.is_some())
+            && self.end_of_wait_for_nodes().is_some_and(|end| self.now < end)
     }
 
     fn send(&mut self, index: usize) {

@@ -124,15 +124,26 @@ impl Driver<'_> {
     /// The reader has read a key. Keys that chaos has added must not use up the time that the workload allows.
     pub(super) fn renew_deadline(&mut self) {
         let done = self.clients[self.reader()].next;
+        let waited = self.end_of_wait_for_nodes().map(|end| end + self.sessions.timeouts.operation);
         if let Phase::Recovery { deadline, .. } = &mut self.phase
-            && self.plan.baseline.timed_keys.is_some()
+            && (self.plan.baseline.timed_keys.is_some() || waited.is_some())
             && done >= self.plan.timed_reads()
         {
             self.served.get_or_insert(self.now);
-            let renewed = self.now + self.plan.settle + self.plan.time_to_recover();
+            let renewed = self.now.max(waited.unwrap_or_default())
+                + self.plan.settle
+                + self.plan.time_to_recover();
             let passed = std::mem::replace(deadline, renewed);
             self.note_grace(passed);
         }
+    }
+
+    /// Until when the final reads wait for each node to serve. That wait counts against no deadline.
+    pub(super) fn end_of_wait_for_nodes(&self) -> Option<Nanos> {
+        let time = self.plan.time_to_recover() / if self.plan.has_deadline() { 1 } else { 2 };
+        (self.plan.baseline.tries_each_node
+            && matches!(self.phase, Phase::Recovery { deaths: 0, .. }))
+        .then(|| self.disturbed + self.plan.settle + time)
     }
 
     /// The reader has made progress. Records it if that took the grace.

@@ -32,7 +32,7 @@ pub struct Baseline {
     /// Whether `settle` is only a default. Then it says when the final reads begin, and is no deadline.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub awaits_convergence: bool,
-    /// Whether the final reads go to each node, although some may rightly refuse them.
+    /// Whether the final reads are repeated at each node once the cluster serves, although some may rightly refuse them.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub tries_each_node: bool,
     /// What happens to the victims of the drill, unless they are killed.
@@ -93,11 +93,7 @@ impl Plan {
     /// How many of the last reads must succeed within the time to recover.
     pub fn timed_reads(&self) -> usize {
         let keys = self.final_reads.len().min(self.baseline.timed_keys.unwrap_or(usize::MAX));
-        keys * if self.read_each_node || self.baseline.tries_each_node {
-            self.serving().into()
-        } else {
-            1
-        }
+        keys * if self.read_each_node { self.serving().into() } else { 1 }
     }
 
     /// Whether a recovery after the [time to recover](Plan::time_to_recover) is a violation.

@@ -360,18 +360,21 @@ impl Plan {
 
     /// The reads that show whether the cluster serves again, and what it knows then.
     pub fn last_reads(&self) -> Vec<PlannedOperation> {
-        let nodes: Vec<Option<NodeId>> = match self.read_each_node || self.baseline.tries_each_node
-        {
-            true => (1..=self.serving()).map(|node| Some(NodeId(node))).collect(),
-            false => vec![None],
-        };
-        let read = |key, first: &Option<NodeId>| PlannedOperation {
-            first: *first,
-            stays: self.read_each_node,
-            ..self.read_of(key)
-        };
-        let keys = self.final_reads.iter();
-        keys.flat_map(|key| nodes.iter().map(move |node| read(key, node))).collect()
+        let anywhere = self.final_reads.iter().map(|key| self.read_of(key));
+        let at_each_node = anywhere.clone().flat_map(|read| {
+            (1..=self.serving()).map(move |node| PlannedOperation {
+                first: Some(NodeId(node)),
+                stays: self.read_each_node,
+                ..read.clone()
+            })
+        });
+        if self.read_each_node {
+            at_each_node.collect()
+        } else if self.baseline.tries_each_node {
+            anywhere.chain(at_each_node).collect()
+        } else {
+            anywhere.collect()
+        }
     }
 
     /// What shows that the cluster serves after a death of the drill. The write needs a majority, and
