@@ -19,6 +19,7 @@ mod names;
 pub mod own;
 mod part;
 mod point;
+pub(crate) mod rounds;
 pub mod script;
 pub mod server;
 pub mod setup;
@@ -443,7 +444,12 @@ impl Size {
         self.operations <= 10 && self.faults <= 3
     }
 
+    /// A loop counts once, and its `repeat` is a step.
     pub fn of(plan: &Plan) -> Size {
+        if plan.rounds().is_some() {
+            let round = Size::of(&Plan { script: plan.round().to_vec(), ..plan.clone() });
+            return Size { steps: round.steps + 1, ..round };
+        }
         Size {
             operations: plan.operations().count() + plan.submitted(),
             faults: plan.all_faults().count() + plan.drill.len() + plan.tour.len(),

@@ -226,14 +226,12 @@ impl Search<'_> {
     }
 
     /// Removes all items of a list that are not needed.
-    fn thin<T>(&mut self, list: fn(&mut Plan) -> &mut Vec<T>) {
-        ddmin(list(&mut self.plan).len(), self.pieces, &mut |count, part| {
-            let plan = self.plan.clone();
-            self.first(count, &|index| {
-                let mut plan = plan.clone();
-                list(&mut plan).drain(part(index));
-                plan
-            })
+    fn thin<T: Clone + Sync>(&mut self, list: fn(&mut Plan) -> &mut Vec<T>) {
+        let items = list(&mut self.plan).clone();
+        self.thin_parts(items, &|plan, kept| {
+            let mut plan = plan.clone();
+            *list(&mut plan) = kept;
+            plan
         });
     }
 

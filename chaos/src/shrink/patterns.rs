@@ -30,8 +30,8 @@ pub(super) fn search(
     let mut plan = plan.clone();
     while plan.has_patterns() && !plan.is_derived_script() {
         let mut candidates = fewer(&plan, &failed);
-        let timetable = plan.as_executed(&failed.execution);
-        if timetable.faults.len() <= MOST_FAULTS {
+        if has_timetable(&plan, &failed.execution) {
+            let timetable = plan.as_executed(&failed.execution);
             // After the first two, a candidate costs about as much as it can save.
             candidates.insert(candidates.len().min(2), timetable.clone());
             let reseeded = |seed| reschedule(timetable.clone(), Fork::At(Nanos::ZERO, None), seed);

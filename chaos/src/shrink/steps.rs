@@ -16,9 +16,14 @@ const SHORT: Nanos = Nanos::from_millis(1);
 /// Removes steps.
 pub(super) fn remove(search: &mut Search<'_>) {
     if search.plan.is_derived_script() {
-        let assemble =
-            |plan: &Plan, kept| Plan { script: without_idle_steps(kept), ..plan.clone() };
-        search.thin_parts(search.plan.script.clone(), &assemble);
+        // A step of a loop goes from all rounds.
+        let (script, length) = (search.plan.script.clone(), search.plan.round().len());
+        search.thin_parts((0..length).collect(), &|plan, kept| {
+            let steps = script
+                .chunks(length)
+                .flat_map(|round| kept.iter().map(|index| round[*index].clone()));
+            Plan { script: without_idle_steps(steps.collect()), ..plan.clone() }
+        });
     } else {
         search.thin(|plan| &mut plan.script);
     }
@@ -49,12 +54,15 @@ pub(super) fn submit_less(search: &mut Search<'_>) {
 
 fn halve(search: &mut Search<'_>, less: fn(&Act) -> Option<Act>) {
     search.fixpoint(&|plan| {
+        let round = plan.round();
         let simpler = |(index, act): (usize, Option<Act>)| {
-            let mut plan = plan.clone();
-            plan.script[index].act = act?;
+            let (act, mut plan) = (act?, plan.clone());
+            for steps in plan.script.chunks_mut(round.len()) {
+                steps[index].act = act.clone();
+            }
             Some(plan)
         };
-        plan.script.iter().map(|step| less(&step.act)).enumerate().filter_map(simpler).collect()
+        round.iter().map(|step| less(&step.act)).enumerate().filter_map(simpler).collect()
     });
 }
 

@@ -8,7 +8,7 @@ use chaos_node::behaviour::Api;
 use chaos_node::{Nanos, NodeId, Operation, Rng, is_compare_and_set};
 
 /// The most values that one operation writes: those of a transaction.
-pub(super) const VALUES_PER_OPERATION: u64 = 4;
+pub(crate) const VALUES_PER_OPERATION: u64 = 4;
 
 pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
     let startup = workload.startup.unwrap_or_default();

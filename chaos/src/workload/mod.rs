@@ -26,6 +26,7 @@ mod target;
 mod variants;
 
 pub use crate::notation::did_you_mean;
+pub(crate) use baseline::VALUES_PER_OPERATION;
 pub use commands::TemplateFile;
 pub use file::schema;
 pub(crate) use loader::MOST_OPERATIONS;

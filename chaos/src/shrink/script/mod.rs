@@ -5,26 +5,29 @@
 //! fails already.
 //!
 //! Each candidate runs under a few schedules, and replaces the best so far only if it fails in as many. Scripts run on an
-//! ordinary machine. So races and failures that need a long history are left to the search of the parent module.
+//! ordinary machine. So races are left to the search of the parent module.
+//!
+//! A failure in a long run may need luck, or a log of a certain length. Then a slice is repeated in a loop.
 
 mod events;
+mod plans;
 mod slice;
 #[cfg(test)]
 mod tests;
 mod translate;
 
 use super::witness::Failed;
-use super::{Goal, Trials, ddmin, operations, patterns, time};
+use super::{Goal, Trials, ddmin, patterns, time};
 use crate::experiment::vary::neighbour;
 use crate::facts::Recorded;
-use crate::plan::script::{Act, ScriptStep};
-use crate::plan::{Dimension, Machine, Plan, Property};
+use crate::plan::Plan;
+use crate::plan::rounds::MIN_ROUNDS;
+use crate::plan::script::Act;
 use chaos_checker::{EventType, Value};
-use chaos_node::Nanos;
 use chaos_property::Timeline;
 use events::Events;
 use slice::{Pace, Slice};
-use translate::translate;
+use translate::{translate, translate_round};
 
 /// A script is reliable if it fails in so many schedules, each with a boot of its own.
 const SCHEDULES: usize = 3;
@@ -41,6 +44,10 @@ pub(super) const LONGEST: usize = 30;
 const FINDING: usize = 24;
 const FINDING_IN_PATTERNS: usize = 100;
 const SHORTENING: usize = 120;
+/// A loop has a round for each write of the failed run, up to so many. It costs a few such runs, so it gets few trials.
+const MAX_ROUNDS: usize = 100;
+const FINDING_LOOP: usize = 12;
+const SHORTENING_LOOP: usize = 12;
 /// If a long run gives no script, so many other failing executions of its plan are tried, from so many schedules.
 const FURTHER_EXECUTIONS: usize = 3;
 const FURTHER_SCHEDULES: usize = 40;
@@ -59,6 +66,9 @@ pub fn derive(
     let (goal, failed) = goal.starting_from(plan, execution.clone(), trials);
     let found = from_execution(plan, &failed, &goal, trials);
     if found.is_some() || patterns::has_timetable(plan, &failed.execution) {
+        return found;
+    }
+    if let found @ Some(_) = as_loop(plan, &failed, &goal, trials) {
         return found;
     }
     // Many elections in a row can reach one bug in many ways, of which some are simpler.
@@ -89,18 +99,32 @@ fn from_execution(
 ) -> Option<(Plan, Recorded)> {
     let events = &Events::of(plan, failed);
     let later = later_violations(plan, failed, goal, trials);
-    let mut search = Search { plan, failed, goal, events, trials, first_schedule: 0, left: 0 };
+    let mut search = Search::new(plan, failed, goal, events, trials);
     let mut best = search.find_simple(&later).or_else(|| search.find())?;
     search.reduce(&mut best);
     let is_idle = best.slice.injections.is_empty() && best.slice.requests.is_empty();
     if is_idle || (best.acts.len() > LONGEST && patterns::has_timetable(plan, &failed.execution)) {
         return None;
     }
-    let script = search.plan_with(&best.acts);
-    let plan = |index: usize| schedule(&script, best.failures[index]);
-    let shows = |plan: &Plan, execution: &Recorded| goal.evidence(plan, execution, trials.stop);
-    let found = trials.first(best.failures.len(), &plan, &shows)?;
-    Some((plan(found.index), found.execution))
+    search.execute(&best)
+}
+
+fn as_loop(
+    plan: &Plan,
+    failed: &Failed,
+    goal: &Goal,
+    trials: Trials<'_>,
+) -> Option<(Plan, Recorded)> {
+    let events = &Events::of(plan, failed);
+    let writes = events.requests.iter().filter(|request| !request.is_read).count();
+    let mut search = Search::new(plan, failed, goal, events, trials);
+    search.rounds = Some(writes.next_multiple_of(10).clamp(MIN_ROUNDS, MAX_ROUNDS));
+    search.left = FINDING_LOOP;
+    let mut best = events.loops().into_iter().find_map(|slice| search.attempt(slice, 1))?;
+    search.left = SHORTENING_LOOP;
+    search.thin(&mut best, |slice| &mut slice.injections);
+    search.thin(&mut best, |slice| &mut slice.requests);
+    search.execute(&best)
 }
 
 /// A checker explains only its first violation. The next ones appear if that read is taken to have failed.
@@ -140,9 +164,30 @@ struct Search<'a> {
     first_schedule: usize,
     /// The trials of the present stage.
     left: usize,
+    /// Candidates repeat their steps so often.
+    rounds: Option<usize>,
 }
 
 impl<'a> Search<'a> {
+    fn new(
+        plan: &'a Plan,
+        failed: &'a Failed,
+        goal: &'a Goal,
+        events: &'a Events,
+        trials: Trials<'a>,
+    ) -> Self {
+        Search { plan, failed, goal, events, trials, first_schedule: 0, left: 0, rounds: None }
+    }
+
+    /// Runs the result again, with the whole overtime.
+    fn execute(&self, best: &Candidate) -> Option<(Plan, Recorded)> {
+        let (goal, trials, script) = (self.goal, self.trials, self.plan_with(&best.acts)?);
+        let plan = |index: usize| schedule(&script, best.failures[index]);
+        let shows = |plan: &Plan, execution: &Recorded| goal.evidence(plan, execution, trials.stop);
+        let found = trials.first(best.failures.len(), &plan, &shows)?;
+        Some((plan(found.index), found.execution))
+    }
+
     /// A reliable script with one fault. The first violation of a run may be a narrow race, and a later one plain.
     fn find_simple(&mut self, later: &'a [Events]) -> Option<Candidate> {
         let first = self.events;
@@ -257,7 +302,10 @@ impl<'a> Search<'a> {
     }
 
     fn attempt(&mut self, slice: Slice, least: usize) -> Option<Candidate> {
-        let acts = translate(self.plan, self.events, &slice);
+        let acts = match self.rounds {
+            Some(_) => translate_round(self.plan, self.events, &slice),
+            None => translate(self.plan, self.events, &slice),
+        };
         Some(Candidate { failures: self.failures(&acts, least)?, slice, acts })
     }
 
@@ -266,7 +314,7 @@ impl<'a> Search<'a> {
         if least > SCHEDULES || self.left == 0 {
             return None;
         }
-        let (goal, trials, mut plan) = (self.goal, self.trials, self.plan_with(acts));
+        let (goal, trials, mut plan) = (self.goal, self.trials, self.plan_with(acts)?);
         plan.check(trials.targets).ok()?;
         plan.limit_overtime(time::overtime_of_trials(self.plan, self.failed, goal));
         let passes = |plan: &Plan, execution: &Recorded| {
@@ -288,33 +336,11 @@ impl<'a> Search<'a> {
         (failures.len() >= least && !is_cut_short).then_some(failures)
     }
 
-    /// The plan of the failed run with nothing but these steps.
-    fn plan_with(&self, acts: &[Act]) -> Plan {
-        let longest = |act: &Act| match *act {
-            Act::Wait { time } | Act::Await { within: time, .. } => time,
-            Act::Send { within, .. } => within + self.plan.timeouts.operation + self.plan.recovery,
-            _ => Nanos::from_millis(1),
+    fn plan_with(&self, acts: &[Act]) -> Option<Plan> {
+        let acts = match self.rounds {
+            Some(rounds) => &plans::unroll(self.plan, self.trials.targets, acts, rounds)?,
+            None => acts,
         };
-        let mut plan = Plan {
-            script: acts.iter().map(|act| ScriptStep::new(0, act.clone())).collect(),
-            duration: acts.iter().map(longest).sum::<Nanos>() * 2,
-            clients: Vec::new(),
-            faults: Vec::new(),
-            drill: Vec::new(),
-            tour: Vec::new(),
-            noise: Vec::new(),
-            ..self.plan.clone()
-        };
-        plan.add_senders();
-        plan.baseline.operations.retain(|f| *f == plan.read || !self.events.replaces_baseline());
-        if let Some(machine) = &mut plan.machine {
-            let ordinary = machine.without(&Dimension::ALL);
-            **machine = Machine { events: None, loops: None, minimal: false, ..ordinary };
-        }
-        // Balances add up only over all accounts.
-        if plan.checks.contains(&Property::TRANSFERS) {
-            return plan;
-        }
-        operations::without_unused_keys(&plan)
+        Some(plans::with_steps(self.plan, self.events, acts))
     }
 }

@@ -12,8 +12,10 @@ const SINGLE_FAULTS: usize = 3;
 const WINDOWS: [usize; 3] = [2, 4, 8];
 const WITNESS_SLICES: usize = 6;
 const MOST_FAULTS: usize = 12;
+const MAX_FAULTS_IN_LOOP: usize = 6;
 /// Between two faults a window keeps so many acknowledged writes, and so many that went to a victim.
 const WRITES: [usize; 2] = [2, 6];
+const BURST: usize = 8;
 /// The last so many operations of an explanation are kept.
 const MOST_NAMED: usize = 12;
 /// A violation without operations is first blamed on the faults of this last time.
@@ -106,6 +108,40 @@ impl Events {
                 if !slices.contains(&slice) {
                     slices.push(slice);
                 }
+            }
+        }
+        slices
+    }
+
+    /// Slices for a loop, the shortest first: the failovers since the missing write, and the faults around it.
+    /// Their numbers of writes differ, so that not all of them step over a threshold in the same way.
+    pub(super) fn loops(&self) -> Vec<Slice> {
+        if self.elections.is_empty() {
+            return Vec::new();
+        }
+        let since = self
+            .core
+            .first()
+            .map_or(self.end.saturating_sub(RECENT), |write| self.requests[*write].call);
+        let mut near = self.during(&(since..=self.end));
+        near.truncate(MAX_FAULTS_IN_LOOP);
+        let mut failovers = near.clone();
+        failovers.retain(|index| self.hits_leader(&self.injections[*index]));
+        let next = self.injections.partition_point(|fault| fault.from <= since);
+        let around = |half: usize| {
+            Vec::from_iter(next.saturating_sub(half)..self.injections.len().min(next + half))
+        };
+        let mut slices = Vec::new();
+        for (requests, injections) in [
+            (self.core.clone(), failovers),
+            (self.with_burst(&around(1)), around(1)),
+            (self.core.clone(), near.clone()),
+            (self.with_context(&self.core, &near), near),
+            (self.with_context(&self.core, &around(2)), around(2)),
+        ] {
+            let slice = Slice { injections, requests, pace: Pace::Timed(1) };
+            if slice.injections.len() > 1 && !slices.contains(&slice) {
+                slices.push(slice);
             }
         }
         slices
@@ -218,6 +254,19 @@ impl Events {
             );
         }
         named.into_iter().collect()
+    }
+
+    /// The core, and the writes just before it since the first of these faults. Each is a chance to lose or delay a message.
+    fn with_burst(&self, injections: &[usize]) -> Vec<usize> {
+        let (Some(&write), Some(&fault)) = (self.core.first(), injections.first()) else {
+            return self.core.clone();
+        };
+        let is_hit = |index: &usize| {
+            let request = &self.requests[*index];
+            request.is_ok && !request.is_read && request.call >= self.injections[fault].from
+        };
+        let burst = (0..write).rev().filter(is_hit).take(BURST);
+        Vec::from_iter(BTreeSet::from_iter(burst.chain(self.core.clone())))
     }
 
     /// Adds a few writes around these faults, because they decide whose log is ahead.

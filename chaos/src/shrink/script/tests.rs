@@ -1,10 +1,13 @@
 use super::*;
 use crate::check::{Status, check, foremost};
+use crate::plan::Size;
 use crate::search::simulated_patterns;
+use crate::shrink::{Deadline, Interrupt, shrink_to};
 use crate::targets::Targets;
 use crate::workload::{draw, load, steps_of};
 use crate::world::sim::{Simulator, execute};
 use chaos_checker::Budget;
+use chaos_node::Nanos;
 
 fn workload(mutant: &str, rest: &str) -> crate::workload::Workload {
     let text =
@@ -54,6 +57,77 @@ fn the_printed_steps_fail_in_a_workload_until_the_bug_is_fixed() {
         assert!(runs_with(Status::Invalid, mutant, &steps) >= 10, "{steps}");
         assert_eq!(runs_with(Status::Valid, "", &steps), 20, "{steps}");
     }
+}
+
+/// Calls `examine` for the runs under churn that violate a property, until it returns something.
+fn first_of_churn<T>(
+    mutant: &str,
+    examine: impl Fn(&Plan, &Failed, &Goal, Trials<'_>) -> Option<T>,
+) -> T {
+    let (targets, broken) = (&Targets::own(), workload(mutant, ""));
+    let world = &Simulator { targets, threads: 1, run_timeout: None };
+    let trials = Trials { world, targets, stop: &|| false };
+    let found = (0..100).filter_map(simulated_patterns(&broken).unwrap()).find_map(|plan| {
+        let execution = execute(&plan, targets);
+        let kind = foremost(&check(&plan, &execution, &Budget::default()))?.kind();
+        let (goal, failed) = Goal::new(kind, None).starting_from(&plan, execution, trials);
+        examine(&plan, &failed, &goal, trials)
+    });
+    found.expect("no failure had it")
+}
+
+#[test]
+fn a_loop_is_printed_as_one_round_that_fails_until_the_bug_is_fixed() {
+    let mutant = "mutant: answer-before-commit";
+    let (plan, _) = first_of_churn(mutant, as_loop);
+    let (lines, rounds) = (steps_of(&plan), plan.rounds().unwrap());
+    let steps = lines.join("\n");
+    assert!(steps.contains(&format!("times: {rounds}\n")) && lines.len() <= LONGEST, "{steps}");
+    assert_eq!(Size::of(&plan).steps, steps.matches(" - ").count());
+    assert_eq!(draw::plan(&workload("", &steps), 1).script.len(), plan.script.len());
+    assert!(runs_with(Status::Invalid, mutant, &steps) >= 5, "{steps}");
+    assert_eq!(runs_with(Status::Valid, "", &steps), 20, "{steps}");
+
+    let values: Vec<_> =
+        plan.operations().filter_map(|planned| planned.op.value.as_text()).collect();
+    assert!(values.len() >= rounds);
+    assert_eq!(std::collections::BTreeSet::from_iter(&values).len(), values.len());
+}
+
+#[test]
+fn shrinking_keeps_a_loop() {
+    first_of_churn("mutant: answer-before-commit", |plan, failed, goal, trials| {
+        let (plan, execution) = as_loop(plan, failed, goal, trials)?;
+        let interrupt = Interrupt::default();
+        let deadline = Deadline::after(std::time::Duration::MAX, &interrupt);
+        let stop = &mut |less: &Plan| {
+            if less.script.len() < plan.script.len() {
+                interrupt.set();
+            }
+        };
+        let less = shrink_to(
+            (&plan, Some(execution)),
+            goal,
+            trials.world,
+            trials.targets,
+            &deadline,
+            stop,
+        )
+        .plan;
+        assert!(less.script.len() < plan.script.len());
+        assert_eq!(less.rounds(), plan.rounds());
+        Some(())
+    });
+}
+
+#[test]
+fn later_violations_are_those_of_other_reads() {
+    let ends = first_of_churn("mutant: deposed-leader-read", |plan, failed, goal, trials| {
+        let mut all = later_violations(plan, failed, goal, trials);
+        all.push(Events::of(plan, failed));
+        (all.len() > 2).then(|| Vec::from_iter(all.iter().map(|events| events.core.clone())))
+    });
+    assert_eq!(std::collections::BTreeSet::from_iter(&ends).len(), ends.len(), "{ends:?}");
 }
 
 #[test]

@@ -52,21 +52,30 @@ struct Translator<'a> {
 }
 
 pub(super) fn translate(plan: &Plan, events: &Events, slice: &Slice) -> Vec<Act> {
-    let (acts, faults) = (Vec::new(), Vec::new());
-    let mut translator = Translator { plan, events, slice, acts, faults, now: events.ready };
-    for (time, event) in translator.agenda() {
-        match event {
-            Event::Election(index) => translator.elect(index),
-            Event::Request(index) => translator.send(index, time, true),
-            Event::Background(index) => translator.send(index, time, false),
-            Event::Inject(index) => translator.inject(index),
-            Event::End(index) => translator.end(index),
-        }
-    }
-    translator.finish()
+    Translator::of(plan, events, slice).finish()
 }
 
-impl Translator<'_> {
+/// Steps that can be repeated, because they end all of their faults.
+pub(super) fn translate_round(plan: &Plan, events: &Events, slice: &Slice) -> Vec<Act> {
+    Translator::of(plan, events, slice).finish_round()
+}
+
+impl<'a> Translator<'a> {
+    fn of(plan: &'a Plan, events: &'a Events, slice: &'a Slice) -> Self {
+        let (acts, faults) = (Vec::new(), Vec::new());
+        let mut translator = Translator { plan, events, slice, acts, faults, now: events.ready };
+        for (time, event) in translator.agenda() {
+            match event {
+                Event::Election(index) => translator.elect(index),
+                Event::Request(index) => translator.send(index, time, true),
+                Event::Background(index) => translator.send(index, time, false),
+                Event::Inject(index) => translator.inject(index),
+                Event::End(index) => translator.end(index),
+            }
+        }
+        translator
+    }
+
     fn injections(&self) -> impl Iterator<Item = &Injection> {
         self.slice.injections.iter().map(|index| &self.events.injections[*index])
     }
@@ -337,6 +346,17 @@ impl Translator<'_> {
                 self.acts.extend([Act::Wait { time: BETWEEN_WRITES }, send(other)]);
             }
         }
+    }
+
+    fn finish_round(mut self) -> Vec<Act> {
+        let open = self.faults.iter().filter(|fault| fault.is_open);
+        self.acts.extend(open.map(|fault| Act::End { name: fault.name.clone() }));
+        // The next round would overwrite a lost write before the final reads.
+        if let [write] = self.events.core[..] {
+            let read = self.plan.read_of(&self.events.requests[write].op.key);
+            self.acts.push(Act::send(read.op, false, Selection::default(), SEND_WITHIN, true));
+        }
+        self.acts
     }
 
     fn finish(mut self) -> Vec<Act> {

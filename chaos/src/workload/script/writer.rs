@@ -3,9 +3,9 @@
 use crate::faults::partition::Partition;
 use crate::faults::{Fault, NodeSpec};
 use crate::notation::flow_mapping;
-use crate::plan::script::{Act, Condition, NodeRef, default_within};
+use crate::plan::script::{Act, Condition, NodeRef, ScriptStep, default_within};
 use crate::plan::{Names, Plan};
-use chaos_node::{Op, Value};
+use chaos_node::{Nanos, Op, Value};
 use serde_json::json;
 
 /// The lines of YAML. Empty unless the plan is a script that chaos has derived, and that a workload can have.
@@ -14,8 +14,17 @@ pub fn steps_of(plan: &Plan) -> Vec<String> {
         return Vec::new();
     }
     let writer = Writer { plan, names: plan.target.aliases() };
-    let steps = plan.script.iter().map(|step| Some(format!("  - {}", writer.step(&step.act)?)));
-    [Some("steps:".to_owned())].into_iter().chain(steps).collect::<Option<_>>().unwrap_or_default()
+    writer.lines().unwrap_or_default()
+}
+
+/// The default `duration` is too short for a loop.
+fn minutes_of_loop(plan: &Plan) -> u64 {
+    let ample = |step: &ScriptStep| match step.act {
+        Act::Wait { time } | Act::Await { within: time, .. } => time,
+        Act::Send { waits: true, .. } => plan.timeouts.operation,
+        _ => Nanos::ZERO,
+    };
+    (plan.script.iter().map(ample).sum::<Nanos>().as_millis() / 60_000 + 2).min(24 * 60)
 }
 
 struct Writer<'a> {
@@ -24,6 +33,26 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
+    fn lines(&self) -> Option<Vec<String>> {
+        let mut lines = vec!["steps:".to_owned()];
+        let Some(rounds) = self.plan.rounds() else {
+            for act in self.acts() {
+                lines.push(format!("  - {}", self.step(act)?));
+            }
+            return Some(lines);
+        };
+        lines.extend([
+            "  - repeat:".to_owned(),
+            format!("      times: {rounds}"),
+            "      steps:".to_owned(),
+        ]);
+        for step in self.plan.round() {
+            lines.push(format!("        - {}", self.step(&step.act.without_value())?));
+        }
+        lines.push(format!("duration: {}m", minutes_of_loop(self.plan)));
+        Some(lines)
+    }
+
     fn step(&self, act: &Act) -> Option<String> {
         let mut keys = Vec::new();
         let kind = match act {
