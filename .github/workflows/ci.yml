@@ -13,7 +13,7 @@ jobs:
       matrix:
         include:
           - { name: lints, cache: lints, steps: format scripts lints fuzzers documentation }
-          - { name: quick tests, cache: tests, steps: packages build kernel tests }
+          - { name: quick tests, cache: tests, steps: packages build kernel tests crates }
           - { name: slow tests 1, cache: tests, steps: packages build kernel slow_tests_1 }
           - { name: slow tests 2, cache: tests, steps: packages build kernel slow_tests_2 }
     runs-on: ubuntu-24.04

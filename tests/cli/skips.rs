@@ -37,7 +37,7 @@ fn a_missing_requirement_is_a_failure_if_all_are_required() {
 #[test]
 fn a_slow_test_is_ignored_with_the_command_that_runs_it() {
     let ended = run(SLOW, "all", &[]).code(0);
-    assert!(ended.out.contains("ignored (slow: cargo test --workspace -- --ignored)"), "{ended}");
+    assert!(ended.out.contains("ignored (slow: add `-- --ignored`)"), "{ended}");
     assert_eq!(run(SLOW, "all", &["--list", "--ignored"]).out, format!("{SLOW}: test\n"));
     for option in ["--ignored", "--include-ignored"] {
         assert!(run(SLOW, "all", &[option]).code(101).out.contains("needs `node`"));

@@ -71,7 +71,7 @@ pub(crate) fn trial(
 ) -> Trial {
     let required = all_required();
     if tier == Tier::Slow && !(arguments.ignored || arguments.include_ignored || arguments.list) {
-        let reason = "slow: cargo test --workspace -- --ignored";
+        let reason = "slow: add `-- --ignored`";
         return Trial::ignorable_test(name, move || Ok(Completion::ignored_with(reason)));
     }
     // These checks boot a kernel, in each process of nextest. Without the two, their tests fail anyway.

@@ -32,7 +32,7 @@ fn raft_rs_is_clean_while_members_change() {
 }
 
 #[test]
-#[ignore = "slow: cargo test --workspace -- --ignored"]
+#[ignore = "slow: cargo test -p chaos-crates -- --ignored"]
 fn a_forgotten_vote_of_raft_rs_is_found() {
     let (content, said) = run("raft-rs", "50", &["--mutant", "forget-vote"]);
     assert!(!content && said.contains("✗ election-safety"), "{said}");
@@ -54,7 +54,7 @@ fn openraft_is_clean_under_all_faults() {
 }
 
 #[test]
-#[ignore = "slow: cargo test --workspace -- --ignored"]
+#[ignore = "slow: cargo test -p chaos-crates -- --ignored"]
 fn a_forgotten_vote_of_openraft_is_found() {
     let (content, said) = run("openraft", "50", &["--mutant", "forget-vote"]);
     assert!(!content && said.contains("✗ "), "{said}");
