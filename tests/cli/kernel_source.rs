@@ -159,8 +159,8 @@ fn only_a_terminal_gets_the_offer_to_build_a_missing_kernel() {
         let output = Command::new("sh").args(["-c", line]).current_dir(home.path()).output();
         let ended = Ended::from(output.unwrap()).code(69);
         assert_eq!(
-            (ended.out.contains("[Y/n]"), ended.out.contains("bison")),
-            (asks, builds),
+            (ended.out.matches("[Y/n]").count(), ended.out.contains("bison")),
+            (usize::from(asks), builds),
             "{ended}"
         );
     }

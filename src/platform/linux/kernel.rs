@@ -1,9 +1,14 @@
 //! Finds the kernel of exact runs, and offers to build it in a terminal.
 
 use super::exact::kernel::{Kernel, KernelError, find};
+use nix::sys::signal::{SigSet, SigmaskHow, Signal};
 use std::env;
 use std::io::{self, IsTerminal, Write};
 use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// A command may look for the kernel several times.
+static HAS_OFFERED: AtomicBool = AtomicBool::new(false);
 
 pub(super) fn find_or_offer() -> Result<Kernel, KernelError> {
     let found = find(None);
@@ -14,6 +19,7 @@ pub(super) fn find_or_offer() -> Result<Kernel, KernelError> {
         && env::var_os("CI").is_none()
         && io::stdin().is_terminal()
         && io::stderr().is_terminal()
+        && !HAS_OFFERED.swap(true, Ordering::Relaxed)
         && offer().is_ok()
     {
         return find(None);
@@ -31,7 +37,13 @@ fn offer() -> io::Result<()> {
     if io::stdin().read_line(&mut response)? > 0
         && ["", "y", "yes"].contains(&response.trim().to_lowercase().as_str())
     {
-        Command::new(env::current_exe()?).arg("kernel").stdout(io::stderr()).status()?;
+        let mut build =
+            Command::new(env::current_exe()?).arg("kernel").stdout(io::stderr()).spawn()?;
+        // Ctrl-C reaches both processes. This one exits only when the build has removed its files.
+        let mask = SigSet::from(Signal::SIGINT).thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
+        let status = build.wait();
+        mask.thread_set_mask()?;
+        status?;
     }
     Ok(())
 }
