@@ -31,7 +31,9 @@ fn runs(home: &Home) {
     let server = home.path().join("server.py");
     fs::copy(repository("tests/services/service.py"), server).unwrap();
     let keys = "duration: 2s\ntimeouts: { attempt: 1m, operation: 1m }";
-    home.write("workload.yaml", &text(home).replace("duration: 5s", keys));
+    assert_eq!(workload(home)["faults"], Value::Null, "it would pass without any fault");
+    // That server keeps its notes in memory.
+    home.write("workload.yaml", &(text(home).replace("duration: 5s", keys) + "faults: []\n"));
     home.chaos(&["run", "workload.yaml", "--seed", "1", "--no-shrink"]).code(0);
 }
 

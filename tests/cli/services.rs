@@ -155,7 +155,10 @@ fn a_new_project_gets_a_verdict_and_replays_from_another_folder() {
     home.chaos(&["init", "--client", "notes"]).code(0);
     assert!(home.chaos(&["init"]).code(64).err.contains("exists already"));
     let text = fs::read_to_string(home.path().join("workload.yaml")).expect("a workload");
-    home.write("workload.yaml", &text.replace("duration: 5s", "duration: 300ms"));
+    home.write(
+        "workload.yaml",
+        &(text.replace("duration: 5s", "duration: 300ms") + "faults: []\n"),
+    );
     home.chaos(&["run", "workload.yaml", "--seed", "1", "--keep"]).code(0);
     let (run, elsewhere) = (home.campaign("reports").join("runs/1"), Home::new());
     elsewhere.chaos(&["replay", run.to_str().expect("UTF-8")]).code(0);

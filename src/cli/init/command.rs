@@ -31,7 +31,7 @@ impl Commands {
 
     /// `port` is that of the examples.
     pub(super) fn workload(&self, port: Option<u16>) -> Value {
-        let mut workload = json!({ "rate": "50/s", "default_faults": "extended", "faults": [] });
+        let mut workload = json!({ "rate": "50/s", "default_faults": "extended" });
         let mut target = json!({ "patience": "30s" });
         if self.others.is_empty() {
             target["run"] = run(&self.server);

@@ -67,8 +67,8 @@ fn comment(path: &str) -> &'static str {
             "One request for each operation. `value` is the place of the result in a response."
         }
         "/nodes" => "If nodes share their data, try 3.",
-        "/faults" => {
-            "When it is valid without faults, remove this line: then nodes are killed, terminated, paused and cut off."
+        "/default_faults" => {
+            "Nodes are killed, terminated, paused and cut off. To start without that, add `faults: []`."
         }
         _ => "",
     }
