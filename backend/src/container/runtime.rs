@@ -207,6 +207,14 @@ fn execute(container: &Container, argv: &[String]) -> anyhow::Result<Infallible>
     become_user(&container.user).with_context(|| format!("cannot become user {uid}:{gid}"))?;
     let more: Vec<_> = env::vars_os().collect();
     let error = Command::new(program).args(args).envs(&container.env).envs(more).exec();
+    if error.kind() == io::ErrorKind::NotFound
+        && program.contains('/')
+        && std::path::Path::new(program).exists()
+    {
+        anyhow::bail!(
+            "cannot execute `{program}` in the container: the image lacks its interpreter or dynamic loader"
+        );
+    }
     Err(error).with_context(|| format!("cannot execute `{program}` in the container"))
 }
 
