@@ -220,6 +220,11 @@ diagnostics! {
     => ("no fault caused a failed request, a retry or a leader change, so failure handling was not tested"),
     fix: "Set `lasts` of a fault above the system's timeouts, and `duration` above that";
 
+    /// The workload has faults that kill your programs, but no run happened to have one.
+    Warning "no-restart" NoRestart
+    => ("no node was ever restarted, so recovery from a crash was not tested"),
+    fix: "Do more runs with `-n`";
+
     /// The workload has several nodes, and faults that take one down, but no other ever took over.
     Warning "no-failover" NoFailover
     => ("no leader was ever replaced, so failover was not tested"),

@@ -108,6 +108,7 @@ impl Reactions {
         match gap {
             Diagnostic::NoFailover => self.failovers == 0,
             Diagnostic::NoDrill => self.drills == 0,
+            Diagnostic::NoRestart => self.restarts == 0,
             _ => self.restarts > 0,
         }
     }
@@ -150,6 +151,9 @@ pub fn possible_gaps(workload: &Workload) -> BTreeSet<Diagnostic> {
     }
     if nodes >= 3 && are_replicas && workload.drill.is_none() && !workload.tour {
         gaps.insert(Diagnostic::NoDrill);
+    }
+    if workload.is_external && faults.iter().any(Fault::kills) {
+        gaps.insert(Diagnostic::NoRestart);
     }
     if workload.is_external && !faults.iter().any(|fault| matches!(fault, Fault::PowerCut(_))) {
         gaps.insert(Diagnostic::FsyncUntested);

@@ -246,6 +246,14 @@ processes:
     workload: '{ target: { run: busybox httpd -f -p 80, port: 80, templates: t }, nodes: 1, duration: 1s, faults: [] }'
     script: template parallel_driver_a true; template finaly_b true; run --exact
     advice: { the names: [finaly, finally] }
+  - code: no-restart
+    workload: |
+      target: { run: sh serve, api: unique-ids, client: { http: { generate: GET /cgi-bin/id } } }
+      nodes: 1
+      rate: 10/s
+      faults: [kill: {}, pause: { lasts: 2s }]
+    script: chaos run w.yaml --exact --seed 2
+    advice: { Do more runs: [--exact, --exact -n 3] }
   - code: commands-unfinished
     workload: '{ target: { run: busybox httpd -f -p 80, port: 80, templates: t }, nodes: 1, duration: 1s, faults: [] }'
     script: template parallel_driver_a 'sleep 2'; template eventually_b true; run --exact
