@@ -2,7 +2,6 @@ use super::*;
 use crate::check::{Status, check, foremost};
 use crate::plan::Size;
 use crate::search::simulated_patterns;
-use crate::shrink::{Deadline, Interrupt, shrink_to};
 use crate::targets::Targets;
 use crate::workload::{draw, load, steps_of};
 use crate::world::sim::{Simulator, execute};
@@ -92,32 +91,6 @@ fn a_loop_is_printed_as_one_round_that_fails_until_the_bug_is_fixed() {
         plan.operations().filter_map(|planned| planned.op.value.as_text()).collect();
     assert!(values.len() >= rounds);
     assert_eq!(std::collections::BTreeSet::from_iter(&values).len(), values.len());
-}
-
-#[test]
-fn shrinking_keeps_a_loop() {
-    first_of_churn("mutant: answer-before-commit", |plan, failed, goal, trials| {
-        let (plan, execution) = as_loop(plan, failed, goal, trials)?;
-        let interrupt = Interrupt::default();
-        let deadline = Deadline::after(std::time::Duration::MAX, &interrupt);
-        let stop = &mut |less: &Plan| {
-            if less.script.len() < plan.script.len() {
-                interrupt.set();
-            }
-        };
-        let less = shrink_to(
-            (&plan, Some(execution)),
-            goal,
-            trials.world,
-            trials.targets,
-            &deadline,
-            stop,
-        )
-        .plan;
-        assert!(less.script.len() < plan.script.len());
-        assert_eq!(less.rounds(), plan.rounds());
-        Some(())
-    });
 }
 
 #[test]

@@ -49,7 +49,7 @@ impl Writer<'_> {
         for step in self.plan.round() {
             lines.push(format!("        - {}", self.step(&step.act.without_value())?));
         }
-        lines.push(format!("duration: {}m", minutes_of_loop(self.plan)));
+        lines.push(format!("duration: {}m   # only a limit", minutes_of_loop(self.plan)));
         Some(lines)
     }
 
