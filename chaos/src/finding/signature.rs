@@ -59,6 +59,13 @@ impl Signature {
         matches!(self, Signature::Symptom { id, .. } if id.is_sibling_of(&failure.id))
     }
 
+    /// Whether a counterexample may show this failure in its place. With several known anomalies, that may be another bug.
+    pub fn may_show_as(&self, failure: &Failure) -> bool {
+        matches!(self, Signature::Symptom { needs_proof: false, .. })
+            && !failure.is_accepted
+            && self.is_sibling(failure)
+    }
+
     /// Its violation in an execution.
     pub fn violation(
         &self,

@@ -50,6 +50,23 @@ fn only_anomalies_that_lack_a_write_are_siblings() {
 }
 
 #[test]
+fn a_stale_read_may_show_as_a_lost_write_unless_both_are_known() {
+    for (operations, needs_proof, expected) in [
+        ("put=a get=null", false, true),
+        ("put=a get=null", true, false),
+        ("put=a get=z", false, false),
+    ] {
+        let (plan, execution) = history("kv", operations);
+        let stale = Signature::Symptom { id: id("linearizable/stale-read"), needs_proof };
+        assert_eq!(
+            stale.may_show_as(&case(plan, execution, &[]).failures[0]),
+            expected,
+            "{operations}"
+        );
+    }
+}
+
+#[test]
 fn an_anomaly_is_named_only_if_the_history_proves_it() {
     for (model, operations, expected) in [
         ("kv", "put=a put=b get=b", ""),
