@@ -282,6 +282,7 @@ fn a_last_command_waits_for_a_main_driver_but_not_for_an_idle_container() {
     let commands = [("first_go", "touch /tmp/go"), ("finally_check", "true")];
     for (script, code) in [
         ("always true; sleep 25; always false; exit 0", 1),
+        ("for _ in $(seq 100); do wget -qO- db/passwd; sleep 0.25; done; always false; exit 0", 1),
         ("exit 0", 2),
         ("", 0),
         ("always true", 0),

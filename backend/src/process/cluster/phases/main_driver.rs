@@ -6,16 +6,22 @@
 use super::template;
 use crate::process::cluster::services::inspect::service;
 use crate::process::cluster::state::Cluster;
+use crate::process::sockets::segments_sent;
 use chaos::notes::{CommandEnd, CommandResult, Note};
 use chaos::plan::Plan;
 use chaos::plan::template::{CommandKind, Template};
 use chaos_node::NodeId;
 use tokio::time::sleep;
 
+/// The connections of `first_` may send so many TCP segments while they close.
+const CLOSING_SEGMENTS: u64 = 3;
+
 pub(super) struct MainDriver {
     node: NodeId,
     /// Its container's evaluations of assertions until `first_` ended, which do not show that it works.
-    earlier: u64,
+    evaluations: u64,
+    /// The TCP segments that it had sent by then.
+    segments: u64,
 }
 
 /// Runs the `first_` command, and returns the drivers that it lets begin.
@@ -40,8 +46,16 @@ pub(super) async fn begin(cluster: &mut Cluster, plan: &Plan) -> Result<Vec<Main
     if !nodes.is_empty() {
         cluster.context.read_assertions();
     }
-    let driver = |node| MainDriver { node, earlier: cluster.context.assertions.evaluations(node) };
+    let driver = |node| MainDriver {
+        node,
+        evaluations: cluster.context.assertions.evaluations(node),
+        segments: segments(cluster, node),
+    };
     Ok(nodes.into_iter().map(driver).collect())
+}
+
+fn segments(cluster: &Cluster, node: NodeId) -> u64 {
+    cluster.nodes[node].leaders().first().copied().and_then(segments_sent).unwrap_or(0)
 }
 
 pub(super) fn are_done(cluster: &Cluster) -> bool {
@@ -62,8 +76,7 @@ pub(super) async fn finish(
     if has_ending {
         // The main process may only keep the container alive for that command.
         cluster.context.read_assertions();
-        drivers
-            .retain(|driver| driver.has_asserted(cluster) || cluster.nodes[driver.node].is_over());
+        drivers.retain(|driver| driver.has_worked(cluster) || cluster.nodes[driver.node].is_over());
     }
     let is_awaited = |driver: &MainDriver, cluster: &Cluster| {
         !driver.is_endless(cluster) && !cluster.nodes[driver.node].is_over()
@@ -116,7 +129,12 @@ impl MainDriver {
     }
 
     fn has_asserted(&self, cluster: &Cluster) -> bool {
-        cluster.context.assertions.evaluations(self.node) > self.earlier
+        cluster.context.assertions.evaluations(self.node) > self.evaluations
+    }
+
+    fn has_worked(&self, cluster: &Cluster) -> bool {
+        self.has_asserted(cluster)
+            || segments(cluster, self.node) > self.segments + CLOSING_SEGMENTS
     }
 
     fn result(&self, cluster: &Cluster, plan: &Plan) -> CommandResult {
