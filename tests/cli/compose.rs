@@ -301,6 +301,20 @@ fn a_power_cut_reaches_the_writable_layer_and_volumes() {
 }
 
 #[test(slow, needs(Kernel, Program(BUSYBOX)))]
+fn a_script_without_its_interpreter_is_not_called_missing() {
+    let project = Project::empty();
+    let layers = [busybox_layer(), Layer::new().file("start", 0o755, "#!/bin/absent\n")];
+    Layout::new(&project.home.path().join("images")).image(
+        "box",
+        &layers,
+        &json!({ "Cmd": ["/start"] }),
+    );
+    project.home.write("compose.yaml", "services: { web: { image: box } }");
+    let ended = project.chaos("run compose.yaml --images images --exact").code(2);
+    assert!(ended.words().contains("the image lacks its interpreter"), "{ended}");
+}
+
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
 fn a_project_that_does_not_start_is_unknown_and_says_why() {
     for (keys, expected) in [
         (

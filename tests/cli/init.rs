@@ -107,6 +107,16 @@ fn the_rules_from_an_openapi_file_run() {
     runs(&home);
 }
 
+#[test(slow, needs(Kernel, Python))]
+fn the_faults_of_a_new_workload_show_that_notes_are_only_in_memory() {
+    let home = project(&[("server.py", include_str!("../services/service.py"))]);
+    home.chaos(&["init", "--client", "notes", "--run", "/usr/bin/python3 server.py"]).code(0);
+    let ended = home
+        .uncached("run workload.yaml --exact --seed 1 -n 20 --fail-fast --no-shrink", &[])
+        .code(1);
+    assert!(ended.out.contains("@restart"), "{ended}");
+}
+
 #[test(needs(Namespaces, Python))]
 fn the_release_command_of_a_procfile_runs_first() {
     let procfile = "release: sleep 0.2; touch $CHAOS_SHARED/released\nworker: sleep 99\nweb: rm $CHAOS_SHARED/released && python3 server.py";
