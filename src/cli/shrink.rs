@@ -17,7 +17,7 @@ use chaos::experiment::{Context, Experiment};
 use chaos::facts::Recorded;
 use chaos::finding::failures;
 use chaos::plan::{Plan, Size};
-use chaos::shrink::{self, Deadline, Goal, Trials};
+use chaos::shrink::{self, Deadline, Goal, Shrunk, Trials};
 use chaos::story::Run;
 use chaos::story::machine::explanation;
 use chaos::targets::Targets;
@@ -76,14 +76,17 @@ pub(super) fn shrink(
     else {
         // Nothing is left behind.
         let _ = std::fs::remove_dir(&out).and_then(|()| std::fs::remove_dir(&args.out));
-        return nothing(args, world, &deadline);
+        return nothing(plan, args, world, &deadline);
     };
     complain(&format!("{}\nfrom {}", goal.signature, Size::of(plan)));
-    let start = (plan, Some(execution));
-    let found = shrink::shrink_to(start, &goal, world, targets, &deadline, &mut progress());
+    let is_half_time = || args.time.is_some_and(|time| began.elapsed() * 2 > Duration::from(time));
+    let trials = Trials { world, targets, stop: &|| deadline.is_over() || is_half_time() };
+    let (first, execution) = starting_point(plan, execution, &goal, trials);
+    let start = (&first, Some(execution));
+    let mut found = shrink::shrink_to(start, &goal, world, targets, &deadline, &mut progress());
     let took = Nanos::from_secs(began.elapsed().as_secs().max(1));
-    let Some(execution) = found.execution else {
-        return nothing(args, world, &deadline);
+    let Some(execution) = found.execution.take() else {
+        return nothing(plan, args, world, &deadline);
     };
     let replay = ReplayCommand::of_folder(&out, &args.world).to_string();
     let outcomes = check(&found.plan, &execution, &Budget::default());
@@ -100,6 +103,17 @@ pub(super) fn shrink(
             keep_regression(&found.plan, (failure, finding), world.kind(), (file, &workload))?;
         complain(&format!("saved it in {}", path.display()));
     }
+    let outcome = outcome(&found, world, &deadline, &continuation(args, &out, took));
+    let often = match found.replays {
+        Some(Rate { failed, of }) => format!(" (it reproduced in {failed} of {of} replays)"),
+        None => String::new(),
+    };
+    say(&format!("{summary}\n\n{outcome}\n\nreplay{often}:\n{replay}\n"))?;
+    Ok(ExitCode::Violation)
+}
+
+/// Says how small the result is, and why the search has ended.
+fn outcome(found: &Shrunk, world: &dyn World, deadline: &Deadline, continuation: &str) -> String {
     let (size, trials) = (Size::of(&found.plan), found.trials);
     let is_empty = size.operations + size.faults + size.steps == 0 && !found.plan.is_preemptive();
     let end = match found.minimal {
@@ -113,17 +127,25 @@ pub(super) fn shrink(
     let end = match found.minimal || is_empty {
         true => end,
         false => {
-            format!("{end}\n\ncontinue:\n{}", continuation(args, &out, took))
+            format!("{end}\n\ncontinue:\n{continuation}")
         }
     };
-    let often = match found.replays {
-        Some(Rate { failed, of }) => format!(" (it reproduced in {failed} of {of} replays)"),
-        None => String::new(),
-    };
-    say(&format!(
-        "{summary}\n\nshrunk to {size} in {trials} trials: {end}\n\nreplay{often}:\n{replay}\n"
-    ))?;
-    Ok(ExitCode::Violation)
+    format!("shrunk to {size} in {trials} trials: {end}")
+}
+
+/// Removing steps from a pattern seldom leads to a readable case, so its script comes first, as in a campaign.
+fn starting_point(
+    plan: &Plan,
+    execution: Recorded,
+    goal: &Goal,
+    trials: Trials<'_>,
+) -> (Plan, Recorded) {
+    let plan = trials.world.complete(plan.clone());
+    if trials.world.kind() != WorldKind::Exact || !plan.has_patterns() || plan.is_derived_script() {
+        return (plan, execution);
+    }
+    complain("looking for a short script, which may take minutes");
+    shrink::script::derive(&plan, &execution, goal, trials).unwrap_or((plan, execution))
 }
 
 /// The command that shrinks the result for twice as long.
@@ -147,7 +169,12 @@ fn deadline(args: &ShrinkArgs, world: &dyn World) -> Result<Deadline, Failure> {
 }
 
 /// Ends where no violation came back. On real processes that proves nothing.
-fn nothing(args: &ShrinkArgs, world: &dyn World, deadline: &Deadline) -> Result<ExitCode, Failure> {
+fn nothing(
+    plan: &Plan,
+    args: &ShrinkArgs,
+    world: &dyn World,
+    deadline: &Deadline,
+) -> Result<ExitCode, Failure> {
     if deadline.is_over() {
         let what = args.what.display();
         say(&format!("{what}: stopped before a violation reproduced; try a longer --time\n"))?;
@@ -156,7 +183,14 @@ fn nothing(args: &ShrinkArgs, world: &dyn World, deadline: &Deadline) -> Result<
     let logged =
         args.log.as_ref().map_or(String::new(), |it| format!(" with `{it}` in a node's log"));
     let message = format!("{}: no violation{logged}, nothing to shrink", args.what.display());
+    let has_changed =
+        args.world.exact && args.log.is_none() && folder::read_failure(&args.what, plan).is_some();
     match world.kind().is_deterministic() {
+        true if has_changed => Err(anyhow!(
+            "{message}. Your program or chaos has changed since this run failed. After an upgrade of chaos, \
+             shrink the run that this command saves:\nchaos replay {} --build current --search 10m",
+            quoted(&args.what.to_string_lossy())
+        )).usage(),
         true => Err(anyhow!(message)).usage(),
         false => {
             say(&format!("{message}\n"))?;

@@ -22,7 +22,7 @@ rate: 10/s
 keys: 1"
     ));
     home.write("server.py", SERVER);
-    home.uncached(&format!("run w.yaml --exact --seed 1 -j 1 --no-shrink {flags}"), &[])
+    search(&home, flags)
 }
 
 const STANDBY: &str = "  leader: 'leader of term (\\d+)'\nnodes: 2\nfaults: [pause: {}]";
@@ -113,8 +113,16 @@ target:
     }
 }
 
-/// Searches a server of `benches/bugs`, which is built from these sources.
 fn planted(server: &str, sources: &str, bug: &str, flags: &str) -> Ended {
+    search(&with_planted(server, sources, bug), flags)
+}
+
+fn search(home: &Home, flags: &str) -> Ended {
+    home.uncached(&format!("run w.yaml --exact --seed 1 -j 1 --no-shrink {flags}"), &[])
+}
+
+/// A project with a server of `benches/bugs`, which is built from these sources.
+fn with_planted(server: &str, sources: &str, bug: &str) -> Home {
     let bugs = Path::new(env!("CARGO_MANIFEST_DIR")).join("benches/bugs");
     let workload = fs::read_to_string(bugs.join(format!("{server}.yaml"))).unwrap();
     let home = Home::with(
@@ -129,7 +137,19 @@ fn planted(server: &str, sources: &str, bug: &str, flags: &str) -> Ended {
         .current_dir(bugs)
         .status();
     assert!(built.unwrap().success());
-    home.uncached(&format!("run w.yaml --exact --seed 1 -j 1 --no-shrink {flags}"), &[])
+    home
+}
+
+#[test(slow, needs(Kernel))]
+fn a_saved_pattern_shrinks_to_a_script() {
+    let home = with_planted("raft", "raft/*.c", "local-read");
+    let found = search(&home, "-n 3").code(1);
+    let run =
+        found.err.lines().find_map(|line| line.strip_prefix("run ")?.split_once(" (patterns)"));
+    let folder = home.campaign("reports").join("runs").join(run.expect("a pattern fails").0);
+    let shrunk =
+        home.uncached(&format!("shrink {} --until-readable", folder.display()), &[]).code(1);
+    assert!(shrunk.out.contains("\nsteps:\n") && shrunk.out.contains("- inject:"), "{shrunk}");
 }
 
 #[test(slow, needs(Kernel))]

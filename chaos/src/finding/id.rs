@@ -56,6 +56,11 @@ impl Id {
         lacks_write(self) && lacks_write(other)
     }
 
+    pub(super) fn siblings(&self) -> impl Iterator<Item = Id> {
+        let all = anomaly::NAMES.iter().map(|name| Id::new(Property::LINEARIZABLE, &[name]));
+        all.filter(|other| other.symptom != self.symptom && other.is_sibling_of(self))
+    }
+
     #[must_use]
     pub fn unclassified(&self) -> Id {
         Id::new(Property::LINEARIZABLE, &[UNCLASSIFIED]).with_needs_of(self)

@@ -4,6 +4,7 @@ use super::{Failure, Id, violations};
 use crate::check::{Outcome, Property, Violation, ViolationKind};
 use crate::facts::Recorded;
 use crate::plan::Plan;
+use std::collections::BTreeSet;
 use std::fmt;
 
 /// Recognizes a failure in another execution. The faults before it do not matter.
@@ -59,11 +60,15 @@ impl Signature {
         matches!(self, Signature::Symptom { id, .. } if id.is_sibling_of(&failure.id))
     }
 
-    /// Whether a counterexample may show this failure in its place. With several known anomalies, that may be another bug.
-    pub fn may_show_as(&self, failure: &Failure) -> bool {
-        matches!(self, Signature::Symptom { needs_proof: false, .. })
-            && !failure.is_accepted
-            && self.is_sibling(failure)
+    /// What a counterexample may show in its place. An anomaly that is known as a finding may be another bug.
+    pub(crate) fn siblings(&self, accepted: &BTreeSet<Id>) -> Vec<Signature> {
+        let Signature::Symptom { id, needs_proof: false } = self else { return Vec::new() };
+        let is_new =
+            |sibling: &Id| accepted.iter().all(|known| known.symptom() != sibling.symptom());
+        id.siblings()
+            .filter(is_new)
+            .map(|id| Signature::Symptom { id, needs_proof: false })
+            .collect()
     }
 
     /// Its violation in an execution.

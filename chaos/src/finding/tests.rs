@@ -51,18 +51,20 @@ fn only_anomalies_that_lack_a_write_are_siblings() {
 
 #[test]
 fn a_stale_read_may_show_as_a_lost_write_unless_both_are_known() {
-    for (operations, needs_proof, expected) in [
-        ("put=a get=null", false, true),
-        ("put=a get=null", true, false),
-        ("put=a get=z", false, false),
+    for (operations, needs_proof, accepted, expected) in [
+        ("put=a get=null", false, "recovery", true),
+        ("put=a get=null", true, "recovery", false),
+        ("put=a get=null", false, "linearizable/lost-write@restart", false),
+        ("put=a get=z", false, "recovery", false),
     ] {
         let (plan, execution) = history("kv", operations);
+        let mut case = case(plan, execution, &[]);
         let stale = Signature::Symptom { id: id("linearizable/stale-read"), needs_proof };
-        assert_eq!(
-            stale.may_show_as(&case(plan, execution, &[]).failures[0]),
-            expected,
-            "{operations}"
-        );
+        let goal = crate::shrink::Goal::showing(stale).or_sibling(&[id(accepted)].into());
+        assert!(goal.find(&case).is_none(), "only a script may");
+        case.plan.script =
+            vec![crate::plan::script::ScriptStep::new(0, crate::plan::script::Act::Heal)];
+        assert_eq!(goal.find(&case).is_some(), expected, "{operations} {needs_proof} {accepted}");
     }
 }
 

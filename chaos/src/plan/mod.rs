@@ -444,16 +444,15 @@ impl Size {
         self.operations <= 10 && self.faults <= 3
     }
 
-    /// A loop counts once, and its `repeat` is a step.
+    /// A loop counts once, and its `repeat` is a step. A burst is one step with many operations.
     pub fn of(plan: &Plan) -> Size {
-        if plan.rounds().is_some() {
-            let round = Size::of(&Plan { script: plan.round().to_vec(), ..plan.clone() });
-            return Size { steps: round.steps + 1, ..round };
-        }
+        let parts = plan.folded_round();
+        let is_loop = parts.iter().map(|part| part.len()).sum::<usize>() < plan.script.len();
+        let plan = if is_loop { &Plan { script: parts.concat(), ..plan.clone() } } else { plan };
         Size {
             operations: plan.operations().count() + plan.submitted(),
             faults: plan.all_faults().count() + plan.drill.len() + plan.tour.len(),
-            steps: plan.script.len(),
+            steps: parts.len() + usize::from(is_loop),
             nodes: plan.nodes,
             clients: plan.clients.len(),
             duration: plan.duration,

@@ -5,11 +5,12 @@ use super::witness::Failed;
 use crate::check::{ViolationKind, check};
 use crate::facts::Recorded;
 use crate::faults::disk::POSIX_ONLY;
-use crate::finding::Signature;
+use crate::finding::{Case, Failure, Id, Signature};
 use crate::plan::Plan;
 use chaos_checker::Budget;
 use chaos_node::Observation;
 use chaos_property::{Evidence, Execution};
+use std::collections::BTreeSet;
 
 #[derive(Clone, Debug)]
 pub struct Goal {
@@ -18,6 +19,8 @@ pub struct Goal {
     pub log: Option<String>,
     /// Whether it may follow a disk state that POSIX allows but ext4 never produces.
     posix_only: bool,
+    /// What a derived script may show instead.
+    siblings: Vec<Signature>,
 }
 
 impl Goal {
@@ -26,7 +29,32 @@ impl Goal {
     }
 
     pub fn showing(signature: Signature) -> Goal {
-        Goal { signature, log: None, posix_only: true }
+        Goal { signature, log: None, posix_only: true, siblings: Vec::new() }
+    }
+
+    /// A lost write looks like a stale read if a node that still has it leads again. No short script has that return,
+    /// so the script of a long run may have either symptom.
+    #[must_use]
+    pub fn or_sibling(self, accepted: &BTreeSet<Id>) -> Goal {
+        Goal { siblings: self.signature.siblings(accepted), ..self }
+    }
+
+    pub(super) fn without_sibling(&self) -> Goal {
+        Goal { siblings: Vec::new(), ..self.clone() }
+    }
+
+    pub(super) fn has_sibling(&self) -> bool {
+        !self.siblings.is_empty()
+    }
+
+    /// The failure with which a case meets it, and the signature of that.
+    pub fn find<'a>(&self, case: &'a Case) -> Option<(&Signature, &'a Failure)> {
+        self.signatures(&case.plan).find_map(|signature| Some((signature, case.find(signature)?)))
+    }
+
+    fn signatures(&self, plan: &Plan) -> impl Iterator<Item = &Signature> + use<'_> {
+        let siblings = if plan.is_derived_script() { &self.siblings[..] } else { &[] };
+        [&self.signature].into_iter().chain(siblings)
     }
 
     /// Whether a node has logged the text, if there is one.
@@ -71,7 +99,8 @@ impl Goal {
         let property = self.signature.property().filter(|_| self.is_logged(execution))?;
         let judged = Plan { checks: vec![property], ..plan.clone() };
         let outcomes = check(&judged, execution, budget);
-        let evidence = self.signature.violation(&judged, execution, &outcomes)?.evidence;
+        let violation = |signature: &Signature| signature.violation(&judged, execution, &outcomes);
+        let evidence = self.signatures(plan).find_map(violation)?.evidence;
         (self.posix_only || !is_posix_only(&evidence, execution)).then_some(evidence)
     }
 }

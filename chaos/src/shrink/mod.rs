@@ -23,6 +23,7 @@
 //! [`shrink`] runs the search in a [`World`](crate::world::World).
 
 mod allowance;
+mod candidates;
 mod cluster;
 mod ddmin;
 #[allow(clippy::disallowed_methods, reason = "an edge: it limits the real time of a search")]
@@ -48,7 +49,7 @@ use ddmin::ddmin;
 pub use deadline::{Deadline, Interrupt};
 pub use goal::Goal;
 pub(crate) use time::until;
-pub use trials::{Shrunk, another_seed, counterexample, measure, shrink, shrink_to};
+pub use trials::{Shrunk, another_seed, counterexample, measure, reduce, shrink, shrink_to};
 
 use crate::plan::{Plan, Size};
 use chaos_node::Nanos;

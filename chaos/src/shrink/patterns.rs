@@ -18,7 +18,11 @@ const TRIES: u64 = 4;
 const MOST_FAULTS: usize = 20;
 
 pub(super) fn has_timetable(plan: &Plan, execution: &Execution) -> bool {
-    !plan.has_patterns() || plan.as_executed(execution).faults.len() <= MOST_FAULTS
+    !plan.has_patterns() || timetable(plan, execution).is_some()
+}
+
+fn timetable(plan: &Plan, execution: &Execution) -> Option<Plan> {
+    Some(plan.as_executed(execution)).filter(|timetable| timetable.faults.len() <= MOST_FAULTS)
 }
 
 pub(super) fn search(
@@ -30,8 +34,7 @@ pub(super) fn search(
     let mut plan = plan.clone();
     while plan.has_patterns() && !plan.is_derived_script() {
         let mut candidates = fewer(&plan, &failed);
-        if has_timetable(&plan, &failed.execution) {
-            let timetable = plan.as_executed(&failed.execution);
+        if let Some(timetable) = timetable(&plan, &failed.execution) {
             // After the first two, a candidate costs about as much as it can save.
             candidates.insert(candidates.len().min(2), timetable.clone());
             let reseeded = |seed| reschedule(timetable.clone(), Fork::At(Nanos::ZERO, None), seed);

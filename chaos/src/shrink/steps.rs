@@ -7,7 +7,7 @@
 use super::Search;
 use super::moves::without_idle_steps;
 use crate::plan::Plan;
-use crate::plan::rounds::MIN_ROUNDS;
+use crate::plan::rounds::MIN_REPETITIONS;
 use crate::plan::script::Act;
 use chaos_node::Nanos;
 
@@ -42,7 +42,7 @@ fn fewer_rounds(plan: &Plan) -> Vec<Plan> {
         script: plan.script[..rounds * plan.round().len()].to_vec(),
         ..plan.clone()
     };
-    vec![first(1), first(MIN_ROUNDS.max(rounds / 2))]
+    vec![first(1), first(MIN_REPETITIONS.max(rounds / 2))]
 }
 
 /// Removes steps at the end.

@@ -8,27 +8,20 @@
 
 use super::Deadline;
 use super::allowance::Allowance;
+use super::candidates::Candidates;
 use super::witness::Failed;
-use super::{
-    Failure, Goal, Oracle, Shrinker, Smallest, guided, identity, machine, patterns, points,
-    reseeded, script, time, witness,
-};
+use super::{Goal, Oracle, Smallest, reseeded, script, time};
 use crate::check::ViolationKind;
 use crate::experiment::Rate;
 use crate::experiment::vary::{Fork, reschedule};
 use crate::facts::Recorded;
-use crate::faults::power_cut::UNSYNCED;
-use crate::machine_log::MachineLog;
-use crate::plan::{Boot, Machine, Plan, Property};
-use crate::search::{Found, Trials};
+use crate::plan::{Boot, Machine, Plan};
+use crate::search::Trials;
 use crate::targets::Targets;
 use crate::world::{World, WorldKind};
-use chaos_checker::Budget;
 use chaos_node::Nanos;
-use chaos_property::Evidence;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 /// How often a plan is executed to measure how often it fails.
@@ -44,10 +37,6 @@ const MOST_SEEDS: usize = 100_000;
 
 /// How many of those share a boot. The failure may need another first leader, and the search is short.
 const SEEDS_OF_BOOT: usize = 8;
-
-/// The most configurations that the check of a candidate may explore. A candidate that needs more is not
-/// simple enough.
-const MAX_CONFIGURATIONS: usize = 200_000;
 
 /// A smaller plan that fails in the same way.
 pub struct Shrunk {
@@ -86,24 +75,39 @@ pub fn counterexample(
     deadline: &Deadline,
     progress: &mut dyn FnMut(&Plan),
 ) -> Shrunk {
+    if world.kind() == WorldKind::Exact
+        && let plan = &changeable(world.complete(plan.clone()))
+        && let Some(execution) = replays(plan, goal, world, targets, deadline, 1).1
+    {
+        let trials = Trials { world, targets, stop: &|| deadline.is_over() };
+        let script = script::derive(plan, &execution, goal, trials);
+        let (plan, execution) = script.unwrap_or((plan.clone(), execution));
+        return reduce((&plan, Some(execution)), goal, world, targets, deadline, progress);
+    }
+    reduce((plan, None), goal, world, targets, deadline, progress)
+}
+
+/// The rest of [`counterexample`], once the derivation of a script has been tried.
+pub fn reduce(
+    start: (&Plan, Option<Recorded>),
+    goal: &Goal,
+    world: &dyn World,
+    targets: &Targets,
+    deadline: &Deadline,
+    progress: &mut dyn FnMut(&Plan),
+) -> Shrunk {
     if world.kind() != WorldKind::Exact {
-        return shrink_to((plan, None), goal, world, targets, deadline, progress);
+        return shrink_to(start, goal, world, targets, deadline, progress);
     }
-    let (deadline, plan) = (&deadline.keeping_slack(), &changeable(world.complete(plan.clone())));
+    let deadline = &deadline.keeping_slack();
     let trials = Trials { world, targets, stop: &|| deadline.is_over() };
-    let mut shrink =
-        |plan: &Plan, known| shrink_to((plan, known), goal, world, targets, deadline, progress);
-    let derive = |plan: &Plan, known: Option<&Recorded>| script::derive(plan, known?, goal, trials);
-    let known = replays(plan, goal, world, targets, deadline, 1).1;
-    if let Some((script, execution)) = derive(plan, known.as_ref()) {
-        return shrink(&script, Some(execution));
-    }
-    let found = shrink(plan, known);
+    let found = shrink_to(start, goal, world, targets, deadline, progress);
     // Now it is known which events matter.
     if Machine::of(&found.plan).is_ordinary()
-        && let Some((script, execution)) = derive(&found.plan, found.execution.as_ref())
+        && let Some(execution) = &found.execution
+        && let Some((script, execution)) = script::derive(&found.plan, execution, goal, trials)
     {
-        return shrink(&script, Some(execution));
+        return shrink_to((&script, Some(execution)), goal, world, targets, deadline, progress);
     }
     found
 }
@@ -300,189 +304,6 @@ fn tries(replays: Rate) -> usize {
     let (of, passes) = (replays.of, replays.of - replays.failed);
     let surely = |tries: &u32| 10 * passes.pow(*tries) <= of.pow(*tries);
     (1..MAX_TRIES as u32).find(surely).map_or(MAX_TRIES, |tries| tries as usize)
-}
-
-/// Candidates of a search, tried in a world.
-struct Candidates<'a> {
-    trials: Trials<'a>,
-    goal: &'a Goal,
-    tries: usize,
-    /// The limit for the overtime of trials.
-    overtime: Option<Nanos>,
-    /// What the last plan that failed did.
-    last: Mutex<Failed>,
-    /// The identities of plans that passed, where a second trial would cost much and show the same.
-    passed: Option<Mutex<BTreeSet<String>>>,
-    allowance: &'a Allowance,
-}
-
-impl Oracle for Candidates<'_> {
-    fn first(&self, count: usize, plan: &(dyn Fn(usize) -> Plan + Sync)) -> Option<Failure> {
-        let mut from = 0;
-        while from < count {
-            let mut found = self.once(count - from, &|index| plan(from + index))?;
-            let index = from + found.index;
-            if !self.trials.world.kind().is_deterministic() {
-                let Some(again) = self.once(1, &|_| plan(index)) else {
-                    from = index + 1;
-                    continue;
-                };
-                found = again;
-            }
-            let failed = Failed { execution: found.execution, evidence: found.what };
-            let seen = failed.seen(&plan(index));
-            *self.last() = failed;
-            return Some(Failure { index, seen });
-        }
-        None
-    }
-}
-
-impl Candidates<'_> {
-    fn last(&self) -> MutexGuard<'_, Failed> {
-        self.last.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn first_failed(
-        &self,
-        count: usize,
-        plan: &(dyn Fn(usize) -> Plan + Sync),
-    ) -> Option<(usize, Failed)> {
-        Some((self.first(count, plan)?.index, self.last().clone()))
-    }
-
-    /// Shrinks the operations, the faults and the cluster.
-    fn smallest(&self, plan: &Plan, progress: &mut dyn FnMut(&Plan)) -> Smallest {
-        let kind = self.trials.world.kind();
-        let failed = self.last().clone();
-        let plan = &patterns::search(
-            plan,
-            failed,
-            &|count, plan| self.first_failed(count, plan),
-            progress,
-        );
-        let injections = points::injections(&self.last().execution);
-        let plan = &points::by_time(plan.clone(), &injections, self);
-        let start = match kind == WorldKind::Exact && plan.script.is_empty() {
-            true => self.guided(plan, progress),
-            false if plan.is_derived_script() => plan.clone(),
-            false => self.witnessed(plan),
-        };
-        progress(&start);
-        if self.allowance.is_content_with(&start) {
-            return Smallest { plan: start, trials: 0, minimal: false };
-        }
-        let seen = self.last().seen(&start);
-        let shrinker = Shrinker {
-            oracle: self,
-            expired: self.trials.stop,
-            seen,
-            progress,
-            promised: self.goal.signature.property() == Some(Property::SCRIPT),
-            is_quick: kind.is_quick(),
-        };
-        super::search(&start, shrinker)
-    }
-
-    fn simplest_machine(&self, plan: Plan) -> Plan {
-        let ids = || MachineLog::of(&self.last().execution).ids;
-        let plan = machine::search(plan, ids(), &|count, plan| {
-            Some((self.first(count, plan)?.index, ids()))
-        });
-        let machine = Machine::of(&plan);
-        let loops = MachineLog::of(&self.last().execution).loops;
-        let minimal = machine.is_ordinary() || !(self.trials.stop)();
-        plan.on(Machine { minimal, ..machine }).with_loops(loops)
-    }
-
-    /// The plan with only the operations around the evidence, if that fails, or else the plan itself.
-    fn witnessed(&self, plan: &Plan) -> Plan {
-        let cuts = witness::candidates(plan, &self.last());
-        let cut = self.first(cuts.len(), &|index| cuts[index].clone());
-        cut.map_or(plan, |cut| &cuts[cut.index]).clone()
-    }
-
-    /// The result of the guided search. Its last trial may exceed the allowance: without that
-    /// trial the case would lack some checks.
-    fn guided(&self, plan: &Plan, progress: &mut dyn FnMut(&Plan)) -> Plan {
-        progress(plan);
-        let failed = self.last().clone();
-        let hurried = time::hurried(plan, &failed, self.goal.signature.property());
-        let found = guided::search(
-            &hurried,
-            &failed,
-            &|count, plan| self.first_failed(count, plan),
-            progress,
-        );
-        let patient = time::unhurried(&found, plan);
-        if found == hurried || found == patient {
-            return patient;
-        }
-        let fails = self.allowance.exceed(|| self.first(1, &|_| patient.clone()).is_some());
-        if fails { patient } else { found }
-    }
-
-    /// Lets power cuts damage fewer files, so that those which matter stand out.
-    fn spare_files(&self, mut plan: Plan) -> Plan {
-        while self
-            .last()
-            .execution
-            .trace
-            .iter()
-            .filter(|it| it.observation.event() == UNSYNCED)
-            .count()
-            > 1
-        {
-            let mut plans = super::faults::sparing_more(&plan);
-            let Some(found) = self.first(plans.len(), &|index| plans[index].clone()) else { break };
-            plan = plans.swap_remove(found.index);
-        }
-        plan
-    }
-
-    /// The first plan that fails in one of its tries.
-    fn once(&self, count: usize, plan: &(dyn Fn(usize) -> Plan + Sync)) -> Option<Found<Evidence>> {
-        let budget = Budget {
-            configurations: MAX_CONFIGURATIONS,
-            expired: self.trials.stop,
-            ..Budget::default()
-        };
-        let fails =
-            |plan: &Plan, execution: &Recorded| self.goal.evidence_within(plan, execution, &budget);
-        let plan = |index: usize| {
-            let mut plan = plan(index);
-            plan.limit_overtime(self.overtime.unwrap_or(Nanos::MAX));
-            plan
-        };
-        let Some(passed) = &self.passed else {
-            let found =
-                self.trials.first(count * self.tries, &|trial| plan(trial / self.tries), &fails)?;
-            return Some(Found { index: found.index / self.tries, ..found });
-        };
-        let (passed, mut from) = (&mut *passed.lock().unwrap_or_else(PoisonError::into_inner), 0);
-        while from < count && !(self.trials.stop)() {
-            let (length, begun) =
-                ((count - from).min(self.allowance.left()), Mutex::new(BTreeMap::new()));
-            let untried = |index: usize| {
-                let plan = plan(from + index);
-                let identity =
-                    Some(identity(&plan)).filter(|identity| !passed.contains(identity))?;
-                begun.lock().unwrap_or_else(PoisonError::into_inner).insert(index, identity);
-                Some(plan)
-            };
-            let found = self.trials.first_of_some(length, &untried, &fails);
-            // How many later ones were begun depends on the threads, so they leave no trace.
-            let mut begun = begun.into_inner().unwrap_or_else(PoisonError::into_inner);
-            begun.retain(|index, _| found.as_ref().is_none_or(|found| *index < found.index));
-            self.allowance.spend(begun.len() + usize::from(found.is_some()));
-            passed.extend(begun.into_values());
-            if let Some(found) = found {
-                return Some(Found { index: from + found.index, ..found });
-            }
-            from += length;
-        }
-        None
-    }
 }
 
 #[cfg(test)]

@@ -32,6 +32,7 @@ pub use file::schema;
 pub(crate) use loader::MOST_OPERATIONS;
 pub use loader::load;
 pub(crate) use long_fault::{ladder, longest_timeout};
+pub(crate) use possible::MAX_DURATION;
 pub use sampling::Sampling;
 pub use script::steps_of;
 pub use variants::Variant;

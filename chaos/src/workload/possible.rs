@@ -9,7 +9,7 @@ use chaos_checker::Kind;
 use chaos_node::{Nanos, NodeId};
 
 /// The longest time that a run may take.
-const LONGEST: Nanos = Nanos::from_secs(24 * 3600);
+pub(crate) const MAX_DURATION: Nanos = Nanos::from_secs(24 * 3600);
 
 pub(super) fn known_model(name: &str) -> Result<(), String> {
     if name == NO_MODEL || name.parse::<Kind>().is_ok() {
@@ -53,8 +53,8 @@ impl Plan {
             ("baseline.observe", self.baseline.observe),
             ("baseline.overtime.limit", self.baseline.overtime.map_or(Nanos::ZERO, |it| it.limit)),
         ];
-        if let Some((name, time)) = times.into_iter().find(|(_, time)| *time > LONGEST) {
-            return Err(format!("{name}: expected at most {LONGEST}, found {time}"));
+        if let Some((name, time)) = times.into_iter().find(|(_, time)| *time > MAX_DURATION) {
+            return Err(format!("{name}: expected at most {MAX_DURATION}, found {time}"));
         }
         for (index, invariant) in self.invariants.iter().enumerate() {
             let valid = invariant.validate(self.invariants[..index].iter());
@@ -88,10 +88,10 @@ impl Plan {
     }
 
     fn check_noise(&self) -> Result<(), String> {
-        if let Some(index) = self.noise.iter().position(|noise| noise.at > LONGEST) {
+        if let Some(index) = self.noise.iter().position(|noise| noise.at > MAX_DURATION) {
             let at = self.noise[index].at;
             return Err(format!(
-                "noise[{index}]: expected a time of at most {LONGEST}, found {at}"
+                "noise[{index}]: expected a time of at most {MAX_DURATION}, found {at}"
             ));
         }
         match self.noise.windows(2).position(|pair| pair[0].at > pair[1].at) {

@@ -8,7 +8,7 @@ use chaos::diagnostic::Step;
 use chaos::experiment::{control, needs};
 use chaos::finding::Case;
 use chaos::plan::{Plan, Property};
-use chaos::shrink::{Deadline, Goal, Trials, script};
+use chaos::shrink::{Deadline, Trials, script};
 use chaos::world::WorldKind;
 use chaos_checker::Budget;
 use std::collections::BTreeSet;
@@ -66,11 +66,13 @@ impl Examiner<'_> {
         // The trials of a script take a fraction of the time.
         let script = self.script(subject, &run);
         let start = script.clone().unwrap_or(run);
-        let function = |lab| needs::narrow(lab, start, subject.signature.clone(), is_first);
+        let goal = self.goal(subject);
+        let shown = goal.find(&start).map_or(&goal.signature, |(signature, _)| signature);
+        let function = |lab| needs::narrow(lab, start, shown.clone(), is_first);
         let narrowed = self.conclude(Step::Needs, &subject.run, results, function);
         subject.cause.is_provisional = narrowed.is_provisional;
         if let Some(case) = narrowed.case.or(script)
-            && let Some(failure) = case.find(&subject.signature)
+            && let Some(failure) = case.find(shown)
         {
             subject.learn(failure, &self.context(&subject.run).accepted);
             subject.cause.plan = Some(Box::new(case.plan));
@@ -86,11 +88,11 @@ impl Examiner<'_> {
             Deadline::for_shrinking(self.world, self.interrupt).within(self.time_limit());
         let trials =
             Trials { world: self.world, targets: self.targets, stop: &|| deadline.is_over() };
-        let goal = Goal::showing(subject.signature.clone());
+        let goal = self.goal(subject);
         let (plan, execution) = script::derive(&run.plan, &run.execution, &goal, trials)?;
         let accepted = self.context(&subject.run).accepted;
         let case = Case::check(plan, execution, &accepted, &Budget::default());
-        let id = &case.find(&subject.signature)?.id;
+        let id = &goal.find(&case)?.1.id;
         (id.needs_no_more_than(&subject.cause.id) && !id.is_covered_by(&accepted)).then_some(case)
     }
 

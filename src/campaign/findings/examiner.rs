@@ -13,7 +13,7 @@ use chaos::experiment::measurement::{Measurement, measure};
 use chaos::experiment::{Conclusion, Context, Experiment, Lab};
 use chaos::finding::{Case, Failure};
 use chaos::plan::Plan;
-use chaos::shrink::{Interrupt, Trials};
+use chaos::shrink::{Goal, Interrupt, Trials};
 use chaos::targets::Targets;
 use chaos::world::World;
 use std::sync::Arc;
@@ -54,6 +54,10 @@ impl Examiner<'_> {
         let saved = read_without_messages(&self.spec.start.out.join(run.folder.as_ref()?)).ok()?;
         let (plan, accepted) = (self.spec.plan_of(run)?, self.context(run).accepted);
         Some(Case::new(plan, saved.execution, saved.outcomes, &accepted))
+    }
+
+    pub(super) fn goal(&self, subject: &Subject) -> Goal {
+        Goal::showing(subject.signature.clone()).or_sibling(&self.context(&subject.run).accepted)
     }
 
     /// The best plan so far for a finding.

@@ -8,9 +8,9 @@ use crate::record::{CampaignEvent, ShrunkRun, State};
 use crate::report::folder::{SHRUNK, link_shrunk};
 use crate::report::reproducer::Reproducer;
 use chaos::diagnostic::{Diagnostic, Step};
-use chaos::finding::{Case, Signature};
+use chaos::finding::Case;
 use chaos::plan::{Plan, Size};
-use chaos::shrink::{self, Deadline, Goal, Shrunk, Trials, script};
+use chaos::shrink::{self, Deadline, Shrunk};
 use chaos::story::machine::explanation;
 use chaos::workload::steps_of;
 use chaos::world::WorldKind;
@@ -53,7 +53,7 @@ impl Examiner<'_> {
         emit(None);
         let progress = &mut |plan: &Plan| emit(Some(Size::of(plan)));
         let deadline = &Deadline::for_shrinking(world, interrupt).within(self.time_limit());
-        let goal = &Goal::showing(subject.signature.clone());
+        let goal = &self.goal(&subject);
         let again = match world.kind().is_deterministic() {
             true => None,
             false => elsewhere::again(&plan, goal, targets, interrupt, progress),
@@ -63,10 +63,11 @@ impl Examiner<'_> {
                 let replays = Some(shrink::measure(&plan, goal, world, targets, deadline));
                 (Shrunk { replays, ..again.shrunk }, Some((again.world, again.options)))
             }
-            None => {
-                let found = shrink::counterexample(&plan, goal, world, targets, deadline, progress);
-                (self.script_of_sibling(&subject, &found, deadline).unwrap_or(found), None)
+            // The trials of a pattern are too large for the cache.
+            None if subject.has_no_script && plan.has_patterns() => {
+                (shrink::reduce((&plan, None), goal, world, targets, deadline, progress), None)
             }
+            None => (shrink::counterexample(&plan, goal, world, targets, deadline, progress), None),
         };
         let there = match &elsewhere {
             Some((world, options)) => Examiner { world: &**world, options, ..*self },
@@ -104,39 +105,6 @@ impl Examiner<'_> {
         results.shrunk(shrunk, unsaved);
     }
 
-    /// A lost write looks like a stale read if a node that still has it leads again. No short script has that return, so
-    /// what is left of a pattern may become a script with either symptom.
-    fn script_of_sibling(
-        &self,
-        subject: &Subject,
-        found: &Shrunk,
-        deadline: &Deadline,
-    ) -> Option<Shrunk> {
-        let is_pattern = found.plan.has_patterns() && !found.plan.is_derived_script();
-        if self.world.kind() != WorldKind::Exact
-            || !is_pattern
-            || !subject.signature.may_show_as(&subject.failure)
-        {
-            return None;
-        }
-        let trials =
-            Trials { world: self.world, targets: self.targets, stop: &|| deadline.is_over() };
-        let goal = Goal::showing(Signature::any(subject.signature.property()?));
-        let (plan, execution) =
-            script::derive(&found.plan, found.execution.as_ref()?, &goal, trials)?;
-        let accepted = self.context(&subject.run).accepted;
-        let case = Case::check(plan, execution, &accepted, &Budget::default());
-        let shows_it = case.failures.iter().any(|failure| {
-            subject.signature.may_show_as(failure) && !failure.id.is_covered_by(&accepted)
-        });
-        shows_it.then_some(Shrunk {
-            plan: case.plan,
-            execution: Some(case.execution),
-            minimal: false,
-            ..*found
-        })
-    }
-
     /// Saves the smaller case of a run.
     fn smaller(
         &self,
@@ -171,13 +139,9 @@ impl Examiner<'_> {
         let Some(execution) = found.execution else { return (shrunk, None) };
         let accepted = self.context(&subject.run).accepted;
         let case = Case::check(found.plan, execution, &accepted, &Budget::default());
-        if let Some(failure) = case.find(&subject.signature) {
+        if let Some((_, failure)) = self.goal(subject).find(&case) {
             shrunk.summary.clone_from(&failure.summary);
             subject.learn(failure, &accepted);
-        } else if let Some(sibling) =
-            case.failures.iter().find(|failure| subject.signature.may_show_as(failure))
-        {
-            shrunk.summary.clone_from(&sibling.summary);
         }
         let execution = world.record_unless(&case.plan, case.execution, stop);
         shrunk.cause = explanation(&case.plan, &execution);

@@ -11,6 +11,8 @@ pub struct Subject {
     pub failure: Failure,
     pub signature: Signature,
     pub cause: Cause,
+    /// Whether the search for its cause has found neither a script nor a plan with fewer faults.
+    pub has_no_script: bool,
 }
 
 impl Subject {
@@ -32,7 +34,8 @@ impl Subject {
             Some(property) if run.failures.is_empty() => Signature::any(property),
             _ => finding.saved().signature(),
         };
-        Subject { run, failure, signature, cause }
+        let has_no_script = finding.cause.is_some_and(|cause| cause.plan.is_none());
+        Subject { run, failure, signature, cause, has_no_script }
     }
 
     /// What a verification needs to know about it.
@@ -54,7 +57,7 @@ impl Subject {
     /// Takes the needs and the title from a smaller case. What the run has proven stays, and so does that it is new.
     pub fn learn(&mut self, failure: &Failure, accepted: &BTreeSet<Id>) {
         let (mut id, mut title) = (failure.id.clone(), failure.title.clone());
-        if id.is_ambiguous() || accepted.contains(&id) {
+        if id.is_ambiguous() || !self.signature.matches(failure) || accepted.contains(&id) {
             id = self.cause.id.with_needs_of(&id);
             title.headline.clone_from(&self.cause.title.headline);
         }

@@ -96,6 +96,10 @@ impl Events {
             || self.requests.first().is_some_and(|request| request.call < self.ready)
     }
 
+    pub(super) fn acknowledged_writes(&self) -> impl Iterator<Item = &Request> {
+        self.requests.iter().filter(|request| request.is_ok && !request.is_read)
+    }
+
     pub(super) fn hits_leader(&self, fault: &Injection) -> bool {
         self.leader_at(fault.from)
             .is_some_and(|leader| fault.victim.or(fault.isolates) == Some(leader))

@@ -7,10 +7,11 @@
 //! Each candidate runs under a few schedules, and replaces the best so far only if it fails in as many. Scripts run on an
 //! ordinary machine. So races are left to the search of the parent module.
 //!
-//! A failure in a long run may need luck, or a log of a certain length. Then a slice is repeated in a loop.
+//! A failure in a long run may need luck, or a log of a certain length. Then its script has a [`repetition`].
 
 mod events;
 mod plans;
+mod repetition;
 mod slice;
 #[cfg(test)]
 mod tests;
@@ -21,13 +22,13 @@ use super::{Goal, Trials, ddmin, patterns, time};
 use crate::experiment::vary::neighbour;
 use crate::facts::Recorded;
 use crate::plan::Plan;
-use crate::plan::rounds::MIN_ROUNDS;
+use crate::plan::rounds::MIN_REPETITIONS;
 use crate::plan::script::Act;
 use chaos_checker::{EventType, Value};
 use chaos_property::Timeline;
 use events::Events;
-use slice::{Pace, Slice};
-use translate::{translate, translate_round};
+use slice::{Backlog, Pace, Slice};
+use translate::translate;
 
 /// A script is reliable if it fails in so many schedules, each with a boot of its own.
 const SCHEDULES: usize = 3;
@@ -44,9 +45,8 @@ pub(super) const LONGEST: usize = 30;
 const FINDING: usize = 24;
 const FINDING_IN_PATTERNS: usize = 100;
 const SHORTENING: usize = 120;
-/// A loop has a round for each write of the failed run, up to so many. It costs a few such runs, so it gets few trials.
-const MAX_ROUNDS: usize = 100;
-const FINDING_LOOP: usize = 12;
+/// A loop costs as much as a few runs, and a backlog as much as one.
+const SHORTENING_BACKLOG: usize = 60;
 const SHORTENING_LOOP: usize = 12;
 /// If a long run gives no script, so many other failing executions of its plan are tried, from so many schedules.
 const FURTHER_EXECUTIONS: usize = 3;
@@ -64,11 +64,24 @@ pub fn derive(
         return None;
     }
     let (goal, failed) = goal.starting_from(plan, execution.clone(), trials);
-    let found = from_execution(plan, &failed, &goal, trials);
-    if found.is_some() || patterns::has_timetable(plan, &failed.execution) {
+    let events = &Events::of(plan, &failed);
+    let search = |goal| Search::new(plan, &failed, goal, events, trials);
+    let own_symptom = goal.without_sibling();
+    let found = search(&own_symptom).plain_script();
+    if found.is_some() || !plan.has_patterns() {
         return found;
     }
-    if let found @ Some(_) = as_loop(plan, &failed, &goal, trials) {
+    if patterns::has_timetable(plan, &failed.execution) {
+        return search(&own_symptom).script_with_backlog();
+    }
+    if goal.has_sibling()
+        && let found @ Some(_) = search(&goal).plain_script()
+    {
+        return found;
+    }
+    if let found @ Some(_) =
+        search(&goal).script_with_backlog().or_else(|| search(&goal).script_with_loop())
+    {
         return found;
     }
     // Many elections in a row can reach one bug in many ways, of which some are simpler.
@@ -81,50 +94,14 @@ pub fn derive(
             &shows,
         )?;
         let failed = Failed { execution: other.execution, evidence: other.what };
-        if let found @ Some(_) =
-            from_execution(&schedule(plan, next + other.index), &failed, &goal, trials)
-        {
+        let plan = &schedule(plan, next + other.index);
+        let events = &Events::of(plan, &failed);
+        if let found @ Some(_) = Search::new(plan, &failed, &goal, events, trials).plain_script() {
             return found;
         }
         next += other.index + 1;
     }
     None
-}
-
-fn from_execution(
-    plan: &Plan,
-    failed: &Failed,
-    goal: &Goal,
-    trials: Trials<'_>,
-) -> Option<(Plan, Recorded)> {
-    let events = &Events::of(plan, failed);
-    let later = later_violations(plan, failed, goal, trials);
-    let mut search = Search::new(plan, failed, goal, events, trials);
-    let mut best = search.find_simple(&later).or_else(|| search.find())?;
-    search.reduce(&mut best);
-    let is_idle = best.slice.injections.is_empty() && best.slice.requests.is_empty();
-    if is_idle || (best.acts.len() > LONGEST && patterns::has_timetable(plan, &failed.execution)) {
-        return None;
-    }
-    search.execute(&best)
-}
-
-fn as_loop(
-    plan: &Plan,
-    failed: &Failed,
-    goal: &Goal,
-    trials: Trials<'_>,
-) -> Option<(Plan, Recorded)> {
-    let events = &Events::of(plan, failed);
-    let writes = events.requests.iter().filter(|request| !request.is_read).count();
-    let mut search = Search::new(plan, failed, goal, events, trials);
-    search.rounds = Some(writes.next_multiple_of(10).clamp(MIN_ROUNDS, MAX_ROUNDS));
-    search.left = FINDING_LOOP;
-    let mut best = events.loops().into_iter().find_map(|slice| search.attempt(slice, 1))?;
-    search.left = SHORTENING_LOOP;
-    search.thin(&mut best, |slice| &mut slice.injections);
-    search.thin(&mut best, |slice| &mut slice.requests);
-    search.execute(&best)
 }
 
 /// A checker explains only its first violation. The next ones appear if that read is taken to have failed.
@@ -164,8 +141,6 @@ struct Search<'a> {
     first_schedule: usize,
     /// The trials of the present stage.
     left: usize,
-    /// Candidates repeat their steps so often.
-    rounds: Option<usize>,
 }
 
 impl<'a> Search<'a> {
@@ -176,12 +151,48 @@ impl<'a> Search<'a> {
         events: &'a Events,
         trials: Trials<'a>,
     ) -> Self {
-        Search { plan, failed, goal, events, trials, first_schedule: 0, left: 0, rounds: None }
+        Search { plan, failed, goal, events, trials, first_schedule: 0, left: 0 }
     }
 
-    /// Runs the result again, with the whole overtime.
-    fn execute(&self, best: &Candidate) -> Option<(Plan, Recorded)> {
-        let (goal, trials, script) = (self.goal, self.trials, self.plan_with(&best.acts)?);
+    fn plain_script(self) -> Option<(Plan, Recorded)> {
+        let later = later_violations(self.plan, self.failed, self.goal, self.trials);
+        let mut search: Search<'_> = self;
+        let mut best = search.find_simple(&later).or_else(|| search.find())?;
+        search.left = SHORTENING;
+        search.reduce(&mut best);
+        search.finish(&best)
+    }
+
+    fn script_with_backlog(mut self) -> Option<(Plan, Recorded)> {
+        let mut best = self.first_of(self.events.catch_ups(), SCHEDULES - 1)?;
+        self.left = SHORTENING_BACKLOG;
+        self.write_less(&mut best);
+        self.reduce(&mut best);
+        self.finish(&best)
+    }
+
+    fn script_with_loop(mut self) -> Option<(Plan, Recorded)> {
+        let mut best = self.first_of(self.events.loops(), 1)?;
+        self.left = SHORTENING_LOOP;
+        self.thin(&mut best, |slice| &mut slice.injections);
+        self.thin(&mut best, |slice| &mut slice.requests);
+        self.write_less(&mut best);
+        self.finish(&best)
+    }
+
+    fn first_of(&mut self, slices: Vec<Slice>, least: usize) -> Option<Candidate> {
+        self.left = slices.len() * SCHEDULES;
+        slices.into_iter().find_map(|slice| self.attempt(slice, least))
+    }
+
+    /// Runs the result again, with the whole overtime. None if a timetable would say more.
+    fn finish(&self, best: &Candidate) -> Option<(Plan, Recorded)> {
+        let (goal, trials, script) = (self.goal, self.trials, self.plan_with(&best.acts));
+        let is_idle = best.slice.injections.is_empty() && best.slice.requests.is_empty();
+        let is_long = best.acts.len() > LONGEST && !best.slice.repeats_writes();
+        if is_idle || (is_long && patterns::has_timetable(self.plan, &self.failed.execution)) {
+            return None;
+        }
         let plan = |index: usize| schedule(&script, best.failures[index]);
         let shows = |plan: &Plan, execution: &Recorded| goal.evidence(plan, execution, trials.stop);
         let found = trials.first(best.failures.len(), &plan, &shows)?;
@@ -252,8 +263,20 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Removes the writes that a slice has added, or halves their number.
+    fn write_less(&mut self, best: &mut Candidate) {
+        self.replace(best, Slice { backlog: None, ..best.slice.clone() });
+        self.replace(best, Slice { concurrent: 0, ..best.slice.clone() });
+        while let Some(Backlog { at, writes }) = best.slice.backlog {
+            let writes = (writes / 2).next_multiple_of(10).max(MIN_REPETITIONS);
+            let backlog = Some(Backlog { at, writes });
+            if !self.replace(best, Slice { backlog, ..best.slice.clone() }) {
+                return;
+            }
+        }
+    }
+
     fn reduce(&mut self, best: &mut Candidate) {
-        self.left = SHORTENING;
         let mut named = best.slice.clone();
         named.requests.retain(|index| {
             self.events.requests[*index].is_named || self.events.core.contains(index)
@@ -268,11 +291,11 @@ impl<'a> Search<'a> {
         self.thin(best, |slice| &mut slice.requests);
         self.replace(best, Slice { pace: Pace::Prompt, ..best.slice.clone() });
         for index in (0..best.acts.len()).rev() {
-            let mut acts = best.acts.clone();
-            if acts.len() > SHORT
-                && matches!(acts.remove(index), Act::Wait { .. })
-                && let Some(failures) = self.failures(&acts, best.failures.len())
-            {
+            if best.acts.len() <= SHORT || !matches!(best.acts[index], Act::Wait { .. }) {
+                continue;
+            }
+            let acts = [&best.acts[..index], &best.acts[index + 1..]].concat();
+            if let Some(failures) = self.failures(&acts, best.failures.len()) {
                 (best.acts, best.failures) = (acts, failures);
             }
         }
@@ -302,10 +325,10 @@ impl<'a> Search<'a> {
     }
 
     fn attempt(&mut self, slice: Slice, least: usize) -> Option<Candidate> {
-        let acts = match self.rounds {
-            Some(_) => translate_round(self.plan, self.events, &slice),
-            None => translate(self.plan, self.events, &slice),
-        };
+        let mut acts = translate(self.plan, self.events, &slice);
+        if slice.repeats_writes() {
+            acts = plans::unroll(self.plan, self.trials.targets, &acts, slice.rounds)?;
+        }
         Some(Candidate { failures: self.failures(&acts, least)?, slice, acts })
     }
 
@@ -314,7 +337,7 @@ impl<'a> Search<'a> {
         if least > SCHEDULES || self.left == 0 {
             return None;
         }
-        let (goal, trials, mut plan) = (self.goal, self.trials, self.plan_with(acts)?);
+        let (goal, trials, mut plan) = (self.goal, self.trials, self.plan_with(acts));
         plan.check(trials.targets).ok()?;
         plan.limit_overtime(time::overtime_of_trials(self.plan, self.failed, goal));
         let passes = |plan: &Plan, execution: &Recorded| {
@@ -336,11 +359,7 @@ impl<'a> Search<'a> {
         (failures.len() >= least && !is_cut_short).then_some(failures)
     }
 
-    fn plan_with(&self, acts: &[Act]) -> Option<Plan> {
-        let acts = match self.rounds {
-            Some(rounds) => &plans::unroll(self.plan, self.trials.targets, acts, rounds)?,
-            None => acts,
-        };
-        Some(plans::with_steps(self.plan, self.events, acts))
+    fn plan_with(&self, acts: &[Act]) -> Plan {
+        plans::with_steps(self.plan, self.events, acts)
     }
 }

@@ -5,11 +5,8 @@ use crate::plan::script::{Act, ScriptStep};
 use crate::plan::{Dimension, Machine, Plan, Property};
 use crate::shrink::operations;
 use crate::targets::Targets;
-use crate::workload::VALUES_PER_OPERATION;
+use crate::workload::{MAX_DURATION, VALUES_PER_OPERATION};
 use chaos_node::{Nanos, Rng, Value, Values};
-
-/// The limits of the steps of a loop can add up to more than a plan may last.
-const MAX_DURATION: Nanos = Nanos::from_secs(24 * 3600);
 
 /// The plan of the failed run with nothing but these steps.
 pub(super) fn with_steps(failed: &Plan, events: &Events, acts: &[Act]) -> Plan {
@@ -45,7 +42,7 @@ pub(super) fn with_steps(failed: &Plan, events: &Events, acts: &[Act]) -> Plan {
     operations::without_unused_keys(&plan)
 }
 
-/// The steps of a loop, with the values that a workload's `repeat` would give them. None if the API cannot generate one.
+/// The steps of all rounds, with the values that a workload's `repeat` would give them. None if the API cannot generate one.
 pub(super) fn unroll(
     failed: &Plan,
     targets: &Targets,

@@ -12,10 +12,8 @@ const SINGLE_FAULTS: usize = 3;
 const WINDOWS: [usize; 3] = [2, 4, 8];
 const WITNESS_SLICES: usize = 6;
 const MOST_FAULTS: usize = 12;
-const MAX_FAULTS_IN_LOOP: usize = 6;
 /// Between two faults a window keeps so many acknowledged writes, and so many that went to a victim.
 const WRITES: [usize; 2] = [2, 6];
-const BURST: usize = 8;
 /// The last so many operations of an explanation are kept.
 const MOST_NAMED: usize = 12;
 /// A violation without operations is first blamed on the faults of this last time.
@@ -27,6 +25,30 @@ pub(super) struct Slice {
     pub(super) injections: Vec<usize>,
     pub(super) requests: Vec<usize>,
     pub(super) pace: Pace,
+    pub(super) backlog: Option<Backlog>,
+    /// So many further writes are under way together with the missing one.
+    pub(super) concurrent: usize,
+    /// More than one for a loop.
+    pub(super) rounds: usize,
+}
+
+impl Slice {
+    pub(super) fn new(injections: &[usize], requests: &[usize], pace: Pace) -> Slice {
+        let (injections, requests) = (injections.into(), requests.into());
+        Slice { injections, requests, pace, backlog: None, concurrent: 0, rounds: 1 }
+    }
+
+    /// Whether its script has more writes than its requests have values for.
+    pub(super) fn repeats_writes(&self) -> bool {
+        self.backlog.is_some() || self.concurrent > 0 || self.rounds > 1
+    }
+}
+
+/// Consecutive writes that the victim of a fault misses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Backlog {
+    pub(super) at: Nanos,
+    pub(super) writes: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,21 +75,22 @@ impl Events {
         open.retain(|index| {
             self.injections[*index].victim.or(self.injections[*index].isolates) == read.node
         });
-        Some(Slice {
-            injections: vec![*open.first()?],
-            requests: self.core.clone(),
-            pace: Pace::Prompt,
-        })
+        Some(Slice::new(&[*open.first()?], &self.core, Pace::Prompt))
+    }
+
+    /// The call of the missing write, or else a time shortly before the violation.
+    pub(super) fn since(&self) -> Nanos {
+        let first = self.core.first().map(|index| self.requests[*index].call);
+        first.unwrap_or(self.end.saturating_sub(RECENT))
     }
 
     /// The cheapest first.
     pub(super) fn slices(&self) -> Vec<Slice> {
         let (core, named) = (&self.core, &self.named());
-        let since = core.first().map(|index| self.requests[*index].call);
-        let span = since.unwrap_or(self.end.saturating_sub(RECENT))..=self.end;
+        let span = self.since()..=self.end;
         let mut slices = Vec::new();
         let mut add = |injections: &[usize], requests: &[usize], pace| {
-            let slice = Slice { injections: injections.into(), requests: requests.into(), pace };
+            let slice = Slice::new(injections, requests, pace);
             if injections.len() <= MOST_FAULTS && !slices.contains(&slice) {
                 slices.push(slice);
             }
@@ -103,45 +126,10 @@ impl Events {
                 continue;
             }
             for requests in [named.clone(), self.with_context(&named, &injections)] {
-                let slice =
-                    Slice { injections: injections.clone(), requests, pace: Pace::Timed(1) };
+                let slice = Slice::new(&injections, &requests, Pace::Timed(1));
                 if !slices.contains(&slice) {
                     slices.push(slice);
                 }
-            }
-        }
-        slices
-    }
-
-    /// Slices for a loop, the shortest first: the failovers since the missing write, and the faults around it.
-    /// Their numbers of writes differ, so that not all of them step over a threshold in the same way.
-    pub(super) fn loops(&self) -> Vec<Slice> {
-        if self.elections.is_empty() {
-            return Vec::new();
-        }
-        let since = self
-            .core
-            .first()
-            .map_or(self.end.saturating_sub(RECENT), |write| self.requests[*write].call);
-        let mut near = self.during(&(since..=self.end));
-        near.truncate(MAX_FAULTS_IN_LOOP);
-        let mut failovers = near.clone();
-        failovers.retain(|index| self.hits_leader(&self.injections[*index]));
-        let next = self.injections.partition_point(|fault| fault.from <= since);
-        let around = |half: usize| {
-            Vec::from_iter(next.saturating_sub(half)..self.injections.len().min(next + half))
-        };
-        let mut slices = Vec::new();
-        for (requests, injections) in [
-            (self.core.clone(), failovers),
-            (self.with_burst(&around(1)), around(1)),
-            (self.core.clone(), near.clone()),
-            (self.with_context(&self.core, &near), near),
-            (self.with_context(&self.core, &around(2)), around(2)),
-        ] {
-            let slice = Slice { injections, requests, pace: Pace::Timed(1) };
-            if slice.injections.len() > 1 && !slices.contains(&slice) {
-                slices.push(slice);
             }
         }
         slices
@@ -169,7 +157,7 @@ impl Events {
     }
 
     /// Most failures of replicas need only restarts and faults of leaders. Other faults make elections unpredictable.
-    fn major_faults(&self) -> Vec<usize> {
+    pub(super) fn major_faults(&self) -> Vec<usize> {
         let is_major = |fault: &Injection| fault.fault.kills() || self.hits_leader(fault);
         (0..self.injections.len()).filter(|index| is_major(&self.injections[*index])).collect()
     }
@@ -209,7 +197,7 @@ impl Events {
         windows
     }
 
-    fn during(&self, span: &RangeInclusive<Nanos>) -> Vec<usize> {
+    pub(super) fn during(&self, span: &RangeInclusive<Nanos>) -> Vec<usize> {
         let overlaps = |fault: &Injection| fault.from <= *span.end() && fault.until > *span.start();
         (0..self.injections.len()).filter(|index| overlaps(&self.injections[*index])).collect()
     }
@@ -256,21 +244,8 @@ impl Events {
         named.into_iter().collect()
     }
 
-    /// The core, and the writes just before it since the first of these faults. Each is a chance to lose or delay a message.
-    fn with_burst(&self, injections: &[usize]) -> Vec<usize> {
-        let (Some(&write), Some(&fault)) = (self.core.first(), injections.first()) else {
-            return self.core.clone();
-        };
-        let is_hit = |index: &usize| {
-            let request = &self.requests[*index];
-            request.is_ok && !request.is_read && request.call >= self.injections[fault].from
-        };
-        let burst = (0..write).rev().filter(is_hit).take(BURST);
-        Vec::from_iter(BTreeSet::from_iter(burst.chain(self.core.clone())))
-    }
-
     /// Adds a few writes around these faults, because they decide whose log is ahead.
-    fn with_context(&self, named: &[usize], injections: &[usize]) -> Vec<usize> {
+    pub(super) fn with_context(&self, named: &[usize], injections: &[usize]) -> Vec<usize> {
         let faults = injections.iter().map(|index| &self.injections[*index]);
         let moments: BTreeSet<_> =
             faults.clone().flat_map(|fault| [fault.from, fault.until.min(self.end)]).collect();

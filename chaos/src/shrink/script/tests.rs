@@ -5,6 +5,7 @@ use crate::search::simulated_patterns;
 use crate::targets::Targets;
 use crate::workload::{draw, load, steps_of};
 use crate::world::sim::{Simulator, execute};
+use crate::world::{Batch, World, WorldKind};
 use chaos_checker::Budget;
 use chaos_node::Nanos;
 
@@ -78,7 +79,9 @@ fn first_of_churn<T>(
 #[test]
 fn a_loop_is_printed_as_one_round_that_fails_until_the_bug_is_fixed() {
     let mutant = "mutant: answer-before-commit";
-    let (plan, _) = first_of_churn(mutant, as_loop);
+    let (plan, _) = first_of_churn(mutant, |plan, failed, goal, trials| {
+        Search::new(plan, failed, goal, &Events::of(plan, failed), trials).script_with_loop()
+    });
     let (lines, rounds) = (steps_of(&plan), plan.rounds().unwrap());
     let steps = lines.join("\n");
     assert!(steps.contains(&format!("times: {rounds}\n")) && lines.len() <= LONGEST, "{steps}");
@@ -91,6 +94,70 @@ fn a_loop_is_printed_as_one_round_that_fails_until_the_bug_is_fixed() {
         plan.operations().filter_map(|planned| planned.op.value.as_text()).collect();
     assert!(values.len() >= rounds);
     assert_eq!(std::collections::BTreeSet::from_iter(&values).len(), values.len());
+}
+
+/// The mutant's bug exists only in plans with more than so many operations, like one that needs a snapshot.
+struct Threshold(usize);
+
+impl World for Threshold {
+    fn kind(&self) -> WorldKind {
+        WorldKind::Sim
+    }
+
+    fn jobs(&self) -> usize {
+        1
+    }
+
+    fn execute(&self, batch: &dyn Batch) {
+        while let Some((number, plan)) = batch.next() {
+            let mut actual = plan.clone();
+            if plan.operations().count() <= self.0 {
+                actual.target.mutant = None;
+            }
+            batch.ended(number, plan, execute(&actual, &Targets::own()));
+        }
+    }
+
+    fn record(&self, _: &Plan, execution: Recorded) -> Recorded {
+        execution
+    }
+}
+
+#[test]
+fn a_backlog_is_one_step_and_stays_only_if_the_bug_needs_it() {
+    let mutant = "mutant: answer-before-commit";
+    for (threshold, bursts) in [(0, 0), (30, 1)] {
+        let (plan, _) = first_of_churn(mutant, |plan, failed, goal, trials| {
+            let trials = Trials { world: &Threshold(threshold), ..trials };
+            Search::new(plan, failed, goal, &Events::of(plan, failed), trials).script_with_backlog()
+        });
+        let (size, steps) = (Size::of(&plan), steps_of(&plan).join("\n"));
+        assert_eq!(steps.matches("repeat: {").count(), bursts, "{steps}");
+        assert!((threshold + 1..=threshold * 2 + 10).contains(&size.operations), "{steps}");
+        assert!(size.steps == steps.matches(" - ").count() && size.steps <= LONGEST, "{steps}");
+        assert_eq!(draw::plan(&workload("", &steps), 1).script.len(), plan.script.len());
+        assert!(runs_with(Status::Invalid, mutant, &steps) >= 5, "{steps}");
+        assert_eq!(runs_with(Status::Valid, "", &steps), 20, "{steps}");
+    }
+}
+
+#[test]
+fn a_loop_with_a_backlog_and_concurrent_writes_can_be_pasted() {
+    let mutant = "mutant: answer-before-commit";
+    let plan = first_of_churn(mutant, |plan, failed, _, trials| {
+        let events = &Events::of(plan, failed);
+        let slice = events.loops().into_iter().find(|slice| slice.concurrent > 1)?;
+        let acts =
+            plans::unroll(plan, trials.targets, &translate(plan, events, &slice), slice.rounds)?;
+        Some(plans::with_steps(plan, events, &acts))
+    });
+    let steps = steps_of(&plan).join("\n");
+    assert!(
+        steps.contains("repeat: { times: 50,") && steps.contains("wait: false }] }"),
+        "{steps}"
+    );
+    assert_eq!(draw::plan(&workload("", &steps), 1).script.len(), plan.script.len());
+    assert_eq!(Size::of(&plan).steps, steps.matches(" - ").count());
 }
 
 #[test]

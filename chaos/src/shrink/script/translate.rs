@@ -5,7 +5,7 @@ use super::slice::{Pace, Slice};
 use crate::faults::partition::{Partition, Shape};
 use crate::faults::{Fault, NodeSpec};
 use crate::plan::Plan;
-use crate::plan::script::{Act, Condition, NodeRef, SEND_WITHIN, Selection};
+use crate::plan::script::{Act, Condition, NodeRef, SEND_WITHIN, Selection, default_within};
 use chaos_node::{Nanos, NodeId};
 
 const MILLISECOND: Nanos = Nanos::from_millis(1);
@@ -24,6 +24,8 @@ const BETWEEN_WRITES: Nanos = Nanos::from_millis(150);
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Event {
     Election(usize),
+    /// So many writes.
+    Backlog(usize),
     /// A request whose response the script awaits.
     Request(usize),
     Inject(usize),
@@ -51,13 +53,10 @@ struct Translator<'a> {
     now: Nanos,
 }
 
+/// The steps of one round.
 pub(super) fn translate(plan: &Plan, events: &Events, slice: &Slice) -> Vec<Act> {
-    Translator::of(plan, events, slice).finish()
-}
-
-/// Steps that can be repeated, because they end all of their faults.
-pub(super) fn translate_round(plan: &Plan, events: &Events, slice: &Slice) -> Vec<Act> {
-    Translator::of(plan, events, slice).finish_round()
+    let translator = Translator::of(plan, events, slice);
+    if slice.rounds > 1 { translator.finish_round() } else { translator.finish() }
 }
 
 impl<'a> Translator<'a> {
@@ -67,6 +66,7 @@ impl<'a> Translator<'a> {
         for (time, event) in translator.agenda() {
             match event {
                 Event::Election(index) => translator.elect(index),
+                Event::Backlog(writes) => translator.burst(writes, true),
                 Event::Request(index) => translator.send(index, time, true),
                 Event::Background(index) => translator.send(index, time, false),
                 Event::Inject(index) => translator.inject(index),
@@ -101,6 +101,8 @@ impl<'a> Translator<'a> {
                 (request.end, Event::Request(index))
             });
         }
+        agenda
+            .extend(self.slice.backlog.map(|backlog| (backlog.at, Event::Backlog(backlog.writes))));
         agenda.sort();
         // Nothing matters after the response that shows the violation.
         if let Some(&read) = self.events.core.last()
@@ -316,13 +318,16 @@ impl<'a> Translator<'a> {
         let limit = self.limit(time);
         self.advance(request.call);
         self.now = self.now.max(time);
+        if self.events.core.first() == Some(&index) {
+            self.burst(self.slice.concurrent, false);
+        }
         let is_single = !request.is_ok || self.is_away(request) || (request.is_direct && !waits);
         let to = match request.node {
             _ if self.plan.serving() == 1 => Selection::default(),
             Some(node) if is_single || self.events.leader_at(request.end) != Some(node) => {
                 self.select(node, time)
             }
-            _ => Selection { nodes: Vec::new(), not: self.victims(None, |fault| fault.is_open) },
+            _ => self.healthy(),
         };
         // Without a failover, the fix may be to refuse it during the fault.
         let may_refuse =
@@ -348,6 +353,24 @@ impl<'a> Translator<'a> {
         }
     }
 
+    fn healthy(&self) -> Selection {
+        Selection { nodes: Vec::new(), not: self.victims(None, |fault| fault.is_open) }
+    }
+
+    /// Adds writes of which only the number matters. If possible, they spare the key of the missing write.
+    fn burst(&mut self, count: usize, waits: bool) {
+        let key = self.events.core.first().map(|index| &self.events.requests[*index].op.key);
+        let rank = |write: &&Request| {
+            (Some(&write.op.f) != self.plan.write.as_ref(), Some(&write.op.key) == key)
+        };
+        if let Some(write) = self.events.acknowledged_writes().min_by_key(rank) {
+            let within = default_within(&self.healthy(), waits);
+            let act = Act::send(write.op.clone(), write.once, self.healthy(), within, waits);
+            self.acts.extend(vec![act; count]);
+        }
+    }
+
+    /// A round ends all of its faults, so that it can be repeated.
     fn finish_round(mut self) -> Vec<Act> {
         let open = self.faults.iter().filter(|fault| fault.is_open);
         self.acts.extend(open.map(|fault| Act::End { name: fault.name.clone() }));
@@ -366,8 +389,7 @@ impl<'a> Translator<'a> {
             (Some(read), Some(Act::Send { waits: true, .. }))
                 if read.is_read && self.is_away(read) =>
             {
-                let not = self.victims(None, |fault| fault.is_open);
-                let others = Selection { nodes: Vec::new(), not };
+                let others = self.healthy();
                 self.acts.push(Act::send(read.op.clone(), read.once, others, SEND_WITHIN, true));
             }
             _ if self.faults.iter().any(|fault| fault.is_open) || self.events.core.is_empty() => {

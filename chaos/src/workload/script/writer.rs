@@ -5,6 +5,7 @@ use crate::faults::{Fault, NodeSpec};
 use crate::notation::flow_mapping;
 use crate::plan::script::{Act, Condition, NodeRef, ScriptStep, default_within};
 use crate::plan::{Names, Plan};
+use crate::workload::MAX_DURATION;
 use chaos_node::{Nanos, Op, Value};
 use serde_json::json;
 
@@ -17,14 +18,15 @@ pub fn steps_of(plan: &Plan) -> Vec<String> {
     writer.lines().unwrap_or_default()
 }
 
-/// The default `duration` is too short for a loop.
-fn minutes_of_loop(plan: &Plan) -> u64 {
+/// The default `duration` is too short for repetitions.
+fn minutes(plan: &Plan) -> u64 {
     let ample = |step: &ScriptStep| match step.act {
         Act::Wait { time } | Act::Await { within: time, .. } => time,
         Act::Send { waits: true, .. } => plan.timeouts.operation,
         _ => Nanos::ZERO,
     };
-    (plan.script.iter().map(ample).sum::<Nanos>().as_millis() / 60_000 + 2).min(24 * 60)
+    let time = plan.script.iter().map(ample).sum::<Nanos>() + Nanos::from_secs(120);
+    time.min(MAX_DURATION).as_millis() / 60_000
 }
 
 struct Writer<'a> {
@@ -35,21 +37,30 @@ struct Writer<'a> {
 impl Writer<'_> {
     fn lines(&self) -> Option<Vec<String>> {
         let mut lines = vec!["steps:".to_owned()];
-        let Some(rounds) = self.plan.rounds() else {
-            for act in self.acts() {
-                lines.push(format!("  - {}", self.step(act)?));
-            }
-            return Some(lines);
-        };
-        lines.extend([
-            "  - repeat:".to_owned(),
-            format!("      times: {rounds}"),
-            "      steps:".to_owned(),
-        ]);
-        for step in self.plan.round() {
-            lines.push(format!("        - {}", self.step(&step.act.without_value())?));
+        let (rounds, parts, mut indent) = (self.plan.rounds(), self.plan.folded_round(), "  ");
+        if let Some(rounds) = rounds {
+            lines.extend([
+                "  - repeat:".to_owned(),
+                format!("      times: {rounds}"),
+                "      steps:".to_owned(),
+            ]);
+            indent = "        ";
         }
-        lines.push(format!("duration: {}m   # only a limit", minutes_of_loop(self.plan)));
+        for part in &parts {
+            let (act, times) = (&part[0].act, part.len());
+            let step = match (times, rounds) {
+                (1, None) => self.step(act)?,
+                (1, Some(_)) => self.step(&act.without_value())?,
+                _ => format!(
+                    "repeat: {{ times: {times}, steps: [{}] }}",
+                    self.step(&act.without_value())?
+                ),
+            };
+            lines.push(format!("{indent}- {step}"));
+        }
+        if parts.len() < self.plan.script.len() {
+            lines.push(format!("duration: {}m   # only a limit", minutes(self.plan)));
+        }
         Some(lines)
     }
 

@@ -1,0 +1,153 @@
+//! Slices that stand in for the rest of a long run by repeating something.
+//!
+//! That rest may have supplied a log that is long enough for a snapshot, or many chances to lose a race. A backlog of
+//! writes supplies the first, and a loop both.
+
+use super::events::{Events, Injection, Request};
+use super::slice::{Backlog, Pace, Slice};
+use crate::plan::rounds::MIN_REPETITIONS;
+use chaos_node::Nanos;
+use std::collections::BTreeSet;
+
+const MAX_FAULTS: usize = 6;
+const MAX_NEIGHBOURS: usize = 8;
+/// A loop has a round for each write of the failed run, up to so many.
+const MAX_ROUNDS: usize = 100;
+/// A loop with a backlog costs about as much as one without.
+const ROUNDS_WITH_BACKLOG: usize = 40;
+const BACKLOG_IN_LOOP: usize = 50;
+
+impl Events {
+    /// Slices in which a node has to catch up: after the outage in which it missed most, and after the last ones.
+    pub(super) fn catch_ups(&self) -> Vec<Slice> {
+        let missed = |index: &usize| self.missed(&self.injections[*index]).count();
+        let mut outages = Vec::from_iter(0..self.injections.len());
+        outages.retain(|index| self.backlog(*index).is_some());
+        let longest = outages.iter().copied().max_by_key(missed);
+        let mut slices = Vec::new();
+        for outage in longest.into_iter().chain(outages.into_iter().rev().take(2)) {
+            let later = self.major_faults().into_iter().filter(|index| *index > outage);
+            let injections = Vec::from_iter([outage].into_iter().chain(later).take(MAX_FAULTS));
+            let requests = self.with_context(&self.core, &injections);
+            let slice = Slice::new(&injections, &requests, Pace::Timed(1));
+            slices.push(Slice { backlog: self.backlog(outage), ..slice });
+        }
+        slices.extend(self.during_catch_up());
+        distinct(slices)
+    }
+
+    /// Loops, the shortest first: the failovers since the missing write, and the faults around it.
+    /// Their numbers of writes differ, so that not all of them step over a threshold in the same way.
+    pub(super) fn loops(&self) -> Vec<Slice> {
+        if self.elections.is_empty() {
+            return Vec::new();
+        }
+        let writes = self.requests.iter().filter(|request| !request.is_read).count();
+        let rounds = writes.next_multiple_of(10).clamp(MIN_REPETITIONS, MAX_ROUNDS);
+        let repeat = |injections: &[usize], requests: &[usize]| Slice {
+            rounds,
+            ..Slice::new(injections, requests, Pace::Timed(1))
+        };
+        let mut near = self.during(&(self.since()..=self.end));
+        near.truncate(MAX_FAULTS);
+        let next = self.injections.partition_point(|fault| fault.from <= self.since());
+        let around = |half: usize| {
+            Vec::from_iter(next.saturating_sub(half)..self.injections.len().min(next + half))
+        };
+        let mut slices = vec![
+            repeat(&self.of_leaders(&near), &self.core),
+            repeat(&around(1), &self.with_earlier_writes(&around(1))),
+        ];
+        for slice in self.during_catch_up() {
+            let backlog = slice.backlog.map(|own| Backlog { writes: BACKLOG_IN_LOOP, ..own });
+            slices.push(Slice { backlog, rounds: ROUNDS_WITH_BACKLOG, ..slice });
+        }
+        slices.extend([
+            repeat(&near, &self.core),
+            repeat(&near, &self.with_context(&self.core, &near)),
+            repeat(&around(2), &self.with_context(&self.core, &around(2))),
+        ]);
+        slices.retain(|slice| slice.injections.len() > 1);
+        distinct(slices)
+    }
+
+    /// Slices in which the missing write meets a node that catches up. They begin with the last outage before that
+    /// write, and end with the next failover.
+    fn during_catch_up(&self) -> Vec<Slice> {
+        let Some(write) = self.core.first().map(|index| &self.requests[*index]) else {
+            return Vec::new();
+        };
+        let outages = (0..self.injections.len())
+            .filter(|index| self.injections[*index].until <= write.end)
+            .filter_map(|index| Some((index, self.backlog(index)?)));
+        let Some((outage, backlog)) =
+            outages.max_by_key(|(index, _)| self.injections[*index].until)
+        else {
+            return Vec::new();
+        };
+        let failover =
+            self.injections.iter().find(|fault| fault.from >= write.end && self.hits_leader(fault));
+        let span = self.injections[outage].until..=failover.map_or(self.end, |fault| fault.from);
+        let mut all = self.during(&span);
+        all.truncate(MAX_FAULTS);
+        let overlaps =
+            |other: &&Request| other.is_ok && other.call <= write.end && write.call <= other.end;
+        let concurrent = self.requests.iter().filter(overlaps).skip(1).take(MAX_NEIGHBOURS).count();
+        let slice = |mut injections: Vec<usize>| {
+            injections.push(outage);
+            injections.sort_unstable();
+            let plain = Slice::new(&injections, &self.core, Pace::Timed(1));
+            Slice { backlog: Some(backlog), concurrent, ..plain }
+        };
+        vec![slice(self.of_leaders(&all)), slice(all)]
+    }
+
+    /// As many writes as the run had by the end of a fault, so that they cross each threshold that it has crossed.
+    /// None if they are few, or if the other nodes did not serve meanwhile.
+    fn backlog(&self, injection: usize) -> Option<Backlog> {
+        let fault = &self.injections[injection];
+        fault.victim.or(fault.isolates)?;
+        let mut elections = self.elections.iter().map(|election| election.time);
+        let elected = elections.find(|time| (fault.from..fault.until).contains(time));
+        let at = self.missed(fault).next().or(elected)?;
+        let writes = self.acknowledged_writes().filter(|write| write.end < fault.until).count();
+        (writes >= MIN_REPETITIONS).then_some(Backlog { at, writes: writes.next_multiple_of(10) })
+    }
+
+    /// When writes were acknowledged during a fault.
+    fn missed(&self, fault: &Injection) -> impl Iterator<Item = Nanos> {
+        let is_missed = |write: &&Request| fault.from <= write.call && write.end < fault.until;
+        self.acknowledged_writes().filter(is_missed).map(|write| write.end)
+    }
+
+    fn of_leaders(&self, injections: &[usize]) -> Vec<usize> {
+        injections
+            .iter()
+            .copied()
+            .filter(|index| self.hits_leader(&self.injections[*index]))
+            .collect()
+    }
+
+    /// The core, and the writes just before it since the first of these faults. Each is a chance to lose or delay a message.
+    fn with_earlier_writes(&self, injections: &[usize]) -> Vec<usize> {
+        let (Some(&write), Some(&fault)) = (self.core.first(), injections.first()) else {
+            return self.core.clone();
+        };
+        let is_hit = |index: &usize| {
+            let request = &self.requests[*index];
+            request.is_ok && !request.is_read && request.call >= self.injections[fault].from
+        };
+        let earlier = (0..write).rev().filter(is_hit).take(MAX_NEIGHBOURS);
+        Vec::from_iter(BTreeSet::from_iter(earlier.chain(self.core.clone())))
+    }
+}
+
+fn distinct(slices: Vec<Slice>) -> Vec<Slice> {
+    let mut kept = Vec::new();
+    for slice in slices {
+        if !kept.contains(&slice) {
+            kept.push(slice);
+        }
+    }
+    kept
+}
