@@ -184,7 +184,13 @@ fn far_behind(builder: &mut Builder<'_>) {
     let (others, key) = (except(&[BEHIND]), builder.hot_key());
     builder.await_with_writes(Condition::Writes(1), &key, &others);
     let count = if builder.one_in(2) { 2500 } else { 12_000 };
-    let writes = builder.lasting_writes(count);
+    // Nothing overwrites the first ones, or the log after the snapshot would repair what that has lost.
+    let lasting = u64::from(builder.workload.cold_keys);
+    let mut writes = builder.lasting_writes(lasting);
+    for _ in lasting..count {
+        let key = builder.hot_key();
+        writes.push(builder.write(&key));
+    }
     builder.work(writes, others);
     builder.end(BEHIND);
     builder.await_listening(only(BEHIND));
