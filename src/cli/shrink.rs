@@ -120,6 +120,7 @@ fn outcome(found: &Shrunk, world: &dyn World, deadline: &Deadline, continuation:
         true => "nothing more can be removed",
         false if is_empty => "it needs no fault and no operation",
         false if size.is_readable() && !deadline.is_over() => "that is small enough to read",
+        false if deadline.is_interrupted() => "it was interrupted, so it may not be minimal",
         false if found.is_out_of_time => "the time limit was reached, so it may not be minimal",
         false => "its trials are used up, so it may not be minimal",
     };

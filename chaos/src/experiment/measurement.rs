@@ -7,6 +7,7 @@ use super::witness::Witness;
 use crate::check::Property;
 use crate::finding::{Case, Failure, Id, Signature};
 use crate::plan::Plan;
+use chaos_property::ScriptEnd;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// So many failures give a rate that is good enough.
@@ -54,6 +55,8 @@ impl TrialResult {
         // A system that stays down shows neither wrong data nor a later crash.
         let is_down = trial.violates(Property::RECOVERY)
             && (trial.execution.phases.recovered.is_none() || trial.is_new(accepted));
+        let has_skipped_rounds = matches!(trial.execution.script, Some(ScriptEnd::Unseen(_)))
+            && trial.plan.rounds().is_some();
         if trial.failures.iter().any(|failure| !failure.is_accepted && signature.matches(failure)) {
             TrialResult::SameFailure
         } else if witnesses.iter().any(is_passed_test) {
@@ -63,6 +66,7 @@ impl TrialResult {
         } else if new.any(|failure| failure.property() == signature.property()) {
             TrialResult::OtherFailure
         } else if is_down
+            || has_skipped_rounds
             || !trial.decides(signature)
             || outcome.is_some_and(|outcome| outcome.checked == Some(0))
         {

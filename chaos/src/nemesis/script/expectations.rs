@@ -58,7 +58,7 @@ impl Script {
             Act::Send { waits: true, .. } if !self.load.is_over() => Progress::Waiting(self.limit),
             Act::Send { .. } if !self.load.has_started_all() => Progress::Waiting(self.limit),
             Act::Send { to, within: Nanos(1..), .. }
-                if to.nodes.is_empty() && self.load.has_failed && !self.has_patterns =>
+                if to.nodes.is_empty() && self.load.has_failed && self.requires_service() =>
             {
                 Progress::Unseen(
                     "no node served a `send` step: raise its `within`, or set that to 0s if it may fail",

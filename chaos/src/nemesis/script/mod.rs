@@ -85,6 +85,7 @@ pub struct Script {
     /// When it began. The times of the nemesis count from then.
     origin: Nanos,
     has_patterns: bool,
+    is_derived_loop: bool,
     has_sends: bool,
     load: Load,
     points: Points,
@@ -139,6 +140,7 @@ impl Script {
             counted: None,
             origin: Nanos::ZERO,
             has_patterns: plan.has_patterns(),
+            is_derived_loop: plan.rounds().is_some(),
             has_sends: plan.script.iter().any(|step| matches!(step.act, Act::Send { .. })),
             load: Load::new(plan),
             held: BTreeMap::new(),
@@ -336,6 +338,12 @@ impl Script {
             }
         }
         start
+    }
+
+    /// Whether it ends at a `send` that no node serves. A derived script goes on, because a fix may refuse it during
+    /// a fault. But a loop must leave an outage without faults to the check of the recovery.
+    fn requires_service(&self) -> bool {
+        !self.has_patterns || (self.is_derived_loop && self.held.is_empty())
     }
 
     fn leave(&mut self, act: &Act) {

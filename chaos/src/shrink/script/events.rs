@@ -5,7 +5,7 @@ use crate::faults::partition::{Partition, Shape};
 use crate::faults::{Fault, was_injected};
 use crate::plan::{Moment, Plan};
 use crate::shrink::witness::{Failed, Happened, happened};
-use chaos_node::{Nanos, NodeId, Op, Role};
+use chaos_node::{Nanos, NodeId, Op, Role, Value};
 use chaos_property::{Evidence, Execution, Operation, Timeline};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -98,6 +98,13 @@ impl Events {
 
     pub(super) fn acknowledged_writes(&self) -> impl Iterator<Item = &Request> {
         self.requests.iter().filter(|request| request.is_ok && !request.is_read)
+    }
+
+    /// A write that can be repeated. If possible, it is a plain one and spares this key.
+    pub(super) fn write_beside(&self, plan: &Plan, key: Option<&Value>) -> Option<&Request> {
+        self.acknowledged_writes().min_by_key(|write| {
+            (Some(&write.op.f) != plan.write.as_ref(), Some(&write.op.key) == key)
+        })
     }
 
     pub(super) fn hits_leader(&self, fault: &Injection) -> bool {

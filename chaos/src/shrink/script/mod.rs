@@ -7,7 +7,8 @@
 //! Each candidate runs under a few schedules, and replaces the best so far only if it fails in as many. Scripts run on an
 //! ordinary machine. So races are left to the search of the parent module.
 //!
-//! A failure in a long run may need luck, or a log of a certain length. Then its script has a [`repetition`].
+//! A failure in a long run may need luck, or a log of a certain length. Then its script is a state [`transfer`], or has
+//! a [`repetition`].
 
 mod events;
 mod plans;
@@ -15,6 +16,7 @@ mod repetition;
 mod slice;
 #[cfg(test)]
 mod tests;
+mod transfer;
 mod translate;
 
 use super::witness::Failed;
@@ -22,12 +24,11 @@ use super::{Goal, Trials, ddmin, patterns, time};
 use crate::experiment::vary::neighbour;
 use crate::facts::Recorded;
 use crate::plan::Plan;
-use crate::plan::rounds::MIN_REPETITIONS;
 use crate::plan::script::Act;
 use chaos_checker::{EventType, Value};
 use chaos_property::Timeline;
 use events::Events;
-use slice::{Backlog, Pace, Slice};
+use slice::{Pace, Slice};
 use translate::translate;
 
 /// A script is reliable if it fails in so many schedules, each with a boot of its own.
@@ -45,9 +46,6 @@ pub(super) const LONGEST: usize = 30;
 const FINDING: usize = 24;
 const FINDING_IN_PATTERNS: usize = 100;
 const SHORTENING: usize = 120;
-/// A loop costs as much as a few runs, and a backlog as much as one.
-const SHORTENING_BACKLOG: usize = 60;
-const SHORTENING_LOOP: usize = 12;
 /// If a long run gives no script, so many other failing executions of its plan are tried, from so many schedules.
 const FURTHER_EXECUTIONS: usize = 3;
 const FURTHER_SCHEDULES: usize = 40;
@@ -131,6 +129,7 @@ struct Candidate {
     failures: Vec<usize>,
 }
 
+#[derive(Clone)]
 struct Search<'a> {
     plan: &'a Plan,
     failed: &'a Failed,
@@ -156,46 +155,39 @@ impl<'a> Search<'a> {
 
     fn plain_script(self) -> Option<(Plan, Recorded)> {
         let later = later_violations(self.plan, self.failed, self.goal, self.trials);
-        let mut search: Search<'_> = self;
-        let mut best = search.find_simple(&later).or_else(|| search.find())?;
+        let (own, mut search): (_, Search<'_>) = (self.events, self);
+        let slices = &mut own.slices().into_iter();
+        let likely = search.find_simple(&later).or_else(|| {
+            search.left = FINDING;
+            search.best_of(slices.by_ref())
+        });
+        if likely.is_none()
+            && let found @ Some(_) = search.clone().script_with_transfer()
+        {
+            return found;
+        }
+        let mut best = likely.or_else(|| search.find_unlikely(slices))?;
         search.left = SHORTENING;
         search.reduce(&mut best);
         search.finish(&best)
     }
 
-    fn script_with_backlog(mut self) -> Option<(Plan, Recorded)> {
-        let mut best = self.first_of(self.events.catch_ups(), SCHEDULES - 1)?;
-        self.left = SHORTENING_BACKLOG;
-        self.write_less(&mut best);
-        self.reduce(&mut best);
-        self.finish(&best)
-    }
-
-    fn script_with_loop(mut self) -> Option<(Plan, Recorded)> {
-        let mut best = self.first_of(self.events.loops(), 1)?;
-        self.left = SHORTENING_LOOP;
-        self.thin(&mut best, |slice| &mut slice.injections);
-        self.thin(&mut best, |slice| &mut slice.requests);
-        self.write_less(&mut best);
-        self.finish(&best)
-    }
-
-    fn first_of(&mut self, slices: Vec<Slice>, least: usize) -> Option<Candidate> {
-        self.left = slices.len() * SCHEDULES;
-        slices.into_iter().find_map(|slice| self.attempt(slice, least))
-    }
-
-    /// Runs the result again, with the whole overtime. None if a timetable would say more.
+    /// None if a timetable would say more.
     fn finish(&self, best: &Candidate) -> Option<(Plan, Recorded)> {
-        let (goal, trials, script) = (self.goal, self.trials, self.plan_with(&best.acts));
         let is_idle = best.slice.injections.is_empty() && best.slice.requests.is_empty();
         let is_long = best.acts.len() > LONGEST && !best.slice.repeats_writes();
         if is_idle || (is_long && patterns::has_timetable(self.plan, &self.failed.execution)) {
             return None;
         }
-        let plan = |index: usize| schedule(&script, best.failures[index]);
+        self.execute(&best.acts, &best.failures)
+    }
+
+    /// Runs the result again, with the whole overtime.
+    fn execute(&self, acts: &[Act], failures: &[usize]) -> Option<(Plan, Recorded)> {
+        let (goal, trials, script) = (self.goal, self.trials, self.plan_with(acts));
+        let plan = |index: usize| schedule(&script, failures[index]);
         let shows = |plan: &Plan, execution: &Recorded| goal.evidence(plan, execution, trials.stop);
-        let found = trials.first(best.failures.len(), &plan, &shows)?;
+        let found = trials.first(failures.len(), &plan, &shows)?;
         Some((plan(found.index), found.execution))
     }
 
@@ -220,29 +212,34 @@ impl<'a> Search<'a> {
         None
     }
 
-    /// The first slice that is reliable, or else one that fails as often as any near it.
-    fn find(&mut self) -> Option<Candidate> {
-        self.left = if self.plan.has_patterns() { FINDING_IN_PATTERNS } else { FINDING };
-        let mut slices = self.events.slices();
-        loop {
-            let before = self.left;
-            let best = self.best_of(&slices);
-            if best.is_some() || self.left == before {
-                return best;
-            }
-            slices = self.events.failovers();
-            slices.retain(|slice| self.least_failures(slice) == 1);
-            self.first_schedule += SCHEDULES;
+    /// Tries the remaining slices, and then those with failovers under further schedules.
+    fn find_unlikely(&mut self, rest: impl Iterator<Item = Slice>) -> Option<Candidate> {
+        if self.plan.has_patterns() {
+            self.left += FINDING_IN_PATTERNS - FINDING;
         }
+        let mut failovers = self.events.failovers();
+        failovers.retain(|slice| self.least_failures(slice) == 1);
+        let (mut best, mut before) = (self.best_of(rest), usize::MAX);
+        while best.is_none() && self.left < before {
+            before = self.left;
+            self.first_schedule += SCHEDULES;
+            best = self.best_of(failovers.iter().cloned());
+        }
+        best
     }
 
-    fn best_of(&mut self, slices: &[Slice]) -> Option<Candidate> {
+    /// The first slice that is reliable, or else one that fails as often as any near it.
+    fn best_of(&mut self, mut slices: impl Iterator<Item = Slice>) -> Option<Candidate> {
         let mut best: Option<Candidate> = None;
-        for slice in slices {
+        while self.left > 0
+            && let Some(slice) = &slices.next()
+        {
             let to_beat = best.as_ref().map_or(0, |best| best.failures.len());
             let least = self.least_failures(slice).max(to_beat + 1);
             if let Some(found) = self.attempt(slice.clone(), least) {
-                self.left = self.left.min(FINDING / 2);
+                if best.is_none() {
+                    self.left = FINDING / 2;
+                }
                 // More slack helps if it has to outlast a timeout.
                 let slower = Slice { pace: Pace::Timed(2), ..slice.clone() };
                 best = Some(self.attempt(slower, found.failures.len() + 1).unwrap_or(found));
@@ -260,19 +257,6 @@ impl<'a> Search<'a> {
             1
         } else {
             SCHEDULES - 1
-        }
-    }
-
-    /// Removes the writes that a slice has added, or halves their number.
-    fn write_less(&mut self, best: &mut Candidate) {
-        self.replace(best, Slice { backlog: None, ..best.slice.clone() });
-        self.replace(best, Slice { concurrent: 0, ..best.slice.clone() });
-        while let Some(Backlog { at, writes }) = best.slice.backlog {
-            let writes = (writes / 2).next_multiple_of(10).max(MIN_REPETITIONS);
-            let backlog = Some(Backlog { at, writes });
-            if !self.replace(best, Slice { backlog, ..best.slice.clone() }) {
-                return;
-            }
         }
     }
 

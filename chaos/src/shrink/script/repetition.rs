@@ -5,21 +5,74 @@
 
 use super::events::{Events, Injection, Request};
 use super::slice::{Backlog, Pace, Slice};
+use super::{Candidate, SCHEDULES, Search};
+use crate::facts::Recorded;
+use crate::plan::Plan;
 use crate::plan::rounds::MIN_REPETITIONS;
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
 
 const MAX_FAULTS: usize = 6;
+/// With so many, each of three nodes can lead once.
+const FAILOVERS: usize = 3;
 const MAX_NEIGHBOURS: usize = 8;
 /// A loop has a round for each write of the failed run, up to so many.
 const MAX_ROUNDS: usize = 100;
 /// A loop with a backlog costs about as much as one without.
 const ROUNDS_WITH_BACKLOG: usize = 40;
 const BACKLOG_IN_LOOP: usize = 50;
+/// The trials to shorten them. A loop costs as much as a few runs, and a backlog as much as one.
+const SHORTENING_BACKLOG: usize = 60;
+const SHORTENING_LOOP: usize = 12;
+
+impl Search<'_> {
+    pub(super) fn script_with_backlog(mut self) -> Option<(Plan, Recorded)> {
+        let mut best = self.first_of(self.events.catch_ups(), SCHEDULES - 1)?;
+        self.left = SHORTENING_BACKLOG;
+        self.write_less(&mut best);
+        self.reduce(&mut best);
+        self.finish(&best)
+    }
+
+    pub(super) fn script_with_loop(mut self) -> Option<(Plan, Recorded)> {
+        let mut best = [0, SCHEDULES].into_iter().find_map(|first| {
+            self.first_schedule = first;
+            self.first_of(self.events.loops(), 1)
+        })?;
+        self.left = SHORTENING_LOOP;
+        self.thin(&mut best, |slice| &mut slice.injections);
+        self.thin(&mut best, |slice| &mut slice.requests);
+        self.write_less(&mut best);
+        self.finish(&best)
+    }
+
+    fn first_of(&mut self, slices: Vec<Slice>, least: usize) -> Option<Candidate> {
+        self.left = slices.len() * SCHEDULES;
+        slices.into_iter().find_map(|slice| self.attempt(slice, least))
+    }
+
+    /// Removes the writes that a slice has added, or lowers their number.
+    fn write_less(&mut self, best: &mut Candidate) {
+        self.replace(best, Slice { backlog: None, ..best.slice.clone() });
+        self.replace(best, Slice { concurrent: 0, ..best.slice.clone() });
+        let Some(Backlog { at, writes }) = best.slice.backlog else { return };
+        for writes in fewer_writes(writes) {
+            let backlog = Some(Backlog { at, writes });
+            if self.replace(best, Slice { backlog, ..best.slice.clone() }) {
+                return;
+            }
+        }
+    }
+}
+
+/// The smallest first, because those trials are cheap.
+pub(super) fn fewer_writes(than: usize) -> impl Iterator<Item = usize> {
+    (0..).map(|doublings| MIN_REPETITIONS << doublings).take_while(move |writes| *writes < than)
+}
 
 impl Events {
     /// Slices in which a node has to catch up: after the outage in which it missed most, and after the last ones.
-    pub(super) fn catch_ups(&self) -> Vec<Slice> {
+    fn catch_ups(&self) -> Vec<Slice> {
         let missed = |index: &usize| self.missed(&self.injections[*index]).count();
         let mut outages = Vec::from_iter(0..self.injections.len());
         outages.retain(|index| self.backlog(*index).is_some());
@@ -58,6 +111,10 @@ impl Events {
             repeat(&self.of_leaders(&near), &self.core),
             repeat(&around(1), &self.with_earlier_writes(&around(1))),
         ];
+        if self.core.is_empty() {
+            let failovers = self.last_failovers();
+            slices.insert(0, repeat(&failovers, &self.writes_of_successors(&failovers)));
+        }
         for slice in self.during_catch_up() {
             let backlog = slice.backlog.map(|own| Backlog { writes: BACKLOG_IN_LOOP, ..own });
             slices.push(Slice { backlog, rounds: ROUNDS_WITH_BACKLOG, ..slice });
@@ -69,6 +126,29 @@ impl Events {
         ]);
         slices.retain(|slice| slice.injections.len() > 1);
         distinct(slices)
+    }
+
+    /// The faults of leaders from the last acknowledged write on, or else the last ones. An outage is only reported
+    /// long after it began.
+    fn last_failovers(&self) -> Vec<usize> {
+        let all = self.of_leaders(&self.major_faults());
+        let served = self.acknowledged_writes().last().map_or(self.end, |write| write.end);
+        let next = all.partition_point(|index| self.injections[*index].from <= served);
+        let first = next.saturating_sub(1).min(all.len().saturating_sub(FAILOVERS));
+        all.into_iter().skip(first).take(FAILOVERS).collect()
+    }
+
+    /// The first write that each next leader got, whether it succeeded or not.
+    fn writes_of_successors(&self, failovers: &[usize]) -> Vec<usize> {
+        let first_write = |index: &usize| {
+            let deposed = self.injections[*index].from;
+            let next = self.elections.iter().find(|election| election.time > deposed)?;
+            let is_its_own = |write: &Request| {
+                !write.is_read && write.call >= next.time && write.node == Some(next.node)
+            };
+            next.write.or_else(|| self.requests.iter().position(is_its_own))
+        };
+        Vec::from_iter(BTreeSet::from_iter(failovers.iter().filter_map(first_write)))
     }
 
     /// Slices in which the missing write meets a node that catches up. They begin with the last outage before that

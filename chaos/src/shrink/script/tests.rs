@@ -1,6 +1,8 @@
+use super::transfer::Transfer;
 use super::*;
 use crate::check::{Status, check, foremost};
 use crate::plan::Size;
+use crate::plan::script::ScriptStep;
 use crate::search::simulated_patterns;
 use crate::targets::Targets;
 use crate::workload::{draw, load, steps_of};
@@ -142,6 +144,29 @@ fn a_backlog_is_one_step_and_stays_only_if_the_bug_needs_it() {
 }
 
 #[test]
+fn the_follower_of_a_transfer_serves_the_last_read() {
+    let scripts = first_of_churn("mutant: answer-before-commit", |plan, failed, _, trials| {
+        let events = &Events::of(plan, failed);
+        let steps = |transfer: &Transfer| {
+            let acts = plans::unroll(plan, trials.targets, &transfer.acts(), 1).unwrap();
+            steps_of(&plans::with_steps(plan, events, &acts)).join("\n")
+        };
+        let all = Vec::from_iter(Transfer::all(plan, events).iter().map(steps));
+        (all.len() > 1).then_some(all)
+    });
+    for steps in scripts {
+        let leads = |seed: &u64| {
+            let execution = execute(&draw::plan(&workload("", &steps), *seed), &Targets::own());
+            let mut reads = Timeline::of(&execution).operations;
+            reads.retain(|read| read.call.time.0 >= execution.faults[2].attempted.0);
+            let node = reads.iter().find_map(|read| read.ok()?.node.as_ref()?.parse().ok());
+            node == Some(execution.faults[0].victims[0])
+        };
+        assert!((0..10).filter(leads).count() >= 9, "{steps}");
+    }
+}
+
+#[test]
 fn a_loop_with_a_backlog_and_concurrent_writes_can_be_pasted() {
     let mutant = "mutant: answer-before-commit";
     let plan = first_of_churn(mutant, |plan, failed, _, trials| {
@@ -217,5 +242,25 @@ fn a_script_whose_operation_nobody_serves_is_unknown() {
         let outcomes = check(&plan, &execute(&plan, &Targets::own()), &Budget::default());
         assert_eq!(Status::of(&outcomes), status, "{keys}");
         assert_eq!(time::until(&plan, Nanos(1)).duration, plan.duration);
+    }
+}
+
+#[test]
+fn a_loop_ends_at_an_outage_only_if_no_fault_explains_it() {
+    // No election is that fast.
+    let (kill, read) = (
+        "inject: { fault: { kill: { victims: [all] } }, as: a }",
+        "send: { op: get, within: 1ms }",
+    );
+    for (round, kills) in
+        [(format!("{kill}, {read}, end: a"), 20), (format!("{kill}, end: a, {read}"), 1)]
+    {
+        let keys = format!("duration: 5m\nsteps: [repeat: {{ times: 20, steps: [{round}] }}]");
+        let mut plan = draw::plan(&workload("", &keys), 1);
+        let round = plan.script[..3].iter().map(|step| ScriptStep::new(0, step.act.clone()));
+        plan.script = round.cycle().take(60).collect();
+        plan.timeouts.operation = Nanos::from_millis(10);
+        let faults = &execute(&plan, &Targets::own()).faults;
+        assert_eq!(faults.iter().map(|fault| fault.victims.len()).sum::<usize>(), 3 * kills);
     }
 }

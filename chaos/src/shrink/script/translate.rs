@@ -360,10 +360,7 @@ impl<'a> Translator<'a> {
     /// Adds writes of which only the number matters. If possible, they spare the key of the missing write.
     fn burst(&mut self, count: usize, waits: bool) {
         let key = self.events.core.first().map(|index| &self.events.requests[*index].op.key);
-        let rank = |write: &&Request| {
-            (Some(&write.op.f) != self.plan.write.as_ref(), Some(&write.op.key) == key)
-        };
-        if let Some(write) = self.events.acknowledged_writes().min_by_key(rank) {
+        if let Some(write) = self.events.write_beside(self.plan, key) {
             let within = default_within(&self.healthy(), waits);
             let act = Act::send(write.op.clone(), write.once, self.healthy(), within, waits);
             self.acts.extend(vec![act; count]);
@@ -374,8 +371,10 @@ impl<'a> Translator<'a> {
     fn finish_round(mut self) -> Vec<Act> {
         let open = self.faults.iter().filter(|fault| fault.is_open);
         self.acts.extend(open.map(|fault| Act::End { name: fault.name.clone() }));
-        // The next round would overwrite a lost write before the final reads.
-        if let [write] = self.events.core[..] {
+        // The next round would overwrite a lost write before the final reads, and its failovers may end an outage.
+        if let (&[write], _) | (&[], &[write, ..]) =
+            (&self.events.core[..], &self.slice.requests[..])
+        {
             let read = self.plan.read_of(&self.events.requests[write].op.key);
             self.acts.push(Act::send(read.op, false, Selection::default(), SEND_WITHIN, true));
         }
