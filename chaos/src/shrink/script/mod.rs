@@ -65,21 +65,22 @@ pub fn derive(
     let events = &Events::of(plan, &failed);
     let search = |goal| Search::new(plan, &failed, goal, events, trials);
     let own_symptom = goal.without_sibling();
-    let found = search(&own_symptom).plain_script();
+    let found = search(&own_symptom).plain_script(&goal);
     if found.is_some() || !plan.has_patterns() {
         return found;
     }
-    if patterns::has_timetable(plan, &failed.execution) {
-        return search(&own_symptom).script_with_backlog();
-    }
-    if goal.has_sibling()
-        && let found @ Some(_) = search(&goal).plain_script()
+    let is_short = patterns::has_timetable(plan, &failed.execution);
+    if !is_short
+        && goal.has_sibling()
+        && let found @ Some(_) = search(&goal).plain_script(&goal)
     {
         return found;
     }
-    if let found @ Some(_) =
-        search(&goal).script_with_backlog().or_else(|| search(&goal).script_with_loop())
-    {
+    let found = search(&goal).script_with_backlog();
+    if found.is_some() || is_short {
+        return found;
+    }
+    if let found @ Some(_) = search(&goal).script_with_loop() {
         return found;
     }
     // Many elections in a row can reach one bug in many ways, of which some are simpler.
@@ -94,7 +95,9 @@ pub fn derive(
         let failed = Failed { execution: other.execution, evidence: other.what };
         let plan = &schedule(plan, next + other.index);
         let events = &Events::of(plan, &failed);
-        if let found @ Some(_) = Search::new(plan, &failed, &goal, events, trials).plain_script() {
+        if let found @ Some(_) =
+            Search::new(plan, &failed, &goal, events, trials).plain_script(&goal)
+        {
             return found;
         }
         next += other.index + 1;
@@ -129,7 +132,6 @@ struct Candidate {
     failures: Vec<usize>,
 }
 
-#[derive(Clone)]
 struct Search<'a> {
     plan: &'a Plan,
     failed: &'a Failed,
@@ -153,7 +155,8 @@ impl<'a> Search<'a> {
         Search { plan, failed, goal, events, trials, first_schedule: 0, left: 0 }
     }
 
-    fn plain_script(self) -> Option<(Plan, Recorded)> {
+    /// A transfer has a goal of its own, because its damaged node stays the leader, so a stale read becomes a lost write.
+    fn plain_script(self, of_transfer: &Goal) -> Option<(Plan, Recorded)> {
         let later = later_violations(self.plan, self.failed, self.goal, self.trials);
         let (own, mut search): (_, Search<'_>) = (self.events, self);
         let slices = &mut own.slices().into_iter();
@@ -162,7 +165,7 @@ impl<'a> Search<'a> {
             search.best_of(slices.by_ref())
         });
         if likely.is_none()
-            && let found @ Some(_) = search.clone().script_with_transfer()
+            && let found @ Some(_) = (Search { goal: of_transfer, ..search }).script_with_transfer()
         {
             return found;
         }

@@ -27,7 +27,9 @@ const SHORTENING_LOOP: usize = 12;
 
 impl Search<'_> {
     pub(super) fn script_with_backlog(mut self) -> Option<(Plan, Recorded)> {
-        let mut best = self.first_of(self.events.catch_ups(), SCHEDULES - 1)?;
+        let mut slices = self.events.catch_ups();
+        slices.retain(|slice| self.least_failures(slice) < SCHEDULES);
+        let mut best = self.first_of(&slices)?;
         self.left = SHORTENING_BACKLOG;
         self.write_less(&mut best);
         self.reduce(&mut best);
@@ -35,10 +37,7 @@ impl Search<'_> {
     }
 
     pub(super) fn script_with_loop(mut self) -> Option<(Plan, Recorded)> {
-        let mut best = [0, SCHEDULES].into_iter().find_map(|first| {
-            self.first_schedule = first;
-            self.first_of(self.events.loops(), 1)
-        })?;
+        let mut best = self.first_of(&self.events.loops())?;
         self.left = SHORTENING_LOOP;
         self.thin(&mut best, |slice| &mut slice.injections);
         self.thin(&mut best, |slice| &mut slice.requests);
@@ -46,9 +45,13 @@ impl Search<'_> {
         self.finish(&best)
     }
 
-    fn first_of(&mut self, slices: Vec<Slice>, least: usize) -> Option<Candidate> {
-        self.left = slices.len() * SCHEDULES;
-        slices.into_iter().find_map(|slice| self.attempt(slice, least))
+    /// The first that fails in any of its schedules. If none does, each gets as many again.
+    fn first_of(&mut self, slices: &[Slice]) -> Option<Candidate> {
+        self.left = usize::MAX;
+        [0, SCHEDULES].into_iter().find_map(|first| {
+            self.first_schedule = first;
+            slices.iter().find_map(|slice| self.attempt(slice.clone(), 1))
+        })
     }
 
     /// Removes the writes that a slice has added, or lowers their number.
@@ -182,7 +185,7 @@ impl Events {
         vec![slice(self.of_leaders(&all)), slice(all)]
     }
 
-    /// As many writes as the run had by the end of a fault, so that they cross each threshold that it has crossed.
+    /// A write for each request up to the end of a fault, so that they cross each threshold that the run has crossed.
     /// None if they are few, or if the other nodes did not serve meanwhile.
     fn backlog(&self, injection: usize) -> Option<Backlog> {
         let fault = &self.injections[injection];
@@ -190,7 +193,7 @@ impl Events {
         let mut elections = self.elections.iter().map(|election| election.time);
         let elected = elections.find(|time| (fault.from..fault.until).contains(time));
         let at = self.missed(fault).next().or(elected)?;
-        let writes = self.acknowledged_writes().filter(|write| write.end < fault.until).count();
+        let writes = self.requests.partition_point(|request| request.call < fault.until);
         (writes >= MIN_REPETITIONS).then_some(Backlog { at, writes: writes.next_multiple_of(10) })
     }
 
