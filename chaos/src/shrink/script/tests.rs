@@ -144,26 +144,24 @@ fn a_backlog_is_one_step_and_stays_only_if_the_bug_needs_it() {
 }
 
 #[test]
-fn the_follower_of_a_transfer_serves_the_last_read() {
-    let scripts = first_of_churn("mutant: answer-before-commit", |plan, failed, _, trials| {
+fn partitions_make_the_follower_of_a_transfer_serve_the_last_read() {
+    let steps = first_of_churn("mutant: answer-before-commit", |plan, failed, _, trials| {
         let events = &Events::of(plan, failed);
         let steps = |transfer: &Transfer| {
             let acts = plans::unroll(plan, trials.targets, &transfer.acts(), 1).unwrap();
             steps_of(&plans::with_steps(plan, events, &acts)).join("\n")
         };
         let all = Vec::from_iter(Transfer::all(plan, events).iter().map(steps));
-        (all.len() > 1).then_some(all)
+        all.iter().any(|steps| steps.contains("partition")).then(|| all[0].clone())
     });
-    for steps in scripts {
-        let leads = |seed: &u64| {
-            let execution = execute(&draw::plan(&workload("", &steps), *seed), &Targets::own());
-            let mut reads = Timeline::of(&execution).operations;
-            reads.retain(|read| read.call.time.0 >= execution.faults[2].attempted.0);
-            let node = reads.iter().find_map(|read| read.ok()?.node.as_ref()?.parse().ok());
-            node == Some(execution.faults[0].victims[0])
-        };
-        assert!((0..10).filter(leads).count() >= 9, "{steps}");
-    }
+    let leads = |seed: &u64| {
+        let execution = execute(&draw::plan(&workload("", &steps), *seed), &Targets::own());
+        let mut reads = Timeline::of(&execution).operations;
+        reads.retain(|read| read.call.time.0 >= execution.faults[2].attempted.0);
+        let node = reads.iter().find_map(|read| read.ok()?.node.as_ref()?.parse().ok());
+        node == Some(execution.faults[0].victims[0])
+    };
+    assert!((0..10).filter(leads).count() >= 9, "{steps}");
 }
 
 #[test]

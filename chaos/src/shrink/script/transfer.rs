@@ -7,7 +7,7 @@ use super::events::{Events, Injection};
 use super::repetition::fewer_writes;
 use super::{SCHEDULES, Search, plans};
 use crate::facts::Recorded;
-use crate::faults::NodeSpec;
+use crate::faults::{Fault, NodeSpec};
 use crate::plan::Plan;
 use crate::plan::rounds::MIN_REPETITIONS;
 use crate::plan::script::{Act, MOST_STEPS, NodeRef, SEND_WITHIN, Selection};
@@ -57,14 +57,16 @@ pub(super) struct Transfer {
 }
 
 impl Transfer {
-    /// One for each kind of outage that a replica had, those without a restart first.
+    /// One for each kind of outage that a replica had. A partition comes first, because a message may outlast the others.
     pub(super) fn all(plan: &Plan, events: &Events) -> Vec<Transfer> {
         if events.acknowledged_writes().count() < MIN_REPETITIONS {
             return Vec::new();
         }
         let mut outages = Vec::from_iter(events.injections.iter().rev());
         outages.retain(|outage| outage.fault.silences());
-        outages.sort_by_key(|outage| outage.fault.kills());
+        outages.sort_by_key(|outage| {
+            (!matches!(outage.fault, Fault::Partition(_)), outage.fault.kills())
+        });
         let mut kinds = BTreeSet::new();
         let of_new_kind = |outage: &Injection| {
             let transfer = Transfer::new(plan, events, outage)?;
@@ -108,7 +110,7 @@ impl Transfer {
         ];
         let mut after = vec![end(BEHIND), Act::Wait { time: CATCH_UP }, fill(&[])];
         if replicas.len() > 2 {
-            // The other follower misses a write, and so cannot win.
+            // The other follower cannot win if it misses a write.
             after.extend([inject(NodeRef::Follower, &[BEHIND], OTHER), fill(&[OTHER])]);
             after.extend([
                 inject(NodeRef::Spec(NodeSpec::Leader), &[BEHIND, OTHER], OLD),
