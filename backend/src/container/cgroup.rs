@@ -85,12 +85,11 @@ impl Used {
         const MEMORY: &str = "file kernel kernel_stack sock shmem file_mapped file_dirty inactive_anon \
             inactive_file active_file unevictable slab_reclaimable slab_unreclaimable slab";
         const CPU: &str = "system_usec nr_periods nr_throttled throttled_usec";
-        let zeros = |keys: &str| keys.replace(' ', " 0\n") + " 0";
         let (memory, cpu) = (self.memory, self.cpu.0 / 1000);
         [
             ("memory.current", memory.to_string()),
-            ("memory.stat", format!("anon {memory}\nactive_anon {memory}\n{}", zeros(MEMORY))),
-            ("cpu.stat", format!("usage_usec {cpu}\nuser_usec {cpu}\n{}", zeros(CPU))),
+            ("memory.stat", counters(["anon", "active_anon"], memory, MEMORY)),
+            ("cpu.stat", counters(["usage_usec", "user_usec"], cpu, CPU)),
         ]
     }
 
@@ -107,5 +106,33 @@ impl Used {
             file.set_len(text.len() as u64 + 1)?;
         }
         Ok(())
+    }
+}
+
+/// Two counters with this value, and others that are zero. The text has the same length for every value.
+///
+/// A reader may get the old length of a file with its new contents, as `sendfile` to a pipe does. The last zero has the
+/// spare digits, because parsers reject empty lines and spaces, and take other padded numbers for octal.
+fn counters([first, second]: [&str; 2], value: u64, others: &str) -> String {
+    let spare = u64::MAX.ilog10() - value.max(1).ilog10();
+    let (others, padding) = (others.replace(' ', " 0\n"), "00".repeat(spare as usize));
+    format!("{first} {value}\n{second} {value}\n{others} 0{padding}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reader_with_the_old_length_gets_every_counter() {
+        let [_, old @ ..] = Used::default().files();
+        for value in [1, 9, 10, 123_456_789, u64::MAX / 1000] {
+            let [_, new @ ..] = Used { memory: value, cpu: Nanos(value * 1000) }.files();
+            for ((_, old), (_, new)) in old.iter().zip(new) {
+                assert_eq!(old.len(), new.len(), "{new}");
+                let parse = |line: &str| line.split_once(' ').unwrap().1.parse::<u64>().unwrap();
+                assert_eq!(new.lines().map(parse).sum::<u64>(), 2 * value, "{new}");
+            }
+        }
     }
 }
