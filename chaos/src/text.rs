@@ -20,6 +20,11 @@ pub fn lines(text: &str) -> Cow<'_, str> {
     escaped(text, |c| harmful(c) && c != '\n' && c != '\t')
 }
 
+/// Leaves out an incomplete last line.
+pub fn whole_lines(received: &[u8]) -> &[u8] {
+    &received[..received.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1)]
+}
+
 /// Escapes what CI runners would execute as a command in a program's output: `::` at the start of a line, and
 /// `##[` or `##vso[` anywhere. For text that is broken into lines already.
 pub fn without_ci_commands(text: &str) -> String {

@@ -1,6 +1,6 @@
 //! Each rule, against programs that are functions from a plan to a made-up execution.
 
-use super::measurement::measure;
+use super::measurement::{TrialResult, measure};
 use super::verification::{Claim, Effort, Verification};
 use super::*;
 use crate::check::{Property, Status};
@@ -555,4 +555,20 @@ fn a_measurement_counts_siblings_of_a_rare_failure_and_prefers_a_plan_that_fails
     assert_eq!(measured(LOSS, "pause"), (8, 2, 18));
     assert_eq!(measured("linearizable/stale-read", "kill"), (8, 1, 8));
     assert_eq!(measured("linearizable/duplicate", "kill"), (0, 1, 20));
+}
+
+#[test]
+fn a_loop_that_ends_early_is_no_pass() {
+    let (mut plan, accepted) = (plan("kill"), &std::collections::BTreeSet::new());
+    plan.script = vec![ScriptStep::new(0, Act::Wait { time: Nanos(1) }); 20];
+    let judge = |execution| Case::check(plan.clone(), execution, accepted, &Budget::default());
+    let signature = &judge(volatile(&plan)).failures[0].signature();
+    for (end, result) in [
+        (ScriptEnd::Passed, TrialResult::Passed),
+        (ScriptEnd::Unseen("no node serves".to_owned()), TrialResult::Inconclusive),
+    ] {
+        let mut execution = durable(&plan);
+        execution.script = Some(end);
+        assert_eq!(TrialResult::of(&judge(execution), signature, &[].into(), accepted), result);
+    }
 }

@@ -224,6 +224,12 @@ pub struct Selection {
     pub not: Vec<NodeRef>,
 }
 
+/// All nodes but those with these names.
+pub(crate) fn except<T: ToString>(names: &[T]) -> Selection {
+    let not = names.iter().map(|name| NodeRef::Named(name.to_string())).collect();
+    Selection { nodes: Vec::new(), not }
+}
+
 impl Plan {
     /// Whether its script comes from the search, and not from the workload.
     pub fn has_patterns(&self) -> bool {

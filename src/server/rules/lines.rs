@@ -8,6 +8,7 @@ use super::greeting::Greeting;
 use super::response::Response;
 use crate::sync::lock;
 use chaos::plan::http::Protocol;
+use chaos::text::whole_lines;
 use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
@@ -117,10 +118,6 @@ impl Lines {
             _ => Ok(false),
         }
     }
-}
-
-fn whole_lines(received: &[u8]) -> &[u8] {
-    &received[..received.iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1)]
 }
 
 #[cfg(test)]

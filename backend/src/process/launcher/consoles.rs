@@ -7,6 +7,7 @@ use super::client_process::{ClientProcess, HANG, START};
 use super::contract::Site;
 use super::runner::command;
 use crate::process::NodeCommand;
+use chaos::text::whole_lines;
 use chaos_node::NodeId;
 use chaos_system::{Console, Process, Promise};
 use std::collections::BTreeMap;
@@ -167,10 +168,6 @@ impl Open {
             }
         }
     }
-}
-
-fn whole_lines(received: &[u8]) -> &[u8] {
-    &received[..received.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1)]
 }
 
 /// One client's access to the consoles.

@@ -37,13 +37,6 @@ pub(super) fn only(name: &str) -> Selection {
     Selection { nodes: vec![NodeRef::Named(name.to_owned())], not: Vec::new() }
 }
 
-pub(super) fn except<T: ToString>(names: &[T]) -> Selection {
-    Selection {
-        nodes: Vec::new(),
-        not: names.iter().map(|it| NodeRef::Named(it.to_string())).collect(),
-    }
-}
-
 pub(super) struct Builder<'a> {
     pub(super) workload: &'a Workload,
     pub(super) faults: Faults,

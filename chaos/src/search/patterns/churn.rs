@@ -6,13 +6,13 @@
 //! A run first measures one failover, and all later times are multiples of it. It then has a few episodes, each of which
 //! ends its own faults, so that shrinking can remove any of them.
 
-use super::builder::{Builder, LEADER, ONE, all, except, leader, only};
+use super::builder::{Builder, LEADER, ONE, all, leader, only};
 use crate::faults::links::Links;
 use crate::faults::slow_link::SlowLink;
 use crate::faults::{Between, Fault, NodeSpec};
 use crate::network::{LinkParams, Ppm};
 use crate::plan::Property;
-use crate::plan::script::{Condition, ELECTION_LIMIT, FAILOVER, NodeRef, Selection};
+use crate::plan::script::{Condition, ELECTION_LIMIT, FAILOVER, NodeRef, Selection, except};
 use crate::workload::ladder;
 use chaos_node::{Nanos, Rng};
 

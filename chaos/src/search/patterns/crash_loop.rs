@@ -6,10 +6,10 @@
 //!
 //! The points are those that earlier runs have reached, so each crash loop finds new ones for later loops.
 
-use super::builder::{Builder, all, except, only};
+use super::builder::{Builder, all, only};
 use crate::faults::NodeSpec;
 use crate::machine_log::{Feature, Sighting};
-use crate::plan::script::{Act, Condition, NodeRef};
+use crate::plan::script::{Act, Condition, NodeRef, except};
 use crate::plan::{Io, IoPoint};
 use chaos_node::{Nanos, NodeId, Rng};
 use std::collections::BTreeMap;

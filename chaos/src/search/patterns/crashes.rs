@@ -1,10 +1,10 @@
 //! The patterns that end with a restart, and with reading what should have survived it.
 
 use super::Pattern;
-use super::builder::{Builder, LEADER, ONE, all, except, only};
+use super::builder::{Builder, LEADER, ONE, all, only};
 use super::faults::Faults;
 use crate::faults::Fault;
-use crate::plan::script::{Condition, NodeRef};
+use crate::plan::script::{Condition, NodeRef, except};
 use chaos_node::Nanos;
 
 const CRASHED: &str = "crashed";

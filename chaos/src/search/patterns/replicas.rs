@@ -1,10 +1,10 @@
 //! The patterns in which some replicas must do without another.
 
-use super::builder::{Builder, LEADER, ONE, all, except, leader, only};
+use super::builder::{Builder, LEADER, ONE, all, leader, only};
 use super::faults::Faults;
 use super::{Pattern, longest_outage};
 use crate::faults::{Fault, NodeSpec};
-use crate::plan::script::{Act, Condition, NodeRef};
+use crate::plan::script::{Act, Condition, NodeRef, except};
 use crate::plan::{PlannedOperation, Property};
 use chaos_node::{Nanos, Op, Value};
 

@@ -65,14 +65,14 @@ pub fn derive(
     let events = &Events::of(plan, &failed);
     let search = |goal| Search::new(plan, &failed, goal, events, trials);
     let own_symptom = goal.without_sibling();
-    let found = search(&own_symptom).plain_script(&goal);
+    let found = search(&own_symptom).plain_script(Some(&goal));
     if found.is_some() || !plan.has_patterns() {
         return found;
     }
     let is_short = patterns::has_timetable(plan, &failed.execution);
     if !is_short
         && goal.has_sibling()
-        && let found @ Some(_) = search(&goal).plain_script(&goal)
+        && let found @ Some(_) = search(&goal).plain_script(None)
     {
         return found;
     }
@@ -96,7 +96,7 @@ pub fn derive(
         let plan = &schedule(plan, next + other.index);
         let events = &Events::of(plan, &failed);
         if let found @ Some(_) =
-            Search::new(plan, &failed, &goal, events, trials).plain_script(&goal)
+            Search::new(plan, &failed, &goal, events, trials).plain_script(Some(&goal))
         {
             return found;
         }
@@ -156,7 +156,8 @@ impl<'a> Search<'a> {
     }
 
     /// A transfer has a goal of its own, because its damaged node stays the leader, so a stale read becomes a lost write.
-    fn plain_script(self, of_transfer: &Goal) -> Option<(Plan, Recorded)> {
+    /// Without that goal, no transfer is tried.
+    fn plain_script(self, of_transfer: Option<&Goal>) -> Option<(Plan, Recorded)> {
         let later = later_violations(self.plan, self.failed, self.goal, self.trials);
         let (own, mut search): (_, Search<'_>) = (self.events, self);
         let slices = &mut own.slices().into_iter();
@@ -165,7 +166,8 @@ impl<'a> Search<'a> {
             search.best_of(slices.by_ref())
         });
         if likely.is_none()
-            && let found @ Some(_) = (Search { goal: of_transfer, ..search }).script_with_transfer()
+            && let Some(goal) = of_transfer
+            && let found @ Some(_) = (Search { goal, ..search }).script_with_transfer()
         {
             return found;
         }

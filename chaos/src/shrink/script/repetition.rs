@@ -4,11 +4,12 @@
 //! writes supplies the first, and a loop both.
 
 use super::events::{Events, Injection, Request};
-use super::slice::{Backlog, Pace, Slice};
+use super::slice::{Backlog, Pace, Slice, distinct};
 use super::{Candidate, SCHEDULES, Search};
 use crate::facts::Recorded;
 use crate::plan::Plan;
 use crate::plan::rounds::MIN_REPETITIONS;
+use crate::plan::script::MOST_STEPS;
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
 
@@ -66,6 +67,11 @@ impl Search<'_> {
             }
         }
     }
+}
+
+/// The writes that replace so many requests, because reads and failed writes may be in the log too.
+pub(super) fn writes_for(requests: usize) -> usize {
+    requests.next_multiple_of(10).min(MOST_STEPS * 3 / 4)
 }
 
 /// The smallest first, because those trials are cheap.
@@ -193,8 +199,8 @@ impl Events {
         let mut elections = self.elections.iter().map(|election| election.time);
         let elected = elections.find(|time| (fault.from..fault.until).contains(time));
         let at = self.missed(fault).next().or(elected)?;
-        let writes = self.requests.partition_point(|request| request.call < fault.until);
-        (writes >= MIN_REPETITIONS).then_some(Backlog { at, writes: writes.next_multiple_of(10) })
+        let requests = self.requests.partition_point(|request| request.call < fault.until);
+        (requests >= MIN_REPETITIONS).then_some(Backlog { at, writes: writes_for(requests) })
     }
 
     /// When writes were acknowledged during a fault.
@@ -223,14 +229,4 @@ impl Events {
         let earlier = (0..write).rev().filter(is_hit).take(MAX_NEIGHBOURS);
         Vec::from_iter(BTreeSet::from_iter(earlier.chain(self.core.clone())))
     }
-}
-
-fn distinct(slices: Vec<Slice>) -> Vec<Slice> {
-    let mut kept = Vec::new();
-    for slice in slices {
-        if !kept.contains(&slice) {
-            kept.push(slice);
-        }
-    }
-    kept
 }

@@ -90,9 +90,8 @@ impl Events {
         let span = self.since()..=self.end;
         let mut slices = Vec::new();
         let mut add = |injections: &[usize], requests: &[usize], pace| {
-            let slice = Slice::new(injections, requests, pace);
-            if injections.len() <= MOST_FAULTS && !slices.contains(&slice) {
-                slices.push(slice);
+            if injections.len() <= MOST_FAULTS {
+                slices.push(Slice::new(injections, requests, pace));
             }
         };
         let (singles, near) = (self.single_faults(&span), self.during(&span));
@@ -113,7 +112,7 @@ impl Events {
                 add(&window, &self.with_context(named, &window), Pace::Timed(1));
             }
         }
-        slices
+        distinct(slices)
     }
 
     /// Slices with several elections, of which each may have the wrong winner. They are cheap enough for many schedules.
@@ -126,13 +125,10 @@ impl Events {
                 continue;
             }
             for requests in [named.clone(), self.with_context(&named, &injections)] {
-                let slice = Slice::new(&injections, &requests, Pace::Timed(1));
-                if !slices.contains(&slice) {
-                    slices.push(slice);
-                }
+                slices.push(Slice::new(&injections, &requests, Pace::Timed(1)));
             }
         }
-        slices
+        distinct(slices)
     }
 
     /// The node that gave the wrong response may have had wrong data since a restart, however long ago. These slices have
@@ -270,4 +266,14 @@ impl Events {
         }
         kept.into_iter().collect()
     }
+}
+
+pub(super) fn distinct(slices: Vec<Slice>) -> Vec<Slice> {
+    let mut kept = Vec::new();
+    for slice in slices {
+        if !kept.contains(&slice) {
+            kept.push(slice);
+        }
+    }
+    kept
 }

@@ -98,10 +98,16 @@ fn a_loop_is_printed_as_one_round_that_fails_until_the_bug_is_fixed() {
     assert_eq!(std::collections::BTreeSet::from_iter(&values).len(), values.len());
 }
 
-/// The mutant's bug exists only in plans with more than so many operations, like one that needs a snapshot.
-struct Threshold(usize);
+fn without_mutant(plan: &Plan) -> Recorded {
+    let mut correct = plan.clone();
+    correct.target.mutant = None;
+    execute(&correct, &Targets::own())
+}
 
-impl World for Threshold {
+/// Executes plans with this function.
+struct Stub<'a>(&'a (dyn Fn(&Plan) -> Recorded + Sync));
+
+impl World for Stub<'_> {
     fn kind(&self) -> WorldKind {
         WorldKind::Sim
     }
@@ -112,11 +118,8 @@ impl World for Threshold {
 
     fn execute(&self, batch: &dyn Batch) {
         while let Some((number, plan)) = batch.next() {
-            let mut actual = plan.clone();
-            if plan.operations().count() <= self.0 {
-                actual.target.mutant = None;
-            }
-            batch.ended(number, plan, execute(&actual, &Targets::own()));
+            let execution = self.0(&plan);
+            batch.ended(number, plan, execution);
         }
     }
 
@@ -130,7 +133,12 @@ fn a_backlog_is_one_step_and_stays_only_if_the_bug_needs_it() {
     let mutant = "mutant: answer-before-commit";
     for (threshold, bursts) in [(0, 0), (30, 1)] {
         let (plan, _) = first_of_churn(mutant, |plan, failed, goal, trials| {
-            let trials = Trials { world: &Threshold(threshold), ..trials };
+            // The bug exists only in long plans, like one that needs a snapshot.
+            let world = &Stub(&|plan| match plan.operations().count() > threshold {
+                true => execute(plan, &Targets::own()),
+                false => without_mutant(plan),
+            });
+            let trials = Trials { world, ..trials };
             Search::new(plan, failed, goal, &Events::of(plan, failed), trials).script_with_backlog()
         });
         let (size, steps) = (Size::of(&plan), steps_of(&plan).join("\n"));
@@ -162,6 +170,43 @@ fn partitions_make_the_follower_of_a_transfer_serve_the_last_read() {
         node == Some(execution.faults[0].victims[0])
     };
     assert!((0..10).filter(leads).count() >= 9, "{steps}");
+}
+
+/// In plans with more than so many operations, the first victim loses its data, as if by a bad snapshot.
+fn with_bad_snapshot(plan: &Plan, threshold: usize) -> Recorded {
+    let mut execution = without_mutant(plan);
+    let victim = execution.faults[0].victims[0].to_string();
+    if plan.operations().count() > threshold {
+        for event in &mut execution.history {
+            if event.f == "get" && event.node.as_deref() == Some(&victim) {
+                event.value = Value::Nil;
+            }
+        }
+    }
+    execution
+}
+
+#[test]
+fn a_transfer_is_the_result_only_if_the_bug_needs_its_writes() {
+    let script = |threshold: usize| {
+        first_of_churn("mutant: answer-before-commit", |plan, failed, _, trials| {
+            let events = &Events::of(plan, failed);
+            let acts = Transfer::all(plan, events).first()?.acts();
+            let whole =
+                &plans::with_steps(plan, events, &plans::unroll(plan, trials.targets, &acts, 1)?);
+            let outcomes = check(whole, &with_bad_snapshot(whole, 50), &Budget::default());
+            let goal = &Goal::new(foremost(&outcomes)?.kind(), None);
+            let world = &Stub(&|plan| with_bad_snapshot(plan, threshold));
+            Some(
+                Search::new(plan, failed, goal, events, Trials { world, ..trials })
+                    .script_with_transfer(),
+            )
+        })
+    };
+    assert!(script(0).is_none());
+    let steps = steps_of(&script(30).unwrap().0).join("\n");
+    assert!(steps.contains("repeat: { times: 40,") && steps.contains("as: old"), "{steps}");
+    assert_eq!(runs_with(Status::Valid, "", &steps), 20, "{steps}");
 }
 
 #[test]

@@ -3,14 +3,14 @@
 //! A bad state transfer may show many failovers later, when that node happens to lead. No slice knows which outage it
 //! was, and most have to win an election by luck.
 
-use super::events::{Events, Injection};
-use super::repetition::fewer_writes;
+use super::events::{Events, Injection, have_same_role};
+use super::repetition::{fewer_writes, writes_for};
 use super::{SCHEDULES, Search, plans};
 use crate::facts::Recorded;
 use crate::faults::{Fault, NodeSpec};
 use crate::plan::Plan;
 use crate::plan::rounds::MIN_REPETITIONS;
-use crate::plan::script::{Act, MOST_STEPS, NodeRef, SEND_WITHIN, Selection};
+use crate::plan::script::{Act, NodeRef, SEND_WITHIN, Selection, except};
 use chaos_node::{Nanos, NodeId, Op};
 use std::collections::BTreeSet;
 
@@ -77,9 +77,8 @@ impl Transfer {
 
     fn new(plan: &Plan, events: &Events, outage: &Injection) -> Option<Transfer> {
         let (victim, mut fault) = (outage.victim?, outage.fault.clone());
-        let role = |node| Some(&plan.target.server.as_ref()?.role_of(node)?.name);
         let (replicas, rest): (Vec<_>, Vec<_>) =
-            (1..=plan.nodes).map(NodeId).partition(|node| role(*node) == role(victim));
+            (1..=plan.nodes).map(NodeId).partition(|node| have_same_role(plan, *node, victim));
         if replicas.len() < 2 {
             return None;
         }
@@ -120,8 +119,7 @@ impl Transfer {
             after.push(inject(NodeRef::Spec(NodeSpec::Leader), &[BEHIND], OLD));
         }
         after.push(send(&plan.read_of(&probe.op.key).op, false, &[OLD]));
-        // Reads and failed writes may be in the log too.
-        let writes = events.requests.len().next_multiple_of(10).min(MOST_STEPS * 3 / 4);
+        let writes = writes_for(events.requests.len());
         Some(Transfer { before, write: fill(&[BEHIND]), writes, after })
     }
 
@@ -143,9 +141,4 @@ impl Transfer {
     pub(super) fn acts(&self) -> Vec<Act> {
         [self.before.clone(), vec![self.write.clone(); self.writes], self.after.clone()].concat()
     }
-}
-
-fn except(names: &[&str]) -> Selection {
-    let not = names.iter().map(|&name| NodeRef::Named(name.to_owned())).collect();
-    Selection { nodes: Vec::new(), not }
 }

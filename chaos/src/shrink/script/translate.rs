@@ -1,6 +1,6 @@
 //! Turns a slice of an execution into steps. Nodes become roles, and times become waits for reactions.
 
-use super::events::{Events, Injection, Request};
+use super::events::{Events, Injection, Request, have_same_role};
 use super::slice::{Pace, Slice};
 use crate::faults::partition::{Partition, Shape};
 use crate::faults::{Fault, NodeSpec};
@@ -210,8 +210,10 @@ impl<'a> Translator<'a> {
 
     /// Whether another boot may give its part to another node.
     fn is_replica(&self, node: NodeId) -> bool {
-        let role = |node| Some(&self.plan.target.server.as_ref()?.role_of(node)?.name);
-        self.events.elections.first().is_some_and(|first| role(first.node) == role(node))
+        self.events
+            .elections
+            .first()
+            .is_some_and(|first| have_same_role(self.plan, first.node, node))
     }
 
     /// Finds the node that has the part of this one.
