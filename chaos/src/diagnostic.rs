@@ -103,7 +103,7 @@ diagnostics! {
     /// The campaign ended before a run of this workload had finished.
     Unknown "no-run" NoRun
     => ("no run has finished"),
-    fix: "Give the campaign more time, or run this workload by itself";
+    fix: "If you interrupted the command, repeat it. Otherwise give the campaign more time, or run this workload by itself";
 
     /// A job of `--on` ended without all of its runs, or `--budget` ended before a saved failure had run.
     Unknown "runs-missing" RunsMissing { seed: u64 }
@@ -480,10 +480,10 @@ diagnostics! {
     => ("some runs stopped waiting early, because the same kind of failure lasted for all {} in another execution, in real or virtual time", span(*limit)),
     fix: "With `--exact`, every run gets the whole time";
 
-    /// A time limit or an interruption ended the trials of a finding. Its id, counterexample or rate may change with more.
-    Note "unfinished" Unfinished { step: Step, seed: u64 }
-    => ("{step} of run {seed} is unfinished"),
-    fix: "After an interruption use `--resume`. For more time use `chaos shrink --time`, or `--exact` without `--budget`";
+    /// A time limit, an interruption or an error ended the trials of a finding. Its id, counterexample or rate may change with more.
+    Note "unfinished" Unfinished { step: Step, seed: u64, error: Option<String> }
+    => ("{step} of run {seed} is unfinished{}", error.as_ref().map_or(String::new(), |error| format!(": {error}"))),
+    fix: "After an interruption or an error use `--resume`. For more time use `chaos shrink --time`, or `--exact` without `--budget`";
 
     /// A campaign of an earlier release has repeated a late run, and stored only the second execution.
     Note "repeated-alone" RepeatedAlone
@@ -565,5 +565,15 @@ mod tests {
         let all: Vec<Diagnostic> = serde_json::from_str(stored).unwrap();
         assert_eq!(all, [Diagnostic::NoRun, Diagnostic::SetupFailed { step: 2 }]);
         assert_eq!(all[1].code().name, "setup-failed");
+    }
+
+    #[test]
+    fn unfinished_trials_name_their_error_if_one_was_stored() {
+        for (field, end) in [("", "unfinished"), (r#","error":"no guest""#, "unfinished: no guest")]
+        {
+            let stored = format!(r#"{{"unfinished":{{"step":"shrinking","seed":1{field}}}}}"#);
+            let message = serde_json::from_str::<Diagnostic>(&stored).unwrap().to_string();
+            assert!(message.ends_with(end), "{message}");
+        }
     }
 }

@@ -40,6 +40,8 @@ pub enum CampaignEvent {
         workload: String,
         seed: u64,
     },
+    /// Scripts are derived from a run, and tried.
+    Deriving(Box<RunRecord>),
     /// A run is repeated with fewer faults, to find out which it needs.
     Examining(Box<RunRecord>),
     /// A failing run is being shrunk, and this is the smallest case so far.

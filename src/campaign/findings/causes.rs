@@ -53,7 +53,6 @@ impl Examiner<'_> {
                 let next =
                     results.so_far().findings_of(workload).iter().find(is_open).map(Subject::of);
                 let (Some(mut subject), false) = (next, self.interrupt.is_set()) else { break };
-                results.emit(&CampaignEvent::Examining(Box::new(subject.run.clone())));
                 let is_first = symptoms.insert(subject.cause.id.symptom().to_owned());
                 self.find_cause(&mut subject, is_first, results);
                 results.examined(subject.cause);
@@ -64,7 +63,8 @@ impl Examiner<'_> {
     fn find_cause(&self, subject: &mut Subject, is_first: bool, results: &mut Results) {
         let Some(run) = self.case(&subject.run) else { return };
         // The trials of a script take a fraction of the time.
-        let script = self.script(subject, &run);
+        let script = self.script(subject, &run, results);
+        results.emit(&CampaignEvent::Examining(Box::new(subject.run.clone())));
         let start = script.clone().unwrap_or(run);
         let goal = self.goal(subject);
         let shown = goal.find(&start).map_or(&goal.signature, |(signature, _)| signature);
@@ -80,10 +80,11 @@ impl Examiner<'_> {
     }
 
     /// A short script with the failure of a run, unless an accepted finding could explain it there.
-    fn script(&self, subject: &Subject, run: &Case) -> Option<Case> {
+    fn script(&self, subject: &Subject, run: &Case, results: &mut Results) -> Option<Case> {
         if self.world.kind() != WorldKind::Exact || self.spec.options.no_shrink {
             return None;
         }
+        results.emit(&CampaignEvent::Deriving(Box::new(subject.run.clone())));
         let deadline =
             Deadline::for_shrinking(self.world, self.interrupt).within(self.time_limit());
         let trials =

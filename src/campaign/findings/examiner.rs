@@ -71,6 +71,11 @@ impl Examiner<'_> {
         Some(plan)
     }
 
+    pub(super) fn report_unfinished(&self, step: Step, run: &RunRecord, results: &mut Results) {
+        let error = self.world.breakdown();
+        results.remark(&run.workload, Diagnostic::Unfinished { step, seed: run.seed, error });
+    }
+
     /// Executes an experiment about a run. Reports if it is unfinished, and each failure that only a trial has.
     pub(super) fn conclude<T: Send, F: Future<Output = T> + Send + 'static>(
         &self,
@@ -84,7 +89,7 @@ impl Examiner<'_> {
         let Conclusion { value, mut trials, is_unfinished } =
             scheduler::conclude(executor, Experiment::new(&context, function), self.time_limit());
         if is_unfinished {
-            results.remark(&run.workload, Diagnostic::Unfinished { step, seed: run.seed });
+            self.report_unfinished(step, run, results);
         }
         let unknown = |failures: &[Failure], results: &Results| {
             let mut causes = failures.iter().filter(|failure| failure.follows.is_none());

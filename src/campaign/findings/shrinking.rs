@@ -7,7 +7,7 @@ use crate::campaign::store::results::Results;
 use crate::record::{CampaignEvent, ShrunkRun, State};
 use crate::report::folder::{SHRUNK, link_shrunk};
 use crate::report::reproducer::Reproducer;
-use chaos::diagnostic::{Diagnostic, Step};
+use chaos::diagnostic::Step;
 use chaos::finding::Case;
 use chaos::plan::{Plan, Size};
 use chaos::shrink::{self, Deadline, Shrunk};
@@ -75,11 +75,8 @@ impl Examiner<'_> {
         };
         let (small, is_expected) =
             (found.plan.clone(), results.so_far().is_expected(&run.workload));
-        if found.is_out_of_time && !is_expected {
-            results.remark(
-                &run.workload,
-                Diagnostic::Unfinished { step: Step::Shrinking, seed: run.seed },
-            );
+        if (found.is_out_of_time || there.world.breakdown().is_some()) && !is_expected {
+            there.report_unfinished(Step::Shrinking, &run, results);
         }
         let (mut shrunk, mut unsaved) = there.smaller(&mut subject, &plan, found);
         if let Some(folder) = &shrunk.folder

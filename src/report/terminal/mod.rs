@@ -251,6 +251,9 @@ impl Sink for Terminal {
                     words::span(*time)
                 ))?;
             }
+            CampaignEvent::Deriving(run) => {
+                self.repeating(run, "as scripts, which may take minutes")
+            }
             CampaignEvent::Examining(run) => self.repeating(run, "with fewer faults"),
             CampaignEvent::Measuring(run) => self.repeating(run, "under other schedules"),
             CampaignEvent::Verifying { title, schedules, trials } => {
