@@ -8,7 +8,7 @@ use crate::shrink::witness::{Failed, Happened, happened};
 use chaos_node::{Nanos, NodeId, Op, Role, Value};
 use chaos_property::{Evidence, Execution, Operation, Timeline};
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Each list is in order of time.
 pub(super) struct Events {
@@ -16,6 +16,9 @@ pub(super) struct Events {
     pub(super) requests: Vec<Request>,
     /// Empty if the nodes have no leader that changes.
     pub(super) elections: Vec<Election>,
+    /// Whether several nodes acknowledged writes before any fault, and none reports that it leads. Then an election
+    /// may only mean that clients went to another node.
+    pub(super) hides_leader: bool,
     /// The fewest requests that could show the violation, such as a write and the read that lacks it.
     pub(super) core: Vec<usize>,
     /// The node that gave the wrong response, or else the last leader.
@@ -76,6 +79,8 @@ impl Events {
             injections: Vec::new(),
             core: core(plan, failed, &timeline, &requests),
             witness: None,
+            hides_leader: elections.iter().all(|election| election.write.is_some())
+                && has_several_writers(plan, execution, &timeline),
             requests,
             elections,
             ready: execution.phases.ready.unwrap_or_default(),
@@ -233,7 +238,6 @@ fn of_baseline(plan: &Plan, failed: &Failed, operation: &Operation<'_>) -> Optio
     })
 }
 
-/// Without reports of the nodes, the leader is the one that acknowledges the writes, if only faults change that.
 fn elections(
     execution: &Execution,
     timeline: &Timeline<'_>,
@@ -242,18 +246,41 @@ fn elections(
     let reigns = timeline.roles.iter().filter(|span| span.role == Role::Leader);
     let reported: Vec<_> =
         reigns.map(|span| Election { time: span.from, node: span.node, write: None }).collect();
-    if !reported.is_empty() {
-        return reported;
+    if reported.is_empty() {
+        inferred_elections(requests, execution.faults.len())
+    } else {
+        reported
     }
-    let mut inferred = Vec::new();
-    for (index, request) in requests.iter().enumerate() {
-        if let (true, false, Some(node)) = (request.is_ok, request.is_read, request.node) {
-            inferred.push(Election { time: request.end, node, write: Some(index) });
+}
+
+/// Without reports of the nodes, the leader is the one that acknowledges the writes, if mostly faults change that.
+pub(super) fn inferred_elections(requests: &[Request], faults: usize) -> Vec<Election> {
+    let mut writes = Vec::from_iter(requests.iter().enumerate());
+    writes.retain(|(_, request)| request.is_ok && !request.is_read);
+    writes.sort_by_key(|(_, write)| write.end);
+    let mut elections = Vec::<Election>::new();
+    for (index, write) in writes {
+        let Some(node) = write.node else { continue };
+        let led_at = |time: Nanos| {
+            let earlier = &elections[..elections.partition_point(|election| election.time <= time)];
+            earlier.last().is_some_and(|election| election.node == node)
+        };
+        // A deposed leader may acknowledge a write when it learns that its successor has committed it.
+        if !led_at(write.call) && !led_at(write.end) {
+            elections.push(Election { time: write.end, node, write: Some(index) });
         }
     }
-    inferred.sort_by_key(|election| election.time);
-    inferred.dedup_by_key(|election| election.node);
-    if (2..=execution.faults.len() + 1).contains(&inferred.len()) { inferred } else { Vec::new() }
+    // The end of a fault may cause an election too.
+    let most = 1 + faults + faults / 4;
+    if (2..=most).contains(&elections.len()) { elections } else { Vec::new() }
+}
+
+fn has_several_writers(plan: &Plan, execution: &Execution, timeline: &Timeline<'_>) -> bool {
+    let first_fault = execution.faults.iter().filter_map(|record| record.applied).min();
+    let writes = timeline.operations.iter().filter(|operation| {
+        !is_read(plan, operation) && first_fault.is_none_or(|time| ended(operation) <= time)
+    });
+    BTreeSet::from_iter(writes.filter_map(|write| write.ok()?.node.as_ref())).len() > 1
 }
 
 /// The read that shows a violation, if its explanation ends with one.

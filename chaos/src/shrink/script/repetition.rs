@@ -58,7 +58,11 @@ impl Search<'_> {
     /// Removes the writes that a slice has added, or lowers their number.
     fn write_less(&mut self, best: &mut Candidate) {
         self.replace(best, Slice { backlog: None, ..best.slice.clone() });
-        self.replace(best, Slice { concurrent: 0, ..best.slice.clone() });
+        for concurrent in [0, 1, 3] {
+            if concurrent < best.slice.concurrent {
+                self.replace(best, Slice { concurrent, ..best.slice.clone() });
+            }
+        }
         let Some(Backlog { at, writes }) = best.slice.backlog else { return };
         for writes in fewer_writes(writes) {
             let backlog = Some(Backlog { at, writes });

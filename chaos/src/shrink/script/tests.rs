@@ -307,3 +307,58 @@ fn a_loop_ends_at_an_outage_only_if_no_fault_explains_it() {
         assert_eq!(faults.iter().map(|fault| fault.victims.len()).sum::<usize>(), 3 * kills);
     }
 }
+
+#[test]
+fn a_late_response_of_a_deposed_leader_is_no_election() {
+    let op = crate::testing::plan().read_of(&"k1".into()).op;
+    let leaders = |writes: &[(u16, u64, u64)], faults: usize| {
+        let request = |&(node, call, end): &(u16, u64, u64)| events::Request {
+            op: op.clone(),
+            node: Some(chaos_node::NodeId(node)),
+            call: Nanos(call),
+            end: Nanos(end),
+            released: Nanos(end),
+            is_ok: true,
+            is_read: false,
+            is_direct: false,
+            once: false,
+            is_named: false,
+        };
+        let requests = Vec::from_iter(writes.iter().map(request));
+        Vec::from_iter(
+            events::inferred_elections(&requests, faults).iter().map(|election| election.node.0),
+        )
+    };
+    assert_eq!(leaders(&[(1, 0, 1), (1, 2, 6), (2, 4, 5), (2, 7, 8)], 1), [1, 2]);
+    let alternating = [(1, 0, 1), (2, 2, 3), (1, 4, 5), (2, 6, 7)];
+    assert_eq!(leaders(&alternating, 3), [1, 2, 1, 2]);
+    assert!(leaders(&alternating, 1).is_empty());
+}
+
+#[test]
+fn a_script_names_no_follower_if_every_node_may_acknowledge_writes() {
+    let steps = |forwards: bool| {
+        first_of_churn("mutant: answer-before-commit", |plan, failed, _, _| {
+            let mut failed = failed.clone();
+            failed.execution.trace.clear();
+            let is_write =
+                |event: &&mut chaos_checker::Event| event.kind == EventType::Ok && event.f != "get";
+            let first = failed.execution.history.iter_mut().find(is_write)?;
+            if forwards {
+                first.node =
+                    Some(if first.node.as_deref() == Some("n1") { "n2" } else { "n1" }.into());
+            }
+            let events = &Events::of(plan, &failed);
+            let is_of_follower =
+                |fault: &events::Injection| fault.victim.is_some() && !events.hits_leader(fault);
+            let fault = events.injections.iter().position(is_of_follower)?;
+            let acts = translate(plan, events, &Slice::new(&[fault], &[], Pace::Prompt));
+            (events.hides_leader == forwards && !events.elections.is_empty())
+                .then(|| steps_of(&plans::with_steps(plan, events, &acts)).join("\n"))
+        })
+    };
+    for (forwards, role) in [(false, "nodes: [follower]"), (true, "nodes: [one]")] {
+        let steps = steps(forwards);
+        assert!(steps.contains(role), "{steps}");
+    }
+}

@@ -225,17 +225,21 @@ impl<'a> Translator<'a> {
         let own = self.faults.iter().filter(|fault| fault.victim == Some(node));
         let last = own.max_by_key(|fault| fault.is_open);
         let is_leader = self.events.leader_at(time) == Some(node);
+        // Without reports, `leader` is the node that acknowledged the last write. That of the baseline is arbitrary.
+        let has_sent = self.acts.iter().any(|act| matches!(act, Act::Send { waits: true, .. }));
+        let is_hidden = self.events.hides_leader;
         match last {
             Some(fault) if fault.is_open || fault.deposes || !is_leader => {
                 only(NodeRef::Named(fault.name.clone()))
             }
-            _ if is_leader => only(NodeRef::Spec(NodeSpec::Leader)),
+            _ if is_leader && (has_sent || !is_hidden) => only(NodeRef::Spec(NodeSpec::Leader)),
             _ => {
                 let mut not = self.victims(None, |fault| fault.is_open || fault.deposes);
                 let others =
                     (1..=self.plan.nodes).map(NodeId).filter(|other| !self.is_replica(*other));
                 not.extend(others.map(NodeSpec::Node).map(NodeRef::Spec));
-                Selection { nodes: vec![NodeRef::Follower], not }
+                let role = if is_hidden { NodeRef::Spec(NodeSpec::One) } else { NodeRef::Follower };
+                Selection { nodes: vec![role], not }
             }
         }
     }
