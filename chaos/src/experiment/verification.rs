@@ -30,6 +30,8 @@ pub struct Effort {
     /// The limit for a rare failure, except in the simulator.
     max_passes: u64,
     pub new_runs: usize,
+    /// Further new runs for a replicated system. Churn finds most of its bugs, but seldom in one run.
+    pub churn_runs: u64,
     /// Whether any other new failure leaves the fix unverified. An edit may have traded one bug for another.
     must_be_clean: bool,
 }
@@ -37,10 +39,15 @@ pub struct Effort {
 impl Effort {
     /// Every campaign pays this for each of its regressions.
     pub const REGRESSION: Effort =
-        Effort { min_passes: 10, max_passes: 50, new_runs: 3, must_be_clean: false };
+        Effort { min_passes: 10, max_passes: 50, new_runs: 3, churn_runs: 0, must_be_clean: false };
     /// Thirty passes exclude a rate of 10 %.
-    pub const REQUESTED: Effort =
-        Effort { min_passes: 30, max_passes: MAX_PASSES, new_runs: 6, must_be_clean: true };
+    pub const REQUESTED: Effort = Effort {
+        min_passes: 30,
+        max_passes: MAX_PASSES,
+        new_runs: 6,
+        churn_runs: 10,
+        must_be_clean: true,
+    };
 }
 
 /// Each original plan runs under so many schedules, of which the first is its own.
@@ -169,7 +176,7 @@ impl Verification {
         if self.is_fixed() {
             let percent = self.possible_rate();
             sentences.push(format!(
-                "Up to {percent} % of the schedules may still fail (95 % confidence)."
+                "Up to {percent} % of the schedules may still fail (95 % confidence). Only a new campaign finds rarer variants."
             ));
         }
         sentences.extend(self.doubt().map(|doubt| format!("This does not verify a fix: {doubt}.")));

@@ -18,6 +18,7 @@ mod tests;
 mod trials;
 
 pub use feedback::feedback;
+pub use patterns::churn_plan;
 pub(crate) use patterns::simulated as simulated_patterns;
 pub use sweep::{NAME as SWEEP, length as sweep_length};
 pub use trials::{Found, Trials};

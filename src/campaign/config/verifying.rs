@@ -12,7 +12,7 @@ use chaos::experiment::vary;
 use chaos::experiment::verification::Effort;
 use chaos::finding::Id;
 use chaos::plan::Plan;
-use chaos::search::{Search, Slot};
+use chaos::search::{Search, Slot, churn_plan};
 use chaos::targets::Targets;
 use chaos::workload::{Workload, draw};
 use std::collections::BTreeMap;
@@ -100,6 +100,7 @@ fn use_programs(present: &Plan, plan: &mut Plan) {
 }
 
 /// Half of them are the first runs of a campaign with other seeds, which have its patterns. The others are random.
+/// The runs of churn follow them.
 pub fn new_runs(
     workload: &Workload,
     saved: &Plan,
@@ -117,5 +118,14 @@ pub fn new_runs(
             if run % 2 == 1 && !search.depends(slot) { search.propose(slot) } else { None };
         options.world.assign_boot(proposed.unwrap_or_else(|| draw::plan(workload, seed)), run)
     };
-    (0..effort.new_runs as u64).map(plan).collect()
+    let churn = |turn: u64| {
+        let seed = vary::seed(saved.seed, &format!("churn {turn}"));
+        Some(
+            options
+                .world
+                .assign_boot(churn_plan(workload, options.world.kind(), turn, seed)?, turn),
+        )
+    };
+    let churn_runs = if options.random { 0 } else { effort.churn_runs };
+    (0..effort.new_runs as u64).map(plan).chain((1..=churn_runs).filter_map(churn)).collect()
 }
