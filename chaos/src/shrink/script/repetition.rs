@@ -5,11 +5,12 @@
 
 use super::events::{Events, Injection, Request};
 use super::slice::{Backlog, Pace, Slice, distinct};
+use super::translate::LONGEST_CALM;
 use super::{Candidate, SCHEDULES, Search};
 use crate::facts::Recorded;
 use crate::plan::Plan;
 use crate::plan::rounds::MIN_REPETITIONS;
-use crate::plan::script::MOST_STEPS;
+use crate::plan::script::{Act, MOST_STEPS};
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
 
@@ -34,6 +35,7 @@ impl Search<'_> {
         self.left = SHORTENING_BACKLOG;
         self.write_less(&mut best);
         self.reduce(&mut best);
+        self.end_early(&mut best);
         self.finish(&best)
     }
 
@@ -53,6 +55,22 @@ impl Search<'_> {
             self.first_schedule = first;
             slices.iter().find_map(|slice| self.attempt(slice.clone(), 1))
         })
+    }
+
+    /// Ends the script after the first change of a fault that suffices. The final reads may show the damage of a
+    /// catch-up long before the run did.
+    pub(super) fn end_early(&mut self, best: &mut Candidate) {
+        self.left = usize::MAX;
+        for length in 1..best.acts.len().saturating_sub(1) {
+            if !matches!(best.acts[length - 1], Act::Inject { .. } | Act::End { .. }) {
+                continue;
+            }
+            let acts = [&best.acts[..length], &[Act::Wait { time: LONGEST_CALM }]].concat();
+            if let Some(failures) = self.failures(&acts, best.failures.len()) {
+                (best.acts, best.failures) = (acts, failures);
+                return;
+            }
+        }
     }
 
     /// Removes the writes that a slice has added, or lowers their number.

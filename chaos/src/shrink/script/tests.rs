@@ -210,6 +210,31 @@ fn a_transfer_is_the_result_only_if_the_bug_needs_its_writes() {
 }
 
 #[test]
+fn a_script_ends_as_soon_as_the_final_reads_show_the_damage() {
+    let with_loss = |plan: &Plan| {
+        let mut execution = without_mutant(plan);
+        if execution.faults.len() > 1 {
+            for event in execution.history.iter_mut().filter(|event| event.f == "get") {
+                event.value = Value::Nil;
+            }
+        }
+        execution
+    };
+    let round =
+        "inject: { fault: { pause: {} }, as: a }, send: { op: put, key: k1, not: [a] }, end: a";
+    let steps = format!("steps: [repeat: {{ times: 4, steps: [{round}] }}]");
+    let plan = &draw::plan(&workload("", &steps), 1);
+    let trials = Trials { world: &Stub(&with_loss), targets: &Targets::own(), stop: &|| false };
+    let kind = foremost(&check(plan, &with_loss(plan), &Budget::default())).unwrap().kind();
+    let (goal, failed) = Goal::new(kind, None).starting_from(plan, with_loss(plan), trials);
+    let acts = Vec::from_iter(plan.script.iter().map(|step| step.act.clone()));
+    let slice = Slice::new(&[], &[], Pace::Prompt);
+    let mut best = Candidate { slice, acts: acts.clone(), failures: vec![0, 1, 2] };
+    Search::new(plan, &failed, &goal, &Events::of(plan, &failed), trials).end_early(&mut best);
+    assert_eq!(best.acts.split_last().unwrap().1, &acts[..4]);
+}
+
+#[test]
 fn a_loop_with_a_backlog_and_concurrent_writes_can_be_pasted() {
     let mutant = "mutant: answer-before-commit";
     let plan = first_of_churn(mutant, |plan, failed, _, trials| {

@@ -14,7 +14,7 @@ const MOMENT: Nanos = Nanos::from_millis(10);
 /// The least time that a script gives a violation to show.
 const SLACK: Nanos = Nanos::from_secs(1);
 /// The longest wait while no fault lasts.
-const LONGEST_CALM: Nanos = Nanos::from_secs(3);
+pub(super) const LONGEST_CALM: Nanos = Nanos::from_secs(3);
 
 /// For [`Pace::Spread`].
 const FURTHER_WRITES: usize = 3;
