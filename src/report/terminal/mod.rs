@@ -252,7 +252,7 @@ impl Sink for Terminal {
                 ))?;
             }
             CampaignEvent::Deriving(run) => {
-                self.repeating(run, "as scripts, which may take minutes")
+                self.repeating(run, "as scripts, which may take minutes");
             }
             CampaignEvent::Examining(run) => self.repeating(run, "with fewer faults"),
             CampaignEvent::Measuring(run) => self.repeating(run, "under other schedules"),
