@@ -129,3 +129,23 @@ pub fn new_runs(
     let churn_runs = if options.random { 0 } else { effort.churn_runs };
     (0..effort.new_runs as u64).map(plan).chain((1..=churn_runs).filter_map(churn)).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_replicated_system_gets_further_runs_of_churn() {
+        for (nodes, random, further) in [(3, false, 10), (1, false, 0), (3, true, 0)] {
+            let text = format!("target: raft\nnodes: {nodes}");
+            let workload =
+                &chaos::workload::load("w.yaml", &text, &crate::targets::builtin()).unwrap();
+            let world = WorldOptions { sim: true, ..WorldOptions::default() };
+            let options = &CampaignOptions { random, world, ..CampaignOptions::default() };
+            let plans = new_runs(workload, &draw::plan(workload, 1), options, Effort::REQUESTED);
+            let churn = &plans[Effort::REQUESTED.new_runs..];
+            assert_eq!(churn.len(), further, "{text}");
+            assert!(churn.iter().all(Plan::has_patterns));
+        }
+    }
+}
