@@ -25,7 +25,7 @@ struct chaos_loop {
 	unsigned long long slice, address, stack, code, time;
 };
 
-/* The start of an IP packet between two nodes, and its fate: see chaos/src/capture/mod.rs. */
+/* The start of an IP packet between two nodes, and its fate: see chaos/core/src/facts/capture/mod.rs. */
 struct chaos_packet {
 	unsigned long long header, sent, arrived, again, from, to, is_forged, length;
 	unsigned char bytes[576];

@@ -19,75 +19,30 @@
 #![allow(unreachable_pub, reason = "`pub` says what a module offers to the others")]
 
 #[doc(hidden)]
-pub mod capture;
-#[doc(hidden)]
-pub mod check;
-#[doc(hidden)]
-pub mod client;
-#[doc(hidden)]
-pub mod clock;
-#[doc(hidden)]
-pub mod crash_reports;
-#[doc(hidden)]
-pub mod diagnostic;
-#[doc(hidden)]
-pub mod driver;
-#[doc(hidden)]
-pub mod election;
-mod escapes;
-#[doc(hidden)]
 pub mod experiment;
 #[doc(hidden)]
-pub mod facts;
-#[doc(hidden)]
-pub mod faults;
-#[doc(hidden)]
-pub mod finding;
-#[doc(hidden)]
-pub mod log_times;
-#[doc(hidden)]
-pub mod machine_log;
-#[doc(hidden)]
-pub mod nemesis;
-#[doc(hidden)]
-pub mod network;
-#[doc(hidden)]
-pub mod notation;
-#[doc(hidden)]
-pub mod notes;
-#[doc(hidden)]
-pub mod plan;
-#[doc(hidden)]
-pub mod probe;
-mod properties;
-#[doc(hidden)]
 pub mod search;
-#[doc(hidden)]
-pub mod secret_names;
-#[doc(hidden)]
-pub mod secrets;
 #[allow(clippy::disallowed_methods, reason = "an edge: it keeps failing seeds in a file")]
 mod seeds;
 #[doc(hidden)]
 pub mod shrink;
 #[allow(clippy::disallowed_methods, reason = "an edge: it reads workloads and the environment")]
 mod simulation;
-#[doc(hidden)]
-pub mod stack_trace;
-#[doc(hidden)]
-pub mod story;
-#[doc(hidden)]
-pub mod targets;
-#[doc(hidden)]
-pub mod testing;
-#[doc(hidden)]
-pub mod text;
-#[doc(hidden)]
-pub mod workload;
-#[doc(hidden)]
-pub mod world;
 
+#[doc(hidden)]
+pub use chaos_core::{
+    check, client, clock, crash_reports, diagnostic, driver, election, facts, faults, finding,
+    interrupt, nemesis, network, notation, plan, properties, secret_names, secrets, stack_trace,
+    story, targets, testing, text, workload, world,
+};
 pub use chaos_node as node;
 pub use chaos_property as property;
 pub use chaos_replicated as replicated;
 pub use simulation::{Simulation, sim};
+
+#[cfg(test)]
+fn test_targets() -> targets::Targets {
+    let own: [&'static dyn node::Target; 4] =
+        [&chaos_raft::Raft, &chaos_bully::Bully, &chaos_ring::Ring, &chaos_gfs_lease::Gfs];
+    targets::Targets::none().with(&own)
+}

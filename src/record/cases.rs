@@ -1,7 +1,7 @@
 //! The user's own tests and assertions: their results in a run, and their sums in a campaign.
 
 use chaos::facts::Recorded;
-use chaos::notes::{
+use chaos::facts::notes::{
     Assertion, AssertionKind, CommandEnd, CommandResult, Note, TestOutcome, TestResult, flaw,
 };
 use chaos::plan::Plan;

@@ -173,8 +173,8 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
     let has_occurred =
         |id: &Id| part.suspicions.keys().any(|it| id.covers(&it.id) || it.id.may_be(id));
     let unseen = workload.accepted.keys().filter(|id| !has_occurred(id));
-    all.extend(unseen.map(|id| Diagnostic::AcceptedNotSeen { id: id.clone() }));
-    all.extend(part.accepted.iter().filter_map(|(id, covered)| of_acceptance(id.clone(), covered)));
+    all.extend(unseen.map(|id| Diagnostic::AcceptedNotSeen { id: id.to_string() }));
+    all.extend(part.accepted.iter().filter_map(|(id, covered)| of_acceptance(id, covered)));
     if part.tally.valid + part.tally.accepted == 0 || part.tally.status() == Status::Invalid {
         return all;
     }
@@ -254,15 +254,15 @@ fn merged(diagnostics: &BTreeSet<Diagnostic>) -> Vec<Diagnostic> {
 }
 
 /// Whoever accepts a test may mean all of its subtests, but nobody has accepted a second crash.
-fn of_acceptance(id: Id, covered: &Covered) -> Option<Diagnostic> {
+fn of_acceptance(id: &Id, covered: &Covered) -> Option<Diagnostic> {
     let narrower: Vec<_> = covered.narrower.iter().map(Id::to_string).collect();
     if narrower.len() > 1 && id.property() == Property::NO_CRASH.name() {
-        Some(Diagnostic::AcceptedIdAmbiguous { id, narrower })
+        Some(Diagnostic::AcceptedIdAmbiguous { id: id.to_string(), narrower })
     } else if !narrower.is_empty() {
-        Some(Diagnostic::AcceptedIdWide { id, narrower })
+        Some(Diagnostic::AcceptedIdWide { id: id.to_string(), narrower })
     } else {
         let sites = Vec::from_iter(covered.sites.iter().cloned());
-        (sites.len() > 1).then_some(Diagnostic::AcceptedCrashVaries { id, sites })
+        (sites.len() > 1).then_some(Diagnostic::AcceptedCrashVaries { id: id.to_string(), sites })
     }
 }
 

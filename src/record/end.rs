@@ -7,7 +7,7 @@ use super::totals::{Part, Runs};
 use chaos::check::{Property, Status, ViolationKind};
 use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::experiment::verification::Verification;
-use chaos::notes::ServiceKind;
+use chaos::facts::notes::ServiceKind;
 use chaos::plan::RULES;
 use chaos::text::listed;
 use chaos::world::WorldKind;

@@ -253,11 +253,11 @@ impl CampaignEnd {
     pub fn has_symptom(&self, workload: &str, id: &Id) -> bool {
         let of_runs = self.runs.part(workload).into_iter().flat_map(|part| part.suspicions.keys());
         let of_trials = self.remarks.iter().filter_map(|remark| match &remark.diagnostic {
-            Diagnostic::TrialFailed { id, .. } if remark.workload == workload => Some(id),
+            Diagnostic::TrialFailed { id, .. } if remark.workload == workload => id.parse().ok(),
             _ => None,
         });
-        let mut known = of_runs.map(|suspicion| &suspicion.id).chain(of_trials);
-        known.any(|known| known.symptom() == id.symptom() || known.may_be(id) || id.may_be(known))
+        let mut known = of_runs.map(|suspicion| suspicion.id.clone()).chain(of_trials);
+        known.any(|known| known.symptom() == id.symptom() || known.may_be(id) || id.may_be(&known))
     }
 
     /// A finding that another run still shows is not fixed, whatever its own plan does.

@@ -9,9 +9,9 @@ use chaos::check::{
 use chaos::diagnostic::Diagnostic;
 use chaos::experiment::verification::Verification;
 use chaos::experiment::{Rate, Witness};
+use chaos::facts::machine_log::Sighting;
+use chaos::facts::notes::{ServiceKind, TestResult, flaw};
 use chaos::finding::{Failure, Id, Title};
-use chaos::machine_log::Sighting;
-use chaos::notes::{ServiceKind, TestResult, flaw};
 use chaos::plan::{Lineage, Machine, Plan, Size};
 use chaos_node::Nanos;
 use chaos_property::{Evidence, TraceHash};

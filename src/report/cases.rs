@@ -78,7 +78,7 @@ fn ending(name: &str, most: usize) -> Cow<'_, str> {
 #[cfg(test)]
 mod tests {
     use super::{Cases, tables};
-    use chaos::notes::{TestOutcome, TestResult};
+    use chaos::facts::notes::{TestOutcome, TestResult};
 
     #[test]
     fn the_name_of_a_test_keeps_its_end() {

@@ -24,10 +24,11 @@ use crate::platform::exact::Environment;
 use crate::record::{SavedFailure, ShrunkRun, Status};
 #[cfg(backend)]
 use crate::why::Finding;
-use chaos::capture::Capture;
 use chaos::check::{Outcome, foremost};
-use chaos::client::{Clients, by_session};
+use chaos::client::Clients;
+use chaos::facts::capture::Capture;
 use chaos::facts::{Recorded, compat};
+use chaos::plan::by_session;
 use chaos::plan::{PLAN_VERSION, Plan};
 use chaos::story::Run;
 use chaos::world::WorldKind;

@@ -13,7 +13,7 @@ use crate::record::{
 use chaos::check::Reactions;
 use chaos::diagnostic::Severity;
 use chaos::experiment::verification::Verification;
-use chaos::notes::{Assertion, ServiceKind};
+use chaos::facts::notes::{Assertion, ServiceKind};
 use chaos::plan::Property;
 use schemars::JsonSchema;
 use serde::Serialize;

@@ -1,7 +1,7 @@
 //! Reads the records of the SDKs, protocol 1.1.0: one JSON object in each line.
 
-use chaos::notes::{Assertion, AssertionKind, Hit};
-use chaos::text::shortened;
+use chaos_core::facts::notes::{Assertion, AssertionKind, Hit};
+use chaos_core::text::shortened;
 use chaos_node::Nanos;
 use serde::Deserialize;
 use serde_json::Value;

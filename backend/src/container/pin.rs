@@ -7,7 +7,7 @@ use super::mounts::Mounts;
 use super::{project, support, ulimits, users};
 use crate::compose::{self, Project, Service};
 use crate::image::{self, Image, ImageError, Pull, Request, Store};
-use chaos::plan::server::ServerPlan;
+use chaos_core::plan::server::ServerPlan;
 use chaos_node::Nanos;
 use nix::sys::signal::Signal;
 use std::collections::{BTreeMap, BTreeSet};

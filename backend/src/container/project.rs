@@ -1,11 +1,11 @@
 //! Reads the Compose project of a workload from the disk, and makes a role of each service.
 
 use crate::compose::{self, Condition, Project, Selection, Service};
-use chaos::faults::Kind;
-use chaos::notation::did_you_mean;
-use chaos::plan::MOST_NODES;
-use chaos::plan::server::{ComposePlan, Mistake, PublishedPort, RolePlan};
-use chaos::targets;
+use chaos_core::faults::Kind;
+use chaos_core::notation::did_you_mean;
+use chaos_core::plan::MOST_NODES;
+use chaos_core::plan::server::{ComposePlan, Mistake, PublishedPort, RolePlan};
+use chaos_core::targets;
 use chaos_node::Nanos;
 use std::fs::File;
 use std::io;

@@ -4,7 +4,7 @@
 //! Time that costs nothing hides races, because no two requests overlap. The best size of delays depends
 //! on the program, so each seed draws its own, over several orders of magnitude.
 
-use chaos::network::LinkParams;
+use chaos_core::network::LinkParams;
 use chaos_node::{Nanos, Rng};
 use serde::{Deserialize, Serialize};
 

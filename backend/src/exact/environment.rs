@@ -4,8 +4,8 @@
 //! it, and a replay restores it. The other variables may be secrets, and only their names are stored.
 
 use crate::sys::process::set_env;
-use chaos::plan::TargetPlan;
-use chaos::plan::server::ServerPlan;
+use chaos_core::plan::TargetPlan;
+use chaos_core::plan::server::ServerPlan;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::env;

@@ -2,7 +2,9 @@
 
 use super::python::Call;
 use super::symbols::{Mapping, Symbols, Thread, script_frame};
-use chaos::machine_log::{Event, EventKind, Feature, FileMoment, MachineLog, Origin, Sighting};
+use chaos_core::facts::machine_log::{
+    Event, EventKind, Feature, FileMoment, MachineLog, Origin, Sighting,
+};
 use chaos_node::{Nanos, NodeId};
 use std::collections::BTreeSet;
 

@@ -5,8 +5,8 @@
 //! `/tmp/redis-8`, stays visible as a whole if the way to a program leads through it. That includes the program's
 //! prefix with its libraries.
 
-use chaos::plan::TargetPlan;
-use chaos::plan::server::ServerPlan;
+use chaos_core::plan::TargetPlan;
+use chaos_core::plan::server::ServerPlan;
 use std::collections::{BTreeSet, VecDeque};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

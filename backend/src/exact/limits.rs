@@ -6,7 +6,7 @@
 use super::events;
 use super::symbols::Symbols;
 use crate::sys::process::has_close_range;
-use chaos::notation::units::Bytes;
+use chaos_core::notation::units::Bytes;
 use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit, setrlimit};
 use std::env;
 use std::time::Duration;

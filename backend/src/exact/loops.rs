@@ -5,7 +5,7 @@
 
 use super::machine::Stop;
 use crate::sync::lock;
-use chaos::plan::{BusyLoop, Machine};
+use chaos_core::plan::{BusyLoop, Machine};
 use chaos_node::Nanos;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;

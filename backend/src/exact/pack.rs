@@ -15,7 +15,7 @@
 use super::builds::{Build, Cache, Part};
 use crate::container::Manifest;
 use crate::image::{Digest, Store};
-use chaos::plan::MOST_NODES;
+use chaos_core::plan::MOST_NODES;
 use chaos_property::{Exactness, ProgramFile};
 use flate2::Compression;
 use flate2::read::GzDecoder;

@@ -19,8 +19,8 @@
 
 use super::chance::Chance;
 use crate::process::cluster::{Change, Screen};
-use chaos::facts::Recorded;
-use chaos::plan::{ClusterSpec, Plan, TargetPlan};
+use chaos_core::facts::Recorded;
+use chaos_core::plan::{ClusterSpec, Plan, TargetPlan};
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 use std::num::ParseIntError;
@@ -138,6 +138,6 @@ pub(super) struct Booted {
     pub(super) serves: bool,
     /// In the time of the run.
     pub(super) at: Nanos,
-    /// See [`chaos::world::World::boot_work`].
+    /// See [`chaos_core::world::World::boot_work`].
     pub(super) work: u64,
 }

@@ -6,8 +6,8 @@
 
 use super::protocol::{Input, Time};
 use crate::process::cluster::Change;
-use chaos::driver::Keep;
-use chaos::plan::{Parts, Plan};
+use chaos_core::driver::Keep;
+use chaos_core::plan::{Parts, Plan};
 use chaos_node::Nanos;
 use std::collections::VecDeque;
 
@@ -62,8 +62,8 @@ impl Schedule {
 #[cfg(test)]
 mod tests {
     use super::{Nanos, Plan, Schedule};
-    use chaos::plan::Noise;
-    use chaos::testing::plan;
+    use chaos_core::plan::Noise;
+    use chaos_core::testing::plan;
 
     fn inputs(plan: &Plan) -> Vec<(Nanos, String)> {
         let (mut schedule, mut inputs) = (Schedule::of(plan, None).1, Vec::new());

@@ -2,7 +2,7 @@
 //!
 //! Linux does not see these bytes. So two runs that differ in one event are equal until that event.
 
-use chaos::plan::{BusyLoop, Machine, Plan};
+use chaos_core::plan::{BusyLoop, Machine, Plan};
 
 /// The seconds of CPU time for which a preempted server may compute without a system call.
 const SERVER_PATIENCE: u64 = 60;

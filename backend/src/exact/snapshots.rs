@@ -6,7 +6,7 @@
 use super::machine::{Machine, POLL, Stop, Watch};
 use super::memory::Memory;
 use super::protocol::Booted;
-use chaos::plan::BusyLoop;
+use chaos_core::plan::BusyLoop;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
 /// The most snapshots of one workload. A campaign needs one for each size of cluster and kind of disk that its seeds

@@ -6,7 +6,7 @@ use addr2line::gimli::{
     BaseAddresses, CfaRule, DebugFrame, EhFrame, EndianSlice, LittleEndian, RegisterRule,
     UnwindContext, UnwindSection, X86_64,
 };
-use chaos::machine_log::{Frame, Origin};
+use chaos_core::facts::machine_log::{Frame, Origin};
 use object::{Object, ObjectSection, ObjectSegment};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -236,5 +236,5 @@ fn origin(path: &Path) -> Origin {
 fn short(function: &str) -> String {
     let path = function.split(['[', '(', '<', ':']).next().unwrap_or_default();
     let name = &function[path.rfind('/').map_or(0, |at| at + 1)..];
-    chaos::text::shortened(name.trim_end_matches("::{{closure}}"), 80).into_owned()
+    chaos_core::text::shortened(name.trim_end_matches("::{{closure}}"), 80).into_owned()
 }

@@ -8,9 +8,9 @@
 //! Ports change from run to run. The kernel goes on retransmitting for a dead node for a while, and
 //! that must not reach the next run of the same slot.
 
-use chaos::network::Endpoint;
-use chaos::plan::ClusterSpec;
-use chaos::plan::server::ServerPlan;
+use chaos_core::network::Endpoint;
+use chaos_core::plan::ClusterSpec;
+use chaos_core::plan::server::ServerPlan;
 use chaos_node::NodeId;
 use chaos_system::Place;
 use std::collections::BTreeMap;
@@ -32,7 +32,7 @@ const DESTINATION: usize = VNET_HEADER + ETHERNET + 16;
 const CLIENTS: u8 = 254;
 const PROGRAMS: u8 = 253;
 /// The distance between two addresses of one node.
-const STRIDE: u16 = chaos::plan::MOST_NODES;
+const STRIDE: u16 = chaos_core::plan::MOST_NODES;
 
 /// Addresses that nodes have besides their own, because their configuration names them. Clients do not reach them.
 pub(super) type Fixed = Vec<(NodeId, Ipv4Addr)>;
@@ -163,7 +163,7 @@ pub(super) fn destination(frame: &[u8], slot: u8, nodes: u16) -> Option<Endpoint
 #[cfg(test)]
 mod tests {
     use super::{DESTINATION, Ports, destination, of_endpoint, of_node};
-    use chaos::network::Endpoint;
+    use chaos_core::network::Endpoint;
     use chaos_system::Place;
 
     fn frame_to(address: [u8; 4]) -> Vec<u8> {

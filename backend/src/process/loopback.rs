@@ -10,7 +10,7 @@ use super::addresses::LocalPorts;
 use super::rtnl::LOOPBACK;
 use crate::sync::lock;
 use crate::sys::packet::PacketSocket;
-use chaos::network::Endpoint;
+use chaos_core::network::Endpoint;
 use socket2::{Domain, SockFilter, SockRef, Socket, Type};
 use std::collections::BTreeSet;
 use std::io;

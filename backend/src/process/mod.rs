@@ -19,7 +19,7 @@
 //! ```
 //!
 //! Nothing in the switch's namespace forwards frames. Each frame waits in the packet socket until
-//! the switch's only thread reads it, asks the cluster's [`Links`](chaos::network::Links) about it,
+//! the switch's only thread reads it, asks the cluster's [`Links`](chaos_core::network::Links) about it,
 //! and sends it on, delays it or drops it. So a cut can be one-way, works for any program, and
 //! needs no firewall. All nodes have the same hardware address and need no ARP, so only the `middlebox`
 //! rewrites frames. Frames are carried with their offload header: a node's write of 64 KiB crosses as one

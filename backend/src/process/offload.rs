@@ -9,7 +9,7 @@
 use super::middlebox::Middlebox;
 use crate::sys::packet::PacketSocket;
 use crate::sys::switch::{Contact, Device};
-use chaos::network::{Endpoint, Links};
+use chaos_core::network::{Endpoint, Links};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The lengths of forecasts. They double while the rules stay the same.

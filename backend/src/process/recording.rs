@@ -4,10 +4,10 @@ use super::Arena;
 use super::addresses::{ETHERNET, VNET_HEADER};
 use super::middlebox::{Delivery, Link, is_unchanged};
 use crate::container::Manifest;
-use chaos::capture::{Capture, Packet, SNAP_LENGTH};
-use chaos::facts::Recorded;
-use chaos::network::Endpoint;
-use chaos::secret_names::in_variable;
+use chaos_core::facts::Recorded;
+use chaos_core::facts::capture::{Capture, Packet, SNAP_LENGTH};
+use chaos_core::network::Endpoint;
+use chaos_core::secret_names::in_variable;
 use chaos_node::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
 

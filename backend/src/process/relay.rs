@@ -9,7 +9,7 @@
 use super::switch::{HeldFrames, SharedLinks};
 use crate::host::frame::{HEADER, MAX_FRAME};
 use crate::host::true_time;
-use chaos::network::{Endpoint, Fate};
+use chaos_core::network::{Endpoint, Fate};
 use chaos_node::{Nanos, NodeId};
 use std::collections::BTreeMap;
 use std::io;

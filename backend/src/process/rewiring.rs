@@ -4,7 +4,7 @@
 use super::addresses::{Fixed, of_endpoint, of_node};
 use super::rtnl::{Change, Route, Rtnl};
 use super::wire::{NODE_MAC, own_device, replace_address};
-use chaos::network::Endpoint;
+use chaos_core::network::Endpoint;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::Ipv4Addr;

@@ -24,7 +24,7 @@ pub(crate) use crate::sys::disk::{Device, Settings, Status};
 
 use super::unsynced::{self, Before, Damage};
 use crate::sys::disk::{Pattern, shut_down};
-use chaos::faults::power_cut::Files;
+use chaos_core::faults::power_cut::Files;
 use chaos_node::Rng;
 use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, fallocate};

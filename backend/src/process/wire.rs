@@ -5,7 +5,7 @@ use super::loopback::Loopback;
 use super::namespaces::Netns;
 use super::rtnl::{Change, End, FIRST_DEVICE, LOOPBACK, Route, Rtnl};
 use crate::sys::packet::PacketSocket;
-use chaos::network::Endpoint;
+use chaos_core::network::Endpoint;
 use std::io;
 use std::net::Ipv4Addr;
 use std::os::fd::AsFd;

@@ -2,7 +2,7 @@
 
 #![allow(unsafe_code, reason = "ioctls have no safe interface")]
 
-use chaos::network::Passage;
+use chaos_core::network::Passage;
 use chaos_node::Nanos;
 use nix::errno::Errno;
 use std::collections::BTreeMap;

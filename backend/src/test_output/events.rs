@@ -1,7 +1,7 @@
 //! What a runner has reported, whatever its format. [`Results`](super::results::Results) folds these events.
 
 use super::scope::Scope;
-use chaos::notes::TestOutcome;
+use chaos_core::facts::notes::TestOutcome;
 use chaos_node::Nanos;
 
 #[derive(Debug)]

@@ -7,7 +7,7 @@ use super::events::TestEvent;
 use super::node::is_file;
 use super::scope::{Namesakes, Scope};
 use super::words::seconds;
-use chaos::notes::TestOutcome::{self, Failed, Passed, Skipped};
+use chaos_core::facts::notes::TestOutcome::{self, Failed, Passed, Skipped};
 use chaos_node::Nanos;
 use jiff::Timestamp;
 use quick_xml::events::{BytesStart, Event};

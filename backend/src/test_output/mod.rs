@@ -35,9 +35,9 @@ mod words;
 pub use go::without_framing;
 pub use results::Unfinished;
 
-use chaos::crash_reports::{CrashScanner, Report, without_colours};
-use chaos::notes::TestResult;
-use chaos::plan::LoggedCrashes;
+use chaos_core::crash_reports::{CrashScanner, Report, without_colours};
+use chaos_core::facts::notes::TestResult;
+use chaos_core::plan::LoggedCrashes;
 use chaos_node::Nanos;
 use events::{Evidence, TestEvent};
 use results::{Case, Results};
@@ -327,7 +327,7 @@ LARGEST_REPORT >> 20
     }
 
     /// The worst result of each subtest that was not skipped.
-    pub fn subtests(&self) -> BTreeMap<String, chaos::notes::TestOutcome> {
+    pub fn subtests(&self) -> BTreeMap<String, chaos_core::facts::notes::TestOutcome> {
         self.sources().flat_map(|results| results.subtests.clone()).collect()
     }
 

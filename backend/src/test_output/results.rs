@@ -3,9 +3,9 @@
 use super::events::{Evidence, TestEvent};
 use super::scope::Scope;
 use super::words::brief;
-use chaos::notes::TestOutcome::{self, Failed, Skipped};
-use chaos::notes::TestResult;
-use chaos::text::shortened;
+use chaos_core::facts::notes::TestOutcome::{self, Failed, Skipped};
+use chaos_core::facts::notes::TestResult;
+use chaos_core::text::shortened;
 use chaos_node::Nanos;
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! Parses the words and numbers that many runners print alike.
 
-use chaos::notes::TestOutcome::{self, Failed, Passed, Skipped};
-use chaos::text::shortened;
+use chaos_core::facts::notes::TestOutcome::{self, Failed, Passed, Skipped};
+use chaos_core::text::shortened;
 use chaos_node::Nanos;
 
 pub(super) const LONGEST_MESSAGE: usize = 300;

@@ -39,7 +39,7 @@ pub(super) async fn accept(lab: &Lab, case: &mut Case) -> Vec<Diagnostic> {
                 Some(control) if control.find(&signature).is_some() => continue,
                 Some(control) if control.decides(&signature) => {}
                 _ if is_exact_match => {
-                    diagnostics.push(Diagnostic::AcceptanceUnproven { id: failure.id.clone() });
+                    diagnostics.push(Diagnostic::AcceptanceUnproven { id: failure.id.to_string() });
                 }
                 _ => continue,
             }
@@ -52,7 +52,7 @@ pub(super) async fn accept(lab: &Lab, case: &mut Case) -> Vec<Diagnostic> {
             let own = &mut case.failures[index];
             (own.id, own.title.trigger, own.is_accepted) = (shown.id, shown.title.trigger, true);
             if own.is_unspecific {
-                diagnostics.push(Diagnostic::AcceptedCrashUnspecific { id: own.id.clone() });
+                diagnostics.push(Diagnostic::AcceptedCrashUnspecific { id: own.id.to_string() });
             }
         }
     }

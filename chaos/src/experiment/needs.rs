@@ -98,7 +98,7 @@ fn shorten(
     let end = seen.saturating_sub(ready) + SLACK;
     for plan in plans {
         if end < plan.duration {
-            *plan = crate::shrink::until(plan, end);
+            *plan = super::vary::until(plan, end);
         }
         if !violation.property.is_timed() && plan.baseline.overtime.is_some() {
             plan.limit_overtime(whole.overtime_to_show(

@@ -10,8 +10,9 @@
 use super::lab::{Lab, Purpose};
 use super::vary::on_behalf_of;
 use crate::check::control::without_faults;
-use crate::check::{self, Property, Status, absent, before_drill, with_run};
+use crate::check::{self, Property, Status, absent, with_run};
 use crate::faults::NodeSpec;
+use crate::faults::before_drill;
 use crate::finding::Case;
 use crate::plan::script::{Act, ELECTION_LIMIT, measured_failover};
 use crate::plan::{Baseline, Plan, Silence};

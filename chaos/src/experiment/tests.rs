@@ -5,18 +5,18 @@ use super::verification::{Claim, Effort, Verification};
 use super::*;
 use crate::check::{Property, Status};
 use crate::facts::Recorded;
+use crate::facts::notes::TestOutcome::{Failed, Passed, Skipped};
+use crate::facts::notes::{
+    CommandEnd, CommandFailure, CommandResult, Note, ServiceState, TestOutcome, TestResult,
+};
+use crate::facts::probe::{Outcome, Probe, Sample, Samples, Stage};
 use crate::faults::NodeSpec;
 use crate::faults::kill::Kill;
 use crate::faults::pause::Pause;
 use crate::faults::power_cut::PowerCut;
 use crate::finding::Case;
-use crate::notes::TestOutcome::{Failed, Passed, Skipped};
-use crate::notes::{
-    CommandEnd, CommandFailure, CommandResult, Note, ServiceState, TestOutcome, TestResult,
-};
 use crate::plan::script::{Act, ScriptStep};
 use crate::plan::{Moment, Overtime, Plan, PlannedFault};
-use crate::probe::{Outcome, Probe, Sample, Samples, Stage};
 use crate::testing::{self, Clients};
 use crate::world::WorldKind;
 use chaos_checker::{Budget, EventType, Value};
@@ -499,7 +499,7 @@ fn suite(name: &str, subtests: &[(&str, TestOutcome)], plan: &Plan) -> Recorded 
     let end =
         CommandEnd { command: "test".to_owned(), client: None, is_setup: false, result, subtests };
     let test = TestResult { name: name.to_owned(), outcome: worst, time: None };
-    crate::notes::execution(&[Note::Test(test), Note::Command(end)])
+    crate::facts::notes::execution(&[Note::Test(test), Note::Command(end)])
 }
 
 fn of_tests() -> Plan {
@@ -571,4 +571,32 @@ fn a_loop_that_ends_early_is_no_pass() {
         execution.script = Some(end);
         assert_eq!(TrialResult::of(&judge(execution), signature, &[].into(), accepted), result);
     }
+}
+
+#[test]
+fn a_rare_failure_needs_more_passes() {
+    let is_fixed = |(failed, of), now: (u64, u64)| {
+        Verification {
+            differs: false,
+            before: Some(Rate { failed, of }),
+            now: Rate { failed: now.0, of: now.1 },
+            ..Verification::default()
+        }
+        .is_fixed()
+    };
+    assert!(is_fixed((31, 50), (0, 50)) && is_fixed((8, 100), (0, 150)));
+    assert!(
+        !is_fixed((31, 50), (1, 50))
+            && !is_fixed((8, 100), (0, 50))
+            && !is_fixed((0, 50), (0, 2000))
+    );
+    assert!(
+        !Verification {
+            differs: false,
+            before: None,
+            now: Rate { failed: 0, of: 2000 },
+            ..Verification::default()
+        }
+        .is_fixed()
+    );
 }

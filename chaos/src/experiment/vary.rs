@@ -72,3 +72,18 @@ pub(super) fn on_behalf_of(run: &Plan, name: &str, trial: Plan) -> Plan {
     let lineage = Lineage { id: run.id(), strategy: name.to_owned(), parent: None };
     Plan { lineage: Some(lineage), ..trial }
 }
+
+/// The plan without everything that begins at this time or later.
+pub(crate) fn until(plan: &Plan, duration: Nanos) -> Plan {
+    // A user's script that exceeds its duration fails, and may take longer once the bug is fixed.
+    let limit = if plan.has_written_steps() { plan.duration } else { duration };
+    let mut plan = Plan { duration: limit, ..plan.clone() };
+    for client in &mut plan.clients {
+        client.operations.retain(|operation| operation.at < duration);
+    }
+    plan.faults.retain(|fault| fault.at < duration);
+    for fault in &mut plan.faults {
+        fault.lasts = fault.lasts.min(duration - fault.at);
+    }
+    plan
+}

@@ -2,9 +2,9 @@
 
 use crate::check::Property;
 use crate::client::INITIAL_STATE;
+use crate::facts::notes::{Assertion, CommandResult, Note, TestOutcome, flaw};
+use crate::facts::probe::{Samples, Stage};
 use crate::finding::{Case, Signature};
-use crate::notes::{Assertion, CommandResult, Note, TestOutcome, flaw};
-use crate::probe::{Samples, Stage};
 use crate::text::bare;
 use chaos_checker::{Event, EventType};
 use serde::{Deserialize, Serialize};

@@ -9,9 +9,9 @@
 use super::allowed::{self, Allowed};
 use super::rotation::{Rotation, Share};
 use super::{Slot, Strategy, ending};
+use crate::facts::machine_log::{Feature, Sighting};
 use crate::faults::disk::DiskTrouble;
 use crate::faults::{Fault, NodeSpec, kill};
-use crate::machine_log::{Feature, Sighting};
 use crate::plan::{Io, IoPoint, Moment, Plan, PlannedFault};
 use crate::workload::{Workload, draw};
 use crate::world::WorldKind;

@@ -1,8 +1,8 @@
 //! What a run has reached, for the strategies that build on it.
 
 use crate::facts::Recorded;
-use crate::machine_log::{Feature, MachineLog, Sighting};
-use crate::notes::{AssertionKind, Note};
+use crate::facts::machine_log::{Feature, MachineLog, Sighting};
+use crate::facts::notes::{AssertionKind, Note};
 use crate::plan::Plan;
 use chaos_node::Rng;
 use std::collections::BTreeMap;

@@ -23,8 +23,8 @@ pub(crate) use patterns::simulated as simulated_patterns;
 pub use sweep::{NAME as SWEEP, length as sweep_length};
 pub use trials::{Found, Trials};
 
+use crate::facts::machine_log::Sighting;
 use crate::finding::Id;
-use crate::machine_log::Sighting;
 use crate::plan::{Lineage, Plan};
 use crate::workload::Workload;
 use crate::world::WorldKind;

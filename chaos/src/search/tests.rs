@@ -1,13 +1,15 @@
 use super::{Search, Slot, sweep_length};
-use crate::machine_log::{Feature, Sighting};
+use crate::facts::machine_log::{Feature, Sighting};
+use crate::faults::Fault;
+use crate::faults::http::Outcome;
 use crate::plan::{Moment, Plan};
-use crate::targets::Targets;
 use crate::workload::{Sampling, Workload, draw, load};
 use crate::world::WorldKind;
 use chaos_node::{Nanos, NodeId};
 
 fn workload(keys: &str) -> Workload {
-    let loaded = load("w", &format!("target: raft\nnodes: 3\n{keys}"), &Targets::own()).unwrap();
+    let loaded =
+        load("w", &format!("target: raft\nnodes: 3\n{keys}"), &crate::test_targets()).unwrap();
     // These rules have no patterns, which have their own tests.
     Workload {
         sampling: Sampling::V3,
@@ -67,7 +69,7 @@ fn among_equal_nodes_the_sweep_and_children_share_every_second_run() {
     for (number, plan) in (0..).zip(&plans) {
         assert_eq!(plan.lineage.is_none(), number == 1 || (number % 2 == 0 && number % 10 != 8));
         assert_eq!(plan.has_startup_faults(), number % 10 == 8);
-        assert_eq!((plan.id(), plan.check(&Targets::own())), (100 + number, Ok(())));
+        assert_eq!((plan.id(), plan.check(&crate::test_targets())), (100 + number, Ok(())));
     }
 }
 
@@ -120,4 +122,29 @@ fn replicas_get_mostly_churn_and_a_crash_loop_gets_the_points_of_earlier_runs() 
     assert_eq!(plans[0], draw::plan(&workload, 100));
     let script = serde_json::to_string(&plans[10].script).unwrap();
     assert!(script.contains("rename:a>rename:b@1") && script.contains("write:a>sync:a@1"));
+}
+
+fn http_workload(keys: &str, sampling: Sampling) -> Workload {
+    let text = format!("target: raft\nnodes: 3\nfaults: [http: {{ {keys} }}]");
+    Workload { sampling, is_external: true, ..load("w", &text, &crate::test_targets()).unwrap() }
+}
+
+fn truncates(plan: &Plan) -> bool {
+    let mut faults = plan.faults.iter().map(|it| &it.fault);
+    faults.any(|it| matches!(it, Fault::Http(it) if it.failure.outcome == Outcome::Truncated))
+}
+
+#[test]
+fn the_sweep_and_new_seeds_truncate_responses_and_old_seeds_keep_their_plans() {
+    let plans = |keys, sampling| -> Vec<Plan> {
+        let workload = http_workload(keys, sampling);
+        (0..20).map(|seed| draw::plan(&workload, seed)).collect()
+    };
+    let earlier = "kinds: [error-before, error-after, delay-before, delay-after]";
+    assert_eq!(plans("", Sampling::V3), plans(earlier, Sampling::V3));
+    assert!(plans("", Sampling::CURRENT).iter().any(truncates));
+    let mut search = Search::new(&http_workload("", Sampling::CURRENT), WorldKind::Sim);
+    let mut aimed =
+        (0..16).filter_map(|it| search.propose(Slot { number: it, index: it, seed: it }));
+    assert!(aimed.any(|plan| truncates(&plan)));
 }

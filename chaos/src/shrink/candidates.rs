@@ -7,8 +7,8 @@ use super::{
     witness,
 };
 use crate::facts::Recorded;
+use crate::facts::machine_log::MachineLog;
 use crate::faults::power_cut::UNSYNCED;
-use crate::machine_log::MachineLog;
 use crate::plan::{Machine, Plan, Property};
 use crate::search::{Found, Trials};
 use crate::world::WorldKind;

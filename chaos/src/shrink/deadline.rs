@@ -1,23 +1,8 @@
 //! When work has to stop.
 
+use crate::interrupt::Interrupt;
 use crate::world::{World, WorldKind};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
-
-/// A flag that stops work early. Its clones are the same flag.
-#[derive(Clone, Debug, Default)]
-pub struct Interrupt(Arc<AtomicBool>);
-
-impl Interrupt {
-    pub fn set(&self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
-
-    pub fn is_set(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
-    }
-}
 
 /// The end of a time limit, or an interrupt, whichever comes first.
 #[derive(Clone, Debug)]

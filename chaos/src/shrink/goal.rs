@@ -111,3 +111,35 @@ fn is_posix_only(evidence: &Evidence, execution: &Execution) -> bool {
     before
         .any(|it| matches!(&it.observation, Observation::Note { topic, .. } if topic == POSIX_ONLY))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::Goal;
+    use crate::finding::{Case, Id, Signature};
+    use crate::plan::script::{Act, ScriptStep};
+    use crate::testing::history;
+    use chaos_checker::Budget;
+
+    #[test]
+    fn a_stale_read_may_show_as_a_lost_write_unless_both_are_known() {
+        let id = |text: &str| text.parse::<Id>().unwrap();
+        for (operations, needs_proof, accepted, expected) in [
+            ("put=a get=null", false, "recovery", true),
+            ("put=a get=null", true, "recovery", false),
+            ("put=a get=null", false, "linearizable/lost-write@restart", false),
+            ("put=a get=z", false, "recovery", false),
+        ] {
+            let (plan, execution) = history("kv", operations);
+            let mut case = Case::check(plan, execution.into(), &[].into(), &Budget::default());
+            let stale = Signature::Symptom { id: id("linearizable/stale-read"), needs_proof };
+            let goal = Goal::showing(stale).or_sibling(&[id(accepted)].into());
+            assert!(goal.find(&case).is_none(), "only a script may");
+            case.plan.script = vec![ScriptStep::new(0, Act::Heal)];
+            assert_eq!(
+                goal.find(&case).is_some(),
+                expected,
+                "{operations} {needs_proof} {accepted}"
+            );
+        }
+    }
+}

@@ -44,11 +44,11 @@ mod trials;
 mod witness;
 
 use crate::experiment::vary::{self, Fork, reschedule};
+pub use crate::interrupt::Interrupt;
 pub use crate::search::Trials;
 use ddmin::ddmin;
-pub use deadline::{Deadline, Interrupt};
+pub use deadline::Deadline;
 pub use goal::Goal;
-pub(crate) use time::until;
 pub use trials::{Shrunk, another_seed, counterexample, measure, reduce, shrink, shrink_to};
 
 use crate::plan::{Plan, Size};

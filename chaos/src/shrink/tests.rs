@@ -4,7 +4,6 @@ use crate::faults::Fault;
 use crate::faults::links::Links;
 use crate::plan::script::Act;
 use crate::plan::{Plan, Size};
-use crate::targets::Targets;
 use crate::workload::{draw, load};
 use crate::world::{Batch, World, WorldKind};
 use chaos_node::Nanos;
@@ -30,7 +29,7 @@ struct Parallel<F> {
 
 impl<F: Fn(&Plan) -> bool + Sync> Oracle for Parallel<F> {
     fn first(&self, count: usize, plan: &(dyn Fn(usize) -> Plan + Sync)) -> Option<Failure> {
-        let (world, targets) = (Threads(self.threads), Targets::own());
+        let (world, targets) = (Threads(self.threads), crate::test_targets());
         let trials = Trials { world: &world, targets: &targets, stop: &|| false };
         let fails = |plan: &Plan, _: &Recorded| (self.fails)(plan).then_some(());
         trials.first(count, plan, &fails).map(|found| failure(found.index, &plan(found.index)))
@@ -69,7 +68,7 @@ impl World for Threads {
 
 fn plan(seed: u64) -> Plan {
     let text = "target: raft\nduration: 2s\nrate: 60/s\nswarm: false";
-    draw::plan(&load("w.yaml", text, &Targets::own()).unwrap(), seed)
+    draw::plan(&load("w.yaml", text, &crate::test_targets()).unwrap(), seed)
 }
 
 fn shrunk(plan: &Plan, oracle: &dyn Oracle) -> Smallest {
@@ -105,7 +104,7 @@ proptest! {
         let written: Vec<String> = values(&plan).into_iter().filter(|value| value != "nil").collect();
         let needed: BTreeSet<String> = picks.iter().map(|pick| pick.get(&written).clone()).collect();
         let fails = |plan: &Plan| {
-            plan.check(&Targets::own()).expect("every candidate can be executed");
+            plan.check(&crate::test_targets()).expect("every candidate can be executed");
             needed.is_subset(&values(plan)) && count(plan, "kill") >= 1 && count(plan, "partition") >= 1
         };
         let Smallest { plan: least, minimal, .. } = shrunk(&plan, &OneByOne(&fails));
@@ -162,11 +161,11 @@ fn script() -> Plan {
                 - submit: { count: 8 }\n  - kill: { nodes: [first] }\n  - wait: 1s\n  \
                 - start: { nodes: [first] }\n  - cut: { nodes: [n2] }\n  - wait: 1s\n  - heal\n  \
                 - committed: 5s\n";
-    draw::plan(&load("w.yaml", text, &Targets::own()).unwrap(), 1)
+    draw::plan(&load("w.yaml", text, &crate::test_targets()).unwrap(), 1)
 }
 
 fn cuts(plan: &Plan) -> bool {
-    plan.check(&Targets::own()).expect("every candidate can be executed");
+    plan.check(&crate::test_targets()).expect("every candidate can be executed");
     let is = |wanted: fn(&Act) -> bool| plan.script.iter().position(|step| wanted(&step.act));
     let kill = is(|act| matches!(act, Act::Kill { .. }));
     let cut = is(|act| matches!(act, Act::Cut { .. }));
@@ -227,7 +226,7 @@ impl Oracle for Late {
 #[test]
 fn a_long_run_is_first_cut_to_a_short_part_that_ends_with_the_violation() {
     let text = "target: raft\nduration: 20s\nrate: 200/s\nswarm: false";
-    let plan = draw::plan(&load("w.yaml", text, &Targets::own()).unwrap(), 1);
+    let plan = draw::plan(&load("w.yaml", text, &crate::test_targets()).unwrap(), 1);
     let operations = plan.clients.iter().flat_map(|client| &client.operations);
     let puts =
         operations.filter(|operation| operation.at < plan.duration / 2 && operation.op.f == "put");
@@ -252,7 +251,7 @@ fn in_few_trials(plan: &Plan, most: u64, fails: impl Fn(&Plan) -> bool) -> Plan 
 #[test]
 fn unused_keys_go_at_once() {
     let text = "target: raft\nkeys: 5000\nhot_keys: 2\nrate: 4/s\nfaults: []";
-    let plan = draw::plan(&load("w.yaml", text, &Targets::own()).unwrap(), 1);
+    let plan = draw::plan(&load("w.yaml", text, &crate::test_targets()).unwrap(), 1);
     let needed = &plan.clients[0].operations[0].op;
     let fails = |plan: &Plan| {
         let mut operations = plan.clients.iter().flat_map(|client| &client.operations);

@@ -2,6 +2,7 @@
 
 use super::witness::Failed;
 use super::{Goal, Search};
+use crate::experiment::vary::until;
 use crate::plan::{Baseline, Plan, Property};
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
@@ -106,21 +107,6 @@ pub(super) fn shorten(search: &mut Search<'_>) {
         let lengths = lengths.filter(|length| *length >= SHORT && plan.duration - *length >= SHORT);
         lengths.map(|length| until(plan, length)).collect()
     });
-}
-
-/// The plan without everything that begins at this time or later.
-pub(crate) fn until(plan: &Plan, duration: Nanos) -> Plan {
-    // A user's script that exceeds its duration fails, and may take longer once the bug is fixed.
-    let limit = if plan.has_written_steps() { plan.duration } else { duration };
-    let mut plan = Plan { duration: limit, ..plan.clone() };
-    for client in &mut plan.clients {
-        client.operations.retain(|operation| operation.at < duration);
-    }
-    plan.faults.retain(|fault| fault.at < duration);
-    for fault in &mut plan.faults {
-        fault.lasts = fault.lasts.min(duration - fault.at);
-    }
-    plan
 }
 
 /// Removes pauses between operations and faults.

@@ -397,7 +397,7 @@ mod tests {
 
     #[test]
     fn an_interrupt_stops_every_part_of_shrinking() {
-        let targets = Targets::own();
+        let targets = crate::test_targets();
         let (plan, kind) = failing(&targets);
         // While the original is repeated, during the search, and both with the smallest plan so far.
         for executions in [1, 4, REPLAYS as u64 + 1, REPLAYS as u64 + 9] {
@@ -414,7 +414,7 @@ mod tests {
 
     #[test]
     fn a_plan_is_not_called_minimal_if_its_world_broke_down() {
-        let targets = Targets::own();
+        let targets = crate::test_targets();
         let (plan, kind) = failing(&targets);
         let simulator = Simulator { targets: &targets, threads: 1, run_timeout: None };
         let world = Interrupted { simulator, interrupt: None, left: AtomicU64::new(4) };
@@ -450,7 +450,7 @@ mod tests {
 
     #[test]
     fn every_smaller_plan_has_the_boot_of_the_original() {
-        let targets = Targets::own();
+        let targets = crate::test_targets();
         let (plan, kind) = failing(&targets);
         let world = Booting(Simulator { targets: &targets, threads: 1, run_timeout: None });
         let (boot, deadline) =
@@ -463,7 +463,7 @@ mod tests {
 
     #[test]
     fn an_exact_run_shrinks_alike_on_any_number_of_cpus_until_its_trials_are_used_up() {
-        let targets = Targets::own();
+        let targets = crate::test_targets();
         let text = "target: { name: raft, mutant: answer-before-commit }\nnodes: 3\nrate: 20/s\nfaults: [partition: {}]";
         let plan = draw::plan(&load("w.yaml", text, &targets).unwrap(), 3);
         let kind = ViolationKind::any(crate::plan::Property::LINEARIZABLE);
@@ -501,7 +501,7 @@ mod tests {
 
     #[test]
     fn no_cluster_is_smaller_than_its_target_allows() {
-        let targets = Targets::own().with(&[&Trio]);
+        let targets = crate::test_targets().with(&[&Trio]);
         let load = |nodes| load("w.yaml", &format!("target: trio\nnodes: {nodes}\n"), &targets);
         let refused = load(1).unwrap_err().to_string();
         assert!(refused.contains("`trio` needs at least 3 nodes, found 1"), "{refused}");

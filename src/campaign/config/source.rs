@@ -2,10 +2,10 @@
 
 use super::options::CampaignOptions;
 use crate::record::WorkloadStart;
-use chaos::check::possible_gaps;
 use chaos::plan::{Plan, Property, TargetPlan};
 use chaos::search;
 use chaos::workload::Workload;
+use chaos::workload::possible_gaps;
 use std::collections::BTreeSet;
 
 /// Where plans come from.
@@ -34,7 +34,7 @@ impl Source {
                         && !own.checks.contains(&Property::SUITE),
                     test: own.target.is_test(),
                     diagnostics: own.diagnostics.clone(),
-                    unchecked: chaos::check::unchecked(own),
+                    unchecked: chaos::workload::unchecked(own),
                     // Neither the simulator nor older releases count reactions.
                     possible_gaps: match own.sampling.has_patterns()
                         && !options.world.kind().is_quick()

@@ -106,6 +106,7 @@ impl Examiner<'_> {
             Ok(saved) => {
                 for RunRecord { failures, folder, .. } in saved {
                     if let (Some(id), Some(folder)) = (unknown(&failures, results), folder) {
+                        let id = id.to_string();
                         results.remark(&run.workload, Diagnostic::TrialFailed { id, folder });
                     }
                 }

@@ -5,7 +5,7 @@
 
 use crate::record::{Coverage, Marks, Service, Services, VictimRoles};
 use chaos::facts::Recorded;
-use chaos::notes::{ServiceKind, ServiceState};
+use chaos::facts::notes::{ServiceKind, ServiceState};
 use chaos::plan::{Plan, TargetPlan};
 use chaos::targets::Targets;
 use chaos_node::{Nanos, NodeId, Target};

@@ -8,12 +8,13 @@ use crate::campaign::config::spec::Spec;
 use crate::record::{Coverage, FaultCounts, OperationCounts, RunRecord, Status, cases};
 use crate::report;
 use chaos::check::{
-    Costs, Outcome, Reactions, Violation, before_drill, diagnostics, excused_losses, foremost,
-    missed_reaction, noticed, recoveries,
+    Costs, Outcome, Reactions, Violation, diagnostics, excused_losses, foremost, missed_reaction,
+    noticed, recoveries,
 };
 use chaos::diagnostic::Diagnostic;
 use chaos::facts::Recorded;
-use chaos::notes::SuiteResult;
+use chaos::facts::notes::SuiteResult;
+use chaos::faults::before_drill;
 use chaos::plan::{Machine, Plan};
 use chaos::story::Run;
 use chaos::world::WorldKind;

@@ -7,9 +7,9 @@ use crate::record::run::{Injections, OperationCounts, RunRecord, Services};
 use chaos::check::{Property, Reactions, Status, Verdict, Violation, ViolationKind, foremost};
 use chaos::client::Completion;
 use chaos::diagnostic::Diagnostic;
+use chaos::facts::machine_log::Feature;
+use chaos::facts::notes::ServiceKind;
 use chaos::finding::{Failure, Id};
-use chaos::machine_log::Feature;
-use chaos::notes::ServiceKind;
 use chaos::search::SWEEP;
 use std::collections::{BTreeMap, BTreeSet};
 

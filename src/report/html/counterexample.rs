@@ -5,7 +5,7 @@ use super::cycle::{circle, name};
 use super::exchanges;
 use crate::report::words;
 use chaos::check::{Violation, retold};
-use chaos::notes::Exchange;
+use chaos::facts::notes::Exchange;
 use chaos::plan::Property;
 use chaos::story::Run;
 use chaos::story::lost_update::LostUpdate;

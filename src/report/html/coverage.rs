@@ -3,8 +3,8 @@
 use crate::record::{CampaignEnd, Service, Status, VictimRoles};
 use crate::report::checks::{Checked, checks};
 use crate::report::{cases, words};
+use chaos::facts::notes::ServiceKind;
 use chaos::faults::Kind;
-use chaos::notes::ServiceKind;
 use chaos::text;
 use maud::{Markup, html};
 use std::collections::BTreeSet;

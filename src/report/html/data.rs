@@ -18,7 +18,7 @@ use chaos::story::{
 };
 use chaos::story::{Run, columns};
 use chaos::text::bare;
-use chaos::{log_times, plan, text};
+use chaos::{facts::log_times, plan, text};
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation, OperationId, Role};
 use chaos_property::{Drop, Execution, FaultRecord, MessageRecord, OutageKind, Timeline, Traced};
 use flate2::Compression;

@@ -1,6 +1,6 @@
 //! The machine of an exact run: what a failure needs of it, and the stacks of threads.
 
-use chaos::machine_log::MachineLog;
+use chaos::facts::machine_log::MachineLog;
 use chaos::story::{Run, machine};
 use chaos::text;
 use maud::{Markup, html};

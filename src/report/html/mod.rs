@@ -19,7 +19,7 @@ pub(super) use run::with_link;
 #[cfg(backend)]
 pub(super) use why::with_why;
 
-use chaos::notes::Exchange;
+use chaos::facts::notes::Exchange;
 use chaos::text;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};

@@ -10,7 +10,7 @@ use crate::record::{
 use crate::report::{checks, recoveries, search, words};
 use chaos::check::ViolationKind;
 use chaos::diagnostic::Severity;
-use chaos::notes::ServiceKind;
+use chaos::facts::notes::ServiceKind;
 use chaos::text;
 use chaos::text::Paint;
 use chaos_node::Nanos;

@@ -37,7 +37,7 @@ pub(super) use client::connect;
 pub(super) use command::Commands;
 
 use crate::sync::lock;
-use chaos::client::LeaderHints;
+use chaos::plan::LeaderHints;
 use chaos::plan::setup::DetailedStep;
 use chaos_node::Value;
 use chaos_system::Place;

@@ -9,7 +9,7 @@ use super::response::Response;
 use super::session::Session;
 use crate::secrets::{is_secret, redacted};
 use crate::server::variable;
-use chaos::notes::Exchange;
+use chaos::facts::notes::Exchange;
 use chaos::plan::http::Protocol;
 use chaos::plan::server::ServerPlan;
 use chaos::text::shortened;

@@ -35,6 +35,7 @@ pub(super) fn execute(plan: &Plan, profile: Profile, behaviour: Behaviour) -> Re
         can: &|_| true,
         deduplicates: false,
         has_slow_reads: true,
+        check_final_reads: chaos::check::of_final_reads,
     };
     let mut driver = Driver::new(plan, &booted);
     let mut cluster = Cluster {

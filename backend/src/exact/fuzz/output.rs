@@ -2,7 +2,7 @@
 
 #![no_main]
 
-use chaos::capture::{Capture, Packet};
+use chaos::facts::capture::{Capture, Packet};
 use chaos::node::{Nanos, NodeId};
 use chaos_backend::test_output::TestScanner;
 use chaos_backend::antithesis::record::Record;

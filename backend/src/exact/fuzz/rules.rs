@@ -5,7 +5,7 @@
 #[path = "../../../../src/server/rules/greeting.rs"]
 mod greeting;
 
-use chaos::client::LeaderHints;
+use chaos::plan::LeaderHints;
 use chaos::notation::Tree;
 use chaos::plan::server::ClientRules;
 

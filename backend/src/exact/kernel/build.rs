@@ -3,7 +3,7 @@
 use super::command::run;
 use super::error::{BuildError, in_file};
 use super::{Kernel, VERSION, debian, download, hooks, open, supported, tools, version};
-use chaos::shrink::Interrupt;
+use chaos_core::interrupt::Interrupt;
 use std::cell::LazyCell;
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -2,7 +2,7 @@
 
 use super::error::BuildError;
 use crate::process::children;
-use chaos::shrink::Interrupt;
+use chaos_core::interrupt::Interrupt;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::process::{Command, Stdio};

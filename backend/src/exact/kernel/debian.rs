@@ -6,7 +6,7 @@
 use super::command::run;
 use super::error::{BuildError, in_file};
 use super::version::TESTED;
-use chaos::shrink::Interrupt;
+use chaos_core::interrupt::Interrupt;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -4,7 +4,7 @@ use super::command::run_with_stderr;
 use super::error::{BuildError, in_file};
 use super::version::{PINNED, SHA256};
 use crate::image::Digest;
-use chaos::shrink::Interrupt;
+use chaos_core::interrupt::Interrupt;
 use std::fs::File;
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};

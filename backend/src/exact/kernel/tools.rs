@@ -2,7 +2,7 @@
 
 use super::command::run;
 use super::error::{BuildError, in_file};
-use chaos::shrink::Interrupt;
+use chaos_core::interrupt::Interrupt;
 use std::fs;
 use std::path::Path;
 use std::process::Command;

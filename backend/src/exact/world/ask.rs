@@ -8,8 +8,8 @@ use crate::exact::protocol::{Report, Run, Time};
 use crate::exact::schedule::Schedule;
 use crate::exact::settings::{Detection, Settings};
 use crate::process::cluster::{Activity, Keys, Question, Screen};
-use chaos::plan::Plan;
-use chaos::story::words::span;
+use chaos_core::plan::Plan;
+use chaos_core::story::words::span;
 use chaos_node::Nanos;
 use std::io;
 

@@ -7,7 +7,7 @@ use crate::exact::root::Root;
 use crate::exact::settings::{Detection, Settings};
 use crate::exact::snapshots::{Cpu, Key};
 use crate::exact::{events, limits, loops};
-use chaos::plan::{self, Boot, BusyLoop, ClusterSpec, Plan};
+use chaos_core::plan::{self, Boot, BusyLoop, ClusterSpec, Plan};
 use std::io;
 
 /// A machine that waits for a plan.

@@ -7,7 +7,7 @@ use crate::exact::hidden::Visible;
 use crate::exact::protocol::{Order, Task, Time};
 use crate::exact::root::Root;
 use crate::process::Sizes;
-use chaos::plan::{self, ClusterSpec, Date, Plan, TargetPlan};
+use chaos_core::plan::{self, ClusterSpec, Date, Plan, TargetPlan};
 use chaos_property::Execution;
 use std::env;
 

@@ -3,7 +3,7 @@
 use super::context::{Context, TICK, Timer};
 use super::nodes::{Node, Nodes};
 use crate::process::Waits;
-use chaos::driver::Stall;
+use chaos_core::driver::Stall;
 use chaos_node::Nanos;
 
 pub(super) struct Lag {

@@ -1,6 +1,6 @@
 //! The process backend: boots a cluster of real processes, and then runs a plan on it.
 //!
-//! One loop owns the [`Cluster`](state::Cluster) and the [`Driver`](chaos::driver::Driver). Tasks only read the output of nodes and
+//! One loop owns the [`Cluster`](state::Cluster) and the [`Driver`](chaos_core::driver::Driver). Tasks only read the output of nodes and
 //! carry requests, and hand their results to that loop. The future can be dropped at any moment, because the arena
 //! kills all nodes.
 //!
@@ -37,9 +37,9 @@ pub use phases::checkpoints::{Change, Host};
 use crate::process::addresses::local_ports;
 use crate::process::launcher::Launcher;
 use crate::process::{Arenas, Recording};
-use chaos::facts::Recorded;
-use chaos::plan::{ClusterSpec, Plan};
-use chaos::world::WorldKind;
+use chaos_core::facts::Recorded;
+use chaos_core::plan::{ClusterSpec, Plan};
+use chaos_core::world::WorldKind;
 use chaos_property::{Execution, given_up};
 use phases::{boot, run};
 use std::rc::Rc;

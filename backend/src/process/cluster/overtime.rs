@@ -1,6 +1,6 @@
 //! What a run in overtime and its world tell each other. Both are on one thread.
 
-use chaos::driver::Overdue;
+use chaos_core::driver::Overdue;
 use std::cell::Cell;
 
 #[derive(Default)]

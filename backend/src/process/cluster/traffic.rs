@@ -6,10 +6,10 @@
 
 use super::context::Context;
 use super::nodes::{Node, Nodes};
-use chaos::check::NO_TRAFFIC;
-use chaos::client::Attempt;
-use chaos::network::Endpoint;
-use chaos::plan::Plan;
+use chaos_core::check::NO_TRAFFIC;
+use chaos_core::client::Attempt;
+use chaos_core::network::Endpoint;
+use chaos_core::plan::Plan;
 use chaos_node::{NodeId, Observation, Reply};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -2,7 +2,7 @@
 
 use super::contract::Site;
 use crate::process::{NodeCommand, NodeProcess};
-use chaos::diagnostic::Diagnostic;
+use chaos_core::diagnostic::Diagnostic;
 use chaos_node::Nanos;
 use std::cell::Cell;
 use std::io;

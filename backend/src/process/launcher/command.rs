@@ -3,10 +3,10 @@
 use super::contract::{Group, Launcher, Probing, Site, Software, Start, Symptoms};
 use super::system::Installed;
 use crate::process::NodeCommand;
-use chaos::plan::ClusterSpec;
-use chaos::plan::http::HttpRules;
-use chaos::plan::members::FirstBoot;
-use chaos::plan::server::{ClientRules, ServerPlan};
+use chaos_core::plan::ClusterSpec;
+use chaos_core::plan::http::HttpRules;
+use chaos_core::plan::members::FirstBoot;
+use chaos_core::plan::server::{ClientRules, ServerPlan};
 use chaos_node::{Nanos, NodeId};
 use std::collections::BTreeSet;
 use std::io;

@@ -7,7 +7,7 @@ use super::client_process::{ClientProcess, HANG, START};
 use super::contract::Site;
 use super::runner::command;
 use crate::process::NodeCommand;
-use chaos::text::whole_lines;
+use chaos_core::text::whole_lines;
 use chaos_node::NodeId;
 use chaos_system::{Console, Process, Promise};
 use std::collections::BTreeMap;

@@ -9,8 +9,8 @@ use crate::container::{
 };
 use crate::image::Digest;
 use crate::process::{Kind, NodeCommand};
-use chaos::plan::ClusterSpec;
-use chaos::plan::server::ServerPlan;
+use chaos_core::plan::ClusterSpec;
+use chaos_core::plan::server::ServerPlan;
 use chaos_node::{Nanos, NodeId};
 use std::collections::BTreeSet;
 use std::fmt::Write as _;

@@ -4,8 +4,8 @@ use super::contract::{Group, Habits, Launcher, Output, Site, Software, Start, Sy
 use super::link::{Connection, Link};
 use crate::host::{HostConfig, Observed, REACHED, READY, SENT};
 use crate::process::{Kind, NodeCommand};
-use chaos::plan::ClusterSpec;
-use chaos::world::Storage;
+use chaos_core::plan::ClusterSpec;
+use chaos_core::world::Storage;
 use chaos_node::{Nanos, NodeId, Profile, Rng};
 use chaos_property::OVERLOADED;
 use chaos_system::{Place, Promise};

@@ -3,8 +3,8 @@
 use super::contract::{Group, Launcher, Site, Software, Start, Symptoms};
 use super::system::Installed;
 use crate::process::{Kind, NodeCommand};
-use chaos::plan::ClusterSpec;
-use chaos::plan::template::TestPlan;
+use chaos_core::plan::ClusterSpec;
+use chaos_core::plan::template::TestPlan;
 use chaos_node::{Nanos, NodeId};
 use std::path::PathBuf;
 use std::{fs, io};

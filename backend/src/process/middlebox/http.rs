@@ -6,7 +6,7 @@
 
 use super::segment::{ACK, FIN, RST, SYN, Segment};
 use super::{Delivery, Link};
-use chaos::faults::http::{Failure, Outcome};
+use chaos_core::faults::http::{Failure, Outcome};
 use chaos_node::Nanos;
 use std::collections::BTreeMap;
 use std::net::SocketAddrV4;

@@ -7,7 +7,7 @@ use super::segment::{Packet, UDP, contacted};
 use crate::process::addresses::{LocalPorts, VNET_HEADER, of_endpoint, owners, programs};
 use crate::process::wire::NODE_MAC;
 use crate::sys::switch::Contact;
-use chaos::network::Endpoint;
+use chaos_core::network::Endpoint;
 use chaos_node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};

@@ -15,8 +15,8 @@ pub(super) use localhost::SharedLocalhost;
 pub(super) use segment::is_ipv6;
 
 use super::wire::NODE_MAC;
-use chaos::faults::Tampering;
-use chaos::network::{Endpoint, Links};
+use chaos_core::faults::Tampering;
+use chaos_core::network::{Endpoint, Links};
 use chaos_node::{Nanos, Rng};
 use http::{Connections, Verdict};
 use nat::Nat;

@@ -2,7 +2,7 @@
 
 use super::segment::Packet;
 use crate::process::addresses::is_of_clients;
-use chaos::network::Endpoint;
+use chaos_core::network::Endpoint;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
 

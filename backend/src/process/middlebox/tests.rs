@@ -1,7 +1,7 @@
 use super::segment::{ACK, FIN, RST, SYN, Segment, frame};
 use super::{Endpoint, Middlebox, Nanos, Tampering};
-use chaos::faults::http::{Failure, Outcome};
-use chaos::network::Ppm;
+use chaos_core::faults::http::{Failure, Outcome};
+use chaos_core::network::Ppm;
 
 const CALLER: u16 = 1;
 const SERVER: u16 = 2;

@@ -7,8 +7,8 @@
 //! The points are those that earlier runs have reached, so each crash loop finds new ones for later loops.
 
 use super::builder::{Builder, all, only};
+use crate::facts::machine_log::{Feature, Sighting};
 use crate::faults::NodeSpec;
-use crate::machine_log::{Feature, Sighting};
 use crate::plan::script::{Act, Condition, NodeRef, except};
 use crate::plan::{Io, IoPoint};
 use chaos_node::{Nanos, NodeId, Rng};

@@ -19,8 +19,8 @@ mod tests;
 
 use super::rotation::{Rotation, Share};
 use super::{Slot, Strategy};
+use crate::facts::machine_log::Sighting;
 use crate::faults::upgrade;
-use crate::machine_log::Sighting;
 use crate::plan::{Plan, Property};
 use crate::workload::{Workload, draw};
 use crate::world::WorldKind;

@@ -6,7 +6,6 @@ use crate::facts::Recorded;
 use crate::plan::script::Act;
 use crate::plan::{Overtime, Plan, Size};
 use crate::shrink::{Deadline, Interrupt, shrink};
-use crate::targets::Targets;
 use crate::workload::{Workload, load};
 use crate::world::WorldKind;
 use crate::world::sim::{Simulator, execute};
@@ -19,7 +18,7 @@ use std::time::Duration;
 const RAFT: &str = "target: raft\nnodes: 3";
 
 fn workload(text: &str) -> Workload {
-    load("w", text, &Targets::own()).unwrap()
+    load("w", text, &crate::test_targets()).unwrap()
 }
 
 fn plans(workload: &Workload, count: u64) -> Vec<Plan> {
@@ -33,8 +32,8 @@ fn plans(workload: &Workload, count: u64) -> Vec<Plan> {
 }
 
 fn run(plan: &Plan) -> Recorded {
-    plan.check(&Targets::own()).unwrap();
-    execute(plan, &Targets::own())
+    plan.check(&crate::test_targets()).unwrap();
+    execute(plan, &crate::test_targets())
 }
 
 #[test]
@@ -126,7 +125,7 @@ fn a_drill_that_is_not_promised_needs_its_control() {
 /// The minimized first failure of a Raft with stale reads.
 fn counterexample(share: Share) -> Plan {
     let (targets, mut workload) =
-        (Targets::own(), workload(&format!("{RAFT}\nchecks: [linearizable]")));
+        (crate::test_targets(), workload(&format!("{RAFT}\nchecks: [linearizable]")));
     workload.target.mutant = Some("deposed-leader-read".to_owned());
     let failure =
         |plan| Some((foremost(&check(&plan, &run(&plan), &Budget::default()))?.kind(), plan));
@@ -155,7 +154,7 @@ fn a_failure_shrinks_to_a_short_timetable() {
 fn a_timetable_has_the_faults_of_its_churn_with_their_scaled_delays() {
     let faults = |execution: &Recorded| -> BTreeSet<String> {
         let injected =
-            crate::check::before_drill(execution).iter().filter(|fault| fault.applied.is_some());
+            crate::faults::before_drill(execution).iter().filter(|fault| fault.applied.is_some());
         injected.map(|fault| fault.what.clone()).collect()
     };
     let mut delays = 0;

@@ -56,7 +56,7 @@ impl Candidate {
         let ids: Vec<Id> = case.parts.iter().filter(is_before).map(|part| part.id).collect();
         let is_smaller = ids.len() + Id::SHORTCUTS.len() < case.parts.len();
         is_smaller.then(|| Candidate {
-            plan: time::until(&case.plan, end),
+            plan: crate::experiment::vary::until(&case.plan, end),
             ids,
             left: Id::SHORTCUTS.to_vec(),
         })

@@ -4,7 +4,6 @@ use crate::faults::{View, no_limits};
 use crate::nemesis::Nemesis;
 use crate::plan::{Boot, Plan, PlannedOperation, Size};
 use crate::shrink::identity;
-use crate::targets::Targets;
 use crate::workload::{draw, load};
 use chaos_checker::EventType;
 use chaos_node::{Nanos, NodeId, Observation, Rng, Role, Value};
@@ -20,13 +19,13 @@ fn plan(seed: u64) -> Plan {
     let text = "target: raft\nnodes: 3\nduration: 8s\nrate: 100/s\nkeys: 20\nswarm: false\nfaults:\n  \
                 - kill: { victims: [one], every: 1s, lasts: 50ms }\n  \
                 - disk: { kinds: [full, slow], victims: [one], every: 350ms, lasts: 100ms }";
-    let plan = draw::plan(&load("w.yaml", text, &Targets::own()).unwrap(), seed);
+    let plan = draw::plan(&load("w.yaml", text, &crate::test_targets()).unwrap(), seed);
     Plan { boot: Some(Boot::of(&plan)), drill: Vec::new(), tour: Vec::new(), ..plan }
 }
 
 /// Every operation succeeds at once, and every fault has an effect. Event `2 n` calls operation `n`.
 fn execute(plan: &Plan) -> (Execution, Vec<&PlannedOperation>) {
-    plan.check(&Targets::own()).expect("every candidate can be executed");
+    plan.check(&crate::test_targets()).expect("every candidate can be executed");
     let clients = plan.clients.iter().zip(0..);
     let mut operations: Vec<_> =
         clients.flat_map(|(it, client)| it.operations.iter().map(move |it| (client, it))).collect();

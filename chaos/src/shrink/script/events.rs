@@ -1,6 +1,6 @@
 //! The faults, requests and elections that preceded a violation. Times count from the start of the run.
 
-use crate::check::before_drill;
+use crate::faults::before_drill;
 use crate::faults::partition::{Partition, Shape};
 use crate::faults::{Fault, was_injected};
 use crate::plan::{Moment, Plan};

@@ -4,7 +4,6 @@ use crate::check::{Status, check, foremost};
 use crate::plan::Size;
 use crate::plan::script::ScriptStep;
 use crate::search::simulated_patterns;
-use crate::targets::Targets;
 use crate::workload::{draw, load, steps_of};
 use crate::world::sim::{Simulator, execute};
 use crate::world::{Batch, World, WorldKind};
@@ -14,12 +13,12 @@ use chaos_node::Nanos;
 fn workload(mutant: &str, rest: &str) -> crate::workload::Workload {
     let text =
         format!("target: {{ name: raft, {mutant} }}\nnodes: 3\nchecks: [linearizable]\n{rest}");
-    load("w.yaml", &text, &Targets::own()).unwrap_or_else(|error| panic!("{error}"))
+    load("w.yaml", &text, &crate::test_targets()).unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// The scripts for the first failures of these plans.
 fn derived(plans: impl Iterator<Item = Plan>, threads: usize) -> Vec<Plan> {
-    let targets = &Targets::own();
+    let targets = &crate::test_targets();
     let trials = Trials {
         world: &Simulator { targets, threads, run_timeout: None },
         targets,
@@ -36,8 +35,9 @@ fn derived(plans: impl Iterator<Item = Plan>, threads: usize) -> Vec<Plan> {
 fn runs_with(status: Status, mutant: &str, steps: &str) -> usize {
     let workload = workload(mutant, steps);
     let plans = (0..20).map(|seed| draw::plan(&workload, seed));
-    let result =
-        |plan: &Plan| Status::of(&check(plan, &execute(plan, &Targets::own()), &Budget::default()));
+    let result = |plan: &Plan| {
+        Status::of(&check(plan, &execute(plan, &crate::test_targets()), &Budget::default()))
+    };
     plans.filter(|plan| result(plan) == status).count()
 }
 
@@ -66,7 +66,7 @@ fn first_of_churn<T>(
     mutant: &str,
     examine: impl Fn(&Plan, &Failed, &Goal, Trials<'_>) -> Option<T>,
 ) -> T {
-    let (targets, broken) = (&Targets::own(), workload(mutant, ""));
+    let (targets, broken) = (&crate::test_targets(), workload(mutant, ""));
     let world = &Simulator { targets, threads: 1, run_timeout: None };
     let trials = Trials { world, targets, stop: &|| false };
     let found = (0..100).filter_map(simulated_patterns(&broken).unwrap()).find_map(|plan| {
@@ -101,7 +101,7 @@ fn a_loop_is_printed_as_one_round_that_fails_until_the_bug_is_fixed() {
 fn without_mutant(plan: &Plan) -> Recorded {
     let mut correct = plan.clone();
     correct.target.mutant = None;
-    execute(&correct, &Targets::own())
+    execute(&correct, &crate::test_targets())
 }
 
 /// Executes plans with this function.
@@ -135,7 +135,7 @@ fn a_backlog_is_one_step_and_stays_only_if_the_bug_needs_it() {
         let (plan, _) = first_of_churn(mutant, |plan, failed, goal, trials| {
             // The bug exists only in long plans, like one that needs a snapshot.
             let world = &Stub(&|plan| match plan.operations().count() > threshold {
-                true => execute(plan, &Targets::own()),
+                true => execute(plan, &crate::test_targets()),
                 false => without_mutant(plan),
             });
             let trials = Trials { world, ..trials };
@@ -163,7 +163,7 @@ fn partitions_make_the_follower_of_a_transfer_serve_the_last_read() {
         all.iter().any(|steps| steps.contains("partition")).then(|| all[0].clone())
     });
     let leads = |seed: &u64| {
-        let execution = execute(&draw::plan(&workload("", &steps), *seed), &Targets::own());
+        let execution = execute(&draw::plan(&workload("", &steps), *seed), &crate::test_targets());
         let mut reads = Timeline::of(&execution).operations;
         reads.retain(|read| read.call.time.0 >= execution.faults[2].attempted.0);
         let node = reads.iter().find_map(|read| read.ok()?.node.as_ref()?.parse().ok());
@@ -224,7 +224,8 @@ fn a_script_ends_as_soon_as_the_final_reads_show_the_damage() {
         "inject: { fault: { pause: {} }, as: a }, send: { op: put, key: k1, not: [a] }, end: a";
     let steps = format!("steps: [repeat: {{ times: 4, steps: [{round}] }}]");
     let plan = &draw::plan(&workload("", &steps), 1);
-    let trials = Trials { world: &Stub(&with_loss), targets: &Targets::own(), stop: &|| false };
+    let trials =
+        Trials { world: &Stub(&with_loss), targets: &crate::test_targets(), stop: &|| false };
     let kind = foremost(&check(plan, &with_loss(plan), &Budget::default())).unwrap().kind();
     let (goal, failed) = Goal::new(kind, None).starting_from(plan, with_loss(plan), trials);
     let acts = Vec::from_iter(plan.script.iter().map(|step| step.act.clone()));
@@ -288,7 +289,7 @@ fn a_send_outlasts_an_election_unless_it_names_its_node() {
         plan.operations().filter_map(|planned| planned.op.value.as_text()).collect();
     assert_eq!(std::collections::BTreeSet::from_iter(&values).len(), values.len());
 
-    let execution = execute(&plan, &Targets::own());
+    let execution = execute(&plan, &crate::test_targets());
     let mut reads = chaos_property::Timeline::of(&execution).operations;
     reads.retain(|operation| operation.call.process == 1 && operation.call.f == "get");
     let (last, failed) = reads.split_last().unwrap();
@@ -306,10 +307,10 @@ fn a_script_whose_operation_nobody_serves_is_unknown() {
         let text = format!(
             "target: raft\nsteps: [cut: {{ nodes: [all] }}, send: {{ op: get, {keys} }}, heal, send: {{ op: put }}]"
         );
-        let plan = draw::plan(&load("w.yaml", &text, &Targets::own()).unwrap(), 1);
-        let outcomes = check(&plan, &execute(&plan, &Targets::own()), &Budget::default());
+        let plan = draw::plan(&load("w.yaml", &text, &crate::test_targets()).unwrap(), 1);
+        let outcomes = check(&plan, &execute(&plan, &crate::test_targets()), &Budget::default());
         assert_eq!(Status::of(&outcomes), status, "{keys}");
-        assert_eq!(time::until(&plan, Nanos(1)).duration, plan.duration);
+        assert_eq!(crate::experiment::vary::until(&plan, Nanos(1)).duration, plan.duration);
     }
 }
 
@@ -328,7 +329,7 @@ fn a_loop_ends_at_an_outage_only_if_no_fault_explains_it() {
         let round = plan.script[..3].iter().map(|step| ScriptStep::new(0, step.act.clone()));
         plan.script = round.cycle().take(60).collect();
         plan.timeouts.operation = Nanos::from_millis(10);
-        let faults = &execute(&plan, &Targets::own()).faults;
+        let faults = &execute(&plan, &crate::test_targets()).faults;
         assert_eq!(faults.iter().map(|fault| fault.victims.len()).sum::<usize>(), 3 * kills);
     }
 }

@@ -5,10 +5,12 @@ use super::time_limit::TimeLimit;
 use crate::container::runtime::NOT_STARTED;
 use crate::process::NodeProcess;
 use crate::test_output::{Diagnosis, TestScanner, Unfinished, without_framing};
-use chaos::crash_reports::Report;
-use chaos::notes::{CommandEnd, CommandFailure, CommandResult, TestOutcome, TestResult};
-use chaos::plan::template::{CommandKind, TestCommand};
-use chaos::text::shortened;
+use chaos_core::crash_reports::Report;
+use chaos_core::facts::notes::{
+    CommandEnd, CommandFailure, CommandResult, TestOutcome, TestResult,
+};
+use chaos_core::plan::template::{CommandKind, TestCommand};
+use chaos_core::text::shortened;
 use chaos_node::Nanos;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};

@@ -3,7 +3,7 @@
 use crate::antithesis::record::Record;
 use crate::antithesis::{self, FirstWrite, IN_CONTAINER, Inbox, LIBRARY_PATH};
 use crate::process::launcher::Site;
-use chaos::notes::{Assertion, AssertionKind, Hit};
+use chaos_core::facts::notes::{Assertion, AssertionKind, Hit};
 use chaos_node::{Nanos, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::symlink;

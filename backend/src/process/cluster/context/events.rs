@@ -3,7 +3,7 @@
 use super::output::{BACKLOG, Event, Source, read, read_both};
 use super::timers::Timers;
 use crate::process::NodeProcess;
-use chaos::driver::Alarm;
+use chaos_core::driver::Alarm;
 use chaos_node::{Nanos, NodeId};
 use std::collections::VecDeque;
 use std::io;

@@ -11,8 +11,8 @@ pub(super) use output::{Event, Source};
 
 use crate::process::launcher::{Launcher, Site};
 use assertions::Assertions;
-use chaos::facts::Payload;
-use chaos::notes::Note;
+use chaos_core::facts::Payload;
+use chaos_core::facts::notes::Note;
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::Traced;
 use events::Events;

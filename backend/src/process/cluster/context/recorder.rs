@@ -1,7 +1,7 @@
 //! What nodes and chaos have observed in a run so far.
 
-use chaos::facts::{Payload, Recorded};
-use chaos::network::Sent;
+use chaos_core::facts::{Payload, Recorded};
+use chaos_core::network::Sent;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::{Execution, Traced};
 use std::collections::BTreeMap;

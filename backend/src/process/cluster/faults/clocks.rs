@@ -1,9 +1,9 @@
 //! The wrong clocks of a cluster's nodes: see [`Clocks`].
 
 use crate::process::Clocks;
-use chaos::faults::Trouble;
-use chaos::faults::clock::Skew;
-use chaos::world::troubles::Troubles;
+use chaos_core::faults::Trouble;
+use chaos_core::faults::clock::Skew;
+use chaos_core::world::troubles::Troubles;
 use chaos_node::{Nanos, NodeId};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};

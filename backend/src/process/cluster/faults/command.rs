@@ -3,8 +3,8 @@
 use crate::process::cluster::nodes::Node;
 use crate::process::launcher::{Launcher, Site, on_host};
 use crate::process::{Kind, NodeProcess};
-use chaos::faults::command::{Command, NO_HEAL_IN_CONTAINERS, Stage};
-use chaos::text::shortened;
+use chaos_core::faults::command::{Command, NO_HEAL_IN_CONTAINERS, Stage};
+use chaos_core::text::shortened;
 use chaos_node::{Nanos, NodeId};
 use std::fs::File;
 use std::io::Read;

@@ -4,11 +4,11 @@ use super::Faults;
 use crate::process::Arena;
 use crate::process::cluster::context::Context;
 use crate::process::cluster::nodes::{Nodes, describe_power_cut};
-use chaos::faults::{Fault, Outage, outage};
-use chaos::plan::Names;
-use chaos::plan::PlannedFault;
-use chaos::world::Storage;
-use chaos::world::troubles::with_effects;
+use chaos_core::faults::{Fault, Outage, outage};
+use chaos_core::plan::Names;
+use chaos_core::plan::PlannedFault;
+use chaos_core::world::Storage;
+use chaos_core::world::troubles::with_effects;
 use chaos_node::NodeId;
 use chaos_property::FaultRecord;
 
@@ -37,7 +37,7 @@ impl Faults {
                 clocks.refusals.get(&record.index).filter(|_| !harm.contains_key(&record.index))
             {
                 (record.applied, record.what) =
-                    (None, chaos::faults::refused(&record.what, reason));
+                    (None, chaos_core::faults::refused(&record.what, reason));
             }
         }
         let mut records =

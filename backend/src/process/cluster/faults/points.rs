@@ -2,7 +2,7 @@
 
 use crate::process::cluster::context::{Context, Source};
 use crate::process::cluster::nodes::Nodes;
-use chaos::plan::{Moment, PlannedFault};
+use chaos_core::plan::{Moment, PlannedFault};
 use std::os::fd::AsRawFd;
 use std::{fs, io};
 

@@ -2,9 +2,9 @@
 
 use super::claim::Claimants;
 use crate::process::cluster::context::{Context, Event};
-use chaos::election::{Observer, Rules, STATUS_TIMEOUT};
-use chaos::plan::members::Directory;
 use chaos_connection::http::{Answer, Connection, Method};
+use chaos_core::election::{Observer, Rules, STATUS_TIMEOUT};
+use chaos_core::plan::members::Directory;
 use chaos_node::NodeId;
 use std::cell::Cell;
 use std::collections::BTreeMap;

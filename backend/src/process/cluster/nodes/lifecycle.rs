@@ -7,8 +7,8 @@ use super::node::{Hold, Node, Phase};
 use super::service::Exit;
 use crate::process::cluster::context::{Context, News, Source, TICK, Timer};
 use crate::process::launcher::{Site, Start};
-use chaos::check::EXITED;
-use chaos::network::Endpoint;
+use chaos_core::check::EXITED;
+use chaos_core::network::Endpoint;
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::Crash;
 

@@ -1,9 +1,9 @@
 //! The log of a node: its end, the times of its lines, and the lines that an invariant forbids.
 
-use chaos::crash_reports::matching_form;
-use chaos::log_times::LogTimes;
-use chaos::plan::ClusterSpec;
-use chaos::plan::server::ClientRules;
+use chaos_core::crash_reports::matching_form;
+use chaos_core::facts::log_times::LogTimes;
+use chaos_core::plan::ClusterSpec;
+use chaos_core::plan::server::ClientRules;
 use chaos_node::Nanos;
 use regex_lite::Regex;
 

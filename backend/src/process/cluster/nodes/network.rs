@@ -4,7 +4,7 @@ use super::Nodes;
 use super::dns::{NameServer, PORT, Zone};
 use crate::process::cluster::context::Context;
 use crate::process::sockets::has_udp_port;
-use chaos::faults::dns::DnsFailure;
+use chaos_core::faults::dns::DnsFailure;
 use chaos_node::NodeId;
 use std::io;
 use std::path::PathBuf;

@@ -8,7 +8,7 @@
 
 use crate::container::runtime::NOT_STARTED;
 use crate::container::{Lifecycle, Restart};
-use chaos::notes::ServiceState;
+use chaos_core::facts::notes::ServiceState;
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt;

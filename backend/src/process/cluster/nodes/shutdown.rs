@@ -4,7 +4,7 @@ use super::service::Service;
 use crate::process::NodeProcess;
 use crate::process::family::children;
 use crate::process::stat::{handles, is_alive};
-use chaos::faults::terminate::{self, Stop};
+use chaos_core::faults::terminate::{self, Stop};
 use chaos_node::Nanos;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;

@@ -4,8 +4,8 @@
 
 use crate::process::cluster::state::Cluster;
 use crate::process::sockets::listeners;
-use chaos::faults::View;
-use chaos::nemesis::Nemesis;
+use chaos_core::faults::View;
+use chaos_core::nemesis::Nemesis;
 use chaos_node::Nanos;
 use chaos_property::FaultRecord;
 use tokio::time::sleep;

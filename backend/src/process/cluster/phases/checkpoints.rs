@@ -1,8 +1,8 @@
 //! The moments at which an exact run takes its next input, and the alarm that announces them.
 
-use chaos::driver::Keep;
-use chaos::facts::Recorded;
-use chaos::plan::Part;
+use chaos_core::driver::Keep;
+use chaos_core::facts::Recorded;
+use chaos_core::plan::Part;
 use chaos_node::Nanos;
 use nix::sys::time::TimeSpec;
 use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags};

@@ -2,10 +2,10 @@
 
 use crate::process::cluster::context::TICK;
 use crate::process::cluster::state::Cluster;
-use chaos::driver::Deadline;
-use chaos::election::STEADY;
-use chaos::plan::{Plan, Property};
-use chaos::probe::{Samples, Stage};
+use chaos_core::driver::Deadline;
+use chaos_core::election::STEADY;
+use chaos_core::facts::probe::{Samples, Stage};
+use chaos_core::plan::{Plan, Property};
 use chaos_node::{NodeId, Observation};
 use std::collections::BTreeSet;
 use tokio::time::sleep;

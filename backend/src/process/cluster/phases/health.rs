@@ -3,9 +3,9 @@
 use crate::process::cluster::nodes::{STEADY, Service};
 use crate::process::cluster::services::inspect::{POLL, service};
 use crate::process::cluster::state::Cluster;
-use chaos::check::{HEALTHY, UNHEALTHY};
-use chaos::driver::Deadline;
-use chaos::probe::{Samples, Stage, lost};
+use chaos_core::check::{HEALTHY, UNHEALTHY};
+use chaos_core::driver::Deadline;
+use chaos_core::facts::probe::{Samples, Stage, lost};
 use chaos_node::{Nanos, NodeId, Observation};
 use std::collections::BTreeSet;
 use tokio::time::sleep;

@@ -7,9 +7,9 @@ use super::template;
 use crate::process::cluster::services::inspect::service;
 use crate::process::cluster::state::Cluster;
 use crate::process::sockets::segments_sent;
-use chaos::notes::{CommandEnd, CommandResult, Note};
-use chaos::plan::Plan;
-use chaos::plan::template::{CommandKind, Template};
+use chaos_core::facts::notes::{CommandEnd, CommandResult, Note};
+use chaos_core::plan::Plan;
+use chaos_core::plan::template::{CommandKind, Template};
 use chaos_node::NodeId;
 use tokio::time::sleep;
 

@@ -4,10 +4,10 @@
 
 use super::transport::Transport;
 use crate::process::cluster::context::TICK;
-use chaos::client::{Attempt, Completion, Session, Sessions, Todo};
-use chaos::notes::Exchange;
-use chaos::plan::{PlannedOperation, Timeouts};
 use chaos_checker::EventType;
+use chaos_core::client::{Attempt, Completion, Session, Sessions, Todo};
+use chaos_core::facts::notes::Exchange;
+use chaos_core::plan::{PlannedOperation, Timeouts};
 use chaos_node::behaviour::{Api, Probe, Returns, is_idempotent};
 use chaos_node::{Nanos, NodeId, Op, Reply, SUBMIT, Value};
 use std::collections::BTreeMap;

@@ -11,13 +11,13 @@ use crate::process::cluster::faults::watch_points;
 use crate::process::cluster::nodes::affects_syncs;
 use crate::process::cluster::state::Cluster;
 use crate::process::cluster::traffic::Traffic;
-use chaos::client::Attempt;
-use chaos::diagnostic::Diagnostic;
-use chaos::driver::{Alarm, Booted, Command, Driver, Event, Task};
-use chaos::facts::Recorded;
-use chaos::notes::{Exchange, Note};
-use chaos::plan::template::Template;
-use chaos::plan::{Plan, PlannedFault, Property};
+use chaos_core::client::Attempt;
+use chaos_core::diagnostic::Diagnostic;
+use chaos_core::driver::{Alarm, Booted, Command, Driver, Event, Task};
+use chaos_core::facts::Recorded;
+use chaos_core::facts::notes::{Exchange, Note};
+use chaos_core::plan::template::Template;
+use chaos_core::plan::{Plan, PlannedFault, Property};
 use chaos_node::{Nanos, NodeId, Reply, Request, Value};
 use chaos_property::{Execution, Phases};
 use std::collections::BTreeMap;
@@ -97,6 +97,7 @@ pub async fn run<'p>(
         can: &|f| launcher.software().can(f),
         deduplicates: habits.deduplicates,
         has_slow_reads: !habits.is_light,
+        check_final_reads: chaos_core::check::of_final_reads,
     };
     let driver = driver.insert(Driver::new(plan, &booted));
     // The verdict is certain by then, and a better explanation is not worth minutes of real time.
@@ -272,7 +273,7 @@ impl Run<'_, '_> {
         let Context { recorder, launcher, site, .. } = &mut self.cluster.context;
         let mut part = recorder.split_off(history);
         recorder.has_working_client |= launcher.software().doubt(&part).is_none();
-        chaos::secrets::hide(&mut part, self.plan, &launcher.software().secrets(site));
+        chaos_core::facts::hide_secrets(&mut part, self.plan, &launcher.software().secrets(site));
         host.store(&part).map_err(|error| format!("cannot send the history to the host: {error}"))
     }
 
@@ -524,7 +525,7 @@ pub fn finish(
         execution.trouble = cluster.context.launcher.software().doubt(&execution);
     }
     let secrets = cluster.context.launcher.software().secrets(&cluster.context.site);
-    chaos::secrets::hide(&mut execution, plan, &secrets);
+    chaos_core::facts::hide_secrets(&mut execution, plan, &secrets);
     for (node, times) in (1..).map(NodeId).zip(log_times) {
         times.add_to(&mut execution, node);
     }

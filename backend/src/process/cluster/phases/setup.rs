@@ -3,10 +3,10 @@
 use super::template;
 use crate::process::cluster::context::TICK;
 use crate::process::cluster::state::Cluster;
-use chaos::diagnostic::Diagnostic;
-use chaos::notes::{CommandResult, SETUP};
-use chaos::plan::server::ServerPlan;
-use chaos::plan::template::{CommandKind, TestCommand};
+use chaos_core::diagnostic::Diagnostic;
+use chaos_core::facts::notes::{CommandResult, SETUP};
+use chaos_core::plan::server::ServerPlan;
+use chaos_core::plan::template::{CommandKind, TestCommand};
 use chaos_node::{NodeId, Observation};
 use chaos_system::Refused;
 use std::collections::BTreeMap;

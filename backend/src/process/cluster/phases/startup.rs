@@ -6,9 +6,9 @@ use crate::process::cluster::services::inspect::{
     self, Health, POLL, Processes, closed, exit, service,
 };
 use crate::process::cluster::state::Cluster;
-use chaos::crash_reports::first_error;
-use chaos::notes::Note;
-use chaos::text::shortened;
+use chaos_core::crash_reports::first_error;
+use chaos_core::facts::notes::Note;
+use chaos_core::text::shortened;
 use chaos_node::{Nanos, NodeId};
 use tokio::time::sleep;
 

@@ -6,12 +6,12 @@
 use super::template;
 use crate::process::cluster::commands::{Finished, SuiteBaseline};
 use crate::process::cluster::state::Cluster;
-use chaos::diagnostic::Diagnostic;
-use chaos::driver::Deadline;
-use chaos::notes::{CommandResult, Note, SuiteFailure, SuiteResult, TestOutcome};
-use chaos::plan::Plan;
-use chaos::plan::template::{CommandKind, TestCommand};
-use chaos::probe::{Outcome, Probe, Sample, Samples, Stage};
+use chaos_core::diagnostic::Diagnostic;
+use chaos_core::driver::Deadline;
+use chaos_core::facts::notes::{CommandResult, Note, SuiteFailure, SuiteResult, TestOutcome};
+use chaos_core::facts::probe::{Outcome, Probe, Sample, Samples, Stage};
+use chaos_core::plan::Plan;
+use chaos_core::plan::template::{CommandKind, TestCommand};
 use chaos_node::{Nanos, NodeId, Rng};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::sleep;

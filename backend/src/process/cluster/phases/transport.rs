@@ -1,7 +1,7 @@
 //! The connections of one client.
 
 use crate::process::launcher::{ClientFailures, Launcher, Link, Site};
-use chaos::client::Attempt;
+use chaos_core::client::Attempt;
 use chaos_node::{Nanos, NodeId, Reply, Request, is_removal};
 use chaos_system::{Malformed, Refused};
 use std::cell::RefCell;

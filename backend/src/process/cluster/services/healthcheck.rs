@@ -8,7 +8,7 @@ use crate::process::NodeProcess;
 use crate::process::cluster::context::Context;
 use crate::process::cluster::nodes::Node;
 use crate::process::sockets::listeners;
-use chaos::text::shortened;
+use chaos_core::text::shortened;
 use chaos_node::{Nanos, Observation};
 use std::fs::File;
 use std::io::{self, Read};

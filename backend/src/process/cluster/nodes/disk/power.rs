@@ -5,8 +5,8 @@
 
 use crate::process::unsynced::Damage;
 use crate::process::volumes::PowerLoss;
-use chaos::faults::disk::POSIX_ONLY;
-use chaos::faults::power_cut::UNSYNCED;
+use chaos_core::faults::disk::POSIX_ONLY;
+use chaos_core::faults::power_cut::UNSYNCED;
 use chaos_node::{NodeId, Observation};
 use chaos_property::FaultRecord;
 use chaos_system::Place;

@@ -1,9 +1,9 @@
 //! The faults of one disk. The threads that answer its syncs share them with the cluster's loop.
 
 use crate::process::volumes::{Device, Settings, Status};
-use chaos::faults::Trouble;
-use chaos::faults::disk::DiskTrouble;
-use chaos::world::troubles::{Harm, Troubles};
+use chaos_core::faults::Trouble;
+use chaos_core::faults::disk::DiskTrouble;
+use chaos_core::world::troubles::{Harm, Troubles};
 use chaos_node::Nanos;
 use std::collections::BTreeMap;
 use std::path::PathBuf;

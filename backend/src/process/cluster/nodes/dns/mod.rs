@@ -14,9 +14,9 @@ pub(super) use zone::{Stopped, Zone};
 
 use crate::process::Arena;
 use crate::sync::lock;
-use chaos::faults::dns::DnsFailure;
-use chaos::network::Endpoint;
-use chaos::world::troubles::Harm;
+use chaos_core::faults::dns::DnsFailure;
+use chaos_core::network::Endpoint;
+use chaos_core::world::troubles::Harm;
 use chaos_node::NodeId;
 use nix::errno::Errno;
 use nix::sys::socket::{SockaddrIn, recvfrom};

@@ -1,0 +1,606 @@
+//! Diagnostics: everything that a campaign reports besides violations.
+//!
+//! A [`Diagnostic`] holds facts. Its [`Code`] is stable, and gives its severity and its fix. Runs store diagnostics, and
+//! workloads name their codes, so neither a code nor a field may be renamed. Messages may change freely.
+
+use crate::property::Property;
+use crate::quantities::{count, span};
+use crate::text::listed;
+use crate::world_kind::WorldKind;
+use chaos_node::Nanos;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::fmt;
+use std::path::PathBuf;
+
+/// What a diagnostic means for the exit code.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Severity {
+    /// It is only information.
+    Note,
+    /// The verdict may mean less than it seems. `--deny-warnings` makes it unknown.
+    Warning,
+    /// Something that was asked for has no evidence, so the campaign is not valid.
+    Unknown,
+}
+
+impl Severity {
+    pub fn name(self) -> &'static str {
+        match self {
+            Severity::Note => "note",
+            Severity::Warning => "warning",
+            Severity::Unknown => "unknown",
+        }
+    }
+}
+
+/// What a campaign does with a finding after the last run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Step {
+    Control,
+    Needs,
+    Shrinking,
+    Measurement,
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Step::Control => "the control",
+            Step::Needs => "the search for the needed faults",
+            Step::Shrinking => "the shrinking",
+            Step::Measurement => "the measurement of the failure rate",
+        })
+    }
+}
+
+/// How long a cluster took to serve again after a fault.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Recovery {
+    pub time: Nanos,
+    /// The kind of the fault.
+    pub fault: String,
+    /// The services or roles of its victims.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub services: BTreeSet<String>,
+}
+
+impl Recovery {
+    /// `kill of db`
+    pub fn cause(fault: &str, services: &BTreeSet<String>) -> String {
+        let names: Vec<&str> = services.iter().map(String::as_str).collect();
+        if names.is_empty() {
+            fault.to_owned()
+        } else {
+            format!("{fault} of {}", names.join(" and "))
+        }
+    }
+}
+
+/// A kind of diagnostic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Code {
+    pub name: &'static str,
+    pub severity: Severity,
+    /// Its entry in the manual.
+    pub meaning: &'static str,
+    pub fix: &'static str,
+}
+
+/// Declares [`Diagnostic`] and [`CODES`], so that all parts of a diagnostic stand in one place.
+macro_rules! diagnostics {
+    ($(
+        #[doc = $meaning:literal]
+        $severity:ident $name:literal $variant:ident $({ $($field:ident: $type:ty),+ })?
+        => ($($message:tt)+), fix: $fix:literal;
+    )+) => {
+        #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        pub enum Diagnostic {
+            $(#[doc = $meaning] #[serde(rename = $name)] $variant $({ $($field: $type),+ })?,)+
+        }
+
+        pub const CODES: &[Code] = &[$(
+            Code { name: $name, severity: Severity::$severity, meaning: $meaning.trim_ascii(), fix: $fix },
+        )+];
+
+        impl Diagnostic {
+            pub fn code(&self) -> &'static Code {
+                let name = match self { $(Diagnostic::$variant { .. } => $name,)+ };
+                CODES.iter().find(|code| code.name == name).expect("one list declares both")
+            }
+        }
+
+        impl fmt::Display for Diagnostic {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                match self {
+                    $(Diagnostic::$variant $({ $($field),+ })? => write!(f, $($message)+),)+
+                }
+            }
+        }
+    };
+}
+
+diagnostics! {
+    /// The campaign ended before a run of this workload had finished.
+    Unknown "no-run" NoRun
+    => ("no run has finished"),
+    fix: "If you interrupted the command, repeat it. Otherwise give the campaign more time, or run this workload by itself";
+
+    /// A job of `--on` ended without all of its runs, or `--budget` ended before a saved failure had run.
+    Unknown "runs-missing" RunsMissing { seed: u64 }
+    => ("runs are missing, the first with seed {seed}"),
+    fix: "Continue the campaign with `chaos run --resume`";
+
+    /// No property was checked in any run.
+    Unknown "no-checks" NoChecks
+    => ("no property was checked"),
+    fix: "Name a property in `checks`, or remove that key";
+
+    /// A property that `checks` names found nothing that it could check.
+    Unknown "nothing-to-check" NothingToCheck { property: Property }
+    => ("`{property}` is in `checks`, but had nothing to check in any run"),
+    fix: "See docs/reference/PROPERTIES.md for what it needs, or remove it";
+
+    /// In every run, an accepted finding such as a crash kept a property from being checked.
+    Unknown "masked" Masked { property: Property }
+    => ("`{property}` was checked in no run, because an accepted finding came first in each"),
+    fix: "Add runs or faults, so that some runs lack what that finding needs, or leave the property out of `checks`";
+
+    /// In every run, the test runner stopped at an accepted failure, as Go does at a panic and pytest with `-x`.
+    Unknown "tests-masked" TestsMasked
+    => ("the runner stopped at an accepted failure in every run, so any later tests never ran"),
+    fix: "Deselect the accepted test and run it by itself, or remove the flag that stops at the first failure";
+
+    /// A failure looks like an accepted finding, but its run without that finding's faults had no verdict.
+    Unknown "acceptance-unproven" AcceptanceUnproven { id: String }
+    => ("a failure may not be the accepted `{id}`, because its control without those faults was inconclusive"),
+    fix: "Run the workload with `faults: []` to see why";
+
+    /// An accepted id of an earlier release covers several different crashes, of which some may be new.
+    Unknown "accepted-id-ambiguous" AcceptedIdAmbiguous { id: String, narrower: Vec<String> }
+    => ("the accepted `{id}` covers different crashes: `{}`", narrower.join("`, `")),
+    fix: "Replace it in `accept` by those that you accept";
+
+    /// No fault was injected, because the mode lacks the faults or because of an error.
+    Unknown "no-fault-injected" NoFaultInjected { first: String }
+    => ("no fault could be injected; the first was: {first}"),
+    fix: "Correct the fault, or use a mode that has it (docs/reference/FAULTS.md)";
+
+    /// Ten or more faults were attempted, and none found a victim.
+    Unknown "no-victim" NoVictim { attempted: u64 }
+    => ("none of {attempted} faults found a victim"),
+    fix: "Check their `victims`, and the events that they wait for";
+
+    /// A step of `setup` failed before any fault.
+    Unknown "setup-failed" SetupFailed { step: usize }
+    => ("step {step} of `setup` failed"),
+    fix: "Correct that step; the reason of the run has its response or output";
+
+    /// Before any fault, the server responded to the client with 401 for a sixth of `patience`, and at least 5 s.
+    Unknown "unauthorized" Unauthorized
+    => ("the server rejects the client with 401"),
+    fix: "Send credentials in `headers`, or log in with `setup` (docs/guides/ORDERS.md). If the account appears later, raise `patience`";
+
+    /// Before or after the faults, the client program exited three times in a row with the same error.
+    Unknown "client-exits" ClientExits
+    => ("the client program keeps exiting"),
+    fix: "Correct the error in the reason of the run. If a request fails, the program must respond with `fail` or `info`";
+
+    /// Before or after the faults, the client program hung or printed something that is no response.
+    Unknown "client-unresponsive" ClientUnresponsive
+    => ("the client program does not respond as it must"),
+    fix: "For each request, print one line of JSON with its `id`, and flush it. Print all else to standard error";
+
+    /// In every run, an operation of your own never succeeded or never found its `value`, or a client program never gave the outcome of an operation.
+    Unknown "operation-untested" OperationUntested { name: String }
+    => ("no `{name}` gave a result, so it was not tested"),
+    fix: "Correct the client by the errors that `-v` prints, or remove the operation from `operations`";
+
+    /// No test of the project's suite passes twice before the faults.
+    Unknown "suite-failed" SuiteFailed
+    => ("the suite fails before the faults"),
+    fix: "Make it pass twice in a row on the running project";
+
+    /// In every valid run, the project's suite passed without a connection to the project.
+    Unknown "suite-unconnected" SuiteUnconnected
+    => ("the suite made no connection to the project, so it cannot notice a fault"),
+    fix: "It must use `localhost` and a port that the project publishes";
+
+    /// An operation was refused after the faults, and also in a control: the same run without faults.
+    Unknown "refused-without-faults" RefusedWithoutFaults { operation: String, status: Option<u16> }
+    => ("`{operation}` is refused at the end of a run without faults too{}", status.map(|it| format!(", and the client lacks `refused: [{it}]`")).unwrap_or_default()),
+    fix: "If that is right, as for a full cart, list its status in `refused` or its reason in `refusals`";
+
+    /// In every valid run, a replica served no operation, named no leader, and exchanged no packet with another node.
+    Unknown "never-joined" NeverJoined { nodes: Vec<String> }
+    => ("the cluster never formed: {} served nothing, and had no traffic with other nodes", listed(nodes)),
+    fix: "Check the addresses of their peers, and let them retry until they have joined, or start them in order with `first_boot`. `--keep` saves their logs";
+
+    /// In every run, operations with an unknown outcome left `transfers` or `lock-liveness` nothing to check.
+    Warning "outcomes-unknown" OutcomesUnknown { property: Property }
+    => ("`{property}` checked nothing, because each run had too many operations with an unknown outcome"),
+    fix: "`-v` prints their reasons. List responses that certainly changed nothing in `refused`, or add runs with fewer faults";
+
+    /// In every valid run, a replica responded to no client, and neither led nor followed.
+    Warning "never-responded" NeverResponded { nodes: Vec<String> }
+    => ("{} responded to no client, and may not have taken part", listed(nodes)),
+    fix: "Check their logs, which `--keep` saves. A standby needs runs in which it takes over";
+
+    /// A control wiped all nodes after acknowledged writes, and every check passed.
+    Warning "loss-unnoticed" LossUnnoticed
+    => ("a control wiped all nodes after acknowledged writes and still passed, so this workload cannot see a loss of data"),
+    fix: "Keep the data in `$CHAOS_DATA`, read it without a cache in the client, and keep the API's own property in `checks`";
+
+    /// The workload has faults, but none made an observable difference.
+    Warning "no-effect" NoEffect
+    => ("no fault took effect in any run"),
+    fix: "Do more runs, lower `every` of a fault, or raise its `lasts`";
+
+    /// Faults took effect, but neither clients nor nodes reacted to one.
+    Warning "faults-unnoticed" FaultsUnnoticed
+    => ("no fault caused a failed request, a retry or a leader change, so failure handling was not tested"),
+    fix: "Set `lasts` of a fault above the system's timeouts, and `duration` above that";
+
+    /// The workload has faults that kill your programs, but no run happened to have one.
+    Warning "no-restart" NoRestart
+    => ("no node was ever restarted, so recovery from a crash was not tested"),
+    fix: "Do more runs with `-n`";
+
+    /// The workload has several nodes, and faults that take one down, but no other ever took over.
+    Warning "no-failover" NoFailover
+    => ("no leader was ever replaced, so failover was not tested"),
+    fix: "Do more runs. Without `duration`, `every`, `lasts` and `swarm: false`, chaos keeps a leader down until another takes over";
+
+    /// A process of the last leader exited after its election, and a log does not say which process printed a line.
+    Warning "leader-unconfirmed" LeaderUnconfirmed
+    => ("a process of the last leader has exited, so the cluster may have had no leader in the end"),
+    fix: "Let its supervisor print the `steps_down` line when the program exits, or add `status`";
+
+    /// A kind of fault was due several times, but its event never came, or it had no victim.
+    Warning "fault-never-injected" FaultNeverInjected { kind: String, attempts: u64 }
+    => ("`{kind}` was due {attempts} times, but was never injected"),
+    fix: "Check its `victims`, and remove a `when` whose event the nodes do not report";
+
+    /// Your server has three or more replicas, and no run required a bare majority of them to serve after the faults.
+    Warning "no-drill" NoDrill
+    => ("no run needed each replica after the faults, so one that is stuck would have passed"),
+    fix: "Add `drill: true` if any majority must serve, or else `drill: false`";
+
+    /// The mode of the campaign cannot inject one of the workload's faults.
+    Warning "fault-left-out" FaultLeftOut { fault: String }
+    => ("left out {fault}"),
+    fix: "Use a mode that has this fault (docs/reference/FAULTS.md), or remove it";
+
+    /// The `lasts` of a fault exceeds the default `duration`, at which all faults end.
+    Warning "fault-cut-short" FaultCutShort { fault: String, lasts: Nanos, duration: Nanos }
+    => ("`{fault}` has `lasts: {lasts}`, but all faults end after the default `duration` of {duration}"),
+    fix: "Set `duration`, or remove `lasts`, so that chaos chooses long faults too";
+
+    /// A test of the project's suite failed before the faults, so it is not required after them.
+    Warning "test-excluded" TestExcluded { test: String }
+    => ("{test} failed before the faults in at least one run, and was not checked in such runs"),
+    fix: "Make it pass twice in a row, or deselect it";
+
+    /// Tests of `chaos test` were skipped in every run.
+    Warning "tests-skipped" TestsSkipped { tests: Vec<String> }
+    => ("{} {} skipped in every run: {}", count(tests.len() as u64, "test"), if tests.len() == 1 { "was" } else { "were" }, quoted(tests, '`')),
+    fix: "If a test needs a variable, pass it with `--env NAME`";
+
+    /// Commands of a test template were killed or skipped in every run.
+    Warning "commands-unfinished" CommandsUnfinished { commands: Vec<String> }
+    => ("these commands finished in no run: {}", quoted(commands, '`')),
+    fix: "Raise `duration`, or inject fewer kills";
+
+    /// A test command exited with 0, but no test runner reported a test.
+    Warning "exit-code-only" ExitCodeOnly
+    => ("no test runner reported a test, so chaos relies on the exit code"),
+    fix: "Let the runner print TAP, or name its JUnit XML with `--test-results`. Otherwise use `bash -eo pipefail`, so that a script hides no failure";
+
+    /// Assertions of an SDK that should hold in some run never did.
+    Warning "assertions-missed" AssertionsMissed { messages: Vec<String> }
+    => ("these assertions never held, so what they describe was not tested: {}", quoted(messages, '"')),
+    fix: "Do more runs, or add the load and the faults that reach them";
+
+    /// In every valid run, no write succeeded or all reads were empty.
+    Warning "nothing-read" NothingRead
+    => ("no read returned anything that a client had written, so no data was checked"),
+    fix: "Check that the workload writes, and reads from the same place";
+
+    /// An invariant has `never_logged`, but the nodes printed nothing.
+    Warning "nothing-logged" NothingLogged
+    => ("no node printed anything, so `never_logged` had nothing to check"),
+    fix: "Let the server log to standard error";
+
+    /// A pattern of `promises` matched no log line in any valid run.
+    Warning "promise-unmatched" PromiseUnmatched { pattern: String }
+    => ("no log line matched `{pattern}`, so that promise was not checked"),
+    fix: "Compare the pattern with a node's log, which `--keep` saves";
+
+    /// Accepted messages were never delivered, but for each a `dequeue` with an unknown outcome may have taken it.
+    Warning "losses-excused" LossesExcused { messages: u64 }
+    => ("excused {} that a `dequeue` without a response may have taken", count(*messages, "lost message")),
+    fix: "A queue with `ack` needs no such excuse (docs/reference/CLIENTS.md)";
+
+    /// The workload has operations of its own, but no program that checks their results.
+    Warning "operations-unchecked" OperationsUnchecked { names: Vec<String> }
+    => ("nothing checks the results of {}", quoted(names, '`')),
+    fix: "Add a `check` program to `invariants`";
+
+    /// No operation of a client succeeded.
+    Warning "no-success" NoSuccess
+    => ("no operation succeeded"),
+    fix: "Check the client against the errors in a run's history";
+
+    /// Fewer than half of the operations outside the sweep succeeded, and nothing was violated.
+    Warning "few-successes" FewSuccesses { percent: u64 }
+    => ("only {percent} % of the operations succeeded, so this proves little"),
+    fix: "If faults keep the cluster down, raise `every` and lower `lasts`. If clients begin too early, add `ready`. `--keep` saves the errors in each history";
+
+    /// The workload has no clients, tests or assertions.
+    Warning "no-clients" NoClients
+    => ("only crashes and health were checked, and no data"),
+    fix: "To add clients, run `chaos init`, or see docs/guides/COMPOSE.md";
+
+    /// A node logged an exception and kept running, or its restart policy restarted it.
+    Warning "logged-errors" LoggedErrors { runs: u64, first: String }
+    => ("errors in logs in {}: {first}", count(*runs, "run")),
+    fix: "Handle the error, or name it in `logged_crashes: { allow: [REGEX] }`";
+
+    /// In an unknown run, chaos or a node waited so long for a CPU that a slow response proves nothing.
+    Warning "overloaded" Overloaded
+    => ("some runs are unknown, and they waited for a CPU"),
+    fix: "Stop other programs, or run fewer clusters at once with `-j`";
+
+    /// A cluster served only after its deadline, but load from outside the run had kept it waiting for that long.
+    Warning "late-under-load" LateUnderLoad
+    => ("some runs recovered after their deadline while other programs or runs took the CPUs"),
+    fix: "Stop other programs, run fewer clusters at once with `-j`, or use `--exact`";
+
+    /// An accepted id would also cover other failures: it names a test with subtests, or a crash as earlier releases did.
+    Warning "accepted-id-wide" AcceptedIdWide { id: String, narrower: Vec<String> }
+    => ("the accepted `{id}` is too wide to tell failures apart; it has covered {}", quoted(narrower, '`')),
+    fix: "Replace it in `accept` by the narrower ids";
+
+    /// The crashes of an accepted id were at different lines of one function, so they may have different causes.
+    Warning "accepted-crash-varies" AcceptedCrashVaries { id: String, sites: Vec<String> }
+    => ("the accepted `{id}` has covered crashes at {}", listed(sites)),
+    fix: "Check each of them. A function or an error class of its own gives a crash another id";
+
+    /// An accepted crash has only an exit status, or only a file and a standard message of Rust.
+    Warning "accepted-crash-unspecific" AcceptedCrashUnspecific { id: String }
+    => ("the accepted `{id}` says too little to be told from other crashes"),
+    fix: "Let the program print its error or a stack trace, for Rust with `RUST_BACKTRACE=1`, and accept the new id";
+
+    /// A saved failure no longer occurs, but its test or operations did not succeed, or `--budget` ended its trials.
+    Warning "fix-unverified" FixUnverified { failure: String, reason: String }
+    => ("the fix of `{failure}` is not verified: {reason}"),
+    fix: "Restore what is missing, or raise `--budget`. If the failure no longer applies, delete it from regressions.jsonl";
+
+    /// A counterexample was verified outside the folder of its campaign, which has the workload.
+    Warning "no-new-runs" NoNewRuns
+    => ("no new runs were tried, so half a fix may have passed"),
+    fix: "Verify it inside the folder of its campaign, or run a new campaign as well";
+
+    /// A trial about one finding showed a failure that no run of the campaign has.
+    Warning "trial-failed" TrialFailed { id: String, folder: PathBuf }
+    => ("a trial showed another failure, `{id}`, and is saved in `{}` of the campaign", folder.display()),
+    fix: "Pass that folder to `chaos open` or `chaos shrink`";
+
+    /// `regressions.jsonl` has failures of this workload that were found in another mode.
+    Warning "regressions-skipped" RegressionsSkipped { failures: u64, world: WorldKind }
+    => ("skipped {} in regressions.jsonl, found {}", count(*failures, "saved failure"), mode(*world)),
+    fix: "Run the workload in that mode too";
+
+    /// A saved failure passes, but the workload has changed, so its plan did not run.
+    Warning "regression-changed" RegressionChanged { seed: u64 }
+    => ("the saved failure of seed {seed} was not tested, because the workload has changed"),
+    fix: "Delete it from regressions.jsonl, and search for it again with `--keep-regressions`";
+
+    /// `regressions.jsonl` has failures of a workload that no file beside it defines.
+    Warning "regressions-orphaned" RegressionsOrphaned { workload: String }
+    => ("skipped the failures of `{workload}` in regressions.jsonl, because no workload has that name"),
+    fix: "If the workload was renamed, change `workload` in those lines; otherwise delete them";
+
+    /// A file of a test template does not run.
+    Warning "template-ignored" TemplateIgnored { detail: String }
+    => ("{detail}"),
+    fix: "See docs/guides/ANTITHESIS.md for the names and modes of commands";
+
+    /// A Compose project runs differently than its file says.
+    Warning "compose-differs" ComposeDiffers { detail: String }
+    => ("{detail}"),
+    fix: "Check whether the project depends on that (docs/guides/COMPOSE.md)";
+
+    /// Nodes have no network namespaces, so fewer network faults work.
+    Warning "no-namespaces" NoNamespaces { detail: String }
+    => ("{detail}"),
+    fix: "Allow user namespaces, or use `--exact`";
+
+    /// A job of `--on` may have used other programs or files than the submitting machine has.
+    Warning "cluster-differs" ClusterDiffers { differences: Vec<String> }
+    => ("on the cluster, {}", listed(differences)),
+    fix: "Install the same files on both sides, or check that the test does not depend on them (docs/guides/CLUSTERS.md)";
+
+    /// `chaos merge` did not get all shards. It exits like an interrupted campaign.
+    Warning "shards-missing" ShardsMissing { detail: String }
+    => ("{detail}"),
+    fix: "Merge again with all shards";
+
+    /// A resumed or merged campaign has a warning that an older release stored without a code.
+    Warning "older-release" OlderRelease { text: String }
+    => ("{text}"),
+    fix: "A new campaign gives the code of this warning";
+
+    /// Unmodified programs were restarted, but lost no power. A killed process keeps what it has written.
+    Note "fsync-untested" FsyncUntested
+    => ("fsync was not tested, because a kill loses nothing that was written"),
+    fix: "Add `power-cut` to `faults`, or replace that key by `default_faults: thorough`";
+
+    /// A client program exited, hung or printed no valid response during an operation, whose outcome is then unknown. chaos started it again.
+    Note "client-restarted" ClientRestarted { error: String }
+    => ("{}", crate::text::shortened(error, 300)),
+    fix: "Catch that error in the client, and respond with `info` or `fail`";
+
+    /// Client processes took most of the CPU time of a run. In exact runs the share is that of system calls.
+    Note "costly-clients" CostlyClients { percent: u64, processes: u64 }
+    => ("clients took {percent} % of the CPU time of a run, in {processes} processes"),
+    fix: "Lower `rate`, or keep the client running: an interactive one needs `console: true`, and none should exit or hang after an error";
+
+    /// More can be checked of your server, with the keys in parentheses.
+    Note "not-checked" NotChecked { items: Vec<String> }
+    => ("not checked: {}", items.join("; ")),
+    fix: "Add the keys of what your system promises. `checks` replaces the defaults, so list those too";
+
+    /// In some runs `transfers` or `lock-liveness` had nothing to check, mostly because of operations with an unknown outcome.
+    Note "partly-checked" PartlyChecked { property: Property, skipped: u64, runs: u64 }
+    => ("`{property}` had nothing to check in {skipped} of {runs} runs"),
+    fix: "List responses that certainly changed nothing in `refused`, or use shorter runs";
+
+    /// The control that wipes all nodes had no verdict on the data, mostly because the cluster does not start without its files.
+    Note "loss-untested" LossUntested { reason: String }
+    => ("a control could not show that the checks notice a loss of data: {reason}"),
+    fix: "Let nodes create their schema when they start with an empty directory";
+
+    /// Two running nodes led at once. Many elections allow that during a partition, so it is no violation by default.
+    Note "leader-overlap" LeaderOverlap { time: Nanos, nodes: Vec<String>, run: u64 }
+    => ("the longest overlap of running leaders was {}: {} in run {run}", span(*time), nodes.join(" and ")),
+    fix: "To forbid that, add `one-leader` to `checks`";
+
+    /// An `acquire` returned false although nobody held the lock. Many correct try-locks do that.
+    Note "needless-refusal" NeedlessRefusal
+    => ("a lock was refused while it was free"),
+    fix: "That is safe. If your locks never expire, `linearizable` in `checks` forbids it";
+
+    /// The final reads showed all writes only when they were repeated. The workload has no `settle`, so it is valid.
+    Note "late-convergence" LateConvergence { time: Nanos }
+    => ("the nodes took up to {} after the last fault to converge", span(*time)),
+    fix: "Set `settle` to enforce a limit";
+
+    /// `availability` or `leadership` missed the default of `failover`, which is no deadline for unmodified programs.
+    Note "late-failover" LateFailover { limit: Nanos }
+    => ("a failover took longer than {}, or did not happen before its fault ended", span(*limit)),
+    fix: "Set `failover` to enforce a limit";
+
+    /// Operations ended with a response that the client's rules do not cover. Each may or may not have happened.
+    Note "unexplained-responses" UnexplainedResponses { operations: u64, commonest: String }
+    => ("no rule explains the response to {}, so the outcome is unknown; most often: {commonest}", count(*operations, "operation")),
+    fix: "If its meaning is certain, add it to `ok`, `missing`, `redirect` or `refused` (docs/reference/CLIENTS.md)";
+
+    /// A pattern waited in vain for a reaction such as a failover. The workload does not promise it, so the run only ended early.
+    Note "reaction-missed" ReactionMissed { runs: u64, first: String }
+    => ("the system did not react in {}: {first}", count(*runs, "run")),
+    fix: "If it must, `await` the reaction in `steps`. With clients you can instead add `availability` to `checks` and state `failover`";
+
+    /// The slowest recovery took longer than 3 s, or 30 s with containers. The workload has no deadline, so it is valid.
+    Note "late-recovery" LateRecovery { slowest: Recovery }
+    => ("served again {} after the {} ended", span(slowest.time), Recovery::cause(&slowest.fault, &slowest.services)),
+    fix: "Set `recovery` to enforce a limit";
+
+    /// Runs in real time stopped waiting early, because an exact run or an earlier run had failed alike for the whole time.
+    Note "wait-shortened" WaitShortened { limit: Nanos }
+    => ("some runs stopped waiting early, because the same kind of failure lasted for all {} in another execution, in real or virtual time", span(*limit)),
+    fix: "With `--exact`, every run gets the whole time";
+
+    /// A time limit, an interruption or an error ended the trials of a finding. Its id, counterexample or rate may change with more.
+    Note "unfinished" Unfinished { step: Step, seed: u64, error: Option<String> }
+    => ("{step} of run {seed} is unfinished{}", error.as_ref().map_or(String::new(), |error| format!(": {error}"))),
+    fix: "After an interruption or an error use `--resume`. For more time use `chaos shrink --time`, or `--exact` without `--budget`";
+
+    /// Runs were unknown only because the machine stalled, so they were executed again with few others. Both executions are checked and saved.
+    Note "repeated-after-stall" RepeatedAfterStall { runs: u64 }
+    => ("{} had no verdict because the machine stalled, and {} executed again", count(*runs, "run"), if *runs == 1 { "was" } else { "were" }),
+    fix: "If there are many, stop other programs or lower `-j`, because a stall can hide a missed time limit";
+
+    /// A campaign of an earlier release has repeated a late run, and stored only the second execution.
+    Note "repeated-alone" RepeatedAlone
+    => ("some runs recovered late while they waited for a CPU, so they were repeated alone"),
+    fix: "A new campaign keeps every execution";
+
+    /// A test of `chaos test` passed in no exact run. The guest has its own kernel, clock and environment, and no network.
+    Note "always-fails" AlwaysFails { tests: Vec<String> }
+    => ("{} failed in every run, so the cause may be the guest of exact runs", if tests.is_empty() { "the command".to_owned() } else { quoted(tests, '`') }),
+    fix: "To find out, run `chaos test --real-time -n 1 -- COMMAND`, and the command by itself";
+
+    /// No run showed a finding that the workload accepts.
+    Note "accepted-not-seen" AcceptedNotSeen { id: String }
+    => ("the accepted finding `{id}` did not occur"),
+    fix: "If it is fixed, remove it from `accept`";
+
+    /// The machine is busy, so the campaign starts fewer clusters at once.
+    Note "throttled" Throttled { detail: String }
+    => ("{detail}"),
+    fix: "Stop other programs for a faster campaign";
+}
+
+impl Diagnostic {
+    /// Whether it says that a run lacks some evidence. One valid run that has the evidence makes up for that.
+    pub fn needs_every_run(&self) -> bool {
+        matches!(
+            self,
+            Diagnostic::SuiteUnconnected
+                | Diagnostic::ExitCodeOnly
+                | Diagnostic::NothingRead
+                | Diagnostic::NothingLogged
+                | Diagnostic::NeverJoined { .. }
+                | Diagnostic::NeverResponded { .. }
+                | Diagnostic::PromiseUnmatched { .. }
+                | Diagnostic::OperationUntested { .. }
+                | Diagnostic::OlderRelease { .. }
+        )
+    }
+
+    /// Whether a campaign reports only the greatest of its kind, such as the longest time.
+    pub fn is_maximum(&self) -> bool {
+        matches!(
+            self,
+            Diagnostic::LateRecovery { .. }
+                | Diagnostic::LateConvergence { .. }
+                | Diagnostic::LeaderOverlap { .. }
+                | Diagnostic::ClientRestarted { .. }
+                | Diagnostic::CostlyClients { .. }
+        )
+    }
+
+    /// Its message and its fix.
+    pub fn with_fix(&self) -> String {
+        format!("{self}. {}", self.code().fix)
+    }
+}
+
+fn quoted(names: &[String], quote: char) -> String {
+    listed(&names.iter().map(|name| format!("{quote}{name}{quote}")).collect::<Vec<_>>())
+}
+
+fn mode(world: WorldKind) -> &'static str {
+    match world {
+        WorldKind::Sim => "with `--sim`",
+        WorldKind::Exact => "with `--exact`",
+        WorldKind::Processes => "in real time",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{CODES, Diagnostic};
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn a_diagnostic_is_stored_under_its_unique_code() {
+        assert_eq!(BTreeSet::from_iter(CODES.iter().map(|code| code.name)).len(), CODES.len());
+        let stored = r#"["no-run",{"setup-failed":{"step":2}}]"#;
+        let all: Vec<Diagnostic> = serde_json::from_str(stored).unwrap();
+        assert_eq!(all, [Diagnostic::NoRun, Diagnostic::SetupFailed { step: 2 }]);
+        assert_eq!(all[1].code().name, "setup-failed");
+    }
+
+    #[test]
+    fn unfinished_trials_name_their_error_if_one_was_stored() {
+        for (field, end) in [("", "unfinished"), (r#","error":"no guest""#, "unfinished: no guest")]
+        {
+            let stored = format!(r#"{{"unfinished":{{"step":"shrinking","seed":1{field}}}}}"#);
+            let message = serde_json::from_str::<Diagnostic>(&stored).unwrap().to_string();
+            assert!(message.ends_with(end), "{message}");
+        }
+    }
+}

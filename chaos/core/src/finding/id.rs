@@ -1,0 +1,171 @@
+//! The id of a finding, such as `confirmation/never-confirmed@restart:store`.
+//!
+//! Users commit ids, so they are readable, need no quotes in YAML or a shell, and have no seed, time or line number.
+
+use super::anomaly::{self, UNCLASSIFIED};
+use super::needs::{Class, Need, Needs, strongest};
+use crate::check::Property;
+use chaos_node::fnv1a;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::fmt;
+use std::str::FromStr;
+
+/// Characters of one part.
+const LONGEST: usize = 80;
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Id {
+    symptom: String,
+    pub needs: Needs,
+}
+
+impl Id {
+    pub(super) fn new(property: Property, parts: &[&str]) -> Id {
+        let mut all = vec![slug(property.name())];
+        all.extend(parts.iter().filter(|it| !it.is_empty()).map(|it| slug(it)));
+        Id { symptom: all.join("/"), needs: Needs::new() }
+    }
+
+    pub(super) fn of_test(flaw: &str) -> Id {
+        Id::new(Property::TESTS, &[flaw])
+    }
+
+    pub fn symptom(&self) -> &str {
+        &self.symptom
+    }
+
+    pub fn property(&self) -> &str {
+        self.symptom.split('/').next().unwrap_or_default()
+    }
+
+    /// Whether the history leaves open which anomaly it is.
+    pub fn is_ambiguous(&self) -> bool {
+        self.anomaly() == Some(UNCLASSIFIED)
+    }
+
+    /// Whether it is ambiguous, and the other one is an anomaly that it could be.
+    pub fn may_be(&self, other: &Id) -> bool {
+        self.is_ambiguous() && other.anomaly().is_some_and(|it| anomaly::NAMES.contains(&it))
+    }
+
+    /// Whether both are a read that lacks a write. That it is stale or lost may only depend on which read came last.
+    pub(super) fn is_sibling_of(&self, other: &Id) -> bool {
+        let lacks_write = |id: &Id| id.anomaly().is_some_and(anomaly::lacks_write);
+        lacks_write(self) && lacks_write(other)
+    }
+
+    pub(super) fn siblings(&self) -> impl Iterator<Item = Id> {
+        let all = anomaly::NAMES.iter().map(|name| Id::new(Property::LINEARIZABLE, &[name]));
+        all.filter(|other| other.symptom != self.symptom && other.is_sibling_of(self))
+    }
+
+    #[must_use]
+    pub fn unclassified(&self) -> Id {
+        Id::new(Property::LINEARIZABLE, &[UNCLASSIFIED]).with_needs_of(self)
+    }
+
+    fn anomaly(&self) -> Option<&str> {
+        self.symptom.strip_prefix(Property::LINEARIZABLE.name())?.strip_prefix('/')
+    }
+
+    /// The number of its needs.
+    pub fn size(&self) -> usize {
+        self.needs.len()
+    }
+
+    /// Whether the other one has all of its needs.
+    pub fn needs_no_more_than(&self, other: &Id) -> bool {
+        self.needs.is_subset(&other.needs)
+    }
+
+    /// Whether a failure with these suspects may be this finding.
+    pub fn covers(&self, suspected: &Id) -> bool {
+        self.symptom == suspected.symptom && self.needs_no_more_than(suspected)
+    }
+
+    #[must_use]
+    pub fn with_needs_of(&self, other: &Id) -> Id {
+        self.with_needs(other.needs.clone())
+    }
+
+    pub fn with_needs(&self, needs: Needs) -> Id {
+        Id { symptom: self.symptom.clone(), needs }
+    }
+
+    /// Whether a failure with these suspects may be one of those findings.
+    pub fn is_covered_by(&self, findings: &BTreeSet<Id>) -> bool {
+        findings.iter().any(|finding| finding.covers(self))
+    }
+}
+
+fn is_plain(c: char) -> bool {
+    c.is_alphanumeric() || "-_./:".contains(c)
+}
+
+/// A text that has to change gets a hash, so that different texts stay different.
+pub(super) fn slug(text: &str) -> String {
+    let words: Vec<_> = text.split(|c| !is_plain(c)).filter(|it| !it.is_empty()).collect();
+    let plain: String = words.join("-").chars().take(LONGEST).collect();
+    match plain == text && !text.ends_with(':') {
+        true => plain,
+        false => format!("{plain}-{:06x}", fnv1a(text.as_bytes()) & 0xff_ffff),
+    }
+}
+
+impl fmt::Display for Id {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.symptom)?;
+        for (index, Need { class, service }) in strongest(&self.needs).iter().enumerate() {
+            write!(f, "{}{}", if index == 0 { '@' } else { '+' }, class.name())?;
+            if let Some(service) = service {
+                write!(f, ":{service}")?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl FromStr for Id {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Id, String> {
+        let malformed = || {
+            format!("`{text}` is not the id of a finding: copy it from the line `id` of a summary")
+        };
+        let plain = |part: &str| match !part.is_empty() && part.chars().all(is_plain) {
+            true => Ok(part.to_owned()),
+            false => Err(malformed()),
+        };
+        let (symptom, needs) = split(text, '@');
+        let mut id = Id { symptom: plain(symptom)?, needs: Needs::new() };
+        for need in needs.into_iter().flat_map(|it| it.split('+')) {
+            let (class, service) = split(need, ':');
+            let need = Need {
+                class: Class::named(class).ok_or_else(malformed)?,
+                service: service.map(plain).transpose()?,
+            };
+            id.needs.extend(need.with_implied());
+        }
+        Ok(id)
+    }
+}
+
+fn split(text: &str, separator: char) -> (&str, Option<&str>) {
+    text.split_once(separator).map_or((text, None), |(first, rest)| (first, Some(rest)))
+}
+
+impl TryFrom<String> for Id {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Id, String> {
+        text.parse()
+    }
+}
+
+impl From<Id> for String {
+    fn from(id: Id) -> String {
+        id.to_string()
+    }
+}

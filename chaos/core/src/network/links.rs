@@ -1,0 +1,486 @@
+//! The links of one cluster, and the rules that decide about each message.
+
+use super::{Cause, Effect, Endpoint, Fate, LinkParams, Ppm, Totals};
+use chaos_node::{Nanos, Rng, TimedRng};
+use std::num::NonZeroU64;
+
+/// With a limited bandwidth: the longest that a message waits for the link, and that it occupies it.
+const LONGEST_QUEUE: Nanos = Nanos::from_millis(250);
+const LONGEST_TRANSMISSION: Nanos = Nanos::from_secs(1);
+
+/// The directed links between all endpoints of one cluster. The last endpoint is that of all
+/// clients.
+#[derive(Clone, Debug)]
+pub struct Links {
+    endpoints: u16,
+    seed: u64,
+    /// The draws of the plan's faults, which name their random streams.
+    draws: Vec<u64>,
+    /// Whether random draws depend on the time.
+    timed: bool,
+    links: Vec<Link>,
+    effects: Vec<Effect>,
+    totals: Totals,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Link {
+    /// When the last message arrives. Later messages do not arrive before that.
+    floor: Nanos,
+    /// Until when its bandwidth is used up.
+    busy: Nanos,
+    /// Whether a node has sent anything on it to another node.
+    is_used: bool,
+    rules: Vec<Rule>,
+}
+
+impl Links {
+    /// Links between nodes behave as `base` says. The clients' links are perfect. All draws come
+    /// from `seed`.
+    ///
+    /// # Panics
+    /// If there are no endpoints, or 65 536 and more.
+    pub fn new(endpoints: usize, base: LinkParams, seed: u64) -> Links {
+        let endpoints = u16::try_from(endpoints).expect("fewer than 65 536 endpoints");
+        assert!(endpoints > 0, "the clients are an endpoint");
+        let count = usize::from(endpoints) * usize::from(endpoints);
+        let links = vec![Link::default(); count];
+        let (draws, effects, totals) = (Vec::new(), Vec::new(), Totals::default());
+        let mut links = Links { endpoints, seed, draws, timed: false, links, effects, totals };
+        if !base.is_perfect() {
+            links.shape_nodes(base);
+        }
+        links
+    }
+
+    /// Names the random streams of the plan's faults, in its order. Their places would change when one is
+    /// removed, and so would all that the others draw.
+    pub fn name_faults(&mut self, draws: impl Iterator<Item = u64>) {
+        self.draws = draws.collect();
+    }
+
+    /// Lets the fate of a message depend on the time when it is sent, not on how many were sent before it. For
+    /// worlds where the same seed leads to the same times.
+    #[must_use]
+    pub fn timed(self) -> Links {
+        Links { timed: true, ..self }
+    }
+
+    /// Adds this behaviour to all links, those of the clients included.
+    #[must_use]
+    pub fn everywhere(mut self, params: LinkParams) -> Links {
+        let ends = || (0..self.endpoints).map(Endpoint);
+        let all: Vec<_> = ends().flat_map(|from| ends().map(move |to| (from, to))).collect();
+        for (from, to) in all.into_iter().filter(|(from, to)| from != to) {
+            self.shape(Cause::Base, from, to, params);
+        }
+        self
+    }
+
+    /// Takes the rules of other links between the same endpoints. No message overtakes one that is under way.
+    pub fn replace(&mut self, mut new: Links) {
+        new.links.iter_mut().zip(&self.links).for_each(|(new, old)| new.floor = old.floor);
+        *self = Links { totals: self.totals, ..new };
+    }
+
+    /// All later draws come from this seed, those of present faults included.
+    pub fn reseed(&mut self, seed: u64) {
+        self.seed = seed;
+        for (index, link) in self.links.iter_mut().enumerate() {
+            for (place, rule) in link.rules.iter_mut().enumerate() {
+                if let Action::Shape { rng, .. } | Action::Reset { rng, .. } = &mut rule.action {
+                    *rng = TimedRng::new(seed, &format!("link {index}, rule {place}"));
+                }
+            }
+        }
+    }
+
+    /// The endpoint of all clients.
+    pub fn clients(&self) -> Endpoint {
+        Endpoint(self.endpoints - 1)
+    }
+
+    /// The endpoints of the nodes, n1's first.
+    pub fn nodes(&self) -> impl Iterator<Item = Endpoint> + use<> {
+        (0..self.endpoints - 1).map(Endpoint)
+    }
+
+    /// Drops all messages from `from` to `to`, until the fault is lifted.
+    ///
+    /// # Panics
+    /// If there is no such endpoint; so do all functions here that take one.
+    pub fn cut(&mut self, fault: usize, from: Endpoint, to: Endpoint) {
+        self.count_effects_of(fault);
+        self.link_mut(from, to).rules.push(Rule::cut(fault));
+    }
+
+    /// Adds this behaviour to a link, until the fault is lifted.
+    pub fn degrade(&mut self, fault: usize, from: Endpoint, to: Endpoint, params: LinkParams) {
+        self.count_effects_of(fault);
+        self.shape(Cause::Fault(fault), from, to, params);
+    }
+
+    /// Resets connections from and to a node at this share of segments, until the fault is lifted.
+    pub fn reset(&mut self, fault: usize, node: Endpoint, share: Ppm) {
+        for other in (0..self.endpoints).map(Endpoint).filter(|other| *other != node) {
+            self.reset_link(fault, node, other, share);
+            self.reset_link(fault, other, node, share);
+        }
+    }
+
+    /// The same for the segments of one link.
+    pub fn reset_link(&mut self, fault: usize, from: Endpoint, to: Endpoint, share: Ppm) {
+        let cause = Cause::Fault(fault);
+        self.count_effects_of(fault);
+        let action = Action::Reset { share, rng: self.rng(cause, from, to) };
+        let rules = &mut self.link_mut(from, to).rules;
+        // Both ends may be victims.
+        if rules.iter().all(|rule| rule.cause != cause) {
+            rules.push(Rule { cause, action });
+        }
+    }
+
+    /// Removes all rules of a fault. Messages under way still arrive when it was decided.
+    pub fn lift(&mut self, fault: usize) {
+        for link in &mut self.links {
+            link.rules.retain(|rule| rule.cause != Cause::Fault(fault));
+        }
+    }
+
+    /// Drops all messages from and to an endpoint whose machine has no power, those of clients too.
+    pub fn power_off(&mut self, machine: Endpoint) {
+        for other in (0..self.endpoints).map(Endpoint).filter(|other| *other != machine) {
+            let rule = Rule { cause: Cause::Base, action: Action::NoPower(machine) };
+            self.link_mut(machine, other).rules.push(rule.clone());
+            self.link_mut(other, machine).rules.push(rule);
+        }
+    }
+
+    /// Takes back [`Links::power_off`].
+    pub fn power_on(&mut self, machine: Endpoint) {
+        for link in &mut self.links {
+            link.rules
+                .retain(|rule| !matches!(rule.action, Action::NoPower(off) if off == machine));
+        }
+    }
+
+    /// Decides about a message of so many bytes that is sent now.
+    #[inline]
+    pub fn judge(&mut self, from: Endpoint, to: Endpoint, now: Nanos, bytes: usize) -> Fate {
+        self.judge_frame(from, to, now, bytes).0
+    }
+
+    /// Also says whether its connection is reset instead, if it is a TCP segment with data.
+    #[inline]
+    pub fn judge_frame(
+        &mut self,
+        from: Endpoint,
+        to: Endpoint,
+        now: Nanos,
+        bytes: usize,
+    ) -> (Fate, bool) {
+        match self.pass(from, to, if self.timed { now } else { Nanos::ZERO }) {
+            Ok(passage) => (self.link_mut(from, to).deliver(now, bytes, passage), passage.resets),
+            Err(cause) => (Fate::Drop(cause), false),
+        }
+    }
+
+    /// The links on which a fault resets connections.
+    pub fn resetting(&self) -> impl Iterator<Item = (Endpoint, Endpoint)> {
+        let ends = || (0..self.endpoints).map(Endpoint);
+        ends().flat_map(move |from| ends().map(move |to| (from, to))).filter(|&(from, to)| {
+            let rules = &self.links[self.index(from, to)].rules;
+            rules.iter().any(|rule| matches!(rule.action, Action::Reset { .. }))
+        })
+    }
+
+    /// Counts connections that were reset by the rules of a link, for each fault that resets there.
+    pub fn count_resets(&mut self, from: Endpoint, to: Endpoint, count: u64) {
+        for rule in &self.links[self.index(from, to)].rules {
+            if let Rule { cause: Cause::Fault(fault), action: Action::Reset { .. } } = rule {
+                self.effects[*fault].reset += count;
+            }
+        }
+    }
+
+    /// What will happen to the next messages of a link unless its rules change. None drops a message.
+    ///
+    /// # Panics
+    /// If the links are [timed](Links::timed).
+    pub fn forecast(&self, from: Endpoint, to: Endpoint, count: usize) -> Vec<Option<Passage>> {
+        assert!(!self.timed, "the times of future messages are unknown");
+        let mut rules = self.links[self.index(from, to)].rules.clone();
+        let mut effects = self.effects.clone();
+        (0..count).map(|_| pass(&mut rules, Nanos::ZERO, &mut effects).ok()).collect()
+    }
+
+    /// Counts so many messages, which somebody else has carried by a [forecast](Links::forecast).
+    pub fn advance(&mut self, from: Endpoint, to: Endpoint, count: usize) {
+        for _ in 0..count {
+            _ = self.pass(from, to, Nanos::ZERO);
+        }
+    }
+
+    /// If a link has no rule: the time from which it delivers each message at once, because none is under way.
+    pub fn perfect_from(&self, from: Endpoint, to: Endpoint) -> Option<Nanos> {
+        let link = &self.links[self.index(from, to)];
+        link.rules.is_empty().then_some(link.floor)
+    }
+
+    /// Counts messages between two nodes that were delivered while their link was [perfect](Links::perfect_from).
+    pub fn count_delivered(&mut self, from: Endpoint, to: Endpoint, count: u64) {
+        self.totals.delivered += count;
+        self.link_mut(from, to).is_used |= count > 0;
+    }
+
+    #[inline(always)]
+    fn pass(&mut self, from: Endpoint, to: Endpoint, moment: Nanos) -> Result<Passage, Cause> {
+        let index = self.index(from, to);
+        let passage = pass(&mut self.links[index].rules, moment, &mut self.effects);
+        if from != self.clients() && to != self.clients() {
+            self.totals.count(passage.as_ref().ok());
+            self.links[index].is_used = true;
+        }
+        passage
+    }
+
+    pub fn effect(&self, fault: usize) -> Effect {
+        self.effects.get(fault).copied().unwrap_or_default()
+    }
+
+    /// Whether a node has sent anything to another one, or the reverse.
+    pub fn has_traffic(&self, node: Endpoint) -> bool {
+        let is_used = |from, to| self.links[self.index(from, to)].is_used;
+        self.nodes().any(|other| other != node && (is_used(node, other) || is_used(other, node)))
+    }
+
+    pub fn forget_traffic(&mut self) {
+        for link in &mut self.links {
+            link.is_used = false;
+        }
+    }
+
+    pub fn totals(&self) -> Totals {
+        self.totals
+    }
+
+    fn shape_nodes(&mut self, base: LinkParams) {
+        for from in self.nodes() {
+            for to in self.nodes().filter(|to| *to != from) {
+                self.shape(Cause::Base, from, to, base);
+            }
+        }
+    }
+
+    fn shape(&mut self, cause: Cause, from: Endpoint, to: Endpoint, params: LinkParams) {
+        let rng = self.rng(cause, from, to);
+        self.link_mut(from, to).rules.push(Rule::shape(cause, params, rng));
+    }
+
+    fn rng(&self, cause: Cause, from: Endpoint, to: Endpoint) -> TimedRng {
+        let owner = match cause {
+            Cause::Base => "base".to_owned(),
+            Cause::Fault(fault) => {
+                format!("fault {}", self.draws.get(fault).copied().unwrap_or(fault as u64))
+            }
+        };
+        TimedRng::new(self.seed, &format!("link {} to {}, {owner}", from.0, to.0))
+    }
+
+    fn count_effects_of(&mut self, fault: usize) {
+        if self.effects.len() <= fault {
+            self.effects.resize(fault + 1, Effect::default());
+        }
+    }
+
+    fn link_mut(&mut self, from: Endpoint, to: Endpoint) -> &mut Link {
+        let index = self.index(from, to);
+        &mut self.links[index]
+    }
+
+    fn index(&self, from: Endpoint, to: Endpoint) -> usize {
+        assert!(from.0 < self.endpoints && to.0 < self.endpoints, "no link {from:?} to {to:?}");
+        from.index() * usize::from(self.endpoints) + to.index()
+    }
+}
+
+/// Applies the rules in order. The error is the origin of the rule that drops the message.
+#[inline(always)]
+fn pass(rules: &mut [Rule], moment: Nanos, effects: &mut [Effect]) -> Result<Passage, Cause> {
+    match rules {
+        // The usual case: no fault is active on the link.
+        [Rule { cause: Cause::Base, action: Action::Shape { params, rng } }] if !params.ordered => {
+            draw(params, rng.at(moment)).ok_or(Cause::Base)
+        }
+        _ => pass_each(rules, moment, effects),
+    }
+}
+
+fn pass_each(rules: &mut [Rule], moment: Nanos, effects: &mut [Effect]) -> Result<Passage, Cause> {
+    let mut whole = Passage::default();
+    let ordered = rules.iter().any(Rule::is_ordered);
+    for rule in rules {
+        let passage = rule.draw(moment);
+        let passage = if ordered { passage.map(Passage::in_order) } else { passage };
+        if let Cause::Fault(fault) = rule.cause {
+            let dropped = Effect { dropped: 1, ..Effect::default() };
+            effects[fault] += passage.as_ref().map_or(dropped, Passage::effect);
+        }
+        whole = whole.then(passage.ok_or(rule.cause)?);
+    }
+    Ok(whole)
+}
+
+impl Link {
+    /// `backend/kernel/switch.c` does the same.
+    fn deliver(&mut self, mut now: Nanos, bytes: usize, passage: Passage) -> Fate {
+        if let Some(bandwidth) = passage.bandwidth {
+            std::hint::cold_path();
+            if self.busy > now + LONGEST_QUEUE {
+                let limit = self.rules.iter().find(|rule| rule.bandwidth() == Some(bandwidth));
+                return Fate::Drop(limit.map_or(Cause::Base, |rule| rule.cause));
+            }
+            let transmission = Nanos::from_secs(bytes as u64) / bandwidth.get();
+            self.busy = self.busy.max(now) + transmission.min(LONGEST_TRANSMISSION);
+            now = self.busy;
+        }
+        let alone = now + passage.delay;
+        let hold = passage.hold.unwrap_or_default();
+        let at = self.floor.max(alone) + hold;
+        // Counted from the message's own time, not from the end of the queue. Otherwise each copy
+        // would move that end further, without bound.
+        let copy = passage.copy.map(|behind| at.max(alone + hold + behind));
+        if passage.hold.is_none() {
+            self.floor = copy.unwrap_or(at);
+        }
+        Fate::Deliver { at, copy }
+    }
+}
+
+impl Totals {
+    fn count(&mut self, passed: Option<&Passage>) {
+        let Some(passage) = passed else {
+            self.dropped += 1;
+            return;
+        };
+        let Effect { duplicated, reordered, .. } = passage.effect();
+        self.delivered += 1 + duplicated;
+        self.duplicated += duplicated;
+        self.reordered += reordered;
+    }
+}
+
+/// A rule of a link.
+#[derive(Clone, Debug)]
+struct Rule {
+    cause: Cause,
+    action: Action,
+}
+
+#[derive(Clone, Debug)]
+enum Action {
+    Cut,
+    NoPower(Endpoint),
+    Shape { params: LinkParams, rng: TimedRng },
+    Reset { share: Ppm, rng: TimedRng },
+}
+
+/// What rules do to a message that they do not drop.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Passage {
+    pub delay: Nanos,
+    /// How much longer it is held back, if it is.
+    pub hold: Option<Nanos>,
+    /// How much later its copy follows, if it is duplicated.
+    pub copy: Option<Nanos>,
+    /// In bytes per second.
+    pub bandwidth: Option<NonZeroU64>,
+    /// Whether a TCP segment with data is replaced by an RST to each end.
+    pub resets: bool,
+}
+
+impl Rule {
+    fn cut(fault: usize) -> Rule {
+        Rule { cause: Cause::Fault(fault), action: Action::Cut }
+    }
+
+    fn shape(cause: Cause, params: LinkParams, rng: TimedRng) -> Rule {
+        Rule { cause, action: Action::Shape { params, rng } }
+    }
+
+    fn is_ordered(&self) -> bool {
+        matches!(&self.action, Action::Shape { params, .. } if params.ordered)
+    }
+
+    fn bandwidth(&self) -> Option<NonZeroU64> {
+        if let Action::Shape { params, .. } = &self.action { params.bandwidth } else { None }
+    }
+
+    /// Decides about one message. `None` drops it.
+    fn draw(&mut self, moment: Nanos) -> Option<Passage> {
+        match &mut self.action {
+            Action::Cut | Action::NoPower(_) => None,
+            Action::Shape { params, rng } => draw(params, rng.at(moment)),
+            Action::Reset { share, rng } => {
+                Some(Passage { resets: chance(*share, rng.at(moment)), ..Passage::default() })
+            }
+        }
+    }
+}
+
+impl Passage {
+    /// Neither overtaken nor duplicated.
+    fn in_order(self) -> Passage {
+        Passage { hold: None, copy: None, ..self }
+    }
+}
+
+#[inline(always)]
+fn draw(params: &LinkParams, rng: &mut Rng) -> Option<Passage> {
+    if chance(params.loss, rng) {
+        return None;
+    }
+    let delay = params.delay + up_to(params.jitter, rng);
+    let hold = chance(params.reorder, rng).then(|| up_to(params.hold, rng));
+    let copy = chance(params.duplicate, rng).then(|| up_to(params.jitter, rng));
+    Some(Passage { delay, hold, copy, bandwidth: params.bandwidth, resets: false })
+}
+
+fn chance(probability: Ppm, rng: &mut Rng) -> bool {
+    probability.0 > 0 && rng.chance(probability.0)
+}
+
+fn up_to(most: Nanos, rng: &mut Rng) -> Nanos {
+    if most == Nanos::ZERO { Nanos::ZERO } else { rng.time(Nanos::ZERO..=most) }
+}
+
+impl Passage {
+    /// This rule and then the next. Delays add up, but a message has at most one copy.
+    fn then(self, next: Passage) -> Passage {
+        let hold = match (self.hold, next.hold) {
+            (Some(one), Some(other)) => Some(one + other),
+            (one, other) => one.or(other),
+        };
+        Passage {
+            delay: self.delay + next.delay,
+            hold,
+            copy: self.copy.or(next.copy),
+            bandwidth: self.bandwidth.into_iter().chain(next.bandwidth).min(),
+            resets: self.resets || next.resets,
+        }
+    }
+
+    fn effect(&self) -> Effect {
+        Effect {
+            dropped: 0,
+            reset: 0,
+            delayed: u64::from(self.delay > Nanos::ZERO || self.bandwidth.is_some()),
+            duplicated: u64::from(self.copy.is_some()),
+            reordered: u64::from(self.hold.is_some()),
+        }
+    }
+}
+
+#[cfg(test)]
+#[path = "laws.rs"]
+mod laws;

@@ -1,0 +1,72 @@
+//! The modules of `chaos-core` and `chaos` import only what is below them. Tests may import anything.
+
+#![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "it reads the sources")]
+
+use regex_lite::Regex;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// From the bottom, one layer on each line. A module may import those that precede it.
+const LAYERS: &str = "
+    text escapes quantities clock interrupt names secret_names secrets property world_kind diagnostic
+    network notation faults client
+    plan targets
+    crash_reports election facts stack_trace
+    nemesis driver
+    properties check world finding story
+    workload testing
+    search experiment shrink seeds simulation";
+
+fn rank(module: &str) -> Option<usize> {
+    LAYERS.split_whitespace().position(|listed| listed == module)
+}
+
+fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path())
+}
+
+fn sources(path: PathBuf) -> Vec<PathBuf> {
+    if path.is_dir() {
+        return entries(&path).flat_map(sources).collect();
+    }
+    let name = path.to_str().unwrap();
+    if name.ends_with(".rs") && !name.ends_with("tests.rs") { vec![path] } else { Vec::new() }
+}
+
+fn upward_imports(module: &str, source: &str) -> Vec<String> {
+    let own = rank(module).unwrap_or_else(|| panic!("add `{module}` to LAYERS"));
+    let ignored = Regex::new(r"//.*|(?s:#\[cfg\(test\)\]\nmod \w+ \{.*)").unwrap();
+    let code = ignored.replace_all(source, "");
+    let paths = Regex::new(r"crate::(\w+|\{[^;]*)").unwrap();
+    let words = paths.find_iter(&code).flat_map(|path| path.as_str().split(is_separator));
+    words.filter(|word| rank(word) > Some(own)).map(str::to_owned).collect()
+}
+
+fn is_separator(character: char) -> bool {
+    !character.is_alphanumeric() && character != '_'
+}
+
+#[test]
+fn no_module_imports_upwards() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let modules = entries(&root.join("src")).chain(entries(&root.join("core/src")));
+    let modules = Vec::from_iter(modules.filter(|path| !path.ends_with("lib.rs")));
+    let mut found = Vec::new();
+    for path in &modules {
+        let module = path.file_stem().unwrap().to_str().unwrap();
+        for file in sources(path.clone()) {
+            for import in upward_imports(module, &fs::read_to_string(&file).unwrap()) {
+                found.push(format!("{} imports `{import}`", file.display()));
+            }
+        }
+    }
+    assert!(found.is_empty(), "{}", found.join("\n"));
+    assert_eq!(modules.len(), LAYERS.split_whitespace().count(), "LAYERS has a removed module");
+}
+
+#[test]
+fn an_upward_import_is_found_outside_comments_and_tests() {
+    let source = "use crate::{text, driver};\n/// [`crate::story`]\nfn f() { crate::check::g() }\n\
+        #[cfg(test)]\nmod tests { use crate::workload; }";
+    assert_eq!(upward_imports("plan", source), ["driver", "check"]);
+}
