@@ -132,7 +132,7 @@ fn many_clusters(arenas: &Arenas) {
 }
 
 fn carried(arenas: &[Arena]) -> u64 {
-    arenas.iter().map(|arena| arena.with_links(|links, _| links.totals().delivered)).sum()
+    arenas.iter().map(|arena| arena.with_traffic(|links| links.totals().delivered)).sum()
 }
 
 /// The value below which so many percent of the values are.

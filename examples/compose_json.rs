@@ -1,4 +1,4 @@
-//! Prints how chaos reads a Compose project, for `backend/src/compose/compare.py`.
+//! Prints how chaos reads a Compose project, for `backend/formats/src/compose/compare.py`.
 //!
 //! ```text
 //! cargo run --example compose_json -- DIRECTORY [FILE]...

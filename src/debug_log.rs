@@ -11,7 +11,7 @@ pub(crate) const VARIABLE: &str = "RUST_LOG";
 /// A bare level such as `debug` is meant for the program under test.
 fn is_ours(directive: &&str) -> bool {
     let name = directive.trim().split(['=', ':']).next().unwrap_or_default();
-    ["chaos", "chaos_cli", "chaos_backend"].contains(&name)
+    ["chaos", "chaos_cli", "chaos_backend", "chaos_backend_process"].contains(&name)
 }
 
 #[allow(clippy::disallowed_methods, reason = "the log reads the environment and the clock")]

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Exact runs: translates the addresses of a cluster that shares its localhost, by the same rules as
- * backend/src/process/middlebox/localhost.rs.
+ * backend/process/src/process/middlebox/localhost.rs.
  *
  * A packet for another node's port is diverted from the loopback device to the node's wire. It gets the nodes' own
  * addresses when it enters the switch, and those that its receiver expects at the end of the receiver's wire. So the
@@ -33,7 +33,7 @@ struct flow {
 	u32 protocol;
 };
 
-/* The destination of a SYN or a datagram. backend/src/sys/switch.rs has the same structure. */
+/* The destination of a SYN or a datagram. backend/process/src/sys/switch.rs has the same structure. */
 struct contact {
 	__be32 sender;
 	struct in6_addr address;

@@ -5,7 +5,7 @@
  * A switch in the tester needs five system calls for each frame. Here the tester only decides: it forecasts what will
  * happen to the next frames of a link, and this file does that to them. A frame without a forecast waits until the
  * tester has made one, which takes no virtual time. When the rules of the links change, the tester recalls all
- * forecasts, and learns how much of each was used. backend/src/sys/switch.rs has the same numbers and structures.
+ * forecasts, and learns how much of each was used. backend/process/src/sys/switch.rs has the same numbers and structures.
  */
 
 #include <linux/etherdevice.h>
@@ -171,7 +171,7 @@ static struct sk_buff *rst(struct sk_buff *like, unsigned int to, const struct i
 	return frame;
 }
 
-/* If it is a TCP segment with data, sends an RST to both ends. The same as backend/src/process/middlebox/reset.rs. */
+/* If it is a TCP segment with data, sends an RST to both ends. The same as backend/process/src/process/middlebox/reset.rs. */
 static bool reset(struct link *link, struct sk_buff *frame, u64 at)
 {
 	u32 from = (link - links) / plugged.count, to = (link - links) % plugged.count;

@@ -2,7 +2,6 @@
 
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "it reads the sources")]
 
-use regex_lite::Regex;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -35,11 +34,14 @@ fn sources(path: PathBuf) -> Vec<PathBuf> {
 
 fn upward_imports(module: &str, source: &str) -> Vec<String> {
     let own = rank(module).unwrap_or_else(|| panic!("add `{module}` to LAYERS"));
-    let ignored = Regex::new(r"//.*|(?s:#\[cfg\(test\)\]\nmod \w+ \{.*)").unwrap();
-    let code = ignored.replace_all(source, "");
-    let paths = Regex::new(r"crate::(\w+|\{[^;]*)").unwrap();
-    let words = paths.find_iter(&code).flat_map(|path| path.as_str().split(is_separator));
-    words.filter(|word| rank(word) > Some(own)).map(str::to_owned).collect()
+    let lines = source.lines().take_while(|line| !line.ends_with("mod tests {"));
+    let code = String::from_iter(lines.map(|line| line.split("//").next().unwrap()));
+    let mut imported = Vec::new();
+    for path in code.split("crate::").skip(1) {
+        let end = if path.starts_with('{') { path.find(';') } else { path.find(is_separator) };
+        imported.extend(path[..end.unwrap()].split(is_separator));
+    }
+    imported.into_iter().filter(|word| rank(word) > Some(own)).map(str::to_owned).collect()
 }
 
 fn is_separator(character: char) -> bool {
@@ -67,6 +69,6 @@ fn no_module_imports_upwards() {
 #[test]
 fn an_upward_import_is_found_outside_comments_and_tests() {
     let source = "use crate::{text, driver};\n/// [`crate::story`]\nfn f() { crate::check::g() }\n\
-        #[cfg(test)]\nmod tests { use crate::workload; }";
+        #[cfg(test)]\nmod tests {\nuse crate::workload; }";
     assert_eq!(upward_imports("plan", source), ["driver", "check"]);
 }

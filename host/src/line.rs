@@ -11,6 +11,7 @@
 //! A client may send many requests on one connection before their answers come, which they do in
 //! any order. An invalid line is answered with `"id":null`, and the connection is closed.
 
+use crate::output::write_json;
 use chaos_node::{NodeId, Op, Reply, Request, Value};
 use serde::de::{self, Deserializer};
 use serde::ser::{SerializeMap, Serializer};
@@ -41,6 +42,13 @@ impl RequestLine {
         RequestLine { id, session, sequence, f, key, value }
     }
 
+    /// With its line break.
+    pub fn to_line(&self) -> Vec<u8> {
+        let mut line = Vec::with_capacity(128);
+        write_json(&mut line, self);
+        line
+    }
+
     pub fn into_request(self) -> Request {
         let RequestLine { id: _, session, sequence, f, key, value } = self;
         Request { session, sequence, op: Op { f, key, value } }
@@ -52,6 +60,14 @@ pub struct AnswerLine {
     /// `None` if the request was invalid.
     pub id: Option<u64>,
     pub reply: Reply,
+}
+
+impl AnswerLine {
+    /// # Errors
+    /// If the line is no response.
+    pub fn from_line(line: &[u8]) -> serde_json::Result<AnswerLine> {
+        serde_json::from_slice(line)
+    }
 }
 
 impl Serialize for AnswerLine {

@@ -111,7 +111,7 @@ impl Output {
     }
 }
 
-fn write_json(out: &mut Vec<u8>, value: &impl Serialize) {
+pub(super) fn write_json(out: &mut Vec<u8>, value: &impl Serialize) {
     serde_json::to_writer(&mut *out, value).expect("plain data can always be written to memory");
     out.push(b'\n');
 }

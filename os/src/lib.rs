@@ -7,6 +7,8 @@
 #[allow(unsafe_code, reason = "an allocator is unsafe to implement")]
 pub mod allocator;
 #[allow(clippy::disallowed_methods, reason = "an edge: it reads the environment")]
+pub mod cache;
+#[allow(clippy::disallowed_methods, reason = "an edge: it reads the environment")]
 pub mod environment;
 #[allow(clippy::disallowed_methods, reason = "an edge: it reads limits of the system")]
 pub mod memory;

@@ -2,6 +2,8 @@
 //!
 //! A free CPU gets a trial that an experiment waits for, else a new run, else a trial that will probably be needed later.
 //! Every experiment thus has a CPU before another can begin, which bounds their number.
+//!
+//! The repetition of a stalled run is the exception. It waits until no new run can start, and then has few others beside it.
 
 use crate::sync::lock;
 use chaos::experiment::{Conclusion, Experiment, Purpose, Trial, TrialId};
@@ -21,6 +23,11 @@ pub(super) const CHECK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The number of every ordinary run in the batch. Trials count from 1.
 const RUN: usize = 0;
+
+/// New runs pause when this many repetitions wait. Each holds an execution in memory, and a campaign may have no end.
+const MAX_DEFERRED: usize = 32;
+/// Repetitions use one in this many of a world's jobs.
+const QUIET_DIVISOR: usize = 8;
 
 /// An experiment, and when it is stopped if its trials are not done.
 pub(super) struct Task<T> {
@@ -78,6 +85,7 @@ struct Scheduler<'a, T> {
     trials: Trials<'a>,
     /// How many trials an experiment may be ahead. They are read in order, and one may take longer than others.
     ahead: usize,
+    quiet_jobs: usize,
     runs: Option<&'a dyn RunSource<T>>,
     concluded: &'a (dyn Fn(Conclusion<T>) + Sync),
     state: Mutex<State<T>>,
@@ -90,6 +98,18 @@ struct State<T> {
     running: BTreeMap<usize, (usize, TrialId)>,
     /// The last key of either map.
     last_key: usize,
+    /// The ordinary runs that are being executed.
+    runs: usize,
+    /// Whether new runs wait until all repetitions are done.
+    is_paused: bool,
+}
+
+#[derive(Clone, Copy)]
+enum Wanted {
+    /// See [`Experiment::propose`].
+    Trial { ahead: usize },
+    /// Only while fewer than `jobs` plans are being executed.
+    Repetition { jobs: usize },
 }
 
 impl<T> State<T> {
@@ -102,8 +122,24 @@ impl<T> State<T> {
         self.tasks.get(&self.running.get(&number)?.0)
     }
 
-    fn propose(&mut self, ahead: usize) -> Option<(usize, Plan)> {
-        let mut tasks = self.tasks.iter_mut();
+    fn executions(&self) -> usize {
+        self.runs + self.running.keys().filter(|number| self.task_of(**number).is_some()).count()
+    }
+
+    fn admits_run(&mut self) -> bool {
+        let deferred = self.tasks.values().filter(|task| task.experiment.needs_quiet()).count();
+        self.is_paused = deferred >= MAX_DEFERRED || (self.is_paused && deferred > 0);
+        !self.is_paused
+    }
+
+    fn propose(&mut self, wanted: Wanted) -> Option<(usize, Plan)> {
+        let (ahead, is_quiet) = match wanted {
+            Wanted::Trial { ahead } => (ahead, false),
+            Wanted::Repetition { jobs } if self.executions() < jobs => (0, true),
+            Wanted::Repetition { .. } => return None,
+        };
+        let mut tasks =
+            self.tasks.iter_mut().filter(|(_, task)| task.experiment.needs_quiet() == is_quiet);
         let (task, Trial { id, plan, .. }) =
             tasks.find_map(|(key, task)| Some((*key, task.experiment.propose(ahead)?)))?;
         let number = self.new_key();
@@ -130,9 +166,16 @@ impl<'a, T> Scheduler<'a, T> {
         runs: Option<&'a dyn RunSource<T>>,
         concluded: &'a (dyn Fn(Conclusion<T>) + Sync),
     ) -> Scheduler<'a, T> {
-        let state = State { tasks: BTreeMap::new(), running: BTreeMap::new(), last_key: RUN };
+        let state = State {
+            tasks: BTreeMap::new(),
+            running: BTreeMap::new(),
+            last_key: RUN,
+            runs: 0,
+            is_paused: false,
+        };
         let ahead = 2 * trials.world.jobs();
-        Scheduler { trials, ahead, runs, concluded, state: Mutex::new(state) }
+        let quiet_jobs = trials.world.jobs().div_ceil(QUIET_DIVISOR);
+        Scheduler { trials, ahead, quiet_jobs, runs, concluded, state: Mutex::new(state) }
     }
 
     fn add(&self, mut task: Task<T>) {
@@ -158,9 +201,18 @@ impl<'a, T> Scheduler<'a, T> {
         }
     }
 
-    fn propose(&self, ahead: usize) -> Option<(usize, Plan)> {
+    fn next_run(&self) -> Option<(usize, Plan)> {
+        if !lock(&self.state).admits_run() {
+            return None;
+        }
+        let plan = self.runs?.next()?;
+        lock(&self.state).runs += 1;
+        Some((RUN, plan))
+    }
+
+    fn propose(&self, wanted: Wanted) -> Option<(usize, Plan)> {
         loop {
-            let (number, plan) = lock(&self.state).propose(ahead)?;
+            let (number, plan) = lock(&self.state).propose(wanted)?;
             let Err(problem) = plan.check(self.trials.targets) else { return Some((number, plan)) };
             self.trial_ended(number, plan, Recorded::inconclusive(problem));
         }
@@ -201,7 +253,10 @@ impl<'a, T> Scheduler<'a, T> {
             execution.phases
         );
         match self.runs {
-            Some(runs) if number == RUN => self.add(runs.ended(plan, execution, opened)),
+            Some(runs) if number == RUN => {
+                lock(&self.state).runs -= 1;
+                self.add(runs.ended(plan, execution, opened));
+            }
             _ => self.trial_ended(number, plan, execution),
         }
     }
@@ -213,9 +268,10 @@ impl<T> Batch for Scheduler<'_, T> {
         if (self.trials.stop)() {
             return None;
         }
-        self.propose(0)
-            .or_else(|| Some((RUN, self.runs?.next()?)))
-            .or_else(|| self.propose(self.ahead))
+        self.propose(Wanted::Trial { ahead: 0 })
+            .or_else(|| self.next_run())
+            .or_else(|| self.propose(Wanted::Repetition { jobs: self.quiet_jobs }))
+            .or_else(|| self.propose(Wanted::Trial { ahead: self.ahead }))
             .inspect(|(number, plan)| {
                 log::debug!("{} begins: {:?}", self.label(*number, plan), Size::of(plan));
             })
@@ -256,9 +312,10 @@ mod tests {
     use super::*;
     use chaos::check::Property;
     use chaos::experiment::measurement::{Measurement, measure};
-    use chaos::experiment::{Context, Rate};
+    use chaos::experiment::{Context, Examined, Rate, examine};
     use chaos::finding::Signature;
     use chaos::world::{World, WorldKind, on_threads};
+    use std::collections::VecDeque;
     use std::ops::ControlFlow;
     use std::sync::{Arc, Condvar};
 
@@ -340,6 +397,57 @@ mod tests {
             });
             assert_eq!(*lock(&concluded), vec![(Some(Rate { failed: 8, of: 8 }), 8); runs]);
         }
+    }
+
+    /// Each of its runs misses the deadline of recovery during a stall.
+    struct Stalling(Mutex<Vec<Plan>>);
+
+    impl RunSource<Examined> for Stalling {
+        fn next(&self) -> Option<Plan> {
+            lock(&self.0).pop()
+        }
+
+        fn shares_boot(&self, _: &Plan) -> bool {
+            false
+        }
+
+        fn ended(
+            &self,
+            plan: Plan,
+            mut execution: Recorded,
+            _: Option<OpenedFiles>,
+        ) -> Task<Examined> {
+            (execution.phases.end, execution.lag) = (plan.recovery, plan.recovery);
+            let run = Case::check(plan, execution, &[].into(), &Budget::default());
+            let context = Arc::new(Context::new(WorldKind::Processes));
+            Task {
+                experiment: Experiment::new(&context, |lab| examine(lab, run, None)),
+                deadline: None,
+            }
+        }
+    }
+
+    #[test]
+    fn stalled_runs_are_repeated_last_and_with_few_others() {
+        let plan = Plan { checks: vec![Property::RECOVERY], ..chaos::testing::plan() };
+        let (world, targets) = (&Crowd::of(16), &crate::targets::builtin());
+        let runs = Stalling(Mutex::new(vec![plan; 50]));
+        let scheduler =
+            Scheduler::new(Trials { world, targets, stop: &|| false }, Some(&runs), &drop);
+        let (mut running, mut are_runs) = (VecDeque::new(), Vec::new());
+        loop {
+            while running.len() < world.size
+                && let Some((number, plan)) = scheduler.next()
+            {
+                running.push_back((number, plan));
+                are_runs.push(number == RUN);
+                assert!(running.len() <= 2 || running.iter().all(|(number, _)| *number == RUN));
+            }
+            let Some((number, plan)) = running.pop_front() else { break };
+            scheduler.ended(number, plan, Recorded::default());
+        }
+        // When 32 repetitions wait, 15 more runs have begun.
+        assert_eq!(Vec::from_iter(are_runs.chunk_by(bool::eq).map(<[bool]>::len)), [47, 47, 3, 3]);
     }
 
     #[test]

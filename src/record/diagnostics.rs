@@ -88,6 +88,9 @@ pub(super) fn all<'a>(
         if let Some(run) = part.late.first() {
             add(name, Diagnostic::LateUnderLoad, Some(run));
         }
+        if let Some(run) = part.repeated.first() {
+            add(name, Diagnostic::RepeatedAfterStall { runs: part.repeated.runs }, Some(run));
+        }
         if let Some(run) = part.logged_errors.first() {
             let first = run.logged_error.clone().unwrap_or_default();
             add(name, Diagnostic::LoggedErrors { runs: part.logged_errors.runs, first }, Some(run));

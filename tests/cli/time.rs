@@ -50,7 +50,7 @@ fn an_unfinished_run_violates_no_time_bound() {
 fn a_stopped_tester_never_causes_a_violation() {
     let home = Home::with(HASTY);
     home.write("script.yaml", SCRIPT);
-    let args = ["run", "w.yaml", "script.yaml", "-n", "4", "-j", "4", "--no-shrink"];
+    let args = ["run", "w.yaml", "script.yaml", "-n", "4", "-j", "64", "--no-shrink"];
     let mut command = home.command(&args);
     command.stdout(Stdio::null()).stderr(Stdio::null());
     let mut tester = command.spawn().expect("the program starts");
@@ -74,6 +74,12 @@ fn a_stopped_tester_never_causes_a_violation() {
     };
     assert!(runs.iter().any(|run| overloaded(&run)), "{runs:#?}");
     assert_eq!(status.code(), Some(2));
+    // The repetition stalls as well, and both executions are saved.
+    let repeated = runs.iter().find(|run| run.to_string().contains("repeated-after-stall"));
+    let folder = home.campaign("reports").join(repeated.unwrap()["folder"].as_str().unwrap());
+    let trials = std::fs::read_to_string(folder.join("trials.jsonl")).unwrap();
+    assert_eq!(trials.matches(r#""purpose":"after-stall""#).count(), 1, "{trials}");
+    assert!(folder.join("trials/1/verdict.json").exists() && folder.join("verdict.json").exists());
 }
 
 #[test]

@@ -30,6 +30,7 @@ const SCENES: &[(&str, Scene)] = &[
     ("a_cut_is_one_way", On(Namespaces, network::a_cut_is_one_way)),
     ("no_delayed_frame_is_early", On(Namespaces, network::no_delayed_frame_is_early)),
     ("losses_copies_and_reordering_are_as_configured", On(Namespaces, network::as_configured)),
+    ("healthy_links_bypass_the_switch", On(Namespaces, network::healthy_links_bypass_the_switch)),
     ("streams_recover", On(Namespaces, network::streams_recover)),
     ("clients_reach_nodes", On(Namespaces, network::clients_reach_nodes)),
     ("clients_reach_nodes_on_loopback", On(Loopback, network::clients_reach_nodes)),
@@ -73,6 +74,7 @@ const SCENES: &[(&str, Scene)] = &[
 const SLOW: &[&str] = &[
     "an_ordinary_user_may",
     "killed_testers_leave_nothing",
+    "healthy_links_bypass_the_switch",
     "streams_recover",
     "a_slow_node_stays_paused",
     "a_slow_disk_delays_syncs",

@@ -88,6 +88,35 @@ pub(crate) fn streams_recover(arenas: &Arenas) {
     ear.wait(1);
 }
 
+/// The kernel carries TCP until a fault begins, and again after it. It needs `sch_ingress`, `cls_u32` and `act_mirred`.
+pub(crate) fn healthy_links_bypass_the_switch(arenas: &Arenas) {
+    let arena = arenas.acquire(links(2)).expect("an arena");
+    let far = arena.addresses(NodeId(2)).peer_address.to_string();
+    let _echo = cast(&arena, 2, &["echo", &far]);
+    let mut ping = cast(&arena, 1, &["ping", &far, "1000000000"]);
+    let mut ear = Ear::new(ping.take_stdout().expect("its first time"));
+    let switched = || arena.with_links(|links, _| links.totals().delivered);
+    ear.wait(100);
+    assert_eq!(switched(), 0);
+    assert!(arena.with_traffic(|links| links.totals().delivered) >= 200);
+
+    let slow = LinkParams { delay: Nanos::from_millis(20), ..LinkParams::default() };
+    arena.with_links(|links, _| links.degrade(0, N1, N2, slow));
+    eventually("the fault delays the open connection", || {
+        ear.lines();
+        arena.with_links(|links, _| links.effect(0).delayed) > 3
+    });
+    arena.with_links(|links, _| links.lift(0));
+    ear.lines();
+    let before = switched();
+    ear.wait(200);
+    assert!(switched() - before < 100, "the healed link is bypassed again");
+
+    drop(arena);
+    let next = arenas.acquire(links(2)).expect("an arena");
+    assert!(next.with_traffic(|links| links.totals().delivered) < 100, "nothing is counted twice");
+}
+
 /// A cut between nodes does not affect clients.
 pub(crate) fn clients_reach_nodes(arenas: &Arenas) {
     let arena = arenas.acquire(links(2)).expect("an arena");

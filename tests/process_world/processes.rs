@@ -32,7 +32,7 @@ pub(crate) fn nothing_of_the_last(arenas: &Arenas) {
     assert_eq!(second.data_dir(NodeId(1)), data, "it is the same slot");
     assert_eq!(fs::read_dir(&data).expect("a folder").count(), 0, "its files are gone");
     assert_ne!(second.addresses(NodeId(1)), addresses, "at other ports");
-    assert_eq!(second.with_links(|links, _| links.totals()), Default::default());
+    assert_eq!(second.with_traffic(|links| links.totals()), Default::default());
     assert!(nodes[0].0.try_wait().is_some(), "its nodes are dead");
 }
 

@@ -6,6 +6,7 @@
 
 use super::inventory::describe;
 use super::kernel;
+pub use chaos_os::cache::MB;
 use chaos_property::{Exactness, ProgramFile};
 use std::fs::{self, File, Permissions};
 use std::io::{self, Read};
@@ -16,7 +17,6 @@ use std::{env, slice};
 
 /// The variable with the size of the cache, in megabytes. With 0 nothing is added.
 pub const LIMIT_VARIABLE: &str = "CHAOS_CACHE_MB";
-pub const MB: u64 = 1_000_000;
 const DEFAULT_LIMIT: u64 = 1_000 * MB;
 
 /// The prefix of a directory that is being filled.

@@ -78,9 +78,7 @@ fn supported() -> Result<(), KernelError> {
 
 /// Where `chaos kernel` puts the kernel: `chaos/linux` in the user's cache.
 pub fn cached() -> Option<PathBuf> {
-    let folder = |name| env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-    let cache = folder("XDG_CACHE_HOME").or_else(|| Some(folder("HOME")?.join(".cache")))?;
-    Some(cache.join("chaos/linux"))
+    Some(chaos_os::cache::directory()?.join("linux"))
 }
 
 fn places() -> Vec<PathBuf> {

@@ -49,6 +49,8 @@ pub enum Purpose {
     /// Containers run without clients and faults, so that jobs can be told from services.
     Watch,
     AfterJobs,
+    /// The machine stalled during the run. A scheduler executes this with few others.
+    AfterStall,
     /// The victims of a fault stay absent until the cluster serves without them.
     Drill,
     FewerFaults,
@@ -142,6 +144,12 @@ impl<T> Experiment<T> {
         queue.proposed += 1;
         let id = TrialId { purpose: queue.purpose, series, number };
         Some(Trial { id, plan: (queue.plan)(number) })
+    }
+
+    /// Whether the trial that it waits for should run with few others.
+    pub fn needs_quiet(&self) -> bool {
+        let state = self.lab.state();
+        state.queues.values().next_back().is_some_and(|queue| queue.purpose == Purpose::AfterStall)
     }
 
     /// Whether the result of a trial can still matter.

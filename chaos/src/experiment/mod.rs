@@ -5,6 +5,7 @@
 //! | Is the program to blame, or the workload? | [`control`], `jobs` |
 //! | Would the checks notice a loss of data? | [`wipe`] |
 //! | Is a cluster that stopped serving late, or stuck? | `silence` |
+//! | Was it late only because the machine stalled? | `stall` |
 //! | Which faults does a failure need? | [`needs`] |
 //! | Is it a finding that the workload accepts? | `acceptance` |
 //! | How often does it occur, and is it fixed? | [`measurement`], [`verification`] |
@@ -30,6 +31,7 @@ pub mod measurement;
 pub mod needs;
 mod rate;
 mod silence;
+mod stall;
 #[cfg(test)]
 mod tests;
 pub mod vary;

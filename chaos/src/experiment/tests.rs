@@ -600,3 +600,51 @@ fn a_rare_failure_needs_more_passes() {
         .is_fixed()
     );
 }
+
+/// It never serves, and has waited for a CPU for this many milliseconds.
+fn unserved(plan: &Plan, lag: u64) -> Recorded {
+    let mut execution = store(plan, Ok(Value::Nil), Err(EventType::Info));
+    execution.phases = Phases { end: execution.phases.end, ..Phases::default() };
+    execution.lag = Nanos::from_millis(lag);
+    execution
+}
+
+#[test]
+fn a_run_is_repeated_once_if_only_a_stall_made_it_unknown() {
+    use Status::{Invalid, Unknown, Valid};
+    fn unbooted(lag: u64) -> Recorded {
+        let mut execution = Recorded::inconclusive("no node is ready".to_owned());
+        (execution.lag, execution.phases.end) = (Nanos::from_secs(lag), Nanos::from_secs(10));
+        execution
+    }
+    let stalled: Program = |plan| unserved(plan, 900);
+    let cut_short: Program = |plan| {
+        let mut execution = unserved(plan, 900);
+        execution.phases.ready = Some(Nanos::ZERO);
+        execution
+    };
+    let table: [(Program, Program, Status, bool); 9] = [
+        (stalled, durable, Valid, true),
+        (stalled, volatile, Invalid, true),
+        (stalled, |plan| unserved(plan, 0), Invalid, true),
+        (stalled, stalled, Unknown, true),
+        (|_| unbooted(9), durable, Valid, true),
+        (|_| unbooted(1), durable, Unknown, false),
+        (cut_short, durable, Unknown, false),
+        (|plan| unserved(plan, 0), durable, Invalid, false),
+        (|plan| crashes_if(true, unserved(plan, 900)), durable, Invalid, false),
+    ];
+    let context = &Arc::new(Context::new(WorldKind::Processes));
+    for (row, (first, second, status, is_repeated)) in table.into_iter().enumerate() {
+        let run = case(plan("kill"), first, context);
+        let ended = drive(Experiment::new(context, |lab| examine(lab, run, None)), second, 9);
+        assert_eq!(ended.value.case.status(), status, "row {row}");
+        assert_eq!(
+            summary(&ended).ends_with("repeated-after-stall kept"),
+            is_repeated,
+            "row {row}"
+        );
+        let repetitions = ended.trials.iter().filter(|trial| trial.purpose == Purpose::AfterStall);
+        assert_eq!(repetitions.count(), usize::from(is_repeated), "row {row}");
+    }
+}

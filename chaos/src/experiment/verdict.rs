@@ -1,6 +1,6 @@
 //! The verdict of a run: that of its worst execution.
 //!
-//! A trial that passes never clears a run, and a trial with a new failure fails it. So the record of a run has its whole
+//! A trial that passes never clears a violation, and a trial with a new failure fails it. So the record of a run has its whole
 //! result, and shards, `--resume` and `--fail-fast` need to know nothing about trials.
 
 use super::blame::settle;
@@ -28,7 +28,9 @@ impl Claim {
 pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
     let accepted = &lab.context.accepted;
     lab.learn(&run);
+    let (run, repeated) = super::stall::repeat(&lab, run).await;
     let (mut case, mut diagnostics) = settle(&lab, run).await;
+    diagnostics.extend(repeated);
     let (mut verification, mut failed) = (None, Vec::new());
     if let Some(claim) = claim.filter(|claim| claim.survives(&case)) {
         let (result, refutation) = verify(&lab, &case, &claim).await;

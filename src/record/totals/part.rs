@@ -35,6 +35,8 @@ pub struct Part {
     pub logged_errors: Group<1>,
     /// Runs whose late recovery was excused.
     pub late: Group<1>,
+    /// Runs that were executed again after a stall.
+    pub repeated: Group<1>,
     /// The runs whose test runner stopped at an accepted failure.
     pub stopped_early: u64,
     pub accepted: BTreeMap<Id, Covered>,
@@ -287,6 +289,9 @@ impl Part {
         self.in_any_run.extend(others);
         if self.in_any_run.remove(&Diagnostic::LateUnderLoad) {
             self.late.add(place, shared);
+        }
+        if self.in_any_run.remove(&Diagnostic::RepeatedAfterStall { runs: 1 }) {
+            self.repeated.add(place, shared);
         }
         let maxima = self.in_any_run.extract_if(.., Diagnostic::is_maximum);
         let maxima: BTreeMap<_, _> =

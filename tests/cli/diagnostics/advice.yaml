@@ -402,4 +402,5 @@ not_followed:
   wait-shortened: Only real time shortens a wait, so the advised mode cannot print it.
   no-namespaces: It advises a change of the machine, or a mode that has its own kernel.
   older-release: Only the stored campaigns of earlier releases have it.
+  repeated-after-stall: It depends on the load of the machine.
   repeated-alone: Only the stored campaigns of earlier releases have it.

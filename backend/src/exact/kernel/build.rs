@@ -15,6 +15,11 @@ use std::time::Duration;
 /// About how many object files a build makes.
 const OBJECTS: usize = 850;
 
+/// Most of a build goes to parsing headers, which is faster if GCC does not record each macro expansion. The object files are
+/// the same, but two warnings then appear in Linux's macros.
+const COMPILER_FLAGS: &str =
+    "-ftrack-macro-expansion=0 -Wno-attribute-alias -Wno-tautological-compare";
+
 const HOOKS: &str = include_str!("../../../kernel/hooks.diff");
 const CONFIG: &str = include_str!("../../../kernel/config");
 
@@ -178,6 +183,7 @@ fn make(
     let make = || {
         let mut make = Command::new("make");
         make.arg("ARCH=um").arg(format!("LOCALVERSION=-chaos{VERSION}")).current_dir(tree);
+        make.env("KCFLAGS", COMPILER_FLAGS);
         // The same source and compiler give the same kernel.
         make.env("KBUILD_BUILD_TIMESTAMP", "2026-01-01").env("KBUILD_BUILD_USER", "chaos");
         make.env("KBUILD_BUILD_VERSION", "1");

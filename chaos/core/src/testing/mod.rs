@@ -118,7 +118,7 @@ pub fn plan() -> Plan {
 pub fn history(model: &str, operations: &str) -> (Plan, Execution) {
     let mut execution = Clients::execution(|clients| {
         for (second, operation) in (1..).zip(operations.split(' ')) {
-            let (f, text) = operation.split_once('=').unwrap();
+            let (f, text) = operation.split_once('=').expect("an operation has a value");
             let value: Value = serde_json::from_str(text).unwrap_or_else(|_| text.into());
             let (argument, result) = if ["get", "read"].contains(&f) {
                 (Value::Nil, value)

@@ -1,0 +1,536 @@
+//! Runs a plan on a booted cluster: passes events to the driver, and executes its commands.
+
+use super::checkpoints::{self, Change, Host};
+use super::main_driver::{self, MainDriver};
+use super::probe::{Prober, Served};
+use super::transport::Transport;
+use super::{election, health, suite, template};
+use crate::process::Recording;
+use crate::process::cluster::context::{Context, News, Timer};
+use crate::process::cluster::faults::watch_points;
+use crate::process::cluster::nodes::affects_syncs;
+use crate::process::cluster::state::Cluster;
+use crate::process::cluster::traffic::Traffic;
+use chaos_core::client::Attempt;
+use chaos_core::diagnostic::Diagnostic;
+use chaos_core::driver::{Alarm, Booted, Command, Driver, Event, Task};
+use chaos_core::facts::Recorded;
+use chaos_core::facts::notes::{Exchange, Note};
+use chaos_core::plan::template::Template;
+use chaos_core::plan::{Plan, PlannedFault, Property};
+use chaos_node::{Nanos, NodeId, Reply, Request, Value};
+use chaos_property::{Execution, Phases};
+use std::collections::BTreeMap;
+use std::io;
+use tokio::task::JoinSet;
+
+/// About how many bytes of its history a guest holds.
+const HISTORY_IN_GUEST: usize = 4 << 20;
+
+struct Run<'a, 'p> {
+    cluster: &'a mut Cluster,
+    driver: &'a mut Driver<'p>,
+    checkpoints: Option<Checkpoints<'a>>,
+    plan: &'p Plan,
+    /// By the number of the client, unless a task has it.
+    transports: BTreeMap<usize, Transport>,
+    /// Each returns a client's transport, with the result of an attempt or after the restart of its program.
+    tasks: JoinSet<(usize, Transport, Option<Attempt>)>,
+    has_ended: bool,
+    has_client_failed: bool,
+    has_injected: bool,
+    /// Why the program of the reader keeps failing although all nodes listen. The cluster is then not to blame.
+    broken_reader: Option<(Diagnostic, String)>,
+}
+
+/// Why a run stops handling events.
+#[derive(PartialEq, Eq)]
+enum Pause {
+    Checkpoint,
+    /// With the baseline, or with the plan.
+    Done,
+}
+
+/// Where the rest of a plan comes from.
+struct Checkpoints<'a> {
+    host: &'a mut dyn Host,
+    alarm: checkpoints::Alarm,
+}
+
+/// With a host, the plan is only a head. The driver is left in `driver`, so that a run can be [finished](finish)
+/// however it ends.
+pub async fn run<'p>(
+    cluster: &mut Cluster,
+    plan: &'p Plan,
+    served: Served,
+    host: Option<&mut dyn Host>,
+    driver: &mut Option<Driver<'p>>,
+) -> Result<(), String> {
+    let reads = served.read_time * plan.timed_reads() as u64;
+    if reads > plan.recovery && plan.has_deadline() && plan.checks.contains(&Property::RECOVERY) {
+        let (recovery, enough) = (plan.recovery, reads.as_millis().div_ceil(1_000) * 2);
+        return Err(format!(
+            "even without faults, reading all keys takes longer than `recovery` ({recovery}): try `recovery: {enough}s`"
+        ));
+    }
+    let has_ending = plan.template.as_ref().is_some_and(Template::has_ending);
+    let listening =
+        if has_ending && !plan.target.has_containers() { template::listening(cluster) } else { 0 };
+    let main_drivers = main_driver::begin(cluster, plan).await?;
+    suite::start_early(cluster, plan).await?;
+    if plan.target.server.is_some() {
+        cluster.nodes.find_name_servers();
+    }
+    announce(cluster, &plan.faults, 0);
+    // A step comes with its index only later, but fsyncs are intercepted from the start.
+    if let Some(fault) = plan.all_faults().position(|it| it.trouble().is_some_and(affects_syncs)) {
+        cluster.nodes.iter().for_each(|node| node.disk.expect(fault));
+    }
+    let transports = connect(cluster, plan, served).await?;
+    cluster.traffic = Traffic::watch(&cluster.context, &cluster.nodes, plan);
+    let launcher = cluster.context.launcher.clone();
+    let habits = launcher.software().habits();
+    let booted = Booted {
+        sessions: served.sessions,
+        limits: cluster.context.site.world.limits(habits.storage),
+        profile: habits.profile,
+        can: &|f| launcher.software().can(f),
+        deduplicates: habits.deduplicates,
+        has_slow_reads: !habits.is_light,
+        check_final_reads: chaos_core::check::of_final_reads,
+    };
+    let driver = driver.insert(Driver::new(plan, &booted));
+    // The verdict is certain by then, and a better explanation is not worth minutes of real time.
+    if plan.has_deadline() && !cluster.context.site.world.is_deterministic() {
+        driver.end_overtime();
+    }
+    let checkpoints = match host {
+        Some(host) => {
+            Some(Checkpoints { host, alarm: checkpoints::Alarm::new().map_err(no_checkpoint)? })
+        }
+        None => None,
+    };
+    Run {
+        cluster,
+        driver,
+        checkpoints,
+        plan,
+        transports,
+        tasks: JoinSet::new(),
+        has_ended: false,
+        has_client_failed: false,
+        has_injected: false,
+        broken_reader: None,
+    }
+    .drive()
+    .await?;
+    last_tasks(cluster, plan, driver.last_tasks(), listening, main_drivers).await
+}
+
+/// `listening` is the number of listeners before the faults.
+async fn last_tasks(
+    cluster: &mut Cluster,
+    plan: &Plan,
+    tasks: Vec<Task>,
+    listening: usize,
+    mut main_drivers: Vec<MainDriver>,
+) -> Result<(), String> {
+    for task in tasks {
+        cluster.set_overdue(None);
+        match task {
+            Task::Interrupt => template::interrupt(cluster).await?,
+            Task::AwaitHealth(deadline) => {
+                health::recover(cluster, deadline).await?;
+                template::await_listeners(cluster, listening, deadline).await?;
+            }
+            Task::AwaitElection(deadline) => election::settle(cluster, plan, deadline).await?,
+            Task::Run(kind) => {
+                main_driver::finish(cluster, plan, std::mem::take(&mut main_drivers)).await?;
+                main_driver::run_ending(cluster, plan, kind).await?;
+            }
+            Task::Suite(deadline) => suite::repeat(cluster, plan, deadline).await?,
+        }
+    }
+    for node in (1..=plan.nodes).map(NodeId) {
+        cluster.traffic.conclude(&mut cluster.context, &cluster.nodes, node);
+    }
+    if let Some(overtime) = plan.baseline.overtime
+        && cluster.overtime.is_cancelled()
+    {
+        cluster.diagnose(Diagnostic::WaitShortened { limit: overtime.limit });
+    }
+    Ok(())
+}
+
+/// Prepares links and disks for the faults from the index `new` on.
+fn announce(cluster: &Cluster, faults: &[PlannedFault], new: usize) {
+    let first = faults.iter().position(|it| it.fault.trouble().is_some_and(affects_syncs));
+    if let Some(fault) = first.filter(|first| *first >= new) {
+        cluster.nodes.iter().for_each(|node| node.disk.expect(fault));
+    }
+    cluster
+        .context
+        .site
+        .arena
+        .with_links(|links, _| links.name_faults(faults.iter().map(|it| it.draw)));
+}
+
+#[allow(clippy::needless_pass_by_value, reason = "for `map_err`")]
+fn no_checkpoint(error: io::Error) -> String {
+    format!("cannot read the next part of the plan: {error}")
+}
+
+/// The transports of the plan's clients and of the reader. A client program may take long to start, so each has
+/// responded once.
+async fn connect(
+    cluster: &mut Cluster,
+    plan: &Plan,
+    served: Served,
+) -> Result<BTreeMap<usize, Transport>, String> {
+    let mut starting = JoinSet::new();
+    for client in (0..plan.clients.len()).chain([plan.clients.len() + 1]) {
+        let mut transport = Transport::new(&cluster.context.site, &cluster.context.launcher);
+        starting.spawn_local(async move {
+            let began = transport.site.arena.now();
+            // The history shows what becomes of a client without a response.
+            if transport.program.is_some()
+                && Prober::new(&mut transport, served.sessions, began).read().await.is_ok()
+            {
+                transport.program = Some(transport.site.arena.now().saturating_sub(began));
+            }
+            (client, transport)
+        });
+    }
+    Ok(cluster.until(starting.join_all(), |_| false).await?.into_iter().flatten().collect())
+}
+
+impl Run<'_, '_> {
+    async fn drive(mut self) -> Result<(), String> {
+        self.record_baseline().await?;
+        let Cluster { context, nodes, lag, .. } = self.cluster;
+        lag.reset(context, nodes);
+        watch_points(context, nodes)
+            .map_err(|error| format!("cannot watch I/O points: {error}"))?;
+        let ready = self.cluster.now();
+        self.driver.start(ready);
+        while self.checkpoint(ready)? && self.work().await? == Pause::Checkpoint {}
+        self.broken_reader.take().map_or(Ok(()), |(diagnostic, reason)| {
+            self.cluster.diagnose(diagnostic);
+            Err(reason)
+        })
+    }
+
+    async fn record_baseline(&mut self) -> Result<(), String> {
+        self.pass_news()?;
+        self.driver.record_baseline(self.cluster.now());
+        self.work().await?;
+        // The faults would break them, and the final reads would find out.
+        let connected = self.transports.values_mut().filter(|it| it.program.is_none());
+        connected.for_each(Transport::disconnect);
+        Ok(())
+    }
+
+    async fn work(&mut self) -> Result<Pause, String> {
+        loop {
+            self.pass_news()?;
+            self.pass(Event::Poll(self.cluster.context.recorder.sent()))?;
+            self.export_history()?;
+            if self.cluster.overtime.is_cancelled() {
+                self.driver.end_overtime();
+            }
+            let now = self.cluster.now();
+            self.cluster.set_overdue(self.driver.overdue(now));
+            if self.driver.is_idle() || self.is_over(now) {
+                return Ok(Pause::Done);
+            } else if self.cluster.context.events.has_news() {
+                continue;
+            }
+            tokio::select! {
+                biased;
+                Some(rung) = async { Some(self.checkpoints.as_ref()?.alarm.rung().await) } => {
+                    return rung.map(|()| Pause::Checkpoint).map_err(no_checkpoint);
+                }
+                Some(ended) = self.tasks.join_next() => {
+                    let (client, mut transport, attempt) =
+                        ended.map_err(|error| format!("a client failed: {error}"))?;
+                    transport.malformed.take().into_iter().for_each(|reason| self.cluster.inconclusive(reason));
+                    self.note_client_failure(&transport);
+                    self.watch_reader(client, &transport);
+                    if let Some(status) = transport.status.take() {
+                        self.pass(Event::Status { client, status })?;
+                    }
+                    self.transports.insert(client, transport);
+                    self.pass(attempt.map_or(Event::Alarm(Alarm::Client(client)), |attempt| Event::Attempt { client, attempt }))?;
+                }
+                stepped = self.cluster.step() => stepped?,
+            }
+        }
+    }
+
+    fn export_history(&mut self) -> Result<(), String> {
+        let Some(Checkpoints { host, .. }) = &mut self.checkpoints else { return Ok(()) };
+        let Some(history) = self.driver.export_history(HISTORY_IN_GUEST) else { return Ok(()) };
+        let Context { recorder, launcher, site, .. } = &mut self.cluster.context;
+        let mut part = recorder.split_off(history);
+        recorder.has_working_client |= launcher.software().doubt(&part).is_none();
+        chaos_core::facts::hide_secrets(&mut part, self.plan, &launcher.software().secrets(site));
+        host.store(&part).map_err(|error| format!("cannot send the history to the host: {error}"))
+    }
+
+    /// Takes the next input. False if it ends the run.
+    fn checkpoint(&mut self, ready: Nanos) -> Result<bool, String> {
+        let Some(Checkpoints { host, alarm }) = &mut self.checkpoints else { return Ok(true) };
+        let (change, next) = host.checkpoint().map_err(no_checkpoint)?;
+        let arena = &self.cluster.context.site.arena;
+        match change {
+            Change::Part(part) => {
+                let known = self.driver.faults().len();
+                self.driver.extend(self.cluster.now(), part);
+                if self.driver.faults().len() > known {
+                    announce(self.cluster, self.driver.faults(), known);
+                }
+            }
+            Change::Branch { seed, keep } => {
+                arena.with_links(|links, _| links.reseed(seed));
+                self.driver.keep(keep);
+            }
+            Change::End => return Ok(false),
+        }
+        alarm.set(arena.epoch() + ready + next).map_err(no_checkpoint)?;
+        Ok(true)
+    }
+
+    fn pass_news(&mut self) -> Result<(), String> {
+        while let Some(news) = self.cluster.context.events.take_news() {
+            match news {
+                News::Alarm(Alarm::Client(client))
+                    if self.transports.get(&client).is_none_or(Transport::needs_restart) =>
+                {
+                    let mut transport = self.take_transport(client);
+                    self.tasks.spawn_local(async move {
+                        if transport.needs_restart() {
+                            transport.restart().await;
+                        }
+                        (client, transport, None)
+                    });
+                }
+                News::Alarm(alarm) => self.pass(Event::Alarm(alarm))?,
+                News::Driven if !main_driver::are_done(self.cluster) => {}
+                News::Driven => self.pass(Event::LoadEnded)?,
+                News::Held { fault } => self.pass(Event::Held { fault })?,
+                News::Quiet { until } => self.pass(Event::Quiet { until })?,
+                News::Slept { client } => {
+                    self.pass(Event::Attempt { client, attempt: Attempt::Elapsed })?;
+                }
+                News::Exited { client, code } => {
+                    let killed = || Reply::Info("it was killed or inconclusive".to_owned());
+                    let reply = code.map_or_else(killed, |code| Reply::Ok(Value::Int(code.into())));
+                    self.pass(Event::Attempt { client, attempt: Attempt::Answered(reply) })?;
+                }
+                News::Down { node, crashed } => self.pass(Event::Down { node, crashed })?,
+                News::Executed { fault, node } => self.pass(Event::Executed { fault, node })?,
+                News::Observed { index, is_current } => {
+                    let (now, traced) =
+                        (self.cluster.now(), &self.cluster.context.recorder.trace()[index]);
+                    self.driver.on(
+                        now,
+                        Event::Observed {
+                            node: traced.node,
+                            observation: &traced.observation,
+                            is_current,
+                        },
+                    );
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The driver first hears of waits for a CPU, which extend its deadline. Events are dropped once that has passed, so it
+    /// stays passed.
+    fn is_over(&mut self, now: Nanos) -> bool {
+        let Cluster { context, lag, .. } = self.cluster;
+        if !context.site.world.is_deterministic() {
+            self.driver.on(now, Event::Stalled(lag.take_stall(context, now)));
+        }
+        self.has_ended |= self.driver.is_over(now);
+        self.has_ended
+    }
+
+    fn send(&mut self, client: usize, node: NodeId, request: Request, until: Nanos) {
+        let mut transport = self.take_transport(client);
+        self.cluster.traffic.asked(client, node);
+        transport.drop_dead_link(node, self.cluster.nodes[node].running_since(), &request);
+        self.tasks.spawn_local(async move {
+            let attempt = transport.attempt(node, request, until).await;
+            (client, transport, Some(attempt))
+        });
+    }
+
+    /// Passes an event to the driver, unless it comes too late, and executes all commands.
+    fn pass(&mut self, event: Event<'_>) -> Result<(), String> {
+        let now = self.cluster.now();
+        if let Event::Attempt { client, attempt } = &event {
+            self.cluster.traffic.attempted(*client, attempt);
+        }
+        let known = self.driver.faults().len();
+        if !self.is_over(now) {
+            self.driver.on(now, event);
+        }
+        if self.driver.faults().len() > known {
+            announce(self.cluster, self.driver.faults(), known);
+        }
+        while let Some(command) = self.driver.command() {
+            let (at, news) = match command {
+                Command::Wake { at, alarm } => (at, News::Alarm(alarm)),
+                Command::Sleep { client, until } => (until, News::Slept { client }),
+                Command::Send { client, request, .. }
+                    if let Some(template) = &self.plan.template =>
+                {
+                    let command = template.named(&request.op.f);
+                    let command = command
+                        .ok_or_else(|| format!("the template has no command `{}`", request.op.f))?;
+                    let Cluster { context, nodes, commands, .. } = self.cluster;
+                    if let Err(why) =
+                        commands.start(context, nodes, command, &template.env, Some(client))
+                    {
+                        self.driver
+                            .on(now, Event::Attempt { client, attempt: Attempt::Refused(why) });
+                    }
+                    continue;
+                }
+                Command::Send { client, node, request, until } => {
+                    self.send(client, node, request, until);
+                    continue;
+                }
+                Command::Disconnect { client } => {
+                    self.transports.get_mut(&client).into_iter().for_each(Transport::disconnect);
+                    continue;
+                }
+                Command::Inject(order) => {
+                    self.has_injected = true;
+                    self.cluster.inject(self.driver.faults(), order, now)?;
+                    continue;
+                }
+                Command::FindListener(node) => {
+                    if template::listens(&self.cluster.nodes[node]) {
+                        self.driver.on(now, Event::Listening(node));
+                    }
+                    continue;
+                }
+                Command::GiveUp(reason) => return Err(reason),
+                Command::Record(node, payload) => {
+                    self.cluster.record(node, *payload);
+                    continue;
+                }
+                Command::Note(node, note) => {
+                    self.cluster.note(node, note);
+                    continue;
+                }
+                Command::Completed { client, event, note, .. } => {
+                    self.note_exchange(client, event);
+                    note.into_iter().for_each(|(node, note)| self.cluster.note(node, note));
+                    continue;
+                }
+            };
+            let now = self.cluster.now();
+            self.cluster.context.events.set(now, at, Timer::Driver(news));
+        }
+        Ok(())
+    }
+
+    /// Records the first failure of a client program. A fault may rightly block one.
+    fn note_client_failure(&mut self, transport: &Transport) {
+        if !self.has_client_failed
+            && let Some(failure) = transport.failures.borrow().last()
+            && !(failure.is_hang() && self.has_injected)
+        {
+            self.has_client_failed = true;
+            self.cluster.diagnose(Diagnostic::ClientRestarted { error: failure.to_string() });
+        }
+    }
+
+    fn watch_reader(&mut self, client: usize, transport: &Transport) {
+        if !self.driver.is_final_reader(client) {
+            return;
+        }
+        let (failures, mut serving) = (
+            transport.failures.borrow(),
+            self.cluster.nodes.iter().take(self.plan.serving().into()),
+        );
+        self.broken_reader = None;
+        if failures.is_broken() && serving.all(template::listens) {
+            self.broken_reader =
+                failures.diagnostic().zip(failures.last().map(ToString::to_string));
+            self.has_ended |= failures.is_hopeless();
+        }
+    }
+
+    /// Keeps the last request of an operation that is in the history.
+    fn note_exchange(&mut self, client: usize, event: Option<u64>) {
+        let transcript = self.transports.get_mut(&client).and_then(|it| it.transcript.take());
+        if let Some((event, (node, (request, response)))) = event.zip(transcript) {
+            self.cluster.record(node, Note::Exchange(Exchange { event, request, response }));
+        }
+    }
+
+    /// The clients of a script come without one.
+    fn take_transport(&mut self, client: usize) -> Transport {
+        let Context { site, launcher, .. } = &self.cluster.context;
+        self.transports.remove(&client).unwrap_or_else(|| Transport::new(site, launcher))
+    }
+}
+
+/// Kills the cluster and collects what happened.
+pub fn finish(
+    mut cluster: Cluster,
+    plan: &Plan,
+    driver: Option<Driver<'_>>,
+) -> (Recorded, Recording) {
+    let end = cluster.now();
+    let unserved =
+        Execution { phases: Phases { end, ..Phases::default() }, ..Execution::default() };
+    let planned =
+        driver.as_ref().map_or(&*cluster.context.site.spec.faults, Driver::faults).to_vec();
+    let driven = driver.map_or(unserved, |driver| driver.finish(end));
+    let nodes = cluster.end_nodes();
+    let context = &mut cluster.context;
+    let faults = cluster.faults.effects(context, &mut cluster.nodes, &planned, driven.faults);
+    cluster.nodes.record_forbidden_lines(context);
+    let declared = context.assertions.declared();
+    cluster.lag.record(context.events.overdue(end));
+    let node_cpu = nodes.iter().map(|end| end.cpu).sum();
+    cluster.context.site.consoles.take();
+    if let Some(diagnostic) = cluster.context.site.client_costs.get().diagnostic(node_cpu)
+        && driven.phases.ready.is_some()
+    {
+        cluster.diagnose(diagnostic);
+    }
+    let is_proven =
+        cluster.context.recorder.has_working_client || cluster.context.site.spec.has_template;
+    let (nodes, log_times): (_, Vec<_>) =
+        nodes.into_iter().map(|end| (end.record, end.log_times)).unzip();
+    let mut execution = cluster.context.recorder.complete(Execution {
+        faults,
+        messages: cluster.surroundings.take_messages(),
+        traffic: cluster.context.site.arena.with_traffic(|links| links.totals().into()),
+        node_cpu,
+        nodes,
+        lag: cluster.lag.longest(),
+        lost: cluster.context.site.arena.lost(),
+        ..driven
+    });
+    execution.facts.declared = declared;
+    if execution.trouble.is_none() && !is_proven {
+        execution.trouble = cluster.context.launcher.software().doubt(&execution);
+    }
+    let secrets = cluster.context.launcher.software().secrets(&cluster.context.site);
+    chaos_core::facts::hide_secrets(&mut execution, plan, &secrets);
+    for (node, times) in (1..).map(NodeId).zip(log_times) {
+        times.add_to(&mut execution, node);
+    }
+    (
+        execution,
+        Recording::new(&cluster.context.site.arena, secrets, cluster.context.launcher.manifest()),
+    )
+}

@@ -1,0 +1,80 @@
+//! Records the replicas of the user's server that show no sign of knowing another node: no packet, no redirect that names one,
+//! and no open file on the shared drive.
+//!
+//! A node that fails to join has traffic too, at each start. So for a store only the time counts from its baseline, which
+//! has writes to replicate, to the node's first restart. A candidate for a lock may wait in silence after its first request.
+
+use super::context::Context;
+use super::nodes::{Node, Nodes};
+use chaos_core::check::NO_TRAFFIC;
+use chaos_core::client::Attempt;
+use chaos_core::network::Endpoint;
+use chaos_core::plan::Plan;
+use chaos_node::{NodeId, Observation, Reply};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+
+#[derive(Default)]
+pub(super) struct Traffic {
+    watched: BTreeSet<NodeId>,
+    /// Those that no client has asked yet, and that may well serve.
+    unasked: BTreeSet<NodeId>,
+    /// The node of each client's last request.
+    requests: BTreeMap<usize, NodeId>,
+}
+
+impl Traffic {
+    pub(super) fn watch(context: &Context, nodes: &Nodes, plan: &Plan) -> Traffic {
+        if plan.target.server.is_none() || plan.serving() < 2 {
+            return Traffic::default();
+        }
+        if !plan.target.is_clientless() && plan.serving() == plan.nodes {
+            context.site.arena.with_traffic(|links| links.forget_traffic());
+        }
+        let watched: BTreeSet<_> = (1..=plan.serving())
+            .map(NodeId)
+            .filter(|id| !shares_file(context, &nodes[*id]))
+            .collect();
+        let unasked = if plan.target.is_clientless() { BTreeSet::new() } else { watched.clone() };
+        Traffic { watched, unasked, requests: BTreeMap::new() }
+    }
+
+    pub(super) fn asked(&mut self, client: usize, node: NodeId) {
+        if self.watched.contains(&node) {
+            self.requests.insert(client, node);
+        }
+    }
+
+    pub(super) fn attempted(&mut self, client: usize, attempt: &Attempt) {
+        let Some(node) = self.requests.remove(&client) else { return };
+        self.unasked.remove(&node);
+        if matches!(attempt, Attempt::Answered(Reply::Ok(_) | Reply::Redirect(Some(_)))) {
+            self.watched.remove(&node);
+        }
+    }
+
+    /// The node is about to restart, or the run is over.
+    pub(super) fn conclude(&mut self, context: &mut Context, nodes: &Nodes, node: NodeId) {
+        if self.watched.remove(&node)
+            && !self.unasked.contains(&node)
+            && !context.site.arena.with_traffic(|links| links.has_traffic(Endpoint::of(node)))
+            && !shares_file(context, &nodes[node])
+        {
+            let text = "has had no traffic with other nodes".to_owned();
+            context.note(node, Observation::Note { topic: NO_TRAFFIC.to_owned(), text });
+        }
+    }
+}
+
+/// Whether a node has a file of the shared drive open, as one does that waits for a lock there.
+fn shares_file(context: &Context, node: &Node) -> bool {
+    let drive = &context.site.place(node.id).drive;
+    let is_used = fs::read_dir(drive).is_ok_and(|mut files| files.next().is_some());
+    let (true, Ok(drive)) = (is_used, drive.canonicalize()) else { return false };
+    let tables =
+        node.processes().into_iter().flat_map(|pid| fs::read_dir(format!("/proc/{pid}/fd")));
+    tables
+        .flatten()
+        .flatten()
+        .any(|file| fs::read_link(file.path()).is_ok_and(|path| path.starts_with(&drive)))
+}
