@@ -71,7 +71,7 @@ jobs:
         with:
           path: ~/.cache/chaos
           key: kernel-bookworm-${{ hashFiles('backend/kernel/*') }}
-      - run: .ci/run packages kernel clusters
+      - run: .ci/run packages kernel nightly_tests clusters
   release:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
