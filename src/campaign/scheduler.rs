@@ -33,11 +33,15 @@ const QUIET_DIVISOR: usize = 8;
 pub(super) struct Task<T> {
     pub(super) experiment: Experiment<T>,
     pub(super) deadline: Option<Instant>,
+    /// Replaces that while it waits for the repetition of a stalled run.
+    pub(super) repetition_deadline: Option<Instant>,
 }
 
 impl<T> Task<T> {
     fn is_late(&self) -> bool {
-        self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
+        let deadline =
+            if self.experiment.needs_quiet() { self.repetition_deadline } else { self.deadline };
+        deadline.is_some_and(|deadline| Instant::now() >= deadline)
     }
 }
 
@@ -76,7 +80,7 @@ pub fn conclude<T: Send>(
     let concluded = |conclusion| *lock(&result) = Some(conclusion);
     let scheduler = Scheduler::new(trials, None, &concluded);
     let deadline = limit.and_then(|limit| Instant::now().checked_add(limit));
-    scheduler.add(Task { experiment, deadline });
+    scheduler.add(Task { experiment, deadline, repetition_deadline: None });
     scheduler.finish();
     lock(&result).take().expect("every experiment concludes")
 }
@@ -382,7 +386,7 @@ mod tests {
         }
 
         fn ended(&self, _: Plan, _: Recorded, _: Option<OpenedFiles>) -> Task<Measurement> {
-            Task { experiment: experiment(), deadline: None }
+            Task { experiment: experiment(), deadline: None, repetition_deadline: None }
         }
     }
 
@@ -399,8 +403,8 @@ mod tests {
         }
     }
 
-    /// Each of its runs misses the deadline of recovery during a stall.
-    struct Stalling(Mutex<Vec<Plan>>);
+    /// Each of its runs misses the deadline of recovery during a stall, and may be repeated until this time.
+    struct Stalling(Mutex<Vec<Plan>>, Option<Instant>);
 
     impl RunSource<Examined> for Stalling {
         fn next(&self) -> Option<Plan> {
@@ -423,6 +427,7 @@ mod tests {
             Task {
                 experiment: Experiment::new(&context, |lab| examine(lab, run, None)),
                 deadline: None,
+                repetition_deadline: self.1,
             }
         }
     }
@@ -431,7 +436,7 @@ mod tests {
     fn stalled_runs_are_repeated_last_and_with_few_others() {
         let plan = Plan { checks: vec![Property::RECOVERY], ..chaos::testing::plan() };
         let (world, targets) = (&Crowd::of(16), &crate::targets::builtin());
-        let runs = Stalling(Mutex::new(vec![plan; 50]));
+        let runs = Stalling(Mutex::new(vec![plan; 50]), None);
         let scheduler =
             Scheduler::new(Trials { world, targets, stop: &|| false }, Some(&runs), &drop);
         let (mut running, mut are_runs) = (VecDeque::new(), Vec::new());
@@ -448,6 +453,18 @@ mod tests {
         }
         // When 32 repetitions wait, 15 more runs have begun.
         assert_eq!(Vec::from_iter(are_runs.chunk_by(bool::eq).map(<[bool]>::len)), [47, 47, 3, 3]);
+    }
+
+    #[test]
+    fn a_stalled_run_stays_unknown_if_no_time_is_left() {
+        let plan = Plan { checks: vec![Property::RECOVERY], ..chaos::testing::plan() };
+        let (world, targets) = (&Crowd::of(1), &crate::targets::builtin());
+        let (runs, concluded) =
+            (Stalling(Mutex::new(vec![plan]), Some(Instant::now())), Mutex::new(Vec::new()));
+        run(Trials { world, targets, stop: &|| false }, &runs, &|conclusion| {
+            lock(&concluded).push((conclusion.value.case.status(), conclusion.trials.len()));
+        });
+        assert_eq!(*lock(&concluded), [(chaos::check::Status::Unknown, 0)]);
     }
 
     #[test]

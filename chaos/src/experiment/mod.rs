@@ -43,5 +43,6 @@ mod witness;
 pub use jobs::Watch;
 pub use lab::{Conclusion, Context, Experiment, Lab, Logged, Purpose, Trial, TrialId};
 pub use rate::Rate;
+pub use stall::is_only_stalled;
 pub use verdict::{Examined, examine};
 pub use witness::Witness;

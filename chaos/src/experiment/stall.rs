@@ -8,12 +8,12 @@ use crate::check::{Property, Status, Verdict, check};
 use crate::diagnostic::Diagnostic;
 use crate::finding::Case;
 use crate::plan::Plan;
+use crate::world::WorldKind;
 use chaos_checker::Budget;
 use chaos_node::Nanos;
-use chaos_property::is_late;
 
 pub(super) async fn repeat(lab: &Lab, run: Case) -> (Case, Option<Diagnostic>) {
-    if lab.context.world.is_deterministic() || !is_only_stalled(&run) {
+    if !is_only_stalled(&run, lab.context.world) {
         return (run, None);
     }
     let Some(repetition) = lab.execute(Purpose::AfterStall, run.plan.clone()).await else {
@@ -24,16 +24,13 @@ pub(super) async fn repeat(lab: &Lab, run: Case) -> (Case, Option<Diagnostic>) {
 }
 
 /// Whether each unknown property would have a verdict without the waits for a CPU and the frames that chaos lost.
-fn is_only_stalled(run: &Case) -> bool {
-    if run.status() != Status::Unknown {
+pub fn is_only_stalled(run: &Case, world: WorldKind) -> bool {
+    // A run that was cut short may have another cause beside the stall, such as a crash during the boot.
+    if world.is_deterministic()
+        || run.status() != Status::Unknown
+        || run.execution.trouble.is_some()
+    {
         return false;
-    }
-    let (execution, phases) = (&run.execution, run.execution.phases);
-    if execution.trouble.is_some() {
-        // One stall has taken most of the time for the boot.
-        return phases.ready.is_none()
-            && is_late(execution, phases.end)
-            && execution.lag > phases.end / 2;
     }
     let is_unknown = |verdict: &Verdict| matches!(verdict, Verdict::Unknown(_));
     let unknown = run.outcomes.iter().filter(|outcome| is_unknown(&outcome.verdict));
@@ -42,7 +39,7 @@ fn is_only_stalled(run: &Case) -> bool {
     if checks.contains(&Property::INVARIANTS) || checks.contains(&Property::LINEARIZABLE) {
         return false;
     }
-    let mut punctual = execution.clone();
+    let mut punctual = run.execution.clone();
     (punctual.lag, punctual.lost) = (Nanos::ZERO, 0);
     let no_search = Budget { expired: &|| true, ..Budget::default() };
     let outcomes = check(&Plan { checks, ..run.plan.clone() }, &punctual, &no_search);

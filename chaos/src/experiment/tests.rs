@@ -612,24 +612,23 @@ fn unserved(plan: &Plan, lag: u64) -> Recorded {
 #[test]
 fn a_run_is_repeated_once_if_only_a_stall_made_it_unknown() {
     use Status::{Invalid, Unknown, Valid};
-    fn unbooted(lag: u64) -> Recorded {
-        let mut execution = Recorded::inconclusive("no node is ready".to_owned());
-        (execution.lag, execution.phases.end) = (Nanos::from_secs(lag), Nanos::from_secs(10));
+    let unbooted: Program = |plan| {
+        let mut execution = unserved(plan, 8000);
+        execution.trouble = Some("n1 ended before the cluster served".to_owned());
         execution
-    }
+    };
     let stalled: Program = |plan| unserved(plan, 900);
     let cut_short: Program = |plan| {
         let mut execution = unserved(plan, 900);
         execution.phases.ready = Some(Nanos::ZERO);
         execution
     };
-    let table: [(Program, Program, Status, bool); 9] = [
+    let table: [(Program, Program, Status, bool); 8] = [
         (stalled, durable, Valid, true),
         (stalled, volatile, Invalid, true),
         (stalled, |plan| unserved(plan, 0), Invalid, true),
         (stalled, stalled, Unknown, true),
-        (|_| unbooted(9), durable, Valid, true),
-        (|_| unbooted(1), durable, Unknown, false),
+        (unbooted, durable, Unknown, false),
         (cut_short, durable, Unknown, false),
         (|plan| unserved(plan, 0), durable, Invalid, false),
         (|plan| crashes_if(true, unserved(plan, 900)), durable, Invalid, false),

@@ -15,7 +15,9 @@ use crate::record::{CampaignEvent, Coverage, RunRecord, Status};
 use crate::sync::lock;
 use chaos::check::{Outcome, Violation, ViolationKind, check_timeline, foremost};
 use chaos::diagnostic::Diagnostic;
-use chaos::experiment::{Conclusion, Context, Examined, Experiment, Purpose, Watch, examine};
+use chaos::experiment::{
+    Conclusion, Context, Examined, Experiment, Purpose, Watch, examine, is_only_stalled,
+};
 use chaos::facts::Recorded;
 use chaos::facts::notes::Note;
 use chaos::finding::Case;
@@ -30,7 +32,10 @@ use planner::Planner;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
+use std::time::{Duration, Instant};
+
+/// How long after `--budget` stalled runs may still be repeated.
+const REPETITION_TIME: Duration = Duration::from_secs(60);
 
 /// Executes the campaign's runs in its order. `recalled` are the finished runs that later plans depend on, and no run
 /// starts after `budget`. Exact failures are added to `known`.
@@ -169,7 +174,8 @@ impl RunSource<Checked> for Runs<'_> {
             coverage,
             opened,
         };
-        Task { experiment: Experiment::new(context, function), deadline }
+        let repetition_deadline = self.budget.and_then(|end| end.checked_add(REPETITION_TIME));
+        Task { experiment: Experiment::new(context, function), deadline, repetition_deadline }
     }
 }
 
@@ -206,10 +212,10 @@ impl Runs<'_> {
     fn finish(&self, Conclusion { value: mut checked, trials, .. }: Conclusion<Checked>) {
         let Examined { case, diagnostics, verification } = checked.examined;
         // Checks and trials that were cancelled have decided nothing, and `--resume` executes the run again. But in real
-        // time a failure may never occur again.
+        // time a failure may never occur again, and a run that waited for its repetition is complete.
         let is_unique = !self.trials.world.kind().is_deterministic()
             && case.is_new(&self.context(&case.plan).accepted);
-        if self.is_stopped() && !is_unique {
+        if self.is_stopped() && !is_unique && !is_only_stalled(&case, self.trials.world.kind()) {
             return;
         }
         let (status, Case { ref plan, execution, outcomes, failures }) = (case.status(), case);
