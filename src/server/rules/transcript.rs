@@ -1,6 +1,6 @@
 //! The last request of a client and its response, for reports. Headers are left out.
 //!
-//! It hides variables, and values with secret names. What `setup` received is [hidden](chaos::secrets::hide) at the end of
+//! It hides variables, and values with secret names. What `setup` received is [hidden](chaos::facts::hide_secrets) at the end of
 //! the run, where the patterns that check a refusal are known.
 
 use super::html;
