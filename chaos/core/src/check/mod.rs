@@ -1,4 +1,4 @@
-//! Judges an execution by the [properties](crate::properties) of its plan.
+//! Judges an execution by the [properties] of its plan.
 
 pub mod control;
 mod costs;

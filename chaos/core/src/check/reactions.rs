@@ -100,7 +100,7 @@ impl Reactions {
         *self == Reactions::default()
     }
 
-    /// Whether one of the [gaps](possible_gaps) remains after them.
+    /// Whether one of the [gaps](crate::workload::possible_gaps) remains after them.
     pub fn leave(&self, gap: &Diagnostic) -> bool {
         match gap {
             Diagnostic::NoFailover => self.failovers == 0,
