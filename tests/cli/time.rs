@@ -45,12 +45,12 @@ fn an_unfinished_run_violates_no_time_bound() {
     assert!(ended.out.contains("unknown 20 runs"), "{ended}");
 }
 
-/// SIGSTOP simulates an overloaded machine. Then properties that depend on time are unknown.
+/// SIGSTOP simulates an overloaded machine. Then properties that depend on time are unknown, and the run is repeated.
 #[test]
 fn a_stopped_tester_never_causes_a_violation() {
     let home = Home::with(HASTY);
     home.write("script.yaml", SCRIPT);
-    let args = ["run", "w.yaml", "script.yaml", "-n", "4", "-j", "64", "--no-shrink"];
+    let args = ["run", "w.yaml", "script.yaml", "-n", "4", "-j", "4", "--no-shrink"];
     let mut command = home.command(&args);
     command.stdout(Stdio::null()).stderr(Stdio::null());
     let mut tester = command.spawn().expect("the program starts");
@@ -69,17 +69,16 @@ fn a_stopped_tester_never_causes_a_violation() {
     let runs = home.runs("reports");
     assert_eq!(runs.len(), 8);
     assert!(runs.iter().all(|run| run["status"] != "invalid"), "{runs:#?}");
-    let overloaded = |run: &&serde_json::Value| {
-        run["status"] == "unknown" && run.to_string().contains("the machine was overloaded")
-    };
-    assert!(runs.iter().any(|run| overloaded(&run)), "{runs:#?}");
-    assert_eq!(status.code(), Some(2));
-    // The repetition stalls as well, and both executions are saved.
+    // A repetition may stall as well. Both executions are saved.
+    let is_valid = runs.iter().all(|run| run["status"] == "valid");
+    assert_eq!(status.code(), Some(if is_valid { 0 } else { 2 }));
     let repeated = runs.iter().find(|run| run.to_string().contains("repeated-after-stall"));
     let folder = home.campaign("reports").join(repeated.unwrap()["folder"].as_str().unwrap());
     let trials = std::fs::read_to_string(folder.join("trials.jsonl")).unwrap();
     assert_eq!(trials.matches(r#""purpose":"after-stall""#).count(), 1, "{trials}");
-    assert!(folder.join("trials/1/verdict.json").exists() && folder.join("verdict.json").exists());
+    let first = std::fs::read_to_string(folder.join("trials/1/verdict.json")).unwrap();
+    assert!(first.contains("the machine was overloaded"), "{first}");
+    assert!(folder.join("verdict.json").exists());
 }
 
 #[test]
