@@ -16,25 +16,26 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from hunt.benchmark import aimed, generic, table
-from hunt.benchmark.bugs import ROOT, Bug, load
+from hunt.benchmark.bugs import REPORTED, ROOT, Bug, load
 
 LISTS = [ROOT / "hunt/known.toml", ROOT / "hunt/found.toml"]
 
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("names", nargs="*", help="the bugs to look for: all by default")
-parser.add_argument("--bugs", type=Path, action="append", help="a list of them: hunt/known.toml and hunt/found.toml by default")
+parser.add_argument("--bugs", type=Path, action="append", help="a list of them: by default known.toml and found.toml, or those of --generic")
 parser.add_argument("--chaos", default="chaos", help="the program")
 parser.add_argument("--seed", type=int, action="append", help="of the first run: 1 by default; --generic takes several, and has three")
 parser.add_argument("--shrink", metavar="TIME", help="for each bug: by default 5m, or what its list says")
 parser.add_argument("--minimize", action="store_true", help="keep shrinking a case that has at most 10 operations and 3 faults")
 parser.add_argument("--out", type=lambda path: Path(path).absolute(), default="reports", help="the folder for results")
 group = parser.add_argument_group("the generic benchmark")
-group.add_argument("--generic", action="store_true", help="give the bugs of known.toml the same faults and load, and compare with --random")
-group.add_argument("--arm", choices=list(generic.ARMS), help="only the default search, or only random seeds")
+group.add_argument("--generic", action="store_true", help="give the bugs of known.toml and reported/*.toml the same faults and load")
+group.add_argument("--arm", choices=list(generic.ARMS), action="append", help="`default` by default; name both to compare them")
 group.add_argument("--half", choices=["design", "held-out"], help="only this half of the bugs")
 group.add_argument("--cheap", action="store_true", help="only the cheap subset of the design half")
 group.add_argument("--scale", type=float, default=1.0, help="multiply each bug's CPU time by this")
 group.add_argument("--table", action="store_true", help="run nothing, and print the results in --out, of whichever builds")
+group.add_argument("--baseline", type=Path, metavar="DIR", help="also print the results in this --out of another build")
 
 
 def find_program(name: str) -> Path:
@@ -57,29 +58,33 @@ def choose(files: list[Path], wanted: list[str]) -> list[tuple[Path, dict[str, B
 def run_generic(options: argparse.Namespace) -> int:
     if not 0 < options.scale < math.inf:
         parser.error(f"--scale must be a positive number, not `{options.scale}`")
-    bugs = {}
-    for file, listed in choose(options.bugs or LISTS[:1], options.names):
+    if options.baseline and not (options.baseline / "generic").is_dir():
+        parser.error(f"`{options.baseline}` has no results: --baseline takes the --out of an earlier command")
+    bugs: dict[str, Bug] = {}
+    for file, listed in choose(options.bugs or REPORTED, options.names):
         for name, bug in listed.items():
             half = "held-out" if bug.held_out else "design"
             if bug.is_by_design or options.half not in (None, half) or (options.cheap and not bug.cheap):
                 continue
             if not bug.has_control:
                 parser.error(f"{file}: `{name}` has no control, so any failure would count: give it `signature` or `fixed`")
+            if name in bugs:
+                parser.error(f"{file}: `{name}` is in another list too, and both would share their results: rename it")
             bugs[name] = bug
     if not bugs:
         parser.error("no bug is selected: check --half and --cheap; behaviour by design is always left out")
-    arms = [options.arm] if options.arm else list(generic.ARMS)
+    arms = dict.fromkeys(options.arm or ["default"])
     seeds = dict.fromkeys(options.seed or generic.SEEDS)
     trials = [generic.Trial(name, bug, arm, seed, options.out) for seed in seeds for name, bug in bugs.items() for arm in arms]
     code = 0 if options.table else generic.measure(trials, find_program(options.chaos), options.scale)
-    table.print_tables(trials)
+    table.print_tables(trials, options.baseline)
     return code
 
 
 def run_aimed(options: argparse.Namespace) -> int:
     seed, *more_seeds = options.seed or [1]
-    if more_seeds or options.arm or options.half or options.cheap or options.table or options.scale != 1:
-        parser.error("--arm, --half, --cheap, --scale, --table and several seeds need --generic")
+    if more_seeds or options.arm or options.half or options.cheap or options.table or options.baseline or options.scale != 1:
+        parser.error("--arm, --half, --cheap, --scale, --table, --baseline and several seeds need --generic")
     settings = aimed.Options(find_program(options.chaos), options.out, seed, options.shrink, options.minimize)
     return aimed.tables(settings, choose(options.bugs or LISTS, options.names))
 

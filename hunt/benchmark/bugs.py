@@ -9,6 +9,7 @@ from pathlib import Path
 from hunt.benchmark.signature import Signature
 
 ROOT = Path(__file__).resolve().parents[2]
+REPORTED = [ROOT / "hunt/known.toml", *sorted(ROOT.glob("hunt/reported/*.toml"))]
 
 
 class NotTried(Exception):

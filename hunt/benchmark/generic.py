@@ -1,7 +1,7 @@
 """Searches for each bug with the same faults and the default load.
 
 A trial is one campaign: of one bug, in one arm, from one seed. It ends with the first run that passes the bug's control,
-or when its CPU time is used up. The control's own time does not count.
+or when its CPU time is used up. Other findings do not end it. The control's own time does not count.
 """
 
 import fcntl
@@ -14,13 +14,13 @@ from pathlib import Path
 
 from hunt.benchmark.bugs import ROOT, Bug, NotTried, command_with, digest, install
 from hunt.benchmark.campaign import campaign
-from hunt.benchmark.control import rejection
-from hunt.benchmark.saved import read, violations
+from hunt.benchmark.control import SCHEDULES, rejection
+from hunt.benchmark.saved import has_served, read, violations
 
 ARMS = {"default": [], "random": ["--random"]}
 SEEDS = [1, 1_000_001, 2_000_001]
 # The keys of a workload that describe the system, its client and its promises. All others aim the faults or the load.
-DESCRIPTIVE = {"about", "target", "nodes", "timeouts", "recovery", "checks", "model", "consistency", "read"}
+DESCRIPTIVE = {"about", "target", "nodes", "timeouts", "recovery", "checks", "model", "consistency", "read", "lease"}
 # By default, runs depend on the day of the measurement.
 DATE = "2030-01-01T12:00:00Z"
 # So many rejected runs of a trial are kept, for a review of the control.
@@ -60,7 +60,7 @@ class Trial:
     @property
     def inputs(self) -> str:
         bug = self.bug
-        return repr((bug.software, bug.violates, bug.logs, bug.signature, bug.fixed, generic_workload(bug)))
+        return repr((bug.software, bug.violates, bug.logs, bug.signature, bug.fixed, SCHEDULES, generic_workload(bug)))
 
     def stored(self) -> Result | None:
         """The result of any build and budget, unless the workload or the control has changed."""
@@ -92,12 +92,12 @@ class Trial:
         workload.write_text(generic_workload(self.bug))
         flags = ["--exact", "--seed", self.seed, "--dates-from", DATE, "-n", 100_000, "-j", 1, "--no-shrink", "--no-regressions"]
         command = command_with(self.bug.software, chaos, "run", workload, *flags, *ARMS[self.arm], "--out", self.folder)
-        kept, has_served = {}, False
+        kept, served = {}, False
         with campaign(command, self.folder, budget) as runs:
             for run in runs:
                 result.runs += 1
                 result.inconclusive += run.entry["status"] == "unknown"
-                has_served |= run.entry["operations"]["ok"] > 0
+                served |= has_served(run.entry)
                 if all(it["property"] != self.bug.violates for it in violations(run.entry["outcomes"])):
                     continue
                 if not run.entry.get("folder"):
@@ -111,7 +111,7 @@ class Trial:
                 result.rejected.append(f"run {result.runs}: {reason}")
                 if len(kept) < KEPT_REJECTIONS:
                     kept[f"rejected-{result.runs}"] = folder
-        if result.runs and not has_served:
+        if result.runs and not served:
             raise NotTried(f"no operation succeeded: see `{self.folder / 'output'}`")
         self.prune(kept)
         return result

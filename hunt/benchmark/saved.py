@@ -23,6 +23,12 @@ def violations(outcomes: list[Any]) -> list[Any]:
     return [verdict["invalid"] for verdict in verdicts if isinstance(verdict, dict) and "invalid" in verdict]
 
 
+def has_served(entry: Any) -> bool:
+    """Whether a line of runs.jsonl shows a working cluster. An election has no clients, so its verdict must tell."""
+    verdicts = [outcome["verdict"] for outcome in entry["outcomes"] if outcome["property"] == "termination"]
+    return entry["operations"]["ok"] > 0 or any(verdict == "valid" or "invalid" in verdict for verdict in verdicts)
+
+
 @dataclass
 class Operation:
     index: int

@@ -6,17 +6,21 @@ import unittest
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from hunt.benchmark.bugs import ROOT, load
+from hunt.benchmark.bugs import REPORTED, ROOT, load
 from hunt.benchmark.control import mismatch
 from hunt.benchmark.generic import generic_workload
-from hunt.benchmark.saved import Run
+from hunt.benchmark.saved import Run, has_served, read_lines
 
 BUGS = {name: bug for name, bug in load(ROOT / "hunt/known.toml").items() if not bug.is_by_design}
 STALE = {"invalid": {"property": "linearizable", "flaw": "stale-or-lost-value", "time": 90, "events": [0, 1, 2, 3]}}
-# Copies the campaign that is named like the subcommand to --out. A search then uses up its CPU time.
+# Copies a campaign to --out: that of this call, such as `replay-2`, or else that of the subcommand. A search then uses up its CPU time.
 CHAOS = """#!/bin/bash
-echo "$1" >> "${0%/*}/calls"
-cp -r "${0%/*}/$1" "${@: -1}/campaign"
+cd "${0%/*}"
+echo "$1" >> calls
+[ "$1" = run ] || echo "$(< "$2")" >> plans
+campaign=$1-$(grep -c "$1" calls)
+[ -d "$campaign" ] || campaign=$1
+cp -r "$campaign" "${@: -1}/campaign"
 while [ "$1" = run ]; do :; done
 """
 
@@ -56,7 +60,7 @@ class Generic(unittest.TestCase):
 
     def known(self, *flags, control="fixed.options = { fixed = true }"):
         (self.home / "bugs.toml").write_text(f"[bug]\nwhat = ''\nreport = ''\nworkload = 'hunt/http/resend.yaml'\n{control}")
-        common = "--generic --bugs bugs.toml --chaos ./chaos --arm random --seed 1 --scale 0.002".split()
+        common = "--generic --bugs bugs.toml --chaos ./chaos --seed 1 --scale 0.002".split()
         return subprocess.run([ROOT / "hunt/known.py", *common, *flags], cwd=self.home, capture_output=True, text=True)
 
     def test_each_bug_has_a_control_and_half_are_held_out(self):
@@ -101,11 +105,55 @@ class Generic(unittest.TestCase):
             save(self.home / "replay", verdict)
             self.assertIn(f"**{hits} of 1**", self.known("--out", out).stdout)
 
+    def test_each_of_three_schedules_must_pass(self):
+        save(self.home / "run")
+        save(self.home / "replay", "valid")
+        save(self.home / "replay-3")
+        self.assertIn("**0 of 1**", self.known().stdout)
+        self.assertEqual(len({str(plan.get("noise")) for plan in read_lines(self.home / "plans")}), 3)
+
+    def test_the_search_continues_after_other_findings(self):
+        entries = []
+        for number, verdict in enumerate(["valid", {"invalid": {"property": "linearizable", "flaw": "other"}}, STALE, STALE]):
+            save(self.home / f"run/{number}", verdict)
+            entries.append(read_lines(self.home / f"run/{number}/runs.jsonl")[0] | {"folder": f"{number}/runs/1"})
+        write(self.home / "run/runs.jsonl", *entries)
+        save(self.home / "replay-1")
+        save(self.home / "replay", "valid")
+        ended = self.known(control="fixed.options = { fixed = true }\nsignature.flaw = 'stale-or-lost-value'")
+        self.assertRegex(ended.stderr, "found in run 4, .* 2 rejected")
+
+    def test_an_election_needs_no_operations(self):
+        for name, verdict, expected in ("termination", "valid", True), ("termination", {"unknown": ""}, False), ("no-crash", "valid", False):
+            self.assertEqual(has_served({"operations": {"ok": 0}, "outcomes": [{"property": name, "verdict": verdict}]}), expected)
+
+    def test_two_builds_are_printed_side_by_side(self):
+        save(self.home / "run-1", "valid")
+        save(self.home / "run")
+        save(self.home / "replay", "valid")
+        self.known("--out", "old", "--scale", "0.001")
+        self.known()
+        table = self.known("--table", "--baseline", "old").stdout
+        self.assertIn("| default search, baseline | default search |\n", table)
+        self.assertIn("| **unequal**: 0.06, 0.12 | **0 of 1**: missed in 1 | **1 of 1**", table)
+        self.assertIn("`missing` has no results", self.known("--table", "--baseline", "missing").stderr)
+
+    def test_both_arms_can_be_selected(self):
+        self.assertIn("| default search | `--random` |", self.known("--table", "--arm", "default", "--arm", "random").stdout)
+
+    def test_reported_bugs_are_scored_by_default_and_have_a_fix(self):
+        table = subprocess.check_output([ROOT / "hunt/known.py", "--generic", "--table"], cwd=self.home, text=True)
+        for file in REPORTED[1:]:
+            for name, bug in load(file).items():
+                self.assertIn(f"| {name} |", table)
+                self.assertTrue(bug.fixed, name)
+                self.assertIn("target:", generic_workload(bug))
+
     def test_results_are_reused_until_the_control_changes(self):
         save(self.home / "run")
         save(self.home / "replay", "valid")
         first = self.known().stdout
         self.assertEqual(self.known().stdout, first)
         self.assertEqual(self.known("--table", "--chaos", "missing").stdout, first)
-        self.assertEqual((self.home / "calls").read_text().split(), ["run", "replay"])
+        self.assertEqual((self.home / "calls").read_text().split(), ["run", "replay", "replay", "replay"])
         self.assertIn("not tried", self.known("--table", control="signature.flaw = 'other'").stdout)
