@@ -3,13 +3,12 @@
 import os
 import signal
 import subprocess
+import time
 from collections import defaultdict
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Generator, Iterator
+from contextlib import AbstractContextManager, closing, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from queue import SimpleQueue
-from threading import Event, Thread
 from typing import Any
 
 from hunt.benchmark.bugs import ROOT, NotTried
@@ -45,50 +44,30 @@ def cpu_seconds(pid: int) -> float:
     return sum(family(pid).values())
 
 
-def watch(command: list[str], out: Path, budget: float, stop: Event) -> Iterator[Completed]:
+def watch(command: list[str], out: Path, budget: float) -> Generator[Completed, None, None]:
     with (out / "output").open("w") as log, subprocess.Popen(command, cwd=ROOT, stdout=log, stderr=log) as process:
         try:
             used, seen = 0.0, 0
-            while used < budget and not stop.wait(POLL_SECONDS):
+            while used < budget:
+                time.sleep(POLL_SECONDS)
                 used = max(used, cpu_seconds(process.pid))
                 has_exited = process.poll() is not None
                 for journal in out.glob("*/runs.jsonl"):
                     for entry in read_lines(journal)[seen:]:
                         seen += 1
+                        process.send_signal(signal.SIGSTOP)
                         yield Completed(entry, journal.parent, used)
+                        process.send_signal(signal.SIGCONT)
                 if has_exited:
                     raise NotTried(f"chaos exited with {process.returncode} before it had used its budget: see `{log.name}`")
         finally:
             process.send_signal(signal.SIGTERM)
+            process.send_signal(signal.SIGCONT)
             with suppress(subprocess.TimeoutExpired):
                 process.wait(5)
             process.kill()
 
 
-@contextmanager
-def campaign(command: list[str], out: Path, budget: float) -> Iterator[Iterator[Completed]]:
-    """The runs that complete within the budget. A thread measures them, so the caller may take long to judge one."""
-    queue: SimpleQueue[Completed | Exception | None] = SimpleQueue()
-    stop = Event()
-
-    def produce() -> None:
-        try:
-            for run in watch(command, out, budget, stop):
-                queue.put(run)
-            queue.put(None)
-        except Exception as error:
-            queue.put(error)
-
-    def consume() -> Iterator[Completed]:
-        while item := queue.get():
-            if isinstance(item, Exception):
-                raise item
-            yield item
-
-    thread = Thread(target=produce)
-    thread.start()
-    try:
-        yield consume()
-    finally:
-        stop.set()
-        thread.join()
+def campaign(command: list[str], out: Path, budget: float) -> AbstractContextManager[Iterator[Completed]]:
+    """The runs that complete within the budget. The campaign is stopped while the caller judges one."""
+    return closing(watch(command, out, budget))
