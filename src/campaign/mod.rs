@@ -92,6 +92,7 @@ impl Campaign {
         if let Some((journal, _)) = self.resumed.take() {
             for run in journal.runs().unavailable()? {
                 if !run.feedback.is_empty()
+                    || !run.progress.is_empty()
                     || (self.spec.options.world.exact && !run.failures.is_empty())
                 {
                     recalled.insert(self.spec.start.turn(&run.workload, run.seed), run.clone());

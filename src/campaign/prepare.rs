@@ -30,6 +30,10 @@ use std::time::{Duration, Instant};
 impl Campaign {
     /// A new campaign.
     pub fn new(options: &CampaignOptions, targets: &Targets) -> Result<Campaign, Failure> {
+        if let Some(flag) = options.conflict_with_auto() {
+            return Err(anyhow!("`-n auto` cannot be combined with `{flag}`: give `-n` a number"))
+                .usage();
+        }
         let mut workloads = workloads::read(&options.workloads)?;
         workloads.iter_mut().try_for_each(|it| it.apply(options))?;
         let mut saved = SavedOptions {
@@ -46,9 +50,7 @@ impl Campaign {
         if !options.engine.is_local() {
             saved.keep_projects(&loaded, targets)?;
         }
-        let single = options.runs.is_none_or(|runs| runs.get() == 1)
-            && options.budget.is_none()
-            && !options.until_fail;
+        let single = options.fixed_runs() == Some(1) && options.budget.is_none();
         let random = || if single { eventful_seed(&loaded) } else { random_seed() };
         let seed = options.seed.unwrap_or_else(random);
         saved.options.seed = Some(seed);

@@ -55,6 +55,11 @@ pub(super) trait RunSource<T>: Sync {
 
     fn ended(&self, plan: Plan, execution: Recorded, opened: Option<OpenedFiles>) -> Task<T>;
 
+    /// See [`Batch::wants_files`].
+    fn wants_files(&self, _plan: &Plan, _execution: &Recorded) -> bool {
+        false
+    }
+
     /// See [`Batch::reached`].
     fn reached(&self, _plan: &Plan, _time: Nanos) {}
 
@@ -283,6 +288,10 @@ impl<T> Batch for Scheduler<'_, T> {
 
     fn shares_boot(&self, number: usize, plan: &Plan) -> bool {
         number == RUN && self.runs.is_some_and(|runs| runs.shares_boot(plan))
+    }
+
+    fn wants_files(&self, number: usize, plan: &Plan, execution: &Recorded) -> bool {
+        number == RUN && self.runs.is_some_and(|runs| runs.wants_files(plan, execution))
     }
 
     fn reached(&self, number: usize, plan: &Plan, time: Nanos) {

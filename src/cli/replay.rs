@@ -3,6 +3,7 @@
 use super::args::ReplayArgs;
 use super::exit::{Blame, Failure};
 use super::logs::{LogsSink, look};
+use crate::campaign::options::RunCount;
 use crate::campaign::{Campaign, CampaignOptions, Finished, workloads};
 use crate::record::Sink;
 use crate::report::folder::read_world;
@@ -86,7 +87,7 @@ pub(super) fn repeat(
     let trace = args.trace.then(|| Box::new(LogsSink(look(&args.look))) as Box<dyn Sink>);
     let options = CampaignOptions {
         workloads: vec![args.what],
-        runs: Some(args.runs),
+        runs: Some(RunCount::Fixed(args.runs)),
         seed: args.seed,
         jobs: args.jobs,
         fail_fast: args.fail_fast,

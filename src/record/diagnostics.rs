@@ -279,7 +279,9 @@ fn of_faults(workload: &WorkloadStart, part: &Part) -> Option<Diagnostic> {
         }
     }
     if part.tally.faults.effective == 0 && !workload.faults.is_empty() {
-        return Some(Diagnostic::NoEffect);
+        let is_excused = !workload.needs_effect
+            || workload.allowed_warnings.contains(Diagnostic::NoEffect.code().name);
+        return Some(if is_excused { Diagnostic::NoEffect } else { Diagnostic::FaultsUntested });
     }
     (part.noticed == Some(false) && part.tally.accepted == 0).then_some(Diagnostic::FaultsUnnoticed)
 }

@@ -20,6 +20,8 @@ pub enum CampaignEvent {
         time: Option<Nanos>,
         duration: Nanos,
     },
+    /// With `-n auto`, about how many runs the campaign will have in all.
+    Estimated(u64),
     /// An exact run has failed. Before it is saved, it may be executed a second time.
     Failed(Box<RunRecord>),
     /// A resumed campaign has finished this run before.

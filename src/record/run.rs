@@ -13,6 +13,7 @@ use chaos::facts::machine_log::Sighting;
 use chaos::facts::notes::{ServiceKind, TestResult, flaw};
 use chaos::finding::{Failure, Id, Title};
 use chaos::plan::{Lineage, Machine, Plan, Size};
+use chaos::search::Progress;
 use chaos_node::Nanos;
 use chaos_property::{Evidence, TraceHash};
 use serde::{Deserialize, Serialize};
@@ -32,6 +33,8 @@ pub struct RunRecord {
     /// What it has reached, if later runs build on that.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub feedback: Vec<Sighting>,
+    #[serde(default, skip_serializing_if = "Progress::is_empty")]
+    pub progress: Progress,
     /// The seed of an exact run's boot. Older files lack it, and mean [that of the seed](chaos::plan::Boot::of).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<u64>,

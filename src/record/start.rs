@@ -118,6 +118,9 @@ pub struct WorkloadStart {
     /// Whether it has no clients, so that no data is checked.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub clientless: bool,
+    /// Whether the campaign is unknown unless one of its random faults takes effect.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_effect: bool,
     /// Whether it is one test command.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub test: bool,

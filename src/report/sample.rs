@@ -7,6 +7,7 @@ use crate::record::{
 use crate::targets;
 use chaos::check::{Outcome, Verdict, Violation, foremost};
 use chaos::plan::{Property, Size};
+use chaos::search::Progress;
 use chaos::testing::{self, plan, stale_read, two_leaders};
 use chaos::world::WorldKind;
 use chaos_node::Nanos;
@@ -57,6 +58,7 @@ pub(crate) fn campaign() -> CampaignEnd {
         workload: "raft-kv".to_owned(),
         workloads: vec![WorkloadStart {
             sweep: None,
+            needs_effect: false,
             name: "raft-kv".to_owned(),
             target: "raft".to_owned(),
             expect: None,
@@ -147,6 +149,7 @@ fn record(seed: u64, outcomes: Vec<Outcome>) -> RunRecord {
         machine: None,
         lineage: None,
         feedback: Vec::new(),
+        progress: Progress::default(),
         injections: [].into(),
         also_failed: [].into(),
         failures: Vec::new(),

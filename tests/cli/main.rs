@@ -66,6 +66,7 @@ mod secrets;
 mod serve;
 mod services;
 mod shrink;
+mod situations;
 mod skips;
 mod systems;
 mod test_command;

@@ -59,7 +59,7 @@ pub struct Exact {
     roots: BTreeMap<String, Root>,
     /// Set by the first run that cannot start, and says why.
     breakdown: OnceLock<String>,
-    /// Whether a run was saved, so that more probably will be. Only then are guests asked for the files that they opened.
+    /// Whether a run was saved, so that more probably will be. From then on all guests are asked for the files that they opened.
     has_recorded: AtomicBool,
 }
 
@@ -211,8 +211,9 @@ impl Exact {
         let usage =
             if batch.shares_boot(number, &plan) { BootUse::Shared } else { BootUse::Unknown };
         let reached = |time| batch.reached(number, &plan, time);
+        let wants_files = |execution: &Recorded| batch.wants_files(number, &plan, execution);
         if let Some(first) =
-            self.first(&plan, None, usage, &|| batch.is_cancelled(number), &reached)
+            self.first(&plan, None, usage, &|| batch.is_cancelled(number), &reached, &wants_files)
         {
             let plan = plan.with_loops(MachineLog::of(&first.execution).loops);
             if first.resumed > Nanos::ZERO {

@@ -132,6 +132,11 @@ diagnostics! {
     => ("runs are missing, the first with seed {seed}"),
     fix: "Continue the campaign with `chaos run --resume`";
 
+    /// A campaign was to inject random faults, but none made an observable difference.
+    Unknown "faults-untested" FaultsUntested
+    => ("no fault took effect in any run, so the campaign has tested no fault"),
+    fix: "Do more runs, lower `every` of a fault, or raise its `lasts`";
+
     /// No property was checked in any run.
     Unknown "no-checks" NoChecks
     => ("no property was checked"),
@@ -232,7 +237,7 @@ diagnostics! {
     => ("a control wiped all nodes after acknowledged writes and still passed, so this workload cannot see a loss of data"),
     fix: "Keep the data in `$CHAOS_DATA`, read it without a cache in the client, and keep the API's own property in `checks`";
 
-    /// The workload has faults, but none made an observable difference.
+    /// No fault of a script or a replay made an observable difference. Allowing this warning also turns `faults-untested` off.
     Warning "no-effect" NoEffect
     => ("no fault took effect in any run"),
     fix: "Do more runs, lower `every` of a fault, or raise its `lasts`";
@@ -332,7 +337,7 @@ diagnostics! {
     => ("no operation succeeded"),
     fix: "Check the client against the errors in a run's history";
 
-    /// Fewer than half of the operations outside the sweep succeeded, and nothing was violated.
+    /// Fewer than half of the operations outside the sweep and the list of situations succeeded, and nothing was violated.
     Warning "few-successes" FewSuccesses { percent: u64 }
     => ("only {percent} % of the operations succeeded, so this proves little"),
     fix: "If faults keep the cluster down, raise `every` and lower `lasts`. If clients begin too early, add `ready`. `--keep` saves the errors in each history";
@@ -486,6 +491,21 @@ diagnostics! {
     Note "unexplained-responses" UnexplainedResponses { operations: u64, commonest: String }
     => ("no rule explains the response to {}, so the outcome is unknown; most often: {commonest}", count(*operations, "operation")),
     fix: "If its meaning is certain, add it to `ok`, `missing`, `redirect` or `refused` (docs/reference/CLIENTS.md)";
+
+    /// The campaign ended before its list of situations was done.
+    Note "situations-left" SituationsLeft { tried: u64, total: u64, runs: u64, examples: Vec<String> }
+    => ("tried {tried} of {total} situations; the rest takes about {}, and includes {}", count(*runs, "run"), examples.join("; ")),
+    fix: "`-n auto` runs until the list is done";
+
+    /// The campaign has reached the end of its list of situations. That is no proof that the system is correct.
+    Note "situations-tried" SituationsTried { tried: u64, total: u64, examples: Vec<String> }
+    => ("tried {tried} of {total} situations{}{}", if examples.is_empty() { "" } else { "; no run reached the others, such as " }, examples.join("; ")),
+    fix: "Other seeds and longer campaigns try other timings, and may find more";
+
+    /// Keys of the workload, the mode or the program keep the search from trying some situations.
+    Note "search-limited" SearchLimited { limits: Vec<String> }
+    => ("{}", limits.join("; ")),
+    fix: "The search varies only what a workload leaves out";
 
     /// A pattern waited in vain for a reaction such as a failover. The workload does not promise it, so the run only ended early.
     Note "reaction-missed" ReactionMissed { runs: u64, first: String }

@@ -53,6 +53,8 @@ pub enum Purpose {
     AfterStall,
     /// The victims of a fault stay absent until the cluster serves without them.
     Drill,
+    /// One client writes ever longer values.
+    ValueSize,
     FewerFaults,
     AnotherSchedule,
     /// The run in which a failure was found, before it was shrunk.

@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | Is the program to blame, or the workload? | [`control`], `jobs` |
 //! | Would the checks notice a loss of data? | [`wipe`] |
+//! | How long may its values be? | [`values`] |
 //! | Is a cluster that stopped serving late, or stuck? | `silence` |
 //! | Was it late only because the machine stalled? | `stall` |
 //! | Which faults does a failure need? | [`needs`] |
@@ -34,6 +35,7 @@ mod silence;
 mod stall;
 #[cfg(test)]
 mod tests;
+pub mod values;
 pub mod vary;
 mod verdict;
 pub mod verification;

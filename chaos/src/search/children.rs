@@ -224,7 +224,7 @@ impl Children {
 }
 
 /// False if the fault does about the same at a neighbouring point.
-fn matters(fault: &Fault, feature: &Feature, nodes: u16) -> bool {
+pub(super) fn matters(fault: &Fault, feature: &Feature, nodes: u16) -> bool {
     let Feature::Point(point) = feature else { return fault.silences() };
     let (after, before) = (point.after.as_ref().map(|it| it.io), point.before.io);
     match fault {

@@ -1,10 +1,16 @@
 //! What a run has reached, for the strategies that build on it.
 
+use crate::check::{Status, foremost};
 use crate::facts::Recorded;
 use crate::facts::machine_log::{Feature, MachineLog, Sighting};
 use crate::facts::notes::{AssertionKind, Note};
+use crate::faults::before_drill;
+use crate::finding::Case;
+use crate::nemesis::PATTERN;
 use crate::plan::Plan;
-use chaos_node::Rng;
+use crate::plan::script::Act;
+use chaos_node::{Nanos, Rng};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The rarest features of a run that are kept. A campaign stores them, so that it can be resumed.
@@ -51,4 +57,57 @@ pub fn feedback(plan: &Plan, execution: &Recorded) -> Vec<Sighting> {
     kept.sort_by_key(|it| (!it.feature.follows_truncation(), it.count));
     kept.truncate(MOST);
     kept
+}
+
+/// How far a run got with its part of the list. A campaign stores it, so that it can be resumed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Progress {
+    /// For each episode that began before the violation, whether its faults were injected, and at their I/O point.
+    pub(super) episodes: Vec<bool>,
+    pub(super) has_verdict: bool,
+    pub(super) is_violated: bool,
+    /// The result of [`values`](crate::experiment::values), if that followed the run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) value_size: Option<u32>,
+}
+
+impl Progress {
+    pub fn of(run: &Case, value_size: Option<u32>) -> Progress {
+        let is_listed =
+            run.plan.lineage.as_ref().is_some_and(|lineage| lineage.strategy == super::LIST);
+        let has_verdict = is_listed && run.status() != Status::Unknown;
+        Progress {
+            episodes: if has_verdict { episodes(run) } else { Vec::new() },
+            has_verdict,
+            is_violated: has_verdict && run.status() == Status::Invalid,
+            value_size,
+        }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        *self == Progress::default()
+    }
+}
+
+fn episodes(Case { plan, execution, outcomes, .. }: &Case) -> Vec<bool> {
+    let seen = foremost(outcomes).and_then(|violation| violation.time).unwrap_or(Nanos::MAX);
+    let marks = execution.trace.iter().filter(|traced| traced.observation.event() == PATTERN);
+    let begun = marks.filter(|mark| mark.time <= seen).count();
+    // Each step of an episode injects one fault, so steps and records are in the same order.
+    let mut records = before_drill(execution).iter();
+    let mut episodes = Vec::new();
+    for steps in
+        plan.script.chunk_by(|_, next| !matches!(next.act, Act::Pattern { .. })).take(begun)
+    {
+        let count = steps.iter().filter(|step| matches!(step.act, Act::Inject { .. })).count();
+        let own: Vec<_> = records.by_ref().take(count).collect();
+        episodes.push(if steps.iter().any(|step| matches!(step.act, Act::Watch { .. })) {
+            // Only a fault at a point was attempted before it was applied.
+            own.iter().any(|record| record.applied > Some(record.attempted))
+        } else {
+            own.len() == count && own.iter().any(|record| record.applied.is_some())
+        });
+    }
+    episodes
 }

@@ -29,7 +29,9 @@ pub(super) fn horizon(slot: Slot) -> u64 {
 
 impl Repeats {
     pub(super) fn open(workload: &Workload) -> Option<Repeats> {
-        let applies = workload.expect.is_none() && workload.sampling.has_patterns();
+        let applies = workload.expect.is_none() && workload.sampling.has_patterns()
+            // Resumed campaigns of earlier releases left faults out in spite of `swarm: false`.
+            && (workload.swarm || !workload.sampling.has_list());
         applies.then(|| Repeats { workload: workload.clone(), seen: BTreeMap::new() })
     }
 

@@ -42,6 +42,10 @@ impl Strategy for Startup {
         NAME
     }
 
+    fn precedes_list(&self) -> bool {
+        true
+    }
+
     fn claims(&self, slot: Slot) -> bool {
         slot.number % EVERY == EVERY - 2
     }

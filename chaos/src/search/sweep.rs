@@ -4,9 +4,11 @@
 //! clients retry. The sweep follows the first run, which keeps the plan of its seed. If all nodes are equal, seeds
 //! often take the right one down anyway, and cost less, so there the sweep gets only every fourth run, and leaves
 //! the outages to patterns.
+//!
+//! A workload with a [list] keeps only the first steps. The list has the others.
 
 use super::allowed::{self, Allowed};
-use super::{Slot, Strategy, patterns};
+use super::{Slot, Strategy, list, patterns};
 use crate::faults::http::Outcome;
 use crate::faults::reset::{self, Reset};
 use crate::faults::{Fault, NodeSpec, kill, partition, pause, recreate};
@@ -23,7 +25,7 @@ pub const NAME: &str = "sweep";
 const RETRIES: Nanos = Nanos::from_secs(12);
 /// Clients mostly retry at whole seconds. An outage that ends shortly after one leaves them disconnected from a service
 /// that works again. One that ends on it lets them reconnect at once.
-const OFFBEAT: RangeInclusive<Nanos> = Nanos::from_millis(100)..=Nanos::from_millis(600);
+pub(super) const OFFBEAT: RangeInclusive<Nanos> = Nanos::from_millis(100)..=Nanos::from_millis(600);
 
 struct Sweep {
     workload: Workload,
@@ -32,14 +34,48 @@ struct Sweep {
 }
 
 pub(super) fn open(workload: &Workload, world: WorldKind) -> Option<Box<dyn Strategy>> {
-    let steps = steps(workload, world);
+    let mut steps = steps(workload, world);
+    if list::exists(workload, world) {
+        steps.truncate(opening(workload, &steps));
+    }
     (!steps.is_empty()).then(|| Box::new(Sweep { workload: workload.clone(), steps }) as _)
 }
 
 /// The number of its runs, and how many runs of a campaign complete it.
 pub fn length(workload: &Workload, world: WorldKind) -> (u64, u64) {
-    let steps = steps(workload, world).len() as u64;
+    let steps = if list::exists(workload, world) { 0 } else { steps(workload, world).len() as u64 };
     (steps, if workload.target.has_roles() { steps + 1 } else { steps * 4 })
+}
+
+/// The number of steps before a list: one for each role, and the faults of streams.
+fn opening(workload: &Workload, steps: &[Vec<(Fault, Nanos)>]) -> usize {
+    if !workload.target.has_roles() {
+        return 0;
+    }
+    let streams =
+        steps.iter().position(|step| matches!(step[0].0, Fault::Split(_) | Fault::Http(_)));
+    streams.map_or(victims(workload, false).len(), |place| place + 1)
+}
+
+/// The steps that are no episode of a list: several faults at once, and outages of minutes.
+pub(super) fn listed(workload: &Workload) -> Vec<Vec<(Fault, Nanos)>> {
+    let steps = steps(workload, WorldKind::Exact);
+    let later = steps.iter().skip(opening(workload, &steps));
+    later.filter(|step| step.len() > 1 || step[0].1 >= patterns::MINUTES).cloned().collect()
+}
+
+pub(super) fn describe(listed: &[(Fault, Nanos)]) -> &'static str {
+    match listed {
+        [_] => "outage of minutes",
+        [(Fault::Kill(_), _), ..] => "late start after a restart of all",
+        _ => "series of failed connections",
+    }
+}
+
+/// An outage that outlasts the system's timeouts, for a fault of this usual length.
+pub(super) fn long_outage(workload: &Workload, usual: Nanos) -> Nanos {
+    let timeout = longest_timeout(workload).unwrap_or(usual);
+    (timeout * 3).min(RETRIES.max(timeout * 5 / 4))
 }
 
 fn steps(workload: &Workload, world: WorldKind) -> Vec<Vec<(Fault, Nanos)>> {
@@ -51,8 +87,7 @@ fn steps(workload: &Workload, world: WorldKind) -> Vec<Vec<(Fault, Nanos)>> {
     };
     let long = |kind, victims| {
         let (fault, usual) = brief(kind, victims)?;
-        let timeout = longest_timeout(workload).unwrap_or(usual);
-        Some((fault, (timeout * 3).min(RETRIES.max(timeout * 5 / 4))))
+        Some((fault, long_outage(workload, usual)))
     };
     let kill = kill::KIND.name;
     let ways: [&dyn Fn(NodeSpec) -> Option<Vec<_>>; 7] = [
@@ -101,7 +136,7 @@ fn resets(
     }
     let NodeSpec::Node(node) = victims else { return None };
     let is_exposed = workload.target.server.as_ref()?.exposes(node, reset::KIND.name);
-    let reset = |share| Fault::from(Reset { victims, share: Ppm(share), between: None });
+    let reset = |share| Fault::from(Reset { victims, share: Ppm(share), at: None, between: None });
     is_exposed.then(|| vec![(reset(250_000), RETRIES), (reset(1_000_000), RETRIES / 6)])
 }
 
@@ -170,33 +205,41 @@ impl Strategy for Sweep {
         NAME
     }
 
+    fn precedes_list(&self) -> bool {
+        true
+    }
+
     fn claims(&self, slot: Slot) -> bool {
         self.step(slot).is_some()
     }
 
     fn propose(&mut self, slot: Slot) -> Option<(Plan, Option<u64>)> {
-        let (mut step, seed) = (self.step(slot)?.to_vec(), slot.seed);
-        if step[0].1 >= Nanos::from_secs(1) {
-            step[0].1 += Rng::stream(seed, "offbeat").time(OFFBEAT);
-        }
-        let mut rng = Rng::stream(seed, NAME);
-        let mut workload = draw::choose(&self.workload, seed);
-        // Whatever their rate, clients slow down in such an outage.
-        workload.has_default_rate |= step[0].1 >= patterns::MINUTES;
-        let quarter = workload.duration.saturating_sub(workload.calm) / 4;
-        let at = rng.time(quarter / 2..=quarter);
-        if workload.has_default_duration {
-            let needed = at + step[0].1 + quarter + workload.calm;
-            workload.duration = needed.min(workload.every * MOST_OPERATIONS);
-        }
-        let room = workload.duration.saturating_sub(workload.calm + at);
-        let planned = |(fault, lasts): &(Fault, Nanos)| PlannedFault {
-            at,
-            when: Moment::Anytime,
-            lasts: room.min(*lasts),
-            fault: fault.clone(),
-            draw: rng.next_u64(),
-        };
-        Some((draw::with_faults(&workload, seed, step.iter().map(planned).collect()), None))
+        Some((plan(&self.workload, self.step(slot)?, slot.seed), None))
     }
+}
+
+pub(super) fn plan(workload: &Workload, step: &[(Fault, Nanos)], seed: u64) -> Plan {
+    let mut step = step.to_vec();
+    if step[0].1 >= Nanos::from_secs(1) {
+        step[0].1 += Rng::stream(seed, "offbeat").time(OFFBEAT);
+    }
+    let mut rng = Rng::stream(seed, NAME);
+    let mut workload = draw::choose(workload, seed);
+    // Whatever their rate, clients slow down in such an outage.
+    workload.has_default_rate |= step[0].1 >= patterns::MINUTES;
+    let quarter = workload.duration.saturating_sub(workload.calm) / 4;
+    let at = rng.time(quarter / 2..=quarter);
+    if workload.has_default_duration {
+        let needed = at + step[0].1 + quarter + workload.calm;
+        workload.duration = needed.min(workload.every * MOST_OPERATIONS);
+    }
+    let room = workload.duration.saturating_sub(workload.calm + at);
+    let planned = |(fault, lasts): &(Fault, Nanos)| PlannedFault {
+        at,
+        when: Moment::Anytime,
+        lasts: room.min(*lasts),
+        fault: fault.clone(),
+        draw: rng.next_u64(),
+    };
+    draw::with_faults(&workload, seed, step.iter().map(planned).collect())
 }

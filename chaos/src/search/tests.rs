@@ -1,4 +1,4 @@
-use super::{Search, Slot, sweep_length};
+use super::{Progress, Search, Slot, sweep_length};
 use crate::facts::machine_log::{Feature, Sighting};
 use crate::faults::Fault;
 use crate::faults::http::Outcome;
@@ -40,7 +40,12 @@ fn plans(workload: &Workload, are_late: bool) -> Vec<Plan> {
                         count,
                     }
                 });
-            search.observe(slot(observed), &plans[observed as usize], reached.into());
+            search.observe(
+                slot(observed),
+                &plans[observed as usize],
+                reached.into(),
+                Progress::default(),
+            );
             observed += 1;
         }
         plans.push(
@@ -114,7 +119,7 @@ fn a_resumed_campaign_of_a_release_keeps_its_rotation() {
 
 #[test]
 fn replicas_get_mostly_churn_and_a_crash_loop_gets_the_points_of_earlier_runs() {
-    let workload = Workload { sampling: Sampling::CURRENT, ..workload("") };
+    let workload = Workload { sampling: Sampling::V5, ..workload("") };
     let plans = plans(&workload, false);
     assert!(plans == self::plans(&workload, true));
     let churns = plans.iter().filter(|plan| plan.script.iter().any(|step| step.scaled));

@@ -74,6 +74,10 @@ impl Candidates<'_> {
     /// Shrinks the operations, the faults and the cluster.
     pub(super) fn smallest(&self, plan: &Plan, progress: &mut dyn FnMut(&Plan)) -> Smallest {
         let kind = self.trials.world.kind();
+        let unpadded = Plan { max_value_size: 0, ..plan.clone() };
+        let fails_unpadded =
+            plan.max_value_size > 0 && self.first(1, &|_| unpadded.clone()).is_some();
+        let plan = if fails_unpadded { &unpadded } else { plan };
         let failed = self.last().clone();
         let plan = &patterns::search(
             plan,

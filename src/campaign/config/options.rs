@@ -48,9 +48,9 @@ pub struct CampaignOptions {
     /// Workload files, folders with workload files, or Compose files
     #[arg(required_unless_present = "resume", value_name = "WORKLOAD")]
     pub workloads: Vec<PathBuf>,
-    /// Number of runs per workload [default: 1, or unlimited with --budget or --until-fail]
-    #[arg(short = 'n', long, value_name = "N", value_parser = positive::<NonZeroU64>)]
-    pub runs: Option<NonZeroU64>,
+    /// Number of runs per workload, or `auto` to try each situation once [default: 1, or unlimited with --budget or --until-fail]
+    #[arg(short = 'n', long, value_name = "N")]
+    pub runs: Option<RunCount>,
     /// The project's own tests, such as 'pytest tests/e2e': they are the load, and must pass again after the faults
     #[arg(long, value_name = "COMMAND")]
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -85,7 +85,7 @@ pub struct CampaignOptions {
     /// Seed of the first run; each following run adds 1 [default: random]
     #[arg(long)]
     pub seed: Option<u64>,
-    /// Run only random seeds, without the sweep, patterns, and faults during startup or at I/O points
+    /// Run only random seeds, without the list of situations, the sweep, patterns, and faults during startup or at I/O points
     #[arg(long)]
     #[serde(default = "was_random", skip_serializing_if = "Clone::clone")]
     pub random: bool,
@@ -131,7 +131,51 @@ pub struct CampaignOptions {
     pub node_args: Vec<String>,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum RunCount {
+    /// Until the search has tried everything once.
+    Auto,
+    #[serde(untagged)]
+    Fixed(NonZeroU64),
+}
+
+impl FromStr for RunCount {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<RunCount, String> {
+        if text == "auto" {
+            return Ok(RunCount::Auto);
+        }
+        positive(text).map(RunCount::Fixed).map_err(|error| format!("{error}, or `auto`"))
+    }
+}
+
 impl CampaignOptions {
+    /// The runs of each workload. None if the search, the time or a failure ends the campaign.
+    pub fn fixed_runs(&self) -> Option<u64> {
+        match self.runs {
+            Some(RunCount::Fixed(runs)) => Some(runs.get()),
+            Some(RunCount::Auto) => None,
+            None => (!self.until_fail && self.budget.is_none()).then_some(1),
+        }
+    }
+
+    pub fn is_auto(&self) -> bool {
+        self.runs == Some(RunCount::Auto)
+    }
+
+    /// A flag that needs a number of runs instead of `auto`.
+    pub fn conflict_with_auto(&self) -> Option<&'static str> {
+        let flags = [
+            (self.random, "--random"),
+            (self.sequential, "--sequential"),
+            (self.shard.is_some(), "--shard"),
+            (!self.engine.is_local(), "--on"),
+        ];
+        flags.into_iter().find(|(is_given, _)| *is_given && self.is_auto()).map(|(_, flag)| flag)
+    }
+
     /// Whether a flag adds a key to the workloads, so that their files and a seed do not give a run's plan.
     pub fn changes_target(&self) -> bool {
         self.tests.is_some() || !self.without.is_empty()
@@ -283,7 +327,6 @@ pub fn quoted(word: &str) -> String {
 mod tests {
     use super::CampaignOptions;
     use crate::campaign::config::saved::SavedOptions;
-    use std::num::NonZeroU64;
 
     /// As `campaign.json` has held it since version 0.1.0.
     const SAVED: &str = r#"{
@@ -304,7 +347,7 @@ mod tests {
     fn campaigns_of_earlier_versions_can_be_resumed() {
         let saved: SavedOptions = serde_json::from_str(SAVED).unwrap();
         let CampaignOptions { runs, shard, seed, world, .. } = &saved.options;
-        assert_eq!((runs.map(NonZeroU64::get), *seed, world.sim), (Some(4), Some(3), true));
+        assert_eq!((*runs, *seed, world.sim), ("4".parse().ok(), Some(3), true));
         assert_eq!(shard.map(|shard| shard.to_string()).as_deref(), Some("1/2"));
         let again: serde_json::Value = serde_json::to_value(&saved).unwrap();
         assert_eq!(again, serde_json::from_str::<serde_json::Value>(SAVED).unwrap());

@@ -10,8 +10,8 @@ pub fn random_seed() -> u64 {
     chaos_node::Rng::new(nanos ^ u64::from(std::process::id())).below(1_000_000_000) * 1000
 }
 
-/// A random seed with which all faults of the workloads are injected. Many seeds turn some of them off, so a
-/// single run would often show little.
+/// A random seed with a restart, and with as many kinds of faults as possible. Many seeds turn some of them off,
+/// so a single run would often show little.
 pub fn eventful_seed(workloads: &[Workload]) -> u64 {
     const TRIES: u64 = 200;
     let first = random_seed();
@@ -19,10 +19,12 @@ pub fn eventful_seed(workloads: &[Workload]) -> u64 {
         let kinds = |workload: &Workload| {
             let plan = draw::plan(workload, *seed);
             let kinds: BTreeSet<_> = plan.faults.iter().map(|fault| fault.fault.kind()).collect();
-            workload.fault_names().len().saturating_sub(kinds.len())
+            let all = workload.fault_names().len();
+            let stops_node = plan.faults.iter().any(|planned| planned.fault.kills());
+            all.saturating_sub(kinds.len()) * if stops_node { 1 } else { all }
         };
         workloads.iter().filter(|workload| workload.script.is_empty()).map(kinds).sum()
     };
-    let mut seeds = first..first + TRIES;
-    seeds.find(|seed| missing(seed) == 0).unwrap_or(first)
+    let seeds = || first..first + TRIES;
+    seeds().find(|seed| missing(seed) == 0).or_else(|| seeds().min_by_key(missing)).unwrap_or(first)
 }

@@ -32,6 +32,7 @@ impl Source {
                         && !own.target.is_election()
                         && own.templates.is_empty()
                         && !own.checks.contains(&Property::SUITE),
+                    needs_effect: own.script.is_empty() && own.sampling.has_list(),
                     test: own.target.is_test(),
                     diagnostics: own.diagnostics.clone(),
                     unchecked: chaos::workload::unchecked(own),

@@ -15,7 +15,6 @@ use chaos::shrink::Interrupt;
 use chaos::workload::{Workload, draw};
 use chaos::world::World;
 use std::collections::{BTreeMap, BTreeSet};
-use std::num::NonZeroU64;
 use std::path::PathBuf;
 
 pub struct Spec {
@@ -180,10 +179,9 @@ impl CampaignStart {
         let known = self.regressions.iter().map(|tried| &tried.regression);
         let first = known.map(|known| self.turn(&known.workload, known.seed));
         let first = first.filter(|turn| turn.workload < self.workloads.len()).collect();
-        let unlimited = options.until_fail || options.budget.is_some();
         Order {
             workloads: self.workloads.len(),
-            runs: options.runs.map(NonZeroU64::get).or((!unlimited).then_some(1)),
+            runs: options.fixed_runs(),
             // Without a number of runs, the second workload would never begin.
             sequential: options.sequential && options.runs.is_some(),
             first,

@@ -107,6 +107,14 @@ pub fn new_runs(
     options: &CampaignOptions,
     effort: Effort,
 ) -> Vec<Plan> {
+    // The failure may need long values.
+    let max_value_size =
+        workload.padded_write().and(workload.max_value_size.or(Some(saved.max_value_size)));
+    let workload = &Workload {
+        sampling: workload.sampling.without_list(),
+        max_value_size,
+        ..workload.clone()
+    };
     let mut search = match options.random {
         true => Search::default(),
         false => Search::new(workload, options.world.kind()),

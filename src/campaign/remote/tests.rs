@@ -7,6 +7,7 @@ use super::pod::{Errand, FINISHED, Hello, SHARD};
 use super::shards::Shards;
 use super::{Engine, EngineError, JobState, Jobs, Wait, folder};
 use crate::campaign::config::options::CampaignOptions;
+use crate::campaign::config::options::RunCount;
 use crate::campaign::store::results::Results;
 use crate::record::{CampaignEnd, CampaignEvent, CampaignStart, RunRecord, Sink, Status};
 use crate::report::{RunsFile, sample};
@@ -38,7 +39,10 @@ impl Campaign {
     fn new(runs: u64, shards: u64) -> Campaign {
         let folder = tempfile::tempdir().unwrap();
         let start = CampaignStart { out: folder.path().into(), seed: 0, ..SAMPLE.0.clone() };
-        let mut options = CampaignOptions { runs: NonZeroU64::new(runs), ..Default::default() };
+        let mut options = CampaignOptions {
+            runs: NonZeroU64::new(runs).map(RunCount::Fixed),
+            ..Default::default()
+        };
         options.engine.shards = NonZeroU64::new(shards);
         Campaign { start, options, _folder: folder }
     }
@@ -121,7 +125,7 @@ impl Cluster<'_> {
         let mut journal =
             OpenOptions::new().create(true).append(true).open(out.join("runs.jsonl")).unwrap();
         let mut end = CampaignEnd::of(&CampaignStart { out: out.clone(), ..start.clone() });
-        let own = (worker.shard..options.runs.unwrap().get())
+        let own = (worker.shard..options.fixed_runs().unwrap())
             .step_by(options.engine.shards.unwrap().get() as usize);
         let own = own.filter(|seed| Some(*seed) != self.skipped);
         let event = match &mut worker.todo {

@@ -16,13 +16,14 @@ use crate::sync::lock;
 use chaos::check::{Outcome, Violation, ViolationKind, check_timeline, foremost};
 use chaos::diagnostic::Diagnostic;
 use chaos::experiment::{
-    Conclusion, Context, Examined, Experiment, Purpose, Watch, examine, is_only_stalled,
+    Conclusion, Context, Examined, Experiment, Lab, Purpose, Watch, examine, is_only_stalled,
+    values,
 };
 use chaos::facts::Recorded;
 use chaos::facts::notes::Note;
 use chaos::finding::Case;
 use chaos::plan::Plan;
-use chaos::search::feedback;
+use chaos::search::{self, feedback};
 use chaos::shrink::Trials;
 use chaos::world::{OpenedFiles, WorldKind};
 use chaos_checker::Budget;
@@ -70,6 +71,12 @@ pub(super) fn execute(
         runs.is_stopped()
     };
     scheduler::run(Trials { stop, ..trials }, &runs, &|conclusion| runs.finish(conclusion));
+    // After the violation that ends a campaign, only that matters.
+    if !runs.is_decided.load(Ordering::Relaxed) {
+        for (workload, diagnostic) in lock(&runs.planner).conclude() {
+            lock(&runs.results).remark(workload, diagnostic);
+        }
+    }
 }
 
 struct Runs<'a> {
@@ -104,6 +111,7 @@ struct Progress {
 /// A run before it is saved.
 struct Checked {
     examined: Examined,
+    progress: search::Progress,
     /// These two are of its own execution.
     coverage: Coverage,
     opened: Option<OpenedFiles>,
@@ -121,7 +129,11 @@ impl RunSource<Checked> for Runs<'_> {
         if !self.trials.world.kind().is_quick() {
             // Simulated runs are over before anyone could read of their start.
             let (workload, seed) = (plan.workload.clone(), plan.id());
+            let estimate = lock(&self.planner).estimate();
             let mut results = lock(&self.results);
+            if let Some(runs) = estimate {
+                results.emit(&CampaignEvent::Estimated(runs));
+            }
             results.emit(&CampaignEvent::RunStarted { workload, seed });
             if !self.trials.world.kind().is_deterministic() && plan.script.is_empty() {
                 results.emit(&CampaignEvent::Reached { seed, time: None, duration: plan.duration });
@@ -132,6 +144,10 @@ impl RunSource<Checked> for Runs<'_> {
 
     fn shares_boot(&self, plan: &Plan) -> bool {
         self.spec.sharers(self.spec.start.position(&plan.workload)) > 1
+    }
+
+    fn wants_files(&self, plan: &Plan, execution: &Recorded) -> bool {
+        logged_error(plan, execution).is_some()
     }
 
     fn reached(&self, plan: &Plan, time: Nanos) {
@@ -169,10 +185,18 @@ impl RunSource<Checked> for Runs<'_> {
             lock(&self.results).emit(&CampaignEvent::Verifying { title, schedules, trials });
             deadline = self.budget.filter(|_| case.status() == Status::Valid);
         }
-        let function = async move |lab| Checked {
-            examined: examine(lab, case, claim).await,
-            coverage,
-            opened,
+        let is_last = self.spec.stops_at_violation() && case.is_new(&context.accepted);
+        let has_successors = !is_last && case.execution.phases.ready.is_some();
+        let value_trial =
+            if has_successors { lock(&self.planner).value_trial(&case.plan) } else { None };
+        let function = async move |lab: Lab| {
+            let examined = examine(lab.clone(), case, claim).await;
+            let value_size = match value_trial {
+                Some(trial) => values::max_size(lab, trial).await,
+                None => None,
+            };
+            let progress = search::Progress::of(&examined.case, value_size);
+            Checked { examined, progress, coverage, opened }
         };
         let repetition_deadline = self.budget.and_then(|end| end.checked_add(REPETITION_TIME));
         Task { experiment: Experiment::new(context, function), deadline, repetition_deadline }
@@ -256,12 +280,13 @@ impl Runs<'_> {
             logged_error,
             coverage: checked.coverage,
             feedback: feedback.clone(),
+            progress: checked.progress.clone(),
             ..run
         };
         let mut results = lock(&self.results);
         results.ended(run, node_cpu, unsaved);
         // Only now, so that no run in the journal depends on one that is not.
-        lock(&self.planner).observe(turn, plan, feedback, &failures);
+        lock(&self.planner).observe(turn, plan, feedback, checked.progress, &failures);
         self.is_decided.fetch_or(is_useless || results.is_full(), Ordering::Relaxed);
         drop(results);
         if status == Status::Invalid {
@@ -269,7 +294,7 @@ impl Runs<'_> {
         }
     }
 
-    /// The execution as it is saved. A second one verifies the first run of each kind, which reports show, and all runs
+    /// The execution as it is saved. A second one verifies the first failure of each kind, which reports show, and all runs
     /// with `--keep`.
     fn recorded(
         &self,
@@ -284,7 +309,8 @@ impl Runs<'_> {
             .entry(kind)
             .and_modify(|id| *id = plan.id().min(*id))
             .or_insert(plan.id());
-        let is_verified = first == plan.id() || self.spec.options.keep;
+        let is_valid = Status::of(outcomes) == Status::Valid;
+        let is_verified = (first == plan.id() && !is_valid) || self.spec.options.keep;
         match opened {
             Some(opened) if !is_verified => self.trials.world.record_once(plan, execution, opened),
             _ => self.trials.world.record_unless(plan, execution, self.trials.stop),

@@ -7,11 +7,16 @@ use crate::campaign::config::order::{Order, Turn};
 use crate::campaign::config::source::Source;
 use crate::campaign::config::spec::Spec;
 use crate::record::RunRecord;
+use chaos::diagnostic::Diagnostic;
+use chaos::experiment::values;
 use chaos::facts::machine_log::Sighting;
 use chaos::finding::Failure;
 use chaos::plan::Plan;
-use chaos::search::{Search, Slot};
+use chaos::search::{Progress, Search, Slot};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// Fewer runs only try a workload out, and end before the list of situations begins.
+const MIN_RUNS: u64 = 3;
 
 pub struct Planner<'a> {
     spec: &'a Spec,
@@ -25,13 +30,16 @@ pub struct Planner<'a> {
     most_waiting: usize,
     /// The workloads that get no further run.
     finished: BTreeSet<usize>,
+    /// With `-n auto`, about how many runs each workload will have.
+    estimates: BTreeMap<usize, u64>,
 }
 
 impl<'a> Planner<'a> {
     pub fn new(spec: &'a Spec, recalled: BTreeMap<Turn, RunRecord>, jobs: usize) -> Planner<'a> {
         let search = |index: usize| match &spec.source {
             Source::Workloads(all) if !spec.options.random => {
-                Search::new(&all[index], spec.options.world.kind())
+                let (world, shard) = (spec.options.world.kind(), spec.order.shard);
+                Search::of_shard(&all[index], world, shard.number(0) as usize, shard.of() as usize)
             }
             _ => Search::default(),
         };
@@ -43,6 +51,7 @@ impl<'a> Planner<'a> {
             waiting: VecDeque::new(),
             most_waiting: 2 * jobs,
             finished: BTreeSet::new(),
+            estimates: BTreeMap::new(),
         }
     }
 
@@ -50,6 +59,10 @@ impl<'a> Planner<'a> {
     pub fn next(&mut self) -> Option<(Turn, Option<Plan>)> {
         loop {
             let turn = self.next_ready()?;
+            if self.spec.options.is_auto() && !self.is_saved(turn) && self.runs_left(turn) == 0 {
+                self.finish(turn.workload);
+                continue;
+            }
             let proposed = self.propose(turn);
             if !self.spec.order.done.contains(&turn) {
                 return Some((turn, proposed));
@@ -58,14 +71,65 @@ impl<'a> Planner<'a> {
                     (self.recalled.remove(&turn), proposed.unwrap_or_else(|| self.spec.plan(turn)));
                 plan.baseline.observe =
                     run.as_ref().and_then(|run| run.observed).unwrap_or_default();
-                let (feedback, failures) =
-                    run.map(|run| (run.feedback, run.failures)).unwrap_or_default();
-                self.observe(turn, &plan, feedback, &failures);
+                let (feedback, progress, failures) =
+                    run.map(|run| (run.feedback, run.progress, run.failures)).unwrap_or_default();
+                self.observe(turn, &plan, feedback, progress, &failures);
             }
         }
     }
 
+    fn runs_left(&mut self, turn: Turn) -> u64 {
+        let slot = self.slot(turn);
+        let left = self.searches[turn.workload].runs_left(slot);
+        self.estimates.insert(turn.workload, turn.number + left);
+        left
+    }
+
+    /// With `-n auto`, about how many runs the campaign will have.
+    pub fn estimate(&self) -> Option<u64> {
+        self.spec.options.is_auto().then(|| self.estimates.values().sum())
+    }
+
+    /// The trial that follows this run, if later runs need to know how long values may be.
+    pub fn value_trial(&self, run: &Plan) -> Option<Plan> {
+        let Source::Workloads(workloads) = &self.spec.source else { return None };
+        let turn = self.spec.start.turn(&run.workload, run.id());
+        if self.is_short()
+            || !self.searches[turn.workload].needs_value_size()
+            || self.slot(turn).index > 0
+        {
+            return None;
+        }
+        values::plan(&workloads[turn.workload], run)
+    }
+
+    fn is_short(&self) -> bool {
+        self.spec.order.runs.is_some_and(|runs| runs < MIN_RUNS)
+    }
+
+    /// What the searches have tried and left out, each with the name of its workload.
+    pub fn conclude(&mut self) -> Vec<(&'a str, Diagnostic)> {
+        let Source::Workloads(workloads) = &self.spec.source else { return Vec::new() };
+        let (options, mut all) = (&self.spec.options, Vec::new());
+        for (search, workload) in std::mem::take(&mut self.searches).into_iter().zip(workloads) {
+            let could_have_list = options.world.exact
+                && workload.is_external
+                && workload.sampling.has_list()
+                && !workload.target.is_clientless()
+                && !workload.faults.is_empty();
+            if options.is_auto() || (could_have_list && !self.is_short()) {
+                all.extend(
+                    search.conclude().into_iter().map(|diagnostic| (&*workload.name, diagnostic)),
+                );
+            }
+        }
+        all
+    }
+
     fn next_ready(&mut self) -> Option<Turn> {
+        if self.finished.len() == self.searches.len() {
+            return None;
+        }
         loop {
             if self.has_ready() {
                 return self.waiting.pop_front();
@@ -83,7 +147,9 @@ impl<'a> Planner<'a> {
 
     fn must_wait(&self, turn: Turn) -> bool {
         let (search, slot) = (&self.searches[turn.workload], self.slot(turn));
-        !self.is_saved(turn) && (search.depends(slot) || !search.is_ready(slot))
+        // With `-n auto` no run goes ahead, because the campaign may end before it.
+        !self.is_saved(turn)
+            && (self.spec.options.is_auto() || search.depends(slot) || !search.is_ready(slot))
     }
 
     fn has_ready(&self) -> bool {
@@ -99,10 +165,9 @@ impl<'a> Planner<'a> {
         Some(if plan.boot.is_some() { plan } else { self.spec.assign_boot(plan, turn) })
     }
 
-    /// Hands out no more runs of this workload. Another one must remain, because the turns may have no end.
+    /// Hands out no more runs of this workload.
     pub fn finish(&mut self, workload: usize) {
         self.finished.insert(workload);
-        assert!(self.finished.len() < self.searches.len(), "the campaign stops instead");
         self.waiting.retain(|turn| turn.workload != workload);
     }
 
@@ -115,13 +180,14 @@ impl<'a> Planner<'a> {
         turn: Turn,
         plan: &Plan,
         reached: Vec<Sighting>,
+        progress: Progress,
         failures: &[Failure],
     ) {
         let slot = self.slot(turn);
         for failure in failures {
             self.searches[turn.workload].observe_failure(slot, &failure.id);
         }
-        self.searches[turn.workload].observe(slot, plan, reached);
+        self.searches[turn.workload].observe(slot, plan, reached, progress);
     }
 
     fn is_saved(&self, turn: Turn) -> bool {

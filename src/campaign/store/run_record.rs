@@ -16,6 +16,7 @@ use chaos::facts::Recorded;
 use chaos::facts::notes::SuiteResult;
 use chaos::faults::before_drill;
 use chaos::plan::{Machine, Plan};
+use chaos::search::Progress;
 use chaos::story::Run;
 use chaos::world::WorldKind;
 use chaos_checker::EventType;
@@ -72,6 +73,7 @@ impl Store<'_> {
             seed: plan.id(),
             lineage: plan.lineage.clone(),
             feedback: Vec::new(),
+            progress: Progress::default(),
             boot: plan.boot.as_ref().map(|boot| boot.seed),
             // A regression runs on later programs, which have other loops.
             machine: plan

@@ -136,7 +136,7 @@ fn save(
         }
         (loaded, _) => drop(loaded.usage()?),
     }
-    write(&format!("# chaos run {FILE} -n 10\n{text}")).context(FILE).unavailable()?;
+    write(&format!("# chaos run {FILE} -n auto\n{text}")).context(FILE).unavailable()?;
     Ok(advice)
 }
 
@@ -229,10 +229,10 @@ fn noted(notes: &[String]) -> String {
 fn report(head: &str, tried: Option<Tried>, notes: &[String]) -> Result<ExitCode, Failure> {
     let notes = noted(notes);
     let (result, next, code) = match tried {
-        None => (String::new(), format!("chaos run {FILE} -n 10"), ExitCode::Valid),
+        None => (String::new(), format!("chaos run {FILE} -n auto"), ExitCode::Valid),
         Some(Ok(Works { parts, doubts })) => (
             format!("{}works    {parts}, without faults\n", noted(&doubts)),
-            format!("chaos run {FILE} -n 10"),
+            format!("chaos run {FILE} -n auto"),
             ExitCode::Valid,
         ),
         Some(Err(Failed { why, .. })) => (

@@ -10,7 +10,7 @@ use chaos::diagnostic::Diagnostic;
 use chaos::facts::machine_log::Feature;
 use chaos::facts::notes::ServiceKind;
 use chaos::finding::{Failure, Id};
-use chaos::search::SWEEP;
+use chaos::search::{LIST, SWEEP};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A workload has at most this many kinds of failure, and as many reasons for unknown runs. Further
@@ -55,7 +55,7 @@ pub struct Part {
     pub injections: BTreeMap<String, Injections>,
     /// The times to recover, by the kind of fault and the services of its victims.
     pub recoveries: BTreeMap<(String, BTreeSet<String>), Times>,
-    /// Those outside the sweep, whose runs are mostly an outage.
+    /// Those outside the sweep and the list, whose runs are mostly an outage.
     pub ordinary_operations: OperationCounts,
     /// The runs of the sweep that have a verdict.
     pub swept: u64,
@@ -123,10 +123,10 @@ impl Part {
     pub(super) fn add(&mut self, place: Place, shared: &Shared<'_>) {
         let run = shared.run;
         self.tally.add(run);
-        if run.lineage.as_ref().is_some_and(|it| it.strategy == SWEEP) {
-            self.swept += u64::from(run.status != Status::Unknown);
-        } else {
-            self.ordinary_operations.add(run.operations);
+        match run.lineage.as_ref().map(|lineage| lineage.strategy.as_str()) {
+            Some(SWEEP) => self.swept += u64::from(run.status != Status::Unknown),
+            Some(LIST) => {}
+            _ => self.ordinary_operations.add(run.operations),
         }
         for sighting in &run.feedback {
             let first = self.features.entry(sighting.feature.clone()).or_insert(run.seed);

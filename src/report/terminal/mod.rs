@@ -239,6 +239,7 @@ impl Sink for Terminal {
                 self.announced.insert((run.workload.clone(), run.seed));
                 self.announce(run)?;
             }
+            CampaignEvent::Estimated(runs) => self.progress.estimated(*runs),
             CampaignEvent::Recalled(run) => self.progress.recalled(run),
             CampaignEvent::RunEnded(run) => return self.ended(run),
             CampaignEvent::Watching { workload, seed, failure, containers, time } => {

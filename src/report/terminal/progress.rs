@@ -24,6 +24,8 @@ struct Position {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Progress {
     wanted: Option<u64>,
+    /// Stands in for that with `-n auto`.
+    estimate: Option<u64>,
     /// Runs from before `--resume`.
     before: u64,
     tally: Tally,
@@ -48,6 +50,10 @@ impl Progress {
         self.parts(workload).for_each(|part| {
             part.running.insert(seed);
         });
+    }
+
+    pub(super) fn estimated(&mut self, runs: u64) {
+        self.estimate = Some(runs);
     }
 
     pub(super) fn recalled(&mut self, run: &RunRecord) {
@@ -126,7 +132,11 @@ impl Progress {
     /// `4/1000`
     pub(super) fn count(&self) -> String {
         let done = self.done();
-        self.wanted.map_or_else(|| done.to_string(), |wanted| format!("{done}/{wanted}"))
+        match (self.wanted, self.estimate) {
+            (Some(wanted), _) => format!("{done}/{wanted}"),
+            (None, Some(estimate)) => format!("{done}/~{}", estimate.max(done)),
+            (None, None) => done.to_string(),
+        }
     }
 
     pub(super) fn line(&self, elapsed: Duration) -> String {
@@ -153,8 +163,10 @@ impl Progress {
         let rate = (self.done() - self.before) as f64 / elapsed.as_secs_f64().max(1e-3);
         if self.done() > self.before {
             let left = |wanted: u64| wanted.saturating_sub(self.done()) as f64 / rate;
-            let left =
-                self.wanted.map(|wanted| format!(", {} left", clock(left(wanted).ceil() as u64)));
+            let left = self
+                .wanted
+                .or(self.estimate)
+                .map(|wanted| format!(", {} left", clock(left(wanted).ceil() as u64)));
             parts.push(format!("{rate:.1}/s{}", left.unwrap_or_default()));
         }
         parts.extend(self.running(elapsed));

@@ -16,6 +16,7 @@ use super::submit::CONFIRM;
 use super::transcript::Transcript;
 use super::wire::Wire;
 use crate::sync::lock;
+use chaos::client::padding;
 use chaos::client::request_id;
 use chaos::plan::LeaderHints;
 use chaos::plan::http::{HttpRules, Rule};
@@ -161,9 +162,14 @@ impl Client for RuleClient {
     }
 }
 
+/// An argument as a [`Response`] has it.
+fn unpadded(value: &Value) -> Value {
+    value.as_text().map_or_else(|| value.clone(), |text| Value::from(&*padding::remove(text)))
+}
+
 impl RuleClient {
     pub(super) fn id(&self, op: &Op, element: &Value) -> Option<String> {
-        lock(&self.learned).ids.get(&(op.key.clone(), element.clone())).cloned()
+        lock(&self.learned).ids.get(&(op.key.clone(), unpadded(element))).cloned()
     }
 
     fn is_own(&self, op: &Op) -> bool {
@@ -239,7 +245,7 @@ impl RuleClient {
             let learned = lock(&self.learned);
             self.session = learned.session.clone();
             for element in [&Value::Nil, &op.value] {
-                let captured = learned.captures.get(&(op.key.clone(), element.clone()));
+                let captured = learned.captures.get(&(op.key.clone(), unpadded(element)));
                 self.session.values.extend(captured.cloned().unwrap_or_default());
             }
             let submission = learned.submissions.get(&op.value).filter(|_| op.f == CONFIRM);

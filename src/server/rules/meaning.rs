@@ -5,6 +5,7 @@
 
 use super::response::{Argument, Response, pointer};
 use super::result;
+use chaos::client::padding;
 use chaos::plan::http::{Condition, DetailedRule, HttpRules, Locator, Protocol};
 use chaos::plan::matcher::{Matcher, Matchers};
 use chaos_node::Value;
@@ -54,12 +55,23 @@ impl Reader<'_> {
 
     /// A rule about the body precedes one that has only a status.
     pub(super) fn stated(&self, response: &Response) -> Option<Stated> {
+        if self.damaged_value(response).is_some() {
+            return None;
+        }
         let stated = self.stated_by(response, true).or_else(|| self.stated_by(response, false))?;
         let contradicts = response.protocol == Protocol::Command
             && matches!(stated, Stated::Redirect(_) | Stated::Refused)
             && !self.reads
             && self.succeeds(response);
         Some(if contradicts { Stated::Contradiction } else { stated })
+    }
+
+    /// No rule may take a part of a damaged value for a number or an error.
+    fn damaged_value(&self, response: &Response) -> Option<Value> {
+        if !matches!(self.shape, Returns::Text | Returns::Message) || !response.is_success() {
+            return None;
+        }
+        padding::damaged(&response.body()).map(Value::from)
     }
 
     fn stated_by(&self, response: &Response, by_body: bool) -> Option<Stated> {
@@ -118,6 +130,9 @@ impl Reader<'_> {
 
     /// The result in a response whose status is a success.
     pub(super) fn result(&self, response: &Response) -> Result<Value, String> {
+        if let Some(damaged) = self.damaged_value(response) {
+            return Ok(damaged);
+        }
         let each = self.rule.each.as_ref().map(|each| pointer(each, self.argument));
         let read = |text: &str, place: Option<&str>| {
             if let (true, Some(place)) = (self.is_own, place) {

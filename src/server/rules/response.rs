@@ -1,6 +1,7 @@
 //! Finds values in a response, and checks conditions on its body.
 
 use super::request::filled;
+use chaos::client::padding;
 use chaos::crash_reports::without_colours;
 use chaos::plan::http::{Condition, Locator, Protocol};
 use chaos::plan::matcher::Matcher;
@@ -14,6 +15,7 @@ use std::collections::BTreeMap;
 /// Gives the text of each placeholder.
 pub(super) type Argument<'a> = &'a dyn Fn(&str) -> String;
 
+/// Intact [padded](padding) values are numbers again, so that rules for numbers read them.
 pub(super) struct Response {
     pub(super) protocol: Protocol,
     /// That of a command has its exit code and its standard output.
@@ -23,7 +25,10 @@ pub(super) struct Response {
 }
 
 impl Response {
-    pub(super) fn of_http((answer, headers): (Answer, HeaderMap)) -> Response {
+    pub(super) fn of_http((mut answer, headers): (Answer, HeaderMap)) -> Response {
+        if let Ok(Cow::Owned(plain)) = str::from_utf8(&answer.body).map(padding::remove) {
+            answer.body = plain.into();
+        }
         Response { protocol: Protocol::Http, answer, headers, stderr: String::new() }
     }
 
@@ -40,7 +45,7 @@ impl Response {
         stderr: &[u8],
     ) -> Response {
         let [output, stderr] = [output, stderr].map(|bytes| {
-            let text = String::from_utf8_lossy(bytes).replace("\r\n", "\n");
+            let text = padding::remove(&String::from_utf8_lossy(bytes)).replace("\r\n", "\n");
             let text =
                 if text.contains('\x1b') { without_colours(&text) } else { text.as_str().into() };
             text.trim_matches('\n').to_owned()

@@ -9,6 +9,7 @@ use super::response::Response;
 use super::session::Session;
 use crate::secrets::{is_secret, redacted};
 use crate::server::variable;
+use chaos::client::padding;
 use chaos::facts::notes::Exchange;
 use chaos::plan::http::Protocol;
 use chaos::plan::server::ServerPlan;
@@ -65,7 +66,7 @@ impl Transcript {
     }
 
     pub(super) fn sent(&mut self, request: &str) {
-        self.last = Some((self.shown(request, MOST), None));
+        self.last = Some((self.shown(&padding::remove(request), MOST), None));
     }
 
     pub(super) fn received(&mut self, response: &Response) {

@@ -57,7 +57,7 @@ simulated:
   - code: fault-never-injected
     workload: '{ target: raft, swarm: false, faults: [kill: {}, pause: { when: { event: members }, every: 200ms }] }'
     advice: { remove a `when`: ['when: { event: members }, ', ''] }
-  - code: no-effect
+  - code: faults-untested
     workload: '{ target: bully, nodes: 3, rate: 5/s, duration: 500ms, checks: [no-crash], swarm: false, faults: [partition: { every: 1h, lasts: 1ms, when: anytime }] }'
     script: chaos run w.yaml --sim --seed 2
     advice: { lower `every`: [1h, 10ms], Do more runs: [--sim, --sim -n 30], raise its `lasts`: [1ms, 400ms] }
@@ -373,6 +373,10 @@ processes:
     advice: { Let nodes create their schema: [SHARED, DATA] }
 
 tested_by:
+  no-effect: situations::a_campaign_whose_faults_had_no_effect_is_unknown
+  situations-left: situations::an_automatic_campaign_ends_with_its_list_also_after_a_resume
+  situations-tried: situations::an_automatic_campaign_ends_with_its_list_also_after_a_resume
+  search-limited: situations::a_bug_that_needs_a_long_value_is_found_and_a_limit_is_no_bug
   runs-missing: clusters::a_shard_that_gives_up_leaves_runs_for_a_resumed_campaign
   cluster-differs: clusters::a_job_compares_its_programs_with_those_of_the_campaign
   no-failover: patterns::a_leader_stays_silent_until_a_slow_standby_takes_over

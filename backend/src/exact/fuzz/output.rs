@@ -16,6 +16,8 @@ libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     }
     scanner.junit_xml(&String::from_utf8_lossy(bytes));
     scanner.diagnosis();
+    let value = String::from_utf8_lossy(bytes).as_ref().into();
+    chaos::client::padding::Padding::new(1).restore(chaos::node::Reply::Ok(value));
     chaos_backend::exact::events::read(bytes, None);
     chaos_backend::exact::python::stack(4096, 1, &mut |_| bytes.to_vec());
 

@@ -29,7 +29,10 @@ pub(super) struct First {
 impl Exact {
     /// Executes a plan only up to this time of the plan. None if it was cancelled.
     pub fn until(&self, plan: &Plan, end: Nanos, cancelled: &dyn Fn() -> bool) -> Option<Recorded> {
-        Some(self.first(plan, Some(end), BootUse::Unknown, cancelled, &|_| {})?.execution)
+        Some(
+            self.first(plan, Some(end), BootUse::Unknown, cancelled, &|_| {}, &|_| false)?
+                .execution,
+        )
     }
 
     /// The first execution of a plan, which resumes from a snapshot inside an earlier run if it can. None if it was
@@ -41,6 +44,7 @@ impl Exact {
         usage: BootUse,
         cancelled: &dyn Fn() -> bool,
         reached: &dyn Fn(Nanos),
+        wants_files: &dyn Fn(&Recorded) -> bool,
     ) -> Option<First> {
         let ended = self.with_loops(plan, cancelled, |loops, cpu, watch| {
             let (head, mut schedule) = Schedule::of(plan, end);
@@ -85,7 +89,9 @@ impl Exact {
             }
             let execution =
                 report.and_then(|it| self.executed(it, (plan, loops), &mut machine, watch));
-            let is_wanted = execution.is_ok() && self.has_recorded.load(Ordering::Relaxed);
+            let is_wanted = execution.as_ref().is_ok_and(|execution| {
+                self.has_recorded.load(Ordering::Relaxed) || wants_files(execution)
+            });
             let opened = if is_wanted { machine.exchange(&(), watch).ok() } else { None };
             cpu.recycle(machine);
             Ok((execution?, (resumed, opened)))

@@ -6,6 +6,7 @@
 mod history;
 mod numbers;
 mod operation;
+pub mod padding;
 mod session;
 
 pub use history::{Recorder, SharedTexts};

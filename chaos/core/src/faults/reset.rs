@@ -3,13 +3,16 @@
 //! It **may** drop any segment with data from or to a victim, that of a client too, and send an RST to both ends
 //! instead. If that was a request, it had no effect; if it was a response, the request took effect. An idle connection
 //! is reset when it is used. It **never** refuses a new connection, or touches UDP or a node's loopback device.
+//!
+//! With `at`, it resets connections between nodes just after their handshake, or in the middle of a segment's data.
 
 use super::source::{Draw, Keys, Reader, Victims, keys, one_of};
-use super::strike::{Strike, Struck, Trouble};
+use super::strike::{Link, Strike, Struck, Tampering, Trouble};
 use super::{Between, Kind, NodeSpec, Strikes};
 use crate::network::Ppm;
 use crate::notation::Diagnostic;
 use crate::notation::units::Percent;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub const KIND: Kind = Kind {
@@ -27,7 +30,19 @@ keys! {
         victims: Option<Victims>,
         /// The share of segments with data at which their connection is reset: 10% by default.
         share: Option<Percent>,
+        /// Resets only connections between nodes, and at this stage instead.
+        at: Option<ResetStage>,
     }
+}
+
+/// When a connection is reset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum ResetStage {
+    /// Within a millisecond after a victim has accepted it. `share` counts connections.
+    Handshake,
+    /// After the first bytes of a segment from a victim have arrived.
+    MidMessage,
 }
 
 impl Keys for ResetFile {
@@ -42,6 +57,7 @@ impl Keys for ResetFile {
         Ok(Draw::new(move |rng| Reset {
             victims: one_of(&victims, rng),
             share,
+            at: self.at,
             between: between.clone(),
         }))
     }
@@ -51,13 +67,42 @@ impl Keys for ResetFile {
 pub struct Reset {
     pub victims: NodeSpec,
     pub share: Ppm,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at: Option<ResetStage>,
     /// The links whose segments cause resets, in the place of the victims'.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub between: Option<Between>,
 }
 
+impl Reset {
+    fn strike_at(&self, stage: ResetStage, strike: &mut Strike<'_>) -> Struck {
+        let what = match stage {
+            ResetStage::Handshake => "reset new connections",
+            ResetStage::MidMessage => "reset connections within messages",
+        };
+        let inject = |strike: &mut Strike<'_>, links: &[Link]| {
+            for link in links {
+                strike.tamper(Some(link.from), Some(link.to), Tampering::Reset(stage, self.share));
+            }
+        };
+        let trouble = Trouble::Reset(self.share);
+        if let Some(between) = &self.between {
+            return strike.on_links(trouble, what, between, inject);
+        }
+        strike.if_supported(trouble, &format!("{what} of"), |strike| {
+            let (victims, mut links) = (strike.choose(self.victims), Link::between(strike.nodes));
+            links.retain(|link| victims.contains(&link.from));
+            inject(strike, &links);
+            victims
+        })
+    }
+}
+
 impl Strikes for Reset {
     fn strike(&self, strike: &mut Strike<'_>) -> Struck {
+        if let Some(stage) = self.at {
+            return self.strike_at(stage, strike);
+        }
         let trouble = Trouble::Reset(self.share);
         let Some(between) = &self.between else {
             return strike.trouble(self.victims, trouble, "reset connections of");
@@ -68,7 +113,12 @@ impl Strikes for Reset {
     }
 
     fn keys(&self) -> Option<Vec<String>> {
-        Some(vec![format!("share: {}", self.share)])
+        let mut keys = vec![format!("share: {}", self.share)];
+        keys.extend(self.at.map(|stage| match stage {
+            ResetStage::Handshake => "at: handshake".to_owned(),
+            ResetStage::MidMessage => "at: mid-message".to_owned(),
+        }));
+        Some(keys)
     }
 
     fn trouble(&self) -> Option<Trouble> {

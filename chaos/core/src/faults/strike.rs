@@ -6,6 +6,7 @@ use super::disk::DiskTrouble;
 use super::dns::DnsFailure;
 use super::held::{Done, held, hold};
 use super::http;
+use super::reset::ResetStage;
 use super::terminate::Stop;
 use super::victims::names;
 use super::{Between, NodeSpec};
@@ -134,6 +135,7 @@ pub enum Trouble {
 pub enum Tampering {
     Split(Ppm),
     Http(http::Failure, Ppm),
+    Reset(ResetStage, Ppm),
 }
 
 /// Says why a world cannot cause a trouble, if so.

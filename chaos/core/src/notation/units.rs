@@ -88,6 +88,39 @@ impl fmt::Display for Bytes {
     }
 }
 
+/// The bytes of a value, such as `64kB`.
+#[derive(Clone, Copy, Debug)]
+pub struct ValueSize(pub u32);
+
+impl ValueSize {
+    const UNITS: [(&str, u32); 3] = [("MB", 1_000_000), ("kB", 1_000), ("B", 1)];
+
+    fn parse(text: &str) -> Option<ValueSize> {
+        let mut units = ValueSize::UNITS.into_iter();
+        let (count, bytes) =
+            units.find_map(|(unit, bytes)| Some((text.strip_suffix(unit)?, bytes)))?;
+        count.trim().parse::<u32>().ok()?.checked_mul(bytes).map(ValueSize)
+    }
+}
+
+impl<'de> Deserialize<'de> for ValueSize {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<ValueSize, D::Error> {
+        let text = String::deserialize(deserializer)?;
+        let expected = "expected a whole number of B, kB or MB, such as 64kB";
+        ValueSize::parse(&text)
+            .ok_or_else(|| D::Error::custom(format!("{expected}, found `{text}`")))
+    }
+}
+
+impl fmt::Display for ValueSize {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut units = ValueSize::UNITS.into_iter();
+        let unit = units.find(|(_, bytes)| self.0 > 0 && self.0.is_multiple_of(*bytes));
+        let (unit, bytes) = unit.unwrap_or(("B", 1));
+        write!(f, "{}{unit}", self.0 / bytes)
+    }
+}
+
 fn parse_bytes(text: &str) -> Option<Bytes> {
     let mut units = [("MiB", 20), ("GiB", 30)].into_iter();
     let (count, shift) = units.find_map(|(unit, shift)| Some((text.strip_suffix(unit)?, shift)))?;
@@ -140,6 +173,7 @@ string_schema!(Time, r"^[0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h)$", "a span of time: 20
 string_schema!(Rate, r"^[0-9]+/(ms|s|m|h)$", "a rate: 50/s, 3000/m");
 string_schema!(Bandwidth, r"^[0-9]+ ?(kB|MB|kbit|Mbit)/s$", "a bandwidth: 100kB/s, 10Mbit/s");
 string_schema!(Bytes, r"^[0-9]+ ?(MiB|GiB)$", "a size: 512MiB, 4GiB");
+string_schema!(ValueSize, r"^[0-9]+ ?(B|kB|MB)$", "a size: 200B, 64kB, 1MB");
 string_schema!(Percent, r"^[0-9]{1,3}(\.[0-9]{1,4})?%$", "a share: 0.1%, 50%");
 
 /// A value, or a list of values from which each seed samples one.

@@ -128,6 +128,9 @@ pub struct Plan {
     /// How often a client repeats a write whose outcome is unknown.
     #[serde(default, skip_serializing_if = "is_unnamed")]
     pub retries: u32,
+    /// Clients [pad](crate::client::padding) their values to at most this many bytes. 0 leaves them as they are.
+    #[serde(default, skip_serializing_if = "is_unnamed")]
+    pub max_value_size: u32,
     /// See [`Plan::home_of`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub sticky: bool,

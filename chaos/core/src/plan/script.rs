@@ -383,7 +383,7 @@ impl FromStr for NodeRef {
             "down" => return Ok(NodeRef::Down),
             _ => {}
         }
-        let word = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+        let word = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '_';
         let named = text.starts_with(|c: char| c.is_ascii_lowercase())
             && text.len() <= 32
             && text.chars().all(word);
@@ -412,7 +412,7 @@ impl<'de> Deserialize<'de> for NodeRef {
 
 string_schema!(
     NodeRef,
-    "^[a-z][a-z0-9-]*$",
+    "^[a-z][a-z0-9_-]*$",
     "which nodes: leader, follower, followers, one, minority, majority, all, \
      down, a node such as n2, or a name that an earlier step gives"
 );

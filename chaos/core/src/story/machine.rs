@@ -3,6 +3,7 @@
 use super::words::span;
 use crate::facts::Recorded;
 use crate::facts::machine_log::{Event, EventKind, FileMoment, Frame, MachineLog};
+use crate::notation::units::ValueSize;
 use crate::plan::{Date, Dimension, Machine, Moment, Plan, PlannedFault};
 use chaos_node::Nanos;
 use chaos_property::Execution;
@@ -17,7 +18,7 @@ const MOST_LINES: usize = 12;
 /// The cause of a shrunk failure, faults at I/O points, and the threads of a command that hangs. Lines that belong to the one before are
 /// indented.
 pub fn explanation(plan: &Plan, execution: &Recorded) -> Vec<String> {
-    let Some(machine) = plan.machine.as_deref() else { return aimed_faults(plan, execution) };
+    let Some(machine) = plan.machine.as_deref() else { return conditions(plan, execution) };
     let log = MachineLog::of(execution);
     let programs: BTreeSet<_> = log.events.iter().map(|event| &event.program).collect();
     let names_programs = programs.len() > 1 || !plan.target.is_test();
@@ -36,7 +37,7 @@ pub fn explanation(plan: &Plan, execution: &Recorded) -> Vec<String> {
         }
         _ => Vec::new(),
     };
-    lines.extend(aimed_faults(plan, execution));
+    lines.extend(conditions(plan, execution));
     let threads = describe(false);
     if !threads.is_empty() {
         lines.extend(list("at the timeout", threads));
@@ -44,13 +45,19 @@ pub fn explanation(plan: &Plan, execution: &Recorded) -> Vec<String> {
     lines
 }
 
-/// Those at I/O points and in the first startup.
-fn aimed_faults(plan: &Plan, execution: &Execution) -> Vec<String> {
+/// What the history does not show: faults at I/O points and in the first startup, and the size of values.
+fn conditions(plan: &Plan, execution: &Execution) -> Vec<String> {
     let is_aimed = |it: &PlannedFault| matches!(it.when, Moment::Point { .. } | Moment::Startup);
     let applied = execution.faults.iter().filter(|it| it.applied.is_some());
     let aimed = applied.filter(|it| plan.faults.get(it.index).is_some_and(is_aimed));
     let mut lines: Vec<String> = aimed.map(|fault| format!("fault: {}", fault.what)).collect();
     lines.iter_mut().for_each(|line| plan.target.names().apply(line));
+    if plan.max_value_size > 0 {
+        let size = ValueSize(plan.max_value_size);
+        lines.push(format!(
+            "values: padded to various sizes up to {size}, and shown without the padding"
+        ));
+    }
     lines
 }
 

@@ -104,6 +104,7 @@ pub fn plan() -> Plan {
         preemption: false,
         focus: None,
         lineage: None,
+        max_value_size: 0,
         logged_crashes: Default::default(),
         refusals: crate::plan::Refusals::default(),
         invariants: Vec::new(),

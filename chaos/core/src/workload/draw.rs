@@ -77,6 +77,7 @@ pub fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFault>) ->
         invariants: workload.invariants.clone(),
         refusals: workload.refusals.clone(),
         retries: workload.retries,
+        max_value_size: workload.max_value_size.unwrap_or(0),
         sticky: workload.sticky,
         template: None,
     };

@@ -4,7 +4,7 @@ use super::script::Steps;
 use super::target::TargetFile;
 use super::variants::VariantFile;
 use crate::faults::{DefaultFaults, FaultFile};
-use crate::notation::units::{OneOf, Rate, Time};
+use crate::notation::units::{OneOf, Rate, Time, ValueSize};
 use crate::notation::{LinksFile, Location, Spanned};
 use crate::plan::{Invariant, LoggedCrashes, Property, Refusals};
 use schemars::JsonSchema;
@@ -47,6 +47,9 @@ pub(super) struct File {
     /// The operations with their weights: an operation of weight 20 is chosen twice as often as one of
     /// weight 10. The target's own by default. A client program or rules may also get operations that no API has.
     pub(super) operations: Option<Spanned<OneOf<BTreeMap<String, u32>>>>,
+    /// Pads the values of `put`, `cas` and `enqueue` with letters, to various sizes up to this one: 0B to 1MB. Without this
+    /// key, some exact runs have values up to the size that the program accepts. `0B` keeps them plain numbers.
+    pub(super) max_value_size: Option<Spanned<ValueSize>>,
     /// The timeouts of clients. For a server of your own the defaults grow if its first responses are slow.
     #[serde(default)]
     pub(super) timeouts: TimeoutsFile,

@@ -47,7 +47,11 @@ pub fn load(file: &str, text: &str, targets: &Targets) -> Result<Workload, Diagn
         let sizes = loader.sizes(raw.nodes.clone(), raw.target.as_ref())?;
         let smallest = sizes.iter().copied().min().unwrap_or(1);
         let target = loader.target(&mut raw, &sizes)?;
+        let value_size = raw.max_value_size.as_ref().map(|size| size.place);
         let mut workload = loader.workload(raw, target, sizes, smallest)?;
+        if let Some(place) = value_size {
+            workload.check_value_size().map_err(|error| document.mistake(place, error))?;
+        }
         if workload.has_default_duration {
             let cut = workload.faults.iter().filter_map(|it| it.cut_short(workload.duration));
             workload.diagnostics.extend(cut);
@@ -75,6 +79,7 @@ struct Loader<'a> {
 
 impl Loader<'_> {
     /// `nodes` is the smallest of the sizes, which limits what is possible.
+    #[allow(clippy::too_many_lines, reason = "it has one line for each key")]
     fn workload(
         &self,
         mut raw: File,
@@ -116,6 +121,7 @@ impl Loader<'_> {
             timeouts: self.timeouts(&raw.timeouts)?,
             preemption: raw.preemption.unwrap_or_default(),
             retries: self.retries(raw.retries)?,
+            max_value_size: raw.max_value_size.map(|size| size.value.0),
             sticky: raw.sticky,
             templates: Vec::new(),
             network: raw.network.params(),
@@ -607,6 +613,9 @@ mod tests {
         ("logged_crashes: { allow: ['('] }", "`(` is not a regular expression"),
         ("logged_crashes: { alow: [x] }", "expected true, false, or `allow`"),
         ("sticky: true\nclients: 4", "expected 5 to 100 clients, because `sticky`"),
+        ("max_value_size: 64KiB", "such as 64kB"),
+        ("max_value_size: 2MB", "expected at most 1MB"),
+        ("max_value_size: 1kB", "unmodified program"),
         ("retries: 101", "expected 0 to 100 retries"),
         ("invariants: [{ name: a }]", "needs either `never_logged` or `check`"),
         ("invariants: [{ name: a, check: x, never_logged: y }]", "needs either"),

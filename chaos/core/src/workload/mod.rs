@@ -87,6 +87,8 @@ pub struct Workload {
     pub profile: Profile,
     pub timeouts: Timeouts,
     pub retries: u32,
+    /// In bytes. None if the workload leaves it to the search.
+    pub max_value_size: Option<u32>,
     pub sticky: bool,
     /// Whether threads are preempted between instructions.
     pub preemption: bool,

@@ -6,6 +6,7 @@
 use super::Workload;
 use super::draw::weighted;
 use super::script::Numbers;
+use crate::client::padding;
 use crate::plan::{ClientPlan, PlannedFault, PlannedOperation, Property};
 use chaos_node::behaviour::POLL;
 use chaos_node::{KEY_VALUE, Nanos, NodeId, Op, Operation, Rng, Value, Values, is_transaction};
@@ -42,6 +43,30 @@ impl Workload {
         }
         let mut used = self.operations.iter().filter(|(_, weight)| *weight > 0).map(|it| it.0);
         used.find(|operation| Some(operation.f) == self.profile.write)
+    }
+
+    /// The operation that stores a value, if all operations work on [padded](padding) ones.
+    pub fn padded_write(&self) -> Option<&'static Operation> {
+        let all = self.choices.operations.iter().flatten().chain(&self.operations);
+        let mut used = all.filter(|(_, weight)| *weight > 0).map(|(operation, _)| *operation);
+        let suits = |operation: &Operation| {
+            !self.target.is_own_operation(operation.f)
+                && (operation.reads || padding::suits(operation.f))
+        };
+        if !self.is_external || self.target.is_clientless() || !used.clone().all(suits) {
+            return None;
+        }
+        used.find(|operation| padding::stores_value(operation.f))
+    }
+
+    pub(super) fn check_value_size(&self) -> Result<(), String> {
+        let size = self.max_value_size.unwrap_or(0);
+        super::possible::check_value_size(size)?;
+        if size > 0 && self.padded_write().is_none() {
+            return Err("long values need an unmodified program with `put` or `enqueue`, and no transactions \
+                        or operations of your own: remove this key".to_owned());
+        }
+        Ok(())
     }
 
     /// Whether its transactions may move on through cold keys, so that they often race for the first write of one.

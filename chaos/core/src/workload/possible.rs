@@ -1,7 +1,9 @@
 //! What can be executed. Workloads are checked as they are read, and plans when they come from a file,
 //! because users may edit them.
 
+use crate::client::padding;
 use crate::faults::NodeSpec;
+use crate::notation::units::ValueSize;
 use crate::plan::script::{Act, MOST_STEPS, MOST_SUBMITTED, NodeRef};
 use crate::plan::{MOST_NODES, NO_MODEL, Plan, Timeouts};
 use crate::targets::{Subject, Targets};
@@ -29,6 +31,17 @@ pub(super) fn check_size(target: &Subject, nodes: u16) -> Result<(), String> {
     }
 }
 
+pub(super) fn check_value_size(size: u32) -> Result<(), String> {
+    if size > padding::MAX_SIZE {
+        return Err(format!(
+            "expected at most {}, found {}",
+            ValueSize(padding::MAX_SIZE),
+            ValueSize(size)
+        ));
+    }
+    Ok(())
+}
+
 impl Plan {
     /// Checks that it can be executed, because users may edit plans.
     ///
@@ -42,6 +55,8 @@ impl Plan {
         check_size(&target, self.nodes)?;
         target.check(&self.target, self.nodes).map_err(|error| error.to_string())?;
         known_model(&self.model)?;
+        check_value_size(self.max_value_size)
+            .map_err(|error| format!("max_value_size: {error}"))?;
         self.machine.iter().try_for_each(|machine| machine.check())?;
         self.logged_crashes.allowed().map_err(|error| format!("logged_crashes: {error}"))?;
         self.refusals.patterns(&self.model).map_err(|error| format!("refusals: {error}"))?;

@@ -16,10 +16,12 @@ pub enum Sampling {
     V3,
     V4,
     V5,
+    V6,
 }
 
 impl Sampling {
-    pub const CURRENT: Sampling = Sampling::V5;
+    pub const CURRENT: Sampling = Sampling::V6;
+    /// Those whose seeds may have other plans. V6 has changed only the search.
     const OLDER: [Sampling; 4] = [Sampling::V4, Sampling::V3, Sampling::V2, Sampling::V1];
 
     /// For stored data that names none.
@@ -96,6 +98,17 @@ impl Sampling {
     /// Whether the search has churn, crash loops, resets in its sweep, and patterns in the simulator.
     pub fn has_churn(self) -> bool {
         self >= Sampling::V5
+    }
+
+    /// Whether exact campaigns work through a list of situations.
+    pub fn has_list(self) -> bool {
+        self >= Sampling::V6
+    }
+
+    /// The same seeds, and a search whose first runs need no results.
+    #[must_use]
+    pub fn without_list(self) -> Sampling {
+        self.min(Sampling::V5)
     }
 
     /// Whether a campaign has patterns, and outages of minutes.

@@ -94,6 +94,11 @@ pub trait Batch: Sync {
         false
     }
 
+    /// Whether this execution will be saved even if it is valid, so that [`Batch::ended_with_files`] spares a second one.
+    fn wants_files(&self, _number: usize, _plan: &Plan, _execution: &Recorded) -> bool {
+        false
+    }
+
     /// Whether an execution is no longer needed. A world asks often while it executes the plan.
     fn is_cancelled(&self, number: usize) -> bool;
 

@@ -194,10 +194,14 @@ impl Builder<'_> {
     }
 
     /// Injects a fault into one of these replicas.
-    pub(super) fn hit(&mut self, fault: &Fault, victim: NodeRef, mut among: Selection, name: &str) {
-        among.nodes = vec![victim];
+    pub(super) fn hit(&mut self, fault: &Fault, victim: NodeRef, among: Selection, name: &str) {
+        self.inject(fault, Some(self.replica(victim, among)), name);
+    }
+
+    pub(super) fn replica(&self, which: NodeRef, mut among: Selection) -> Selection {
+        among.nodes = vec![which];
         among.not.extend(self.nodes_where(|node| !self.faults.replicas.contains(&node)));
-        self.inject(fault, Some(among), name);
+        among
     }
 
     pub(super) fn end(&mut self, name: &str) {

@@ -168,7 +168,7 @@ fn as_crash(fault: &Fault) -> u32 {
     }
 }
 
-fn is_disk_error(fault: &Fault) -> bool {
+pub(super) fn is_disk_error(fault: &Fault) -> bool {
     matches!(fault, Fault::Disk(disk) if matches!(disk.trouble, Full | Broken | Unreadable))
 }
 

@@ -12,6 +12,7 @@ mod churn;
 mod crash_loop;
 mod crashes;
 mod elections;
+pub(super) mod episodes;
 mod faults;
 mod replicas;
 #[cfg(test)]
@@ -49,8 +50,8 @@ const DECK: [&Pattern; 5] = [
     &crashes::DURING_RECOVERY,
 ];
 
-struct Pattern {
-    name: &'static str,
+pub(super) struct Pattern {
+    pub(super) name: &'static str,
     /// How often a run repeats it. Those that restart no node are cheap.
     rounds: u64,
     is_possible: fn(&Faults) -> bool,
@@ -104,7 +105,7 @@ pub(super) fn has_crash_loops(workload: &Workload, world: WorldKind) -> bool {
         && exist(workload, world)
 }
 
-fn reports_leaders(workload: &Workload) -> bool {
+pub(super) fn reports_leaders(workload: &Workload) -> bool {
     match &workload.target.server {
         Some(server) => server.reports_leaders(),
         None => workload.checks.contains(&Property::ELECTION_SAFETY),
@@ -130,6 +131,70 @@ fn sample(workload: &Workload, world: WorldKind, share: Share, rng: &mut Rng) ->
         Share::CrashLoop => faults.crash().is_some(),
         _ => !possible(faults).is_empty(),
     })
+}
+
+fn has_cold_keys(workload: &Workload) -> bool {
+    (workload.cold_write().is_some() || workload.may_move_on()) && !workload.target.is_clientless()
+}
+
+/// Other models keep each write, and their reads would grow.
+fn may_flood(workload: &Workload) -> bool {
+    workload.has_default_rate && workload.cold_write().is_some()
+}
+
+/// The patterns of which the list has one run each. The first of the deck have had early turns, so they come later.
+pub(super) fn listed(workload: &Workload) -> Vec<&'static Pattern> {
+    let mut all = DECK.to_vec();
+    all.rotate_left(2);
+    all.extend(may_flood(workload).then_some(&replicas::FAR_BEHIND));
+    all.extend((!workload.target.has_roles()).then_some(&replicas::LONG_OUTAGE));
+    all.retain(|pattern| faults_for(workload, pattern, &mut Rng::new(0)).is_some());
+    all
+}
+
+fn faults_for(workload: &Workload, pattern: &Pattern, rng: &mut Rng) -> Option<Faults> {
+    let nodes = (1..=workload.nodes).rev().map(NodeId);
+    nodes
+        .map(|node| Faults::sample(workload, WorldKind::Exact, node, rng))
+        .find(pattern.is_possible)
+}
+
+pub(super) fn listed_plan(
+    workload: &Workload,
+    pattern: &'static Pattern,
+    seed: u64,
+) -> Option<Plan> {
+    let (mut workload, rng) = (draw::choose(workload, seed), &mut Rng::stream(seed, NAME));
+    if has_cold_keys(&workload) {
+        workload.cold_keys = COLD_KEYS[1];
+    }
+    let faults = faults_for(&workload, pattern, rng)?;
+    let builder = Builder::new(&workload, WorldKind::Exact, faults, seed)?;
+    Some(repeat(builder, pattern, false, rng)?.finish(seed))
+}
+
+/// Repeats a pattern, and ends with another.
+fn repeat<'a>(
+    mut builder: Builder<'a>,
+    own: &'static Pattern,
+    is_first: bool,
+    rng: &mut Rng,
+) -> Option<Builder<'a>> {
+    let mut patterns = vec![own; own.rounds as usize];
+    let is_failover = own.name == replicas::FAILOVER.name;
+    if is_failover {
+        // This one hands the lead back.
+        patterns.insert(2, &replicas::CATCH_UP);
+    }
+    patterns.push(rng.pick(&possible(&builder.faults))?);
+    if own.name == replicas::CATCH_UP.name || (is_failover && !is_first && rng.below(2) == 0) {
+        replicas::prepare_drill(&mut builder);
+    }
+    for (index, pattern) in (0..).zip(&patterns) {
+        builder.begin(pattern.name, index, patterns.len() as u64);
+        (pattern.build)(&mut builder);
+    }
+    Some(builder)
 }
 
 fn possible(faults: &Faults) -> Vec<&'static Pattern> {
@@ -199,8 +264,7 @@ impl Patterns {
     fn plan(&self, share: Share, turn: u64, seed: u64) -> Option<Plan> {
         let (mut workload, rng) =
             (draw::choose(&self.workload, seed), &mut Rng::stream(seed, NAME));
-        let has_keys = workload.cold_write().is_some() || workload.may_move_on();
-        if has_keys && !workload.target.is_clientless() {
+        if has_cold_keys(&workload) {
             workload.cold_keys = *rng.pick(&COLD_KEYS)?;
         }
         let own = match share {
@@ -255,12 +319,10 @@ impl Patterns {
         {
             own = &replicas::LONG_OUTAGE;
         }
-        // Other models keep each write, and their reads would grow.
-        let may_flood = workload.has_default_rate && workload.cold_write().is_some();
         if workload.sampling.has_churn()
             && self.world == WorldKind::Exact
             && turn % MINUTES_EVERY == MINUTES_EVERY / 2
-            && may_flood
+            && may_flood(workload)
             && (replicas::FAR_BEHIND.is_possible)(&faults)
         {
             own = &replicas::FAR_BEHIND;
@@ -273,22 +335,7 @@ impl Patterns {
         if turn < deck.len() as u64 {
             faults.avoid_restarts();
         }
-        let mut patterns = vec![own; own.rounds as usize];
-        let is_failover = own.name == replicas::FAILOVER.name;
-        if is_failover {
-            // This one hands the lead back.
-            patterns.insert(2, &replicas::CATCH_UP);
-        }
-        patterns.push(rng.pick(&deck)?);
-
-        let mut builder = Builder::new(workload, self.world, faults, seed)?;
-        if own.name == replicas::CATCH_UP.name || (is_failover && turn > 0 && rng.below(2) == 0) {
-            replicas::prepare_drill(&mut builder);
-        }
-        for (index, pattern) in (0..).zip(&patterns) {
-            builder.begin(pattern.name, index, patterns.len() as u64);
-            (pattern.build)(&mut builder);
-        }
-        Some(builder.finish(seed))
+        let builder = Builder::new(workload, self.world, faults, seed)?;
+        Some(repeat(builder, own, turn == 0, rng)?.finish(seed))
     }
 }

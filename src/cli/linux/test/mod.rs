@@ -5,6 +5,7 @@ mod compile;
 
 pub(super) use compile::capture;
 
+use crate::campaign::options::RunCount;
 use crate::campaign::options::WorldOptions;
 use crate::campaign::{Campaign, CampaignOptions};
 use crate::cli::args::TestArgs;
@@ -86,7 +87,7 @@ pub(super) fn test(args: TestArgs, targets: &Targets) -> Result<ExitCode, Failur
     let is_limited = args.budget.is_none() && !args.until_fail;
     let options = CampaignOptions {
         workloads: vec![file],
-        runs: args.runs.or(NonZeroU64::new(RUNS).filter(|_| is_limited)),
+        runs: args.runs.or(NonZeroU64::new(RUNS).filter(|_| is_limited)).map(RunCount::Fixed),
         budget: args.budget,
         until_fail: args.until_fail,
         jobs: args.jobs,

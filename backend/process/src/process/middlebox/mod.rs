@@ -1,4 +1,4 @@
-//! Changes frames on their way through the switch: splits TCP segments, fails HTTP requests, and translates addresses.
+//! Changes frames on their way through the switch: splits TCP segments, resets connections, fails HTTP requests, and translates addresses.
 //!
 //! It is no proxy, so it costs nothing on other links and at other times, and connections stay those of the nodes. It
 //! sees a frame after the rules of its link have let it pass, and what it forges is never lost.
@@ -146,6 +146,9 @@ impl Middlebox {
         let Some(segment) = Segment::parse(&frame) else {
             return vec![Delivery { to: link.1, at, frame }];
         };
+        if let Some(deliveries) = self.reset(link, &segment, at) {
+            return deliveries;
+        }
         match self.fail_requests(link, &segment, at) {
             Verdict::Replaced(deliveries) => deliveries,
             Verdict::Passes(at) => {
@@ -156,6 +159,17 @@ impl Middlebox {
                     .collect()
             }
         }
+    }
+
+    fn reset(&mut self, link: Link, segment: &Segment<'_>, at: Nanos) -> Option<Vec<Delivery>> {
+        let (fault, deliveries) = self.rules.iter_mut().find_map(|rule| match rule.tampering {
+            Tampering::Reset(stage, share) if rule.link == link && rule.rng.chance(share.0) => {
+                Some((rule.fault, reset::at_stage(stage, link, segment, at, &mut rule.rng)?))
+            }
+            _ => None,
+        })?;
+        self.count(fault, link);
+        Some(deliveries)
     }
 
     fn fail_requests(&mut self, link: Link, segment: &Segment<'_>, at: Nanos) -> Verdict {

@@ -1,6 +1,7 @@
 use super::segment::{ACK, FIN, RST, SYN, Segment, frame};
 use super::{Endpoint, Middlebox, Nanos, Tampering};
 use chaos_core::faults::http::{Failure, Outcome};
+use chaos_core::faults::reset::ResetStage;
 use chaos_core::network::Ppm;
 
 const CALLER: u16 = 1;
@@ -184,4 +185,21 @@ fn pieces_arrive_one_after_the_other_until_the_fault_ends() {
     assert!(!middlebox.intercepts((Endpoint(SERVER), Endpoint(CALLER))));
     middlebox.lift(0);
     assert!(middlebox.is_idle());
+}
+
+#[test]
+fn a_reset_follows_a_handshake_or_a_part_of_a_message() {
+    let delivered = |stage, flags, data| {
+        let all = send(&mut with(Tampering::Reset(stage, ALWAYS)), CALLER, [10, 70], flags, data);
+        Vec::from_iter(
+            all.into_iter().map(|(to, _, sequence, flags, data)| (to, sequence, flags, data.len())),
+        )
+    };
+    let resets = [(SERVER, 11, RST, 0), (CALLER, 70, RST, 0)];
+    let handshake = delivered(ResetStage::Handshake, SYN | ACK, "");
+    assert_eq!((handshake[0], &handshake[1..]), ((SERVER, 10, SYN | ACK, 0), &resets[..]));
+    let message = delivered(ResetStage::MidMessage, ACK, "ab");
+    assert_eq!((message[0], &message[1..]), ((SERVER, 10, ACK, 1), &resets[..]));
+    assert_eq!(delivered(ResetStage::Handshake, ACK, "ab"), [(SERVER, 10, ACK, 2)]);
+    assert_eq!(delivered(ResetStage::MidMessage, SYN | ACK, "").len(), 1);
 }

@@ -3,6 +3,7 @@
 use crate::faults::partition::Partition;
 use crate::faults::{Fault, NodeSpec};
 use crate::notation::flow_mapping;
+use crate::notation::units::ValueSize;
 use crate::plan::script::{Act, Condition, NodeRef, ScriptStep, default_within};
 use crate::plan::{Names, Plan};
 use crate::workload::MAX_DURATION;
@@ -60,6 +61,9 @@ impl Writer<'_> {
         }
         if parts.len() < self.plan.script.len() {
             lines.push(format!("duration: {}m   # only a limit", minutes(self.plan)));
+        }
+        if self.plan.max_value_size > 0 {
+            lines.push(format!("max_value_size: {}", ValueSize(self.plan.max_value_size)));
         }
         Some(lines)
     }

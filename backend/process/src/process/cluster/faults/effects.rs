@@ -87,6 +87,11 @@ fn tampered(arena: &Arena, index: usize, fault: &Fault) -> Option<String> {
             let count = hits().into_iter().map(|it| it.1).reduce(|sum, count| sum + count)?;
             Some(format!("{} split", counted(count, "segment")))
         }
+        Fault::Reset(reset) if reset.at.is_some() => {
+            let count =
+                hits().into_iter().map(|(_, count)| count).reduce(|sum, count| sum + count)?;
+            Some(format!("{} reset", counted(count, "connection")))
+        }
         Fault::Http(_) => {
             let each = hits().into_iter().map(|((from, to), count)| {
                 format!(

@@ -8,6 +8,7 @@ use crate::process::sockets::abort_on_exit;
 use crate::process::{Arena, Signalled};
 use chaos_core::faults::clock::Skew;
 use chaos_core::faults::power_cut::Files;
+use chaos_core::faults::reset::Reset;
 use chaos_core::faults::terminate::Stop;
 use chaos_core::faults::{Fault, Order, Trouble};
 use chaos_core::network::Endpoint;
@@ -235,7 +236,10 @@ fn change_link(arena: &Arena, faults: &[PlannedFault], order: Order) {
 
 fn restore_links(arena: &Arena, faults: &[PlannedFault], fault: usize) {
     arena.with_links(|links, _| links.lift(fault));
-    if matches!(faults.get(fault).map(|it| &it.fault), Some(Fault::Http(_) | Fault::Split(_))) {
+    if matches!(
+        faults.get(fault).map(|it| &it.fault),
+        Some(Fault::Http(_) | Fault::Split(_) | Fault::Reset(Reset { at: Some(_), .. }))
+    ) {
         arena.with_middlebox(|middlebox| middlebox.lift(fault));
     }
 }

@@ -189,7 +189,8 @@ async fn connect(
 ) -> Result<BTreeMap<usize, Transport>, String> {
     let mut starting = JoinSet::new();
     for client in (0..plan.clients.len()).chain([plan.clients.len() + 1]) {
-        let mut transport = Transport::new(&cluster.context.site, &cluster.context.launcher);
+        let mut transport = Transport::new(&cluster.context.site, &cluster.context.launcher)
+            .with_padding(plan.max_value_size);
         starting.spawn_local(async move {
             let began = transport.site.arena.now();
             // The history shows what becomes of a client without a response.
@@ -477,7 +478,9 @@ impl Run<'_, '_> {
     /// The clients of a script come without one.
     fn take_transport(&mut self, client: usize) -> Transport {
         let Context { site, launcher, .. } = &self.cluster.context;
-        self.transports.remove(&client).unwrap_or_else(|| Transport::new(site, launcher))
+        self.transports.remove(&client).unwrap_or_else(|| {
+            Transport::new(site, launcher).with_padding(self.plan.max_value_size)
+        })
     }
 }
 

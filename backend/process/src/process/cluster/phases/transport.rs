@@ -2,6 +2,7 @@
 
 use crate::process::launcher::{ClientFailures, Launcher, Link, Site};
 use chaos_core::client::Attempt;
+use chaos_core::client::padding::Padding;
 use chaos_node::{Nanos, NodeId, Reply, Request, is_removal};
 use chaos_system::{Malformed, Refused};
 use std::cell::RefCell;
@@ -18,6 +19,7 @@ pub(super) struct Transport {
     pub(super) site: Rc<Site>,
     pub(super) launcher: Arc<dyn Launcher>,
     links: BTreeMap<NodeId, Link>,
+    padding: Padding,
     /// When each link was opened.
     opened: BTreeMap<NodeId, Nanos>,
     /// How long its program takes to start, if the client is a program of the user's.
@@ -39,6 +41,7 @@ impl Transport {
             site: site.clone(),
             launcher: launcher.clone(),
             links: BTreeMap::new(),
+            padding: Padding::default(),
             opened: BTreeMap::new(),
             program,
             malformed: None,
@@ -46,6 +49,10 @@ impl Transport {
             transcript: None,
             status: None,
         }
+    }
+
+    pub(super) fn with_padding(self, max_value_size: u32) -> Transport {
+        Transport { padding: Padding::new(max_value_size), ..self }
     }
 
     /// What a client program printed last, or that it is silent, as the end of a sentence.
@@ -101,7 +108,7 @@ impl Transport {
     pub(super) async fn attempt(
         &mut self,
         node: NodeId,
-        request: Request,
+        mut request: Request,
         until: Nanos,
     ) -> Attempt {
         let (site, launcher) = (self.site.clone(), self.launcher.clone());
@@ -122,10 +129,11 @@ impl Transport {
         let limit = limit.max(Instant::now() + self.least_timeout(&link));
         let serving = &site.places[..usize::from(site.spec.sessions.nodes)];
         let has_rules = site.spec.target.server.as_ref().is_some_and(|it| it.http().is_some());
+        self.padding.apply(&mut request.op);
         let (attempt, mut keeps) =
             match timeout_at(limit, link.call(request, site.place(node), serving)).await {
                 Ok(Ok(Reply::Info(why))) if has_rules => (Attempt::Unexplained(why), true),
-                Ok(Ok(reply)) => (Attempt::Answered(reply), true),
+                Ok(Ok(reply)) => (Attempt::Answered(self.padding.restore(reply)), true),
                 Ok(Err(error)) => match Refused::reason(&error) {
                     Some(why) => (Attempt::Refused(why.to_owned()), true),
                     None => (self.failed(node, true, &error), false),

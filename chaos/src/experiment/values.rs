@@ -1,0 +1,109 @@
+//! Measures how long the values may be that a program stores.
+//!
+//! A program that refuses a long value, cuts it, or exits has reached its limit. So this trial has no checks.
+
+use super::lab::{Lab, Purpose};
+use crate::check::control::without_faults;
+use crate::client::padding::{self, MAX_SIZE, SIZE_RANGES};
+use crate::client::{INITIAL_STATE, to_checker};
+use crate::plan::script::{Act, Condition, ScriptStep, Selection};
+use crate::plan::{ClientPlan, Plan, PlannedOperation};
+use crate::workload::Workload;
+use chaos_node::{Nanos, Op, Value, is_compare_and_set};
+use chaos_property::{Execution, Timeline};
+use std::cmp::Reverse;
+
+/// A read may lag behind its write.
+const LAG: Nanos = Nanos::from_millis(50);
+const LIMIT: Nanos = Nanos::from_secs(60);
+
+/// For each range of sizes, two numbers whose values are near its upper end. The shortest come first.
+fn rounds() -> impl Iterator<Item = [u64; 2]> {
+    (1..=SIZE_RANGES).rev().map(|first| {
+        let mut numbers: Vec<_> = (0..100).map(|turn| first + turn * SIZE_RANGES).collect();
+        numbers.sort_by_key(|number| Reverse(padding::size_of(*number, MAX_SIZE)));
+        [numbers[1], numbers[0]]
+    })
+}
+
+fn text(number: u64) -> Value {
+    Value::Text(number.to_string())
+}
+
+/// The trial on the cluster of this run: one client writes ever longer values, and reads each back.
+pub fn plan(workload: &Workload, run: &Plan) -> Option<Plan> {
+    let (write, key) = (workload.padded_write()?, run.final_reads.first()?);
+    let mut used = workload.choices.operations.iter().flatten();
+    let compare = used.find(|(operation, weight)| *weight > 0 && is_compare_and_set(operation.f));
+    let send = |f: &str, value| PlannedOperation {
+        op: Op { f: f.to_owned(), key: key.clone(), value },
+        ..run.read_of(key)
+    };
+    let mut operations = Vec::new();
+    for [first, last] in rounds().map(|numbers| numbers.map(text)) {
+        match compare {
+            Some((compare, _)) => operations.extend([
+                send(write.f, first.clone()),
+                send(compare.f, Value::List(vec![first, last])),
+            ]),
+            None => operations.push(send(write.f, last)),
+        }
+        operations.push(PlannedOperation { at: LAG, ..run.read_of(key) });
+    }
+    let acts = [
+        Act::Load { operations, to: Selection::default(), retry: false },
+        Act::Await {
+            condition: Condition::Idle,
+            of: Selection::default(),
+            within: LIMIT,
+            optional: true,
+        },
+    ];
+    let mut plan = Plan {
+        script: acts.map(|act| ScriptStep::new(0, act)).into(),
+        clients: vec![ClientPlan { operations: Vec::new() }],
+        duration: LIMIT,
+        max_value_size: MAX_SIZE,
+        final_reads: vec![key.clone()],
+        checks: Vec::new(),
+        sticky: false,
+        ..without_faults(run)
+    };
+    plan.baseline.operations.clear();
+    (plan.baseline.awaits_convergence, plan.baseline.tries_each_node) = (false, false);
+    Some(plan)
+}
+
+/// The maximum size for later runs. None if the experiment was stopped.
+pub async fn max_size(lab: Lab, plan: Plan) -> Option<u32> {
+    Some(accepted_size(&lab.execute(Purpose::ValueSize, plan).await?.execution))
+}
+
+fn accepted_size(execution: &Execution) -> u32 {
+    // A number that the program had from the start lacks its padding, so a comparison with it would fail.
+    let mut initial =
+        execution.history.iter().filter(|event| event.node.as_deref() == Some(INITIAL_STATE));
+    if execution.history.iter().any(|event| is_compare_and_set(&event.f))
+        && initial.next().is_some()
+    {
+        return 0;
+    }
+    let operations = Timeline::of(execution).operations;
+    let is_intact = |number: u64| {
+        let value = to_checker(&text(number));
+        let mut reads = operations.iter().filter(|operation| operation.call.value.is_nil());
+        reads.any(|read| read.ok().is_some_and(|end| end.value == value))
+            && operations
+                .iter()
+                .all(|operation| operation.call.value != value || operation.ok().is_some())
+    };
+    match rounds().take_while(|[_, last]| is_intact(*last)).count() as u64 {
+        0 => 0,
+        SIZE_RANGES => MAX_SIZE,
+        passed => {
+            // Half of the longest leaves room for appends and longer keys.
+            let size = (MAX_SIZE >> (2 * (SIZE_RANGES - passed))) / 2;
+            size - size % 10_u32.pow(size.ilog10())
+        }
+    }
+}

@@ -1,0 +1,29 @@
+"""A log of records. With `wraps` their length has 16 bits, and with `cuts` a value has at most 300 bytes."""
+
+import _socket
+import os
+import sys
+
+WIDTH = 2 if "wraps" in sys.argv else 4
+log = os.open(os.environ["CHAOS_DATA"] + "/log", os.O_CREAT | os.O_RDWR | os.O_APPEND)
+stored, values, start = os.read(log, os.fstat(log).st_size), {}, 0
+while (record := stored[start + WIDTH : start + WIDTH + int.from_bytes(stored[start : start + WIDTH])]).endswith(b"\n"):
+    key, values[key] = record.split()
+    start += WIDTH + len(record)
+os.ftruncate(log, start)
+
+server = _socket.socket()
+server.setsockopt(_socket.SOL_SOCKET, _socket.SO_REUSEADDR, 1)
+server.bind(("", int(os.environ["CHAOS_PORT"])))
+server.listen()
+while True:
+    client = server._accept()[0]
+    with open(client, "rb") as reader:
+        match reader.readline().split():
+            case [key]:
+                os.write(client, values.get(key, b"none") + b"\n")
+            case [key, value]:
+                values[key] = value[:300] if "cuts" in sys.argv else value
+                record = b"%s %s\n" % (key, values[key])
+                os.write(log, (len(record) % 256**WIDTH).to_bytes(WIDTH) + record)
+                os.write(client, b"OK\n")
