@@ -279,7 +279,10 @@ fn of_faults(workload: &WorkloadStart, part: &Part) -> Option<Diagnostic> {
         }
     }
     if part.tally.faults.effective == 0 && !workload.faults.is_empty() {
+        // One seed in ten has no faults on purpose, and `--seed` may name it.
+        let is_fault_free_seed = part.tally.runs() == 1 && part.attempted == 0;
         let is_excused = !workload.needs_effect
+            || is_fault_free_seed
             || workload.allowed_warnings.contains(Diagnostic::NoEffect.code().name);
         return Some(if is_excused { Diagnostic::NoEffect } else { Diagnostic::FaultsUntested });
     }

@@ -169,7 +169,7 @@ fn mistakes_in_workloads_are_reported_with_their_position() {
 const COMMAND_LINES: &[(&[&str], &str)] = &[
     (
         &["run", "w.yaml", "-n", "0"],
-        "invalid value '0' for '--runs <N>': expected a whole number, 1 or more",
+        "invalid value '0' for '--runs <N>': expected a whole number, 1 or more, or `auto`",
     ),
     (
         &["run", "w.yaml", "-j", "0"],

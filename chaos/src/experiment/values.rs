@@ -5,7 +5,7 @@
 use super::lab::{Lab, Purpose};
 use crate::check::control::without_faults;
 use crate::client::padding::{self, MAX_SIZE, SIZE_RANGES};
-use crate::client::{INITIAL_STATE, to_checker};
+use crate::client::to_checker;
 use crate::plan::script::{Act, Condition, ScriptStep, Selection};
 use crate::plan::{ClientPlan, Plan, PlannedOperation};
 use crate::workload::Workload;
@@ -80,14 +80,6 @@ pub async fn max_size(lab: Lab, plan: Plan) -> Option<u32> {
 }
 
 fn accepted_size(execution: &Execution) -> u32 {
-    // A number that the program had from the start lacks its padding, so a comparison with it would fail.
-    let mut initial =
-        execution.history.iter().filter(|event| event.node.as_deref() == Some(INITIAL_STATE));
-    if execution.history.iter().any(|event| is_compare_and_set(&event.f))
-        && initial.next().is_some()
-    {
-        return 0;
-    }
     let operations = Timeline::of(execution).operations;
     let is_intact = |number: u64| {
         let value = to_checker(&text(number));

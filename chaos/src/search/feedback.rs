@@ -1,5 +1,6 @@
 //! What a run has reached, for the strategies that build on it.
 
+use super::patterns::episodes::IDLE_TIME;
 use crate::check::{Status, foremost};
 use crate::facts::Recorded;
 use crate::facts::machine_log::{Feature, MachineLog, Sighting};
@@ -67,6 +68,11 @@ pub struct Progress {
     pub(super) episodes: Vec<bool>,
     pub(super) has_verdict: bool,
     pub(super) is_violated: bool,
+    /// The name of the episode that showed the violation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failed_in: Option<String>,
+    /// Whether minutes pass without a request, in which data may expire.
+    pub idles: bool,
     /// The result of [`values`](crate::experiment::values), if that followed the run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) value_size: Option<u32>,
@@ -77,12 +83,15 @@ impl Progress {
         let is_listed =
             run.plan.lineage.as_ref().is_some_and(|lineage| lineage.strategy == super::LIST);
         let has_verdict = is_listed && run.status() != Status::Unknown;
-        Progress {
-            episodes: if has_verdict { episodes(run) } else { Vec::new() },
-            has_verdict,
-            is_violated: has_verdict && run.status() == Status::Invalid,
-            value_size,
-        }
+        let is_violated = has_verdict && run.status() == Status::Invalid;
+        let episodes = if has_verdict { episodes(run) } else { Vec::new() };
+        let mut acts = run.plan.script.iter().map(|step| &step.act);
+        let names = acts
+            .clone()
+            .filter_map(|act| if let Act::Pattern { name } = act { Some(name) } else { None });
+        let failed_in = if is_violated { names.take(episodes.len()).last().cloned() } else { None };
+        let idles = is_listed && acts.any(|act| *act == Act::Wait { time: IDLE_TIME });
+        Progress { episodes, has_verdict, is_violated, failed_in, idles, value_size }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -106,7 +115,7 @@ fn episodes(Case { plan, execution, outcomes, .. }: &Case) -> Vec<bool> {
             // Only a fault at a point was attempted before it was applied.
             own.iter().any(|record| record.applied > Some(record.attempted))
         } else {
-            own.len() == count && own.iter().any(|record| record.applied.is_some())
+            own.len() == count && own.iter().all(|record| record.applied.is_some())
         });
     }
     episodes

@@ -114,6 +114,15 @@ fn explanation(out: &mut String, finding: &Finding<'_>, end: &CampaignEnd) {
     if let Some(consequences) = words::consequences(finding) {
         say(out, &consequences);
     }
+    if let Some(situation) = &finding.example.progress.failed_in {
+        say(out, &format!("first seen in this situation: {situation}"));
+        if finding.example.progress.idles {
+            say(
+                out,
+                "if your system lets idle data expire by design, set `rate`, so that runs do not idle",
+            );
+        }
+    }
     if let Some(shrunk) = finding.shrunk {
         for line in &shrunk.cause {
             say(out, line);

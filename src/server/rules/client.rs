@@ -332,7 +332,7 @@ impl RuleClient {
             id: id.as_deref(),
             request_id: &request_id,
         };
-        let argument = &|name: &str| step.arguments(&self.session).text(name);
+        let argument = &|name: &str| step.arguments(&self.session).unpadded(name);
         let reader = Reader {
             rules,
             rule: &rule,
@@ -363,7 +363,7 @@ impl RuleClient {
             shape,
             reads,
             is_own: self.is_own(op),
-            argument: &|name| arguments.text(name),
+            argument: &|name| arguments.unpadded(name),
         })
     }
 

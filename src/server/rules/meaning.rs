@@ -71,6 +71,10 @@ impl Reader<'_> {
         if !matches!(self.shape, Returns::Text | Returns::Message) || !response.is_success() {
             return None;
         }
+        // A title may quote the start of an intact value, and a pointer returns a damaged one as it is.
+        if response.has_intact_padding || self.locator().and_then(Locator::pointer).is_some() {
+            return None;
+        }
         padding::damaged(&response.body()).map(Value::from)
     }
 
@@ -131,7 +135,8 @@ impl Reader<'_> {
     /// The result in a response whose status is a success.
     pub(super) fn result(&self, response: &Response) -> Result<Value, String> {
         if let Some(damaged) = self.damaged_value(response) {
-            return Ok(damaged);
+            let doubt = "its value is incomplete, but a fault may have cut off the response";
+            return if response.is_delimited { Ok(damaged) } else { Err(doubt.to_owned()) };
         }
         let each = self.rule.each.as_ref().map(|each| pointer(each, self.argument));
         let read = |text: &str, place: Option<&str>| {

@@ -1,6 +1,7 @@
 //! A request with places for an operation's key and value: `PUT /kv/${key} {"v": "${value}"}`.
 
 use crate::server::variable;
+use chaos::client::padding;
 use chaos::plan::lookup::NEXT;
 use chaos_connection::http::Method;
 use chaos_node::{Op, Value};
@@ -124,6 +125,11 @@ pub(super) struct Arguments<'a> {
 }
 
 impl Arguments<'_> {
+    /// The text as a [`Response`](super::response::Response) would have it.
+    pub(super) fn unpadded(&self, name: &str) -> String {
+        padding::remove(&self.text(name)).into_owned()
+    }
+
     /// None if the operation has no such part, or the value is not captured yet.
     pub(super) fn get(&self, name: &str) -> Option<String> {
         let Op { f, key, value } = self.op;

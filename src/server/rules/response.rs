@@ -22,14 +22,26 @@ pub(super) struct Response {
     pub(super) answer: Answer,
     pub(super) headers: HeaderMap,
     pub(super) stderr: String,
+    pub(super) has_intact_padding: bool,
+    /// Whether a length or a line break shows that no fault has cut it off.
+    pub(super) is_delimited: bool,
 }
 
 impl Response {
     pub(super) fn of_http((mut answer, headers): (Answer, HeaderMap)) -> Response {
+        let length = answer.body.len();
         if let Ok(Cow::Owned(plain)) = str::from_utf8(&answer.body).map(padding::remove) {
             answer.body = plain.into();
         }
-        Response { protocol: Protocol::Http, answer, headers, stderr: String::new() }
+        Response {
+            protocol: Protocol::Http,
+            has_intact_padding: answer.body.len() < length,
+            is_delimited: headers.contains_key("content-length")
+                || headers.contains_key("transfer-encoding"),
+            answer,
+            headers,
+            stderr: String::new(),
+        }
     }
 
     /// The output of a command of `setup`.
@@ -44,14 +56,25 @@ impl Response {
         output: &[u8],
         stderr: &[u8],
     ) -> Response {
-        let [output, stderr] = [output, stderr].map(|bytes| {
-            let text = padding::remove(&String::from_utf8_lossy(bytes)).replace("\r\n", "\n");
+        let is_delimited = output.ends_with(b"\n");
+        let texts = [output, stderr].map(String::from_utf8_lossy);
+        let texts = texts.each_ref().map(|text| padding::remove(text));
+        let has_intact_padding = matches!(texts[0], Cow::Owned(_));
+        let [output, stderr] = texts.map(|text| {
+            let text = text.replace("\r\n", "\n");
             let text =
                 if text.contains('\x1b') { without_colours(&text) } else { text.as_str().into() };
             text.trim_matches('\n').to_owned()
         });
         let answer = Answer { status, location: None, body: output.into() };
-        Response { protocol, answer, headers: HeaderMap::new(), stderr }
+        Response {
+            protocol,
+            answer,
+            headers: HeaderMap::new(),
+            stderr,
+            has_intact_padding,
+            is_delimited,
+        }
     }
 
     pub(super) fn is_http(&self) -> bool {

@@ -85,7 +85,7 @@ impl Step<'_> {
 
     /// A redirect is a success here, even if `refused` lists its status for the last request.
     fn stated(&self, response: &Response, session: &Session) -> Option<Stated> {
-        let argument = &|name: &str| self.arguments(session).text(name);
+        let argument = &|name: &str| self.arguments(session).unpadded(name);
         let reader = Reader {
             rules: self.rules?,
             is_own: false,
@@ -105,7 +105,7 @@ impl Step<'_> {
             self.rules.and_then(|it| it.ok.as_ref()).filter(|_| response.answer.is_success());
         // Few setups speak only the API of the clients.
         let general = general.filter(|_| !self.op.f.is_empty());
-        let argument = &|name: &str| self.arguments(session).text(name);
+        let argument = &|name: &str| self.arguments(session).unpadded(name);
         if let Some(condition) = self.rule.ok.as_ref().or(general) {
             response.meets(condition, argument)?;
         }

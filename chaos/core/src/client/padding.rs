@@ -99,13 +99,11 @@ pub fn damaged(text: &str) -> Option<&str> {
 pub struct Padding {
     /// 0 turns padding off.
     max_size: u32,
-    /// The last value that it read, if that ended early.
-    truncated: Option<String>,
 }
 
 impl Padding {
     pub fn new(max_size: u32) -> Padding {
-        Padding { max_size, truncated: None }
+        Padding { max_size }
     }
 
     pub fn apply(&self, op: &mut Op) {
@@ -129,35 +127,23 @@ impl Padding {
     }
 
     /// A damaged value becomes a short description, which no client has written.
-    pub fn restore(&mut self, reply: Reply) -> Reply {
+    pub fn restore(&self, reply: Reply) -> Reply {
         match reply {
             _ if self.max_size == 0 => reply,
-            Reply::Ok(Value::Text(text)) => self.restore_value(&remove(&text)),
+            Reply::Ok(Value::Text(text)) => Reply::Ok(Value::Text(described(&remove(&text)))),
             Reply::Fail(error) => Reply::Fail(remove(&error).into_owned()),
             Reply::Info(error) => Reply::Info(remove(&error).into_owned()),
             other => other,
         }
     }
+}
 
-    fn restore_value(&mut self, text: &str) -> Reply {
-        let previous = self.truncated.take();
-        let Some(Occurrence { start, number, size, intact }) = occurrences(text).next() else {
-            return Reply::Ok(text.into());
-        };
-        if start + intact < text.len() {
-            return Reply::Ok(Value::Text(format!(
-                "{number}, damaged after {intact} of {size} bytes"
-            )));
-        }
-        // A fault may cut off a response that has no length. So this counts only if the next read is the same.
-        let description = format!("{number}, truncated to {intact} of {size} bytes");
-        self.truncated = Some(description.clone());
-        if self.truncated == previous {
-            Reply::Ok(Value::Text(description))
-        } else {
-            Reply::Info(format!("the response had the value {description}"))
-        }
-    }
+fn described(text: &str) -> String {
+    let Some(Occurrence { start, number, size, intact }) = occurrences(text).next() else {
+        return text.to_owned();
+    };
+    let how = if start + intact < text.len() { "damaged after" } else { "truncated to" };
+    format!("{number}, {how} {intact} of {size} bytes")
 }
 
 #[cfg(test)]
@@ -197,13 +183,9 @@ mod tests {
     }
 
     #[test]
-    fn a_truncated_value_counts_only_if_it_is_read_twice_in_a_row() {
-        let (whole, mut padding) = (sent("put", 1, 1000), Padding::new(1000));
-        for _ in 0..2 {
-            assert_eq!(padding.restore(ok(&whole)), ok("1"));
-            assert!(matches!(padding.restore(ok(&whole[..50])), Reply::Info(_)));
-        }
+    fn a_truncated_value_is_described() {
+        let whole = sent("put", 1, 1000);
         let expected = format!("1, truncated to 50 of {} bytes", whole.len());
-        assert_eq!(padding.restore(ok(&whole[..50])), ok(&expected));
+        assert_eq!(Padding::new(1000).restore(ok(&whole[..50])), ok(&expected));
     }
 }

@@ -91,6 +91,8 @@ impl Driver<'_> {
             value => std::slice::from_ref(value),
         };
         for value in values {
+            self.has_unpadded_number |=
+                self.plan.max_value_size > 0 && matches!(value.plain().parse::<u64>(), Ok(1..));
             let write = Op { f: probe.write.to_owned(), key: op.key.clone(), value: value.clone() };
             self.recorder.initialized(self.now, Clients::of(self.plan).probe(), &write);
         }

@@ -7,7 +7,7 @@ use crate::plan::template::TestCommand;
 use crate::plan::{OPEN_ENDED, PlannedOperation, Property, Timeouts};
 use chaos_checker::EventType;
 use chaos_node::behaviour::{Outcome, Route, Step, Turn, Workflow, is_idempotent};
-use chaos_node::{Nanos, NodeId, Value};
+use chaos_node::{Nanos, NodeId, Value, is_compare_and_set};
 use std::borrow::Cow;
 
 /// The reader's timeouts grow to this in overtime.
@@ -205,6 +205,11 @@ impl<'a> Driver<'a> {
         let Client { session, operations, next, follow_up, state, began, shunned, .. } =
             &mut self.clients[index];
         let mut planned = Cow::Borrowed(follow_up.as_ref().unwrap_or_else(|| &operations[*next]));
+        if self.has_unpadded_number && is_compare_and_set(&planned.op.f) {
+            let reason = "`cas` cannot compare padded values with the numbers that keys had from the start: \
+                          remove `max_value_size`, or start without data";
+            self.commands.push_back(Command::GiveUp(reason.to_owned()));
+        }
         // Even a read may change the state of a client program.
         if !self.deduplicates
             && (self.plan.target.has_client_program()

@@ -166,6 +166,8 @@ pub struct Driver<'a> {
     /// That of the plan, once it is known.
     duration: Nanos,
     skips_operations: bool,
+    /// Whether a key had a number from the start that clients would [pad](crate::client::padding).
+    has_unpadded_number: bool,
     now: Nanos,
     phase: Phase,
     phases: Phases,
@@ -262,6 +264,7 @@ impl<'a> Driver<'a> {
             plan,
             duration: plan.duration,
             skips_operations: false,
+            has_unpadded_number: false,
             now: Nanos::ZERO,
             phase: Phase::Booted,
             phases: Phases::default(),

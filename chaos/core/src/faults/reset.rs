@@ -52,6 +52,10 @@ impl Keys for ResetFile {
             let message = "the named links decide whose connections are reset: remove `victims`";
             return Err(reader.mistake(victims.place, message.to_owned()));
         }
+        if self.at.is_some() && reader.nodes == 1 {
+            let message = "`at` resets connections between nodes, and there is only one: remove it";
+            return Err(reader.mistake(reader.place, message.to_owned()));
+        }
         let victims = reader.victims(self.victims, &NodeSpec::FEW)?;
         let share = self.share.map_or(Ppm(100_000), |share| share.0);
         Ok(Draw::new(move |rng| Reset {

@@ -106,7 +106,7 @@ impl ValueSize {
 impl<'de> Deserialize<'de> for ValueSize {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<ValueSize, D::Error> {
         let text = String::deserialize(deserializer)?;
-        let expected = "expected a whole number of B, kB or MB, such as 64kB";
+        let expected = "expected a whole number of B, kB or MB up to 1MB, such as 64kB";
         ValueSize::parse(&text)
             .ok_or_else(|| D::Error::custom(format!("{expected}, found `{text}`")))
     }

@@ -616,6 +616,7 @@ mod tests {
         ("max_value_size: 64KiB", "such as 64kB"),
         ("max_value_size: 2MB", "expected at most 1MB"),
         ("max_value_size: 1kB", "unmodified program"),
+        ("nodes: 1\nfaults: [reset: { at: handshake }]", "there is only one"),
         ("retries: 101", "expected 0 to 100 retries"),
         ("invariants: [{ name: a }]", "needs either `never_logged` or `check`"),
         ("invariants: [{ name: a, check: x, never_logged: y }]", "needs either"),

@@ -298,12 +298,12 @@ impl List {
     pub fn value_limit(&self) -> Option<String> {
         match self.value_size? {
             0 => Some(
-                "values stay numbers, because the program did not return a longer text intact"
+                "values stay numbers, because a trial could not write a longer text and read it back"
                     .to_owned(),
             ),
             padding::MAX_SIZE => None,
             size => Some(format!(
-                "values have at most {}, because the program did not return a longer one intact",
+                "values have at most {}, because a trial could not write longer ones and read them back",
                 ValueSize(size)
             )),
         }

@@ -10,7 +10,9 @@ use crate::world::WorldKind;
 use chaos_node::{Nanos, NodeId};
 
 fn workload(keys: &str) -> Workload {
-    let text = format!("target: raft\nnodes: 1\noperations: {{ get: 1, put: 1 }}\n{keys}");
+    let text = format!(
+        "target: raft\nnodes: 1\noperations: {{ get: 1, put: 1 }}\nchecks: [linearizable]\n{keys}"
+    );
     let loaded = load("w", &text, &crate::test_targets()).unwrap();
     Workload { is_external: true, assumed_timeout: Some(Nanos::from_secs(3)), ..loaded }
 }
@@ -30,7 +32,7 @@ fn episodes(plan: &Plan) -> Vec<&str> {
 
 fn valid(plan: &Plan) -> Progress {
     let episodes = vec![true; episodes(plan).len()];
-    Progress { episodes, has_verdict: true, is_violated: false, value_size: Some(1_000_000) }
+    Progress { episodes, has_verdict: true, value_size: Some(1_000_000), ..Progress::default() }
 }
 
 /// A pool of threads does three operations in any order.

@@ -18,7 +18,7 @@ use chaos_node::{Nanos, Rng};
 /// More than the connections of a usual pool.
 const SATURATING_CLIENTS: u16 = 32;
 /// Longer than two periods of a timer that fires every minute.
-const IDLE_TIME: Nanos = Nanos::from_secs(130);
+pub(in crate::search) const IDLE_TIME: Nanos = Nanos::from_secs(130);
 /// Between two operations of a light load.
 const LIGHT_GAP: Nanos = Nanos::from_secs(1);
 /// Under the usual load, the time between two operations grows to this fraction of the fault's length so far.
@@ -138,9 +138,6 @@ impl Run<'_> {
         }
         self.keep_up_load(episode);
         self.builder.end(VICTIM);
-        if matches!(self.setting.load, Load::Light | Load::Idle) {
-            self.builder.wait(LIGHT_GAP * 2);
-        }
     }
 
     /// The crash before a restart. Makes `victim` name that node, and returns false if the workload has no such fault.
