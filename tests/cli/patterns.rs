@@ -41,7 +41,8 @@ fn a_leader_stays_silent_until_a_slow_standby_takes_over() {
 #[test(slow, needs(Kernel, Python))]
 fn a_stuck_replica_needs_a_drill_which_leaves_it_alive() {
     let keys = "nodes: 3\nswarm: false\nrecovery: 2s\nfaults: [kill: { victims: [n3] }]";
-    let unseen = run("stuck", keys, "-n 1").code(0);
+    // A sticky client at n3 notices the kills under any schedule.
+    let unseen = run("stuck", &format!("{keys}\nsticky: true"), "-n 1").code(0);
     assert!(unseen.out.contains("warning[no-drill]"), "{unseen}");
     assert!(unseen.out.contains("note[fsync-untested]"), "{unseen}");
     let keys = &format!("{keys}\ndrill: true");
