@@ -124,7 +124,7 @@ services:
   web: { image: "${IMAGE:?}", command: httpd -f -p 80 -h /site, expose: [80], volumes: [./lead.sh:/site/page:ro] }
   sidecar: { image: "${IMAGE:?}", command: sleep 1000, network_mode: "service:web", healthcheck: { test: wget -qO- 127.0.0.1/page } }
 END
-    echo '{ target: { compose: compose.yaml }, duration: 2s }' >project.yaml
+    echo '{ target: { compose: compose.yaml }, duration: 2s, allow_warnings: [no-effect] }' >project.yaml
     run 0 project.yaml --images image.tar -n 1
     restrict
     run 0 project.yaml --images image.tar -n 2 --exact

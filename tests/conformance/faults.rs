@@ -134,16 +134,15 @@ fn judge(run: &Run, kind: &str, case: &Case, setup: Setup) -> Result<Option<Obse
     }
     run.exited_with(2).or_else(|_| run.exited_with(0))?;
     let records: Vec<FaultRecord> = run.lines("faults.jsonl");
+    run.exited_with(if records.iter().any(|record| record.effect.is_some()) { 0 } else { 2 })?;
     let record = records.iter().find(|it| it.kind == kind).ok_or("the fault was not attempted")?;
     let planned = run.json("plan.json")["faults"][record.index]["fault"].take();
     if let Some(reason) = unsupported(&serde_json::from_value(planned).unwrap(), setup) {
         assert!(record.applied.is_none() && record.effect.is_none(), "{record:?}");
         assert!(record.what.contains(reason), "{record:?}");
         assert!(ended.words().contains(reason), "the summary lacks `{reason}`: {ended}");
-        let has_other = records.iter().any(|it| it.applied.is_some());
-        return run.exited_with(if has_other { 0 } else { 2 }).map(|()| None);
+        return Ok(None);
     }
-    run.exited_with(0)?;
     ensure!(record.applied.is_some() && record.ended.is_some(), "not applied: {record:?}");
     if case.misses_command && setup.launcher == Launcher::Command {
         assert!(record.effect.is_none(), "{record:?}");

@@ -153,9 +153,10 @@ impl Search {
     pub fn conclude(mut self) -> Vec<Diagnostic> {
         let mut diagnostics = Vec::new();
         if let Some(mut list) = self.list {
-            for (index, (_, _, progress)) in self.results {
-                // The last runs may reach new points, but no run is left for them.
-                list.observe(index, &[], &progress);
+            // New points of the last runs do not reopen a list that has ended its campaign.
+            let is_open = list.runs_left() > 0;
+            for (index, (_, reached, progress)) in self.results {
+                list.observe(index, if is_open { &reached } else { &[] }, &progress);
             }
             diagnostics.push(list.summary());
             self.limits.extend(list.value_limit());
