@@ -71,9 +71,9 @@ fn the_committed_schema_of_reports_is_current() {
 #[test]
 fn logs_and_replay_trace_print_the_same_columns() {
     let home = home();
-    let ended = home.chaos(&["run", "w.yaml", "--sim", "--seed", "1", "--keep"]).code(0);
+    let ended = home.chaos(&["run", "w.yaml", "--sim", "--seed", "2", "--keep"]).code(0);
     assert!(ended.out.contains(" valid in "), "{ended}");
-    let run = home.campaign("reports").join("runs/1").display().to_string();
+    let run = home.campaign("reports").join("runs/2").display().to_string();
     let look = ["--topics", "role", "--width", "160", "--color", "never"];
     let logs = home.chaos(&[&["logs", run.as_str()], &look[..]].concat()).code(0);
     for word in ["n1", "n5", "LEADER"] {

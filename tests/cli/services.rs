@@ -179,7 +179,7 @@ fn every_kind_of_service_gets_a_workload_that_loads() {
 fn shipped_workloads_run_in_any_folder_and_a_file_comes_first() {
     let home = Home::new();
     for name in ["raft-kv", "workloads/raft-kv.yaml", "raft/basic-agree"] {
-        home.chaos(&["run", name, "--sim", "--seed", "1"]).code(0);
+        home.chaos(&["run", name, "--sim", "--seed", "2"]).code(0);
     }
     assert!(home.chaos(&["run", "raft-vk"]).code(64).err.contains("did you mean `raft-kv`?"));
     home.write("raft-kv", "target: nonsense");
