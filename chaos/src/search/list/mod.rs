@@ -39,6 +39,8 @@ const EPISODES: usize = 10;
 /// The runs that other strategies get before the list is done. Bugs of consensus need many runs of churn.
 const EARLY_TURNS: u64 = 2;
 const EARLY_CHURN: u64 = 24;
+/// Crash loops and children put a fault into the recovery from another, which no single episode does.
+const EARLY_NESTED: u64 = 6;
 /// A part without pending entries is skipped.
 const TURNS: [Part; 5] = [Part::Pairs, Part::Points, Part::Pairs, Part::Points, Part::Sequences];
 
@@ -133,7 +135,8 @@ impl List {
             Share::Churn => EARLY_CHURN,
             Share::Seed => EARLY_TURNS,
             // Services have spent their early turns on the sweep.
-            Share::Deck | Share::CrashLoop if !self.workload.target.has_roles() => EARLY_TURNS,
+            Share::Deck if !self.workload.target.has_roles() => EARLY_TURNS,
+            Share::CrashLoop if !self.workload.target.has_roles() => EARLY_NESTED,
             Share::Deck | Share::CrashLoop | Share::Child => 0,
         };
         self.rotation.turn(slot.index) >= early_turns
@@ -143,8 +146,19 @@ impl List {
         limits::of_data(&self.workload, Data::Long).is_none()
     }
 
-    /// None if nothing is pending.
+    /// A child repeats the faults that led to a point, so it reaches those that an episode has missed.
+    fn yields_to_child(&self, Slot { index, .. }: Slot) -> bool {
+        self.rotation.share(index) == Share::Child
+            && self.rotation.turn(index) < EARLY_NESTED
+            && !self.workload.target.has_roles()
+            && self.points.ledger.untried().any(|goal| self.points.ledger.was_missed(goal))
+    }
+
+    /// None leaves the slot to the other strategies.
     pub fn propose(&mut self, slot: Slot) -> Option<Plan> {
+        if self.yields_to_child(slot) {
+            return None;
+        }
         let rng = &mut Rng::stream(slot.seed, NAME);
         let task = match self.suspects.pop_front() {
             Some(situation) => Task::Pairs(vec![situation]),
