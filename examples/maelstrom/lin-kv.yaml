@@ -6,8 +6,7 @@ target:
   run: python3 examples/maelstrom/lin_kv.py
   client: maelstrom
 nodes: 3
-duration: 3s
 faults:
-  - kill: { every: 1s, lasts: 300ms }
-  - partition: { every: 1s, lasts: 400ms }
+  - kill: {}
+  - partition: {}
 recovery: 10s

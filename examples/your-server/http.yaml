@@ -4,6 +4,5 @@ target:
   run: python3 examples/your-server/server.py
   client: { http: { get: "GET /${key}", put: "PUT /${key}" } }
 nodes: 3
-rate: 100/s
 faults: []
 expect: linearizable

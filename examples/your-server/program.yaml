@@ -5,6 +5,5 @@ target:
   client: python3 examples/your-server/client.py
   patience: 60s       # many programs start at once
 nodes: 3
-rate: 100/s
 faults: []
 expect: linearizable
