@@ -19,7 +19,7 @@ HEAD = ["workload", "runs", "CPU minutes", "shrinking", "counterexample", "repro
 # The most that a readable case has.
 READABLE = {"operation": 10, "fault": 3}
 # The steps of a script that count as faults.
-FAULT_STEPS = {"cut", "split", "kill", "links"}
+FAULT_STEPS = {"cut", "split", "kill", "links", "inject"}
 
 
 @dataclass
@@ -69,7 +69,7 @@ def counts(run: Path) -> dict[str, int]:
     operations = [*plan["clients"], *(act["submit"] for act in acts if "submit" in act)]
     faults = [*plan["faults"], *plan.get("drill", []), *plan.get("tour", []), *(act for act in acts if FAULT_STEPS & set(act))]
     return {
-        "operation": sum(len(some["operations"]) for some in operations),
+        "operation": sum(len(some["operations"]) for some in operations) + sum("send" in act for act in acts),
         "fault": len(faults),
         "step": len(plan.get("script", [])),
     }

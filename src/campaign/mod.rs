@@ -139,15 +139,18 @@ impl Campaign {
     ) {
         let (spec, options) = (&self.spec, &self.spec.options.world);
         let examiner = Examiner { spec, world, options, targets, interrupt };
-        if !interrupt.is_set()
-            && self.whole.is_none()
-            && matches!(spec.source, Source::Workloads(_))
-        {
-            positive_control::run(
-                spec,
-                Trials { world, targets, stop: &|| interrupt.is_set() },
-                results,
-            );
+        let is_search = matches!(spec.source, Source::Workloads(_));
+        if !is_search && !results.so_far().has_met_failure() {
+            return;
+        }
+        if !interrupt.is_set() && self.whole.is_none() {
+            if is_search {
+                positive_control::run(
+                    spec,
+                    Trials { world, targets, stop: &|| interrupt.is_set() },
+                    results,
+                );
+            }
             examiner.find_causes(results);
             examiner.run_controls(results);
         }

@@ -1,6 +1,6 @@
-//! The ways to get a campaign that is ready to run: new, resumed, as a shard, or as a replay.
+//! The ways to get a campaign that is ready to run: new, resumed, as a shard, a replay or a verification.
 
-use super::config::options::{CampaignOptions, EngineOptions, ReportOptions};
+use super::config::options::{CampaignOptions, EngineOptions, ReportOptions, RunCount};
 use super::config::order::{Shard, Turn};
 use super::config::saved::SavedOptions;
 use super::config::seed::{eventful_seed, random_seed};
@@ -167,36 +167,71 @@ impl Campaign {
     }
 
     /// Repeats a plan as often as the options say. `changes` are those of a saved exact run's inputs.
-    pub fn replay(
+    pub fn replay(plan: Plan, options: CampaignOptions, changes: Option<Vec<String>>) -> Campaign {
+        let (start, files) = (start_of_replay(&plan, &options, changes), options.workloads.clone());
+        Campaign::of(options, Source::Plan(Box::new(plan)), files, start, BTreeSet::new())
+    }
+
+    /// Its first run is the counterexample, and `options.runs` are the new runs after it. `resumed` is the folder of
+    /// an interrupted verification.
+    pub fn verification(
         plan: Plan,
-        options: CampaignOptions,
-        changes: Option<Vec<String>>,
-        verifies: Option<SavedFinding>,
+        finding: SavedFinding,
+        mut options: CampaignOptions,
+        resumed: Option<&Path>,
         targets: &Targets,
     ) -> Result<Campaign, Failure> {
-        let workload = format!("replay-{}", plan.workload);
-        let repeats = options.workloads.first().and_then(|folder| read_failure(folder, &plan));
-        let repeats = repeats.map(|saved| Box::new(SavedFailure { changes, ..saved }));
-        let mut surroundings = match &verifies {
-            Some(finding) => Surroundings::of(finding, &plan, &options, targets)?,
-            None => Surroundings::default(),
+        let mut surroundings = Surroundings::of(&finding, &plan, &options, targets)?;
+        let mut start = CampaignStart {
+            verifies: Some(Box::new(finding)),
+            ..start_of_replay(&plan, &options, None)
         };
-        let is_narrow = verifies.is_some() && surroundings.new_runs.is_empty();
-        let start = CampaignStart {
-            workload,
-            seed: plan.id(),
-            repeats,
-            verifies: verifies.map(Box::new),
-            ..CampaignStart::default()
-        };
+        let (mut runs, mut done, mut journal) = (NonZeroU64::MIN, BTreeSet::new(), None);
+        if let Some(folder) = resumed {
+            let (earlier, _) = journal.insert(Journal::open(folder).usage()?);
+            if (&earlier.start.verifies, earlier.start.seed) != (&start.verifies, start.seed) {
+                return Err(anyhow!(
+                    "{}: this is not a verification of that counterexample",
+                    folder.display()
+                ))
+                .usage();
+            }
+            if earlier.ended {
+                return Err(anyhow!("{}: this verification has ended: leave out --resume to verify your present code", folder.display())).usage();
+            }
+            done.extend(
+                earlier
+                    .runs()
+                    .unavailable()?
+                    .map(|run| earlier.start.turn(&run.workload, run.seed)),
+            );
+            surroundings.earlier = earlier.verification.clone().unwrap_or_default();
+            options.runs = earlier
+                .start
+                .runs
+                .and_then(|runs| NonZeroU64::new(runs.saturating_sub(1)))
+                .map(RunCount::Fixed);
+            start.out = folder.to_owned();
+        }
+        if let Some(search) = &surroundings.search {
+            runs = runs.saturating_add(
+                options.runs.and(options.fixed_runs()).unwrap_or(search.default_count()),
+            );
+            options.random = search.saved.options.random;
+            start.inherited_recipe = Some(serde_json::to_value(&search.saved).usage()?);
+        }
         let files = options.workloads.clone();
-        let mut campaign =
-            Campaign::of(options, Source::Plan(Box::new(plan)), files, start, BTreeSet::new());
+        let options =
+            CampaignOptions { runs: Some(RunCount::Fixed(runs)), fail_fast: true, ..options };
+        let mut campaign = Campaign::of(options, Source::Plan(Box::new(plan)), files, start, done);
         let workload = &mut campaign.spec.start.workloads[0];
         workload.accepted = std::mem::take(&mut surroundings.accepted);
-        workload.diagnostics.extend(is_narrow.then_some(Diagnostic::NoNewRuns));
+        match &surroundings.search {
+            Some(search) => workload.faults.extend(search.workload.fault_names()),
+            None => workload.diagnostics.extend([Diagnostic::NoNewRuns]),
+        }
         campaign.spec.surroundings = surroundings;
-        Ok(campaign)
+        Ok(Campaign { resumed: journal, ..campaign })
     }
 
     fn of(
@@ -218,6 +253,20 @@ impl Campaign {
         let (sharers, surroundings) = (BTreeMap::new(), Surroundings::default());
         let spec = Spec { options, source, files, start, order, sharers, surroundings };
         Campaign { spec, resumed: None, whole: None }
+    }
+}
+
+fn start_of_replay(
+    plan: &Plan,
+    options: &CampaignOptions,
+    changes: Option<Vec<String>>,
+) -> CampaignStart {
+    let saved = options.workloads.first().and_then(|folder| read_failure(folder, plan));
+    CampaignStart {
+        workload: format!("replay-{}", plan.workload),
+        seed: plan.id(),
+        repeats: saved.map(|saved| Box::new(SavedFailure { changes, ..saved })),
+        ..CampaignStart::default()
     }
 }
 

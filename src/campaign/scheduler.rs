@@ -63,6 +63,8 @@ pub(super) trait RunSource<T>: Sync {
     /// See [`Batch::reached`].
     fn reached(&self, _plan: &Plan, _time: Nanos) {}
 
+    fn trial_began(&self, _purpose: Purpose) {}
+
     fn trial_ended(&self, _purpose: Purpose) {}
 }
 
@@ -222,6 +224,7 @@ impl<'a, T> Scheduler<'a, T> {
     fn propose(&self, wanted: Wanted) -> Option<(usize, Plan)> {
         loop {
             let (number, plan) = lock(&self.state).propose(wanted)?;
+            self.notify(number, RunSource::trial_began);
             let Err(problem) = plan.check(self.trials.targets) else { return Some((number, plan)) };
             self.trial_ended(number, plan, Recorded::inconclusive(problem));
         }
@@ -234,13 +237,17 @@ impl<'a, T> Scheduler<'a, T> {
         let expired = || began.elapsed() > CHECK_TIMEOUT || (self.trials.stop)();
         let budget = Budget { expired: &expired, ..Budget::default() };
         let case = Case::check(plan, execution, &context.accepted, &budget);
-        let trial = lock(&self.state).running.get(&number).map(|(_, trial)| *trial);
-        if let Some((runs, trial)) = self.runs.zip(trial) {
-            runs.trial_ended(trial.purpose);
-        }
+        self.notify(number, RunSource::trial_ended);
         let conclusion = lock(&self.state).observe(number, case);
         if let Some(conclusion) = conclusion {
             (self.concluded)(conclusion);
+        }
+    }
+
+    fn notify(&self, number: usize, event: fn(&(dyn RunSource<T> + 'a), Purpose)) {
+        let trial = lock(&self.state).running.get(&number).map(|(_, trial)| *trial);
+        if let Some((runs, trial)) = self.runs.zip(trial) {
+            event(runs, trial.purpose);
         }
     }
 

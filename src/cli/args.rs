@@ -222,9 +222,9 @@ pub(super) struct ReplayArgs {
     /// Seed of the cluster's boot, if an exact run shared it with others [default: --seed]
     #[arg(long, value_name = "SEED", requires_all = ["seed", "exact"])]
     pub(super) boot: Option<u64>,
-    /// Number of runs: on real processes a race may not happen each time
-    #[arg(short = 'n', long, default_value = "1", value_name = "N", value_parser = positive::<NonZeroU64>)]
-    pub(super) runs: NonZeroU64,
+    /// Number of runs: on real processes a race may not happen each time [default: 1]. With --verify, the number of new runs
+    #[arg(short = 'n', long, value_name = "N", value_parser = positive::<NonZeroU64>)]
+    pub(super) runs: Option<NonZeroU64>,
     /// Number of runs at once [default: adapts to the machine]
     #[arg(short, long, value_name = "N", value_parser = positive::<NonZeroUsize>)]
     pub(super) jobs: Option<NonZeroUsize>,
@@ -249,9 +249,15 @@ pub(super) struct ReplayArgs {
     /// The node or the service of the shell or the command [default: n1]
     #[arg(long = "in", value_name = "NODE", requires = "until")]
     pub(super) place: Option<String>,
-    /// Verify a fix: run the failure under many schedules, then its original plan and new runs, with the present code; exit with 0 if it is fixed
-    #[arg(long, conflicts_with_all = ["until", "runs", "seed", "build", "trust"])]
+    /// Verify a fix: run the failure under other schedules, then its original plan and new runs, with the present code; exit with 0 if it is fixed
+    #[arg(long, conflicts_with_all = ["until", "seed", "build", "trust"])]
     pub(super) verify: bool,
+    /// Continue the interrupted verification in this folder
+    #[arg(long, value_name = "DIR", requires = "verify", conflicts_with = "runs")]
+    pub(super) resume: Option<PathBuf>,
+    /// Do not shrink a failure that --verify meets
+    #[arg(long, requires = "verify")]
+    pub(super) no_shrink: bool,
     /// Use the project's present images and files instead of the saved ones
     #[arg(long)]
     pub(super) rebuild: bool,

@@ -11,12 +11,15 @@ use crate::report::reproducer::Reproducer;
 use anyhow::anyhow;
 use chaos::plan::Plan;
 use chaos::targets::Targets;
+use std::num::NonZeroU64;
 
 /// `--verify` takes the counterexample of a run, if it has one.
 pub(super) fn choose_folder(args: &mut ReplayArgs) -> Result<(), Failure> {
     if !args.verify {
         return Ok(());
     }
+    // The command may change to the directory of the saved run.
+    args.resume = args.resume.as_ref().map(std::path::absolute).transpose().usage()?;
     let mut folders = Reproducer::folders(&args.what);
     if folders.len() > 1 {
         let all: Vec<_> = folders.iter().map(|it| it.display().to_string()).collect();
@@ -87,17 +90,23 @@ pub(super) fn repeat(
     let trace = args.trace.then(|| Box::new(LogsSink(look(&args.look))) as Box<dyn Sink>);
     let options = CampaignOptions {
         workloads: vec![args.what],
-        runs: Some(RunCount::Fixed(args.runs)),
+        runs: args.runs.or((!args.verify).then_some(NonZeroU64::MIN)).map(RunCount::Fixed),
         seed: args.seed,
         jobs: args.jobs,
         fail_fast: args.fail_fast,
-        keep: true,
-        no_shrink: true,
+        keep: !args.verify,
+        no_shrink: !args.verify || args.no_shrink,
         out: args.out,
         mutant: args.mutant,
         node_args: args.node_args,
         world: args.world,
         ..CampaignOptions::default()
     };
-    Campaign::replay(plan, options, changes, finding, targets)?.run(targets, trace)
+    let campaign = match finding {
+        Some(finding) => {
+            Campaign::verification(plan, finding, options, args.resume.as_deref(), targets)?
+        }
+        None => Campaign::replay(plan, options, changes),
+    };
+    campaign.run(targets, trace)
 }

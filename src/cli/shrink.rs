@@ -79,10 +79,7 @@ pub(super) fn shrink(
         return nothing(plan, args, world, &deadline);
     };
     complain(&format!("{}\nfrom {}", goal.signature, Size::of(plan)));
-    let is_half_time = || args.time.is_some_and(|time| began.elapsed() * 2 > Duration::from(time));
-    let trials = Trials { world, targets, stop: &|| deadline.is_over() || is_half_time() };
-    let (first, execution) = starting_point(plan, execution, &goal, trials);
-    let start = (&first, Some(execution));
+    let start = (plan, Some(execution));
     let mut found = shrink::shrink_to(start, &goal, world, targets, &deadline, &mut progress());
     let took = Nanos::from_secs(began.elapsed().as_secs().max(1));
     let Some(execution) = found.execution.take() else {
@@ -114,7 +111,7 @@ pub(super) fn shrink(
 
 /// Says how small the result is, and why the search has ended.
 fn outcome(found: &Shrunk, world: &dyn World, deadline: &Deadline, continuation: &str) -> String {
-    let (size, trials) = (Size::of(&found.plan), found.trials);
+    let (size, trials) = (Size::of(&found.plan), found.passes.trials());
     let is_empty = size.operations + size.faults + size.steps == 0 && !found.plan.is_preemptive();
     let end = match found.minimal {
         true => "nothing more can be removed",
@@ -134,21 +131,6 @@ fn outcome(found: &Shrunk, world: &dyn World, deadline: &Deadline, continuation:
     format!("shrunk to {size} in {trials} trials: {end}")
 }
 
-/// Removing steps from a pattern seldom leads to a readable case, so its script comes first, as in a campaign.
-fn starting_point(
-    plan: &Plan,
-    execution: Recorded,
-    goal: &Goal,
-    trials: Trials<'_>,
-) -> (Plan, Recorded) {
-    let plan = trials.world.complete(plan.clone());
-    if trials.world.kind() != WorldKind::Exact || !plan.has_patterns() || plan.is_derived_script() {
-        return (plan, execution);
-    }
-    complain("looking for a short script, which may take minutes");
-    shrink::script::derive(&plan, &execution, goal, trials).unwrap_or((plan, execution))
-}
-
 /// The command that shrinks the result for twice as long.
 fn continuation(args: &ShrinkArgs, out: &Path, took: Nanos) -> String {
     let (folder, world) = (quoted(&out.to_string_lossy()), &args.world);
@@ -163,7 +145,9 @@ fn continuation(args: &ShrinkArgs, out: &Path, took: Nanos) -> String {
 fn deadline(args: &ShrinkArgs, world: &dyn World) -> Result<Deadline, Failure> {
     let interrupt = interrupt_on_signals().unavailable()?;
     let deadline = match args.time {
-        None if world.kind() == WorldKind::Exact => Deadline::for_shrinking(world, &interrupt),
+        None if world.kind() == WorldKind::Exact => {
+            Deadline::for_shrinking(world, &interrupt).minimizing()
+        }
         time => Deadline::after(time.map_or(TIME, Duration::from), &interrupt),
     };
     Ok(if args.until_readable { deadline.or_readable() } else { deadline })

@@ -65,8 +65,10 @@ pub(super) fn all<'a>(
         for diagnostic in recorded.chain(of_totals(workload, part, runs)) {
             // A workload that demonstrates a weakness needs no other evidence than its violation.
             let has_shown = workload.expect.is_some() && part.tally.invalid > 0;
-            // A fix may be what hides the fault from clients.
-            if start.verifies.is_some() && diagnostic == Diagnostic::FaultsUnnoticed {
+            // A fix may be what hides the fault from clients, and a verification says itself how far it got.
+            if start.verifies.is_some()
+                && matches!(diagnostic, Diagnostic::FaultsUnnoticed | Diagnostic::NoRun)
+            {
                 continue;
             }
             if (start.repeats.is_some() || start.verifies.is_some()) && needs_campaign(&diagnostic)

@@ -289,7 +289,7 @@ impl CampaignEnd {
     /// of chaos may have saved the run. So it has an exit code of its own, and the report names the reason.
     pub fn missed(&self) -> Option<NotReproduced<'_>> {
         let saved = self.start.repeats.as_ref()?;
-        let verification = self.runs.shown().first().and_then(|run| run.verification.as_ref());
+        let verification = self.runs.verification.as_ref();
         if verification.is_some_and(|it| it.is_fixed()) {
             return None;
         }

@@ -42,8 +42,6 @@ pub enum CampaignEvent {
         workload: String,
         seed: u64,
     },
-    /// Scripts are derived from a run, and tried.
-    Deriving(Box<RunRecord>),
     /// A run is repeated with fewer faults, to find out which it needs.
     Examining(Box<RunRecord>),
     /// A failing run is being shrunk, and this is the smallest case so far.
@@ -60,9 +58,13 @@ pub enum CampaignEvent {
         title: String,
         /// How many must pass.
         schedules: u64,
-        /// Those, and the executions of the later stages.
+        /// Those, and the executions of its original plans.
         trials: u64,
+        /// Those that passed before an interruption.
+        done: u64,
     },
+    /// The first schedules have passed, and an execution of an original plan begins.
+    VerifyingOriginal,
     /// One of those trials is over.
     VerificationAdvanced,
     /// The user pressed Ctrl-C: runs in progress are cancelled.

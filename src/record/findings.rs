@@ -7,7 +7,7 @@ use super::end::{CampaignEnd, Recurrence};
 use super::run::{Cause, Control, RunRecord, ShrunkRun};
 use super::start::{Regression, SavedFinding, WorkloadStart};
 use super::totals::{Failures, Suspicion};
-use chaos::check::{Property, Verdict};
+use chaos::check::{Property, Status, Verdict};
 use chaos::diagnostic::Diagnostic;
 use chaos::experiment::verification::Verification;
 use chaos::finding::{Failure, Id, Title};
@@ -287,6 +287,12 @@ impl CampaignEnd {
 
     /// The result of `chaos replay --verify`.
     pub fn verified(&self) -> Option<(&SavedFinding, &Verification)> {
-        Some((self.start.verifies.as_deref()?, self.runs.shown().first()?.verification.as_ref()?))
+        Some((self.start.verifies.as_deref()?, self.runs.verification.as_ref()?))
+    }
+
+    /// Whether a verification has met a failure that its counterexample does not show already.
+    pub fn has_met_failure(&self) -> bool {
+        self.verified().is_some_and(|(_, verification)| verification.now.failed == 0)
+            && self.runs.tally.status() == Status::Invalid
     }
 }

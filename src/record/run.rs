@@ -14,6 +14,7 @@ use chaos::facts::notes::{ServiceKind, TestResult, flaw};
 use chaos::finding::{Failure, Id, Title};
 use chaos::plan::{Lineage, Machine, Plan, Size};
 use chaos::search::Progress;
+use chaos::shrink::PassLog;
 use chaos_node::Nanos;
 use chaos_property::{Evidence, TraceHash};
 use serde::{Deserialize, Serialize};
@@ -234,9 +235,14 @@ pub struct Cause {
     /// What must happen in its schedules after a fix.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub witnesses: BTreeSet<Witness>,
-    /// Whether trials with fewer faults are missing or had no verdict.
+    /// Whether trials have not shown that it needs the faults in its id.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_provisional: bool,
+    /// Whether shrinking is done with its best plan.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_shrunk: bool,
+    #[serde(default, skip_serializing_if = "PassLog::is_empty")]
+    pub passes: PassLog,
 }
 
 /// A diagnostic about the trials of a finding.
@@ -270,6 +276,9 @@ pub struct ShrunkRun {
     /// Its own violation: other times and clients than those of the original run.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub summary: String,
+    /// The headline of that violation, if it has another symptom than the original run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other_symptom: Option<String>,
     /// What it needs of its machine, in lines.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cause: Vec<String>,

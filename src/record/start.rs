@@ -54,6 +54,9 @@ pub struct CampaignStart {
     /// The options and the text of the workloads, for `--resume` and `chaos merge`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipe: Option<serde_json::Value>,
+    /// For a verification, that of the campaign which found the failure. Its own findings are verified with it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inherited_recipe: Option<serde_json::Value>,
 }
 
 impl CampaignStart {

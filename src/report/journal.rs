@@ -9,6 +9,7 @@ use crate::record::{
     CampaignEnd, CampaignEvent, CampaignStart, Cause, Control, Remark, RunRecord, ShrunkRun, Sink,
     Tally,
 };
+use chaos::experiment::verification::Verification;
 use chaos_node::Nanos;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -98,6 +99,8 @@ struct WrittenEnd<'a> {
     controls: &'a [Control],
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     remarks: &'a BTreeSet<Remark>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    verification: Option<&'a Verification>,
     tally: &'a Tally,
 }
 
@@ -117,6 +120,7 @@ impl Written<'_> {
             shrunk: &end.shrunk,
             controls: &end.controls,
             remarks: &end.remarks,
+            verification: end.runs.verification.as_ref(),
             tally: &end.runs.tally,
         };
         Written { end: Some(last), ..Written::begun(&end.start) }
@@ -135,6 +139,7 @@ pub struct Journal {
     pub shrunk: Vec<ShrunkRun>,
     pub controls: Vec<Control>,
     pub remarks: BTreeSet<Remark>,
+    pub verification: Option<Verification>,
     /// Whether it ended without interruption.
     pub ended: bool,
     pub took: Took,
@@ -159,6 +164,7 @@ struct End {
     controls: Vec<Control>,
     #[serde(default)]
     remarks: BTreeSet<Remark>,
+    verification: Option<Verification>,
     #[serde(flatten)]
     took: Took,
     #[serde(default)]
@@ -213,10 +219,14 @@ impl Journal {
         lock(&file, folder)?;
         cut(&mut file).map_err(refused(&path))?;
         let ended = end.as_ref().is_some_and(|end| !end.interrupted);
-        let End { causes, shrunk, controls, remarks, took, .. } = end.unwrap_or_default();
+        let End { causes, shrunk, controls, remarks, verification, took, .. } =
+            end.unwrap_or_default();
         // A resumed campaign may change the working directory.
         let path = std::path::absolute(&path).map_err(refused(&path))?;
-        Ok((Journal { start, causes, shrunk, controls, remarks, ended, took, path }, file))
+        Ok((
+            Journal { start, causes, shrunk, controls, remarks, verification, ended, took, path },
+            file,
+        ))
     }
 
     /// The finished runs, each once, in the order in which they ended. Skips a line that a full disk left

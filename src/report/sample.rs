@@ -22,6 +22,7 @@ fn shrunk() -> ShrunkRun {
         duration: Nanos::from_millis(412),
     };
     ShrunkRun {
+        other_symptom: None,
         suspected: None,
         rate: None,
         rejected_rate: None,

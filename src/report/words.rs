@@ -156,6 +156,13 @@ pub(crate) fn shrunk(shrunk: &ShrunkRun) -> String {
     }
 }
 
+pub(super) fn other_symptom(shrunk: &ShrunkRun) -> Option<String> {
+    let symptom = text::one_line(shrunk.other_symptom.as_ref()?).to_lowercase();
+    Some(format!(
+        "the counterexample has another symptom than its run: {symptom}. That is usually the same bug"
+    ))
+}
+
 /// How often a counterexample fails under other schedules, and what follows for its verification.
 pub(super) fn reliability(shrunk: &ShrunkRun) -> Option<String> {
     let Rate { failed, of } = shrunk.rejected_rate.or(shrunk.rate)?;

@@ -195,13 +195,14 @@ fn half_a_fix_fails_a_verification_and_a_whole_one_states_its_limits() {
     let folder = home.campaign("again").join(regression["findings"][0]["folder"].as_str().unwrap());
     assert!(fs::read_to_string(folder.join("trials.jsonl")).unwrap().contains("original-plan"));
     let half = home.uncached(command, &[]).code(1);
-    assert!(half.out.contains("✗ not fixed"), "{half}");
+    for text in
+        ["✗ not fixed", "The counterexample passes now", "counterexample: ", "id linearizable/"]
+    {
+        assert!(half.words().contains(text), "{half}");
+    }
     home.write("edit", "right");
     let fixed = home.uncached(command, &[]).code(0);
-    assert!(
-        fixed.words().contains("0 of 3 schedules. It occurred in 0 of 6 new runs. Up to 10 %"),
-        "{fixed}"
-    );
+    assert!(fixed.words().contains("in which it was found passes. 12 new runs passed."), "{fixed}");
 }
 
 #[test(slow, needs(Python))]

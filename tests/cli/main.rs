@@ -74,6 +74,7 @@ mod time;
 mod traffic;
 mod transactions;
 mod verdicts;
+mod verification;
 mod workflows;
 mod workloads;
 

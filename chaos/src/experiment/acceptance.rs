@@ -71,7 +71,7 @@ async fn shown_by(
     candidates: &[&Id],
 ) -> Option<Failure> {
     let plans = candidates.iter().map(|id| restricted(case, failure, &id.needs)).collect();
-    let mut trials = with_fewer_faults(lab, plans, SCHEDULES);
+    let mut trials = with_fewer_faults(lab, plans, 0..SCHEDULES);
     loop {
         let (_, trial) = trials.next().await?;
         let shown = trial.failures.into_iter().find(|shown| candidates.contains(&&shown.id));

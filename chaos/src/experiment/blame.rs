@@ -1,7 +1,7 @@
 //! What every execution goes through before its failures count: the controls, and then the accepted findings.
 
 use super::lab::Lab;
-use super::{acceptance, control, jobs};
+use super::{acceptance, control, expiry, jobs};
 use crate::check::Property;
 use crate::diagnostic::Diagnostic;
 use crate::finding::Case;
@@ -9,7 +9,8 @@ use crate::finding::Case;
 /// Afterwards the [open](Case::open) failures are the program's fault, and new.
 pub(super) async fn settle(lab: &Lab, case: Case) -> (Case, Vec<Diagnostic>) {
     let mut diagnostics = Vec::new();
-    let mut case = jobs::without_jobs(lab, case, &mut diagnostics).await;
+    let case = jobs::without_jobs(lab, case, &mut diagnostics).await;
+    let mut case = expiry::excuse(lab, case).await;
     if let Some(doubt) = control::refusal(lab, &case).await {
         case = case.doubting(&[Property::RECOVERY], &doubt.reason, &lab.context.accepted);
         diagnostics.extend(doubt.diagnostic);

@@ -53,13 +53,14 @@ pub enum Purpose {
     AfterStall,
     /// The victims of a fault stay absent until the cluster serves without them.
     Drill,
+    /// A few writes, and then minutes without a request.
+    Expiry,
     /// One client writes ever longer values.
     ValueSize,
     FewerFaults,
     AnotherSchedule,
     /// The run in which a failure was found, before it was shrunk.
     OriginalPlan,
-    NewRun,
 }
 
 /// Identifies a trial in its experiment.

@@ -2,7 +2,7 @@
 //!
 //! | question | module |
 //! | --- | --- |
-//! | Is the program to blame, or the workload? | [`control`], `jobs` |
+//! | Is the program to blame, or the workload? | [`control`], `jobs`, `expiry` |
 //! | Would the checks notice a loss of data? | [`wipe`] |
 //! | How long may its values be? | [`values`] |
 //! | Is a cluster that stopped serving late, or stuck? | `silence` |
@@ -26,6 +26,7 @@
 mod acceptance;
 mod blame;
 pub mod control;
+mod expiry;
 mod jobs;
 mod lab;
 pub mod measurement;

@@ -8,14 +8,19 @@ use crate::plan::Plan;
 use crate::world::WorldKind;
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 /// With fewer faults a violation may come later.
 const SLACK: Nanos = Nanos::from_secs(1);
 
+/// A fault is blamed only if the failure recurs with it this often, in at most `MAX_SCHEDULES` other schedules.
+const RECURRENCES: usize = 2;
+const MAX_SCHEDULES: usize = 4;
+
 pub struct Narrowed {
     /// The same symptom with as few needs as trials can show. None if all suspects stay.
     pub case: Option<Case>,
-    /// Whether a suspect stays only because no trial without it had a verdict.
+    /// Whether a suspect stays without evidence: trials without it had no verdict, or may have passed by chance.
     pub is_provisional: bool,
 }
 
@@ -26,10 +31,6 @@ pub async fn narrow(
     tries_without_faults: bool,
 ) -> Narrowed {
     lab.learn(&run);
-    let mut refuted = BTreeSet::new();
-    if !tries_without_faults {
-        refuted.insert(Needs::new());
-    }
     let mut narrowed: Option<Case> = None;
     'narrower: loop {
         let case = narrowed.as_ref().unwrap_or(&run);
@@ -44,30 +45,72 @@ pub async fn narrow(
                 && !lab.context.accepted.contains(&failure.id.with_needs(needs.clone()))
         };
         let mut candidates = subsets(suspects);
-        candidates.retain(|needs| is_fewer(needs) && !refuted.contains(needs));
+        candidates.retain(|needs| is_fewer(needs) && (tries_without_faults || !needs.is_empty()));
         let mut plans: Vec<_> =
             candidates.iter().map(|needs| case.restricted(failure, needs)).collect();
         if lab.context.world == WorldKind::Exact {
             shorten(&mut plans, case, &signature);
         }
-        // Few bugs need several classes of faults, so that conclusion gets more schedules.
-        let mut trials = with_fewer_faults(&lab, plans, if suspects.len() > 1 { 2 } else { 1 });
-        let mut passed = BTreeSet::new();
-        while let Some((number, trial)) = trials.next().await {
-            if trial.find(&signature).is_some_and(|found: &Failure| is_fewer(&found.id.needs)) {
-                if !lab.context.world.is_quick() {
-                    refuted.extend(passed);
+        // Most suspects go in the first schedule. The others stay if they pass in twice as many as the failure took to recur.
+        let (mut schedules, mut is_provisional) = (0..1, false);
+        while !schedules.is_empty() && !plans.is_empty() {
+            let mut trials = with_fewer_faults(&lab, plans.clone(), schedules.clone());
+            let mut passed = BTreeSet::new();
+            while let Some((number, trial)) = trials.next().await {
+                if trial.find(&signature).is_some_and(|found: &Failure| is_fewer(&found.id.needs)) {
+                    narrowed = Some(trial);
+                    continue 'narrower;
+                } else if trial.decides(&signature) {
+                    passed.insert(number % plans.len());
                 }
-                narrowed = Some(trial);
-                continue 'narrower;
-            } else if trial.decides(&signature) {
-                passed.insert(candidates[number % candidates.len()].clone());
             }
+            drop(trials);
+            is_provisional = passed.len() < plans.len() || lab.is_unfinished();
+            if is_provisional || schedules.start > 0 {
+                break;
+            }
+            let took = schedules_to_recur(&lab, case, &signature).await;
+            (schedules, is_provisional) = (1..2 * took.unwrap_or(0), took.is_none());
+            // What fails with few faults also fails with more, so only the largest subsets need them.
+            let mut subsets = candidates.iter();
+            plans.retain(|_| {
+                subsets.next().is_some_and(|own| {
+                    candidates.iter().filter(|other| own.is_subset(other)).count() == 1
+                })
+            });
         }
-        let is_provisional = passed.len() < candidates.len() || lab.is_unfinished();
         let Some(case) = narrowed else { return Narrowed { case: None, is_provisional } };
         let case = with_all_checks(&lab, case, &run.plan, &signature).await;
         return Narrowed { is_provisional: is_provisional || case.is_none(), case };
+    }
+}
+
+/// None if the failure is too rare for its absence to mean anything.
+async fn schedules_to_recur(lab: &Lab, case: &Case, signature: &Signature) -> Option<usize> {
+    let mut plans = vec![case.plan.clone()];
+    let mut trials = if case.plan.is_derived_script() {
+        // Its measurement begins with the same ones.
+        lab.series(Purpose::AnotherSchedule, MAX_SCHEDULES, move |number| {
+            vary::neighbour(&plans[0], number as u64)
+        })
+    } else {
+        if lab.context.world == WorldKind::Exact && !case.plan.has_generated_steps() {
+            shorten(&mut plans, case, signature);
+        }
+        in_schedules(lab, Purpose::AnotherSchedule, plans, 1..1 + MAX_SCHEDULES)
+    };
+    let mut failures = 0;
+    loop {
+        let (number, trial) = trials.next().await?;
+        failures += usize::from(
+            trial
+                .failures
+                .iter()
+                .any(|failure| signature.matches(failure) || signature.is_sibling(failure)),
+        );
+        if failures == RECURRENCES {
+            return Some((number + 1).div_ceil(seeds_per_schedule(lab)));
+        }
     }
 }
 
@@ -121,16 +164,35 @@ fn subsets(suspects: &Needs) -> Vec<Needs> {
     all
 }
 
-/// Each plan runs under its own schedule before any runs under another.
-pub(super) fn with_fewer_faults(lab: &Lab, plans: Vec<Plan>, schedules: usize) -> Series<'_> {
-    let (fork, schedules) = match lab.context.world {
-        // Simulated runs are cheap, and their failures are rarer.
-        WorldKind::Sim => (Fork::Start, 16 * schedules),
-        WorldKind::Exact => (Fork::At(Nanos::ZERO, None), schedules),
-        WorldKind::Processes => (Fork::Start, schedules),
+pub(super) fn with_fewer_faults(
+    lab: &Lab,
+    plans: Vec<Plan>,
+    schedules: Range<usize>,
+) -> Series<'_> {
+    in_schedules(lab, Purpose::FewerFaults, plans, schedules)
+}
+
+/// Simulated runs are cheap, and their failures are rarer.
+fn seeds_per_schedule(lab: &Lab) -> usize {
+    if lab.context.world.is_quick() { 16 } else { 1 }
+}
+
+/// Schedule 0 is a plan's own. All plans run under one schedule before any runs under the next.
+fn in_schedules(
+    lab: &Lab,
+    purpose: Purpose,
+    plans: Vec<Plan>,
+    schedules: Range<usize>,
+) -> Series<'_> {
+    let fork = if lab.context.world == WorldKind::Exact {
+        Fork::At(Nanos::ZERO, None)
+    } else {
+        Fork::Start
     };
-    lab.series(Purpose::FewerFaults, plans.len() * schedules, move |number| {
-        let (plan, schedule) = (plans[number % plans.len()].clone(), number / plans.len());
+    let seeds = seeds_per_schedule(lab);
+    lab.series(purpose, plans.len() * schedules.len() * seeds, move |number| {
+        let (plan, schedule) =
+            (plans[number % plans.len()].clone(), schedules.start * seeds + number / plans.len());
         let seed = vary::seed(plan.seed, &format!("schedule {schedule}"));
         if schedule == 0 { plan } else { vary::reschedule(plan, fork, seed) }
     })

@@ -110,7 +110,8 @@ async fn execute(lab: &Lab, drill: Plan) -> Next {
 
 /// The run with a drill that demands no more than its control. None unless a pattern on equal nodes has waited in vain.
 fn ending_with(Case { plan, execution, .. }: &Case, drill: &Drill) -> Option<Plan> {
-    let has_waited = plan.has_patterns() && matches!(execution.script, Some(ScriptEnd::Failed(_)));
+    let has_waited =
+        plan.has_generated_steps() && matches!(execution.script, Some(ScriptEnd::Failed(_)));
     if plan.target.has_roles() || !has_waited || !plan.tour.is_empty() {
         return None;
     }
@@ -125,7 +126,7 @@ fn ending_with(Case { plan, execution, .. }: &Case, drill: &Drill) -> Option<Pla
 /// When the cluster had stopped serving, and for how long the run has waited.
 fn outage(Case { plan, execution, .. }: &Case) -> Option<(Nanos, Nanos)> {
     if let Some(ScriptEnd::Failed(step)) = &execution.script
-        && plan.has_patterns()
+        && plan.has_generated_steps()
     {
         return Some((step.time, step.time - step.entered));
     }

@@ -196,7 +196,16 @@ fn a_former_id_accepts_its_crash_and_the_id_of_another_crash_does_not() {
 
 #[test]
 fn an_id_is_provisional_unless_trials_have_decided_each_suspect() {
-    let table: [(Program, usize, Option<&str>, bool); 4] = [
+    let table: [(Program, usize, Option<&str>, bool); 6] = [
+        // A rare race, which no trial has again.
+        (|plan| loses_if(plan.faults.len() == 2 && plan.noise.is_empty(), plan), 99, None, true),
+        // A frequent one, which only the first trials lack.
+        (
+            |plan| loses_if(plan.faults.len() == 2 || !plan.noise.is_empty(), plan),
+            99,
+            Some("linearizable/lost-write"),
+            false,
+        ),
         (volatile, 99, Some(LOSS), false),
         (|plan| loses_if(plan.faults.len() == 2, plan), 99, None, false),
         (|plan| hangs_if(!has(plan, "pause"), volatile(plan)), 99, None, true),
@@ -414,22 +423,26 @@ fn verified_accepting(
         before: measured.rate,
         witnesses: measured.witnesses,
         originals: with("kill pause"),
-        new_runs: with("kill pause kill"),
+        earlier: Verification::default(),
         effort: Effort::REQUESTED,
     };
-    let run = case(small.clone(), edited, &context);
-    let examined =
-        drive(Experiment::new(&context, |lab| examine(lab, run, Some(claim))), edited, rounds)
-            .value;
-    (examined.verification.unwrap(), examined.case.status())
+    let (run, own) = (case(small.clone(), edited, &context), Some(claim.clone()));
+    let mut last =
+        drive(Experiment::new(&context, |lab| examine(lab, run, own)), edited, rounds).value;
+    let mut verification = last.verification.unwrap();
+    if verification.is_fixed() {
+        last = examined(with("kill pause kill").remove(0), edited, &context).value;
+        verification.add_new_run(&claim.judge_new_run(&last, &context.accepted), true);
+    }
+    (verification, last.case.status())
 }
 
 #[test]
 fn a_fix_needs_evidence_and_breadth() {
     use Status::{Invalid, Valid};
     let table: [(Program, bool, Status, &str); 9] = [
-        (durable, true, Valid, "Up to 10 % of the schedules may still fail"),
-        (|plan| refuses_if(has(plan, "kill"), plan), true, Valid, "0 of 1 new run"),
+        (durable, true, Valid, "Only a longer campaign"),
+        (|plan| refuses_if(has(plan, "kill"), plan), true, Valid, "1 new run passed"),
         (
             |plan| crashes_if(plan.faults.len() == 3, durable(plan)),
             false,
@@ -441,9 +454,14 @@ fn a_fix_needs_evidence_and_breadth() {
             |plan| loses_if(plan.faults.len() == 2, plan),
             false,
             Invalid,
-            "had shown it failed in 1 of 1",
+            "in which it was found still fails",
         ),
-        (|plan| loses_if(plan.faults.len() == 3, plan), false, Invalid, "1 of 1 new run"),
+        (
+            |plan| loses_if(plan.faults.len() == 3, plan),
+            false,
+            Invalid,
+            "a new run has the same failure",
+        ),
         (|plan| refuses_if(true, plan), false, Valid, "`put x` no longer succeeds"),
         (
             |plan| store(plan, Ok(Value::Nil), Err(EventType::Fail)),
@@ -462,8 +480,8 @@ fn a_fix_needs_evidence_and_breadth() {
         );
         assert!(verification.scope().contains(words), "row {row}: {verification:?}");
     }
-    let (stopped, _) = verified(&plan("kill"), volatile, durable, 6);
-    assert!(stopped.now.of == 25 && stopped.unfinished && !stopped.is_fixed(), "{stopped:?}");
+    let (stopped, _) = verified(&plan("kill"), volatile, durable, 1);
+    assert!(stopped.now.of == 5 && stopped.unfinished && !stopped.is_fixed(), "{stopped:?}");
 }
 
 #[test]

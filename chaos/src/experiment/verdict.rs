@@ -45,8 +45,8 @@ pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
     }
     for (purpose, trial) in lab.kept() {
         let trial = match purpose {
-            // Both were settled as the run itself.
-            Purpose::Run | Purpose::AfterJobs => continue,
+            // These were settled with the run itself.
+            Purpose::Run | Purpose::AfterJobs | Purpose::Expiry => continue,
             Purpose::Control => {
                 trial.doubting(&[Property::RECOVERY], "a control has no faults", accepted)
             }

@@ -3,7 +3,8 @@
 //! 1. So many neighbours of the counterexample pass that chance cannot explain it, given their
 //!    [earlier rate](super::measurement).
 //! 2. They have the [evidence](Witness) that the failure could have shown.
-//! 3. The original plan and a few new runs pass too, because half a fix may cover just the counterexample.
+//! 3. The original plan passes too, because half a fix may cover just the counterexample.
+//! 4. So do the [new runs](Claim::judge_new_run) of the campaign around it.
 
 use super::blame::settle;
 use super::control::without_faults;
@@ -11,10 +12,12 @@ use super::lab::{Lab, Purpose};
 use super::measurement::{MAX_INCONCLUSIVE, TrialResult};
 use super::rate::{MAX_PASSES, Rate};
 use super::vary::{neighbour, on_behalf_of};
+use super::verdict::Examined;
 use super::witness::Witness;
+use crate::check::Status;
 use crate::diagnostic::Diagnostic;
-use crate::finding::{Case, Signature};
-use crate::plan::{Plan, Size};
+use crate::finding::{Case, Id, Signature};
+use crate::plan::Plan;
 use crate::story::words::count;
 use crate::world::WorldKind;
 use schemars::JsonSchema;
@@ -25,36 +28,24 @@ use std::fmt;
 /// The numbers of trials in a verification.
 #[derive(Clone, Copy, Debug)]
 pub struct Effort {
-    /// The neighbours that must pass even if the failure was certain, because half a fix only lowers its rate.
-    min_passes: u64,
     /// The limit for a rare failure, except in the simulator.
     max_passes: u64,
-    pub new_runs: usize,
-    /// Further new runs for a replicated system. Churn finds most of its bugs, but seldom in one run.
-    pub churn_runs: u64,
     /// Whether any other new failure leaves the fix unverified. An edit may have traded one bug for another.
     must_be_clean: bool,
 }
 
 impl Effort {
     /// Every campaign pays this for each of its regressions.
-    pub const REGRESSION: Effort =
-        Effort { min_passes: 10, max_passes: 50, new_runs: 3, churn_runs: 0, must_be_clean: false };
-    /// Thirty passes exclude a rate of 10 %.
-    pub const REQUESTED: Effort = Effort {
-        min_passes: 30,
-        max_passes: MAX_PASSES,
-        new_runs: 6,
-        churn_runs: 10,
-        must_be_clean: true,
-    };
+    pub const REGRESSION: Effort = Effort { max_passes: 50, must_be_clean: false };
+    pub const REQUESTED: Effort = Effort { max_passes: MAX_PASSES, must_be_clean: true };
 }
 
-/// Each original plan runs under so many schedules, of which the first is its own.
-const ORIGINAL_SCHEDULES: u64 = 3;
+/// The neighbours that must pass even if the failure was certain. They precede the original plans.
+const MIN_PASSES: u64 = 8;
+/// The schedules of each original plan. The first is its own.
+const ORIGINAL_SCHEDULES: u64 = 2;
 
-/// So many neighbours precede those.
-const FIRST_NEIGHBOURS: u64 = 5;
+const OTHER_FAILURE: &str = "another failure occurred, so fix or accept that first";
 
 /// The claim that a saved failure is fixed.
 #[derive(Clone)]
@@ -64,31 +55,61 @@ pub struct Claim {
     pub witnesses: BTreeSet<Witness>,
     /// The other plans that have shown it.
     pub originals: Vec<Plan>,
-    pub new_runs: Vec<Plan>,
+    /// The result of an interrupted verification, whose neighbours are not repeated.
+    pub earlier: Verification,
     pub effort: Effort,
 }
 
 impl Claim {
     /// How many trials a right fix takes, apart from controls.
-    pub fn trials(&self, plan: &Plan, world: WorldKind) -> u64 {
-        self.schedules(plan, world)
-            + ORIGINAL_SCHEDULES * self.originals.len() as u64
-            + self.new_runs.len() as u64
+    pub fn trials(&self, world: WorldKind) -> u64 {
+        self.schedules(world) + ORIGINAL_SCHEDULES * self.originals.len() as u64
     }
 
-    /// How many neighbours of its plan must pass. A large plan costs more, and has many chances to fail in each.
-    pub fn schedules(&self, plan: &Plan, world: WorldKind) -> u64 {
-        let (Effort { min_passes, max_passes, .. }, fewest) =
-            (self.effort, Effort::REGRESSION.min_passes);
-        let is_cheap = world.is_quick()
-            || plan.is_derived_script()
-            || (Size::of(plan).is_readable() && !plan.has_patterns());
-        let (min, max) = (
-            if is_cheap { min_passes } else { fewest },
-            if world.is_quick() { MAX_PASSES } else { max_passes },
-        );
-        self.before.and_then(Rate::passes_needed).map_or(fewest, |needed| needed.clamp(min, max))
+    /// How many neighbours of its plan must pass.
+    pub fn schedules(&self, world: WorldKind) -> u64 {
+        let max = if world.is_quick() { MAX_PASSES } else { self.effort.max_passes };
+        self.before.and_then(Rate::passes_needed).unwrap_or(0).clamp(MIN_PASSES, max)
     }
+
+    /// What a run of the search adds to the verification.
+    pub fn judge_new_run(
+        &self,
+        Examined { case, diagnostics, .. }: &Examined,
+        accepted: &BTreeSet<Id>,
+    ) -> Verification {
+        let result = TrialResult::of(case, &self.signature, &self.witnesses, accepted);
+        let missing = match case.status() {
+            Status::Unknown => Some("a new run had no verdict".to_owned()),
+            _ if case.open().next().is_some() => Some(OTHER_FAILURE.to_owned()),
+            _ if result == TrialResult::Passed
+                && let Some(test) = self.skipped_test(case) =>
+            {
+                Some(test)
+            }
+            _ => unproven_acceptance(diagnostics),
+        };
+        Verification {
+            new_runs: Rate {
+                failed: (result == TrialResult::SameFailure).into(),
+                of: (result != TrialResult::Inconclusive).into(),
+            },
+            differs: matches!(result, TrialResult::Sibling | TrialResult::OtherFailure),
+            missing,
+            ..Verification::default()
+        }
+    }
+
+    /// A test that skips itself whenever it would fail passes in all other schedules.
+    fn skipped_test(&self, case: &Case) -> Option<String> {
+        let mut tests = self.witnesses.iter().filter(|witness| matches!(witness, Witness::Test(_)));
+        tests.find(|test| !test.is_in(case)).map(Witness::to_string)
+    }
+}
+
+fn unproven_acceptance(diagnostics: &[Diagnostic]) -> Option<String> {
+    let is_unproven = |doubt: &&Diagnostic| matches!(doubt, Diagnostic::AcceptanceUnproven { .. });
+    diagnostics.iter().find(is_unproven).map(Diagnostic::to_string)
 }
 
 /// The neighbours of a finding's plan when it was found, and now.
@@ -112,7 +133,7 @@ pub struct Verification {
     /// The evidence that is missing, such as a test that did not run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missing: Option<String>,
-    /// Whether a time limit ended it.
+    /// Whether a time limit or an interruption ended it.
     #[serde(default)]
     pub unfinished: bool,
 }
@@ -120,6 +141,20 @@ pub struct Verification {
 impl Verification {
     pub fn has_failed(&self) -> bool {
         [self.now, self.original, self.new_runs].iter().any(|rate| rate.failed > 0)
+    }
+
+    /// Whether nothing so far speaks against the fix, so that further executions are worth their time.
+    pub fn is_promising(&self) -> bool {
+        !self.has_failed() && !self.differs && self.missing.is_none() && !self.may_hide_failures()
+    }
+
+    pub fn add_new_run(&mut self, run: &Verification, is_last: bool) {
+        self.new_runs.failed += run.new_runs.failed;
+        self.new_runs.of += run.new_runs.of;
+        self.differs |= run.differs;
+        let has_no_verdict =
+            (is_last && self.new_runs.of == 0).then(|| "no new run had a verdict on it".to_owned());
+        self.missing = self.missing.take().or_else(|| run.missing.clone()).or(has_no_verdict);
     }
 
     pub fn is_fixed(&self) -> bool {
@@ -132,7 +167,7 @@ impl Verification {
             _ if self.has_failed() => return None,
             _ if self.differs => "its property is violated in another way".to_owned(),
             _ if let Some(missing) = &self.missing => missing.clone(),
-            _ if self.unfinished => "it is unfinished, because the time was over".to_owned(),
+            _ if self.unfinished => "it was stopped before its end".to_owned(),
             _ if self.may_hide_failures() => {
                 format!("{} had no verdict on it", count(self.inconclusive, "further schedule"))
             }
@@ -164,20 +199,36 @@ impl Verification {
     /// What else was tried, and what it leaves open, as sentences.
     pub fn scope(&self) -> String {
         let mut sentences = Vec::new();
-        if let Rate { failed, of: of @ 1.. } = self.original {
+        if let (Rate { failed: 0, of: of @ 1.. }, false) = (
+            self.now,
+            self.is_fixed() || (self.differs && self.original.of + self.new_runs.of == 0),
+        ) {
             sentences.push(format!(
-                "The other plans that had shown it failed in {failed} of {}.",
-                count(of, "schedule")
+                "The counterexample passes now, also in {}.",
+                count(of, "other schedule")
             ));
         }
-        if let Rate { failed, of: of @ 1.. } = self.new_runs {
-            sentences.push(format!("It occurred in {failed} of {}.", count(of, "new run")));
+        let is_clean = !self.differs && self.missing.is_none();
+        match self.original {
+            Rate { failed: 1.., .. } => {
+                sentences.push("But the larger run in which it was found still fails.".to_owned())
+            }
+            Rate { of: 1.., .. } if is_clean || self.new_runs.of > 0 => {
+                sentences.push("The larger run in which it was found passes.".to_owned())
+            }
+            _ => {}
+        }
+        match self.new_runs {
+            Rate { failed: 1.., .. } => {
+                sentences.push("But a new run has the same failure.".to_owned())
+            }
+            Rate { of: of @ 1.., .. } if is_clean => {
+                sentences.push(format!("{} passed.", count(of, "new run")))
+            }
+            _ => {}
         }
         if self.is_fixed() {
-            let percent = self.possible_rate();
-            sentences.push(format!(
-                "Up to {percent} % of the schedules may still fail (95 % confidence). Only a new campaign finds rarer variants."
-            ));
+            sentences.push("Only a longer campaign finds rarer variants.".to_owned());
         }
         sentences.extend(self.doubt().map(|doubt| format!("This does not verify a fix: {doubt}.")));
         sentences.join(" ")
@@ -207,13 +258,18 @@ pub(super) async fn verify(lab: &Lab, run: &Case, claim: &Claim) -> (Verificatio
         lab,
         run,
         claim,
-        result: Verification { before: claim.before, ..Verification::default() },
-        unseen: claim.witnesses.clone(),
+        result: Verification {
+            before: claim.before,
+            now: claim.earlier.now,
+            inconclusive: claim.earlier.inconclusive,
+            ..Verification::default()
+        },
+        unseen: claim.witnesses.iter().filter(|witness| !witness.is_in(run)).cloned().collect(),
         refutation: None,
         unrelated: None,
     };
-    let needed = claim.schedules(&run.plan, lab.context.world);
-    verifier.neighbours(needed.min(FIRST_NEIGHBOURS)).await;
+    let needed = claim.schedules(lab.context.world);
+    verifier.neighbours(MIN_PASSES).await;
     // Half a fix passes all neighbours, so the original plan need not wait for the rest of them.
     let is_early = verifier.is_open() && verifier.unseen.is_empty();
     if is_early {
@@ -226,15 +282,13 @@ pub(super) async fn verify(lab: &Lab, run: &Case, claim: &Claim) -> (Verificatio
     if !is_early {
         verifier.originals().await;
     }
-    verifier.result.new_runs = verifier.others(Purpose::NewRun, "new run", &claim.new_runs).await;
     let has_other = verifier.unrelated.is_some()
         || run.open().next().is_some()
         || lab.kept().iter().any(|(purpose, trial)| {
             *purpose == Purpose::AnotherSchedule && trial.is_new(&lab.context.accepted)
         });
     if has_other && claim.effort.must_be_clean && verifier.is_open() {
-        verifier.result.missing =
-            Some("another failure occurred, so fix or accept that first".to_owned());
+        verifier.result.missing = Some(OTHER_FAILURE.to_owned());
     }
     (
         Verification { unfinished: lab.is_unfinished(), ..verifier.result },
@@ -256,9 +310,7 @@ struct Verifier<'a> {
 
 impl Verifier<'_> {
     fn is_open(&self) -> bool {
-        self.refutation.is_none()
-            && self.result.missing.is_none()
-            && !self.result.may_hide_failures()
+        self.refutation.is_none() && self.result.is_promising()
     }
 
     /// Whether a trial shows the failure. None if it could not have.
@@ -271,11 +323,8 @@ impl Verifier<'_> {
                 self.refutation = Some(trial);
             }
             TrialResult::Passed => {
-                // A test that skips itself whenever it would fail passes in all other schedules.
-                let mut tests =
-                    witnesses.iter().filter(|witness| matches!(witness, Witness::Test(_)));
-                if let Some(test) = tests.find(|test| !test.is_in(&trial)) {
-                    self.result.missing = Some(test.to_string());
+                if let Some(test) = self.claim.skipped_test(&trial) {
+                    self.result.missing = Some(test);
                     return None;
                 }
                 self.unseen.retain(|witness| !witness.is_in(&trial));
@@ -283,15 +332,6 @@ impl Verifier<'_> {
             TrialResult::Inconclusive => return None,
         }
         Some(result == TrialResult::SameFailure)
-    }
-
-    async fn originals(&mut self) {
-        let schedules = |plan: &Plan| {
-            let others = (1..ORIGINAL_SCHEDULES).map(|number| neighbour(plan, number));
-            [plan.clone()].into_iter().chain(others).collect::<Vec<_>>()
-        };
-        let plans: Vec<Plan> = self.claim.originals.iter().flat_map(schedules).collect();
-        self.result.original = self.others(Purpose::OriginalPlan, "original plan", &plans).await;
     }
 
     /// Goes on until so many have a verdict.
@@ -333,31 +373,45 @@ impl Verifier<'_> {
     }
 
     /// These plans have other faults than the counterexample, so each gets the controls and acceptances of any run.
-    async fn others(&mut self, purpose: Purpose, name: &str, plans: &[Plan]) -> Rate {
-        let mut rate = Rate::default();
-        if plans.is_empty() || !self.is_open() {
-            return rate;
+    async fn originals(&mut self) {
+        let (mut plans, mut accepted) = (Vec::new(), Vec::new());
+        for original in &self.claim.originals {
+            let own = on_behalf_of(&self.run.plan, "original plan", original.clone());
+            plans.push(own.clone());
+            plans.extend((1..ORIGINAL_SCHEDULES).map(|number| neighbour(&own, number)));
         }
-        let trial = |plan: &Plan| on_behalf_of(&self.run.plan, name, plan.clone());
-        let plans: Vec<Plan> = plans.iter().map(trial).collect();
-        let mut trials = self.lab.series(purpose, plans.len(), move |number| plans[number].clone());
+        if plans.is_empty() || !self.is_open() {
+            return;
+        }
+        let mut trials = self
+            .lab
+            .series(Purpose::OriginalPlan, plans.len(), move |number| plans[number].clone());
         while self.is_open()
             && let Some((_, trial)) = trials.next().await
         {
             let (trial, doubts) = settle(self.lab, trial).await;
-            let doubt =
-                doubts.iter().find(|doubt| matches!(doubt, Diagnostic::AcceptanceUnproven { .. }));
-            self.result.missing = doubt.map(Diagnostic::to_string);
+            self.result.missing = unproven_acceptance(&doubts);
+            accepted.extend(
+                trial
+                    .failures
+                    .iter()
+                    .filter(|failure| failure.is_accepted)
+                    .map(|failure| failure.id.clone()),
+            );
             if self.unrelated.is_none() && trial.open().next().is_some() {
                 self.unrelated = Some(trial.clone());
             }
             if let Some(has_failed) = self.judge(trial) {
-                rate.count(has_failed);
+                self.result.original.count(has_failed);
             }
         }
-        if rate.of == 0 && self.is_open() && !self.lab.is_unfinished() {
-            self.result.missing = Some(format!("no {name} had a verdict on it"));
+        if self.result.original.of == 0 && self.is_open() && !self.lab.is_unfinished() {
+            self.result.missing = Some(match accepted.first() {
+                Some(id) => format!(
+                    "the accepted `{id}` hides it in the run in which it was found, so fix that too"
+                ),
+                None => "no original plan had a verdict on it".to_owned(),
+            });
         }
-        rate
     }
 }

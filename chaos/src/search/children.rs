@@ -77,7 +77,7 @@ impl Strategy for Children {
 
     fn observe(&mut self, plan: &Plan, reached: &[Sighting]) {
         let depth = plan.faults.iter().filter(|it| matches!(it.when, Moment::Point { .. })).count();
-        if depth >= DEEPEST || plan.has_startup_faults() || plan.has_patterns() {
+        if depth >= DEEPEST || plan.has_startup_faults() || plan.has_generated_steps() {
             return;
         }
         let plan = Arc::new(plan.clone());

@@ -1,6 +1,5 @@
 //! What a run has reached, for the strategies that build on it.
 
-use super::patterns::episodes::IDLE_TIME;
 use crate::check::{Status, foremost};
 use crate::facts::Recorded;
 use crate::facts::machine_log::{Feature, MachineLog, Sighting};
@@ -71,8 +70,6 @@ pub struct Progress {
     /// The name of the episode that showed the violation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed_in: Option<String>,
-    /// Whether minutes pass without a request, in which data may expire.
-    pub idles: bool,
     /// The result of [`values`](crate::experiment::values), if that followed the run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) value_size: Option<u32>,
@@ -85,13 +82,11 @@ impl Progress {
         let has_verdict = is_listed && run.status() != Status::Unknown;
         let is_violated = has_verdict && run.status() == Status::Invalid;
         let episodes = if has_verdict { episodes(run) } else { Vec::new() };
-        let mut acts = run.plan.script.iter().map(|step| &step.act);
-        let names = acts
-            .clone()
-            .filter_map(|act| if let Act::Pattern { name } = act { Some(name) } else { None });
+        let acts = run.plan.script.iter().map(|step| &step.act);
+        let names =
+            acts.filter_map(|act| if let Act::Pattern { name } = act { Some(name) } else { None });
         let failed_in = if is_violated { names.take(episodes.len()).last().cloned() } else { None };
-        let idles = is_listed && acts.any(|act| *act == Act::Wait { time: IDLE_TIME });
-        Progress { episodes, has_verdict, is_violated, failed_in, idles, value_size }
+        Progress { episodes, has_verdict, is_violated, failed_in, value_size }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -100,9 +95,8 @@ impl Progress {
 }
 
 fn episodes(Case { plan, execution, outcomes, .. }: &Case) -> Vec<bool> {
-    let seen = foremost(outcomes).and_then(|violation| violation.time).unwrap_or(Nanos::MAX);
-    let marks = execution.trace.iter().filter(|traced| traced.observation.event() == PATTERN);
-    let begun = marks.filter(|mark| mark.time <= seen).count();
+    let seen = foremost(outcomes).and_then(|violation| violation.time);
+    let begun = patterns_begun(execution, seen);
     // Each step of an episode injects one fault, so steps and records are in the same order.
     let mut records = before_drill(execution).iter();
     let mut episodes = Vec::new();
@@ -119,4 +113,10 @@ fn episodes(Case { plan, execution, outcomes, .. }: &Case) -> Vec<bool> {
         });
     }
     episodes
+}
+
+/// The number of patterns that began before a violation at this time.
+pub(crate) fn patterns_begun(execution: &Recorded, seen: Option<Nanos>) -> usize {
+    let marks = execution.trace.iter().filter(|traced| traced.observation.event() == PATTERN);
+    marks.filter(|mark| seen.is_none_or(|seen| mark.time <= seen)).count()
 }

@@ -21,9 +21,9 @@ mod sweep;
 mod tests;
 mod trials;
 
+pub(crate) use feedback::patterns_begun;
 pub use feedback::{Progress, feedback};
 pub use list::NAME as LIST;
-pub use patterns::churn_plan;
 pub(crate) use patterns::simulated as simulated_patterns;
 pub use sweep::{NAME as SWEEP, length as sweep_length};
 pub use trials::{Found, Trials};
@@ -42,7 +42,7 @@ use std::collections::BTreeMap;
 const STRATEGIES: [Open; 4] = [sweep::open, startup::open, patterns::open, children::open];
 
 /// The fewest runs of a campaign that ends with its list. Each other strategy has a turn among them.
-const MIN_RUNS: u64 = 12;
+pub const MIN_RUNS: u64 = 12;
 
 type Open = fn(&Workload, WorldKind) -> Option<Box<dyn Strategy>>;
 

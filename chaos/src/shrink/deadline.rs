@@ -4,15 +4,17 @@ use crate::interrupt::Interrupt;
 use crate::world::{World, WorldKind};
 use std::time::{Duration, Instant};
 
-/// The end of a time limit, or an interrupt, whichever comes first.
+const TRIALS: usize = 300;
+
+/// The end of the time or of the trials, or an interrupt, whichever comes first.
 #[derive(Clone, Debug)]
 pub struct Deadline {
     /// An overflowing deadline means no deadline.
     end: Option<Instant>,
     /// An earlier end for a case that is small enough to read.
     enough: Option<Instant>,
-    /// Whether the search has a budget of trials, which does not depend on the load of the machine.
-    pub(super) counts_trials: bool,
+    /// Exact runs count trials instead of time, so that a counterexample is the same under any load.
+    pub(super) trials: usize,
     /// Whether a readable case stays as it is. Making it minimal would remove its slack, so that it fails more rarely.
     pub(super) keeps_slack: bool,
     interrupt: Interrupt,
@@ -23,7 +25,7 @@ impl Deadline {
         Deadline {
             end: Instant::now().checked_add(limit),
             enough: None,
-            counts_trials: false,
+            trials: usize::MAX,
             keeps_slack: false,
             interrupt: interrupt.clone(),
         }
@@ -35,7 +37,8 @@ impl Deadline {
             WorldKind::Sim => (3, 20),
             WorldKind::Exact => {
                 return Deadline {
-                    counts_trials: true,
+                    trials: TRIALS,
+                    keeps_slack: true,
                     ..Deadline::after(Duration::MAX, interrupt)
                 };
             }
@@ -46,8 +49,10 @@ impl Deadline {
         Deadline { enough, ..Deadline::after(Duration::from_secs(most), interrupt) }
     }
 
-    pub(super) fn keeping_slack(&self) -> Deadline {
-        Deadline { keeps_slack: true, ..self.clone() }
+    /// Also removes the slack of a readable case.
+    #[must_use]
+    pub fn minimizing(self) -> Deadline {
+        Deadline { keeps_slack: false, ..self }
     }
 
     /// Also ends after this time.
@@ -68,12 +73,11 @@ impl Deadline {
         self.enough.is_some_and(|enough| Instant::now() >= enough)
     }
 
-    /// A deadline that leaves some time for what comes after it.
-    #[must_use]
-    pub fn earlier(&self, by: Duration) -> Deadline {
-        // An end before the first instant is over, too.
-        let end = self.end.map(|end| end.checked_sub(by).unwrap_or_else(Instant::now));
-        Deadline { end, ..self.clone() }
+    /// Does some work. Also returns a deadline that leaves enough time to do it again.
+    pub(super) fn reserving<T>(&self, work: impl FnOnce() -> T) -> (T, Deadline) {
+        let (began, result) = (Instant::now(), work());
+        let end = self.end.map(|end| end.checked_sub(began.elapsed()).unwrap_or(began));
+        (result, Deadline { end, ..self.clone() })
     }
 
     pub fn is_interrupted(&self) -> bool {

@@ -1,7 +1,7 @@
 //! What a smaller plan must show.
 
 use super::Trials;
-use super::witness::Failed;
+use super::failed::Failed;
 use crate::check::{ViolationKind, check};
 use crate::facts::Recorded;
 use crate::faults::disk::POSIX_ONLY;
@@ -37,14 +37,6 @@ impl Goal {
     #[must_use]
     pub fn or_sibling(self, accepted: &BTreeSet<Id>) -> Goal {
         Goal { siblings: self.signature.siblings(accepted), ..self }
-    }
-
-    pub(super) fn without_sibling(&self) -> Goal {
-        Goal { siblings: Vec::new(), ..self.clone() }
-    }
-
-    pub(super) fn has_sibling(&self) -> bool {
-        !self.siblings.is_empty()
     }
 
     /// The failure with which a case meets it, and the signature of that.

@@ -1,285 +1,151 @@
-//! Shrinking: a smaller plan with the same violation.
+//! Shrinking tries smaller cases until its trials are spent, and keeps the shortest one that fails as reliably.
 //!
-//! **Delta debugging** (Zeller & Hildebrandt, *Simplifying and Isolating Failure-Inducing Input*,
-//! 2002) on the [`Plan`]: a candidate is the plan with something removed. If it still fails, it replaces
-//! the plan, and the search continues from there. First a short part of the run is looked for that
-//! fails alone, because later trials then take little time. [`ddmin()`] removes faults and operations
-//! in ever smaller pieces: only large ones at first, for the same reason. The other passes have few
-//! candidates and try each: fewer nodes, clients and keys, a shorter run, milder faults, shorter scripts,
-//! a simpler network.
+//! The [`passes`] only propose candidates. [`Shrinker::consider`] executes, caches, counts and accepts them, as in the
+//! shrinker of Hypothesis. Campaigns, `chaos shrink` and `chaos::sim` differ only in their [`Deadline`].
 //!
-//! **Exact runs** cost seconds each, so a [`guided`] search does most of the work before these passes begin. A campaign
-//! first tries to derive a [`script`], and stops at a case that is readable.
-//!
-//! **Chaos.** Removing one operation changes much of the run after it, and a rare race may not happen again
-//! although nothing that matters was removed. In the simulator all random draws depend on the time, not on
-//! how many came before, so that the rest changes little. And each candidate is tried with several seeds.
-//! The seed is part of the plan, and the one that fails is kept. The first passes use few seeds, because
-//! most of the work is easy. Later passes use more, until nothing can be removed. The result is 1-minimal
-//! for those seeds: without any single fault or operation none of them fails.
-//!
-//! The search is pure: an [`Oracle`] finds the first candidate that fails, and a closure says when to
-//! stop. So a plan shrinks to the same plan on any number of threads, unless the time is over before.
-//! [`shrink`] runs the search in a [`World`](crate::world::World).
+//! Results are read in the order of the candidates. So a plan shrinks to the same plan on any number of threads, unless
+//! a time limit ends the search. `benches/shrinking` decides whether a pass or a constant stays.
 
-mod allowance;
-mod candidates;
-mod cluster;
 mod ddmin;
 #[allow(clippy::disallowed_methods, reason = "an edge: it limits the real time of a search")]
 mod deadline;
-mod faults;
+mod failed;
 mod goal;
-mod guided;
-mod machine;
-mod moves;
-mod operations;
-mod patterns;
-mod points;
-pub mod script;
-mod steps;
-mod time;
-#[allow(clippy::disallowed_methods, reason = "an edge: it measures how long trials take")]
-mod trials;
-mod witness;
+mod passes;
+mod replays;
+mod script;
+mod shrinker;
+#[cfg(test)]
+mod tests;
 
-use crate::experiment::vary::{self, Fork, reschedule};
 pub use crate::interrupt::Interrupt;
 pub use crate::search::Trials;
-use ddmin::ddmin;
 pub use deadline::Deadline;
 pub use goal::Goal;
-pub use trials::{Shrunk, another_seed, counterexample, measure, reduce, shrink, shrink_to};
+pub use replays::{another_seed, measure};
+pub use shrinker::PassLog;
 
-use crate::plan::{Plan, Size};
+use crate::check::{Property, ViolationKind};
+use crate::experiment::{Rate, vary};
+use crate::facts::Recorded;
+use crate::plan::Plan;
+use crate::targets::Targets;
+use crate::world::{World, WorldKind};
+use chaos_checker::Budget;
 use chaos_node::Nanos;
+use shrinker::{Oracle, Shrinker};
 
-/// For the first rounds, which only remove: the number of seeds for each candidate, and into how many
-/// pieces a list is cut at most.
-const COARSE: [(usize, usize); 5] = [(1, 16), (4, 16), (16, 16), (4, 64), (16, 64)];
+/// A candidate whose check explores more configurations than this is not simple enough.
+const MAX_CONFIGURATIONS: usize = 200_000;
 
-/// The number of seeds for each candidate in the later rounds.
-const SEEDS: [usize; 5] = [1, 4, 16, 64, 256];
-
-/// Finds out which plans fail.
-trait Oracle {
-    /// The first of `count` plans that still fails in the same way, if the time suffices.
-    fn first(&self, count: usize, plan: &(dyn Fn(usize) -> Plan + Sync)) -> Option<Failure>;
+/// A smaller plan that fails in the same way.
+pub struct Shrunk {
+    pub plan: Plan,
+    /// An execution of the plan that shows the violation. None if the original never failed again.
+    pub execution: Option<Recorded>,
+    /// How often the plan failed when it was repeated in real time.
+    pub replays: Option<Rate>,
+    pub passes: PassLog,
+    /// Whether nothing more can be removed.
+    pub minimal: bool,
+    /// Whether a time limit or an interruption ended the search.
+    pub is_out_of_time: bool,
 }
 
-/// A plan that fails.
-#[derive(Clone, Copy, Debug)]
-struct Failure {
-    /// Its number among the candidates.
-    index: usize,
-    /// When the violation was visible, in the plan's time.
-    seen: Nanos,
+impl Shrunk {
+    fn unchanged(plan: Plan, execution: Option<Recorded>) -> Shrunk {
+        let passes = PassLog::default();
+        Shrunk { plan, execution, replays: None, passes, minimal: false, is_out_of_time: false }
+    }
 }
 
-/// What a search needs.
-struct Shrinker<'a> {
-    oracle: &'a dyn Oracle,
-    expired: &'a dyn Fn() -> bool,
-    /// When the plan's violation was visible.
-    seen: Nanos,
-    /// Called with every smaller plan.
-    progress: &'a mut dyn FnMut(&Plan),
-    /// Whether the plan's script itself was violated. Then its steps are the promise that clusters of
-    /// this size must keep, and only what follows the failure can be removed.
-    promised: bool,
-    /// Whether trials are so cheap that candidates which seldom fail are worth them.
-    is_quick: bool,
+/// Shrinks a plan that shows a violation of this kind.
+pub fn shrink(
+    plan: &Plan,
+    kind: &ViolationKind,
+    world: &dyn World,
+    targets: &Targets,
+    deadline: &Deadline,
+    progress: &mut dyn FnMut(&Plan),
+) -> Shrunk {
+    shrink_to((plan, None), &Goal::new(kind.clone(), None), world, targets, deadline, progress)
 }
 
-/// The result of a search.
-#[derive(Clone, Debug, PartialEq)]
-struct Smallest {
-    plan: Plan,
-    trials: u64,
-    /// Whether nothing more can be removed; otherwise the time was over.
-    minimal: bool,
-}
-
-/// Searches for a smaller plan that fails. Returns the plan itself if there is none.
-fn search(plan: &Plan, shrinker: Shrinker<'_>) -> Smallest {
-    let (plan, seen) = (plan.clone(), shrinker.seen);
-    let mut search = Search { plan, seen, shrinker, trials: 0, seeds: 1, pieces: 1, turn: 0 };
-    for (seeds, pieces) in COARSE {
-        if !search.shrinker.is_quick && Size::of(&search.plan).is_readable() {
-            break;
+/// Shrinks a plan that shows the goal. In a deterministic world, an execution of the plan saves the first trial.
+pub fn shrink_to(
+    (plan, known): (&Plan, Option<Recorded>),
+    goal: &Goal,
+    world: &dyn World,
+    targets: &Targets,
+    deadline: &Deadline,
+    progress: &mut dyn FnMut(&Plan),
+) -> Shrunk {
+    let (plan, is_deterministic) =
+        (changeable(world.complete(plan.clone())), world.kind().is_deterministic());
+    let trials = Trials { world, targets, stop: &|| deadline.is_over() };
+    let ((rate, execution), earlier) =
+        deadline.reserving(|| match known.filter(|_| is_deterministic) {
+            Some(execution) => (Rate { failed: 1, of: 1 }, Some(execution)),
+            None => replays::first_failures(&plan, goal, trials),
+        });
+    let Some(execution) = execution else {
+        let is_out_of_time = deadline.is_over();
+        return Shrunk { replays: Some(rate), is_out_of_time, ..Shrunk::unchanged(plan, None) };
+    };
+    let (goal, failed) = goal.starting_from(&plan, execution, trials);
+    let budget = Budget { configurations: MAX_CONFIGURATIONS, ..Budget::default() };
+    let property = goal.signature.property();
+    let mut oracle = Oracle {
+        world,
+        targets,
+        deadline: if is_deterministic { deadline } else { &earlier },
+        judge: &|plan, execution, expired| {
+            goal.evidence_within(plan, execution, &Budget { expired, ..budget })
+        },
+        repeats: replays::repeats(rate),
+        overtime: match world.kind() {
+            WorldKind::Exact => {
+                plan.overtime_to_show(property, failed.evidence.time, &failed.execution)
+            }
+            WorldKind::Sim | WorldKind::Processes => Nanos::MAX,
+        },
+    };
+    let mut found = loop {
+        let mut shrinker = Shrinker::new(plan.clone(), failed.clone(), oracle, progress);
+        let minimal = passes::run(&mut shrinker, property == Some(Property::SCRIPT));
+        match shrinker.finish(minimal) {
+            Some(found) => break found,
+            None => oracle.overtime = Nanos::MAX,
         }
-        (search.seeds, search.pieces) = (seeds, pieces);
-        search.remove();
-    }
-    search.pieces = usize::MAX;
-    for seeds in SEEDS {
-        search.seeds = seeds;
-        while search.round() && !search.over() {}
-    }
-    let minimal = !search.over();
-    Smallest { plan: search.plan, trials: search.trials, minimal }
-}
-
-/// The state of a search.
-struct Search<'a> {
-    /// The smallest plan so far.
-    plan: Plan,
-    /// When its violation was visible.
-    seen: Nanos,
-    shrinker: Shrinker<'a>,
-    trials: u64,
-    seeds: usize,
-    /// Into how many pieces lists are cut at most.
-    pieces: usize,
-    /// The number of calls of the oracle: each draws its own seeds.
-    turn: u64,
-}
-
-impl Search<'_> {
-    /// Runs every pass once. Returns whether the plan became smaller.
-    fn round(&mut self) -> bool {
-        let before = self.plan.clone();
-        if self.shrinker.promised {
-            steps::end(self);
-            operations::remove(self);
-            operations::simplify(self);
+    };
+    if !is_deterministic {
+        let rate = if found.plan == plan {
+            rate
         } else {
-            self.pass();
-        }
-        // A different seed alone is no progress.
-        Plan { seed: before.seed, ..self.plan.clone() } != before
-    }
-
-    fn pass(&mut self) {
-        self.remove();
-        operations::simplify(self);
-        faults::simplify(self);
-        steps::simplify(self);
-        time::shorten(self);
-        time::compact(self);
-    }
-
-    /// Removes operations, faults, steps and nodes until nothing more can be removed.
-    fn remove(&mut self) {
-        let mut before = usize::MAX;
-        while !self.shrinker.promised && size(&self.plan) < before && !self.over() {
-            before = size(&self.plan);
-            if self.plan.has_patterns() && !self.plan.is_derived_script() {
-                time::end(self);
-                moves::remove(self);
-                moves::remove_operations(self);
-                if size(&self.plan) < before {
-                    continue;
-                }
-            }
-            if self.shrinker.is_quick {
-                time::focus(self);
-            } else {
-                time::end(self);
-                steps::submit_less(self);
-                operations::remove(self);
-                operations::unused_keys(self);
-            }
-            faults::remove(self);
-            time::end(self);
-            steps::remove(self);
-            operations::remove(self);
-            cluster::simplify(self);
-        }
-    }
-
-    fn over(&self) -> bool {
-        (self.shrinker.expired)()
-    }
-
-    /// Replaces the plan by the first candidate that fails, and returns its number. All candidates are
-    /// tried with the plan's own seed before any is tried with another.
-    fn first(&mut self, count: usize, candidate: &(dyn Fn(usize) -> Plan + Sync)) -> Option<usize> {
-        self.first_of(count, self.seeds, candidate)
-    }
-
-    /// The same with this number of seeds.
-    fn first_of(
-        &mut self,
-        count: usize,
-        seeds: usize,
-        candidate: &(dyn Fn(usize) -> Plan + Sync),
-    ) -> Option<usize> {
-        if count == 0 || self.over() {
-            return None;
-        }
-        self.turn += 1;
-        let (seed, turn) = (self.plan.seed, self.turn);
-        let tried = |trial: usize| {
-            let plan = candidate(trial % count);
-            match trial / count {
-                0 => plan,
-                attempt => reschedule(plan, Fork::Start, reseeded(seed, turn, attempt)),
-            }
+            measure(&found.plan, &goal, world, targets, deadline)
         };
-        let all = count * seeds;
-        let found = self.shrinker.oracle.first(all, &tried);
-        self.trials += found.map_or(all, |failure| failure.index + 1) as u64;
-        let Failure { index, seen } = found?;
-        (self.plan, self.seen) = (tried(index), seen);
-        (self.shrinker.progress)(&self.plan);
-        Some(index % count)
+        found.replays = (rate.of > 0).then_some(rate);
     }
+    found
+}
 
-    /// Removes all items of a list that are not needed.
-    fn thin<T: Clone + Sync>(&mut self, list: fn(&mut Plan) -> &mut Vec<T>) {
-        let items = list(&mut self.plan).clone();
-        self.thin_parts(items, &|plan, kept| {
-            let mut plan = plan.clone();
-            *list(&mut plan) = kept;
-            plan
-        });
-    }
-
-    /// Removes all parts that are not needed. `assemble` gives a plan just these parts.
-    fn thin_parts<T: Clone + Sync>(
-        &mut self,
-        mut parts: Vec<T>,
-        assemble: &(dyn Fn(&Plan, Vec<T>) -> Plan + Sync),
-    ) {
-        ddmin(parts.len(), self.pieces, &mut |count, removed| {
-            let plan = self.plan.clone();
-            let found = self.first(count, &|index| {
-                let removed = removed(index);
-                assemble(&plan, [&parts[..removed.start], &parts[removed.end..]].concat())
-            })?;
-            parts.drain(removed(found));
-            Some(found)
-        });
-    }
-
-    /// Replaces the plan by candidates as long as one of them fails.
-    fn fixpoint(&mut self, candidates: &dyn Fn(&Plan) -> Vec<Plan>) {
-        loop {
-            let mut plans = candidates(&self.plan);
-            plans.retain(|plan| *plan != self.plan);
-            if self.first(plans.len(), &|index| plans[index].clone()).is_none() {
-                return;
-            }
-        }
+/// The result of an earlier search in a deterministic world, from its plan.
+pub fn reproduce(plan: &Plan, goal: &Goal, trials: Trials<'_>) -> Shrunk {
+    let (rate, execution) = replays::first_failures(plan, goal, trials);
+    Shrunk {
+        replays: execution.is_none().then_some(rate),
+        ..Shrunk::unchanged(plan.clone(), execution)
     }
 }
 
-/// The number of things that can be removed.
-fn size(plan: &Plan) -> usize {
-    let Size { operations, faults, steps, .. } = Size::of(plan);
-    operations + faults + steps
+/// The plan without what is only known of exactly this plan.
+fn changeable(mut plan: Plan) -> Plan {
+    if let Some(machine) = &mut plan.machine {
+        (machine.loops, machine.minimal) = (None, false);
+    }
+    plan
 }
 
-/// Equal for plans whose executions are equal in a deterministic world.
-fn identity(plan: &Plan) -> String {
-    format!("{} {:?} {:?}", plan.fingerprint(), plan.boot, plan.machine)
-}
-
-/// A different seed, short enough to be read aloud.
 fn reseeded(seed: u64, turn: u64, attempt: usize) -> u64 {
     vary::seed(seed, &format!("shrink {turn}.{attempt}"))
 }
-
-#[cfg(test)]
-mod tests;

@@ -4,13 +4,13 @@ use super::options::CampaignOptions;
 use super::order::{Order, Shard, Turn};
 use super::regressions;
 use super::source::Source;
-use super::verifying::{Surroundings, new_runs};
+use super::verifying::{NewRuns, Surroundings, use_programs};
 use crate::record::{CampaignStart, RunRecord};
 use crate::report::folder::read_plan;
-use chaos::experiment::verification::{Claim, Effort};
+use chaos::experiment::verification::{Claim, Effort, Verification};
 use chaos::experiment::{Context, Watch, Witness};
 use chaos::finding::Signature;
-use chaos::plan::{Boot, Plan};
+use chaos::plan::{Boot, Lineage, Plan};
 use chaos::shrink::Interrupt;
 use chaos::workload::{Workload, draw};
 use chaos::world::World;
@@ -37,8 +37,20 @@ impl Spec {
 
     /// The sizes of all clusters that it may start.
     pub fn sizes(&self) -> BTreeSet<u16> {
-        let Surroundings { originals, new_runs, .. } = &self.surroundings;
-        originals.iter().chain(new_runs).map(|plan| plan.nodes).chain(self.source.sizes()).collect()
+        let originals = self.surroundings.originals.iter().map(|plan| plan.nodes);
+        originals
+            .chain(self.searched().iter().flat_map(Workload::sizes))
+            .chain(self.source.sizes())
+            .collect()
+    }
+
+    /// The workloads from which new plans are made. A plain replay has none.
+    pub fn searched(&self) -> &[Workload] {
+        match (&self.source, &self.surroundings.search) {
+            (Source::Workloads(workloads), _) => workloads,
+            (Source::Plan(_), Some(search)) => std::slice::from_ref(&search.workload),
+            (Source::Plan(_), None) => &[],
+        }
     }
 
     pub fn context(&self, workload: usize) -> Context {
@@ -46,13 +58,12 @@ impl Spec {
             _ if !self.source.systems()[workload].has_containers() => None,
             Some(_) => Some(self.plan(Turn { workload, number: 0 })),
             // A replay repeats its plan as it is.
-            None => self.surroundings.new_runs.first().cloned(),
+            None => {
+                self.surroundings.search.as_ref().map(|_| self.plan(Turn { workload, number: 1 }))
+            }
         };
         let start = &self.start.workloads[workload];
-        let loaded = match &self.source {
-            Source::Workloads(all) => Some(&all[workload]),
-            Source::Plan(_) => None,
-        };
+        let loaded = self.searched().get(workload);
         Context {
             world: self.options.world.kind(),
             accepted: start.accepted.keys().cloned().collect(),
@@ -72,7 +83,7 @@ impl Spec {
                 before: finding.before,
                 witnesses: finding.witnesses.clone(),
                 originals: self.surroundings.originals.clone(),
-                new_runs: self.surroundings.new_runs.clone(),
+                earlier: self.surroundings.earlier.clone(),
                 effort: Effort::REQUESTED,
             };
             return Some((finding.title.clone(), claim));
@@ -103,8 +114,8 @@ impl Spec {
         let original = regressions::original(saved, workload);
         let originals =
             Vec::from_iter(original.map(|plan| self.options.world.machine.restore(plan, None)));
-        let new_runs = new_runs(workload, plan, &self.options, effort);
-        Some((title, Claim { signature, before, witnesses, originals, new_runs, effort }))
+        let earlier = Verification::default();
+        Some((title, Claim { signature, before, witnesses, originals, earlier, effort }))
     }
 
     /// The plan that a run had, unless it could not be stored. A resumed campaign may have runs of a release that chose other boots.
@@ -138,7 +149,16 @@ impl Spec {
                     None => self.assign_boot(plan, turn),
                 }
             }
-            Source::Plan(plan) => Plan::clone(plan),
+            Source::Plan(plan) => match self.searched() {
+                [workload] if turn.number > 0 => {
+                    let id = self.start.seed.wrapping_add(turn.number);
+                    // No file gives this plan, so it has to be stored.
+                    let lineage =
+                        Some(Lineage { id, strategy: "new run".to_owned(), parent: None });
+                    self.assign_boot(Plan { lineage, ..draw::plan(workload, id) }, turn)
+                }
+                _ => Plan::clone(plan),
+            },
         }
     }
 
@@ -163,7 +183,13 @@ impl Spec {
         self.sharers.get(&workload).copied().unwrap_or(1)
     }
 
-    pub fn assign_boot(&self, plan: Plan, turn: Turn) -> Plan {
+    pub fn assign_boot(&self, mut plan: Plan, turn: Turn) -> Plan {
+        if let (Source::Plan(present), Some(NewRuns { saved, .. })) =
+            (&self.source, &self.surroundings.search)
+        {
+            use_programs(present, &mut plan);
+            return saved.options.world.assign_boot(plan, turn.number);
+        }
         self.options.world.assign_shared_boot(plan, turn.number, self.sharers(turn.workload))
     }
 }

@@ -1,4 +1,4 @@
-//! The plans that a verification tries after the counterexample, and the findings that do not count meanwhile.
+//! What a verification tries after the counterexample, and the findings that do not count meanwhile.
 
 use super::options::{CampaignOptions, WorldOptions};
 use super::saved::SavedOptions;
@@ -8,13 +8,15 @@ use crate::platform;
 use crate::record::SavedFinding;
 use crate::report::folder::read_plan;
 use crate::report::start_of;
-use chaos::experiment::vary;
-use chaos::experiment::verification::Effort;
+use chaos::experiment::verification::Verification;
+use chaos::faults::{Fault, Source, kill};
 use chaos::finding::Id;
+use chaos::finding::needs::is_needed;
 use chaos::plan::Plan;
-use chaos::search::{Search, Slot, churn_plan};
+use chaos::search;
 use chaos::targets::Targets;
-use chaos::workload::{Workload, draw};
+use chaos::workload::Workload;
+use chaos::world::WorldKind;
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -23,9 +25,29 @@ use std::path::Path;
 pub struct Surroundings {
     /// The other plans that have shown the failure.
     pub originals: Vec<Plan>,
-    pub new_runs: Vec<Plan>,
+    pub search: Option<NewRuns>,
+    /// What passed before an interruption.
+    pub earlier: Verification,
     /// What the workload file accepts now, except for the finding itself.
     pub accepted: BTreeMap<Id, String>,
+}
+
+/// The search of the campaign that found the failure, with only the faults that it needs.
+pub struct NewRuns {
+    pub workload: Workload,
+    /// The campaign's description, with only this workload.
+    pub saved: SavedOptions,
+}
+
+impl NewRuns {
+    /// Enough for each strategy to have its turn. Simulations and tests are cheaper than clusters, and their failures are rarer.
+    pub fn default_count(&self) -> u64 {
+        match self.saved.options.world.kind() {
+            WorldKind::Sim => 200,
+            _ if self.workload.target.is_test() => 30,
+            _ => search::MIN_RUNS,
+        }
+    }
 }
 
 impl Surroundings {
@@ -45,32 +67,29 @@ impl Surroundings {
             originals: originals(&folder, plan, &options.world),
             ..Surroundings::default()
         };
-        let campaign = folder.ancestors().find_map(|folder| {
-            let start = start_of(folder).ok()?;
-            let saved = SavedOptions::of(&start, folder).ok()?;
-            let text = saved.workloads.into_iter().nth(start.position(&plan.workload))?;
-            Some((saved.options, text))
-        });
-        if let Some((mut saved, mut text)) = campaign {
-            let load =
-                |text: &WorkloadText| text.load(saved.mutant.as_deref(), &saved.node_args, targets);
+        if let Some(mut saved) =
+            folder.ancestors().find_map(|folder| description(folder, &plan.workload))
+        {
+            let CampaignOptions { mutant, node_args, .. } = &saved.options;
+            let load = |text: &WorkloadText| text.load(mutant.as_deref(), node_args, targets);
+            let text = &mut saved.workloads[0];
             if text.file.is_file() {
                 let mut current = WorkloadText::read(text.file.clone())?;
-                current.apply(&saved)?;
+                current.apply(&saved.options)?;
                 found.accepted = load(&current)?.accepted;
                 found.accepted.retain(|id, _| !id.covers(&finding.id) && !finding.id.covers(id));
             }
             // New runs come from the stored text, because a weaker workload is no fix.
             text.pinned = plan.target.server.as_ref().and_then(|server| server.pinned.clone());
-            let mut workload = load(&text)?;
+            let mut workload = load(text)?;
             platform::complete(&mut workload, &options.world, &options.out)?;
-            saved.world = WorldOptions { machine: saved.world.machine, ..options.world.clone() };
-            found.new_runs = new_runs(&workload, plan, &saved, Effort::REQUESTED);
+            keep_needed_faults(&mut workload, &finding.id);
+            saved.options.world =
+                WorldOptions { machine: saved.options.world.machine, ..options.world.clone() };
+            found.search = Some(NewRuns { workload, saved });
         }
-        for plans in [&mut found.originals, &mut found.new_runs] {
-            for other in plans {
-                use_programs(plan, other);
-            }
+        for original in &mut found.originals {
+            use_programs(plan, original);
         }
         found.originals.retain(|other| {
             other.fingerprint() != plan.fingerprint() || other.machine != plan.machine
@@ -90,7 +109,7 @@ fn originals(folder: &Path, measured: &Plan, world: &WorldOptions) -> Vec<Plan> 
     plans.filter(|plan| plan.workload == measured.workload).map(in_this_mode).collect()
 }
 
-fn use_programs(present: &Plan, plan: &mut Plan) {
+pub(super) fn use_programs(present: &Plan, plan: &mut Plan) {
     plan.target.server.clone_from(&present.target.server);
     plan.target.program.clone_from(&present.target.program);
     plan.baseline.startup = present.baseline.startup;
@@ -99,61 +118,48 @@ fn use_programs(present: &Plan, plan: &mut Plan) {
     }
 }
 
-/// Half of them are the first runs of a campaign with other seeds, which have its patterns. The others are random.
-/// The runs of churn follow them.
-pub fn new_runs(
-    workload: &Workload,
-    saved: &Plan,
-    options: &CampaignOptions,
-    effort: Effort,
-) -> Vec<Plan> {
-    // The failure may need long values.
-    let max_value_size =
-        workload.padded_write().and(workload.max_value_size.or(Some(saved.max_value_size)));
-    let workload = &Workload {
-        sampling: workload.sampling.without_list(),
-        max_value_size,
-        ..workload.clone()
+/// The description of the campaign in this folder, with only this workload. A verification passes on that of its campaign.
+fn description(folder: &Path, workload: &str) -> Option<SavedOptions> {
+    let start = start_of(folder).ok()?;
+    let mut saved: SavedOptions =
+        serde_json::from_value(start.recipe.clone().or(start.inherited_recipe.clone())?).ok()?;
+    saved.workloads = vec![saved.workloads.into_iter().nth(start.position(workload))?];
+    Some(saved)
+}
+
+/// A failure that needs none keeps all, because faults widen races.
+fn keep_needed_faults(workload: &mut Workload, finding: &Id) {
+    // A restart may have come from a power cut, if `kill` does not hit that node.
+    let kills_any = !workload.target.has_roles()
+        && workload.faults.iter().any(|source| source.kind == kill::KIND.name);
+    let needs_any_restart = is_needed(kill::KIND.name, finding) && !kills_any;
+    let stays = |source: &Source| {
+        is_needed(source.kind, finding)
+            || (needs_any_restart && source.forms().iter().any(Fault::kills))
     };
-    let mut search = match options.random {
-        true => Search::default(),
-        false => Search::new(workload, options.world.kind()),
-    };
-    let plan = |run: u64| {
-        let seed = vary::seed(saved.seed, &format!("new run {run}"));
-        let slot = Slot { number: run / 2, index: run / 2, seed };
-        let proposed =
-            if run % 2 == 1 && !search.depends(slot) { search.propose(slot) } else { None };
-        options.world.assign_boot(proposed.unwrap_or_else(|| draw::plan(workload, seed)), run)
-    };
-    let churn = |turn: u64| {
-        let seed = vary::seed(saved.seed, &format!("churn {turn}"));
-        Some(
-            options
-                .world
-                .assign_boot(churn_plan(workload, options.world.kind(), turn, seed)?, turn),
-        )
-    };
-    let churn_runs = if options.random { 0 } else { effort.churn_runs };
-    (0..effort.new_runs as u64).map(plan).chain((1..=churn_runs).filter_map(churn)).collect()
+    if workload.faults.iter().any(stays) {
+        workload.faults.retain(stays);
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-
     #[test]
-    fn only_a_replicated_system_gets_further_runs_of_churn() {
-        for (nodes, random, further) in [(3, false, 10), (1, false, 0), (3, true, 0)] {
-            let text = format!("target: raft\nnodes: {nodes}");
-            let workload =
-                &chaos::workload::load("w.yaml", &text, &crate::targets::builtin()).unwrap();
-            let world = WorldOptions { sim: true, ..WorldOptions::default() };
-            let options = &CampaignOptions { random, world, ..CampaignOptions::default() };
-            let plans = new_runs(workload, &draw::plan(workload, 1), options, Effort::REQUESTED);
-            let churn = &plans[Effort::REQUESTED.new_runs..];
-            assert_eq!(churn.len(), further, "{text}");
-            assert!(churn.iter().all(Plan::has_patterns));
+    fn new_runs_have_the_faults_that_a_finding_needs() {
+        for (faults, id, expected) in [
+            ("kill: {}, power-cut: {}", "x@restart", "kill"),
+            ("kill: {}, partition: {}", "x@network", "partition pause"),
+            ("power-cut: {}", "x@restart+network", "power-cut pause"),
+            ("kill: {}", "x", "kill pause"),
+        ] {
+            let text = &format!("target: raft\nfaults: [{faults}, pause: {{}}]");
+            let mut workload =
+                chaos::workload::load("w.yaml", text, &crate::targets::builtin()).unwrap();
+            super::keep_needed_faults(&mut workload, &id.parse().unwrap());
+            assert_eq!(
+                Vec::from_iter(workload.faults.iter().map(|source| source.kind)).join(" "),
+                expected
+            );
         }
     }
 }

@@ -8,7 +8,6 @@ use chaos::diagnostic::Step;
 use chaos::experiment::{control, needs};
 use chaos::finding::Case;
 use chaos::plan::{Plan, Property};
-use chaos::shrink::{Deadline, Trials, script};
 use chaos::world::WorldKind;
 use chaos_checker::Budget;
 use std::collections::BTreeSet;
@@ -62,16 +61,17 @@ impl Examiner<'_> {
 
     fn find_cause(&self, subject: &mut Subject, is_first: bool, results: &mut Results) {
         let Some(run) = self.case(&subject.run) else { return };
-        // The trials of a script take a fraction of the time.
-        let script = self.script(subject, &run, results);
+        // The trials of a counterexample take a fraction of the time.
+        let small = self.shrink_early(subject, &run, results);
         results.emit(&CampaignEvent::Examining(Box::new(subject.run.clone())));
-        let start = script.clone().unwrap_or(run);
+        let start = small.clone().unwrap_or(run);
         let goal = self.goal(subject);
         let shown = goal.find(&start).map_or(&goal.signature, |(signature, _)| signature);
         let function = |lab| needs::narrow(lab, start, shown.clone(), is_first);
         let narrowed = self.conclude(Step::Needs, &subject.run, results, function);
         subject.cause.is_provisional = narrowed.is_provisional;
-        if let Some(case) = narrowed.case.or(script)
+        subject.cause.is_shrunk &= narrowed.case.is_none();
+        if let Some(case) = narrowed.case.or(small)
             && let Some(failure) = case.find(shown)
         {
             subject.learn(failure, &self.context(&subject.run).accepted);
@@ -79,22 +79,24 @@ impl Examiner<'_> {
         }
     }
 
-    /// A short script with the failure of a run, unless an accepted finding could explain it there.
-    fn script(&self, subject: &Subject, run: &Case, results: &mut Results) -> Option<Case> {
+    /// A smaller case with the failure of an exact run, unless an accepted finding could explain it there.
+    fn shrink_early(
+        &self,
+        subject: &mut Subject,
+        run: &Case,
+        results: &mut Results,
+    ) -> Option<Case> {
         if self.world.kind() != WorldKind::Exact || self.spec.options.no_shrink {
             return None;
         }
-        results.emit(&CampaignEvent::Deriving(Box::new(subject.run.clone())));
-        let deadline =
-            Deadline::for_shrinking(self.world, self.interrupt).within(self.time_limit());
-        let trials =
-            Trials { world: self.world, targets: self.targets, stop: &|| deadline.is_over() };
-        let goal = self.goal(subject);
-        let (plan, execution) = script::derive(&run.plan, &run.execution, &goal, trials)?;
+        let found = self.search(subject, (&run.plan, Some(run.execution.clone())), results);
+        subject.cause.passes.extend(&found.passes);
         let accepted = self.context(&subject.run).accepted;
-        let case = Case::check(plan, execution, &accepted, &Budget::default());
-        let id = &goal.find(&case)?.1.id;
-        (id.needs_no_more_than(&subject.cause.id) && !id.is_covered_by(&accepted)).then_some(case)
+        let case = Case::check(found.plan, found.execution?, &accepted, &Budget::default());
+        let id = &self.goal(subject).find(&case)?.1.id;
+        subject.cause.is_shrunk =
+            id.needs_no_more_than(&subject.cause.id) && !id.is_covered_by(&accepted);
+        subject.cause.is_shrunk.then_some(case)
     }
 
     /// Measures the findings that were not shrunk in this mode, for their regressions.

@@ -8,7 +8,7 @@ use super::examiner::TIME_LIMIT;
 use crate::campaign::config::options::WorldOptions;
 use crate::campaign::worlds::needs::WorldNeeds;
 use chaos::plan::Plan;
-use chaos::shrink::{Deadline, Goal, Interrupt, Shrunk, another_seed, counterexample};
+use chaos::shrink::{Deadline, Goal, Interrupt, Shrunk, another_seed, shrink_to};
 use chaos::targets::Targets;
 use chaos::world::World;
 use std::collections::BTreeSet;
@@ -60,7 +60,7 @@ fn again_in<'t>(
     let plan = if options.exact { options.machine.assign(plan.clone(), 0) } else { plan.clone() };
     let plan = another_seed(&plan, goal, &*world, targets, &search)?;
     let deadline = Deadline::for_shrinking(&*world, interrupt).within(Some(TIME_LIMIT));
-    let shrunk = counterexample(&plan, goal, &*world, targets, &deadline, progress);
+    let shrunk = shrink_to((&plan, None), goal, &*world, targets, &deadline, progress);
     shrunk.execution.is_some().then_some(Again { world, options, shrunk })
 }
 

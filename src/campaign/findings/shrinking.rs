@@ -8,9 +8,10 @@ use crate::record::{CampaignEvent, ShrunkRun, State};
 use crate::report::folder::{SHRUNK, link_shrunk};
 use crate::report::reproducer::Reproducer;
 use chaos::diagnostic::Step;
+use chaos::facts::Recorded;
 use chaos::finding::Case;
 use chaos::plan::{Plan, Size};
-use chaos::shrink::{self, Deadline, Shrunk};
+use chaos::shrink::{self, Deadline, Shrunk, Trials};
 use chaos::story::machine::explanation;
 use chaos::workload::steps_of;
 use chaos::world::WorldKind;
@@ -39,52 +40,95 @@ impl Examiner<'_> {
                 })
             });
             match next.map(Subject::of) {
-                Some(subject) if !self.interrupt.is_set() => self.shrink(subject, results),
+                // An interrupted search still saves its result.
+                Some(subject) if !self.interrupt.is_set() || subject.cause.is_shrunk => {
+                    self.shrink(subject, results)
+                }
                 _ => return,
             }
+        }
+    }
+
+    fn deadline(&self) -> Deadline {
+        Deadline::for_shrinking(self.world, self.interrupt).within(self.time_limit())
+    }
+
+    /// Shrinks a plan of a finding in the campaign's mode.
+    pub(super) fn search(
+        &self,
+        subject: &Subject,
+        start: (&Plan, Option<Recorded>),
+        results: &mut Results,
+    ) -> Shrunk {
+        if self.world.kind().is_deterministic() {
+            announce(subject, None, results);
+        }
+        let progress = &mut |plan: &Plan| announce(subject, Some(plan), results);
+        let found = shrink::shrink_to(
+            start,
+            &self.goal(subject),
+            self.world,
+            self.targets,
+            &self.deadline(),
+            progress,
+        );
+        self.report_if_stopped(&found, subject, results);
+        found
+    }
+
+    fn report_if_stopped(
+        &self,
+        found: &Shrunk,
+        Subject { run, .. }: &Subject,
+        results: &mut Results,
+    ) {
+        if (found.is_out_of_time || self.world.breakdown().is_some())
+            && !results.so_far().is_expected(&run.workload)
+        {
+            self.report_unfinished(Step::Shrinking, run, results);
         }
     }
 
     fn shrink(&self, mut subject: Subject, results: &mut Results) {
         let Examiner { world, targets, interrupt, .. } = *self;
         let Some(plan) = self.plan_for(&subject) else { return };
-        let run = Box::new(subject.run.clone());
-        let mut emit = |size| results.emit(&CampaignEvent::Shrinking { run: run.clone(), size });
-        emit(None);
-        let progress = &mut |plan: &Plan| emit(Some(Size::of(plan)));
-        let deadline = &Deadline::for_shrinking(world, interrupt).within(self.time_limit());
-        let goal = &self.goal(&subject);
-        let again = match world.kind().is_deterministic() {
-            true => None,
-            false => elsewhere::again(&plan, goal, targets, interrupt, progress),
-        };
+        let (run, goal, deadline) = (subject.run.clone(), &self.goal(&subject), &self.deadline());
+        let mut again = None;
+        if !world.kind().is_deterministic() {
+            announce(&subject, None, results);
+            again = elsewhere::again(&plan, goal, targets, interrupt, &mut |plan| {
+                announce(&subject, Some(plan), results)
+            });
+        }
         let (found, elsewhere) = match again {
             Some(again) => {
+                Examiner { world: &*again.world, ..*self }.report_if_stopped(
+                    &again.shrunk,
+                    &subject,
+                    results,
+                );
                 let replays = Some(shrink::measure(&plan, goal, world, targets, deadline));
                 (Shrunk { replays, ..again.shrunk }, Some((again.world, again.options)))
             }
-            // The trials of a pattern are too large for the cache.
-            None if subject.has_no_script && plan.has_patterns() => {
-                (shrink::reduce((&plan, None), goal, world, targets, deadline, progress), None)
+            None if subject.cause.is_shrunk => {
+                (shrink::reproduce(&plan, goal, Trials { world, targets, stop: &|| false }), None)
             }
-            None => (shrink::counterexample(&plan, goal, world, targets, deadline, progress), None),
+            None => (self.search(&subject, (&plan, None), results), None),
         };
+        subject.cause.passes.extend(&found.passes);
         let there = match &elsewhere {
             Some((world, options)) => Examiner { world: &**world, options, ..*self },
             None => *self,
         };
         let (small, is_expected) =
             (found.plan.clone(), results.so_far().is_expected(&run.workload));
-        if (found.is_out_of_time || there.world.breakdown().is_some()) && !is_expected {
-            there.report_unfinished(Step::Shrinking, &run, results);
-        }
         let (mut shrunk, mut unsaved) = there.smaller(&mut subject, &plan, found);
         if let Some(folder) = &shrunk.folder
             && !is_expected
         {
             results.emit(&CampaignEvent::Shrunk(Box::new(shrunk.clone())));
             let original =
-                if plan.is_derived_script() { self.spec.plan_of(&run) } else { Some(plan) };
+                if world.kind() == WorldKind::Exact { self.spec.plan_of(&run) } else { Some(plan) };
             let original = if elsewhere.is_none() { original } else { None };
             let measured = there.measure(&subject, small, original, results);
             let reproducer =
@@ -121,6 +165,7 @@ impl Examiner<'_> {
             rejected_rate: None,
             steps: steps_of(&found.plan),
             summary: String::new(),
+            other_symptom: None,
             cause: Vec::new(),
             is_test: plan.target.is_test(),
             unshrunk: is_same && !plan.target.is_test() && subject.cause.plan.is_none(),
@@ -138,6 +183,8 @@ impl Examiner<'_> {
         let case = Case::check(found.plan, execution, &accepted, &Budget::default());
         if let Some((_, failure)) = self.goal(subject).find(&case) {
             shrunk.summary.clone_from(&failure.summary);
+            shrunk.other_symptom =
+                (!subject.signature.matches(failure)).then(|| failure.title.headline.clone());
             subject.learn(failure, &accepted);
         }
         let execution = world.record_unless(&case.plan, case.execution, stop);
@@ -163,4 +210,10 @@ impl Examiner<'_> {
         }
         (shrunk, unsaved)
     }
+}
+
+/// Without a plan, shrinking begins.
+fn announce(subject: &Subject, smallest: Option<&Plan>, results: &mut Results) {
+    let run = Box::new(subject.run.clone());
+    results.emit(&CampaignEvent::Shrinking { run, size: smallest.map(Size::of) });
 }

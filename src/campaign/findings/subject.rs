@@ -3,6 +3,7 @@
 use crate::record::{Cause, Finding, RunRecord, SavedFinding};
 use chaos::experiment::measurement::Measurement;
 use chaos::finding::{Failure, Id, Signature};
+use chaos::shrink::PassLog;
 use std::collections::BTreeSet;
 
 /// A finding that is being worked on.
@@ -11,8 +12,6 @@ pub struct Subject {
     pub failure: Failure,
     pub signature: Signature,
     pub cause: Cause,
-    /// Whether the search for its cause has found neither a script nor a plan with fewer faults.
-    pub has_no_script: bool,
 }
 
 impl Subject {
@@ -28,14 +27,15 @@ impl Subject {
             rate: None,
             witnesses: BTreeSet::new(),
             is_provisional: true,
+            is_shrunk: false,
+            passes: PassLog::default(),
         });
         // The id of an older release's failure does not have its anomaly or crash site.
         let signature = match failure.property() {
             Some(property) if run.failures.is_empty() => Signature::any(property),
             _ => finding.saved().signature(),
         };
-        let has_no_script = finding.cause.is_some_and(|cause| cause.plan.is_none());
-        Subject { run, failure, signature, cause, has_no_script }
+        Subject { run, failure, signature, cause }
     }
 
     /// What a verification needs to know about it.
@@ -57,7 +57,10 @@ impl Subject {
     /// Takes the needs and the title from a smaller case. What the run has proven stays, and so does that it is new.
     pub fn learn(&mut self, failure: &Failure, accepted: &BTreeSet<Id>) {
         let (mut id, mut title) = (failure.id.clone(), failure.title.clone());
-        if id.is_ambiguous() || !self.signature.matches(failure) || accepted.contains(&id) {
+        if (id.is_ambiguous() && !self.cause.id.is_ambiguous())
+            || !self.signature.matches(failure)
+            || accepted.contains(&id)
+        {
             id = self.cause.id.with_needs_of(&id);
             title.headline.clone_from(&self.cause.title.headline);
         }

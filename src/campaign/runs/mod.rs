@@ -15,6 +15,7 @@ use crate::record::{CampaignEvent, Coverage, RunRecord, Status};
 use crate::sync::lock;
 use chaos::check::{Outcome, Violation, ViolationKind, check_timeline, foremost};
 use chaos::diagnostic::Diagnostic;
+use chaos::experiment::verification::Verification;
 use chaos::experiment::{
     Conclusion, Context, Examined, Experiment, Lab, Purpose, Watch, examine, is_only_stalled,
     values,
@@ -100,6 +101,7 @@ struct Runs<'a> {
 #[derive(Default)]
 struct Progress {
     has_served: bool,
+    has_begun_verification: bool,
     /// The runs whose cluster never served.
     idle: usize,
     /// The workloads whose containers are watched for jobs.
@@ -120,7 +122,7 @@ struct Checked {
 impl RunSource<Checked> for Runs<'_> {
     fn next(&self) -> Option<Plan> {
         let is_spent = self.budget.is_some_and(|end| Instant::now() >= end);
-        if is_spent && !self.owes_run.load(Ordering::Relaxed) {
+        if (is_spent && !self.owes_run.load(Ordering::Relaxed)) || !self.verification_admits_run() {
             return None;
         }
         let (turn, proposed) = lock(&self.planner).next()?;
@@ -157,8 +159,14 @@ impl RunSource<Checked> for Runs<'_> {
         }
     }
 
+    fn trial_began(&self, purpose: Purpose) {
+        if purpose == Purpose::OriginalPlan {
+            lock(&self.results).emit(&CampaignEvent::VerifyingOriginal);
+        }
+    }
+
     fn trial_ended(&self, purpose: Purpose) {
-        if matches!(purpose, Purpose::AnotherSchedule | Purpose::OriginalPlan | Purpose::NewRun) {
+        if matches!(purpose, Purpose::AnotherSchedule | Purpose::OriginalPlan) {
             lock(&self.results).emit(&CampaignEvent::VerificationAdvanced);
         }
     }
@@ -174,15 +182,23 @@ impl RunSource<Checked> for Runs<'_> {
         if let Some(watch) = &context.watch {
             self.announce(watch, &case);
         }
-        let (title, claim) = self.spec.claim(&case.plan).unzip();
+        let (title, mut claim) = self.spec.claim(&case.plan).unzip();
+        let is_new_run =
+            self.spec.start.verifies.is_some() && case.plan.id() != self.spec.start.seed;
+        let (later_claim, shared) = (claim.take_if(|_| is_new_run), Arc::clone(context));
         // The other experiments have few trials, and the run has no verdict without them.
         let mut deadline = None;
         if let (Some(title), Some(claim)) = (title, &claim)
             && claim.survives(&case)
         {
-            let schedules = claim.schedules(&case.plan, context.world);
-            let trials = claim.trials(&case.plan, context.world);
-            lock(&self.results).emit(&CampaignEvent::Verifying { title, schedules, trials });
+            let schedules = claim.schedules(context.world);
+            let trials = claim.trials(context.world);
+            lock(&self.results).emit(&CampaignEvent::Verifying {
+                title,
+                schedules,
+                trials,
+                done: claim.earlier.now.of,
+            });
             deadline = self.budget.filter(|_| case.status() == Status::Valid);
         }
         let is_last = self.spec.stops_at_violation() && case.is_new(&context.accepted);
@@ -190,7 +206,10 @@ impl RunSource<Checked> for Runs<'_> {
         let value_trial =
             if has_successors { lock(&self.planner).value_trial(&case.plan) } else { None };
         let function = async move |lab: Lab| {
-            let examined = examine(lab.clone(), case, claim).await;
+            let mut examined = examine(lab.clone(), case, claim).await;
+            if let Some(claim) = later_claim {
+                examined.verification = Some(claim.judge_new_run(&examined, &shared.accepted));
+            }
             let value_size = match value_trial {
                 Some(trial) => values::max_size(lab, trial).await,
                 None => None,
@@ -206,6 +225,21 @@ impl RunSource<Checked> for Runs<'_> {
 impl Runs<'_> {
     fn context(&self, plan: &Plan) -> &Arc<Context> {
         &self.contexts[self.spec.start.position(&plan.workload)]
+    }
+
+    /// New runs follow the counterexample of `--verify` only when that has passed.
+    fn verification_admits_run(&self) -> bool {
+        if self.spec.start.verifies.is_none() {
+            return true;
+        }
+        let has_begun = std::mem::replace(&mut lock(&self.progress).has_begun_verification, true);
+        let results = lock(&self.results);
+        let runs = &results.so_far().runs;
+        match runs.tally.runs() {
+            0 => !has_begun,
+            1 => runs.verification.as_ref().is_some_and(Verification::is_promising),
+            _ => true,
+        }
     }
 
     fn is_interrupted(&self) -> bool {
@@ -235,11 +269,18 @@ impl Runs<'_> {
     /// Saves a run and reports it.
     fn finish(&self, Conclusion { value: mut checked, trials, .. }: Conclusion<Checked>) {
         let Examined { case, diagnostics, verification } = checked.examined;
+        let is_counterexample =
+            self.spec.start.verifies.is_some() && case.plan.id() == self.spec.start.seed;
         // Checks and trials that were cancelled have decided nothing, and `--resume` executes the run again. But in real
         // time a failure may never occur again, and a run that waited for its repetition is complete.
         let is_unique = !self.trials.world.kind().is_deterministic()
             && case.is_new(&self.context(&case.plan).accepted);
         if self.is_stopped() && !is_unique && !is_only_stalled(&case, self.trials.world.kind()) {
+            if is_counterexample
+                && let Some(verification) = verification.filter(Verification::is_promising)
+            {
+                lock(&self.results).suspended(verification);
+            }
             return;
         }
         let (status, Case { ref plan, execution, outcomes, failures }) = (case.status(), case);
@@ -252,7 +293,8 @@ impl Runs<'_> {
         let has_failed = status != Status::Valid
             || Note::stalled(&execution).is_some()
             || trials.iter().any(|trial| trial.case.is_some());
-        let folder = self.folders.choose(plan, has_failed, logged_error.is_some());
+        let folder =
+            self.folders.choose(plan, has_failed || is_counterexample, logged_error.is_some());
         let store = Store { spec: self.spec, world: &self.spec.options.world };
         let is_exact = self.trials.world.kind() == WorldKind::Exact;
         if is_exact && status == Status::Invalid && folder.is_some() {

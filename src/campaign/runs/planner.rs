@@ -36,10 +36,10 @@ pub struct Planner<'a> {
 
 impl<'a> Planner<'a> {
     pub fn new(spec: &'a Spec, recalled: BTreeMap<Turn, RunRecord>, jobs: usize) -> Planner<'a> {
-        let search = |index: usize| match &spec.source {
-            Source::Workloads(all) if !spec.options.random => {
+        let search = |index: usize| match spec.searched().get(index) {
+            Some(workload) if !spec.options.random => {
                 let (world, shard) = (spec.options.world.kind(), spec.order.shard);
-                Search::of_shard(&all[index], world, shard.number(0) as usize, shard.of() as usize)
+                Search::of_shard(workload, world, shard.number(0) as usize, shard.of() as usize)
             }
             _ => Search::default(),
         };
@@ -92,7 +92,6 @@ impl<'a> Planner<'a> {
 
     /// The trial that follows this run, if later runs need to know how long values may be.
     pub fn value_trial(&self, run: &Plan) -> Option<Plan> {
-        let Source::Workloads(workloads) = &self.spec.source else { return None };
         let turn = self.spec.start.turn(&run.workload, run.id());
         if self.is_short()
             || !self.searches[turn.workload].needs_value_size()
@@ -100,7 +99,7 @@ impl<'a> Planner<'a> {
         {
             return None;
         }
-        values::plan(&workloads[turn.workload], run)
+        values::plan(&self.spec.searched()[turn.workload], run)
     }
 
     fn is_short(&self) -> bool {
@@ -192,6 +191,7 @@ impl<'a> Planner<'a> {
 
     fn is_saved(&self, turn: Turn) -> bool {
         self.spec.order.first.contains(&turn)
+            || (self.spec.start.verifies.is_some() && turn.number == 0)
     }
 
     fn slot(&self, Turn { workload, number }: Turn) -> Slot {

@@ -6,6 +6,7 @@ use crate::record::{
 };
 use crate::report::Took;
 use chaos::diagnostic::Diagnostic;
+use chaos::experiment::verification::Verification;
 use chaos_node::Nanos;
 use nix::sys::resource::{Usage, UsageWho, getrusage};
 use nix::sys::time::TimeValLike;
@@ -123,6 +124,11 @@ impl Results {
 
     pub fn remark(&mut self, workload: &str, diagnostic: Diagnostic) {
         self.end.remarks.insert(Remark { workload: workload.to_owned(), diagnostic });
+    }
+
+    /// Keeps what passed before a verification was interrupted in its first run.
+    pub fn suspended(&mut self, verification: Verification) {
+        self.end.runs.verification = Some(Verification { unfinished: true, ..verification });
     }
 
     pub fn controlled(&mut self, control: Control) {

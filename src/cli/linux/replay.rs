@@ -36,6 +36,7 @@ pub(super) fn replay(mut args: ReplayArgs, targets: &Targets) -> Result<ExitCode
         super::test::rebuild(&mut plan)?;
     }
     pin(&mut plan, &args)?;
+    require_same_code(&args, &plan, targets)?;
     // A new directory beside the test would be an input of it.
     let hidden = plan.target.server.as_ref().and_then(|server| server.test.as_ref()?.hide.first());
     if let Some(hidden) =
@@ -64,6 +65,26 @@ pub(super) fn replay(mut args: ReplayArgs, targets: &Targets) -> Result<ExitCode
         name_new_files(saved, &finished.end);
     }
     Ok(ExitCode::of(&finished))
+}
+
+/// The runs of an interrupted verification say nothing about code that was edited since.
+fn require_same_code(args: &ReplayArgs, plan: &Plan, targets: &Targets) -> Result<(), Failure> {
+    let Some(folder) = &args.resume else { return Ok(()) };
+    let first = folder.join("runs").join(plan.id().to_string());
+    let Some(saved) =
+        read_without_messages(&first).ok().and_then(|run| run.execution.exact.clone())
+    else {
+        return Ok(());
+    };
+    let changes =
+        needs(args, plan).exact(targets)?.inventory.changes(&saved, read_origin(&first).as_deref());
+    match changes.first() {
+        Some(change) => Err(anyhow!(
+            "since this verification began, {change}: leave out --resume to start again"
+        ))
+        .usage(),
+        None => Ok(()),
+    }
 }
 
 /// Returns their names, for a sentence.

@@ -17,6 +17,7 @@ use super::cases::Cases;
 use super::run::{Coverage, RunRecord};
 use super::start::CampaignStart;
 use chaos::check::{Status, Violation, ViolationKind};
+use chaos::experiment::verification::Verification;
 use chaos_node::fnv1a;
 use chosen::{Chosen, Place, Shared};
 use part::{EACH_KIND, MOST_KINDS};
@@ -43,6 +44,10 @@ pub struct Runs {
     pub cases: Cases,
     pub times: Times,
     pub costs: TotalCosts,
+    /// The result of `chaos replay --verify` so far.
+    pub verification: Option<Verification>,
+    /// The number of runs that complete it.
+    verifying_runs: Option<u64>,
     /// In the order of the campaign.
     parts: Vec<Part>,
     /// The known failures that were repeated.
@@ -60,7 +65,12 @@ impl Runs {
         let parts = start.workloads.iter().map(|workload| part(&workload.name)).collect();
         let known = start.regressions.iter().map(|tried| &tried.regression);
         let known = known.map(|own| ((start.position(&own.workload), own.seed), None)).collect();
-        Runs { parts, known, ..Runs::default() }
+        Runs {
+            parts,
+            known,
+            verifying_runs: start.verifies.as_ref().and(start.runs),
+            ..Runs::default()
+        }
     }
 
     pub fn add(&mut self, run: &RunRecord) {
@@ -71,6 +81,7 @@ impl Runs {
         let place = (position, run.seed, self.tally.runs());
         let shared = &Shared::new(run);
         self.tally.add(run);
+        self.add_verification(run);
         self.cases.add(&run.tests, &run.assertions);
         self.times.add(run.cluster_time);
         run.costs.iter().for_each(|costs| self.costs.add(costs));
@@ -98,6 +109,20 @@ impl Runs {
         self.slowest.offer(u64::MAX - run.cluster_time.0, place, shared);
         // A hash is as good as a random number, and does not depend on the order.
         self.sample.offer(fnv1a(&run.seed.to_le_bytes()), place, shared);
+    }
+
+    /// The first run is the counterexample, and the others are new.
+    fn add_verification(&mut self, run: &RunRecord) {
+        let (Some(wanted), Some(own)) = (self.verifying_runs, &run.verification) else { return };
+        let is_last = self.tally.runs() >= wanted;
+        let whole = match &mut self.verification {
+            Some(whole) => {
+                whole.add_new_run(own, is_last);
+                whole
+            }
+            first => first.insert(own.clone()),
+        };
+        whole.unfinished = own.unfinished || (!is_last && whole.is_promising());
     }
 
     /// The number of runs with an error in the log of a node.

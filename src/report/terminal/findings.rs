@@ -38,7 +38,9 @@ pub(super) fn findings(out: &mut String, end: &CampaignEnd, paint: Paint) {
             field(out, "also in", &text::listed(workloads));
         }
         // A replay does not examine which faults are needed.
-        if finding.state != State::Expected && end.start.repeats.is_none() {
+        if finding.state != State::Expected
+            && (end.start.repeats.is_none() || end.has_met_failure())
+        {
             field(out, "id", &finding.id.to_string());
             if finding.is_provisional {
                 field(out, "", words::PROVISIONAL);
@@ -63,6 +65,9 @@ pub(super) fn findings(out: &mut String, end: &CampaignEnd, paint: Paint) {
         let label = if verification.has_failed() { "✗ not fixed" } else { "✗ not verified" };
         // Schedules that passed would read like a success.
         let _ = match verification.now.failed {
+            0 if verification.unfinished && verification.is_promising() => {
+                writeln!(out, "\n{}", paint.doubtful("not verified yet: nothing has failed so far"))
+            }
             0 => writeln!(out, "\n{}", paint.bad(label)),
             _ => writeln!(out, "\n{}   {verification}", paint.bad(label)),
         };
@@ -116,12 +121,6 @@ fn explanation(out: &mut String, finding: &Finding<'_>, end: &CampaignEnd) {
     }
     if let Some(situation) = &finding.example.progress.failed_in {
         say(out, &format!("first seen in this situation: {situation}"));
-        if finding.example.progress.idles {
-            say(
-                out,
-                "if your system lets idle data expire by design, set `rate`, so that runs do not idle",
-            );
-        }
     }
     if let Some(shrunk) = finding.shrunk {
         for line in &shrunk.cause {
@@ -130,8 +129,8 @@ fn explanation(out: &mut String, finding: &Finding<'_>, end: &CampaignEnd) {
         if !shrunk.is_test || shrunk.unfinished || shrunk.exact != Some(true) {
             say(out, &words::shrunk(shrunk));
         }
-        if let Some(reliability) = words::reliability(shrunk) {
-            say(out, &reliability);
+        for remark in words::reliability(shrunk).into_iter().chain(words::other_symptom(shrunk)) {
+            say(out, &remark);
         }
         // Neither indented nor wrapped, so that they can be pasted into a workload.
         if !shrunk.steps.is_empty() {

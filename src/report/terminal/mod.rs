@@ -145,6 +145,12 @@ impl Terminal {
 
     fn ended(&mut self, run: &RunRecord) -> io::Result<()> {
         self.progress.ended(run);
+        if let Some(runs) = self.progress.begins_new_runs(run, self.began.elapsed()) {
+            self.say(&format!(
+                "all of that passes; searching with {}",
+                words::count(runs, "new run")
+            ))?;
+        }
         self.refresh();
         if !self.announced.remove(&(run.workload.clone(), run.seed)) {
             self.announce(run)?;
@@ -192,7 +198,9 @@ impl Terminal {
         let elapsed = self.began.elapsed();
         match &mut self.face {
             Face::Bar(bar) => {
-                bar.set_position(self.progress.done());
+                let (done, all) = self.progress.executions();
+                bar.set_length(all.unwrap_or(0));
+                bar.set_position(done);
                 lock(&self.shown).clone_from(&self.progress);
                 bar.set_message(self.progress.line(elapsed));
                 let due = self.drawn.is_none_or(|drawn| drawn.elapsed() > REDRAW);
@@ -252,17 +260,19 @@ impl Sink for Terminal {
                     words::span(*time)
                 ))?;
             }
-            CampaignEvent::Deriving(run) => {
-                self.repeating(run, "as scripts, which may take minutes");
-            }
             CampaignEvent::Examining(run) => self.repeating(run, "with fewer faults"),
             CampaignEvent::Measuring(run) => self.repeating(run, "under other schedules"),
-            CampaignEvent::Verifying { title, schedules, trials } => {
-                self.progress.verifying(*trials);
+            CampaignEvent::Verifying { title, schedules, trials, done } => {
+                self.progress.verifying(*done, *trials, self.began.elapsed());
                 let title = text::one_line(title);
                 self.say(&format!(
-                    "trying {schedules} other schedules, and then new runs, for: {title}"
+                    "the counterexample passes now; trying {schedules} other schedules for: {title}"
                 ))?;
+            }
+            CampaignEvent::VerifyingOriginal => {
+                if self.progress.begins_original() {
+                    self.say("it passes in other schedules too; trying the larger run in which it was found")?;
+                }
             }
             CampaignEvent::VerificationAdvanced => self.progress.verification_advanced(),
             CampaignEvent::Controlling { workload, seed } => {
@@ -298,6 +308,9 @@ fn style(start: &CampaignStart) -> ProgressStyle {
 }
 
 fn headline(start: &CampaignStart) -> String {
+    if let Some(finding) = &start.verifies {
+        return format!("verifying a fix of {} on {}", finding.id, text::one_line(&start.world));
+    }
     let seed = start.seed;
     let seeds = match start.runs {
         Some(1) => format!("seed {seed}"),

@@ -38,12 +38,28 @@ pub(super) struct Progress {
     trials_done: u64,
     trials: u64,
     verifications: u64,
+    /// Only with `--verify`.
+    stage: Option<Stage>,
+}
+
+/// The executions of a later stage take longer, so each stage has its own estimate.
+#[derive(Clone, Copy, Debug, Default)]
+struct Stage {
+    began: Duration,
+    /// The executions before it.
+    earlier: u64,
+    has_begun_original: bool,
 }
 
 impl Progress {
     pub(super) fn of(start: &CampaignStart) -> Progress {
         let parts = start.workloads.iter().map(|workload| Part::new(&workload.name)).collect();
-        Progress { wanted: start.runs, parts, ..Progress::default() }
+        Progress {
+            wanted: start.runs,
+            parts,
+            stage: start.verifies.as_ref().map(|_| Stage::default()),
+            ..Progress::default()
+        }
     }
 
     pub(super) fn started(&mut self, workload: &str, seed: u64) {
@@ -78,12 +94,52 @@ impl Progress {
         self.positions.entry(seed).or_insert(Position { began: now, time, duration }).time = time;
     }
 
-    pub(super) fn verifying(&mut self, trials: u64) {
+    pub(super) fn verifying(&mut self, done: u64, trials: u64, now: Duration) {
         if self.verifications == 0 {
             (self.trials_done, self.trials) = (0, 0);
         }
         self.verifications += 1;
         self.trials += trials;
+        self.trials_done += done;
+        self.begin_stage(now);
+    }
+
+    fn begin_stage(&mut self, began: Duration) {
+        let (earlier, _) = self.executions();
+        self.stage = self.stage.map(|stage| Stage { began, earlier, ..stage });
+    }
+
+    pub(super) fn begins_original(&mut self) -> bool {
+        self.stage
+            .as_mut()
+            .is_some_and(|stage| !std::mem::replace(&mut stage.has_begun_original, true))
+    }
+
+    /// The number of new runs, if they follow this one.
+    pub(super) fn begins_new_runs(&mut self, run: &RunRecord, now: Duration) -> Option<u64> {
+        if self.stage.is_none() || self.done() != 1 || !run.verification.as_ref()?.is_promising() {
+            return None;
+        }
+        self.begin_stage(now);
+        self.wanted.map(|runs| runs - 1).filter(|runs| *runs > 0)
+    }
+
+    /// Those that are done, and all. Trials count only with `--verify`.
+    pub(super) fn executions(&self) -> (u64, Option<u64>) {
+        let (done, trials) = self.stage.map_or((0, 0), |_| (self.trials_done, self.trials));
+        (self.done() + done, self.wanted.map(|runs| runs + trials))
+    }
+
+    fn time_to_verify(&self, stage: Stage, now: Duration) -> Option<String> {
+        let (done, all) = self.executions();
+        let timed = done.checked_sub(stage.earlier.max(self.before)).filter(|timed| *timed > 0)?;
+        let left = now.saturating_sub(stage.began).as_secs_f64() * all?.saturating_sub(done) as f64
+            / timed as f64;
+        Some(format!(
+            "{} {} left",
+            if self.done() == 0 { "at least" } else { "about" },
+            clock(left.ceil() as u64)
+        ))
     }
 
     /// A trial without a verdict is replaced by another.
@@ -131,8 +187,8 @@ impl Progress {
 
     /// `4/1000`
     pub(super) fn count(&self) -> String {
-        let done = self.done();
-        match (self.wanted, self.estimate) {
+        let (done, wanted) = self.executions();
+        match (wanted, self.estimate) {
             (Some(wanted), _) => format!("{done}/{wanted}"),
             (None, Some(estimate)) => format!("{done}/~{}", estimate.max(done)),
             (None, None) => done.to_string(),
@@ -145,6 +201,11 @@ impl Progress {
         let mut parts = vec![clock(elapsed.as_secs())];
         if let Some(follow_up) = &self.follow_up {
             parts.push(follow_up.clone());
+            return parts.join(" · ");
+        }
+        if let Some(stage) = self.stage {
+            parts.push(if self.done() == 0 { "verifying" } else { "searching" }.to_owned());
+            parts.extend(self.time_to_verify(stage, elapsed));
             return parts.join(" · ");
         }
         if self.verifications > 0 {

@@ -68,6 +68,15 @@ pub(super) fn summary(end: &CampaignEnd, verbose: bool, paint: Paint) -> String 
     let _ = writeln!(out, "report   chaos open {}", shown(&end.start.out));
     if end.interrupted && end.start.recipe.is_some() {
         let _ = writeln!(out, "go on    chaos run --resume {}", shown(&end.start.out));
+    } else if let (true, Some(_), Some(saved)) =
+        (end.interrupted, &end.start.verifies, &end.start.repeats)
+    {
+        let _ = writeln!(
+            out,
+            "go on    chaos replay {} --verify --resume {}",
+            shown(&saved.folder),
+            shown(&end.start.out)
+        );
     }
     let _ = writeln!(out, "{}", sums(tally, end, paint));
     text::without_ci_commands(&out)
@@ -336,6 +345,9 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
         (faults, _) => format!(", {} took effect", words::count(faults, "fault")),
     };
     match (runs, *invalid + *unknown) {
+        (_, 0) if end.interrupted && end.start.verifies.is_some() => {
+            paint.doubtful(&format!("the verification was {time}"))
+        }
         (0, _) => paint.doubtful(&format!("no run has finished, {time}")),
         // A violation can be the reason why no cluster served. A guest that was stopped reports no time, and may have served.
         _ if *operations == OperationCounts::default()

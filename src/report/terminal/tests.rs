@@ -198,7 +198,7 @@ fn a_long_run_and_a_verification_show_how_far_they_are() {
     }
     assert!(progress.line(Duration::from_secs(1)).ends_with("running 1 2"));
     assert!(progress.line(Duration::from_secs(40)).ends_with("running 1 (40 %) 2 (90 %)"));
-    progress.verifying(39);
+    progress.verifying(0, 39, Duration::ZERO);
     progress.verification_advanced();
     assert!(progress.line(Duration::ZERO).contains("verifying: 1 of 39 executions"));
 }

@@ -8,6 +8,7 @@ with open("edit") as file:
     edit = file.read()
 log = os.open(os.environ["CHAOS_DATA"] + "/log", os.O_RDWR | os.O_CREAT | os.O_APPEND)
 data = dict(line.split() for line in os.read(log, 1 << 20).decode().splitlines())
+last_request = time.monotonic()
 # It happens once, as a rare race would.
 is_stuck = edit == "stuck" and bool(data) and not os.path.exists("happened")
 if is_stuck:
@@ -21,11 +22,18 @@ if is_stuck:
 
 
 def handle(key, value=None):
+    global last_request
+    if edit == "expires" and time.monotonic() - last_request > 100:
+        data.clear()
+    last_request = time.monotonic()
     if value is None:
         return "200 OK" if key in data else "404 Not Found", data.get(key, "")
     if is_stuck:
         return "500 Error", ""
-    if edit != "volatile" and (edit != "inserts" or key not in data):
+    if edit == "rewrites":
+        with open(os.environ["CHAOS_DATA"] + "/log", "w") as file:
+            file.writelines(f"{key} {value}\n" for key, value in (data | {key: value}).items())
+    elif edit != "volatile" and (edit != "inserts" or key not in data):
         os.write(log, f"{key} {value}\n".encode())
     data[key] = value
     return "200 OK", ""

@@ -170,7 +170,7 @@ impl fmt::Display for Setback {
         match self {
             Setback::NotAsked => write!(f, "no node was asked"),
             Setback::Redirect(from, to) => write!(f, "{from} redirects to {to}"),
-            Setback::NoLeader(node) => write!(f, "{node} knows no leader"),
+            Setback::NoLeader(node) => write!(f, "{node} is not the leader, and names none"),
             Setback::NoConnection(node) => write!(f, "no connection to {node}"),
             Setback::NoAnswer(node) => write!(f, "no answer from {node}"),
             Setback::Said(reason) | Setback::Unexplained(reason) => write!(f, "{reason}"),

@@ -111,6 +111,15 @@ pub(super) fn proofs<'a>(
     proofs
 }
 
+/// Whether the read that ended at this time lacks no acknowledged write, but has an older value than an earlier read.
+pub(super) fn goes_back(model: &str, execution: &Execution, seen: Nanos) -> bool {
+    let keys = by_key(model, &Timeline::of(execution).operations);
+    model == "kv"
+        && keys
+            .values()
+            .any(|key| key.reads.iter().any(|read| ended(read) == seen && key.goes_back(read)))
+}
+
 /// The first read of a value that no client wrote.
 pub(super) fn corrupt_read<'a>(model: &str, execution: &'a Execution) -> Option<Operation<'a>> {
     let keys = by_key(model, &Timeline::of(execution).operations);
@@ -227,6 +236,17 @@ impl<'a> Key<'a> {
                 && sources.iter().all(|it| it.is_before(write))
                 && self.count(read, write) == 0
         })
+    }
+
+    fn goes_back(&self, read: &Operation<'_>) -> bool {
+        let sources =
+            Vec::from_iter(self.writes.iter().filter(|write| self.count(read, write) > 0));
+        let is_newer = |earlier: &Operation<'_>| {
+            earlier.is_before(read)
+                && result(earlier) != result(read)
+                && sources.iter().all(|write| write.is_before(earlier))
+        };
+        !self.has_appends && self.missed(read).is_none() && self.reads.iter().any(is_newer)
     }
 
     fn is_stale(&self, read: &Operation<'_>) -> bool {

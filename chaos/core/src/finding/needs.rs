@@ -153,7 +153,7 @@ impl Classifier<'_> {
         let (records, drill) = execution.faults.split_at(before_drill(execution).len());
         let mut of_steps = records.iter().filter(|it| !it.victims.is_empty());
         for (index, planned) in std::mem::take(&mut plan.faults).into_iter().enumerate() {
-            let record = match self.plan.has_patterns() {
+            let record = match self.plan.has_generated_steps() {
                 true => of_steps.next(),
                 false => records.iter().find(|it| it.index == index),
             };
@@ -225,4 +225,14 @@ pub fn avoid(plan: &mut Plan, known: &Id) {
         let mut predicted = predicted.iter();
         plan.faults.retain(|_| predicted.next().is_some_and(|it| !it.contains(&avoided)));
     }
+}
+
+/// Whether this kind of fault belongs to a class that a finding needs.
+pub fn is_needed(kind: &str, finding: &Id) -> bool {
+    let Some(class) = Class::of(kind) else { return false };
+    let is_outage = class.is_on_links() || class == Class::Restart;
+    finding
+        .needs
+        .iter()
+        .any(|need| need.class == class || (need.class == Class::Outage && is_outage))
 }

@@ -201,3 +201,34 @@ fn any_name_gives_an_id_of_its_own_that_reads_back() {
         assert!(bad.parse::<Id>().is_err(), "{bad}");
     }
 }
+
+#[test]
+fn a_read_may_go_back_while_a_write_is_pending() {
+    use chaos_checker::Value;
+    let execution = crate::testing::Clients::execution(|clients| {
+        clients.did(0, (1, 2), ("put", "x", 1.into()), Ok(Value::Nil));
+        clients.did(0, (10, 90), ("put", "x", 2.into()), Ok(Value::Nil));
+        clients.did(1, (20, 30), ("get", "x", Value::Nil), Ok(2.into()));
+        clients.did(1, (40, 50), ("get", "x", Value::Nil), Ok(1.into()));
+    });
+    let plan = Plan { checks: vec![Property::LINEARIZABLE], ..plan() };
+    let failure = &case(plan, execution, &[]).failures[0];
+    assert_eq!(failure.title.headline, "A read goes back to an older value");
+    assert_eq!(failure.id, id("linearizable/unclassified"));
+}
+
+#[test]
+fn a_need_stands_for_all_faults_of_its_class() {
+    for (needs, expected) in [
+        ("restart:db", [true, false, false]),
+        ("network", [false, true, false]),
+        ("outage", [true, true, false]),
+        ("power-cut", [true, false, true]),
+    ] {
+        let finding = id(&format!("no-crash/x@{needs}"));
+        assert_eq!(
+            ["kill", "pause", "power-cut"].map(|kind| needs::is_needed(kind, &finding)),
+            expected
+        );
+    }
+}

@@ -177,7 +177,13 @@ fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Sympt
     if !is_explained && !["stale-or-lost-value", "impossible-result"].contains(&&*first.flaw) {
         all.push(Symptom::plain(first.clone()));
     } else if proofs.is_empty() {
-        all.push(Symptom::named(first.clone(), &[anomaly::UNCLASSIFIED], title::headline(first)));
+        // It shares the id of other unclassified histories, because workloads have accepted it by that.
+        let headline = if anomaly::goes_back(&plan.model, execution, seen) {
+            "A read goes back to an older value".to_owned()
+        } else {
+            title::headline(first)
+        };
+        all.push(Symptom::named(first.clone(), &[anomaly::UNCLASSIFIED], headline));
     }
     for (anomaly, read) in proofs {
         // The checker's counterexample stands for the first anomaly.

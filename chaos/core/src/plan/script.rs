@@ -177,7 +177,7 @@ pub enum Act {
         within: Nanos,
         waits: bool,
     },
-    /// Marks the beginning of a pattern, which ends all of its faults. Workloads have neither this step nor those below.
+    /// Marks the beginning of a pattern, which ends all of its faults. Workloads have neither this step nor the next two.
     Pattern {
         name: String,
     },
@@ -231,25 +231,6 @@ pub fn except<T: ToString>(names: &[T]) -> Selection {
 }
 
 impl Plan {
-    /// Whether its script comes from the search, and not from the workload.
-    pub fn has_patterns(&self) -> bool {
-        self.script.first().is_some_and(|step| step.line == 0)
-    }
-
-    pub fn has_written_steps(&self) -> bool {
-        !self.script.is_empty() && !self.has_patterns()
-    }
-
-    /// Whether its script comes from the search, but has only steps that a workload could have.
-    pub fn is_derived_script(&self) -> bool {
-        let is_internal = |step: &ScriptStep| {
-            use Act::{Drill, Load, Pattern, Watch};
-            step.scaled
-                || matches!(step.act, Pattern { .. } | Load { .. } | Drill { .. } | Watch { .. })
-        };
-        self.has_patterns() && !self.script.iter().any(is_internal)
-    }
-
     /// Adds the clients for its [`Act::Send`] steps: one for those that wait, and one for each other.
     pub fn add_senders(&mut self) {
         let count = |wanted: bool| {

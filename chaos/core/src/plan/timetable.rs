@@ -16,7 +16,7 @@ impl Plan {
     #[must_use]
     pub fn as_executed(&self, execution: &Execution) -> Plan {
         let mut plan = self.clone();
-        if !self.has_patterns() {
+        if !self.has_generated_steps() {
             return plan;
         }
         let ready = execution.phases.ready.unwrap_or_default();

@@ -4,7 +4,8 @@ use super::words::span;
 use crate::facts::Recorded;
 use crate::facts::machine_log::{Event, EventKind, FileMoment, Frame, MachineLog};
 use crate::notation::units::ValueSize;
-use crate::plan::{Date, Dimension, Machine, Moment, Plan, PlannedFault};
+use crate::plan::script::Act;
+use crate::plan::{Date, Dimension, Machine, Moment, Plan, PlanKind, PlannedFault};
 use chaos_node::Nanos;
 use chaos_property::Execution;
 use jiff::SignedDuration;
@@ -48,8 +49,14 @@ pub fn explanation(plan: &Plan, execution: &Recorded) -> Vec<String> {
 /// What the history does not show: faults at I/O points and in the first startup, and the size of values.
 fn conditions(plan: &Plan, execution: &Execution) -> Vec<String> {
     let is_aimed = |it: &PlannedFault| matches!(it.when, Moment::Point { .. } | Moment::Startup);
-    let applied = execution.faults.iter().filter(|it| it.applied.is_some());
-    let aimed = applied.filter(|it| plan.faults.get(it.index).is_some_and(is_aimed));
+    let watches = plan.kind() != PlanKind::Patterns
+        && plan.script.iter().any(|step| matches!(step.act, Act::Watch { .. }));
+    let aimed = execution.faults.iter().filter(|record| match record.applied {
+        // The fault of a step is attempted when its `watch` begins.
+        Some(applied) if watches => applied > record.attempted,
+        Some(_) => plan.faults.get(record.index).is_some_and(is_aimed),
+        None => false,
+    });
     let mut lines: Vec<String> = aimed.map(|fault| format!("fault: {}", fault.what)).collect();
     lines.iter_mut().for_each(|line| plan.target.names().apply(line));
     if plan.max_value_size > 0 {

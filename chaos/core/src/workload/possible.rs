@@ -175,7 +175,7 @@ impl Plan {
             Act::Send { .. } if self.clients.iter().all(|client| !client.operations.is_empty()) => {
                 Err("`send` needs a client without operations".to_owned())
             }
-            Act::Load { .. } if self.clients.is_empty() || !self.has_patterns() => {
+            Act::Load { .. } if self.clients.is_empty() || !self.has_generated_steps() => {
                 Err("`load` needs clients, and a script that begins with a pattern".to_owned())
             }
             _ => Ok(()),

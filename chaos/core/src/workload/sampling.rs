@@ -105,12 +105,6 @@ impl Sampling {
         self >= Sampling::V6
     }
 
-    /// The same seeds, and a search whose first runs need no results.
-    #[must_use]
-    pub fn without_list(self) -> Sampling {
-        self.min(Sampling::V5)
-    }
-
     /// Whether a campaign has patterns, and outages of minutes.
     pub fn has_patterns(self) -> bool {
         self >= Sampling::V4

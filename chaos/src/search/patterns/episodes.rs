@@ -18,7 +18,7 @@ use chaos_node::{Nanos, Rng};
 /// More than the connections of a usual pool.
 const SATURATING_CLIENTS: u16 = 32;
 /// Longer than two periods of a timer that fires every minute.
-pub(in crate::search) const IDLE_TIME: Nanos = Nanos::from_secs(130);
+const IDLE_TIME: Nanos = Nanos::from_secs(130);
 /// Between two operations of a light load.
 const LIGHT_GAP: Nanos = Nanos::from_secs(1);
 /// Under the usual load, the time between two operations grows to this fraction of the fault's length so far.

@@ -214,14 +214,6 @@ pub(crate) fn simulated(workload: &Workload) -> Option<impl Fn(u64) -> Option<Pl
     })
 }
 
-/// A run of churn outside a campaign, if the workload has those. `turn` counts the earlier ones.
-pub fn churn_plan(workload: &Workload, world: WorldKind, turn: u64, seed: u64) -> Option<Plan> {
-    if !has_churn(workload, world) {
-        return None;
-    }
-    Patterns::open(workload, world)?.plan(Share::Churn, turn, seed)
-}
-
 impl Strategy for Patterns {
     fn name(&self) -> &'static str {
         NAME

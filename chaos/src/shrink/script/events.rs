@@ -3,8 +3,8 @@
 use crate::faults::before_drill;
 use crate::faults::partition::{Partition, Shape};
 use crate::faults::{Fault, was_injected};
-use crate::plan::{Moment, Plan};
-use crate::shrink::witness::{Failed, Happened, happened};
+use crate::plan::{IoPoint, Moment, Plan};
+use crate::shrink::failed::{Failed, Happened, happened};
 use chaos_node::{Nanos, NodeId, Op, Role, Value};
 use chaos_property::{Evidence, Execution, Operation, Timeline};
 use serde_json::json;
@@ -40,11 +40,14 @@ pub(super) struct Injection {
     pub(super) isolates: Option<NodeId>,
     pub(super) from: Nanos,
     pub(super) until: Nanos,
-    pub(super) is_at_point: bool,
+    /// The I/O point for which it waited, and since when.
+    pub(super) point: Option<(IoPoint, Nanos)>,
 }
 
 pub(super) struct Request {
     pub(super) op: Op,
+    /// Nil unless it succeeded.
+    pub(super) result: chaos_checker::Value,
     /// The node that was asked last.
     pub(super) node: Option<NodeId>,
     pub(super) call: Nanos,
@@ -57,6 +60,17 @@ pub(super) struct Request {
     pub(super) once: bool,
     /// Whether the checker's explanation has it.
     pub(super) is_named: bool,
+}
+
+impl Request {
+    /// Whether it is a read that returned the value of a write which was still under way.
+    pub(super) fn meets(&self, write: &Request) -> bool {
+        self.is_read
+            && (self.end < write.end || !write.is_ok)
+            && self.op.key == write.op.key
+            && !self.result.is_nil()
+            && self.result == crate::client::to_checker(&write.op.value)
+    }
 }
 
 pub(super) struct Election {
@@ -128,7 +142,7 @@ impl Events {
         let names = plan.target.aliases();
         let records = before_drill(execution).iter().filter(|record| !record.victims.is_empty());
         for (place, record) in records.enumerate() {
-            let index = if plan.has_patterns() { place } else { record.index };
+            let index = if plan.has_generated_steps() { place } else { record.index };
             let Some((planned, from)) = timetable.faults.get(index).zip(record.applied) else {
                 continue;
             };
@@ -162,7 +176,12 @@ impl Events {
                 isolates,
                 from,
                 until: record.ended.unwrap_or(Nanos::MAX),
-                is_at_point: matches!(planned.when, Moment::Point { .. }),
+                point: match &planned.when {
+                    Moment::Point { node, point } if victim == Some(*node) => {
+                        Some((IoPoint { occurrence: 1, ..point.clone() }, record.attempted))
+                    }
+                    _ => None,
+                },
             }));
         }
         self.injections.sort_by_key(|injection| injection.from);
@@ -194,6 +213,7 @@ fn requests(timetable: &Plan, failed: &Failed, timeline: &Timeline<'_>) -> Vec<R
             last_of_client.insert(call.process, requests.len());
             requests.push(Request {
                 op: planned.op,
+                result: operation.ok().map_or(chaos_checker::Value::Nil, |end| end.value.clone()),
                 node: planned.first,
                 call: Nanos(call.time.0),
                 end,
@@ -226,6 +246,7 @@ fn of_baseline(plan: &Plan, failed: &Failed, operation: &Operation<'_>) -> Optio
     let op = json!({ "f": call.f, "key": call.key, "value": call.value });
     Some(Request {
         op: serde_json::from_value(op).ok()?,
+        result: chaos_checker::Value::Nil,
         node: Some(operation.ok()?.node.as_ref()?.parse().ok()?),
         call: Nanos(call.time.0),
         end,
@@ -284,7 +305,7 @@ fn has_several_writers(plan: &Plan, execution: &Execution, timeline: &Timeline<'
 }
 
 /// The read that shows a violation, if its explanation ends with one.
-pub(super) fn wrong_read<'a>(
+fn wrong_read<'a>(
     plan: &Plan,
     evidence: &Evidence,
     timeline: &Timeline<'a>,

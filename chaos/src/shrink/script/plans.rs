@@ -3,7 +3,7 @@
 use super::events::Events;
 use crate::plan::script::{Act, ScriptStep};
 use crate::plan::{Dimension, Machine, Plan, Property};
-use crate::shrink::operations;
+use crate::shrink::passes::without_unused_keys;
 use crate::targets::Targets;
 use crate::workload::{MAX_DURATION, VALUES_PER_OPERATION};
 use chaos_node::{Nanos, Rng, Value, Values};
@@ -39,21 +39,19 @@ pub(super) fn with_steps(failed: &Plan, events: &Events, acts: &[Act]) -> Plan {
     if plan.checks.contains(&Property::TRANSFERS) {
         return plan;
     }
-    operations::without_unused_keys(&plan)
+    without_unused_keys(&plan)
 }
 
-/// The steps of all rounds, with the values that a workload's `repeat` would give them. None if the API cannot generate one.
-pub(super) fn unroll(
+/// Gives each write the value that a workload's `repeat` would. None if the API cannot generate one.
+pub(super) fn with_new_values(
     failed: &Plan,
     targets: &Targets,
-    round: &[Act],
-    rounds: usize,
+    mut acts: Vec<Act>,
 ) -> Option<Vec<Act>> {
     let api = targets.of(&failed.target).ok()?.profile();
     let keys = failed.baseline.timed_keys.unwrap_or(failed.final_reads.len());
     let values = &mut Values::new(failed.nodes, keys.try_into().ok()?);
     let rng = &mut Rng::stream(failed.seed, "loop");
-    let mut acts = vec![round; rounds].concat();
     for act in &mut acts {
         if let Act::Send { operation, .. } = act
             && operation.op.value != Value::Nil

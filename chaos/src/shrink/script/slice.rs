@@ -4,18 +4,13 @@ use super::events::{Events, Injection, Request};
 use chaos_node::Nanos;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::ops::RangeInclusive;
 
-/// So many different faults are tried alone.
+/// The number of different faults that are tried alone.
 const SINGLE_FAULTS: usize = 3;
-/// The numbers of consecutive faults that are tried together.
-const WINDOWS: [usize; 3] = [2, 4, 8];
-const WITNESS_SLICES: usize = 6;
-const MOST_FAULTS: usize = 12;
-/// Between two faults a window keeps so many acknowledged writes, and so many that went to a victim.
+/// The maximum number of faults in a slice, and of operations from the checker's explanation.
+const MAX_EVENTS: usize = 12;
+/// The writes that a window keeps between two faults: acknowledged ones, and those that went to a victim.
 const WRITES: [usize; 2] = [2, 6];
-/// The last so many operations of an explanation are kept.
-const MOST_NAMED: usize = 12;
 /// A violation without operations is first blamed on the faults of this last time.
 const RECENT: Nanos = Nanos::from_secs(1);
 
@@ -25,29 +20,16 @@ pub(super) struct Slice {
     pub(super) injections: Vec<usize>,
     pub(super) requests: Vec<usize>,
     pub(super) pace: Pace,
-    pub(super) backlog: Option<Backlog>,
-    /// So many further writes are under way together with the missing one.
-    pub(super) concurrent: usize,
-    /// More than one for a loop.
-    pub(super) rounds: usize,
+    pub(super) bursts: Vec<Burst>,
+    /// Whether faults wait for their I/O points.
+    pub(super) watches: bool,
 }
 
-impl Slice {
-    pub(super) fn new(injections: &[usize], requests: &[usize], pace: Pace) -> Slice {
-        let (injections, requests) = (injections.into(), requests.into());
-        Slice { injections, requests, pace, backlog: None, concurrent: 0, rounds: 1 }
-    }
-
-    /// Whether its script has more writes than its requests have values for.
-    pub(super) fn repeats_writes(&self) -> bool {
-        self.backlog.is_some() || self.concurrent > 0 || self.rounds > 1
-    }
-}
-
-/// Consecutive writes that the victim of a fault misses.
+/// Consecutive writes of which only the number matters, and the span of the run that they stand for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Backlog {
-    pub(super) at: Nanos,
+pub(super) struct Burst {
+    pub(super) from: Nanos,
+    pub(super) until: Nanos,
     pub(super) writes: usize,
 }
 
@@ -55,85 +37,122 @@ pub(super) struct Backlog {
 pub(super) enum Pace {
     /// Each step waits only for the reaction to the one before.
     Prompt,
-    /// The same, but a few more writes follow the first over half a second. One of them may meet a timer in the right phase.
-    Spread,
-    /// Steps also keep the distances of their events, times this factor.
+    /// The same, but faults last throughout, and a write that is not awaited gets this head start.
+    Overlap(Nanos),
+    /// Steps also keep the distances of their events, times this factor. Long pauses without a fault are cut short.
     Timed(u64),
+    /// Steps keep all distances.
+    Original,
 }
 
 impl Pace {
     pub(super) fn is_timed(self) -> bool {
-        matches!(self, Pace::Timed(_))
+        !matches!(self, Pace::Prompt | Pace::Overlap(_))
     }
 }
 
 impl Events {
-    /// The slice with the fault that lasted at the node that gave the wrong response, if there is one.
-    pub(super) fn at_victim(&self) -> Option<Slice> {
-        let read = &self.requests[*self.core.get(1)?];
-        let mut open = self.during(&(read.call..=read.call));
-        open.retain(|index| {
-            self.injections[*index].victim.or(self.injections[*index].isolates) == read.node
-        });
-        Some(Slice::new(&[*open.first()?], &self.core, Pace::Prompt))
+    /// A fault at an I/O point gets a burst, which ends as soon as it has led the node there.
+    pub(super) fn slice(&self, injections: &[usize], requests: &[usize], pace: Pace) -> Slice {
+        let at_points = injections
+            .iter()
+            .map(|index| &self.injections[*index])
+            .filter(|fault| fault.point.is_some());
+        let bursts = at_points
+            .map(|&Injection { from, .. }| Burst {
+                from,
+                until: from,
+                writes: self.writes_until(from),
+            })
+            .collect();
+        Slice {
+            injections: injections.into(),
+            requests: requests.into(),
+            pace,
+            bursts,
+            watches: true,
+        }
+    }
+
+    /// The same slice with its faults between two steps.
+    pub(super) fn without_points(&self, slice: &Slice) -> Slice {
+        let triggers = self.slice(&slice.injections, &[], slice.pace).bursts;
+        let bursts =
+            slice.bursts.iter().copied().filter(|burst| !triggers.contains(burst)).collect();
+        Slice { watches: triggers.is_empty(), bursts, ..slice.clone() }
     }
 
     /// The call of the missing write, or else a time shortly before the violation.
-    pub(super) fn since(&self) -> Nanos {
+    fn since(&self) -> Nanos {
         let first = self.core.first().map(|index| self.requests[*index].call);
         first.unwrap_or(self.end.saturating_sub(RECENT))
     }
 
-    /// The cheapest first.
-    pub(super) fn slices(&self) -> Vec<Slice> {
-        let (core, named) = (&self.core, &self.named());
-        let span = self.since()..=self.end;
-        let mut slices = Vec::new();
-        let mut add = |injections: &[usize], requests: &[usize], pace| {
-            if injections.len() <= MOST_FAULTS {
-                slices.push(Slice::new(injections, requests, pace));
-            }
-        };
-        let (singles, near) = (self.single_faults(&span), self.during(&span));
-        for injections in singles.iter().chain([&near]) {
-            add(injections, core, Pace::Prompt);
-        }
-        if let (Some(injections), [_]) = (singles.first(), &core[..]) {
-            add(injections, core, Pace::Spread);
-        }
-        for injections in singles.iter().take(1).chain([&near]) {
-            add(injections, named, Pace::Timed(1));
-        }
-        for injections in self.of_witness() {
-            add(&injections, &self.with_context(named, &injections), Pace::Timed(1));
-        }
-        for faults in [self.major_faults(), Vec::from_iter(0..self.injections.len())] {
-            for window in self.windows(named, &faults) {
-                add(&window, &self.with_context(named, &window), Pace::Timed(1));
-            }
-        }
-        distinct(slices)
+    /// Slices with one fault, or with those since the missing write.
+    pub(super) fn simple(&self) -> Vec<Slice> {
+        let (singles, near, named) =
+            (self.single_faults(), self.since_missing_write(), self.named());
+        let prompt = singles
+            .iter()
+            .chain([&near])
+            .map(|injections| self.slice(injections, &self.core, Pace::Prompt));
+        let timed = singles
+            .iter()
+            .take(1)
+            .chain([&near])
+            .map(|injections| self.slice(injections, &named, Pace::Timed(1)));
+        prompt.chain(timed).collect()
     }
 
-    /// Slices with several elections, of which each may have the wrong winner. They are cheap enough for many schedules.
-    pub(super) fn failovers(&self) -> Vec<Slice> {
-        let (named, mut slices) = (self.named(), Vec::new());
-        for injections in
-            self.of_witness().into_iter().chain(self.windows(&named, &self.major_faults()))
-        {
-            if self.elections.is_empty() || !(2..=MOST_FAULTS).contains(&injections.len()) {
-                continue;
-            }
-            for requests in [named.clone(), self.with_context(&named, &injections)] {
-                slices.push(Slice::new(&injections, &requests, Pace::Timed(1)));
-            }
-        }
-        distinct(slices)
+    /// Slices in which a read meets a write that is under way, before the wrong read. The run does not show how long
+    /// that write takes without other requests, so each slice halves its head start.
+    pub(super) fn overlaps(&self) -> Vec<Slice> {
+        let (Some(&wrong), requests) = (self.core.last(), &self.requests) else {
+            return Vec::new();
+        };
+        let last_fault = self.injections.last().map(|fault| fault.from);
+        let is_newer = |read: &usize| {
+            let (read, wrong) = (&requests[*read], &requests[wrong]);
+            read.is_named
+                && wrong.is_read
+                && read.result != wrong.result
+                && Some(read.end) > last_fault
+                && read.end <= wrong.call
+        };
+        let with_write = |read: usize| {
+            Some(((0..wrong).rfind(|write| requests[read].meets(&requests[*write]))?, read))
+        };
+        let Some((write, read)) = (0..wrong).rev().filter(is_newer).find_map(with_write) else {
+            return Vec::new();
+        };
+        let injections = self.single_faults().into_iter().next().unwrap_or_default();
+        let leads = std::iter::successors(Some(RECENT / 2), |lead| {
+            (lead.as_millis() > 1).then(|| *lead / 2)
+        });
+        leads
+            .map(|lead| self.slice(&injections, &[write, read, wrong], Pace::Overlap(lead)))
+            .collect()
+    }
+
+    /// Slices with this number of consecutive faults.
+    pub(super) fn windows(&self, length: usize) -> Vec<Slice> {
+        let (named, all) = (self.named(), Vec::from_iter(0..self.injections.len()));
+        let windows = [
+            self.windows_of(&named, &self.major_faults(), length),
+            self.windows_of(&named, &all, length),
+        ]
+        .concat();
+        windows.iter().map(|window| self.in_context(window)).collect()
+    }
+
+    /// These faults at their distances, with the operations of the explanation and a few writes between them.
+    pub(super) fn in_context(&self, injections: &[usize]) -> Slice {
+        self.slice(injections, &self.with_context(&self.named(), injections), Pace::Timed(1))
     }
 
     /// The node that gave the wrong response may have had wrong data since a restart, however long ago. These slices have
     /// such a restart, an earlier fault that deposed the node, and the failover that let clients see its data.
-    fn of_witness(&self) -> Vec<Vec<usize>> {
+    pub(super) fn of_witness(&self) -> Vec<Slice> {
         let fault = |index: &usize| &self.injections[*index];
         let (own, others): (Vec<_>, Vec<_>) =
             self.major_faults().into_iter().partition(|index| fault(index).victim == self.witness);
@@ -145,10 +164,11 @@ impl Events {
             };
             for deposition in own.iter().rev().filter(is_earlier).take(2) {
                 let faults = [*deposition, *restart].into_iter().chain(failover);
-                slices.push(Vec::from_iter(BTreeSet::from_iter(faults)));
+                let faults = Vec::from_iter(BTreeSet::from_iter(faults));
+                slices.push(self.in_context(&faults));
             }
         }
-        slices.truncate(WITNESS_SLICES);
+        slices.truncate(2 * SINGLE_FAULTS);
         slices
     }
 
@@ -159,47 +179,49 @@ impl Events {
     }
 
     /// The last of these faults, those around the missing write and the first operation, and those before each.
-    fn windows(&self, named: &[usize], faults: &[usize]) -> Vec<Vec<usize>> {
+    fn windows_of(&self, named: &[usize], faults: &[usize], length: usize) -> Vec<Vec<usize>> {
         let witnesses =
             named.iter().map(|index| &self.requests[*index]).filter(|request| request.is_named);
         let calls: Vec<_> = witnesses.map(|request| request.call).collect();
         let mut windows = Vec::new();
-        for length in WINDOWS {
-            let place = |time: &Nanos| {
-                faults.partition_point(|index| self.injections[*index].from <= *time)
-            };
-            let before = |end: usize, length: usize| {
-                &faults[end.saturating_sub(length)..end.min(faults.len())]
-            };
-            windows.push(before(faults.len(), length).to_vec());
-            // A write may be lost long before anybody reads it.
-            if let Some(write) = self.core.first().map(|index| place(&self.requests[*index].end)) {
-                windows.push(before(write + length / 2, length).to_vec());
-                windows.push(before(write + length - 1, length).to_vec());
-            }
-            if let Some(first) =
-                calls.first().map(place).filter(|first| first + length <= faults.len())
-            {
-                windows.push(before(first + length / 2, length).to_vec());
-                let ends = calls[1..].iter().map(place);
-                let each = ends
-                    .flat_map(|end| before(end, length))
-                    .chain(before(first, 1))
-                    .chain(before(faults.len(), length / 2));
-                windows.push(Vec::from_iter(BTreeSet::from_iter(each.copied())));
-            }
+        let place =
+            |time: &Nanos| faults.partition_point(|index| self.injections[*index].from <= *time);
+        let before =
+            |end: usize, length: usize| &faults[end.saturating_sub(length)..end.min(faults.len())];
+        windows.push(before(faults.len(), length).to_vec());
+        // A write may be lost long before anybody reads it.
+        if let Some(write) = self.core.first().map(|index| place(&self.requests[*index].end)) {
+            windows.push(before(write + length / 2, length).to_vec());
+            windows.push(before(write + length - 1, length).to_vec());
+        }
+        if let Some(first) = calls.first().map(place).filter(|first| first + length <= faults.len())
+        {
+            windows.push(before(first + length / 2, length).to_vec());
+            let ends = calls[1..].iter().map(place);
+            let each = ends
+                .flat_map(|end| before(end, length))
+                .chain(before(first, 1))
+                .chain(before(faults.len(), length / 2));
+            windows.push(Vec::from_iter(BTreeSet::from_iter(each.copied())));
         }
         windows.retain(|window| !window.is_empty());
         windows
     }
 
-    pub(super) fn during(&self, span: &RangeInclusive<Nanos>) -> Vec<usize> {
-        let overlaps = |fault: &Injection| fault.from <= *span.end() && fault.until > *span.start();
-        (0..self.injections.len()).filter(|index| overlaps(&self.injections[*index])).collect()
+    fn since_missing_write(&self) -> Vec<usize> {
+        (0..self.injections.len())
+            .filter(|index| self.injections[*index].until > self.since())
+            .collect()
+    }
+
+    /// When these faults begin and end.
+    pub(super) fn edges(&self, injections: &[usize]) -> impl Iterator<Item = Nanos> {
+        let faults = injections.iter().map(|index| &self.injections[*index]);
+        faults.flat_map(|fault| [fault.from, fault.until.min(self.end)])
     }
 
     /// The likeliest first: those of this time, at the node that gave the wrong response, at a leader, and the latest.
-    fn single_faults(&self, span: &RangeInclusive<Nanos>) -> Vec<Vec<usize>> {
+    fn single_faults(&self) -> Vec<Vec<usize>> {
         let indexes = Vec::from_iter(0..self.injections.len());
         let record = |index: &usize| self.injections[*index].record;
         let mut faults: Vec<_> =
@@ -210,7 +232,7 @@ impl Events {
         faults.sort_by_key(|parts| {
             let fault = &self.injections[parts[0]];
             Reverse((
-                fault.until > *span.start(),
+                fault.until > self.since(),
                 hits_witness(fault),
                 self.hits_leader(fault),
                 fault.from,
@@ -220,8 +242,15 @@ impl Events {
         faults.retain(|parts| {
             let fault = &self.injections[parts[0]];
             let node = if self.elections.is_empty() { fault.victim } else { None };
-            let is_later = fault.from > *span.start();
-            kinds.insert((fault.fault.kind(), parts.len(), self.hits_leader(fault), node, is_later))
+            let is_later = fault.from > self.since();
+            kinds.insert((
+                fault.fault.kind(),
+                fault.point.is_some(),
+                parts.len(),
+                self.hits_leader(fault),
+                node,
+                is_later,
+            ))
         });
         faults.into_iter().take(SINGLE_FAULTS).map(<[usize]>::to_vec).collect()
     }
@@ -229,7 +258,7 @@ impl Events {
     /// The operations of the explanation, and the write that made the state from which it starts.
     fn named(&self) -> Vec<usize> {
         let all = (0..self.requests.len()).rev().filter(|index| self.requests[*index].is_named);
-        let mut named: BTreeSet<_> = all.take(MOST_NAMED).chain(self.core.clone()).collect();
+        let mut named: BTreeSet<_> = all.take(MAX_EVENTS).chain(self.core.clone()).collect();
         if let Some(&first) = named.first() {
             let key = &self.requests[first].op.key;
             let mut earlier = self.requests[..first].iter();
@@ -243,8 +272,7 @@ impl Events {
     /// Adds a few writes around these faults, because they decide whose log is ahead.
     pub(super) fn with_context(&self, named: &[usize], injections: &[usize]) -> Vec<usize> {
         let faults = injections.iter().map(|index| &self.injections[*index]);
-        let moments: BTreeSet<_> =
-            faults.clone().flat_map(|fault| [fault.from, fault.until.min(self.end)]).collect();
+        let moments = BTreeSet::from_iter(self.edges(injections));
         let (mut kept, mut from) = (BTreeSet::from_iter(named.iter().copied()), 0);
         let is_at_victim = |request: &Request| {
             faults.clone().any(|fault| {
@@ -268,10 +296,12 @@ impl Events {
     }
 }
 
-pub(super) fn distinct(slices: Vec<Slice>) -> Vec<Slice> {
+/// Drops duplicates, and slices that are empty or too long.
+pub(super) fn usable(slices: Vec<Slice>) -> Vec<Slice> {
     let mut kept = Vec::new();
     for slice in slices {
-        if !kept.contains(&slice) {
+        let is_empty = slice.injections.is_empty() && slice.requests.is_empty();
+        if !is_empty && slice.injections.len() <= MAX_EVENTS && !kept.contains(&slice) {
             kept.push(slice);
         }
     }

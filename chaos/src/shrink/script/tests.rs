@@ -1,13 +1,18 @@
-use super::transfer::Transfer;
+use super::translate::translate;
 use super::*;
 use crate::check::{Status, check, foremost};
+use crate::facts::Recorded;
 use crate::plan::Size;
 use crate::plan::script::ScriptStep;
 use crate::search::simulated_patterns;
+use crate::shrink::failed::Failed;
+use crate::shrink::shrinker::Oracle;
+use crate::shrink::tests::worlds::Booting;
+use crate::shrink::{Deadline, Goal, Interrupt, Trials};
 use crate::workload::{draw, load, steps_of};
 use crate::world::sim::{Simulator, execute};
 use crate::world::{Batch, World, WorldKind};
-use chaos_checker::Budget;
+use chaos_checker::{Budget, EventType, Value};
 use chaos_node::Nanos;
 
 fn workload(mutant: &str, rest: &str) -> crate::workload::Workload {
@@ -16,20 +21,45 @@ fn workload(mutant: &str, rest: &str) -> crate::workload::Workload {
     load("w.yaml", &text, &crate::test_targets()).unwrap_or_else(|error| panic!("{error}"))
 }
 
+/// The script that the guesses with this text in their names lead to, if it also fails in another schedule.
+fn script(
+    name: &str,
+    plan: &Plan,
+    failed: &Failed,
+    goal: &Goal,
+    Trials { world, targets, .. }: Trials<'_>,
+) -> Option<Plan> {
+    let oracle = Oracle {
+        world,
+        targets,
+        deadline: &Deadline::for_shrinking(world, &Interrupt::default()),
+        judge: &|plan, execution, stop| goal.evidence(plan, execution, stop),
+        repeats: 1,
+        overtime: Nanos::MAX,
+    };
+    let progress = &mut |_: &Plan| {};
+    let mut shrinker = Shrinker::new(plan.clone(), failed.clone(), oracle, progress);
+    let guesses = Vec::from_iter(GUESSES.into_iter().filter(|guess| guess.0.contains(name)));
+    Source { run: plan.clone(), events: Events::of(plan, failed), targets }
+        .derive(&mut shrinker, &guesses);
+    (shrinker.failures > 1).then_some(shrinker.plan)
+}
+
 /// The scripts for the first failures of these plans.
 fn derived(plans: impl Iterator<Item = Plan>, threads: usize) -> Vec<Plan> {
     let targets = &crate::test_targets();
     let trials = Trials {
-        world: &Simulator { targets, threads, run_timeout: None },
+        world: &Booting(Simulator { targets, threads, run_timeout: None }),
         targets,
         stop: &|| false,
     };
     let failures = plans.filter_map(|plan| {
         let execution = execute(&plan, targets);
         let goal = Goal::new(foremost(&check(&plan, &execution, &Budget::default()))?.kind(), None);
-        Some(derive(&plan, &execution, &goal, trials))
+        let (goal, failed) = goal.starting_from(&plan, execution, trials);
+        Some(script("", &plan, &failed, &goal, trials))
     });
-    failures.take(4).flatten().map(|(plan, _)| plan).collect()
+    failures.take(4).flatten().collect()
 }
 
 fn runs_with(status: Status, mutant: &str, steps: &str) -> usize {
@@ -67,7 +97,7 @@ fn first_of_churn<T>(
     examine: impl Fn(&Plan, &Failed, &Goal, Trials<'_>) -> Option<T>,
 ) -> T {
     let (targets, broken) = (&crate::test_targets(), workload(mutant, ""));
-    let world = &Simulator { targets, threads: 1, run_timeout: None };
+    let world = &Booting(Simulator { targets, threads: 1, run_timeout: None });
     let trials = Trials { world, targets, stop: &|| false };
     let found = (0..100).filter_map(simulated_patterns(&broken).unwrap()).find_map(|plan| {
         let execution = execute(&plan, targets);
@@ -76,26 +106,6 @@ fn first_of_churn<T>(
         examine(&plan, &failed, &goal, trials)
     });
     found.expect("no failure had it")
-}
-
-#[test]
-fn a_loop_is_printed_as_one_round_that_fails_until_the_bug_is_fixed() {
-    let mutant = "mutant: answer-before-commit";
-    let (plan, _) = first_of_churn(mutant, |plan, failed, goal, trials| {
-        Search::new(plan, failed, goal, &Events::of(plan, failed), trials).script_with_loop()
-    });
-    let (lines, rounds) = (steps_of(&plan), plan.rounds().unwrap());
-    let steps = lines.join("\n");
-    assert!(steps.contains(&format!("times: {rounds}\n")) && lines.len() <= LONGEST, "{steps}");
-    assert_eq!(Size::of(&plan).steps, steps.matches(" - ").count());
-    assert_eq!(draw::plan(&workload("", &steps), 1).script.len(), plan.script.len());
-    assert!(runs_with(Status::Invalid, mutant, &steps) >= 5, "{steps}");
-    assert_eq!(runs_with(Status::Valid, "", &steps), 20, "{steps}");
-
-    let values: Vec<_> =
-        plan.operations().filter_map(|planned| planned.op.value.as_text()).collect();
-    assert!(values.len() >= rounds);
-    assert_eq!(std::collections::BTreeSet::from_iter(&values).len(), values.len());
 }
 
 fn without_mutant(plan: &Plan) -> Recorded {
@@ -109,7 +119,7 @@ struct Stub<'a>(&'a (dyn Fn(&Plan) -> Recorded + Sync));
 
 impl World for Stub<'_> {
     fn kind(&self) -> WorldKind {
-        WorldKind::Sim
+        WorldKind::Exact
     }
 
     fn jobs(&self) -> usize {
@@ -132,136 +142,23 @@ impl World for Stub<'_> {
 fn a_backlog_is_one_step_and_stays_only_if_the_bug_needs_it() {
     let mutant = "mutant: answer-before-commit";
     for (threshold, bursts) in [(0, 0), (30, 1)] {
-        let (plan, _) = first_of_churn(mutant, |plan, failed, goal, trials| {
+        let plan = first_of_churn(mutant, |plan, failed, goal, trials| {
             // The bug exists only in long plans, like one that needs a snapshot.
             let world = &Stub(&|plan| match plan.operations().count() > threshold {
                 true => execute(plan, &crate::test_targets()),
                 false => without_mutant(plan),
             });
             let trials = Trials { world, ..trials };
-            Search::new(plan, failed, goal, &Events::of(plan, failed), trials).script_with_backlog()
+            script("catch-up", plan, failed, goal, trials)
         });
         let (size, steps) = (Size::of(&plan), steps_of(&plan).join("\n"));
         assert_eq!(steps.matches("repeat: {").count(), bursts, "{steps}");
         assert!((threshold + 1..=threshold * 2 + 10).contains(&size.operations), "{steps}");
-        assert!(size.steps == steps.matches(" - ").count() && size.steps <= LONGEST, "{steps}");
+        assert!(size.steps == steps.matches(" - ").count() && size.steps <= 30, "{steps}");
         assert_eq!(draw::plan(&workload("", &steps), 1).script.len(), plan.script.len());
         assert!(runs_with(Status::Invalid, mutant, &steps) >= 5, "{steps}");
         assert_eq!(runs_with(Status::Valid, "", &steps), 20, "{steps}");
     }
-}
-
-#[test]
-fn partitions_make_the_follower_of_a_transfer_serve_the_last_read() {
-    let steps = first_of_churn("mutant: answer-before-commit", |plan, failed, _, trials| {
-        let events = &Events::of(plan, failed);
-        let steps = |transfer: &Transfer| {
-            let acts = plans::unroll(plan, trials.targets, &transfer.acts(), 1).unwrap();
-            steps_of(&plans::with_steps(plan, events, &acts)).join("\n")
-        };
-        let all = Vec::from_iter(Transfer::all(plan, events).iter().map(steps));
-        all.iter().any(|steps| steps.contains("partition")).then(|| all[0].clone())
-    });
-    let leads = |seed: &u64| {
-        let execution = execute(&draw::plan(&workload("", &steps), *seed), &crate::test_targets());
-        let mut reads = Timeline::of(&execution).operations;
-        reads.retain(|read| read.call.time.0 >= execution.faults[2].attempted.0);
-        let node = reads.iter().find_map(|read| read.ok()?.node.as_ref()?.parse().ok());
-        node == Some(execution.faults[0].victims[0])
-    };
-    assert!((0..10).filter(leads).count() >= 9, "{steps}");
-}
-
-/// In plans with more than so many operations, the first victim loses its data, as if by a bad snapshot.
-fn with_bad_snapshot(plan: &Plan, threshold: usize) -> Recorded {
-    let mut execution = without_mutant(plan);
-    let victim = execution.faults[0].victims[0].to_string();
-    if plan.operations().count() > threshold {
-        for event in &mut execution.history {
-            if event.f == "get" && event.node.as_deref() == Some(&victim) {
-                event.value = Value::Nil;
-            }
-        }
-    }
-    execution
-}
-
-#[test]
-fn a_transfer_is_the_result_only_if_the_bug_needs_its_writes() {
-    let script = |threshold: usize| {
-        first_of_churn("mutant: answer-before-commit", |plan, failed, _, trials| {
-            let events = &Events::of(plan, failed);
-            let acts = Transfer::all(plan, events).first()?.acts();
-            let whole =
-                &plans::with_steps(plan, events, &plans::unroll(plan, trials.targets, &acts, 1)?);
-            let outcomes = check(whole, &with_bad_snapshot(whole, 50), &Budget::default());
-            let goal = &Goal::new(foremost(&outcomes)?.kind(), None);
-            let world = &Stub(&|plan| with_bad_snapshot(plan, threshold));
-            Some(
-                Search::new(plan, failed, goal, events, Trials { world, ..trials })
-                    .script_with_transfer(),
-            )
-        })
-    };
-    assert!(script(0).is_none());
-    let steps = steps_of(&script(30).unwrap().0).join("\n");
-    assert!(steps.contains("repeat: { times: 40,") && steps.contains("as: old"), "{steps}");
-    assert_eq!(runs_with(Status::Valid, "", &steps), 20, "{steps}");
-}
-
-#[test]
-fn a_script_ends_as_soon_as_the_final_reads_show_the_damage() {
-    let with_loss = |plan: &Plan| {
-        let mut execution = without_mutant(plan);
-        if execution.faults.len() > 1 {
-            for event in execution.history.iter_mut().filter(|event| event.f == "get") {
-                event.value = Value::Nil;
-            }
-        }
-        execution
-    };
-    let round =
-        "inject: { fault: { pause: {} }, as: a }, send: { op: put, key: k1, not: [a] }, end: a";
-    let steps = format!("steps: [repeat: {{ times: 4, steps: [{round}] }}]");
-    let plan = &draw::plan(&workload("", &steps), 1);
-    let trials =
-        Trials { world: &Stub(&with_loss), targets: &crate::test_targets(), stop: &|| false };
-    let kind = foremost(&check(plan, &with_loss(plan), &Budget::default())).unwrap().kind();
-    let (goal, failed) = Goal::new(kind, None).starting_from(plan, with_loss(plan), trials);
-    let acts = Vec::from_iter(plan.script.iter().map(|step| step.act.clone()));
-    let slice = Slice::new(&[], &[], Pace::Prompt);
-    let mut best = Candidate { slice, acts: acts.clone(), failures: vec![0, 1, 2] };
-    Search::new(plan, &failed, &goal, &Events::of(plan, &failed), trials).end_early(&mut best);
-    assert_eq!(best.acts.split_last().unwrap().1, &acts[..4]);
-}
-
-#[test]
-fn a_loop_with_a_backlog_and_concurrent_writes_can_be_pasted() {
-    let mutant = "mutant: answer-before-commit";
-    let plan = first_of_churn(mutant, |plan, failed, _, trials| {
-        let events = &Events::of(plan, failed);
-        let slice = events.loops().into_iter().find(|slice| slice.concurrent > 1)?;
-        let acts =
-            plans::unroll(plan, trials.targets, &translate(plan, events, &slice), slice.rounds)?;
-        Some(plans::with_steps(plan, events, &acts))
-    });
-    let steps = steps_of(&plan).join("\n");
-    assert!(
-        steps.contains("repeat: { times: 50,") && steps.contains("wait: false }] }"),
-        "{steps}"
-    );
-    assert_eq!(draw::plan(&workload("", &steps), 1).script.len(), plan.script.len());
-    assert_eq!(Size::of(&plan).steps, steps.matches(" - ").count());
-}
-
-#[test]
-fn later_violations_are_those_of_other_reads() {
-    let ends = first_of_churn("mutant: deposed-leader-read", |plan, failed, goal, trials| {
-        let mut all = later_violations(plan, failed, goal, trials);
-        all.push(Events::of(plan, failed));
-        (all.len() > 2).then(|| Vec::from_iter(all.iter().map(|events| events.core.clone())))
-    });
-    assert_eq!(std::collections::BTreeSet::from_iter(&ends).len(), ends.len(), "{ends:?}");
 }
 
 #[test]
@@ -340,6 +237,7 @@ fn a_late_response_of_a_deposed_leader_is_no_election() {
     let leaders = |writes: &[(u16, u64, u64)], faults: usize| {
         let request = |&(node, call, end): &(u16, u64, u64)| events::Request {
             op: op.clone(),
+            result: Value::Nil,
             node: Some(chaos_node::NodeId(node)),
             call: Nanos(call),
             end: Nanos(end),
@@ -378,7 +276,7 @@ fn a_script_names_no_follower_if_every_node_may_acknowledge_writes() {
             let is_of_follower =
                 |fault: &events::Injection| fault.victim.is_some() && !events.hits_leader(fault);
             let fault = events.injections.iter().position(is_of_follower)?;
-            let acts = translate(plan, events, &Slice::new(&[fault], &[], Pace::Prompt));
+            let acts = translate(plan, events, &events.slice(&[fault], &[], Pace::Prompt));
             (events.hides_leader == forwards && !events.elections.is_empty())
                 .then(|| steps_of(&plans::with_steps(plan, events, &acts)).join("\n"))
         })
@@ -386,5 +284,26 @@ fn a_script_names_no_follower_if_every_node_may_acknowledge_writes() {
     for (forwards, role) in [(false, "nodes: [follower]"), (true, "nodes: [one]")] {
         let steps = steps(forwards);
         assert!(steps.contains(role), "{steps}");
+    }
+}
+
+#[test]
+fn a_watch_is_written_as_it_is_read_and_needs_its_fault() {
+    let watch = "  - watch: { point: 'truncate:log.#>write:log.#', nodes: [n1] }";
+    let lines = ["steps:", watch, "  - inject: { fault: { kill: {} }, nodes: [n1] }"];
+    let written = workload("", &lines.join("\n"));
+    assert!(written.needs_exact());
+    let mut plan = draw::plan(&written, 1);
+    for step in &mut plan.script {
+        step.line = 0;
+    }
+    assert_eq!(steps_of(&plan), lines);
+    for (step, message) in
+        [(watch, "needs a later `inject`"), ("  - watch: { point: log }", "expected an I/O point")]
+    {
+        let error =
+            load("w.yaml", &format!("target: raft\nsteps:\n{step}"), &crate::test_targets())
+                .unwrap_err();
+        assert!(error.to_string().contains(message), "{error}");
     }
 }

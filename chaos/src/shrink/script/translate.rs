@@ -1,36 +1,31 @@
 //! Turns a slice of an execution into steps. Nodes become roles, and times become waits for reactions.
 
 use super::events::{Events, Injection, Request, have_same_role};
-use super::slice::{Pace, Slice};
+use super::slice::{Burst, Pace, Slice};
 use crate::faults::partition::{Partition, Shape};
 use crate::faults::{Fault, NodeSpec};
 use crate::plan::Plan;
-use crate::plan::script::{Act, Condition, NodeRef, SEND_WITHIN, Selection, default_within};
+use crate::plan::script::{Act, Condition, NodeRef, SEND_WITHIN, Selection};
 use chaos_node::{Nanos, NodeId};
 
-const MILLISECOND: Nanos = Nanos::from_millis(1);
 /// The time for a request to arrive, or for a process to die.
 const MOMENT: Nanos = Nanos::from_millis(10);
 /// The least time that a script gives a violation to show.
 const SLACK: Nanos = Nanos::from_secs(1);
 /// The longest wait while no fault lasts.
-pub(super) const LONGEST_CALM: Nanos = Nanos::from_secs(3);
-
-/// For [`Pace::Spread`].
-const FURTHER_WRITES: usize = 3;
-const BETWEEN_WRITES: Nanos = Nanos::from_millis(150);
+const LONGEST_CALM: Nanos = Nanos::from_secs(3);
 
 /// Events of one instant have this order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Event {
     Election(usize),
-    /// So many writes.
-    Backlog(usize),
     /// A request whose response the script awaits.
     Request(usize),
+    Burst(usize),
     Inject(usize),
     Background(usize),
     End(usize),
+    Watch(usize),
 }
 
 /// A fault that the script has injected.
@@ -53,10 +48,8 @@ struct Translator<'a> {
     now: Nanos,
 }
 
-/// The steps of one round.
 pub(super) fn translate(plan: &Plan, events: &Events, slice: &Slice) -> Vec<Act> {
-    let translator = Translator::of(plan, events, slice);
-    if slice.rounds > 1 { translator.finish_round() } else { translator.finish() }
+    Translator::of(plan, events, slice).finish()
 }
 
 impl<'a> Translator<'a> {
@@ -66,7 +59,8 @@ impl<'a> Translator<'a> {
         for (time, event) in translator.agenda() {
             match event {
                 Event::Election(index) => translator.elect(index),
-                Event::Backlog(writes) => translator.burst(writes, true),
+                Event::Burst(index) => translator.burst(slice.bursts[index]),
+                Event::Watch(index) => translator.watch(index),
                 Event::Request(index) => translator.send(index, time, true),
                 Event::Background(index) => translator.send(index, time, false),
                 Event::Inject(index) => translator.inject(index),
@@ -86,6 +80,10 @@ impl<'a> Translator<'a> {
             agenda.push((election.time, Event::Election(index)));
         }
         for (&index, fault) in self.slice.injections.iter().zip(self.injections()) {
+            if matches!(self.slice.pace, Pace::Overlap(_)) {
+                agenda.push((Nanos::ZERO, Event::Inject(index)));
+                continue;
+            }
             agenda.push((fault.from, Event::Inject(index)));
             if fault.until < self.events.end {
                 agenda.push((fault.until, Event::End(index)));
@@ -101,8 +99,26 @@ impl<'a> Translator<'a> {
                 (request.end, Event::Request(index))
             });
         }
-        agenda
-            .extend(self.slice.backlog.map(|backlog| (backlog.at, Event::Backlog(backlog.writes))));
+        let bursts = self.slice.bursts.iter().enumerate();
+        agenda.extend(bursts.map(|(index, burst)| (burst.from, Event::Burst(index))));
+        for (&index, fault) in self.slice.injections.iter().zip(self.injections()) {
+            if let (Some((_, since)), true) = (&fault.point, self.slice.watches) {
+                // A `watch` skips the steps up to its fault, so it follows those that must happen.
+                let required = agenda.iter().filter(|(time, event)| {
+                    *time < fault.from
+                        && match *event {
+                            Event::Request(_) | Event::Inject(_) => true,
+                            // The point may be in the restart.
+                            Event::End(other) => !self.events.injections[other].fault.kills(),
+                            _ => false,
+                        }
+                });
+                let time = required
+                    .map(|(time, _)| *time)
+                    .fold(since.saturating_sub(Nanos(1)), Nanos::max);
+                agenda.push((time, Event::Watch(index)));
+            }
+        }
         agenda.sort();
         // Nothing matters after the response that shows the violation.
         if let Some(&read) = self.events.core.last()
@@ -146,6 +162,7 @@ impl<'a> Translator<'a> {
                 && (fault.from..fault.until).contains(&request.call)
         });
         !request.is_ok
+            || self.slice.requests.iter().any(|read| self.events.requests[*read].meets(request))
             || edges.iter().chain(&calls).any(is_held)
             || ((request.is_direct || is_at_victim) && edges.iter().any(is_pending))
             || (self.slice.pace.is_timed()
@@ -155,7 +172,8 @@ impl<'a> Translator<'a> {
 
     /// Lets the script reach this time of the execution.
     fn advance(&mut self, time: Nanos) {
-        let mut gap = time.saturating_sub(self.now);
+        let whole = time.saturating_sub(self.now);
+        let mut gap = whole;
         if self.acts.is_empty() {
             gap = gap.min(SLACK);
         } else if self.faults.iter().all(|fault| !fault.is_open) {
@@ -164,6 +182,9 @@ impl<'a> Translator<'a> {
         self.now = self.now.max(time);
         self.wait(match (self.slice.pace, self.acts.last()) {
             (Pace::Timed(factor), _) => gap * factor,
+            (Pace::Original, _) => whole,
+            (Pace::Overlap(lead), Some(Act::Send { waits: false, .. })) => lead,
+            (Pace::Overlap(_), _) => Nanos::ZERO,
             (_, Some(Act::Send { waits: false, .. })) => gap.min(MOMENT),
             // Nothing else shows how far the system has reacted.
             (_, None) if self.slice.requests.is_empty() => gap,
@@ -174,7 +195,7 @@ impl<'a> Translator<'a> {
     }
 
     fn wait(&mut self, time: Nanos) {
-        if time >= MILLISECOND {
+        if time.as_millis() > 0 {
             let unit = 10_u64.pow(time.as_millis().ilog10().saturating_sub(1));
             let time = Nanos::from_millis(time.as_millis().next_multiple_of(unit));
             self.acts.push(Act::Wait { time });
@@ -262,7 +283,12 @@ impl<'a> Translator<'a> {
             }
         }
         self.advance(injection.from);
-        let on = victim.map(|node| self.select(node, injection.from));
+        let last =
+            self.acts.iter().rfind(|act| matches!(act, Act::Watch { .. } | Act::Inject { .. }));
+        let on = match last {
+            Some(Act::Watch { of, .. }) => Some(of.clone()),
+            _ => victim.map(|node| self.select(node, injection.from)),
+        };
         let hits_leader = victim.is_some() && victim == self.events.leader_at(injection.from);
         let stem = if hits_leader { "old" } else { "fault" };
         let name = match self.faults.iter().filter(|fault| fault.name.starts_with(stem)).count() {
@@ -324,9 +350,6 @@ impl<'a> Translator<'a> {
         let limit = self.limit(time);
         self.advance(request.call);
         self.now = self.now.max(time);
-        if self.events.core.first() == Some(&index) {
-            self.burst(self.slice.concurrent, false);
-        }
         let is_single = !request.is_ok || self.is_away(request) || (request.is_direct && !waits);
         let to = match request.node {
             _ if self.plan.serving() == 1 => Selection::default(),
@@ -342,49 +365,43 @@ impl<'a> Translator<'a> {
             && !is_single
             && if to.nodes.is_empty() { !may_refuse } else { !self.faults.is_empty() };
         let within = if retries { limit } else { Nanos::ZERO };
-        let send =
-            |like: &Request| Act::send(like.op.clone(), like.once, to.clone(), within, waits);
-        self.acts.push(send(request));
-        if self.slice.pace == Pace::Spread && self.events.core == [index] {
-            let is_unused = |other: &usize| {
-                *other != index
-                    && self.events.elections.iter().all(|election| election.write != Some(*other))
-            };
-            let others = (0..self.events.requests.len())
-                .filter(is_unused)
-                .map(|other| &self.events.requests[other]);
-            for other in others.filter(|other| other.op.f == request.op.f).take(FURTHER_WRITES) {
-                self.acts.extend([Act::Wait { time: BETWEEN_WRITES }, send(other)]);
-            }
-        }
+        self.acts.push(Act::send(request.op.clone(), request.once, to, within, waits));
     }
 
     fn healthy(&self) -> Selection {
         Selection { nodes: Vec::new(), not: self.victims(None, |fault| fault.is_open) }
     }
 
-    /// Adds writes of which only the number matters. If possible, they spare the key of the missing write.
-    fn burst(&mut self, count: usize, waits: bool) {
+    /// If possible, its writes spare the key of the missing write.
+    fn burst(&mut self, Burst { from, until, writes }: Burst) {
         let key = self.events.core.first().map(|index| &self.events.requests[*index].op.key);
         if let Some(write) = self.events.write_beside(self.plan, key) {
-            let within = default_within(&self.healthy(), waits);
-            let act = Act::send(write.op.clone(), write.once, self.healthy(), within, waits);
-            self.acts.extend(vec![act; count]);
+            self.advance(from);
+            // Without a failover to wait for, a node may refuse each of them.
+            let within = if self.events.elections.is_empty() { Nanos::ZERO } else { SEND_WITHIN };
+            self.acts.extend(vec![
+                Act::send(
+                    write.op.clone(),
+                    write.once,
+                    self.healthy(),
+                    within,
+                    true
+                );
+                writes
+            ]);
+            if self.slice.pace != Pace::Original {
+                self.now = self.now.max(until);
+            }
         }
     }
 
-    /// A round ends all of its faults, so that it can be repeated.
-    fn finish_round(mut self) -> Vec<Act> {
-        let open = self.faults.iter().filter(|fault| fault.is_open);
-        self.acts.extend(open.map(|fault| Act::End { name: fault.name.clone() }));
-        // The next round would overwrite a lost write before the final reads, and its failovers may end an outage.
-        if let (&[write], _) | (&[], &[write, ..]) =
-            (&self.events.core[..], &self.slice.requests[..])
+    fn watch(&mut self, index: usize) {
+        if let Injection { point: Some((point, _)), victim: Some(victim), from, .. } =
+            &self.events.injections[index]
         {
-            let read = self.plan.read_of(&self.events.requests[write].op.key);
-            self.acts.push(Act::send(read.op, false, Selection::default(), SEND_WITHIN, true));
+            self.acts
+                .push(Act::Watch { of: self.select(*victim, *from), points: vec![point.clone()] });
         }
-        self.acts
     }
 
     fn finish(mut self) -> Vec<Act> {

@@ -139,7 +139,7 @@ impl Script {
             sent: None,
             counted: None,
             origin: Nanos::ZERO,
-            has_patterns: plan.has_patterns(),
+            has_patterns: plan.has_generated_steps(),
             is_derived_loop: plan.rounds().is_some(),
             has_sends: plan.script.iter().any(|step| matches!(step.act, Act::Send { .. })),
             load: Load::new(plan),
@@ -285,7 +285,10 @@ impl Script {
         wishes: &mut Vec<Wish>,
     ) -> Start {
         let nodes = match act.selection() {
-            Some(selection) => self.select(selection),
+            Some(selection) => {
+                let selected = self.select(selection);
+                self.points.held_among(selection).map_or(selected, |node| [node].into())
+            }
             None => act.nodes().iter().flat_map(|node| self.resolve(node)).collect(),
         };
         let nodes: Vec<NodeId> = nodes.into_iter().collect();
@@ -327,8 +330,8 @@ impl Script {
                 }));
             }
             Act::Drill { victims } => nemesis.drill.replace(victims),
-            Act::Watch { points, .. } => {
-                self.watch(&nodes, points, now - self.origin, nemesis, wishes);
+            Act::Watch { of, points } => {
+                self.watch(of, &nodes, points, now - self.origin, nemesis, wishes);
             }
             Act::Count => self.counted = self.sent,
             _ => {

@@ -5,7 +5,7 @@
 
 use super::{Nemesis, Script, Wish};
 use crate::faults::Order;
-use crate::plan::script::Act;
+use crate::plan::script::{Act, Selection};
 use crate::plan::{IoPoint, Moment, OPEN_ENDED, PlannedFault};
 use chaos_node::{Nanos, NodeId};
 use std::collections::BTreeMap;
@@ -26,11 +26,22 @@ struct Watch {
     since: Nanos,
     /// The index of the step that injects the fault.
     step: usize,
+    of: Selection,
     awaited: Vec<Moment>,
     reached: Option<Moment>,
 }
 
 impl Points {
+    /// The node that is held at a point, if these nodes were watched.
+    pub(super) fn held_among(&self, selection: &Selection) -> Option<NodeId> {
+        match self.watch.as_ref()? {
+            Watch { of, reached: Some(Moment::Point { node, .. }), .. } if of == selection => {
+                Some(*node)
+            }
+            _ => None,
+        }
+    }
+
     /// Ends the watch. Returns when it began and the point, if it reached one.
     pub(super) fn take_reached(&mut self) -> Option<(Nanos, Moment)> {
         let watch = self.watch.take()?;
@@ -41,6 +52,7 @@ impl Points {
 impl Script {
     pub(super) fn watch(
         &mut self,
+        of: &Selection,
         nodes: &[NodeId],
         points: &[IoPoint],
         now: Nanos,
@@ -71,7 +83,8 @@ impl Script {
                 }
             }
         }
-        self.points.watch = Some(Watch { since: now, step, awaited, reached: None });
+        self.points.watch =
+            Some(Watch { since: now, step, of: of.clone(), awaited, reached: None });
     }
 
     /// A thread is held at the point of an [`Order::Arm`].

@@ -17,6 +17,8 @@ pub type Steps = Vec<Spanned<StepFile>>;
 pub enum StepFile {
     /// Injects any fault once. It stays for its `lasts`, or else until `end` or the end of the script.
     Inject(Box<InjectFile>),
+    /// As soon as a node reaches an I/O point, the script skips to its next `inject`. Only in exact runs.
+    Watch(WatchFile),
     /// Ends the fault of the step that has this name in `as`.
     End(#[schemars(with = "String")] Spanned<String>),
     /// Sends one operation, and waits until it is over, with what a client does after it, such as holding and releasing a lock.
@@ -93,6 +95,21 @@ pub struct InjectFile {
     #[serde(rename = "as")]
     #[schemars(with = "Option<String>")]
     pub(super) name: Option<Spanned<NodeRef>>,
+}
+
+/// An I/O point to watch for.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct WatchFile {
+    /// Two consecutive operations of a thread, as a counterexample prints them: `sync:log.#>rename:log.#`.
+    #[schemars(with = "String")]
+    pub(super) point: Spanned<String>,
+    /// The nodes to watch: all by default. If the `inject` has the same `nodes`, it hits the one that reached the point.
+    #[serde(default)]
+    pub(super) nodes: Vec<Spanned<NodeRef>>,
+    /// Nodes that are not watched.
+    #[serde(default)]
+    pub(super) not: Vec<Spanned<NodeRef>>,
 }
 
 /// An operation to send.

@@ -1,9 +1,10 @@
 //! Checks the steps of a workload file.
 
-use super::file::{AwaitFile, ConditionFile, InjectFile, SendFile, StepFile, Steps};
+use super::file::{AwaitFile, ConditionFile, InjectFile, SendFile, StepFile, Steps, WatchFile};
 use super::{ClientApi, Part};
 use crate::faults::{self, NodeSpec};
 use crate::notation::{Diagnostic, Document, Spanned};
+use crate::plan::IoPoint;
 use crate::plan::script::{
     Act, Condition, MOST_STEPS, MOST_SUBMITTED, NodeRef, ScriptStep, Selection, default_within,
 };
@@ -57,8 +58,19 @@ pub fn read(
     let Some(written) = written else { return Ok(Vec::new()) };
     let (place, document) = (written.place, faults.document);
     let (names, fault_names) = (BTreeSet::new(), BTreeSet::new());
-    let mut reader = Reader { document, faults, api, is_repeated: false, names, fault_names };
+    let mut reader = Reader {
+        document,
+        faults,
+        api,
+        is_repeated: false,
+        names,
+        fault_names,
+        unused_watch: None,
+    };
     let parts = reader.parts(written.value, 0)?;
+    if let Some(error) = reader.unused_watch {
+        return Err(error);
+    }
     let Size { steps, operations, bytes } = Size::of(&parts);
     let message = match () {
         () if steps == 0 => "`steps` is empty: add a step, or remove the key".to_owned(),
@@ -83,6 +95,8 @@ struct Reader<'a> {
     names: BTreeSet<String>,
     /// Those that also name a fault.
     fault_names: BTreeSet<String>,
+    /// The error for the last `watch`, until an `inject` follows it.
+    unused_watch: Option<Diagnostic>,
 }
 
 impl Reader<'_> {
@@ -141,7 +155,8 @@ impl Reader<'_> {
 
     fn inject(&mut self, raw: InjectFile, line: u64) -> Result<Part, Diagnostic> {
         let place = raw.fault.place;
-        let source = self.faults.single(raw.fault)?;
+        let mut source = self.faults.single(raw.fault)?;
+        source.draw.needs_exact |= self.unused_watch.take().is_some();
         let on = Selection { nodes: self.all(&raw.nodes)?, not: self.all(&raw.not)? };
         let on = (on != Selection::default()).then_some(on);
         if on.is_some() && source.forms().iter().any(|it| it.aimed_at(NodeId(1)).is_none()) {
@@ -182,6 +197,20 @@ impl Reader<'_> {
         Ok(Part::Send { line, request, to, within, waits })
     }
 
+    fn watch(&mut self, raw: WatchFile) -> Result<Act, Diagnostic> {
+        let (document, place) = (self.document, raw.point.place);
+        let mut point =
+            IoPoint::try_from(raw.point.value).map_err(|error| document.mistake(place, error))?;
+        point.occurrence = point.occurrence.max(1);
+        let of = Selection { nodes: self.all(&raw.nodes)?, not: self.all(&raw.not)? };
+        let message =
+            "each `watch` needs a later `inject` of its own: add the fault for this point";
+        match self.unused_watch.replace(document.mistake(place, message.to_owned())) {
+            Some(earlier) => Err(earlier),
+            None => Ok(Act::Watch { of, points: vec![point] }),
+        }
+    }
+
     fn awaited(&self, raw: &AwaitFile) -> Result<Act, Diagnostic> {
         let error =
             |message: &str| Err(self.document.mistake(raw.condition.place, message.to_owned()));
@@ -211,6 +240,7 @@ impl Reader<'_> {
                 let not = self.all(&raw.not)?;
                 Act::AwaitLeader { within: raw.within.0, not, name: self.name(raw.name)? }
             }
+            StepFile::Watch(raw) => self.watch(raw)?,
             StepFile::Await(raw) => self.awaited(&raw)?,
             StepFile::End(Spanned { value: name, place }) => {
                 if !self.fault_names.contains(&name) {

@@ -83,6 +83,14 @@ impl Writer<'_> {
                 keys.extend(self.list("not", &on.not));
                 "inject"
             }
+            Act::Watch { of, points } => {
+                let [point] = &points[..] else { return None };
+                let text = if point.occurrence > 1 { point.clone().into() } else { point.class() };
+                keys.push(format!("point: '{text}'"));
+                keys.extend(self.list("nodes", &of.nodes));
+                keys.extend(self.list("not", &of.not));
+                "watch"
+            }
             // The script of a workload would fail where a derived one only ends.
             Act::Await { condition: Condition::Leader, of, within, .. } => {
                 keys.push("for: leader".to_owned());

@@ -1,19 +1,15 @@
 //! Makes the run shorter.
 
-use super::witness::Failed;
-use super::{Goal, Search};
+use super::Shrinker;
 use crate::experiment::vary::until;
-use crate::plan::{Baseline, Plan, Property};
+use crate::plan::Plan;
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
 
-/// Shorter spans are not removed.
-const SHORT: Nanos = Nanos::from_millis(1);
+/// The shortest span that is removed, and the minimum length of a fault or a wait.
+pub(super) const SHORT: Nanos = Nanos::from_millis(1);
 /// Plans with more moments are not compacted, since each moment needs a trial.
 const MOST_MOMENTS: usize = 48;
-
-/// How much longer than in the failing run a trial waits at least for the final reads.
-const LEAST_RECOVERY: Nanos = Nanos::from_secs(6);
 
 /// About how long a simulated cluster needs to start and to recover, whatever the plan.
 const AROUND: Nanos = Nanos::from_millis(300);
@@ -24,28 +20,32 @@ const HALVINGS: u32 = 7;
 ///
 /// A part begins with an empty cluster, so much is different, and it may need another seed to fail. But
 /// many short parts take no longer than the whole run.
-pub(super) fn focus(search: &mut Search<'_>) {
-    while search.plan.script.is_empty() && focused(search) {}
+pub(super) fn focus(shrinker: &mut Shrinker<'_>) {
+    if shrinker.oracle.world.kind().is_quick() && shrinker.plan.script.is_empty() {
+        while focused(shrinker) {}
+    } else {
+        end(shrinker);
+    }
 }
 
 /// Ends the run when the violation was visible. Returns the plan that ends then, which may not fail any more.
-pub(super) fn end(search: &mut Search<'_>) -> Plan {
-    let (plan, end) = (search.plan.clone(), search.seen + SHORT);
+fn end(shrinker: &mut Shrinker<'_>) -> Plan {
+    let (plan, end) = (shrinker.plan.clone(), shrinker.failed.seen(&shrinker.plan) + SHORT);
     let whole = until(&plan, end.min(plan.duration));
     if whole != plan && end < plan.duration && !plan.is_derived_script() {
-        search.first_of(1, 1, &|_| whole.clone());
+        shrinker.consider(1, 1, &|_| whole.clone());
     }
     whole
 }
 
-fn focused(search: &mut Search<'_>) -> bool {
-    let whole = end(search);
+fn focused(shrinker: &mut Shrinker<'_>) -> bool {
+    let whole = end(shrinker);
     let spans = (1..=HALVINGS).rev().map(|halvings| whole.duration / 2_u64.pow(halvings));
     let mut spans = spans.filter(|span| *span >= SHORT);
     spans.any(|span| {
         let part = since(&whole, whole.duration - span);
         let seeds = (whole.duration + AROUND).0 / (span + AROUND).0;
-        search.first_of(1, seeds as usize, &|_| part.clone()).is_some()
+        shrinker.consider(1, seeds as usize, &|_| part.clone()).is_some()
     })
 }
 
@@ -64,45 +64,13 @@ fn since(plan: &Plan, from: Nanos) -> Plan {
     plan
 }
 
-/// How long trials wait for a cluster that does not recover. They take a late recovery for none, so the result of a
-/// search has to fail with the whole overtime too.
-pub(super) fn overtime_of_trials(plan: &Plan, failed: &Failed, goal: &Goal) -> Nanos {
-    plan.overtime_to_show(goal.signature.property(), failed.evidence.time, &failed.execution)
-}
-
-/// The plan without a long wait for a cluster that does not recover, unless the violation needs that. It then checks
-/// no property with a time limit.
-pub(super) fn hurried(plan: &Plan, failed: &Failed, violated: Option<Property>) -> Plan {
-    let healed = failed.execution.phases.healed.unwrap_or_default();
-    let needed = failed.evidence.time.map_or(plan.recovery, |seen| seen.saturating_sub(healed));
-    let recovery = needed * 2 + LEAST_RECOVERY;
-    if violated.is_none_or(|it| it.definition().timed)
-        || (recovery >= plan.recovery && plan.baseline.overtime.is_none())
-    {
-        return plan.clone();
-    }
-    let checks = plan.checks.iter().copied().filter(|it| !it.definition().timed).collect();
-    let baseline = Baseline { startup: Nanos::ZERO, overtime: None, ..plan.baseline.clone() };
-    Plan { recovery, checks, baseline, ..plan.clone() }
-}
-
-/// Undoes [`hurried`].
-pub(super) fn unhurried(plan: &Plan, original: &Plan) -> Plan {
-    let baseline = Baseline {
-        startup: original.baseline.startup,
-        overtime: original.baseline.overtime,
-        ..plan.baseline.clone()
-    };
-    Plan { baseline, recovery: original.recovery, checks: original.checks.clone(), ..plan.clone() }
-}
-
-pub(super) fn shorten(search: &mut Search<'_>) {
+fn shorten(shrinker: &mut Shrinker<'_>) {
     const SIXTEENTHS: [u64; 5] = [2, 4, 8, 12, 15];
     // Its steps would no longer say all that happens.
-    if search.plan.is_derived_script() {
+    if shrinker.plan.is_derived_script() {
         return;
     }
-    search.fixpoint(&|plan| {
+    shrinker.fixpoint(&|plan| {
         let lengths = SIXTEENTHS.iter().map(|part| plan.duration * *part / 16);
         let lengths = lengths.filter(|length| *length >= SHORT && plan.duration - *length >= SHORT);
         lengths.map(|length| until(plan, length)).collect()
@@ -110,8 +78,9 @@ pub(super) fn shorten(search: &mut Search<'_>) {
 }
 
 /// Removes pauses between operations and faults.
-pub(super) fn compact(search: &mut Search<'_>) {
-    search.fixpoint(&|plan| {
+pub(super) fn compact(shrinker: &mut Shrinker<'_>) {
+    shorten(shrinker);
+    shrinker.fixpoint(&|plan| {
         let moments = moments(plan);
         if moments.len() > MOST_MOMENTS {
             return Vec::new();
@@ -130,7 +99,7 @@ pub(super) fn compact(search: &mut Search<'_>) {
 }
 
 /// When operations and faults begin.
-pub(super) fn moments(plan: &Plan) -> BTreeSet<Nanos> {
+fn moments(plan: &Plan) -> BTreeSet<Nanos> {
     let operations = plan.clients.iter().flat_map(|client| &client.operations);
     let operations = operations.map(|operation| operation.at);
     operations.chain(plan.faults.iter().map(|fault| fault.at)).collect()

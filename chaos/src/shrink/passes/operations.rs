@@ -1,12 +1,17 @@
 //! Removes operations, clients and keys.
 
-use super::Search;
+use super::Shrinker;
 use crate::plan::{ClientPlan, Plan, PlannedOperation};
 use chaos_node::Value;
 use std::collections::BTreeSet;
 
-pub(super) fn remove(search: &mut Search<'_>) {
-    search.thin_parts(flat(&search.plan), &with_only);
+pub(super) fn remove(shrinker: &mut Shrinker<'_>) {
+    shrinker.thin_parts(flat(&shrinker.plan), &with_only);
+    shrinker.fixpoint(&|plan| vec![without_unused_keys(plan)]);
+}
+
+pub(super) fn unpad(shrinker: &mut Shrinker<'_>) {
+    shrinker.fixpoint(&|plan| vec![Plan { max_value_size: 0, ..plan.clone() }]);
 }
 
 /// All operations with their clients, ordered by time.
@@ -28,20 +33,15 @@ fn with_only(plan: &Plan, operations: Vec<(usize, PlannedOperation)>) -> Plan {
 }
 
 /// Removes clients and keys, and the choice of the first node.
-pub(super) fn simplify(search: &mut Search<'_>) {
-    search.fixpoint(&no_idle_clients);
-    search.fixpoint(&merged);
-    unused_keys(search);
-    search.fixpoint(&fewer_keys);
-    search.fixpoint(&no_first);
+pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
+    shrinker.fixpoint(&no_idle_clients);
+    shrinker.fixpoint(&merged);
+    shrinker.fixpoint(&fewer_keys);
+    shrinker.fixpoint(&no_first);
 }
 
 /// Removes the final reads of all keys that no operation names, at once: there may be thousands.
-pub(super) fn unused_keys(search: &mut Search<'_>) {
-    search.fixpoint(&|plan| vec![without_unused_keys(plan)]);
-}
-
-pub(super) fn without_unused_keys(plan: &Plan) -> Plan {
+pub(in crate::shrink) fn without_unused_keys(plan: &Plan) -> Plan {
     let mut named: BTreeSet<&Value> = plan.final_reads.first().into_iter().collect();
     for PlannedOperation { op, .. } in plan.operations() {
         named.insert(&op.key);

@@ -3,15 +3,22 @@
 //! A move is a fault or a load, with the waits that follow it. Removing single steps would mostly give scripts that make
 //! no sense, in which a fault never ends or a step waits for operations that nobody sends, and each costs a trial.
 
-use super::Search;
-use crate::plan::Plan;
+use super::Shrinker;
 use crate::plan::script::{Act, Condition, NodeRef, ScriptStep};
+use crate::plan::{Plan, PlanKind};
 use std::collections::BTreeSet;
 
-pub(super) fn remove(search: &mut Search<'_>) {
-    let script = search.plan.script.clone();
+pub(super) fn remove(shrinker: &mut Shrinker<'_>) {
+    if shrinker.plan.kind() == PlanKind::Patterns {
+        remove_moves(shrinker);
+        remove_operations(shrinker);
+    }
+}
+
+fn remove_moves(shrinker: &mut Shrinker<'_>) {
+    let script = shrinker.plan.script.clone();
     let moves: Vec<_> = script.chunk_by(|_, next| !begins_move(&next.act)).collect();
-    thin(search, (0..moves.len()).collect(), &|kept| {
+    thin(shrinker, (0..moves.len()).collect(), &|kept| {
         let mut steps = Vec::new();
         for (index, own) in moves.iter().enumerate() {
             // An end goes only with its fault.
@@ -24,8 +31,8 @@ pub(super) fn remove(search: &mut Search<'_>) {
 }
 
 /// Operations on one key are neighbours in the list, because a violation seldom involves two keys.
-pub(super) fn remove_operations(search: &mut Search<'_>) {
-    let script = search.plan.script.clone();
+fn remove_operations(shrinker: &mut Shrinker<'_>) {
+    let script = shrinker.plan.script.clone();
     let mut places = Vec::new();
     for (number, step) in script.iter().enumerate() {
         if let Act::Load { operations, .. } = &step.act {
@@ -38,7 +45,7 @@ pub(super) fn remove_operations(search: &mut Search<'_>) {
         }
     }
     places.sort();
-    thin(search, places.into_iter().map(|(_, place)| place).collect(), &|kept| {
+    thin(shrinker, places.into_iter().map(|(_, place)| place).collect(), &|kept| {
         let mut steps = script.clone();
         for (number, step) in steps.iter_mut().enumerate() {
             if let Act::Load { operations, .. } = &mut step.act {
@@ -64,8 +71,12 @@ fn begins_move(act: &Act) -> bool {
 /// Builds the script that has only these parts.
 type Assemble<'a, T> = dyn Fn(&BTreeSet<T>) -> Vec<ScriptStep> + Sync + 'a;
 
-fn thin<T: Copy + Ord + Sync>(search: &mut Search<'_>, parts: Vec<T>, assemble: &Assemble<'_, T>) {
-    search.thin_parts(parts, &|plan, kept| Plan {
+fn thin<T: Copy + Ord + Sync>(
+    shrinker: &mut Shrinker<'_>,
+    parts: Vec<T>,
+    assemble: &Assemble<'_, T>,
+) {
+    shrinker.thin_parts(parts, &|plan, kept| Plan {
         script: without_idle_steps(assemble(&kept.into_iter().collect())),
         ..plan.clone()
     });

@@ -1,55 +1,80 @@
-use super::{Failure, Oracle, Shrinker, Smallest, Trials, search};
+pub(super) mod worlds;
+
+use super::failed::Failed;
+use super::shrinker::{Oracle, Shrinker};
+use super::{Deadline, Interrupt, Shrunk, passes};
 use crate::facts::Recorded;
 use crate::faults::Fault;
 use crate::faults::links::Links;
-use crate::plan::script::Act;
+use crate::plan::script::{Act, ScriptStep};
 use crate::plan::{Plan, Size};
 use crate::workload::{draw, load};
 use crate::world::{Batch, World, WorldKind};
 use chaos_node::Nanos;
+use chaos_property::Evidence;
 use proptest::prelude::*;
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
+use std::time::Duration;
 
-/// Tries one plan after the other.
-struct OneByOne<F>(F);
-
-impl<F: Fn(&Plan) -> bool> Oracle for OneByOne<F> {
-    fn first(&self, count: usize, plan: &(dyn Fn(usize) -> Plan + Sync)) -> Option<Failure> {
-        (0..count).find(|index| (self.0)(&plan(*index))).map(|index| failure(index, &plan(index)))
-    }
-}
-
-/// Tries several plans at once, in a world that executes nothing.
-struct Parallel<F> {
+/// A world that executes nothing, so that a function of the plan decides whether it fails.
+#[derive(Clone, Copy)]
+pub(super) struct Stub {
+    kind: WorldKind,
     threads: usize,
-    fails: F,
+    trials: usize,
 }
 
-impl<F: Fn(&Plan) -> bool + Sync> Oracle for Parallel<F> {
-    fn first(&self, count: usize, plan: &(dyn Fn(usize) -> Plan + Sync)) -> Option<Failure> {
-        let (world, targets) = (Threads(self.threads), crate::test_targets());
-        let trials = Trials { world: &world, targets: &targets, stop: &|| false };
-        let fails = |plan: &Plan, _: &Recorded| (self.fails)(plan).then_some(());
-        trials.first(count, plan, &fails).map(|found| failure(found.index, &plan(found.index)))
+impl Default for Stub {
+    fn default() -> Stub {
+        Stub { kind: WorldKind::Sim, threads: 1, trials: usize::MAX }
     }
 }
 
-/// A failure at the end of the plan.
-fn failure(index: usize, plan: &Plan) -> Failure {
-    Failure { index, seen: plan.duration }
+impl Stub {
+    /// `fails` returns the time of the violation.
+    pub(super) fn run(
+        &self,
+        plan: &Plan,
+        fails: &(dyn Fn(&Plan) -> Option<Nanos> + Sync),
+        passes: impl FnOnce(&mut Shrinker<'_>) -> bool,
+    ) -> Shrunk {
+        let evidence =
+            |plan: &Plan| Some(Evidence { time: Some(fails(plan)?), ..Evidence::default() });
+        let mut deadline = Deadline::after(Duration::MAX, &Interrupt::default());
+        deadline.trials = self.trials;
+        let oracle = Oracle {
+            world: self,
+            targets: &crate::test_targets(),
+            deadline: &deadline,
+            judge: &|plan, _, _| evidence(plan),
+            repeats: 1,
+            overtime: Nanos::MAX,
+        };
+        let failed =
+            Failed { execution: Recorded::default(), evidence: evidence(plan).expect("it fails") };
+        let progress = &mut |_: &Plan| {};
+        let mut shrinker = Shrinker::new(plan.clone(), failed, oracle, progress);
+        let minimal = passes(&mut shrinker);
+        shrinker.finish(minimal).unwrap()
+    }
+
+    fn shrink(&self, plan: &Plan, fails: impl Fn(&Plan) -> bool + Sync) -> Shrunk {
+        self.run(plan, &|plan| fails(plan).then_some(plan.duration), |shrinker| {
+            passes::run(shrinker, false)
+        })
+    }
 }
 
-struct Threads(usize);
-
-impl World for Threads {
+impl World for Stub {
     fn kind(&self) -> WorldKind {
-        WorldKind::Sim
+        self.kind
     }
 
     fn jobs(&self) -> usize {
-        self.0
+        self.threads
     }
 
     fn execute(&self, batch: &dyn Batch) {
@@ -58,7 +83,10 @@ impl World for Threads {
                 batch.ended(number, plan, Recorded::default());
             }
         };
-        thread::scope(|scope| (0..self.0).for_each(|_| drop(scope.spawn(work))));
+        thread::scope(|scope| {
+            (1..self.threads).for_each(|_| drop(scope.spawn(work)));
+            work();
+        });
     }
 
     fn record(&self, _: &Plan, execution: Recorded) -> Recorded {
@@ -66,24 +94,13 @@ impl World for Threads {
     }
 }
 
-fn plan(seed: u64) -> Plan {
+pub(super) fn plan(seed: u64) -> Plan {
     let text = "target: raft\nduration: 2s\nrate: 60/s\nswarm: false";
     draw::plan(&load("w.yaml", text, &crate::test_targets()).unwrap(), seed)
 }
 
-fn shrunk(plan: &Plan, oracle: &dyn Oracle) -> Smallest {
-    search(plan, shrinker(oracle, &mut |_| {}))
-}
-
-fn shrinker<'a>(oracle: &'a dyn Oracle, progress: &'a mut dyn FnMut(&Plan)) -> Shrinker<'a> {
-    Shrinker {
-        oracle,
-        expired: &|| false,
-        seen: Nanos::MAX,
-        progress,
-        promised: false,
-        is_quick: true,
-    }
+fn shrunk(plan: &Plan, fails: impl Fn(&Plan) -> bool + Sync) -> Shrunk {
+    Stub::default().shrink(plan, fails)
 }
 
 fn values(plan: &Plan) -> BTreeSet<String> {
@@ -107,7 +124,7 @@ proptest! {
             plan.check(&crate::test_targets()).expect("every candidate can be executed");
             needed.is_subset(&values(plan)) && count(plan, "kill") >= 1 && count(plan, "partition") >= 1
         };
-        let Smallest { plan: least, minimal, .. } = shrunk(&plan, &OneByOne(&fails));
+        let Shrunk { plan: least, minimal, .. } = shrunk(&plan, fails);
         prop_assert!(minimal && fails(&least));
         let size = Size::of(&least);
         prop_assert_eq!((size.operations, size.faults), (needed.len(), 2));
@@ -124,9 +141,10 @@ proptest! {
                 + values(plan).len() as u64;
             plan == &whole || (weight.is_multiple_of(5) && count(plan, "pause") > 0)
         };
-        let alone = shrunk(&whole, &OneByOne(&fails));
+        let alone = shrunk(&whole, fails);
         for threads in [2, 3] {
-            prop_assert_eq!(&shrunk(&whole, &Parallel { threads, fails }), &alone);
+            let parallel = Stub { threads, ..Stub::default() }.shrink(&whole, fails);
+            prop_assert_eq!((&parallel.plan, &parallel.passes), (&alone.plan, &alone.passes));
         }
         prop_assert!(fails(&alone.plan) && alone.minimal);
         for fault in 0..alone.plan.faults.len() {
@@ -141,7 +159,7 @@ proptest! {
 fn other_seeds_are_tried_if_a_race_is_lost() {
     let plan = plan(1);
     let lucky = |plan: &Plan| plan.seed.is_multiple_of(7) || plan.faults.len() > 3;
-    let least = shrunk(&plan, &OneByOne(|plan: &Plan| lucky(plan))).plan;
+    let least = shrunk(&plan, lucky).plan;
     assert_eq!(least.faults.len(), 0, "one seed in seven fails without any fault");
 }
 
@@ -149,7 +167,7 @@ fn other_seeds_are_tried_if_a_race_is_lost() {
 fn faults_become_milder_and_nodes_fewer() {
     let plan = plan(3);
     let fails = |plan: &Plan| count(plan, "links") > 0 && plan.nodes >= 3;
-    let least = shrunk(&plan, &OneByOne(fails)).plan;
+    let least = shrunk(&plan, fails).plan;
     assert_eq!(least.nodes, 3);
     let Fault::Links(Links { params, .. }) = &least.faults[0].fault else { panic!("{least:?}") };
     assert_eq!(params.to_string(), "perfect");
@@ -174,53 +192,72 @@ fn cuts(plan: &Plan) -> bool {
 
 #[test]
 fn unneeded_steps_are_removed() {
-    let least = shrunk(&script(), &OneByOne(cuts)).plan;
+    let least = shrunk(&script(), cuts).plan;
     assert_eq!(least.script.len(), 2, "{:?}", least.script);
     assert_eq!(least.nodes, 3, "the script names n2");
 }
 
 #[test]
 fn a_violated_script_keeps_its_steps_up_to_the_failure() {
-    let (oracle, progress) = (OneByOne(cuts), &mut |_: &Plan| {});
-    let shrinker = Shrinker { promised: true, ..shrinker(&oracle, progress) };
-    let least = search(&script(), shrinker).plan;
+    let fails = |plan: &Plan| cuts(plan).then_some(plan.duration);
+    let least = Stub::default().run(&script(), &fails, |shrinker| passes::run(shrinker, true)).plan;
     assert_eq!(least.script, script().script[..6]);
 }
 
 #[test]
-fn when_the_time_is_over_the_smallest_plan_so_far_is_returned() {
-    let (plan, tried) = (plan(5), AtomicU64::new(0));
-    let oracle = OneByOne(|plan: &Plan| {
-        tried.fetch_add(1, Ordering::Relaxed);
-        count(plan, "kill") > 0
-    });
-    let (expired, progress) = (|| tried.load(Ordering::Relaxed) >= 100, &mut |_: &Plan| {});
-    let found = search(&plan, Shrinker { expired: &expired, ..shrinker(&oracle, progress) });
-    assert!(!found.minimal);
-    assert!(Size::of(&found.plan).operations < Size::of(&plan).operations);
-    let (oracle, progress) =
-        (OneByOne(|_: &Plan| true), &mut |_: &Plan| panic!("no time was left"));
-    let late = Shrinker { expired: &|| true, ..shrinker(&oracle, progress) };
-    assert_eq!(search(&plan, late).plan, plan);
-}
-
-/// Fails if the last operation of the first half is there, and tells when that is.
-struct Late {
-    needed: String,
-    left: AtomicU64,
-}
-
-impl Oracle for Late {
-    fn first(&self, count: usize, plan: &(dyn Fn(usize) -> Plan + Sync)) -> Option<Failure> {
-        (0..count).find_map(|index| {
-            self.left.fetch_sub(1, Ordering::Relaxed);
-            let plan = plan(index);
-            let mut operations = plan.clients.iter().flat_map(|client| &client.operations);
-            let needed =
-                operations.find(|operation| operation.op.value.to_string() == self.needed)?;
-            Some(Failure { index, seen: needed.at })
-        })
+fn no_pass_exceeds_the_trials_or_repeats_a_plan_that_passed() {
+    for trials in [0, 1, 30, 100] {
+        let (plan, passed, executed) = (plan(5), Mutex::new(Vec::new()), AtomicUsize::new(0));
+        let found = Stub { kind: WorldKind::Exact, trials, threads: 1 }.shrink(&plan, |plan| {
+            executed.fetch_add(1, Ordering::Relaxed);
+            if count(plan, "kill") == 0 {
+                assert!(!passed.lock().unwrap().contains(plan));
+                passed.lock().unwrap().push(plan.clone());
+            }
+            count(plan, "kill") > 0
+        });
+        assert_eq!(found.passes.trials(), executed.into_inner() - 1);
+        assert!(!found.minimal && found.passes.trials() <= trials);
+        assert_eq!(found.plan.faults.len() == 1, trials >= 30);
     }
+}
+
+fn derived(acts: &[Act]) -> Plan {
+    let script = acts.iter().map(|act| ScriptStep::new(0, act.clone())).collect();
+    Plan { script, faults: Vec::new(), clients: Vec::new(), ..plan(1) }
+}
+
+#[test]
+fn a_script_replaces_another_if_it_fails_more_often_or_is_shorter_and_fails_as_often() {
+    let waits = |count| derived(&vec![Act::Wait { time: Nanos(1) }; count]);
+    // Scripts of odd length fail only in their own schedule.
+    let fails = |plan: &Plan| {
+        (plan.script.len().is_multiple_of(2) || plan.seed == 1).then_some(Nanos::ZERO)
+    };
+    Stub { kind: WorldKind::Exact, ..Stub::default() }.run(&waits(5), &fails, |shrinker| {
+        for (steps, is_accepted) in
+            [(7, false), (3, true), (4, true), (6, false), (1, false), (2, true)]
+        {
+            assert_eq!(shrinker.first_of(&[waits(steps)]).is_some(), is_accepted, "{steps}");
+        }
+        true
+    });
+}
+
+#[test]
+fn a_loop_loses_rounds_and_steps_but_not_the_end_of_a_fault() {
+    let pause = serde_json::json!({ "inject": { "fault": { "pause": { "victims": "n1" } }, "draw": 0, "name": "old" } });
+    let round = [
+        serde_json::from_value(pause).unwrap(),
+        Act::Wait { time: Nanos(1) },
+        Act::End { name: "old".into() },
+    ];
+    let whole = derived(&vec![&round[..]; 100].concat());
+    let found = Stub { trials: 200, ..Stub::default() }
+        .shrink(&whole, |plan| plan.all_faults().count() >= 25)
+        .plan;
+    assert_eq!(found.round(), [whole.script[0].clone(), whole.script[2].clone()]);
+    assert_eq!(found.rounds(), Some(25));
 }
 
 #[test]
@@ -231,21 +268,10 @@ fn a_long_run_is_first_cut_to_a_short_part_that_ends_with_the_violation() {
     let puts =
         operations.filter(|operation| operation.at < plan.duration / 2 && operation.op.f == "put");
     let last = puts.max_by_key(|operation| operation.at).unwrap();
-    let oracle = Late { needed: last.op.value.to_string(), left: AtomicU64::new(2) };
-    let (expired, progress) = (|| oracle.left.load(Ordering::Relaxed) == 0, &mut |_: &Plan| {});
-    let seen = last.at;
-    let found = search(&plan, Shrinker { expired: &expired, seen, ..shrinker(&oracle, progress) });
+    let fails = |plan: &Plan| Some(plan.operations().find(|planned| planned.op == last.op)?.at);
+    let found = Stub { trials: 6, ..Stub::default() }
+        .run(&plan, &fails, |shrinker| passes::run(shrinker, false));
     assert!(Size::of(&found.plan).operations < 40, "{}", Size::of(&found.plan));
-}
-
-/// The smallest plan that a slow world finds in this number of trials.
-fn in_few_trials(plan: &Plan, most: u64, fails: impl Fn(&Plan) -> bool) -> Plan {
-    let trials = AtomicU64::new(0);
-    let oracle =
-        OneByOne(|plan: &Plan| trials.fetch_add(1, Ordering::Relaxed) < most && fails(plan));
-    let expired = &|| trials.load(Ordering::Relaxed) >= most;
-    let (progress, seen) = (&mut |_: &Plan| {}, plan.duration);
-    search(plan, Shrinker { expired, seen, is_quick: false, ..shrinker(&oracle, progress) }).plan
 }
 
 #[test]
@@ -257,5 +283,11 @@ fn unused_keys_go_at_once() {
         let mut operations = plan.clients.iter().flat_map(|client| &client.operations);
         operations.any(|it| it.op == *needed) && plan.final_reads.contains(&needed.key)
     };
-    assert_eq!(in_few_trials(&plan, 20, fails).final_reads, ["k1".into(), needed.key.clone()]);
+    assert_eq!(
+        Stub { kind: WorldKind::Exact, trials: 60, threads: 1 }
+            .shrink(&plan, fails)
+            .plan
+            .final_reads,
+        ["k1".into(), needed.key.clone()]
+    );
 }

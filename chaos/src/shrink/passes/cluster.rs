@@ -1,6 +1,6 @@
 //! Removes nodes and simplifies the network.
 
-use super::Search;
+use super::Shrinker;
 use crate::faults::NodeSpec;
 use crate::faults::links::plainer;
 use crate::network::LinkParams;
@@ -8,9 +8,9 @@ use crate::plan::Plan;
 use crate::plan::script::NodeRef;
 use chaos_node::NodeId;
 
-pub(super) fn simplify(search: &mut Search<'_>) {
-    search.fixpoint(&fewer_nodes);
-    search.fixpoint(&|plan| {
+pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
+    shrinker.fixpoint(&fewer_nodes);
+    shrinker.fixpoint(&|plan| {
         let perfect = Plan { network: LinkParams::default(), ..plan.clone() };
         let plainer = plainer(plan.network).into_iter();
         let plainer = plainer.map(|network| Plan { network, ..plan.clone() });

@@ -1,33 +1,40 @@
 //! Removes faults, and makes the others milder.
 
-use super::Search;
+use super::Shrinker;
+use super::time::SHORT;
 use crate::faults::Fault;
+use crate::faults::power_cut::UNSYNCED;
 use crate::plan::script::Act;
 use crate::plan::{Moment, Plan, PlannedFault};
-use chaos_node::Nanos;
-
-/// Faults are not made shorter than this.
-const SHORT: Nanos = Nanos::from_millis(1);
+use chaos_property::Traced;
 
 /// Removes deaths from the drill, and faults.
-pub(super) fn remove(search: &mut Search<'_>) {
-    search.thin(|plan| &mut plan.drill);
-    search.thin(|plan| &mut plan.tour);
-    search.thin(|plan| &mut plan.faults);
+pub(super) fn remove(shrinker: &mut Shrinker<'_>) {
+    shrinker.thin(|plan| &mut plan.drill);
+    shrinker.thin(|plan| &mut plan.tour);
+    shrinker.thin(|plan| &mut plan.faults);
 }
 
 /// Makes each fault milder and shorter, without an event to wait for.
-pub(super) fn simplify(search: &mut Search<'_>) {
-    for index in 0..search.plan.faults.len() {
-        search.fixpoint(&|plan| {
+pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
+    for index in 0..shrinker.plan.faults.len() {
+        shrinker.fixpoint(&|plan| {
             let milder = simpler(&plan.faults[index], plan.nodes).into_iter();
             milder.map(|fault| with(plan, index, fault)).collect()
         });
     }
 }
 
+/// Lets power cuts damage fewer files, so that those which matter stand out.
+pub(super) fn spare_files(shrinker: &mut Shrinker<'_>) {
+    let is_damage = |traced: &&Traced| traced.observation.event() == UNSYNCED;
+    while shrinker.failed.execution.trace.iter().filter(is_damage).count() > 1
+        && shrinker.first_of(&sparing_more(&shrinker.plan)).is_some()
+    {}
+}
+
 /// The plan with one of its power cuts sparing more files, in each way.
-pub(super) fn sparing_more(plan: &Plan) -> Vec<Plan> {
+fn sparing_more(plan: &Plan) -> Vec<Plan> {
     let cuts = plan.faults.iter().enumerate();
     let milder = cuts.filter_map(|(index, planned)| {
         let Fault::PowerCut(cut) = &planned.fault else { return None };

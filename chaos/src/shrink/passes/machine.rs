@@ -1,0 +1,143 @@
+//! Shrinks the machine of an exact run: first whole dimensions, then single events, then the date.
+
+use super::Shrinker;
+use crate::experiment::vary::{Fork, reschedule};
+use crate::facts::machine_log::MachineLog;
+use crate::plan::{Dimension, Machine, Plan};
+use crate::shrink::reseeded;
+use std::time::Duration;
+
+/// Any change can hide a failure that depends on random numbers, and would then seem to be its cause. So an ordinary
+/// machine is first tried with so many seeds.
+const SEEDS: usize = 10;
+/// One dimension may only move the run to where another one matters. So each is tried alone, with so many seeds or
+/// fractions of a second.
+const ATTEMPTS: usize = 25;
+
+pub(super) fn simplify(shrinker: &mut Shrinker<'_>) {
+    search(shrinker, |shrinker| MachineLog::of(&shrinker.failed.execution).ids);
+    let (machine, loops) =
+        (Machine::of(&shrinker.plan), MachineLog::of(&shrinker.failed.execution).loops);
+    let minimal = machine.is_ordinary() || !shrinker.is_over();
+    shrinker.plan = shrinker.plan.clone().on(Machine { minimal, ..machine }).with_loops(loops);
+}
+
+/// `events` returns the ids of those that happen in the best plan.
+fn search(shrinker: &mut Shrinker<'_>, events: fn(&Shrinker<'_>) -> Vec<u32>) {
+    let machine = Machine::of(&shrinker.plan);
+    let ordinary =
+        shrinker.plan.clone().on(Machine { events: None, ..machine.without(&Dimension::ALL) });
+    if machine.is_ordinary() || shrinker.consider(1, SEEDS, &|_| ordinary.clone()).is_some() {
+        return;
+    }
+    single_dimension(shrinker, 1);
+    remove_dimensions(shrinker);
+    single_dimension(shrinker, ATTEMPTS);
+    loop {
+        let before = Machine::of(&shrinker.plan);
+        remove_dimensions(shrinker);
+        remove_events(shrinker, events(shrinker));
+        if Machine::of(&shrinker.plan) == before {
+            break;
+        }
+    }
+    let machine = Machine::of(&shrinker.plan);
+    let dates = machine.start.simplifications(machine.ordinary_start).into_iter();
+    let plans = Vec::from_iter(
+        dates.map(|start| shrinker.plan.clone().on(Machine { start, ..machine.clone() })),
+    );
+    shrinker.first_of(&plans);
+}
+
+/// Most failures need only one.
+fn single_dimension(shrinker: &mut Shrinker<'_>, attempts: usize) {
+    let (plan, machine) = (shrinker.plan.clone(), Machine::of(&shrinker.plan));
+    let varied: Vec<_> =
+        Dimension::ALL.into_iter().rev().filter(|it| machine.varies(*it)).collect();
+    let candidate = |index: usize| {
+        let (attempt, kept) = (index / varied.len(), index % varied.len());
+        let (mut plan, mut alone) =
+            (plan.clone(), machine.without(&varied[..kept]).without(&varied[kept + 1..]));
+        if varied[kept] == Dimension::Clock {
+            alone.start.local += Duration::from_secs(attempt as u64) / ATTEMPTS as u32;
+        } else if attempt > 0 {
+            let seed = reseeded(plan.seed, 1, attempt);
+            (plan, alone.events) = (reschedule(plan, Fork::Start, seed), None);
+        }
+        plan.on(alone)
+    };
+    if varied.len() > 1 {
+        shrinker.consider(attempts * varied.len(), 1, &candidate);
+    }
+}
+
+fn remove_dimensions(shrinker: &mut Shrinker<'_>) {
+    for dimension in Dimension::ALL {
+        let machine = Machine::of(&shrinker.plan);
+        if machine.varies(dimension) {
+            shrinker.first_of(&[shrinker.plan.clone().on(machine.without(&[dimension]))]);
+        }
+    }
+}
+
+fn remove_events(shrinker: &mut Shrinker<'_>, ids: Vec<u32>) {
+    let with =
+        |plan: &Plan, ids| plan.clone().on(Machine { events: Some(ids), ..Machine::of(plan) });
+    let ids = shrinker.thin_parts(ids, &with);
+    // The kernel describes only listed events.
+    if Machine::of(&shrinker.plan).events.is_none() && !ids.is_empty() {
+        shrinker.first_of(&[with(&shrinker.plan, ids)]);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Dimension, Machine, Plan, search};
+    use crate::plan::Date;
+    use crate::shrink::tests::Stub;
+
+    /// Preemption has the events 0 to 99.
+    fn ids(plan: &Plan) -> Vec<u32> {
+        match Machine::of(plan) {
+            Machine { preemption: None, .. } => Vec::new(),
+            Machine { events, .. } => events.unwrap_or_else(|| (0..100).collect()),
+        }
+    }
+
+    fn shrunk(fails: &(dyn Fn(&Plan, &[u32]) -> bool + Sync)) -> Machine {
+        let whole = Plan { seed: 105, preemption: true, ..crate::shrink::tests::plan(1) };
+        let whole = whole.clone().on(Machine::varied(&whole, Date::UNNAMED.next_noon()));
+        assert!(fails(&whole, &ids(&whole)));
+        let found = Stub::default().run(
+            &whole,
+            &|plan| fails(plan, &ids(plan)).then_some(plan.duration),
+            |shrinker| {
+                search(shrinker, |shrinker| ids(&shrinker.plan));
+                true
+            },
+        );
+        Machine::of(&found.plan)
+    }
+
+    #[test]
+    fn only_the_needed_dimensions_and_events_are_left() {
+        let left = shrunk(&|plan, ids| {
+            Machine::of(plan).slow.is_some() && ids.contains(&7) && ids.contains(&61)
+        });
+        assert_eq!(left.events, Some(vec![7, 61]));
+        assert!(left.without(&[Dimension::Slow, Dimension::Preemption]).is_ordinary());
+    }
+
+    #[test]
+    fn a_dimension_that_only_this_seed_needs_is_removed() {
+        let left = shrunk(&|plan, ids| {
+            Machine::of(plan).stall.is_some() && (ids.len() == 100 || plan.seed % 4 == 0)
+        });
+        assert!(left.stall.is_some() && left.without(&[Dimension::Stalls]).is_ordinary());
+    }
+
+    #[test]
+    fn an_event_that_only_changes_random_numbers_is_no_cause() {
+        assert!(shrunk(&|plan, ids| (plan.seed + ids.len() as u64) % 3 == 1).is_ordinary());
+    }
+}

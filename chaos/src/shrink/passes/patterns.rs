@@ -1,0 +1,53 @@
+//! Shrinks a plan with patterns to those that it needs, and then to a timetable.
+//!
+//! A pattern still works when those before it are gone, because it waits for the system. So whole patterns go first.
+//! The timetable of what is left is short, and likely to fail too. If it does not, the steps stay.
+
+use super::Shrinker;
+use crate::plan::script::{Act, ScriptStep};
+use crate::plan::{Plan, PlanKind};
+use crate::search::patterns_begun;
+use crate::shrink::failed::Failed;
+use crate::shrink::shrinker::SCHEDULES;
+
+/// A timetable names its victims, so without one election the later faults hit the wrong nodes. Longer runs keep their steps.
+const MOST_FAULTS: usize = 20;
+
+pub(super) fn remove(shrinker: &mut Shrinker<'_>) {
+    while shrinker.plan.kind() == PlanKind::Patterns {
+        let timetable = shrinker.plan.as_executed(&shrinker.failed.execution);
+        let attempts = if timetable.faults.len() <= MOST_FAULTS { SCHEDULES } else { 0 };
+        let plans = fewer(&shrinker.plan, &shrinker.failed);
+        // After the first two, a candidate costs about as much as it can save.
+        let (likely, rest) = plans.split_at(plans.len().min(2));
+        if shrinker.first_of(likely).is_none()
+            && shrinker.consider(1, attempts, &|_| timetable.clone()).is_none()
+            && shrinker.first_of(rest).is_none()
+        {
+            return;
+        }
+    }
+}
+
+/// Plans with fewer patterns: the last one or two before the violation, all up to it, each alone, and those without one.
+fn fewer(plan: &Plan, Failed { execution, evidence }: &Failed) -> Vec<Plan> {
+    let begun = patterns_begun(execution, evidence.time);
+    // With the times that this execution has measured, the pattern that measures them can go too.
+    let resolve =
+        |step: &ScriptStep| ScriptStep::new(step.line, step.resolve(execution.faults.first()));
+    let script: Vec<_> = plan.script.iter().map(resolve).collect();
+    let patterns = script.chunk_by(|_, next| !matches!(next.act, Act::Pattern { .. }));
+    let patterns: Vec<&[ScriptStep]> = patterns.take(begun.max(1)).collect();
+    let last = |count: usize| patterns[patterns.len().saturating_sub(count)..].concat();
+    let without = |index: usize| [&patterns[..index], &patterns[index + 1..]].concat().concat();
+    let mut plans = Vec::new();
+    let alone = patterns.iter().rev().map(|steps| steps.to_vec());
+    let scripts = [1, 2, patterns.len()].map(last).into_iter().chain(alone);
+    for script in scripts.chain((0..patterns.len()).map(without)) {
+        let candidate = Plan { script, ..plan.clone() };
+        if candidate.has_generated_steps() && candidate != *plan && !plans.contains(&candidate) {
+            plans.push(candidate);
+        }
+    }
+    plans
+}

@@ -1,0 +1,342 @@
+//! The state of a search, and the one place that executes, caches, counts and accepts its candidates.
+
+use super::ddmin::ddmin;
+use super::failed::Failed;
+use super::{Deadline, Shrunk, Trials, reseeded};
+use crate::experiment::vary::{Fork, neighbour, reschedule};
+use crate::facts::Recorded;
+use crate::plan::{Plan, Size};
+use crate::targets::Targets;
+use crate::world::{World, WorldKind};
+use chaos_node::Nanos;
+use chaos_property::Evidence;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
+
+/// The number of schedules in which the reliability of a script is counted.
+pub(super) const SCHEDULES: usize = 3;
+
+type Stop<'a> = dyn Fn() -> bool + Sync + 'a;
+/// Builds the candidate with this index.
+pub(super) type Candidates<'a> = dyn Fn(usize) -> Plan + Sync + 'a;
+
+/// How candidates are executed and judged.
+#[derive(Clone, Copy)]
+pub(super) struct Oracle<'a> {
+    pub world: &'a dyn World,
+    pub targets: &'a Targets,
+    pub deadline: &'a Deadline,
+    pub judge: &'a (dyn Fn(&Plan, &Recorded, &Stop<'_>) -> Option<Evidence> + Sync),
+    /// The executions of each trial. Only real time needs several.
+    pub repeats: usize,
+    /// How long a trial waits for a cluster that does not recover.
+    pub overtime: Nanos,
+}
+
+/// The cost and the benefit of each pass, by its name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PassLog(BTreeMap<String, Counts>);
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Counts {
+    trials: usize,
+    /// The accepted candidates.
+    gains: usize,
+}
+
+impl PassLog {
+    pub fn trials(&self) -> usize {
+        self.0.values().map(|counts| counts.trials).sum()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn extend(&mut self, other: &PassLog) {
+        for (name, counts) in &other.0 {
+            self.add(name, *counts);
+        }
+    }
+
+    fn add(&mut self, name: &str, more: Counts) {
+        if more.trials > 0 {
+            let counts = self.0.entry(name.to_owned()).or_default();
+            counts.trials += more.trials;
+            counts.gains += more.gains;
+        }
+    }
+}
+
+pub(super) struct Shrinker<'a> {
+    /// The best case so far, and its execution.
+    pub plan: Plan,
+    pub failed: Failed,
+    /// The schedules in which it is known to fail.
+    pub failures: usize,
+    pub oracle: Oracle<'a>,
+    /// The schedules in which a candidate may show its first failure. Any change can make a rare race go away.
+    pub attempts: usize,
+    /// The maximum number of pieces into which a list is cut.
+    pub pieces: usize,
+    /// Whether a candidate was skipped for lack of trials or time.
+    pub is_incomplete: bool,
+    progress: &'a mut dyn FnMut(&Plan),
+    /// The identities of the exact plans that have passed.
+    passed: BTreeSet<String>,
+    counts: Counts,
+    /// The number of trials at which the present pass ends.
+    limit: usize,
+    log: PassLog,
+    /// The calls of [`Shrinker::consider`]. Each samples its own seeds.
+    turn: u64,
+}
+
+impl<'a> Shrinker<'a> {
+    pub fn new(
+        plan: Plan,
+        failed: Failed,
+        oracle: Oracle<'a>,
+        progress: &'a mut dyn FnMut(&Plan),
+    ) -> Self {
+        Shrinker {
+            plan,
+            failed,
+            failures: 1,
+            oracle,
+            attempts: 1,
+            pieces: usize::MAX,
+            is_incomplete: false,
+            progress,
+            passed: BTreeSet::new(),
+            counts: Counts::default(),
+            limit: oracle.deadline.trials,
+            log: PassLog::default(),
+            turn: 0,
+        }
+    }
+
+    pub fn is_exact(&self) -> bool {
+        self.oracle.world.kind() == WorldKind::Exact
+    }
+
+    pub fn gains(&self) -> usize {
+        self.counts.gains
+    }
+
+    pub fn is_over(&self) -> bool {
+        self.counts.trials >= self.limit || self.stop()()
+    }
+
+    fn stop(&self) -> impl Fn() -> bool + Sync + use<'a> {
+        let Oracle { world, deadline, .. } = self.oracle;
+        let is_readable = Size::of(&self.plan).is_readable() && !self.plan.is_preemptive();
+        move || {
+            deadline.is_over()
+                || (is_readable && deadline.is_enough())
+                || world.breakdown().is_some()
+        }
+    }
+
+    /// Limits some work to half of the remaining trials, so that it cannot starve what follows.
+    pub fn with_half(&mut self, work: impl FnOnce(&mut Self)) {
+        let whole = self.limit;
+        self.limit -= whole.saturating_sub(self.counts.trials) / 2;
+        work(self);
+        self.limit = whole;
+    }
+
+    pub fn pass(&mut self, name: &str, pass: impl FnOnce(&mut Self)) {
+        let Counts { trials, gains } = self.counts;
+        pass(self);
+        self.log.add(
+            name,
+            Counts { trials: self.counts.trials - trials, gains: self.counts.gains - gains },
+        );
+    }
+
+    /// Continues with the first candidate that fails as reliably as the plan, or more reliably if it is larger. Returns
+    /// its index. All candidates run under their own schedule before any runs under another.
+    pub fn consider(
+        &mut self,
+        count: usize,
+        attempts: usize,
+        candidate: &Candidates<'_>,
+    ) -> Option<usize> {
+        self.turn += 1;
+        let (is_exact, turn, failures, size) =
+            (self.is_exact(), self.turn, self.failures, rank(&self.plan));
+        let schedules =
+            |plan: &Plan| if is_exact && plan.is_derived_script() { SCHEDULES } else { 1 };
+        let needed = |plan: &Plan| failures + usize::from(rank(plan) > size);
+        let trial = |number: usize| match (candidate(number % count), number / count) {
+            (plan, _) if needed(&plan) > schedules(&plan) => None,
+            (plan, 0) => Some(plan),
+            (plan, attempt) if schedules(&plan) > 1 => Some(other_boot(&plan, attempt)),
+            (plan, attempt) => {
+                let seed = reseeded(plan.seed, turn, attempt);
+                Some(reschedule(plan, Fork::Start, seed))
+            }
+        };
+        let mut next = 0;
+        loop {
+            let (offset, failed) =
+                self.first_failure(count * attempts - next, &|offset| trial(next + offset))?;
+            let (index, plan) = ((next + offset) % count, trial(next + offset)?);
+            if let Some(failures) = self.reliability(&plan, needed(&plan), schedules(&plan)) {
+                (self.plan, self.failed, self.failures) = (plan, failed, failures);
+                self.counts.gains += 1;
+                (self.progress)(&self.plan);
+                return Some(index);
+            }
+            next += offset + 1;
+        }
+    }
+
+    /// In how many schedules a plan fails that has failed in its own. None as soon as they cannot be enough.
+    fn reliability(&mut self, plan: &Plan, needed: usize, schedules: usize) -> Option<usize> {
+        // In real time, one failure may be luck that no replay has.
+        if !self.oracle.world.kind().is_deterministic() {
+            self.first_failure(1, &|_| Some(plan.clone()))?;
+        }
+        let mut possible = schedules;
+        for number in 1..schedules {
+            possible -=
+                usize::from(self.first_failure(1, &|_| Some(other_boot(plan, number))).is_none());
+            if possible < needed {
+                return None;
+            }
+        }
+        Some(possible)
+    }
+
+    fn first_failure(
+        &mut self,
+        count: usize,
+        plan: &(dyn Fn(usize) -> Option<Plan> + Sync),
+    ) -> Option<(usize, Failed)> {
+        let Oracle { world, targets, judge, repeats, overtime, .. } = self.oracle;
+        let (is_exact, stop, mut from) = (self.is_exact(), &self.stop(), 0);
+        while from < count && !self.is_over() {
+            let (length, passed) =
+                ((count - from).min(self.limit - self.counts.trials), &self.passed);
+            let begun = Mutex::new(BTreeMap::new());
+            let untried = |execution: usize| {
+                let mut plan = plan(from + execution / repeats)?;
+                plan.limit_overtime(overtime);
+                let identity = is_exact.then(|| identity(&plan));
+                if identity.as_ref().is_some_and(|identity| passed.contains(identity)) {
+                    return None;
+                }
+                begun.lock().unwrap_or_else(PoisonError::into_inner).insert(execution, identity);
+                Some(plan)
+            };
+            let found = Trials { world, targets, stop }.first_of_some(
+                length * repeats,
+                &untried,
+                &|plan, execution| judge(plan, execution, stop),
+            );
+            // How many later ones were begun depends on the threads, so they leave no trace.
+            let mut begun = begun.into_inner().unwrap_or_else(PoisonError::into_inner);
+            begun
+                .retain(|execution, _| found.as_ref().is_none_or(|found| *execution < found.index));
+            self.counts.trials += begun.len() + usize::from(found.is_some());
+            self.passed.extend(begun.into_values().flatten());
+            if let Some(found) = found {
+                return Some((
+                    from + found.index / repeats,
+                    Failed { execution: found.execution, evidence: found.what },
+                ));
+            }
+            from += length;
+        }
+        self.is_incomplete |= from < count || stop();
+        None
+    }
+
+    /// None if the result passes with the whole overtime, because trials have taken a late recovery for none.
+    pub fn finish(mut self, minimal: bool) -> Option<Shrunk> {
+        let Oracle { world, targets, judge, overtime, .. } = self.oracle;
+        let (is_out_of_time, plan) = (!minimal && self.stop()(), self.plan);
+        if self.counts.gains > 0
+            && plan.baseline.overtime.is_some_and(|whole| whole.limit > overtime)
+        {
+            // Even after an interruption, which would otherwise lose the whole search.
+            let trials = Trials { world, targets, stop: &|| false };
+            self.failed.execution = trials
+                .first(1, &|_| plan.clone(), &|plan, execution| {
+                    judge(plan, execution, trials.stop)
+                })?
+                .execution;
+        }
+        Some(Shrunk {
+            passes: self.log,
+            minimal,
+            is_out_of_time,
+            ..Shrunk::unchanged(plan, Some(self.failed.execution))
+        })
+    }
+}
+
+/// The ways in which passes call [`Shrinker::consider`].
+impl Shrinker<'_> {
+    pub fn first_of(&mut self, plans: &[Plan]) -> Option<usize> {
+        self.consider(plans.len(), self.attempts, &|index| plans[index].clone())
+    }
+
+    /// Removes all items of a list that are not needed.
+    pub fn thin<T: Clone + Sync>(&mut self, list: fn(&mut Plan) -> &mut Vec<T>) {
+        let items = list(&mut self.plan).clone();
+        self.thin_parts(items, &|plan, kept| {
+            let mut plan = plan.clone();
+            *list(&mut plan) = kept;
+            plan
+        });
+    }
+
+    /// Returns the parts that are needed. `assemble` gives a plan just these parts.
+    pub fn thin_parts<T: Clone + Sync>(
+        &mut self,
+        mut parts: Vec<T>,
+        assemble: &(dyn Fn(&Plan, Vec<T>) -> Plan + Sync),
+    ) -> Vec<T> {
+        ddmin(parts.len(), self.pieces, &mut |count, removed| {
+            let plan = self.plan.clone();
+            let found = self.consider(count, self.attempts, &|index| {
+                let removed = removed(index);
+                assemble(&plan, [&parts[..removed.start], &parts[removed.end..]].concat())
+            })?;
+            parts.drain(removed(found));
+            Some(found)
+        });
+        parts
+    }
+
+    /// Proposes candidates for as long as one of them is accepted.
+    pub fn fixpoint(&mut self, candidates: &dyn Fn(&Plan) -> Vec<Plan>) {
+        loop {
+            let mut plans = candidates(&self.plan);
+            plans.retain(|plan| *plan != self.plan);
+            if self.first_of(&plans).is_none() {
+                return;
+            }
+        }
+    }
+}
+
+/// The order of cases that fail equally often.
+fn rank(plan: &Plan) -> impl Ord + Sync + use<> {
+    let Size { steps, faults, operations, duration, .. } = Size::of(plan);
+    (plan.kind(), steps, faults, operations, duration)
+}
+
+/// A measurement takes the first neighbours, so these are the last. Otherwise shrinking would bias it.
+fn other_boot(plan: &Plan, number: usize) -> Plan {
+    neighbour(plan, u64::MAX - number as u64)
+}
+
+/// Equal for plans whose executions are equal in a deterministic world.
+fn identity(plan: &Plan) -> String {
+    format!("{} {:?} {:?}", plan.fingerprint(), plan.boot, plan.machine)
+}
