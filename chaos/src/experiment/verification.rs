@@ -211,19 +211,19 @@ impl Verification {
         let is_clean = !self.differs && self.missing.is_none();
         match self.original {
             Rate { failed: 1.., .. } => {
-                sentences.push("But the larger run in which it was found still fails.".to_owned())
+                sentences.push("But the larger run in which it was found still fails.".to_owned());
             }
             Rate { of: 1.., .. } if is_clean || self.new_runs.of > 0 => {
-                sentences.push("The larger run in which it was found passes.".to_owned())
+                sentences.push("The larger run in which it was found passes.".to_owned());
             }
             _ => {}
         }
         match self.new_runs {
             Rate { failed: 1.., .. } => {
-                sentences.push("But a new run has the same failure.".to_owned())
+                sentences.push("But a new run has the same failure.".to_owned());
             }
             Rate { of: of @ 1.., .. } if is_clean => {
-                sentences.push(format!("{} passed.", count(of, "new run")))
+                sentences.push(format!("{} passed.", count(of, "new run")));
             }
             _ => {}
         }

@@ -271,7 +271,9 @@ impl Sink for Terminal {
             }
             CampaignEvent::VerifyingOriginal => {
                 if self.progress.begins_original() {
-                    self.say("it passes in other schedules too; trying the larger run in which it was found")?;
+                    self.say(
+                        "those schedules pass so far; trying the larger run in which it was found",
+                    )?;
                 }
             }
             CampaignEvent::VerificationAdvanced => self.progress.verification_advanced(),

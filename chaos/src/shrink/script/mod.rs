@@ -13,6 +13,8 @@ mod tests;
 mod translate;
 
 use super::shrinker::{SCHEDULES, Shrinker};
+use crate::faults::Fault;
+use crate::faults::partition::{Partition, Shape};
 use crate::plan::rounds::MIN_REPETITIONS;
 use crate::plan::script::Act;
 use crate::plan::{Plan, PlanKind};
@@ -87,11 +89,12 @@ impl Source<'_> {
         }
         if let Some(mut best) = best {
             shrinker.pass("script: slower", |shrinker| {
-                self.edit(shrinker, &mut best, |slice| slice.pace = Pace::Timed(2))
+                self.edit(shrinker, &mut best, |slice| slice.pace = Pace::Timed(2));
             });
             shrinker.pass("script: events", |shrinker| self.remove_events(shrinker, &mut best));
             shrinker.pass("script: writes", |shrinker| self.write_less(shrinker, &mut best));
             shrinker.pass("script: waits", |shrinker| self.remove_waits(shrinker, &mut best));
+            shrinker.pass("script: no restart", |shrinker| shrinker.fixpoint(&without_kills));
         }
     }
 
@@ -143,7 +146,7 @@ impl Source<'_> {
     fn remove_events(&self, shrinker: &mut Shrinker<'_>, best: &mut Slice) {
         let Events { requests, core, .. } = &self.events;
         self.edit(shrinker, best, |slice| {
-            slice.requests.retain(|index| requests[*index].is_named || core.contains(index))
+            slice.requests.retain(|index| requests[*index].is_named || core.contains(index));
         });
         // The writes around a fault go with it.
         let with_faults = |injections: Vec<usize>| {
@@ -187,4 +190,18 @@ impl Source<'_> {
             });
         }
     }
+}
+
+/// A kill may only serve to depose a leader. If a partition of the script does that too, the finding needs no restart.
+fn without_kills(plan: &Plan) -> Vec<Plan> {
+    let (isolation, mut plan) = (Fault::from(Partition::of(Shape::One)), plan.clone());
+    if plan.all_faults().all(|fault| *fault != isolation) {
+        return Vec::new();
+    }
+    for step in &mut plan.script {
+        if let Act::Inject { fault: fault @ Fault::Kill(_), on: Some(_), .. } = &mut step.act {
+            *fault = isolation.clone();
+        }
+    }
+    vec![plan]
 }
