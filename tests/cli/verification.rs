@@ -82,3 +82,16 @@ fn data_that_expires_while_a_run_idles_is_not_blamed() {
     let ended = home.uncached("run w.yaml --exact --seed 1 -n 10 --no-shrink", &[]).code(2);
     assert!(ended.words().contains("without requests, even without a fault"), "{ended}");
 }
+
+#[test(slow, needs(Kernel, Python))]
+fn a_read_meets_a_pending_write_in_the_steps() {
+    let home = Home::with("target:
+  run: exec /usr/bin/python3 -S backups.py
+  client: { tcp: { get: 'get ${key}', put: 'put ${key} ${value}' }, missing: none, redirect: backup }
+nodes: 3
+keys: 1
+faults: [links: {}]");
+    home.write("backups.py", include_str!("verification/backups.py"));
+    let found = home.uncached("run w.yaml --exact --seed 1 -j 1 --until-fail", &[]).code(1);
+    assert!(found.out.contains("A read goes back") && found.out.contains("wait: false"), "{found}");
+}

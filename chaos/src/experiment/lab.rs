@@ -61,6 +61,7 @@ pub enum Purpose {
     AnotherSchedule,
     /// The run in which a failure was found, before it was shrunk.
     OriginalPlan,
+    NewRun,
 }
 
 /// Identifies a trial in its experiment.

@@ -24,12 +24,7 @@ pub struct Narrowed {
     pub is_provisional: bool,
 }
 
-pub async fn narrow(
-    lab: Lab,
-    run: Case,
-    signature: Signature,
-    tries_without_faults: bool,
-) -> Narrowed {
+pub async fn narrow(lab: Lab, run: Case, signature: Signature) -> Narrowed {
     lab.learn(&run);
     let mut narrowed: Option<Case> = None;
     'narrower: loop {
@@ -45,7 +40,7 @@ pub async fn narrow(
                 && !lab.context.accepted.contains(&failure.id.with_needs(needs.clone()))
         };
         let mut candidates = subsets(suspects);
-        candidates.retain(|needs| is_fewer(needs) && (tries_without_faults || !needs.is_empty()));
+        candidates.retain(is_fewer);
         let mut plans: Vec<_> =
             candidates.iter().map(|needs| case.restricted(failure, needs)).collect();
         if lab.context.world == WorldKind::Exact {

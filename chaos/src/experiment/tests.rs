@@ -215,7 +215,7 @@ fn an_id_is_provisional_unless_trials_have_decided_each_suspect() {
         let context = accepting(&[]);
         let run = case(plan("kill pause"), program, &context);
         let signature = run.failures[0].signature();
-        let experiment = Experiment::new(&context, |lab| needs::narrow(lab, run, signature, true));
+        let experiment = Experiment::new(&context, |lab| needs::narrow(lab, run, signature));
         let Conclusion { value, is_unfinished, .. } = drive(experiment, program, rounds);
         assert_eq!(value.case.map(|case| case.failures[0].id.to_string()).as_deref(), id);
         assert_eq!((value.is_provisional, is_unfinished), (is_provisional, rounds == 0));
@@ -423,6 +423,7 @@ fn verified_accepting(
         before: measured.rate,
         witnesses: measured.witnesses,
         originals: with("kill pause"),
+        new_runs: Vec::new(),
         earlier: Verification::default(),
         effort: Effort::REQUESTED,
     };

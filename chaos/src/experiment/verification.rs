@@ -55,6 +55,8 @@ pub struct Claim {
     pub witnesses: BTreeSet<Witness>,
     /// The other plans that have shown it.
     pub originals: Vec<Plan>,
+    /// The plans of a few seeds for a regression, whose campaign may have hardly any other run.
+    pub new_runs: Vec<Plan>,
     /// The result of an interrupted verification, whose neighbours are not repeated.
     pub earlier: Verification,
     pub effort: Effort,
@@ -63,7 +65,9 @@ pub struct Claim {
 impl Claim {
     /// How many trials a right fix takes, apart from controls.
     pub fn trials(&self, world: WorldKind) -> u64 {
-        self.schedules(world) + ORIGINAL_SCHEDULES * self.originals.len() as u64
+        self.schedules(world)
+            + ORIGINAL_SCHEDULES * self.originals.len() as u64
+            + self.new_runs.len() as u64
     }
 
     /// How many neighbours of its plan must pass.
@@ -282,6 +286,7 @@ pub(super) async fn verify(lab: &Lab, run: &Case, claim: &Claim) -> (Verificatio
     if !is_early {
         verifier.originals().await;
     }
+    verifier.result.new_runs = verifier.others(Purpose::NewRun, "new run", &claim.new_runs).await;
     let has_other = verifier.unrelated.is_some()
         || run.open().next().is_some()
         || lab.kept().iter().any(|(purpose, trial)| {
@@ -372,20 +377,25 @@ impl Verifier<'_> {
         }
     }
 
-    /// These plans have other faults than the counterexample, so each gets the controls and acceptances of any run.
     async fn originals(&mut self) {
-        let (mut plans, mut accepted) = (Vec::new(), Vec::new());
+        let mut plans = Vec::new();
         for original in &self.claim.originals {
-            let own = on_behalf_of(&self.run.plan, "original plan", original.clone());
-            plans.push(own.clone());
-            plans.extend((1..ORIGINAL_SCHEDULES).map(|number| neighbour(&own, number)));
+            plans.push(original.clone());
+            plans.extend((1..ORIGINAL_SCHEDULES).map(|number| neighbour(original, number)));
         }
+        self.result.original = self.others(Purpose::OriginalPlan, "original plan", &plans).await;
+    }
+
+    /// These plans have other faults than the counterexample, so each gets the controls and acceptances of any run.
+    async fn others(&mut self, purpose: Purpose, name: &str, plans: &[Plan]) -> Rate {
+        let (mut rate, mut accepted) = (Rate::default(), Vec::new());
         if plans.is_empty() || !self.is_open() {
-            return;
+            return rate;
         }
-        let mut trials = self
-            .lab
-            .series(Purpose::OriginalPlan, plans.len(), move |number| plans[number].clone());
+        let plans = Vec::from_iter(
+            plans.iter().map(|plan| on_behalf_of(&self.run.plan, name, plan.clone())),
+        );
+        let mut trials = self.lab.series(purpose, plans.len(), move |number| plans[number].clone());
         while self.is_open()
             && let Some((_, trial)) = trials.next().await
         {
@@ -402,16 +412,15 @@ impl Verifier<'_> {
                 self.unrelated = Some(trial.clone());
             }
             if let Some(has_failed) = self.judge(trial) {
-                self.result.original.count(has_failed);
+                rate.count(has_failed);
             }
         }
-        if self.result.original.of == 0 && self.is_open() && !self.lab.is_unfinished() {
+        if rate.of == 0 && self.is_open() && !self.lab.is_unfinished() {
             self.result.missing = Some(match accepted.first() {
-                Some(id) => format!(
-                    "the accepted `{id}` hides it in the run in which it was found, so fix that too"
-                ),
-                None => "no original plan had a verdict on it".to_owned(),
+                Some(id) => format!("the accepted `{id}` hides it in each {name}, so fix that too"),
+                None => format!("no {name} had a verdict on it"),
             });
         }
+        rate
     }
 }

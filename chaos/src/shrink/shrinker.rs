@@ -80,6 +80,8 @@ pub(super) struct Shrinker<'a> {
     pub attempts: usize,
     /// The maximum number of pieces into which a list is cut.
     pub pieces: usize,
+    /// Whether the earlier deadline for a readable case applies.
+    pub may_stop_early: bool,
     /// Whether a candidate was skipped for lack of trials or time.
     pub is_incomplete: bool,
     progress: &'a mut dyn FnMut(&Plan),
@@ -107,6 +109,7 @@ impl<'a> Shrinker<'a> {
             oracle,
             attempts: 1,
             pieces: usize::MAX,
+            may_stop_early: true,
             is_incomplete: false,
             progress,
             passed: BTreeSet::new(),
@@ -131,7 +134,7 @@ impl<'a> Shrinker<'a> {
 
     fn stop(&self) -> impl Fn() -> bool + Sync + use<'a> {
         let Oracle { world, deadline, .. } = self.oracle;
-        let is_readable = Size::of(&self.plan).is_readable() && !self.plan.is_preemptive();
+        let is_readable = self.may_stop_early && Size::of(&self.plan).is_readable();
         move || {
             deadline.is_over()
                 || (is_readable && deadline.is_enough())

@@ -8,7 +8,7 @@ use super::verifying::{NewRuns, Surroundings, use_programs};
 use crate::record::{CampaignStart, RunRecord};
 use crate::report::folder::read_plan;
 use chaos::experiment::verification::{Claim, Effort, Verification};
-use chaos::experiment::{Context, Watch, Witness};
+use chaos::experiment::{Context, Watch, Witness, vary};
 use chaos::finding::Signature;
 use chaos::plan::{Boot, Lineage, Plan};
 use chaos::shrink::Interrupt;
@@ -16,6 +16,9 @@ use chaos::workload::{Workload, draw};
 use chaos::world::World;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+
+/// The new runs that a regression adds to its campaign if it passes.
+const REGRESSION_SEEDS: u64 = 3;
 
 pub struct Spec {
     pub options: CampaignOptions,
@@ -83,6 +86,7 @@ impl Spec {
                 before: finding.before,
                 witnesses: finding.witnesses.clone(),
                 originals: self.surroundings.originals.clone(),
+                new_runs: Vec::new(),
                 earlier: self.surroundings.earlier.clone(),
                 effort: Effort::REQUESTED,
             };
@@ -114,8 +118,13 @@ impl Spec {
         let original = regressions::original(saved, workload);
         let originals =
             Vec::from_iter(original.map(|plan| self.options.world.machine.restore(plan, None)));
+        let new_run = |number| {
+            let seed = vary::seed(plan.seed, &format!("new run {number}"));
+            self.options.world.assign_boot(draw::plan(workload, seed), number)
+        };
+        let new_runs = (0..REGRESSION_SEEDS).map(new_run).collect();
         let earlier = Verification::default();
-        Some((title, Claim { signature, before, witnesses, originals, earlier, effort }))
+        Some((title, Claim { signature, before, witnesses, originals, new_runs, earlier, effort }))
     }
 
     /// The plan that a run had, unless it could not be stored. A resumed campaign may have runs of a release that chose other boots.

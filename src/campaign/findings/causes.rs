@@ -45,21 +45,19 @@ impl Examiner<'_> {
     /// The failures with the fewest suspects come first, because their causes explain many others.
     pub fn find_causes(&self, results: &mut Results) {
         for workload in &self.spec.start.workloads {
-            let mut symptoms = BTreeSet::new();
             for _ in 0..MAX_FINDINGS {
                 let is_open =
                     |finding: &&Finding<'_>| finding.is_provisional && finding.cause.is_none();
                 let next =
                     results.so_far().findings_of(workload).iter().find(is_open).map(Subject::of);
                 let (Some(mut subject), false) = (next, self.interrupt.is_set()) else { break };
-                let is_first = symptoms.insert(subject.cause.id.symptom().to_owned());
-                self.find_cause(&mut subject, is_first, results);
+                self.find_cause(&mut subject, results);
                 results.examined(subject.cause);
             }
         }
     }
 
-    fn find_cause(&self, subject: &mut Subject, is_first: bool, results: &mut Results) {
+    fn find_cause(&self, subject: &mut Subject, results: &mut Results) {
         let Some(run) = self.case(&subject.run) else { return };
         // The trials of a counterexample take a fraction of the time.
         let small = self.shrink_early(subject, &run, results);
@@ -67,7 +65,7 @@ impl Examiner<'_> {
         let start = small.clone().unwrap_or(run);
         let goal = self.goal(subject);
         let shown = goal.find(&start).map_or(&goal.signature, |(signature, _)| signature);
-        let function = |lab| needs::narrow(lab, start, shown.clone(), is_first);
+        let function = |lab| needs::narrow(lab, start, shown.clone());
         let narrowed = self.conclude(Step::Needs, &subject.run, results, function);
         subject.cause.is_provisional = narrowed.is_provisional;
         subject.cause.is_shrunk &= narrowed.case.is_none();

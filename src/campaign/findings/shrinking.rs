@@ -42,7 +42,7 @@ impl Examiner<'_> {
             match next.map(Subject::of) {
                 // An interrupted search still saves its result.
                 Some(subject) if !self.interrupt.is_set() || subject.cause.is_shrunk => {
-                    self.shrink(subject, results)
+                    self.shrink(subject, results);
                 }
                 _ => return,
             }
@@ -97,7 +97,7 @@ impl Examiner<'_> {
         if !world.kind().is_deterministic() {
             announce(&subject, None, results);
             again = elsewhere::again(&plan, goal, targets, interrupt, &mut |plan| {
-                announce(&subject, Some(plan), results)
+                announce(&subject, Some(plan), results);
             });
         }
         let (found, elsewhere) = match again {

@@ -166,7 +166,7 @@ impl RunSource<Checked> for Runs<'_> {
     }
 
     fn trial_ended(&self, purpose: Purpose) {
-        if matches!(purpose, Purpose::AnotherSchedule | Purpose::OriginalPlan) {
+        if matches!(purpose, Purpose::AnotherSchedule | Purpose::OriginalPlan | Purpose::NewRun) {
             lock(&self.results).emit(&CampaignEvent::VerificationAdvanced);
         }
     }

@@ -59,10 +59,13 @@ pub(super) fn run(shrinker: &mut Shrinker<'_>, keeps_steps: bool) -> bool {
             shrinker.with_half(script::derive);
         }
     }
+    // The size of a case says nothing about its files and its machine.
+    shrinker.may_stop_early = false;
     shrinker.with_half(|shrinker| shrinker.pass("files", faults::spare_files));
     if shrinker.is_exact() && shrinker.plan.machine.is_some() {
         shrinker.pass("machine", machine::simplify);
     }
+    shrinker.may_stop_early = true;
     !shrinker.is_incomplete
 }
 

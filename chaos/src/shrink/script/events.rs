@@ -21,8 +21,6 @@ pub(super) struct Events {
     pub(super) hides_leader: bool,
     /// The fewest requests that could show the violation, such as a write and the read that lacks it.
     pub(super) core: Vec<usize>,
-    /// The node that gave the wrong response, or else the last leader.
-    pub(super) witness: Option<NodeId>,
     pub(super) ready: Nanos,
     /// When the violation was visible, or when the faults ended if that was earlier.
     pub(super) end: Nanos,
@@ -92,7 +90,6 @@ impl Events {
         let mut events = Events {
             injections: Vec::new(),
             core: core(plan, failed, &timeline, &requests),
-            witness: None,
             hides_leader: elections.iter().all(|election| election.write.is_some())
                 && has_several_writers(plan, execution, &timeline),
             requests,
@@ -101,9 +98,6 @@ impl Events {
             end,
         };
         events.elections.retain(|election| election.time <= end);
-        let read = wrong_read(plan, &failed.evidence, &timeline);
-        events.witness =
-            read.and_then(|read| read.ok()?.node.as_ref()?.parse().ok()).or(events.leader_at(end));
         events.add_injections(plan, &timetable, execution);
         events
     }

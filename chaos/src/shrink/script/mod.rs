@@ -29,11 +29,10 @@ pub(super) const SHORT: usize = 6;
 type Guess = (&'static str, fn(&Events) -> Vec<Slice>, usize);
 
 /// Those with the shortest scripts come first.
-const GUESSES: [Guess; 8] = [
+const GUESSES: [Guess; 7] = [
     ("script: overlap", Events::overlaps, 1),
     ("script: one fault", Events::simple, 1),
     ("script: two faults", |events| events.windows(2), 1),
-    ("script: old restart", Events::of_witness, SCHEDULES),
     ("script: four faults", |events| events.windows(4), SCHEDULES),
     ("script: volume", Events::volumes, 1),
     ("script: catch-up", Events::catch_ups, SCHEDULES),
@@ -67,12 +66,9 @@ impl Source<'_> {
             if shrinker.failures > 1 {
                 break;
             }
-            let mut slices = slice::usable(
-                slices(&self.events)
-                    .into_iter()
-                    .flat_map(|slice| [self.events.without_points(&slice), slice])
-                    .collect(),
-            );
+            let both = |slice| [self.events.without_points(&slice), slice];
+            let mut slices =
+                slice::usable(slices(&self.events).into_iter().flat_map(both).collect());
             shrinker.pass(name, |shrinker| {
                 shrinker.with_half(|shrinker| {
                     let mut attempts = if self.events.elections.is_empty() { 1 } else { attempts };

@@ -107,14 +107,16 @@ impl Events {
     /// Slices in which a read meets a write that is under way, before the wrong read. The run does not show how long
     /// that write takes without other requests, so each slice halves its head start.
     pub(super) fn overlaps(&self) -> Vec<Slice> {
-        let (Some(&wrong), requests) = (self.core.last(), &self.requests) else {
+        let requests = &self.requests;
+        let Some(wrong) =
+            requests.iter().rposition(|read| read.is_named && read.is_read && read.end <= self.end)
+        else {
             return Vec::new();
         };
         let last_fault = self.injections.last().map(|fault| fault.from);
         let is_newer = |read: &usize| {
             let (read, wrong) = (&requests[*read], &requests[wrong]);
             read.is_named
-                && wrong.is_read
                 && read.result != wrong.result
                 && Some(read.end) > last_fault
                 && read.end <= wrong.call
@@ -148,28 +150,6 @@ impl Events {
     /// These faults at their distances, with the operations of the explanation and a few writes between them.
     pub(super) fn in_context(&self, injections: &[usize]) -> Slice {
         self.slice(injections, &self.with_context(&self.named(), injections), Pace::Timed(1))
-    }
-
-    /// The node that gave the wrong response may have had wrong data since a restart, however long ago. These slices have
-    /// such a restart, an earlier fault that deposed the node, and the failover that let clients see its data.
-    pub(super) fn of_witness(&self) -> Vec<Slice> {
-        let fault = |index: &usize| &self.injections[*index];
-        let (own, others): (Vec<_>, Vec<_>) =
-            self.major_faults().into_iter().partition(|index| fault(index).victim == self.witness);
-        let failover = others.into_iter().rfind(|index| self.hits_leader(fault(index)));
-        let mut slices = Vec::new();
-        for restart in own.iter().rev().filter(|index| fault(index).fault.kills()) {
-            let is_earlier = |index: &&usize| {
-                fault(index).until < fault(restart).from && self.hits_leader(fault(index))
-            };
-            for deposition in own.iter().rev().filter(is_earlier).take(2) {
-                let faults = [*deposition, *restart].into_iter().chain(failover);
-                let faults = Vec::from_iter(BTreeSet::from_iter(faults));
-                slices.push(self.in_context(&faults));
-            }
-        }
-        slices.truncate(2 * SINGLE_FAULTS);
-        slices
     }
 
     /// Most failures of replicas need only restarts and faults of leaders. Other faults make elections unpredictable.
