@@ -32,6 +32,9 @@ fn a_bug_that_needs_a_long_value_is_found_and_a_limit_is_no_bug() {
     for limit in ["values have at most 100B", "`rate` rules out", "note[situations-left]"] {
         assert!(limited.words().contains(limit), "{limited}");
     }
+    let crashed = run(&store("dies", ""), "-n 3 --fail-fast --no-shrink").code(1);
+    assert!(crashed.out.contains("✗ no-crash"), "{crashed}");
+    run(&store("numbers", ""), "-n 3").code(0);
     let stated = run(&store("cuts", "max_value_size: 100kB"), "-n 1 --no-shrink").code(1);
     assert!(stated.words().contains("truncated to 300 of"), "{stated}");
 }

@@ -1,8 +1,11 @@
 //! Measures how long the values may be that a program stores.
 //!
-//! A program that refuses a long value, cuts it, or exits has reached its limit. So this trial has no checks.
+//! A program that refuses or cuts a long value has reached its limit, and one that exits at the first text takes only
+//! numbers. But one that stores short texts must survive a long one.
 
 use super::lab::{Lab, Purpose};
+use super::vary::on_behalf_of;
+use crate::check::Property;
 use crate::check::control::without_faults;
 use crate::client::padding::{self, MAX_SIZE, SIZE_RANGES};
 use crate::client::to_checker;
@@ -65,18 +68,25 @@ pub fn plan(workload: &Workload, run: &Plan) -> Option<Plan> {
         duration: LIMIT,
         max_value_size: MAX_SIZE,
         final_reads: vec![key.clone()],
-        checks: Vec::new(),
+        checks: run.checks.iter().copied().filter(|check| *check == Property::NO_CRASH).collect(),
         sticky: false,
         ..without_faults(run)
     };
     plan.baseline.operations.clear();
     (plan.baseline.awaits_convergence, plan.baseline.tries_each_node) = (false, false);
-    Some(plan)
+    Some(on_behalf_of(run, "long values", plan))
 }
 
 /// The maximum size for later runs. None if the experiment was stopped.
 pub async fn max_size(lab: Lab, plan: Plan) -> Option<u32> {
-    Some(accepted_size(&lab.execute(Purpose::ValueSize, plan).await?.execution))
+    let unchecked = Plan { checks: Vec::new(), ..plan.clone() };
+    let execution = lab.execute(Purpose::ValueSize, unchecked).await?.execution;
+    let size = accepted_size(&execution);
+    if size > 0 && execution.nodes.iter().any(|node| node.crashed.is_some()) {
+        // With its check, the trial fails the run.
+        lab.execute(Purpose::ValueSize, plan).await?;
+    }
+    Some(size)
 }
 
 fn accepted_size(execution: &Execution) -> u32 {

@@ -290,7 +290,8 @@ pub(super) async fn verify(lab: &Lab, run: &Case, claim: &Claim) -> (Verificatio
     let has_other = verifier.unrelated.is_some()
         || run.open().next().is_some()
         || lab.kept().iter().any(|(purpose, trial)| {
-            *purpose == Purpose::AnotherSchedule && trial.is_new(&lab.context.accepted)
+            matches!(purpose, Purpose::AnotherSchedule | Purpose::ValueSize)
+                && trial.is_new(&lab.context.accepted)
         });
     if has_other && claim.effort.must_be_clean && verifier.is_open() {
         verifier.result.missing = Some(OTHER_FAILURE.to_owned());

@@ -206,14 +206,15 @@ impl RunSource<Checked> for Runs<'_> {
         let value_trial =
             if has_successors { lock(&self.planner).value_trial(&case.plan) } else { None };
         let function = async move |lab: Lab| {
-            let mut examined = examine(lab.clone(), case, claim).await;
+            // This comes first, so that a crash in it fails the run.
+            let value_size = match value_trial {
+                Some(trial) => values::max_size(lab.clone(), trial).await,
+                None => None,
+            };
+            let mut examined = examine(lab, case, claim).await;
             if let Some(claim) = later_claim {
                 examined.verification = Some(claim.judge_new_run(&examined, &shared.accepted));
             }
-            let value_size = match value_trial {
-                Some(trial) => values::max_size(lab, trial).await,
-                None => None,
-            };
             let progress = search::Progress::of(&examined.case, value_size);
             Checked { examined, progress, coverage, opened }
         };

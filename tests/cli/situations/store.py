@@ -1,4 +1,7 @@
-"""A log of records. With `wraps` their length has 16 bits, and with `cuts` a value has at most 300 bytes."""
+"""A log of records. With `wraps` their length has 16 bits, and with `cuts` a value has at most 300 bytes.
+
+With `dies` a longer value ends the program, and with `numbers` any text does.
+"""
 
 import _socket
 import os
@@ -23,6 +26,8 @@ while True:
             case [key]:
                 os.write(client, values.get(key, b"none") + b"\n")
             case [key, value]:
+                if ("dies" in sys.argv and len(value) > 300) or ("numbers" in sys.argv and not value.isdigit()):
+                    sys.exit(1)
                 values[key] = value[:300] if "cuts" in sys.argv else value
                 record = b"%s %s\n" % (key, values[key])
                 os.write(log, (len(record) % 256**WIDTH).to_bytes(WIDTH) + record)
