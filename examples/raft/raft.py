@@ -16,6 +16,7 @@ from typing import Any
 
 HEARTBEAT = 0.1
 BATCH = 20
+MAX_COMMAND = 500  # so that a batch fits into a datagram
 
 Message = dict[str, Any]
 
@@ -147,6 +148,8 @@ class Node:
     def on_request(self, client: socket.socket, command: str) -> None:
         if self.role != "leader":
             respond(client, "not the leader")
+        elif len(command) > MAX_COMMAND:
+            respond(client, "too long")
         elif command.startswith("GET"):
             respond(client, self.execute(command))
         else:
