@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Kills rocksdict while it opens an existing database. It needs strace.
 cd "$(mktemp -d)" || exit
 open='from rocksdict import Rdict; db = Rdict("db")'

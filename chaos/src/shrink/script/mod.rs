@@ -178,7 +178,10 @@ impl Source<'_> {
         }
         let script = shrinker.plan.script.clone();
         if script.len() > SHORT {
-            let is_wait = |index: &usize| matches!(script[*index].act, Act::Wait { .. });
+            // Without a last wait, the final reads cannot tell a lost write from a late one.
+            let is_wait = |index: &usize| {
+                *index + 1 < script.len() && matches!(script[*index].act, Act::Wait { .. })
+            };
             shrinker.thin_parts((0..script.len()).filter(is_wait).collect(), &|plan, kept| {
                 let steps =
                     (0..script.len()).filter(|index| !is_wait(index) || kept.contains(index));
