@@ -120,6 +120,14 @@ impl Events {
         })
     }
 
+    /// Whether a fault of this kind preceded the violation. Any other would make it another finding.
+    pub(super) fn has_fault_like(&self, plan: &Plan, other: &Injection) -> bool {
+        self.injections.iter().any(|own| {
+            own.fault.kind() == other.fault.kind()
+                && (own.victim == other.victim || !plan.target.has_roles())
+        })
+    }
+
     pub(super) fn hits_leader(&self, fault: &Injection) -> bool {
         self.leader_at(fault.from)
             .is_some_and(|leader| fault.victim.or(fault.isolates) == Some(leader))
@@ -299,7 +307,7 @@ fn has_several_writers(plan: &Plan, execution: &Execution, timeline: &Timeline<'
 }
 
 /// The read that shows a violation, if its explanation ends with one.
-fn wrong_read<'a>(
+pub(super) fn wrong_read<'a>(
     plan: &Plan,
     evidence: &Evidence,
     timeline: &Timeline<'a>,

@@ -12,18 +12,24 @@ mod slice;
 mod tests;
 mod translate;
 
-use super::shrinker::{SCHEDULES, Shrinker};
+use super::failed::Failed;
+use super::shrinker::{Oracle, SCHEDULES, Shrinker};
 use crate::faults::Fault;
 use crate::faults::partition::{Partition, Shape};
 use crate::plan::rounds::MIN_REPETITIONS;
 use crate::plan::script::Act;
 use crate::plan::{Plan, PlanKind};
 use crate::targets::Targets;
+use chaos_checker::{EventType, Value};
+use chaos_property::Timeline;
 use events::Events;
 use slice::{Pace, Slice};
 
 /// A script of at most this many steps keeps its operations and waits, which give it slack after an edit.
 pub(super) const SHORT: usize = 6;
+
+/// The maximum number of violations of one run that are examined.
+const VIOLATIONS: usize = 12;
 
 /// The name of a pass, the slices that it proposes, and their attempts if an election may have the wrong winner.
 type Guess = (&'static str, fn(&Events) -> Vec<Slice>, usize);
@@ -46,9 +52,35 @@ pub(super) fn derive(shrinker: &mut Shrinker<'_>) {
         && run.template.is_none()
         && !run.has_startup_faults()
     {
-        let events = Events::of(&run, &shrinker.failed);
-        Source { run, events, targets: shrinker.oracle.targets }.derive(shrinker, &GUESSES);
+        let (mut failed, targets) = (shrinker.failed.clone(), shrinker.oracle.targets);
+        let source = |failed: &Failed| Source {
+            run: run.clone(),
+            events: Events::of(&run, failed),
+            targets,
+        };
+        let first = source(&failed);
+        // The first violation of a run may be a narrow race, and a later one plain.
+        for _ in 0..VIOLATIONS {
+            let mut next = source(&failed);
+            next.events.injections.retain(|fault| first.events.has_fault_like(&run, fault));
+            next.derive(shrinker, &[("script: at a victim", Events::at_victim, 1)]);
+            if shrinker.failures > 1 || skip_violation(&run, &mut failed, shrinker).is_none() {
+                break;
+            }
+        }
+        first.derive(shrinker, &GUESSES);
     }
+}
+
+/// A checker explains only its first violation. The next one appears if that read is taken to have failed.
+fn skip_violation(run: &Plan, failed: &mut Failed, shrinker: &Shrinker<'_>) -> Option<()> {
+    let end =
+        events::wrong_read(run, &failed.evidence, &Timeline::of(&failed.execution))?.end?.index;
+    let event = failed.execution.history.iter_mut().find(|event| event.index == end)?;
+    (event.kind, event.value) = (EventType::Fail, Value::Nil);
+    let Oracle { judge, deadline, .. } = shrinker.oracle;
+    failed.evidence = judge(run, &failed.execution, &|| deadline.is_over())?;
+    Some(())
 }
 
 /// The failed run from which scripts are built.

@@ -88,6 +88,18 @@ impl Events {
         first.unwrap_or(self.end.saturating_sub(RECENT))
     }
 
+    /// The slice with the fault that lasted at the node that gave the wrong response, if there is one.
+    pub(super) fn at_victim(&self) -> Vec<Slice> {
+        let Some(read) = self.core.get(1).map(|index| &self.requests[*index]) else {
+            return Vec::new();
+        };
+        let open = self.injections.iter().position(|fault| {
+            (fault.from..fault.until).contains(&read.call)
+                && fault.victim.or(fault.isolates) == read.node
+        });
+        Vec::from_iter(open.map(|fault| self.slice(&[fault], &self.core, Pace::Prompt)))
+    }
+
     /// Slices with one fault, or with those since the missing write.
     pub(super) fn simple(&self) -> Vec<Slice> {
         let (singles, near, named) =

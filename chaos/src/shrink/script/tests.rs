@@ -5,14 +5,12 @@ use crate::facts::Recorded;
 use crate::plan::Size;
 use crate::plan::script::ScriptStep;
 use crate::search::simulated_patterns;
-use crate::shrink::failed::Failed;
-use crate::shrink::shrinker::Oracle;
 use crate::shrink::tests::worlds::Booting;
 use crate::shrink::{Deadline, Goal, Interrupt, Trials};
 use crate::workload::{draw, load, steps_of};
 use crate::world::sim::{Simulator, execute};
 use crate::world::{Batch, World, WorldKind};
-use chaos_checker::{Budget, EventType, Value};
+use chaos_checker::Budget;
 use chaos_node::Nanos;
 
 fn workload(mutant: &str, rest: &str) -> crate::workload::Workload {
