@@ -137,7 +137,7 @@ fn an_accepted_finding_does_not_fail_the_verification_of_another() {
     home.write("w.yaml", &workload);
     let found = run(&home, "--exact -n 1 --seed 1").code(1).json();
     let replay = found["findings"][0]["replay"].as_str().unwrap().strip_prefix("chaos ").unwrap();
-    let verify = || home.uncached(&format!("{replay} --verify -n 3"), &[]);
+    let verify = || home.uncached(&format!("{replay} --verify"), &[]);
     home.write("bugs", "volatile");
     verify().code(1);
     home.write("w.yaml", &format!("{workload}accept: [{STORE}"));
