@@ -90,7 +90,10 @@ fn a_read_meets_a_pending_write_in_the_steps() {
   client: { tcp: { get: 'get ${key}', put: 'put ${key} ${value}' }, missing: none, redirect: backup }
 nodes: 3
 keys: 1
-faults: [links: {}]");
+rate: 20/s
+swarm: false
+network: { delay: 20ms }
+faults: []");
     home.write("backups.py", include_str!("verification/backups.py"));
     let found = home.uncached("run w.yaml --exact --seed 1 -j 1 --until-fail", &[]).code(1);
     assert!(found.out.contains("A read goes back") && found.out.contains("wait: false"), "{found}");

@@ -44,6 +44,21 @@ impl Goal {
         self.signatures(&case.plan).find_map(|signature| Some((signature, case.find(signature)?)))
     }
 
+    /// The anomaly that an execution proves, if the goal leaves that open.
+    pub(super) fn proof(
+        &self,
+        plan: &Plan,
+        execution: &Recorded,
+        budget: &Budget<'_>,
+    ) -> Option<Failure> {
+        if !matches!(&self.signature, Signature::Symptom { id, .. } if id.is_ambiguous()) {
+            return None;
+        }
+        let plan = Plan { checks: vec![self.signature.property()?], ..plan.clone() };
+        let case = Case::check(plan, execution.clone(), &BTreeSet::new(), budget);
+        case.find(&self.signature).filter(|failure| !failure.id.is_ambiguous()).cloned()
+    }
+
     fn signatures(&self, plan: &Plan) -> impl Iterator<Item = &Signature> + use<'_> {
         let siblings = if plan.is_derived_script() { &self.siblings[..] } else { &[] };
         [&self.signature].into_iter().chain(siblings)

@@ -28,6 +28,7 @@ pub use shrinker::PassLog;
 use crate::check::{Property, ViolationKind};
 use crate::experiment::{Rate, vary};
 use crate::facts::Recorded;
+use crate::finding::Failure;
 use crate::plan::Plan;
 use crate::targets::Targets;
 use crate::world::{World, WorldKind};
@@ -46,6 +47,8 @@ pub struct Shrunk {
     /// How often the plan failed when it was repeated in real time.
     pub replays: Option<Rate>,
     pub passes: PassLog,
+    /// If the history of the run leaves its anomaly open, the first smaller case that has proven one.
+    pub proof: Option<Failure>,
     /// Whether nothing more can be removed.
     pub minimal: bool,
     /// Whether a time limit or an interruption ended the search.
@@ -55,7 +58,15 @@ pub struct Shrunk {
 impl Shrunk {
     fn unchanged(plan: Plan, execution: Option<Recorded>) -> Shrunk {
         let passes = PassLog::default();
-        Shrunk { plan, execution, replays: None, passes, minimal: false, is_out_of_time: false }
+        Shrunk {
+            plan,
+            execution,
+            replays: None,
+            proof: None,
+            passes,
+            minimal: false,
+            is_out_of_time: false,
+        }
     }
 }
 
@@ -110,6 +121,11 @@ pub fn shrink_to(
             WorldKind::Sim | WorldKind::Processes => Nanos::MAX,
         },
     };
+    let mut proof = None;
+    let progress = &mut |plan: &Plan, execution: &Recorded| {
+        progress(plan);
+        proof = proof.take().or_else(|| goal.proof(plan, execution, &budget));
+    };
     let mut found = loop {
         let mut shrinker = Shrinker::new(plan.clone(), failed.clone(), oracle, progress);
         let minimal = passes::run(&mut shrinker, property == Some(Property::SCRIPT));
@@ -118,6 +134,7 @@ pub fn shrink_to(
             None => oracle.overtime = Nanos::MAX,
         }
     };
+    found.proof = proof;
     if !is_deterministic {
         let rate = if found.plan == plan {
             rate

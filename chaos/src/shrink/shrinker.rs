@@ -84,7 +84,7 @@ pub(super) struct Shrinker<'a> {
     pub may_stop_early: bool,
     /// Whether a candidate was skipped for lack of trials or time.
     pub is_incomplete: bool,
-    progress: &'a mut dyn FnMut(&Plan),
+    progress: &'a mut dyn FnMut(&Plan, &Recorded),
     /// The identities of the exact plans that have passed.
     passed: BTreeSet<String>,
     counts: Counts,
@@ -100,7 +100,7 @@ impl<'a> Shrinker<'a> {
         plan: Plan,
         failed: Failed,
         oracle: Oracle<'a>,
-        progress: &'a mut dyn FnMut(&Plan),
+        progress: &'a mut dyn FnMut(&Plan, &Recorded),
     ) -> Self {
         Shrinker {
             plan,
@@ -190,7 +190,7 @@ impl<'a> Shrinker<'a> {
             if let Some(failures) = self.reliability(&plan, needed(&plan), schedules(&plan)) {
                 (self.plan, self.failed, self.failures) = (plan, failed, failures);
                 self.counts.gains += 1;
-                (self.progress)(&self.plan);
+                (self.progress)(&self.plan, &self.failed.execution);
                 return Some(index);
             }
             next += offset + 1;

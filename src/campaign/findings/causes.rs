@@ -12,8 +12,8 @@ use chaos::world::WorldKind;
 use chaos_checker::Budget;
 use std::collections::BTreeSet;
 
-/// The most failures of a workload that are examined or measured. The ids of the others stay provisional.
-const MAX_FINDINGS: usize = 12;
+/// The most failures of a workload that are examined, shrunk or measured. The ids of the others stay provisional.
+pub(super) const MAX_FINDINGS: usize = 12;
 
 impl Examiner<'_> {
     /// One for each property that the server of a workload has violated.

@@ -1,5 +1,6 @@
 //! The end of a campaign: an example of each finding is shrunk, and saved beside its run with what verifies a fix.
 
+use super::causes::MAX_FINDINGS;
 use super::elsewhere;
 use super::examiner::Examiner;
 use super::subject::Subject;
@@ -20,9 +21,6 @@ use chaos_node::fnv1a;
 use chaos_property::Repeat;
 use std::collections::BTreeSet;
 use std::io;
-
-/// The most findings that are shrunk.
-const MAX_FINDINGS: usize = 8;
 
 impl Examiner<'_> {
     /// Shrinking may show that two findings are one, so the list is read again after each.
@@ -56,7 +54,7 @@ impl Examiner<'_> {
     /// Shrinks a plan of a finding in the campaign's mode.
     pub(super) fn search(
         &self,
-        subject: &Subject,
+        subject: &mut Subject,
         start: (&Plan, Option<Recorded>),
         results: &mut Results,
     ) -> Shrunk {
@@ -73,6 +71,9 @@ impl Examiner<'_> {
             progress,
         );
         self.report_if_stopped(&found, subject, results);
+        if let Some(proof) = &found.proof {
+            subject.learn(proof, &self.context(&subject.run).accepted);
+        }
         found
     }
 
@@ -113,7 +114,7 @@ impl Examiner<'_> {
             None if subject.cause.is_shrunk => {
                 (shrink::reproduce(&plan, goal, Trials { world, targets, stop: &|| false }), None)
             }
-            None => (self.search(&subject, (&plan, None), results), None),
+            None => (self.search(&mut subject, (&plan, None), results), None),
         };
         subject.cause.passes.extend(&found.passes);
         let there = match &elsewhere {

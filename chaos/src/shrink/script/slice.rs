@@ -128,7 +128,8 @@ impl Events {
         let last_fault = self.injections.last().map(|fault| fault.from);
         let is_newer = |read: &usize| {
             let (read, wrong) = (&requests[*read], &requests[wrong]);
-            read.is_named
+            read.op.key == wrong.op.key
+                && (read.is_named || read.node != wrong.node)
                 && read.result != wrong.result
                 && Some(read.end) > last_fault
                 && read.end <= wrong.call
