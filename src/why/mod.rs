@@ -114,7 +114,8 @@ impl Why<'_> {
                 self.world.until(self.plan, moment - self.ready(), &|| self.interrupt.is_set());
             cut.map(|cut| cut.execution.nodes).filter(|nodes| !nodes.is_empty())
         };
-        let logs = until(from)?.into_iter().zip(until(to)?);
+        // chaos reads a line only when its node has given up the CPU.
+        let logs = until(from)?.into_iter().zip(until(to + Nanos::from_millis(1))?);
         let logs = logs.map(|(before, after)| added(&before.stderr, &after.stderr).to_owned());
         Some((1..).map(NodeId).zip(logs).filter(|(_, log)| !log.is_empty()).collect())
     }
