@@ -6,7 +6,9 @@
 use std::io::Write;
 use std::time::Instant;
 
-pub(crate) const VARIABLE: &str = "RUST_LOG";
+const VARIABLE: &str = "RUST_LOG";
+/// Has our part of it for the chaos that this process starts.
+const OWN_VARIABLE: &str = "CHAOS_LOG";
 
 /// A bare level such as `debug` is meant for the program under test.
 fn is_ours(directive: &&str) -> bool {
@@ -17,7 +19,13 @@ fn is_ours(directive: &&str) -> bool {
 #[allow(clippy::disallowed_methods, reason = "the log reads the environment and the clock")]
 pub(crate) fn start() {
     let directives = std::env::var(VARIABLE).unwrap_or_default();
-    let ours = Vec::from_iter(directives.split(',').filter(is_ours)).join(",");
+    let (ours, others): (Vec<_>, Vec<_>) = directives.split(',').partition(is_ours);
+    let mut ours = ours.join(",");
+    if ours.is_empty() {
+        ours = std::env::var(OWN_VARIABLE).unwrap_or_default();
+    } else {
+        separate(&ours, &others.join(","));
+    }
     if ours.is_empty() {
         return;
     }
@@ -34,9 +42,16 @@ pub(crate) fn start() {
     }
 }
 
-/// What a test inherits of the variable, so that the log changes no exact run.
+/// A filter that names only chaos would hide all lines of a program that inherits it.
 #[cfg(backend)]
-pub(crate) fn without_ours(directives: &str) -> Option<String> {
-    let others = Vec::from_iter(directives.split(',').filter(|directive| !is_ours(directive)));
-    (!others.is_empty()).then(|| others.join(","))
+fn separate(ours: &str, others: &str) {
+    use chaos_backend::sys::process::{remove_env, set_env};
+    // It fails only in a program that embeds chaos and has threads, which cannot start clusters either.
+    let _ = set_env([(OWN_VARIABLE, ours), (VARIABLE, others)]);
+    if others.is_empty() {
+        let _ = remove_env(VARIABLE);
+    }
 }
+
+#[cfg(not(backend))]
+fn separate(_ours: &str, _others: &str) {}

@@ -46,8 +46,8 @@ void chaos_thread_starts(void);
 int chaos_before_syscall(struct uml_pt_regs *regs);
 void chaos_syscall(struct uml_pt_regs *regs);
 void chaos_fault(unsigned long address, int writes);
+extern int chaos_spins_without_lock;
 void chaos_spin(void);
-void chaos_give_up(unsigned long seconds);
 int chaos_answer_tsc(struct uml_pt_regs *regs);
 void chaos_place_clock(unsigned long *vdso);
 void chaos_start_clock(struct chaos_clock *clock);
@@ -69,6 +69,7 @@ void chaos_fault_block(struct vm_area_struct *vma, unsigned long address, int wr
 /* watchdog.c */
 void chaos_watch_call(struct uml_pt_regs *regs);
 void chaos_watch_slice(void);
+void chaos_give_up(unsigned long seconds, unsigned long ip, unsigned long sp, unsigned long bp);
 void chaos_watch_soon(void);
 
 /* events.c */
@@ -100,6 +101,7 @@ void chaos_before_store(struct uml_pt_regs *regs, unsigned long address);
 void chaos_before_slice(void);
 int chaos_synchronizes(unsigned long ip);
 unsigned long long chaos_loop_time(unsigned long long computed, int polls, int is_last_chance);
+int chaos_mark_spin(void);
 void chaos_found_loop(unsigned long ip, unsigned long sp, unsigned long long time);
 
 /* hooks.diff */
@@ -137,7 +139,7 @@ int chaos_is_program(const char *path);
 int chaos_memory(unsigned long long size);
 void chaos_send(const void *from, unsigned long size);
 void chaos_report_loop(const struct chaos_loop *loop);
-void chaos_report_overrun(int is_polling, unsigned long long used);
+void chaos_report_overrun(int kind, unsigned long long used);
 int chaos_captures(void);
 void chaos_report_packet(struct chaos_packet *packet);
 void chaos_begin_inspection(unsigned long sp, unsigned long thread);

@@ -196,7 +196,10 @@ static bool step(struct mm_id *mm, struct stub_data *data)
 #define LONG 2048
 #define STEPS(longest) (2 * (longest) + 2048)
 
-static unsigned long long states[STEPS(LONG)];
+static unsigned long long states[STEPS(LONG)], stacks[STEPS(LONG)];
+
+/* Whether the last loop is long and takes no lock, so that its thread may always stop in its outermost function. */
+int chaos_spins_without_lock;
 
 /* Returns the length of the loop that the last `count` states repeat, or 0. */
 static int period(int count, int longest)
@@ -239,7 +242,7 @@ static int stop(int length)
 	for (i = 0; i < length; i++) {
 		/* One state may occur twice in a loop, but the whole loop from there on does not. */
 		hash = mix(spins, states + i, length);
-		if (hash < least)
+		if (chaos_spins_without_lock && stacks[i] != stacks[place] ? stacks[i] > stacks[place] : hash < least)
 			least = hash, place = i;
 	}
 	return place;
@@ -255,6 +258,7 @@ static enum thread examine(struct mm_id *mm, struct stub_data *data, int longest
 		if (!step(mm, data))
 			return NEEDS_KERNEL;
 		states[i] = state(data, longest == SHORT);
+		stacks[i] = registers(data)[REG_RSP];
 		synchronizes |= longest == LONG && chaos_synchronizes(registers(data)[REG_RIP]);
 		/* Most threads compute, and should not wait for this. */
 		if (i == 2 * longest && !period(i, longest))
@@ -263,6 +267,7 @@ static enum thread examine(struct mm_id *mm, struct stub_data *data, int longest
 	length = period(i, longest);
 	if (!length || (longest == LONG && length <= SHORT))
 		return COMPUTES;
+	chaos_spins_without_lock = longest == LONG && !synchronizes;
 	for (place = stop(length); (i - 1) % length != place; i++)
 		if (!step(mm, data))
 			return NEEDS_KERNEL;
@@ -327,7 +332,7 @@ static void run(struct mm_id *mm, struct stub_data *data)
 				break;
 			}
 			if (computed > limit)
-				chaos_give_up(seconds);
+				chaos_give_up(seconds, registers(data)[REG_RIP], registers(data)[REG_RSP], registers(data)[REG_RBP]);
 			wait = wait < 1000 * MS ? 2 * wait : wait;
 			resume(mm, data);
 		}

@@ -53,6 +53,11 @@ struct known_contact {
 
 /* For each port the address of the node that listens on it, or 0. Null if localhost is not shared. */
 static __be32 *owners;
+/* For each other port, who last sent a datagram from it, and to which listed port. Its response may go to 127.0.0.1. */
+static struct {
+	__be32 address;
+	__be16 port;
+} askers[PORTS];
 /* The flows that were sent to 127.0.0.1, and not to a node's own address. */
 static DEFINE_HASHTABLE(local_flows, 12);
 static DEFINE_HASHTABLE(contacts, 8);
@@ -174,9 +179,17 @@ long chaos_next_contact(void __user *to)
 	return copy_to_user(to, &known->contact, sizeof(known->contact)) ? -EFAULT : 1;
 }
 
+/* The address of the node that has the destination port, or 0. */
+static __be32 receiver(struct flow flow)
+{
+	bool is_response = flow.protocol == IPPROTO_UDP && askers[ntohs(flow.to_port)].port == flow.from_port;
+
+	return owner(flow.to_port) ?: is_response ? askers[ntohs(flow.to_port)].address : 0;
+}
+
 static bool is_for_peer(struct flow flow, __be32 sender)
 {
-	return flow.to == LOCALHOST && owner(flow.to_port) && owner(flow.to_port) != sender;
+	return flow.to == LOCALHOST && receiver(flow) && receiver(flow) != sender;
 }
 
 /* Gets the frames of a host's loopback device. */
@@ -187,6 +200,9 @@ static rx_handler_result_t divert(struct sk_buff **received)
 	struct flow flow;
 
 	if (!parse(frame, &flow) || !is_for_peer(flow, host->address)) {
+		/* The port now belongs to a sender on this node. */
+		if (parse(frame, &flow) && flow.protocol == IPPROTO_UDP)
+			askers[ntohs(flow.from_port)].address = 0;
 		observe(frame, host->address);
 		return RX_HANDLER_PASS;
 	}
@@ -211,7 +227,11 @@ void chaos_admit(struct sk_buff *frame, __be32 sender)
 	is_local = is_for_peer(flow, sender);
 	flow.from = sender;
 	if (is_local)
-		flow.to = owner(flow.to_port);
+		flow.to = receiver(flow);
+	if (is_local && flow.protocol == IPPROTO_UDP) {
+		askers[ntohs(flow.from_port)].address = sender;
+		askers[ntohs(flow.from_port)].port = flow.to_port;
+	}
 	set_local(flow, is_local);
 	rewrite(frame, flow.from, flow.to);
 }

@@ -23,6 +23,7 @@
 #define STACK_ALIGNMENT 2048
 /* In an interpreter other code hits the breakpoint too. After so many such hits in a row the loop is over. */
 #define OTHER_HITS 4096
+#define LONGEST_SPIN (2ULL * NSEC_PER_MSEC)
 #define LOCK_BYTE 0xf0
 #define PAUSE_BYTES 0x90f3
 
@@ -117,10 +118,54 @@ void chaos_found_loop(unsigned long ip, unsigned long sp, unsigned long long tim
 	chaos_report_loop(&loop);
 }
 
+/* The registers that a call preserves. In an interpreter they identify the place in the interpreted program. */
+static u64 spin_state(void)
+{
+	struct uml_pt_regs *regs = &current_pt_regs()->regs;
+	u64 kept[] = { UPT_IP(regs), UPT_SP(regs), UPT_BP(regs), UPT_BX(regs), UPT_R12(regs), UPT_R13(regs), UPT_R14(regs), UPT_R15(regs) };
+	u64 hash = 0;
+
+	for (int i = 0; i < ARRAY_SIZE(kept); i++)
+		hash = mix(hash, kept[i]);
+	return hash;
+}
+
+/* The sleeps stay short, because the thread may hold a lock such as Python's, which it gives up only while it runs. */
+static void spin(void)
+{
+	u64 length = min(10 * NSEC_PER_USEC * ++this_thread()->spin_hits, LONGEST_SPIN);
+
+	chaos_charge(length);
+	sleep_until(now() + length);
+}
+
+/*
+ * host.c has found the thread in a long loop whose registers repeat. That takes it half a second each time, so a
+ * breakpoint finds the next iterations. The place is deterministic, and the run need not start again.
+ */
+int chaos_mark_spin(void)
+{
+	unsigned long address = PT_REGS_IP(current_pt_regs());
+	struct site *site = chaos_plant(address, code_at(address));
+
+	if (!site)
+		return false;
+	site->kind = LOOP;
+	chaos_may_stray(address);
+	this_thread()->loop = address;
+	this_thread()->spin_state = spin_state();
+	spin();
+	return true;
+}
+
 void chaos_loop_hit(struct process *process, struct site *site)
 {
 	u64 i, start = now(), length;
 
+	if (this_thread()->spin_state == spin_state()) {
+		site->recent = 0;
+		return spin();
+	}
 	for (i = chaos_settings.loop_count; i--;) {
 		struct chaos_loop *loop = &chaos_settings.loops[i];
 

@@ -50,6 +50,8 @@ struct thread {
 	unsigned long step, page;
 	/* The breakpoint of the busy loop in which it has been since its last system call. */
 	unsigned long loop;
+	/* The state in which it spins at a breakpoint, and how often it has been there. */
+	u64 spin_state, spin_hits;
 	/* In a thread group leader: the process has asked how many bytes a socket holds. */
 	bool peeks;
 	/* There too: how many of its loops have used up their time. */

@@ -168,10 +168,10 @@ void chaos_report_loop(const struct chaos_loop *loop)
 	_exit(0);
 }
 
-void chaos_report_overrun(int is_polling, unsigned long long used)
+void chaos_report_overrun(int kind, unsigned long long used)
 {
 	send_header(OVERRUN);
-	send_header(is_polling);
+	send_header(kind);
 	send_header(used);
 	chaos_send(chaos_log, chaos_log_size);
 	send_header(WAITING);

@@ -84,10 +84,21 @@ static bool is_busiest(void)
 	return candidate == current->pid;
 }
 
-static void stop(bool is_polling, u64 used)
+enum overrun { BUSY, POLLING, COMPUTING };
+
+static void stop(enum overrun kind, u64 used)
 {
 	chaos_log_only_thread();
-	chaos_report_overrun(is_polling, used);
+	chaos_report_overrun(kind, used);
+}
+
+/* The thread computes for ever, and virtual time stands still. Linux has only the registers of its last system call. */
+void chaos_give_up(unsigned long seconds, unsigned long ip, unsigned long sp, unsigned long bp)
+{
+	PT_REGS_IP(current_pt_regs()) = ip;
+	PT_REGS_SP(current_pt_regs()) = sp;
+	PT_REGS_BP(current_pt_regs()) = bp;
+	stop(COMPUTING, seconds * NSEC_PER_SEC);
 }
 
 /* Precedes each time that a program runs. */
@@ -112,7 +123,7 @@ void chaos_watch_slice(void)
 	has_progressed = false;
 	last = used;
 	if (used > limit)
-		stop(false, limit);
+		stop(BUSY, limit);
 	if (used - progressed_at > limit / POLLING_PART && used - progressed_at < polls * POLL_COST)
-		stop(true, limit / POLLING_PART);
+		stop(POLLING, limit / POLLING_PART);
 }

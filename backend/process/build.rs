@@ -1,4 +1,4 @@
-//! Compiles the library that the SDKs of Antithesis load, and the command that stops faults (`src/antithesis/mod.rs`).
+//! Compiles the libraries and the command that run inside nodes.
 
 #![allow(clippy::disallowed_methods, reason = "it reads the package's own files")]
 
@@ -7,12 +7,17 @@ use std::process::Command;
 use std::{env, io};
 
 fn main() -> io::Result<()> {
-    compile("voidstar.c", "libvoidstar.so", &["-shared", "-fPIC", "-Wl,-soname,libvoidstar.so"])?;
-    compile("stop_faults.c", "stop-faults", &["-static", "-ffreestanding"])
+    compile(
+        "antithesis/voidstar.c",
+        "libvoidstar.so",
+        &["-shared", "-fPIC", "-Wl,-soname,libvoidstar.so"],
+    )?;
+    compile("process/line_buffering.c", "lines.so", &["-shared", "-fPIC"])?;
+    compile("antithesis/stop_faults.c", "stop-faults", &["-static", "-ffreestanding"])
 }
 
 fn compile(source: &str, name: &str, flags: &[&str]) -> io::Result<()> {
-    let source = format!("src/antithesis/{source}");
+    let source = format!("src/{source}");
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or(io::ErrorKind::NotFound)?);
     println!("cargo::rerun-if-changed={source}");
     // The flags of the profile do not apply: it runs in other people's programs and images.

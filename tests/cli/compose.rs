@@ -180,9 +180,8 @@ fn a_user_with_one_id_runs_images_with_one_user() {
 }
 
 #[test(slow, needs(Kernel, Namespaces, UnprivilegedNamespaces, Program(BUSYBOX)))]
-fn a_container_whose_log_is_evidence_has_a_terminal_that_its_user_can_open() {
-    let script =
-        "test -t 1 && echo out >/dev/stdout && echo error >/dev/stderr; exec httpd -f -p 8000";
+fn a_container_whose_log_is_evidence_has_a_pipe_that_its_user_can_open() {
+    let script = "test -p /dev/stdout && echo out >/dev/stdout && echo error >/dev/stderr; exec httpd -f -p 8000";
     let compose = format!(
         "services: {{ db: {{ image: box, user: app, command: [sh, -c, '{script}'], expose: [8000] }} }}"
     );

@@ -2,6 +2,8 @@
 //!
 //! Where a campaign gives advice, the test follows it.
 
+mod evidence;
+
 use crate::cli_support::{Ended, Home};
 
 const TCP: &str =
@@ -20,6 +22,7 @@ fn run(workload: &str, flags: &str) -> Ended {
     let home = Home::with(workload);
     home.write("store.py", include_str!("defects/store.py"));
     home.write("leader.py", include_str!("defects/leader.py"));
+    home.write("habits.py", include_str!("defects/habits.py"));
     home.write("mirror.py", include_str!("defects/mirror.py"));
     home.write(
         "ask",

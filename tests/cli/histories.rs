@@ -32,6 +32,38 @@ fn packed(text: &str) -> Vec<u8> {
 /// A history, its exit code, and what is said about it.
 const HISTORIES: &[(&str, &str, i32, &str)] = &[
     (
+        "an excerpt whose state comes from before it",
+        "{:index 70, :type :ok, :process 1, :f :write, :value 2}
+{:index 71, :type :invoke, :process 2, :f :read}
+{:index 72, :type :ok, :process 2, :f :read, :value 3}",
+        0,
+        "read as an excerpt",
+    ),
+    (
+        "an excerpt with a stale read",
+        "{:index 70, :type :ok, :process 2, :f :read, :value 2}
+{:index 71, :type :invoke, :process 1, :f :write, :value 5}
+{:index 72, :type :ok, :process 1, :f :write, :value 5}
+{:index 73, :type :invoke, :process 1, :f :write, :value 6}
+{:index 74, :type :ok, :process 1, :f :write, :value 6}
+{:index 75, :type :invoke, :process 2, :f :read}
+{:index 76, :type :ok, :process 2, :f :read, :value 5}",
+        1,
+        "6 had been acknowledged",
+    ),
+    (
+        "sessions without times",
+        "w(1,10,0,1)\nw(1,11,0,2)\nr(1,10,0,3)\n",
+        0,
+        "the order of each session was not checked",
+    ),
+    (
+        "an order that a third transaction forces",
+        "w(1,10,0,1)\nr(1,10,1,2)\nw(1,11,1,2)\nw(2,20,1,2)\nr(2,20,2,3)\nr(1,10,2,3)\n",
+        1,
+        "because T3 read it and followed T2",
+    ),
+    (
         "the tuples of jepsen.independent",
         "{:type :invoke, :f :write, :value [7 1], :process 0, :index 0}
 {:type :ok, :f :write, :value [7 1], :process 0, :index 1}

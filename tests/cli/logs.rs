@@ -2,6 +2,7 @@
 
 use crate::cli_support::Home;
 use std::fs;
+use std::process::Command;
 
 /// sed prints with C's stdio, and its input stays open.
 const BUFFERED: &str =
@@ -34,11 +35,50 @@ fn buffered_lines_are_evidence_in_exact_runs() {
 #[test(needs(Namespaces))]
 fn a_terminal_loses_and_changes_nothing_and_the_error_comes_last() {
     let home = Home::with(
-        "target: { run: 'seq 30000; [ -t 2 ] || echo failed >&2', ready: never, leader: never }\nnodes: 1",
+        "target: { run: 'seq 30000; [ -t 2 ] || echo failed >&2', ready: never, leader: never, terminal: true }\nnodes: 1",
     );
     home.chaos(&["run", "w.yaml", "--seed=1", "--keep"]).code(2);
     let log =
         fs::read_to_string(home.campaign("reports").join("runs/1/nodes/n1/stderr.log")).unwrap();
     let printed = (1..=30_000).map(|number| number.to_string()).chain(["failed".to_owned()]);
     assert!(log.split_terminator('\n').eq(printed));
+}
+
+#[test(slow, needs(Namespaces, Python, Program("perl"), Program("cc")))]
+fn each_runtime_flushes_its_lines_and_sees_no_terminal() {
+    let home = Home::with("");
+    home.write("node.c", "#include <stdio.h>\n#include <unistd.h>\nint main() { printf(\"terminal=%d\\n\", isatty(1)); pause(); }");
+    for flags in [&["-o", "dynamic"][..], &["-o", "static", "-static"]] {
+        assert!(
+            Command::new("cc")
+                .arg("node.c")
+                .args(flags)
+                .current_dir(home.path())
+                .status()
+                .unwrap()
+                .success()
+        );
+    }
+    for (run, key, expected) in [
+        ("./dynamic 2>&1 | cat", "", 0),
+        ("./dynamic", "terminal: true", 1),
+        ("./static", "", 1),
+        (r#"perl -e 'printf "terminal=%d\n", -t STDOUT; sleep'"#, "", 0),
+        (
+            r#"/usr/bin/python3 -c 'import os, time; print("terminal=%d" % os.isatty(1)); time.sleep(999)'"#,
+            "",
+            0,
+        ),
+    ] {
+        let target = format!(
+            "run: {run}\n  leader: terminal={expected}\n  steps_down: never\n  patience: 60s\n  {key}"
+        );
+        home.write(
+            "w.yaml",
+            &format!(
+                "target:\n  {target}\nnodes: 1\nduration: 100ms\nfaults: []\nchecks: [no-crash]"
+            ),
+        );
+        home.uncached("run w.yaml", &[]).code(0);
+    }
 }

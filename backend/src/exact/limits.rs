@@ -90,11 +90,19 @@ pub(super) fn cpu_time(has_run_timeout: bool) -> Result<Duration, String> {
     }
 }
 
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Activity {
+    Busy,
+    /// No system call had an effect.
+    Polling,
+    /// There was no system call.
+    Computing,
+}
+
 /// A run that was stopped at its limit on CPU time.
 #[derive(Debug)]
 pub(super) struct Overrun {
-    /// No system call had an effect in that time.
-    pub(super) is_polling: bool,
+    pub(super) activity: Activity,
     pub(super) used: Duration,
     /// A log of the kernel with the busiest thread. Empty if the kernel itself was busy.
     pub(super) log: Vec<u8>,
@@ -103,12 +111,21 @@ pub(super) struct Overrun {
 impl Overrun {
     pub(super) fn explain(&self, symbols: Option<&Symbols>) -> String {
         let (log, _) = events::read(&self.log, symbols);
+        if let (Activity::Computing, Some(event)) = (&self.activity, log.events.first()) {
+            return format!(
+                "{} computed for {} s without a system call, in thread {}{}. Virtual time does not advance while a program computes, so let that loop sleep",
+                event.program,
+                self.used.as_secs(),
+                event.thread,
+                event.frame().map(|frame| format!(" at {frame}")).unwrap_or_default()
+            );
+        }
         let busiest = log.events.first().map_or("the guest's kernel was busy".to_owned(), |it| {
-            let verb = if self.is_polling { "spins" } else { "was busy" };
+            let verb = if self.activity == Activity::Polling { "spins" } else { "was busy" };
             let place = it.frame().map(|frame| format!(" at {frame}")).unwrap_or_default();
             format!("thread {} of `{}` {verb}{place}", it.thread, it.program)
         });
-        let how = if self.is_polling { " without progress" } else { "" };
+        let how = if self.activity == Activity::Polling { " without progress" } else { "" };
         format!(
             "the run was stopped after {} s of CPU time{how}: {busiest}. To let it continue, set `{CPU_SECONDS}=0`",
             self.used.as_secs_f64()

@@ -5,7 +5,7 @@
 //! `kill -9` leaves nothing behind.
 
 use super::kernel::Kernel;
-use super::limits::{self, CPU_SECONDS, Overrun};
+use super::limits::{self, Activity, CPU_SECONDS, Overrun};
 use super::memory::Memory;
 use super::protocol::Order;
 use super::settings::Settings;
@@ -44,9 +44,7 @@ use std::{env, thread};
 /// How often a waiting caller checks its [`Watch`].
 pub(super) const POLL: Duration = Duration::from_millis(10);
 
-/// The kernel's exit code when a program computes for so long that the run cannot go on.
-const GAVE_UP: i32 = 75;
-/// Its exit code when the host has refused something.
+/// The kernel's exit code when the host has refused something.
 const HOST_FAILED: i32 = 69;
 /// Its exit code when the host has killed one of its processes, plus the signal.
 const KILLED: i32 = 128;
@@ -279,9 +277,13 @@ impl Machine {
                 self.inspect(watch)?;
                 continue;
             } else if length == OVERRUN {
-                let is_polling = self.header(watch)? != 0;
+                let activity = match self.header(watch)? {
+                    0 => Activity::Busy,
+                    1 => Activity::Polling,
+                    _ => Activity::Computing,
+                };
                 let used = Duration::from_nanos(self.header(watch)?);
-                return Err(Stop::Overrun(Overrun { is_polling, used, log: self.output(watch)? }));
+                return Err(Stop::Overrun(Overrun { activity, used, log: self.output(watch)? }));
             } else if length == LOOP {
                 let mut word = || self.header(watch);
                 let (slice, address, stack, code) = (word()?, word()?, word()?, word()?);
@@ -370,7 +372,7 @@ impl Machine {
             self.processes.0.and_then(|pid| clock_getcpuclockid(pid).and_then(ClockId::now).ok());
         if !self.cpu_time.is_zero() && used.map(Duration::from) > Some(self.cpu_time + GRACE) {
             return Err(Stop::Overrun(Overrun {
-                is_polling: false,
+                activity: Activity::Busy,
                 used: self.cpu_time,
                 log: Vec::new(),
             }));
@@ -389,9 +391,6 @@ impl Machine {
             return Stop::OutOfMemory;
         }
         Stop::Failed(match (status.code(), status.signal()) {
-            (Some(GAVE_UP), _) => {
-                format!("{said}, and virtual time does not advance while a program computes")
-            }
             (Some(HOST_FAILED), _) => said,
             (Some(code), _) if code > KILLED => limits::killed(code - KILLED),
             (None, Some(signal @ (SIGKILL | SIGXCPU))) => limits::killed(signal),

@@ -195,7 +195,7 @@ diagnostics! {
     /// Before or after the faults, the client program hung or printed something that is no response.
     Unknown "client-unresponsive" ClientUnresponsive
     => ("the client program does not respond as it must"),
-    fix: "For each request, print one line of JSON with its `id`, and flush it. Print all else to standard error";
+    fix: "For each request, print one line of JSON with its `id`, and flush it. Print all else to standard error, and give each call a timeout";
 
     /// In every run, an operation of your own never succeeded or never found its `value`, or a client program never gave the outcome of an operation.
     Unknown "operation-untested" OperationUntested { name: String }
@@ -315,7 +315,7 @@ diagnostics! {
     /// An invariant has `never_logged`, but the nodes printed nothing.
     Warning "nothing-logged" NothingLogged
     => ("no node printed anything, so `never_logged` had nothing to check"),
-    fix: "Let the server log to standard error";
+    fix: "Let the server log to standard error. If it buffers its output, add `terminal: true` to the target";
 
     /// A pattern of `promises` matched no log line in any valid run.
     Warning "promise-unmatched" PromiseUnmatched { pattern: String }
@@ -362,10 +362,15 @@ diagnostics! {
     => ("some runs recovered after their deadline while other programs or runs took the CPUs"),
     fix: "Stop other programs, run fewer clusters at once with `-j`, or use `--exact`";
 
-    /// An accepted id would also cover other failures: it names a test with subtests, or a crash as earlier releases did.
-    Warning "accepted-id-wide" AcceptedIdWide { id: String, narrower: Vec<String> }
-    => ("the accepted `{id}` is too wide to tell failures apart; it has covered {}", quoted(narrower, '`')),
-    fix: "Replace it in `accept` by the narrower ids";
+    /// Locks were refused between their release and the end of their lease, and none was granted in that time.
+    Warning "release-ignored" ReleaseIgnored
+    => ("no `release` freed its lock: only the end of a lease did"),
+    fix: "Check the server's release, and that the client sends the owner that it expects";
+
+    /// Some time after the faults of a run, the system did a burst of work at less than a quarter of its rate in the same run without faults.
+    Warning "throughput-lost" ThroughputLost { factor: u64, before: u64, after: u64, run: u64 }
+    => ("after the faults of run {run} the system did {after} operations a minute, and without them {before}, which is {factor} times as many"),
+    fix: "Look for workers or connections that a fault has ended, and that nothing replaces";
 
     /// The crashes of an accepted id were at different lines of one function, so they may have different causes.
     Warning "accepted-crash-varies" AcceptedCrashVaries { id: String, sites: Vec<String> }
@@ -542,6 +547,16 @@ diagnostics! {
     => ("{} failed in every run, so the cause may be the guest of exact runs", if tests.is_empty() { "the command".to_owned() } else { quoted(tests, '`') }),
     fix: "To find out, run `chaos test --real-time -n 1 -- COMMAND`, and the command by itself";
 
+    /// An accepted id would also cover other failures: it names a test with subtests, or a crash as earlier releases did.
+    Note "accepted-id-wide" AcceptedIdWide { id: String, narrower: Vec<String> }
+    => ("the accepted `{id}` is wider than today's ids; it has covered {}", quoted(narrower, '`')),
+    fix: "Replace it in `accept` by the narrower ids";
+
+    /// In a violated run, no node exchanged a packet with another or used the shared drive.
+    Note "nodes-unconnected" NodesUnconnected { nodes: u16 }
+    => ("the {nodes} nodes never talked to each other, but clients took them for one system"),
+    fix: "For a single server write `nodes: 1`, because the default is 5. Otherwise check the addresses of their peers";
+
     /// No run showed a finding that the workload accepts.
     Note "accepted-not-seen" AcceptedNotSeen { id: String }
     => ("the accepted finding `{id}` did not occur"),
@@ -576,6 +591,8 @@ impl Diagnostic {
             self,
             Diagnostic::LateRecovery { .. }
                 | Diagnostic::LateConvergence { .. }
+                | Diagnostic::ThroughputLost { .. }
+                | Diagnostic::NodesUnconnected { .. }
                 | Diagnostic::LeaderOverlap { .. }
                 | Diagnostic::ClientRestarted { .. }
                 | Diagnostic::CostlyClients { .. }

@@ -114,7 +114,7 @@ impl Property {
 
     pub(crate) const AGREEMENT: Property = general("agreement");
 
-    pub(crate) const TERMINATION: Property = general("termination");
+    pub const TERMINATION: Property = general("termination");
 
     pub(crate) const VALIDITY: Property = general("validity");
 

@@ -11,7 +11,9 @@ pub(super) async fn settle(lab: &Lab, case: Case) -> (Case, Vec<Diagnostic>) {
     let mut diagnostics = Vec::new();
     let case = jobs::without_jobs(lab, case, &mut diagnostics).await;
     let mut case = expiry::excuse(lab, case).await;
-    if let Some(doubt) = control::refusal(lab, &case).await {
+    for doubt in
+        [control::refusal(lab, &case).await, control::hang(lab, &case).await].into_iter().flatten()
+    {
         case = case.doubting(&[Property::RECOVERY], &doubt.reason, &lab.context.accepted);
         diagnostics.extend(doubt.diagnostic);
     }

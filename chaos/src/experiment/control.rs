@@ -7,9 +7,11 @@ use super::vary::on_behalf_of;
 use crate::check::control::{self, Cause, Diagnosis};
 use crate::check::{Property, Violation, foremost};
 use crate::diagnostic::Diagnostic;
+use crate::facts::notes::Note;
 use crate::finding::{Case, Signature};
 use crate::plan::Plan;
 use crate::plan::server::ClientRules;
+use chaos_node::Nanos;
 
 /// Why the `recovery` of a run is unknown.
 pub(super) struct Doubt {
@@ -42,6 +44,22 @@ pub(super) async fn refusal(lab: &Lab, case: &Case) -> Option<Doubt> {
         "an operation was refused after the faults, and its control is inconclusive: {trouble}"
     );
     Some(Doubt { reason, diagnostic: None })
+}
+
+/// A client program that hangs at the end violates `recovery` only if it does not hang without faults.
+pub(super) async fn hang(lab: &Lab, case: &Case) -> Option<Doubt> {
+    let has_hung = |case: &Case| {
+        Note::all(&case.execution).any(|(_, note)| matches!(note, Note::ClientHung(_)))
+    };
+    if !(case.violates(Property::RECOVERY) && has_hung(case)) {
+        return None;
+    }
+    let mut calm = without_faults(case);
+    // The usual time may be too short to notice a hang.
+    calm.recovery = calm.recovery.max(Nanos::from_secs(15));
+    let calm = lab.execute(Purpose::Control, calm).await.filter(has_hung)?;
+    let reason = format!("also in a control without faults, {}", calm.execution.trouble.as_ref()?);
+    Some(Doubt { reason, diagnostic: Some(Diagnostic::ClientUnresponsive) })
 }
 
 /// The operations of a run without its faults. It has no overtime, so it checks only what has no time limit.

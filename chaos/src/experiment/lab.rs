@@ -24,6 +24,8 @@ pub struct Context {
     pub may_drill: bool,
     /// Whether its faults may pause the nodes that clients talk to.
     pub may_pause: bool,
+    /// The results of the controls that its runs share, by their plans.
+    pub controls: Mutex<BTreeMap<String, Case>>,
 }
 
 impl Context {
@@ -35,6 +37,7 @@ impl Context {
             watch: None,
             may_drill: false,
             may_pause: false,
+            controls: Mutex::default(),
         }
     }
 }
@@ -57,6 +60,8 @@ pub enum Purpose {
     Expiry,
     /// One client writes ever longer values.
     ValueSize,
+    /// A burst of work follows the run.
+    Throughput,
     FewerFaults,
     AnotherSchedule,
     /// The run in which a failure was found, before it was shrunk.
@@ -220,6 +225,39 @@ impl Lab {
         let number = state.series;
         state.queues.insert(number, Queue { purpose, plan, count, proposed: 0, read: 0, unread });
         Series { lab: self, number }
+    }
+
+    /// Repeats a control up to `count` times while it passes, and returns the last result. A campaign does that once for
+    /// each plan. Later runs log that result as theirs, so their records do not depend on which run came first.
+    pub(super) async fn shared_control(
+        &self,
+        plan: Plan,
+        count: usize,
+        passes: fn(&Case) -> bool,
+    ) -> Option<Case> {
+        const MAX_CONTROLS: usize = 64;
+        let known = || self.context.controls.lock().unwrap_or_else(PoisonError::into_inner);
+        let key =
+            format!("{} {:?}", plan.fingerprint(), (&plan.boot, &plan.machine, &plan.baseline));
+        if let Some(control) = known().get(&key) {
+            self.log(Purpose::Control, control);
+            return Some(control.clone());
+        }
+        let mut controls = self.series(Purpose::Control, count, move |_| plan.clone());
+        let control = loop {
+            let (number, control) = controls.next().await?;
+            if number + 1 == count || !passes(&control) {
+                break control;
+            }
+        };
+        if control.execution.trouble.is_none() {
+            let mut known = known();
+            if known.len() == MAX_CONTROLS {
+                known.clear();
+            }
+            known.insert(key, control.clone());
+        }
+        Some(control)
     }
 
     /// One trial. None if the experiment was stopped.

@@ -5,7 +5,8 @@
 //! | Is the program to blame, or the workload? | [`control`], `jobs`, `expiry` |
 //! | Would the checks notice a loss of data? | [`wipe`] |
 //! | How long may its values be? | [`values`] |
-//! | Is a cluster that stopped serving late, or stuck? | `silence` |
+//! | Is a cluster that stopped serving late, or stuck? | `drill` |
+//! | Is it as fast as before the faults? | `throughput` |
 //! | Was it late only because the machine stalled? | `stall` |
 //! | Which faults does a failure need? | [`needs`] |
 //! | Is it a finding that the workload accepts? | `acceptance` |
@@ -26,16 +27,17 @@
 mod acceptance;
 mod blame;
 pub mod control;
+mod drill;
 mod expiry;
 mod jobs;
 mod lab;
 pub mod measurement;
 pub mod needs;
 mod rate;
-mod silence;
 mod stall;
 #[cfg(test)]
 mod tests;
+mod throughput;
 pub mod values;
 pub mod vary;
 mod verdict;

@@ -37,12 +37,17 @@ pub async fn examine(lab: Lab, run: Case, claim: Option<Claim>) -> Examined {
         failed.extend(refutation);
         verification = Some(result);
     }
-    if let Some(reason) = super::silence::probe(&lab, &case).await {
+    if let Some(reason) = super::drill::probe(&lab, &case).await {
         let reason = format!(
             "the cluster stopped serving during a fault, and the drill for that was inconclusive: {reason}"
         );
-        case = case.doubting(&[Property::RECOVERY, Property::AVAILABILITY], &reason, accepted);
+        case = case.doubting(
+            &[Property::RECOVERY, Property::AVAILABILITY, Property::TERMINATION],
+            &reason,
+            accepted,
+        );
     }
+    diagnostics.extend(super::throughput::compare(&lab, &case).await);
     for (purpose, trial) in lab.kept() {
         let trial = match purpose {
             // These were settled with the run itself.

@@ -10,7 +10,7 @@ use crate::faults::NodeSpec;
 use crate::faults::wipe::Wipe;
 use crate::finding::Case;
 use crate::plan::script::{Act, Condition, ScriptStep, Selection};
-use crate::plan::{ClientPlan, Plan, PlannedOperation};
+use crate::plan::{AllowedLoss, ClientPlan, Plan, PlannedOperation};
 use chaos_checker::EventType;
 use chaos_node::{APIS, LOCK, Nanos, Op, Profile, Rng, Value, Values};
 
@@ -20,6 +20,9 @@ const TIME_TO_WRITE: Nanos = Nanos::from_secs(30);
 /// The control for the workload of this plan. None unless its clients store data in a server of the user's.
 pub fn plan(ordinary: &Plan) -> Option<Plan> {
     let server = ordinary.target.server.as_ref().filter(|server| !server.client.is_none())?;
+    if ordinary.allowed_loss == Some(AllowedLoss::Messages) {
+        return None;
+    }
     // Owners release their locks, which leaves nothing to lose.
     let api = APIS.iter().find(|api| api.name == server.api && api.name != LOCK.name)?;
     let mut operations: Vec<_> = ordinary.operations().cloned().collect();
@@ -36,7 +39,7 @@ pub fn plan(ordinary: &Plan) -> Option<Plan> {
     for operation in &mut operations {
         (operation.at, operation.stays) = (Nanos::ZERO, false);
     }
-    let mut plan = without_faults(ordinary);
+    let mut plan = Plan { allowed_loss: None, ..without_faults(ordinary) };
     if !chaos_node::is_transaction(write.f) {
         plan.final_reads.retain(|key| operations.iter().any(|planned| planned.op.key == *key));
         plan.baseline.keys.retain(|key| plan.final_reads.contains(key));

@@ -1,6 +1,7 @@
 //! Collects the records of a file to a history. The first record decides whether they are events or whole
 //! operations.
 
+use super::{Dishonest, excerpt};
 use std::collections::BTreeSet;
 
 use super::clerk::Clerk;
@@ -95,15 +96,22 @@ impl<'r> Collector<'r> {
     }
 
     pub(super) fn finish(self) -> Result<History, HistoryError> {
+        let mut is_excerpt = false;
         let history = match self.records {
             None => History::default(),
-            Some(Records::Events(log)) => log.finish()?,
+            Some(Records::Events(mut log)) => {
+                log.release(true)?;
+                is_excerpt = !log.begun.is_empty();
+                log.finish()?
+            }
             Some(Records::Operations(log)) => log.finish()?,
         };
         if !history.has_real_time() {
             return Ok(history);
         }
-        Ok(history.in_each_reading(|one| super::drain::expand(super::independent::split(one))))
+        let history =
+            history.in_each_reading(|one| super::drain::expand(super::independent::split(one)));
+        Ok(if is_excerpt { excerpt::with_earlier_state(history) } else { history })
     }
 }
 
@@ -144,6 +152,12 @@ struct EventLog {
     alone: Vec<Operation>,
     /// The indexes of queued events that are marked as final.
     finals: BTreeSet<u64>,
+    /// Whether the indexes show that the first events are missing. None before the first line.
+    starts_late: Option<bool>,
+    /// The processes that have had an event in such a file.
+    processes: BTreeSet<u64>,
+    /// The completions of operations that began before it, with their lines.
+    begun: Vec<(u64, Event)>,
 }
 
 impl EventLog {
@@ -157,6 +171,9 @@ impl EventLog {
             time_field: None,
             alone: Vec::new(),
             finals: BTreeSet::new(),
+            starts_late: None,
+            processes: BTreeSet::new(),
+            begun: Vec::new(),
         }
     }
 
@@ -180,6 +197,7 @@ impl EventLog {
             }
         }
         let (index, time) = (record.index, record.time);
+        self.starts_late.get_or_insert(index > Some(1));
         self.time_field = record.time_field.take().or(self.time_field.take());
         let Some(event) = self.clerk.event(record).map_err(malformed)? else {
             index.into_iter().for_each(|index| self.queue.skip(index));
@@ -217,6 +235,10 @@ impl EventLog {
             self.alone.push(Operation::alone(event, name));
             return Ok(());
         }
+        if self.starts_late == Some(true) && self.processes.insert(event.process) && !is_call {
+            self.begun.push((line, event));
+            return Ok(());
+        }
         if is_call && let Some(name) = self.clerk.name(event.process) {
             self.builder.name(event.process, name);
         }
@@ -231,12 +253,23 @@ impl EventLog {
         Ok(())
     }
 
-    fn finish(mut self) -> Result<History, HistoryError> {
-        self.release(true)?;
+    fn finish(self) -> Result<History, HistoryError> {
         if !self.alone.is_empty() {
             return Ok(self.ignored.note(History::of_sessions(self.alone)));
         }
         let (lines, field) = (self.builder.finish(), self.time_field.as_deref().unwrap_or("time"));
+        if let Some((line, Event { process, f, .. })) = self.begun.first().cloned() {
+            if !(excerpt::is_of_register(&f)
+                && lines.operations().iter().all(|one| excerpt::is_of_register(&one.f)))
+            {
+                return Err(HistoryError::Dishonest {
+                    line,
+                    reason: Dishonest::NoInvocation { process, f },
+                });
+            }
+            let ends = self.begun.into_iter().map(|(_, end)| end).collect();
+            return Ok(self.ignored.note(excerpt::with_begun(lines, ends)));
+        }
         Ok(self.ignored.note(match self.timeline {
             Some(timeline) => timeline.order(lines, field)?,
             None => lines,

@@ -18,6 +18,7 @@ mod edn;
 mod error;
 mod etcd;
 mod event;
+mod excerpt;
 mod form;
 mod format;
 mod independent;

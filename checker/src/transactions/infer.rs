@@ -5,8 +5,9 @@
 //! new dependency (C. Papadimitriou, *The serializability of concurrent database updates*, 1979).
 
 use rustc_hash::FxHashSet;
+use std::collections::VecDeque;
 
-use super::graph::{Edges, Graph, INFERRED, Kinds, RW, Rule, WR, WW};
+use super::graph::{Edges, Graph, INFERRED, Kinds, Link, RW, Rule, WR, WW};
 use super::log::{Log, NONE};
 use super::orders::{Orders, turns};
 use super::reads::{Read, Reads};
@@ -61,6 +62,46 @@ pub(super) fn infer(
             return;
         }
     }
+}
+
+/// Why an inferred link holds: a transaction that read its version, and those through which that one follows the
+/// overwritten writer. Empty if reads, sessions and real time do not show it.
+pub(super) fn witnesses(log: &Log<'_>, reads: &Reads, link: &Link) -> Vec<u32> {
+    let mut readers = vec![Vec::new(); log.transactions.len()];
+    for read in reads.all.iter().filter(|read| read.version != NONE) {
+        if let Some(of_writer) = readers.get_mut(log.version(read.version).writer as usize) {
+            of_writer.push(read.reader);
+        }
+    }
+    let (mut previous, mut queue) = (vec![NONE; readers.len()], VecDeque::from([link.from]));
+    while let Some(writer) = queue.pop_front() {
+        for reader in std::mem::take(&mut readers[writer as usize]) {
+            if previous[reader as usize] == NONE {
+                previous[reader as usize] = writer;
+                queue.push_back(reader);
+            }
+        }
+    }
+    let of_version =
+        reads.all.iter().filter(|read| read.version == link.version && read.reader != link.from);
+    let mut candidates = of_version.map(|read| read.reader);
+    let is_later = |reader: &u32| {
+        let (writer, reader) = (log.operation(link.from), log.operation(*reader));
+        let end = if writer.process == reader.process {
+            Some(writer.invoke_index)
+        } else {
+            writer.ret.and(writer.complete_index)
+        };
+        end.is_some_and(|end| end < reader.invoke_index)
+    };
+    let reader = candidates
+        .clone()
+        .find(|reader| previous[*reader as usize] != NONE)
+        .or_else(|| candidates.find(is_later));
+    std::iter::successors(reader, |one| {
+        Some(previous[*one as usize]).filter(|one| ![NONE, link.from].contains(one))
+    })
+    .collect()
 }
 
 /// Reads that real time refutes: another write began after the one that was read had returned, and returned

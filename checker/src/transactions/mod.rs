@@ -335,7 +335,30 @@ impl Check<'_> {
         let place =
             |one: u32| transactions.iter().position(|other| *other == one).unwrap_or_default();
         let depend = |link: &Link| self.dependency(link, [place(link.from), place(link.to)]);
-        let cycle: Vec<Dependency> = cycle.iter().map(depend).collect();
+        let (links, mut cycle) = (cycle, Vec::from_iter(cycle.iter().map(depend)));
+        for (link, dependency) in
+            links.iter().zip(&mut cycle).filter(|(link, _)| link.kind & INFERRED != 0)
+        {
+            let mut names = Vec::new();
+            for one in infer::witnesses(self.log, self.reads, link) {
+                let place = transactions
+                    .iter()
+                    .position(|known| *known == one)
+                    .unwrap_or(transactions.len());
+                if place == transactions.len() {
+                    transactions.push(one);
+                }
+                names.push(format!("T{}", place + 1));
+            }
+            if let Some((reader, between)) = names.split_first() {
+                let path =
+                    String::from_iter(between.iter().flat_map(|name| [name, ", which followed "]));
+                dependency.why += &format!(
+                    ", because {reader} read it and followed {path}T{}",
+                    dependency.from + 1
+                );
+            }
+        }
         let has = |relation| cycle.iter().any(|one| one.relation == relation);
         let form = match () {
             () if has(Relation::RealTime) => Form::RealTime,

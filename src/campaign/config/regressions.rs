@@ -125,6 +125,7 @@ pub fn plan(saved: &Regression, workload: &Workload) -> Option<Plan> {
         target: TargetPlan { options, ..new.target },
         baseline: Baseline {
             startup: new.baseline.startup,
+            ends_at_violation: old.baseline.ends_at_violation && new.baseline.ends_at_violation,
             awaits_convergence: new.baseline.awaits_convergence,
             // A plan that was saved without overtime keeps its deadline.
             overtime: old.baseline.overtime.and(new.baseline.overtime),
@@ -134,6 +135,7 @@ pub fn plan(saved: &Regression, workload: &Workload) -> Option<Plan> {
         settle: new.settle,
         failover: new.failover,
         lease: new.lease,
+        allowed_loss: new.allowed_loss,
         timeouts: new.timeouts,
         retries: new.retries,
         sticky: new.sticky,

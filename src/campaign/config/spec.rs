@@ -74,6 +74,7 @@ impl Spec {
             watch: first.as_ref().map(Watch::new),
             may_drill: loaded.is_some_and(|own| own.drill != Some(false) && own.expect.is_none()),
             may_pause: loaded.is_some_and(Workload::pauses_replicas),
+            controls: std::sync::Mutex::default(),
         }
     }
 

@@ -5,7 +5,8 @@ use super::transactions::Subject;
 use super::{Answer, Options, budget, by_model, headed, note, unknown, valid, violated};
 use crate::cli::exit::{Blame, ExitCode, Failure};
 use crate::report::folder::read_without_messages;
-use chaos::check::{Outcome, Verdict};
+use chaos::check::{Outcome, Status, Verdict};
+use chaos::diagnostic::Diagnostic;
 use chaos::plan::{NO_MODEL, Plan, Property};
 use std::path::Path;
 use std::time::Instant;
@@ -28,8 +29,11 @@ pub(super) fn check(
     let mut answers = Vec::new();
     if checks.is_empty() {
         answers = without_promise(path, plan, options, start)?;
-    } else if checks.contains(&Property::LINEARIZABLE) && plan.refusals.is_empty() {
-        // The checker itself adds its remarks, but knows no refusals.
+    } else if checks.contains(&Property::LINEARIZABLE)
+        && plan.refusals.is_empty()
+        && plan.allowed_loss.is_none()
+    {
+        // The checker itself adds its remarks, but knows neither refusals nor crashes.
         checks.retain(|property| *property != Property::LINEARIZABLE);
         answers = by_model(path, Some(plan), options, start)?;
     }
@@ -43,6 +47,44 @@ pub(super) fn check(
             answers.push(note(&"the results of `get` are not checked"));
         }
     }
+    answers.extend(left_out(path, folder, plan)?);
+    Ok(answers)
+}
+
+/// Names the properties that need more than the history. The programs of invariants are not executed, because the folder
+/// may come from elsewhere.
+fn left_out(path: &Path, folder: &Path, plan: &Plan) -> Result<Vec<Answer>, Failure> {
+    let saved = read_without_messages(folder).usage()?;
+    let (mut answers, mut names) = (Vec::new(), Vec::new());
+    for Outcome { property, verdict, .. } in
+        saved.outcomes.iter().filter(|outcome| !reads_history(outcome.property))
+    {
+        let is_violated = matches!(verdict, Verdict::Invalid(_));
+        if is_violated && *property == Property::INVARIANTS {
+            let all = Vec::from_iter(
+                plan.invariants
+                    .iter()
+                    .map(|invariant| format!("`{}`", invariant.name.escape_debug())),
+            )
+            .join(", ");
+            let text = format!(
+                "{}: unknown: the run violated one of its invariants ({all}), which only `chaos replay` checks\n",
+                path.display()
+            );
+            answers.push((ExitCode::Unknown, text));
+        } else {
+            names.push(format!(
+                "`{property}`{}",
+                if is_violated { " (violated in the run)" } else { "" }
+            ));
+        }
+    }
+    if !names.is_empty() {
+        answers.push(note(&format!("only `chaos replay` checks {}", names.join(", "))));
+    }
+    let diagnostics =
+        chaos::check::diagnostics(plan, &saved.execution, Status::of(&saved.outcomes), &[]);
+    answers.extend(diagnostics.get(&Diagnostic::ReleaseIgnored).map(note));
     Ok(answers)
 }
 

@@ -89,6 +89,9 @@ impl Subject {
                             kept_in_sessions(*level, kept.with_context(place).usage()?)
                         }
                     };
+                    if answer.0 == ExitCode::Valid && !history.has_real_time() && matches!(level, Wanted::Isolation(_)) {
+                        answer.1 += "  note: the order of each session was not checked: add `--consistency session-serializable`\n";
+                    }
                     if is_blind && answer.0 == ExitCode::Valid {
                         answer.1 += "  note: no transaction read a value, so this tests little\n";
                     }

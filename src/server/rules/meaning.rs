@@ -152,6 +152,13 @@ impl Reader<'_> {
         {
             response.meets(fields, self.argument)?;
         }
+        // The shared `value` may be meant only for reads, so it counts where it finds true or false.
+        if (self.shape, self.locator()) == (Returns::Whether, None)
+            && let Some(place) = self.rules.value.as_ref().and_then(Locator::pointer)
+            && let Ok(result) = read(&response.document(), Some(&pointer(place, self.argument)))
+        {
+            return Ok(result);
+        }
         let is_only_stderr = response.answer.body.is_empty() && !response.stderr.is_empty();
         match self.locator() {
             Some(locator) if locator.pointer().is_none() => read(

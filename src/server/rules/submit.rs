@@ -92,7 +92,7 @@ impl RuleClient {
             }
             "a submission that was never made counts as done, so `confirm` needs a stricter `until`"
         } else {
-            "a first submission is never confirmed, so check `confirm` and its `until`"
+            "a first submission is never confirmed, so raise `patience` if jobs take longer, or else check `confirm` and its `until`"
         };
         Ok(Reply::Info(format!("{why}: {}", self.transcript.last_exchange())))
     }

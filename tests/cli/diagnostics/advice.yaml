@@ -388,6 +388,9 @@ tested_by:
   not-checked: defects::two_leaders_without_terms_may_overlap_but_not_stay
   leader-unconfirmed: defects::a_sole_leader_that_exits_below_a_supervisor_is_reported
   costly-clients: jepsen::a_console_stays_open_whatever_else_it_prints
+  nodes-unconnected: defects::evidence::copies_of_a_single_server_are_named
+  release-ignored: defects::evidence::a_lock_is_blamed_only_for_what_chaos_understood
+  throughput-lost: defects::evidence::a_fraction_of_the_throughput_is_a_warning
   never-joined: defects::a_cluster_that_never_formed_is_unknown
   loss-unnoticed: defects::the_positive_control_warns_of_data_that_no_fault_reaches
   refused-without-faults: deadlines::a_refusal_is_blamed_on_a_fault_only_after_a_control

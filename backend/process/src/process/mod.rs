@@ -49,6 +49,7 @@ mod family;
 pub mod fork_server;
 mod ids;
 pub mod launcher;
+mod line_buffering;
 mod load;
 mod localhost;
 mod loopback;

@@ -56,7 +56,7 @@ pub struct NodeCommand {
     /// Whether it has [cgroup files](crate::container::cgroup). Its syncs must then be taken, too.
     pub has_cgroup_files: bool,
     /// Whether its standard output is a terminal: see [`NodeProcess::take_terminal`].
-    pub is_line_buffered: bool,
+    pub has_terminal: bool,
     /// The file of its standard input.
     pub input: Option<PathBuf>,
     /// Directories that only it sees in place of others.
@@ -75,7 +75,7 @@ impl NodeCommand {
             kind,
             intercepted: false,
             has_cgroup_files: false,
-            is_line_buffered: false,
+            has_terminal: false,
             input: None,
             binds,
         }
@@ -175,7 +175,7 @@ pub(super) fn start(
         None => Stdio::null(),
     };
     builder.stdin(input).stdout(output).stderr(error_output);
-    let (master, slave) = command.is_line_buffered.then(terminal::open).transpose()?.unzip();
+    let (master, slave) = command.has_terminal.then(terminal::open).transpose()?.unzip();
     if let Some(slave) = slave {
         builder.stdout(slave);
     }

@@ -1,16 +1,13 @@
-//! A pseudo-terminal as the standard output of a node whose log is evidence.
-//!
-//! C, Perl, Ruby and Python buffer what they print into a pipe, so a line may arrive minutes late, or be lost in a kill.
-//! On a terminal they flush each line. Standard error stays a pipe: runtimes do not buffer it, and loggers such as logrus
-//! would change their format.
+//! A pseudo-terminal as the standard output of a process.
 
+use crate::sys::process::resize_terminal;
 use nix::fcntl::OFlag;
 use nix::pty::{posix_openpt, ptsname_r, unlockpt};
 use nix::sys::termios::{SetArg, cfmakeraw, tcgetattr, tcsetattr};
 use nix::unistd::Gid;
 use std::fs::{File, Permissions};
 use std::io;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt, fchown};
 
 /// Returns the non-blocking reading end, and the writing end. Bytes pass unchanged, and it controls no process.
@@ -23,6 +20,7 @@ pub(super) fn open() -> io::Result<(OwnedFd, File)> {
     unlockpt(&master)?;
     let slave =
         File::options().write(true).custom_flags(libc::O_NOCTTY).open(ptsname_r(&master)?)?;
+    resize_terminal(slave.as_fd(), 24, 200)?;
     let mut settings = tcgetattr(&slave)?;
     cfmakeraw(&mut settings);
     tcsetattr(&slave, SetArg::TCSANOW, &settings)?;

@@ -35,6 +35,14 @@ pub fn set_env<'a>(variables: impl IntoIterator<Item = (&'a str, &'a str)>) -> i
     Ok(())
 }
 
+/// Removes an environment variable. Fails if there is another thread.
+pub fn remove_env(name: &str) -> io::Result<()> {
+    require_single_thread()?;
+    // SAFETY: there is no other thread.
+    unsafe { std::env::remove_var(name) };
+    Ok(())
+}
+
 /// Returns the child's id in the parent, and None in the child. Fails if there is another thread.
 pub fn fork(new_pid_namespace: bool) -> io::Result<Option<Pid>> {
     require_single_thread()?;

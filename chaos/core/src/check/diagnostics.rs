@@ -37,6 +37,10 @@ pub fn diagnostics(
         return all;
     }
     all.extend(Note::diagnostics(execution));
+    // Nodes that pass their checks together share something.
+    all.retain(|diagnostic| {
+        status == Status::Invalid || !matches!(diagnostic, Diagnostic::NodesUnconnected { .. })
+    });
     if status == Status::Valid
         && !plan.has_deadline()
         && let Some(slowest) = recoveries.iter().max()
@@ -99,7 +103,9 @@ fn tolerated(plan: &Plan, run: &RecordedRun<'_>) -> Vec<Diagnostic> {
     if plan.target.server.is_some() && overlap::ends_in_doubt(run) {
         all.push(Diagnostic::LeaderUnconfirmed);
     }
-    if checks(Property::MUTUAL_EXCLUSION) && locks::has_needless_refusal(run) {
+    if plan.lease.is_some_and(|lease| locks::ignores_releases(run, lease)) {
+        all.push(Diagnostic::ReleaseIgnored);
+    } else if checks(Property::MUTUAL_EXCLUSION) && locks::has_needless_refusal(run) {
         all.push(Diagnostic::NeedlessRefusal);
     }
     if plan.failover_overtime().is_some()

@@ -17,6 +17,7 @@ pub const NO_TRAFFIC: &str = "no-traffic";
 pub(super) fn outsiders(plan: &Plan, run: &RecordedRun<'_>) -> Vec<Diagnostic> {
     if plan.target.server.is_none()
         || plan.serving() < 2
+        || plan.target.hides_serving_node()
         || (plan.target.is_clientless() && !plan.target.is_election())
     {
         return Vec::new();

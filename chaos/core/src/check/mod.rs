@@ -1,5 +1,6 @@
 //! Judges an execution by the [properties] of its plan.
 
+pub mod allowed_loss;
 pub mod control;
 mod costs;
 mod diagnostics;
@@ -9,6 +10,7 @@ mod noticed;
 mod posix_only;
 mod reactions;
 mod recoveries;
+mod so_far;
 
 pub use crate::diagnostic::Recovery;
 pub use crate::properties::Property;
@@ -23,6 +25,7 @@ pub use noticed::noticed;
 pub use reactions::absent;
 pub use reactions::{Reactions, missed_reaction};
 pub use recoveries::recoveries;
+pub use so_far::final_violation;
 
 use crate::diagnostic::Diagnostic;
 use crate::election::missing_evidence;
@@ -31,7 +34,7 @@ use crate::facts::probe::{Samples, Stage};
 use crate::facts::{Recorded, RecordedRun};
 use crate::plan::by_session;
 use crate::plan::http::HttpRules;
-use crate::plan::{Names, Plan};
+use crate::plan::{AllowedLoss, Names, Plan};
 use crate::properties::{
     self, assertions, consistency, invariants, linearizable, locks, overlap, refusals,
 };
@@ -40,6 +43,7 @@ use chaos_checker::{Budget, Retold};
 use chaos_node::Nanos;
 use chaos_property::{Definition, Execution, Run, Terms, Timeline};
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 use std::ops::{Deref, DerefMut};
 
 /// The result of a check. `Unknown` never counts as valid.
@@ -146,7 +150,18 @@ pub fn check_timeline(
             _ if [Property::INVARIANTS, Property::REFUSALS].contains(property) => &whole,
             _ => &run,
         };
-        let verdict = named(judge(*property, plan, judged), &names);
+        let verdict = match allowed_loss::apply(plan, *property, judged.execution) {
+            Cow::Borrowed(_) => judge(*property, plan, judged),
+            Cow::Owned(execution) => {
+                let timeline = &plan.api_timeline(&execution);
+                judge(
+                    *property,
+                    plan,
+                    &RecordedRun::new(&execution, timeline, plan.terms(), budget),
+                )
+            }
+        };
+        let verdict = named(verdict, &names);
         let is_decided = !matches!(verdict, Verdict::Unknown(_));
         let checked = if is_decided { property.measure().of(judged) } else { 0 };
         Outcome { property: *property, verdict, checked: Some(checked) }
@@ -207,7 +222,12 @@ pub fn with_run<T>(
 
 /// See [`linearizable::retold`].
 pub fn retold(plan: &Plan, execution: &Execution) -> Option<(Vec<u64>, Retold)> {
-    linearizable::retold(&plan.terms(), execution)
+    let Some(AllowedLoss::Recent(window)) = plan.allowed_loss else {
+        return linearizable::retold(&plan.terms(), execution);
+    };
+    let mut execution = execution.clone();
+    allowed_loss::doubt_recent(&mut execution, window);
+    linearizable::retold(&plan.terms(), &execution)
 }
 
 /// Gives a check what it needs of the plan besides its terms.
@@ -227,6 +247,8 @@ fn evaluate(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> chaos_pro
         properties::recovery::check(plan.has_deadline(), run)
     } else if property == Property::TERMINATION {
         properties::termination::check(Some(plan), run)
+    } else if is(Property::QUEUE_ONCE) && plan.allowed_loss == Some(AllowedLoss::Messages) {
+        properties::queue::at_most_once(run)
     } else if is(Property::MUTUAL_EXCLUSION) {
         locks::exclusion(run, plan.lease)
     } else if is(Property::LOCK_LIVENESS) {
@@ -294,6 +316,15 @@ fn judge(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
             Verdict::Invalid(Box::new(Violation { property, evidence }))
         }
     };
+    if let Verdict::Invalid(violation) = &verdict
+        && !so_far::is_final(violation)
+        && (!plan.has_deadline() || Property::OF_DRAIN.contains(&property))
+        && let Some(first) = Note::decided(run.execution)
+    {
+        return Verdict::Unknown(format!(
+            "the run stopped waiting, because `{first}` was violated"
+        ));
+    }
     match (&run.execution.trouble, &verdict) {
         (None, Verdict::Invalid(_)) if *timed && run.execution.lost > 0 => {
             let lost = run.execution.lost;

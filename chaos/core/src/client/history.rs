@@ -60,11 +60,23 @@ pub struct Recorder {
     /// Recent keys, which events share.
     keys: [Value; 4],
     texts: SharedTexts,
+    hides_nodes: bool,
 }
 
 impl Recorder {
     pub fn with_room(events: usize) -> Recorder {
         Recorder { events: Vec::with_capacity(events), ..Recorder::default() }
+    }
+
+    /// Whether the node that was asked is known to be the one that responded.
+    #[must_use]
+    pub fn naming_nodes(self, is_known: bool) -> Recorder {
+        Recorder { hides_nodes: !is_known, ..self }
+    }
+
+    /// All events, unless some were exported.
+    pub fn whole(&self) -> Option<&[Event]> {
+        (self.count == self.events.len() as u64).then_some(&self.events)
     }
 
     pub fn invoked(&mut self, time: Nanos, process: u64, op: &Op) {
@@ -78,7 +90,9 @@ impl Recorder {
         };
         let error = completion.error.clone();
         self.push(time, process, completion.kind, op, value, error);
-        if let Some(event) = self.events.last_mut() {
+        if !self.hides_nodes
+            && let Some(event) = self.events.last_mut()
+        {
             event.node = Some(name(completion.node));
         }
     }

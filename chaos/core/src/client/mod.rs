@@ -3,12 +3,14 @@
 //! [`Session`] decides which node to ask, when to give up, and what is known of the outcome.
 //! [`Recorder`] records the history. Each world carries the requests and answers itself.
 
+mod giving_up;
 mod history;
 mod numbers;
 mod operation;
 pub mod padding;
 mod session;
 
+pub use giving_up::GaveUp;
 pub use history::{Recorder, SharedTexts};
 pub use numbers::{Clients, Sessions, sessions};
 pub use operation::{PlannedOperation, Timeouts};

@@ -8,7 +8,7 @@
 //! happened, or may still happen. Then no later refusal makes the outcome a definite `fail`; it is
 //! `info`. A write to a node that may execute it twice ends there, unless the workload has `retries`.
 
-use crate::client::{PlannedOperation, Timeouts};
+use crate::client::{GaveUp, PlannedOperation, Timeouts};
 use chaos_checker::EventType;
 use chaos_node::{Nanos, NodeId, Observation, Op, Reply, Request, Rng, Value};
 use std::fmt;
@@ -81,16 +81,8 @@ impl Completion {
     /// The topics of all its notes.
     pub const TOPICS: [&str; 2] = [Completion::RETRY, Completion::REFUSAL];
 
-    pub(crate) const TRIED_ONCE: &str = "tried once";
-    const TIMED_OUT: &str = "timed out";
     /// How the error in a history begins if the last attempt was [`Attempt::Unexplained`].
-    pub const UNEXPLAINED: &str = "unexplained response";
-
-    /// Whether the error in a history is the client's own, and not the reason that a node gave.
-    pub(crate) fn has_given_up(error: &str) -> bool {
-        let own = [Completion::TRIED_ONCE, Completion::TIMED_OUT];
-        error.split_once(": ").is_some_and(|(start, _)| own.contains(&start))
-    }
+    pub const UNEXPLAINED: &str = GaveUp::Unexplained.tag();
 
     /// A line for the log of the node that answered.
     pub fn note(&self, client: u64, op: &Op) -> Option<Observation> {
@@ -410,13 +402,17 @@ impl Session {
         let operation = self.current();
         let kind = if operation.doubt { EventType::Info } else { EventType::Fail };
         let why = match operation.setback {
-            Setback::Unexplained(_) => Completion::UNEXPLAINED,
-            _ if operation.once => Completion::TRIED_ONCE,
-            _ => Completion::TIMED_OUT,
+            Setback::Unexplained(_) => GaveUp::Unexplained,
+            _ if operation.once => GaveUp::TriedOnce,
+            _ => GaveUp::TimedOut,
         };
         let setback = operation.setback.to_string();
-        let done = self.done(kind, Value::Nil, Some(format!("{why}: {setback}")));
-        Todo::Done(Completion { setback: Some(setback), ..done })
+        let error = Some(format!("{}: {setback}", why.tag()));
+        Todo::Done(Completion {
+            error,
+            setback: Some(setback),
+            ..self.done(kind, Value::Nil, None)
+        })
     }
 
     fn done(&mut self, kind: EventType, value: Value, error: Option<String>) -> Completion {
@@ -427,6 +423,7 @@ impl Session {
             EventType::Fail if operation.asked => Some(Remark::Refused),
             _ => None,
         });
+        let error = error.map(GaveUp::escape);
         Completion { kind, value, error, setback: None, node: self.last_asked, remark }
     }
 }

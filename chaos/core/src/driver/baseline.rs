@@ -4,9 +4,9 @@
 //! the history if reads follow that could see its writes. So the one after the faults is left out unless a drill or a
 //! drain follows, and the final reads stay the last operations.
 
-use super::deadline::Excused;
 use super::survey::Survey;
-use super::{Alarm, Command, Driver, Phase};
+use super::wait::Excused;
+use super::{Alarm, Command, Driver, Pace, Phase};
 use crate::client::{Clients, Completion};
 use crate::facts::notes::{BASELINE, Comparison, Loss, Note};
 use crate::facts::probe::{Probe, Sample};
@@ -100,20 +100,19 @@ impl Driver<'_> {
 
     /// Gives the reader its next operation, or ends the phase.
     pub(super) fn continue_baseline(&mut self, has_succeeded: bool) {
-        const RETRY: Nanos = Nanos::from_millis(50);
         if let Phase::InitialState { key, deadline } = self.phase {
             let name = &self.plan.baseline.keys[key];
             if has_succeeded {
                 self.read_initial_state(key + 1);
             } else if self.now <= deadline {
-                self.assign(self.now + RETRY, self.plan.read_of(name));
+                self.assign(self.now + Pace::Request.pause(Nanos::ZERO), self.plan.read_of(name));
             }
             return;
         }
         if let Phase::Comparison { deadline } = self.phase {
-            let (last, pause) = (self.deadline(deadline).last() + self.grace(), self.backoff());
+            let last = self.wait(deadline).last() + self.grace();
             if let Some(survey) = &mut self.survey {
-                survey.wait_until(last, pause);
+                survey.wait_until(last);
             }
         }
         match (self.survey.as_mut().and_then(|survey| survey.next(self.now)), self.phase) {
@@ -129,6 +128,7 @@ impl Driver<'_> {
     }
 
     fn end_baseline(&mut self) {
+        self.commands.extend(self.understanding.wrong_rule().map(Command::GiveUp));
         if let Some(survey) = &self.survey {
             self.commands.extend((1..=self.sessions.nodes).map(NodeId).map(|node| {
                 let (topic, text) = (BASELINE.to_owned(), survey.baseline_of(node));

@@ -7,7 +7,7 @@ use crate::plan::template::TestCommand;
 use crate::plan::{OPEN_ENDED, PlannedOperation, Property, Timeouts};
 use chaos_checker::EventType;
 use chaos_node::behaviour::{Outcome, Route, Step, Turn, Workflow, is_idempotent};
-use chaos_node::{Nanos, NodeId, Value, is_compare_and_set};
+use chaos_node::{Nanos, NodeId, Op, Value, is_compare_and_set};
 use std::borrow::Cow;
 
 /// The reader's timeouts grow to this in overtime.
@@ -58,6 +58,11 @@ impl<'a> Client<'a> {
 
     fn planned(&self) -> Option<&PlannedOperation> {
         self.operations.get(self.next)
+    }
+
+    /// The operation that is under way.
+    pub(super) fn sending(&self) -> Option<&Op> {
+        Some(&self.follow_up.as_ref().or(self.planned())?.op)
     }
 
     /// Gives a write of the drill a new value. The last attempt may have happened, and a unique constraint would refuse it.
@@ -195,7 +200,9 @@ impl<'a> Driver<'a> {
             self.clients[index].session.set_timeouts(timeouts);
             let pause = self.backoff() / u64::from(self.sessions.nodes);
             self.clients[index].session.set_least_pause(pause);
-            self.clients[index].session.leave(self.nemesis.silenced());
+            let mut silenced = self.nemesis.silenced();
+            silenced.retain(|node| node.0 <= self.sessions.nodes);
+            self.clients[index].session.leave(silenced);
         }
         let command = self.test_command(index);
         let is_trial = self.is_trial(index);
@@ -274,7 +281,8 @@ impl<'a> Driver<'a> {
             let has_written = done.value != Value::Bool(false)
                 && !self.plan.is_outside_api(&op.f)
                 && self.profile.operation(&op.f).is_some_and(|it| !it.reads);
-            script.succeeded(Response { began: client.began, node: done.node, has_written });
+            let node = (!self.plan.target.hides_serving_node()).then_some(done.node);
+            script.succeeded(Response { began: client.began, node, has_written });
         }
         let note = done.note(index as u64, op).map(|note| (done.node, note));
         self.commands.push_back(Command::Completed {

@@ -3,7 +3,7 @@
 //! The properties themselves say whether a round suffices. Each round is recorded, and they check the last.
 //! Transactions have [their own wait](chaos_node::commits), which ends when any one node has shown a write.
 
-use super::{Alarm, Command, Driver, Phase};
+use super::{Alarm, Command, Driver, Pace, Phase};
 use crate::facts::probe::{Samples, Stage};
 use crate::plan::{Plan, Property};
 use chaos_checker::Budget;
@@ -11,7 +11,6 @@ use chaos_node::{Nanos, NodeId};
 use chaos_property::{Execution, Phases, Run, Terms, Verdict};
 use std::collections::BTreeSet;
 
-const LEAST_PAUSE: Nanos = Nanos::from_millis(500);
 /// Other runs wait while the driver checks.
 const CONFIGURATIONS: usize = 100_000;
 
@@ -34,12 +33,10 @@ impl Driver<'_> {
             };
             self.commands.push_back(Command::Record(NodeId(1), Box::new(samples.into())));
         }
-        let last = self.deadline(deadline).last();
-        if round >= last || !self.lacks_writes(round) {
-            return self.recovered(deadline, 0);
-        }
-        let pause = ((self.now - self.disturbed) / 2).max(LEAST_PAUSE);
-        let round = (self.now + pause).min(last).max(self.now);
+        let round = match self.wait(deadline).retry(Pace::Round, round, self.now) {
+            Some(next) if self.lacks_writes(round) => next,
+            _ => return self.recovered(deadline, 0),
+        };
         self.phase = Phase::Convergence { deadline, round };
         self.set_reads(self.plan.last_reads());
         self.wake(round, Alarm::Client(self.reader()));

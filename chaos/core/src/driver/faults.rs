@@ -1,6 +1,6 @@
 //! The faults of a run, from the first to the healing, the recovery and the drill.
 
-use super::deadline::Excused;
+use super::wait::Excused;
 use super::{Alarm, Command, Driver, Phase};
 use crate::faults::{Order, View};
 use chaos_node::{Nanos, NodeId, Observation, Role};

@@ -18,6 +18,8 @@ mod script;
 mod survey;
 #[cfg(test)]
 mod survey_tests;
+mod understanding;
+mod wait;
 
 use crate::client::{Attempt, Recorder, Sessions};
 use crate::facts::Payload;
@@ -32,15 +34,16 @@ use chaos_checker::transactions::Level;
 use chaos_node::behaviour::{Api, LockTerms, Workflow};
 use chaos_node::commits::CatchUp;
 use chaos_node::{Nanos, NodeId, Observation, Profile, Reply, Request};
-use chaos_property::{Execution, Phases};
+use chaos_property::{Execution, Phases, WAITS_PER_OPERATION};
 use clients::Client;
 use convergence::FinalReadsCheck;
-use deadline::Excused;
-pub use deadline::{Deadline, Overdue, Stall};
 use gate::Gate;
 use std::borrow::Cow;
 use std::collections::VecDeque;
 use survey::{Response, Survey};
+use understanding::Understanding;
+use wait::Excused;
+pub use wait::{Overdue, Pace, Stall, Wait};
 
 /// The most events for which room is reserved at the start.
 const MOST_ROOM: usize = 1 << 16;
@@ -134,13 +137,13 @@ pub enum Task {
     /// Kill the test commands that still run.
     Interrupt,
     /// Wait until the nodes are as healthy as before the faults, at most until this time.
-    AwaitHealth(Deadline),
+    AwaitHealth(Wait),
     /// Wait until the election is over, at most until this time.
-    AwaitElection(Deadline),
+    AwaitElection(Wait),
     /// Run the test command of this kind, if the plan has one.
     Run(CommandKind),
     /// Run the suite, if the target has one, until it passes or this time is over.
-    Suite(Deadline),
+    Suite(Wait),
 }
 
 /// What the driver must know of a booted cluster.
@@ -195,6 +198,7 @@ pub struct Driver<'a> {
     /// Until it was repeated after the faults.
     survey: Option<Survey<'a>>,
     response: Response,
+    understanding: Understanding,
     gate: Gate,
     recorder: Recorder,
     commands: VecDeque<Command>,
@@ -285,8 +289,10 @@ impl<'a> Driver<'a> {
             clients: all.zip(0..).map(client).collect(),
             survey: None,
             response: Response::default(),
+            understanding: Understanding::default(),
             gate: Gate::default(),
-            recorder: Recorder::with_room((2 * operations + FINAL_EVENTS).min(MOST_ROOM)),
+            recorder: Recorder::with_room((2 * operations + FINAL_EVENTS).min(MOST_ROOM))
+                .naming_nodes(!plan.target.hides_serving_node()),
             commands: VecDeque::new(),
         }
     }
@@ -356,6 +362,7 @@ impl<'a> Driver<'a> {
             Event::Alarm(Alarm::Heal) => self.heal(),
             Event::LoadEnded => self.end_early(),
             Event::Attempt { client, attempt } => {
+                let attempt = self.understand(client, attempt);
                 let is_response = matches!(attempt, Attempt::Answered(Reply::Fail(_)));
                 self.response.has_arrived |= self.is_trial(client)
                     && matches!(
@@ -402,7 +409,9 @@ impl<'a> Driver<'a> {
                     script.listens(node);
                 }
             }
-            Event::Stalled(stall) => self.excuse(stall),
+            Event::Stalled(stall) => {
+                self.excused.add(stall, self.plan.timeouts.operation / WAITS_PER_OPERATION, now);
+            }
             Event::Poll(sent) if self.script.is_some() => self.play(sent),
             Event::Poll(_) => {}
         }
@@ -425,9 +434,9 @@ impl<'a> Driver<'a> {
     #[inline]
     pub fn is_over(&self, now: Nanos) -> bool {
         match self.phase {
-            Phase::Recovery { deadline, .. } => now > self.deadline(deadline).last() + self.grace(),
+            Phase::Recovery { deadline, .. } => now > self.wait(deadline).last() + self.grace(),
             Phase::Convergence { deadline, .. } => {
-                now > self.deadline(deadline).last() + self.plan.time_to_recover() + self.grace()
+                now > self.wait(deadline).last() + self.plan.time_to_recover() + self.grace()
             }
             Phase::Stragglers { deadline: Some(deadline) } => now > deadline,
             phase => phase == Phase::Over,
@@ -439,9 +448,9 @@ impl<'a> Driver<'a> {
         let Some(healed) = self.phases.healed else { return Vec::new() };
         let needs_health = self.plan.checks.contains(&Property::HEALTH)
             || self.plan.template.as_ref().is_some_and(Template::has_ending);
-        let deadline = self.deadline(healed + self.plan.settle + self.plan.time_to_recover());
+        let deadline = self.wait(healed + self.plan.settle + self.plan.time_to_recover());
         // A drill may have killed the leader.
-        let election = self.deadline(self.disturbed + self.plan.time_to_recover());
+        let election = self.wait(self.disturbed + self.plan.time_to_recover());
         let commands = [CommandKind::Eventually, CommandKind::Finally].map(Task::Run);
         [Task::Interrupt]
             .into_iter()
@@ -468,6 +477,15 @@ impl<'a> Driver<'a> {
             client.operations.to_mut().drain(..std::mem::take(&mut client.next));
         }
         Some(events)
+    }
+
+    /// The history, the faults and the phases until now. None once a part of the history has been exported.
+    pub fn so_far(&self) -> Option<Execution> {
+        let faults =
+            self.nemesis.records().into_iter().map(|record| record.since(self.ready())).collect();
+        let (history, phases) =
+            (self.recorder.whole()?.to_vec(), Phases { end: self.now, ..self.phases });
+        Some(Execution { history, faults, phases, ..Execution::default() })
     }
 
     /// The history, the faults, the script's result and the phases. The backend adds the rest.

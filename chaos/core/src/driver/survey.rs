@@ -3,18 +3,16 @@
 //! A *pass* tries each operation at each node. The baseline is the pass at which the results have settled. After the
 //! faults, passes repeat until each operation has succeeded as often as then.
 
+use super::Pace;
 use crate::client::Completion;
 use crate::facts::probe::{Outcome, Probe, Sample, Samples, Stage, lost};
 use crate::plan::http::HttpRules;
-use crate::plan::{Plan, PlannedOperation};
+use crate::plan::{AllowedLoss, Plan, PlannedOperation};
 use chaos_checker::EventType;
 use chaos_node::behaviour::{self, Api};
 use chaos_node::{Nanos, NodeId, Op, Operation, Profile, Rng, Value, Values};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// The first pause between two passes. Pauses double, up to this part of the time to recover.
-const PAUSE: Nanos = Nanos::from_millis(50);
-const LONGEST_PAUSE: u64 = 20;
 /// How long the baseline waits for a node that does not respond, which may be a standby.
 const SILENCE: Nanos = Nanos::from_secs(2);
 
@@ -50,8 +48,6 @@ struct Round {
     deadline: Option<Nanos>,
     /// When a pass began after the deadline. It is the last, unless a busy machine has extended that since.
     last_pass: Option<Nanos>,
-    pause: Nanos,
-    least_pause: Nanos,
     /// The first is under way.
     queue: VecDeque<(NodeId, &'static Operation)>,
     pass: Pass,
@@ -99,9 +95,9 @@ impl<'a> Survey<'a> {
         self.round = Round { began: now, deadline: Some(deadline), queue, ..Round::default() };
     }
 
-    /// Changes the deadline of those passes, and the least time between them.
-    pub(super) fn wait_until(&mut self, deadline: Nanos, pause: Nanos) {
-        (self.round.deadline, self.round.least_pause) = (Some(deadline), pause);
+    /// Changes the deadline of those passes.
+    pub(super) fn wait_until(&mut self, deadline: Nanos) {
+        self.round.deadline = Some(deadline);
     }
 
     /// The next trial and its time. None if the round is over.
@@ -123,11 +119,7 @@ impl<'a> Survey<'a> {
             return None;
         }
         let round = &mut self.round;
-        round.pause = (round.pause * 2)
-            .min(self.plan.recovery / LONGEST_PAUSE)
-            .max(PAUSE)
-            .max(round.least_pause);
-        let start = now + round.pause;
+        let start = now + Pace::Request.pause(now - round.began);
         round.last_pass = round.deadline.is_some_and(|deadline| start >= deadline).then_some(start);
         (round.queue, round.pass) = (self.trials.clone().into(), Pass::new());
         Some(start)
@@ -262,5 +254,7 @@ fn successes(pass: &Pass, probe: &Probe) -> usize {
 
 /// How often an operation is tried in a row. The node that clients talk to may balance the load over all others.
 fn repeats(plan: &Plan) -> usize {
-    usize::from(plan.nodes.saturating_sub(plan.serving())).max(1)
+    // A queue may lose a first message on a connection that the faults have broken.
+    let least = if plan.allowed_loss == Some(AllowedLoss::Messages) { 5 } else { 1 };
+    usize::from(plan.nodes.saturating_sub(plan.serving())).max(least)
 }

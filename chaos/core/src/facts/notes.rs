@@ -5,6 +5,7 @@
 use crate::diagnostic::Diagnostic;
 use crate::facts::probe::{Probe, Sample, Stage};
 use crate::facts::{Payload, Recorded, Stamp};
+use crate::property::Property;
 use crate::quantities::span;
 use chaos_node::{Nanos, NodeId};
 use serde::{Deserialize, Serialize};
@@ -34,6 +35,10 @@ pub enum Note {
     Overdue(Stage),
     /// The cluster served only after its deadline, but had waited up to this long for a CPU.
     Stalled(Nanos),
+    /// The run got no overtime, because it had violated this property for good.
+    Decided(Property),
+    /// The final reads ended after their client program had hung this many times in a row.
+    ClientHung(u32),
 }
 
 /// The project's suite was run again after the faults.
@@ -289,6 +294,14 @@ impl Note {
         })
     }
 
+    /// The violated property for which the run stopped waiting.
+    pub fn decided(execution: &Recorded) -> Option<Property> {
+        Note::all(execution).find_map(|(_, note)| match note {
+            Note::Decided(property) => Some(property),
+            _ => None,
+        })
+    }
+
     pub fn is_failure(&self) -> bool {
         match self {
             Note::Assertion(hit) => hit.is_violation(),
@@ -300,6 +313,8 @@ impl Note {
             | Note::Service(_)
             | Note::Diagnostic(_)
             | Note::Overdue(_)
+            | Note::Decided(_)
+            | Note::ClientHung(_)
             | Note::Stalled(_) => false,
         }
     }
@@ -364,6 +379,10 @@ impl fmt::Display for Note {
             Note::Comparison(_) => f.write_str("all that worked before the faults works again"),
             Note::Exchange(exchange) => exchange.fmt(f),
             Note::Overdue(stage) => write!(f, "still waiting for {}", stage.awaited()),
+            Note::Decided(property) => {
+                write!(f, "stopped waiting, because `{property}` is violated")
+            }
+            Note::ClientHung(count) => write!(f, "the client program hung {count} times in a row"),
             Note::Stalled(time) => {
                 write!(f, "served after the deadline, but waited up to {} for a CPU", span(*time))
             }

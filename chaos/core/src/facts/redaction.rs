@@ -110,6 +110,8 @@ fn hide_in_fact(payload: &mut Payload, secrets: &[String]) {
             | Note::Service(_)
             | Note::Diagnostic(_)
             | Note::Overdue(_)
+            | Note::Decided(_)
+            | Note::ClientHung(_)
             | Note::Stalled(_),
         )
         | Payload::MachineLog(_)

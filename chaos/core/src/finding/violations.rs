@@ -90,6 +90,7 @@ pub(super) fn symptoms(plan: &Plan, execution: &Recorded, outcomes: &[Outcome]) 
     for outcome in outcomes {
         let Verdict::Invalid(first) = &outcome.verdict else { continue };
         let (property, before) = (outcome.property, all.len());
+        let execution = &*crate::check::allowed_loss::apply(plan, property, execution);
         if property == Property::NO_CRASH {
             all.extend(crashes(plan, execution));
         } else if property == Property::LINEARIZABLE && anomaly::knows(&plan.model) {

@@ -20,6 +20,7 @@ pub(super) struct Drill {
     victims: VecDeque<NodeSpec>,
     tour: VecDeque<Vec<NodeId>>,
     pub(super) alive: Vec<NodeId>,
+    others: Vec<NodeId>,
     rng: Rng,
     silence: Option<Silence>,
     /// The victims of a silent drill so far.
@@ -32,6 +33,7 @@ impl Drill {
             victims: plan.drill.iter().copied().collect(),
             tour: plan.tour.iter().cloned().collect(),
             alive: (1..=plan.serving()).map(NodeId).collect(),
+            others: (plan.serving() + 1..=plan.nodes).map(NodeId).collect(),
             rng: Rng::stream(plan.seed, "drill victims"),
             silence: plan.baseline.silence,
             silenced: Vec::new(),
@@ -43,6 +45,7 @@ impl Drill {
             victims: VecDeque::new(),
             tour: VecDeque::new(),
             alive: Vec::new(),
+            others: Vec::new(),
             rng: Rng::new(0),
             silence: None,
             silenced: Vec::new(),
@@ -61,6 +64,12 @@ impl Drill {
     /// The next node to die: if the plan does not name the leader, any other one.
     fn next(&mut self, leader: Option<NodeId>) -> Option<NodeId> {
         let rule = self.victims.pop_front()?;
+        // It may be a replica that no client talks to.
+        if let NodeSpec::Node(node) = rule
+            && self.others.contains(&node)
+        {
+            return Some(node);
+        }
         let leader = leader.filter(|leader| self.alive.contains(leader));
         let followers = self.alive.iter().copied().filter(|node| Some(*node) != leader);
         let followers: Vec<NodeId> = followers.collect();

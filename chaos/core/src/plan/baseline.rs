@@ -28,6 +28,9 @@ pub struct Baseline {
     /// Without it, the run ends when `recovery` is over.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub overtime: Option<Overtime>,
+    /// Whether a run with a final violation gets no overtime. An accepted one must not hide a second failure.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ends_at_violation: bool,
     /// Whether `settle` is only a default. Then it says when the final reads begin, and is no deadline.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub awaits_convergence: bool,

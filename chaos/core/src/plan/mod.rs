@@ -16,6 +16,7 @@ mod kind;
 mod lineage;
 mod logged_crashes;
 pub mod lookup;
+mod loss;
 mod machine;
 pub mod matcher;
 pub mod members;
@@ -53,6 +54,7 @@ pub use invariant::Invariant;
 pub use kind::PlanKind;
 pub use lineage::Lineage;
 pub use logged_crashes::LoggedCrashes;
+pub use loss::AllowedLoss;
 pub use machine::{BusyLoop, Dimension, Machine};
 pub use part::{Ending, OPEN_ENDED, Part, Parts};
 pub use point::{Io, IoPoint};
@@ -120,6 +122,8 @@ pub struct Plan {
     /// How long a lock is held without a renewal, if it expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lease: Option<Nanos>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub allowed_loss: Option<AllowedLoss>,
     /// The limit of the property `stability`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader_changes: Option<u32>,

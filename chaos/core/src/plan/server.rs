@@ -49,6 +49,9 @@ pub struct ServerPlan {
     pub own_operations: OwnOperations,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_boot: Option<FirstBoot>,
+    /// Whether the standard output of nodes is a terminal.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub terminal: Option<bool>,
     /// Matches the log line of a node that becomes leader. Its first group is the term.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<String>,

@@ -119,6 +119,18 @@ impl TargetPlan {
         self.server.as_ref().is_some_and(|server| matches!(server.client, ClientRules::Program(_)))
     }
 
+    /// Whether its commands get all addresses, and choose a node themselves.
+    pub fn hides_serving_node(&self) -> bool {
+        let Some(rules) = self.server.as_ref().and_then(|server| server.http()) else {
+            return false;
+        };
+        let of_one_node = ["address", "ip", "node", "number", "index", "name"];
+        rules
+            .operations()
+            .values()
+            .any(|rule| rule.has("addresses") && !of_one_node.iter().any(|name| rule.has(name)))
+    }
+
     pub fn is_own_operation(&self, f: &str) -> bool {
         self.server.as_ref().is_some_and(|server| server.own_operations.names.contains(f))
     }

@@ -8,7 +8,7 @@
 
 use super::connections::{Connections, Span};
 use super::evidence::{At, last_roles, named, role};
-use crate::client::Completion;
+use crate::client::GaveUp;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::{Definition, Fact, OVERLOADED, Operation, Run, Verdict};
 
@@ -67,8 +67,7 @@ pub fn with_writes(run: &Run<'_>) -> Verdict {
     };
     let writes: Vec<_> = run.timeline.operations.iter().filter(is_write).collect();
     let is_served = |write: &&Operation<'_>| {
-        let error = write.end.and_then(|end| end.error.as_deref());
-        write.ok().is_some() || (write.failed() && !error.is_some_and(Completion::has_given_up))
+        write.ok().is_some() || (write.failed() && write.end.and_then(GaveUp::of).is_none())
     };
     for unserved in writes.split(is_served).filter(|unserved| unserved.len() >= ATTEMPTS) {
         let calls: Vec<_> = unserved.iter().map(|write| Nanos(write.call.time.0)).collect();
@@ -118,8 +117,7 @@ fn waits(operation: &Operation<'_>, time: Nanos) -> bool {
 /// False if its only attempt went to another node, as when churn writes to a deposed leader.
 fn may_reach(operation: &Operation<'_>, majority: &[NodeId]) -> bool {
     let Some(end) = operation.end else { return true };
-    let is_single =
-        end.error.as_deref().is_some_and(|error| error.starts_with(Completion::TRIED_ONCE));
+    let is_single = matches!(GaveUp::of(end), Some(GaveUp::TriedOnce | GaveUp::Unexplained));
     let node = end.node.as_deref().and_then(|name| name.parse::<NodeId>().ok());
     !is_single || node.is_none_or(|node| majority.contains(&node))
 }

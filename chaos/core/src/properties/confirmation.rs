@@ -4,7 +4,7 @@
 //! an id that is returned twice is a loss too.
 
 use super::evidence::{At, described};
-use crate::facts::notes::Exchange;
+use crate::facts::notes::{Exchange, Note};
 use crate::facts::{RecordedRun, compat};
 use crate::faults::was_injected;
 use crate::quantities::count;
@@ -24,6 +24,11 @@ pub(super) static PROPERTY: Definition = Definition {
     timed: true,
     check: |run| compat::check(run, check),
 };
+
+const ID_REUSED: &str = "id-reused";
+const UNDONE: &str = "confirmed-then-undone";
+/// The flaws that waiting cannot repair.
+pub(crate) const FINAL_FLAWS: [&str; 2] = [ID_REUSED, UNDONE];
 
 struct Submission<'a> {
     submit: &'a Operation<'a>,
@@ -45,7 +50,8 @@ pub(crate) fn violations(run: &RecordedRun<'_>) -> Vec<Evidence> {
     let mut all = submissions(&run.timeline.operations);
     let earlier = [reused_id(&all, run), all.iter().find_map(|it| it.undone(run))];
     all.retain(|it| !it.confirms.iter().any(|confirm| is(true, confirm)));
-    let verdicts = earlier.into_iter().flatten().chain([unconfirmed(&all, run)]);
+    let has_waited = Note::decided(run.execution).is_none();
+    let verdicts = earlier.into_iter().flatten().chain(has_waited.then(|| unconfirmed(&all, run)));
     verdicts.filter_map(|it| if let Verdict::Invalid(it) = it { Some(*it) } else { None }).collect()
 }
 
@@ -118,7 +124,7 @@ fn reused_id(all: &[Submission<'_>], run: &RecordedRun<'_>) -> Option<Verdict> {
             At(ended(submit)),
             faults_between(first, submit, run)
         );
-        Some(Verdict::contradicted("id-reused", summary, &[first, submit]))
+        Some(Verdict::contradicted(ID_REUSED, summary, &[first, submit]))
     })
 }
 
@@ -133,7 +139,7 @@ impl Submission<'_> {
             faults_between(done, later, run),
             response(later, run)
         );
-        Some(Verdict::contradicted("confirmed-then-undone", summary, &[self.submit, done, later]))
+        Some(Verdict::contradicted(UNDONE, summary, &[self.submit, done, later]))
     }
 }
 

@@ -6,6 +6,7 @@
 
 use super::evidence::At;
 use super::last_reads::by_key;
+use crate::client::GaveUp;
 use crate::text::bare;
 use chaos_checker::Value;
 use chaos_node::Nanos;
@@ -166,6 +167,12 @@ pub(crate) fn liveness(run: &Run<'_>, lease: Option<Nanos>, needs_ids: bool) -> 
             [_, ..] if run.were_clients_late(run.terms.recovery) => {
                 unknown = Some(OVERLOADED.to_owned());
             }
+            [_, ..] if let Some(error) = misunderstood(&attempts, operations) => {
+                unknown = Some(format!(
+                    "nobody is known to have acquired {} in the end: {error}",
+                    bare(key)
+                ));
+            }
             [ref earlier @ .., _] if earlier.iter().copied().any(may_orphan) => {
                 unknown = Some(format!(
                     "nobody acquired {} in the end, but an attempt without a response may hold it: raise `timeouts`",
@@ -186,6 +193,50 @@ pub(crate) fn liveness(run: &Run<'_>, lease: Option<Nanos>, needs_ids: bool) -> 
         }
     }
     unknown.map_or(Verdict::Valid, Verdict::Unknown)
+}
+
+/// A response that no rule explains, if it may have granted the lock late, or if no release was ever understood.
+fn misunderstood<'a>(attempts: &[&Operation<'a>], all: &'a [Operation<'a>]) -> Option<&'a String> {
+    let has_released = named(all, RELEASE).any(|release| release.ok().is_some());
+    let releases = named(if has_released { &[] } else { all }, RELEASE).map(|release| release.end);
+    let late = attempts[attempts.len() / 2..].iter().map(|attempt| attempt.end);
+    late.chain(releases)
+        .flatten()
+        .find(|end| GaveUp::of(end) == Some(GaveUp::Unexplained))?
+        .error
+        .as_ref()
+}
+
+/// Whether several locks were refused between their release and the end of their lease, and none was granted then.
+pub(crate) fn ignores_releases(run: &Run<'_>, lease: Nanos) -> bool {
+    const ENOUGH: usize = 3;
+    let mut ignored = 0;
+    for operations in by_key(run.timeline).values() {
+        let grants = named(operations, ACQUIRE)
+            .chain(named(operations, RENEW))
+            .filter(|grant| succeeded(grant).is_some());
+        let expiries: BTreeMap<_, _> = grants
+            .map(|grant| (&grant.call.value, called(grant) + (lease - lease / DRIFT)))
+            .collect();
+        for release in named(operations, RELEASE) {
+            let (Some(from), Some(to)) = (succeeded(release), expiries.get(&release.call.value))
+            else {
+                continue;
+            };
+            let during = named(operations, ACQUIRE).filter(|acquire| {
+                acquire.ok().is_some_and(|end| (called(release).0 + 1..to.0).contains(&end.time.0))
+            });
+            let mut has_refusal = false;
+            for acquire in during {
+                if succeeded(acquire).is_some() {
+                    return false;
+                }
+                has_refusal |= called(acquire) > from;
+            }
+            ignored += usize::from(has_refusal);
+        }
+    }
+    ignored >= ENOUGH
 }
 
 fn stuck(

@@ -29,7 +29,7 @@ pub(super) static ONCE: Definition = Definition {
     demands: "Only one consumer may finish a message, and then it must not be delivered again.",
     source: "",
     timed: false,
-    check: |run| each(run, |queue| queue.duplicate()),
+    check: |run| each(run, |queue| queue.duplicate(queue.has_acks)),
 };
 
 pub(super) static ORDER: Definition = Definition {
@@ -70,7 +70,9 @@ struct Missing<'q, 'a> {
 /// How many accepted messages were never delivered, and do not violate `queue-delivery` only because a dequeue with an
 /// unknown outcome may have taken them.
 pub fn excused_losses(plan: &Plan, execution: &Recorded) -> u64 {
-    if plan.checks.iter().all(|property| property.name() != DELIVERY.name) {
+    if plan.allowed_loss.is_some()
+        || plan.checks.iter().all(|property| property.name() != DELIVERY.name)
+    {
         return 0;
     }
     let queues = queues(&Timeline::of(execution).operations);
@@ -79,6 +81,11 @@ pub fn excused_losses(plan: &Plan, execution: &Recorded) -> u64 {
 
 pub(super) fn delivery(run: &RecordedRun<'_>) -> Verdict {
     each(run, |queue| queue.made_up().or_else(|| queue.lost(run)))
+}
+
+/// Not even a message that its consumer left unfinished may come again.
+pub(crate) fn at_most_once(run: &Run<'_>) -> Verdict {
+    each(run, |queue| queue.duplicate(false))
 }
 
 pub(super) fn order(run: &RecordedRun<'_>) -> Verdict {
@@ -201,9 +208,10 @@ impl<'a> Queue<'a> {
         Some(Verdict::contradicted(flaw, summary, &story))
     }
 
-    fn duplicate(&self) -> Option<Verdict> {
+    fn duplicate(&self, may_redeliver: bool) -> Option<Verdict> {
         self.messages.iter().find_map(|(value, message)| {
-            let mut finished = self.removals(message).iter().filter(|it| it.ok().is_some());
+            let removals = if may_redeliver { &message.acks } else { &message.deliveries };
+            let mut finished = removals.iter().filter(|it| it.ok().is_some());
             let first = finished.next()?;
             let again =
                 message.deliveries.iter().find(|it| first.is_before(it)).or(finished.next())?;

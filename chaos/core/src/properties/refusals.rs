@@ -5,7 +5,7 @@
 //! [`Claim`], and then any other reason is a violation.
 
 use super::linearizable::check_events;
-use crate::client::Completion;
+use crate::client::GaveUp;
 use crate::plan::refusals::{Claim, Refusals, read_of};
 use crate::text::shortened;
 use chaos_checker::{Event, EventType, Value};
@@ -59,8 +59,11 @@ pub(crate) fn check(refusals: &Refusals, run: &Run<'_>) -> Verdict {
 
 /// The reason that a node gave, if the event is a refusal.
 fn reason(end: &Event) -> Option<&str> {
-    let error = end.error.as_deref().filter(|_| end.kind == EventType::Fail);
-    error.filter(|error| !Completion::has_given_up(error))
+    if end.kind == EventType::Fail && GaveUp::of(end).is_none() {
+        end.error.as_deref()
+    } else {
+        None
+    }
 }
 
 fn wrong(operation: &Operation<'_>, flaw: &str, why: &str) -> Verdict {

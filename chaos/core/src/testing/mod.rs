@@ -82,6 +82,7 @@ pub fn plan() -> Plan {
         settle: Nanos::ZERO,
         failover: None,
         lease: None,
+        allowed_loss: None,
         leader_changes: None,
         messages_per_operation: None,
         read: "get".to_owned(),

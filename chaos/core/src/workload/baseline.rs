@@ -1,9 +1,8 @@
 //! Decides what the baseline of a plan has.
 
 use super::Workload;
-use super::file::File;
 use super::script::Numbers;
-use crate::plan::{Baseline, Overtime, Plan, Property, Silence, TargetPlan};
+use crate::plan::{Baseline, Plan, Property, Silence};
 use chaos_node::behaviour::Api;
 use chaos_node::{Nanos, NodeId, Operation, Rng, is_compare_and_set};
 
@@ -18,8 +17,16 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
         || plan.reads_in_transactions();
     let overtime = if is_timed { workload.overtime } else { None };
     let timed_keys = (workload.cold_keys > 0).then_some(workload.keys.into());
+    let ends_at_violation =
+        overtime.is_some() && workload.accepted.is_empty() && workload.expect.is_none();
     if !workload.is_external || plan.target.is_clientless() {
-        return Baseline { timed_keys, startup, overtime, ..Baseline::default() };
+        return Baseline {
+            timed_keys,
+            startup,
+            overtime,
+            ends_at_violation,
+            ..Baseline::default()
+        };
     }
     let has_faults = !workload.faults.is_empty() || !plan.script.is_empty();
     let compares = has_faults && plan.checks.contains(&Property::RECOVERY);
@@ -52,6 +59,7 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
         startup,
         observe: Nanos::ZERO,
         overtime,
+        ends_at_violation,
     }
 }
 
@@ -70,16 +78,6 @@ fn silence(plan: &Plan, workload: &Workload) -> Option<Silence> {
     let allowed =
         kinds.filter(|kind| (1..=plan.nodes).all(|node| server.exposes(NodeId(node), kind)));
     rng.pick(&Vec::from_iter(allowed.filter_map(Silence::of))).copied()
-}
-
-/// Protocols that chaos hosts have no overtime, because it knows their timeouts. Nor has a workload that expects a missed deadline.
-pub(super) fn overtime(file: &File, target: &TargetPlan, is_external: bool) -> Option<Overtime> {
-    let is_expected =
-        file.expect.as_ref().is_some_and(|property| property.value.definition().timed);
-    let has_deadline = file.recovery.is_some();
-    let waits = target.server.is_some() || (is_external && !has_deadline);
-    (waits && !target.is_test() && !is_expected)
-        .then_some(Overtime { limit: Overtime::LIMIT, has_deadline })
 }
 
 /// The operations of clients, and the final read. Where a write may use up what clients are to compete for, half of the

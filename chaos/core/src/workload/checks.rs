@@ -8,7 +8,7 @@ use crate::election;
 use crate::finding::Id;
 use crate::notation::units::{OneOf, Time};
 use crate::notation::{Diagnostic, Document, Spanned, unknown};
-use crate::plan::{Invariant, LoggedCrashes, Property, Refusals, TargetPlan};
+use crate::plan::{AllowedLoss, Invariant, LoggedCrashes, Property, Refusals, TargetPlan};
 use crate::targets::Subject;
 use chaos_node::behaviour::RENEW;
 use chaos_node::{Nanos, Profile};
@@ -38,7 +38,10 @@ pub(super) fn properties(
     let refusals =
         file.refusals.as_ref().filter(|it| !it.value.is_empty()).map(|_| Property::REFUSALS);
     let suite = target.server.as_ref().and_then(|it| it.tests.as_ref()).map(|_| Property::SUITE);
-    for implied in efficiency.into_iter().chain(invariants).chain(refusals).chain(suite) {
+    let is_lossy = file.at_most_once.as_ref().is_some_and(|key| key.value);
+    let once =
+        (is_lossy && checks.contains(&Property::QUEUE_DELIVERY)).then_some(Property::QUEUE_ONCE);
+    for implied in [efficiency, invariants, refusals, suite, once].into_iter().flatten() {
         checks.extend(Some(implied).filter(|it| !checks.contains(it)));
     }
     weaken(document, file.consistency.as_ref(), checks)
@@ -89,6 +92,33 @@ pub(super) fn lease(
         return Ok(Some(lease));
     };
     Err(document.mistake(place, message))
+}
+
+pub(super) fn allowed_loss(
+    document: Document<'_>,
+    file: &File,
+    checks: &[Property],
+) -> Result<Option<AllowedLoss>, Diagnostic> {
+    let recent = file.may_lose.as_ref().map(|key| (AllowedLoss::Recent(key.value.0), key.place));
+    let messages = file
+        .at_most_once
+        .as_ref()
+        .filter(|key| key.value)
+        .map(|key| (AllowedLoss::Messages, key.place));
+    for (loss, place) in recent.into_iter().chain(messages) {
+        if !checks.iter().any(|check| loss.weakens(*check)) {
+            let message = match loss {
+                AllowedLoss::Recent(_) => {
+                    "`may_lose` weakens `linearizable`, which is not checked: remove it. A queue has `at_most_once`"
+                }
+                AllowedLoss::Messages => {
+                    "`at_most_once` needs a queue or `submit`: remove it. A store has `may_lose`"
+                }
+            };
+            return Err(document.mistake(place, message.to_owned()));
+        }
+    }
+    Ok(recent.or(messages).map(|(loss, _)| loss))
 }
 
 /// Puts the guarantees of the key `consistency` in the place of linearizability.
@@ -165,10 +195,13 @@ pub(super) fn allowed_warnings(
     document: Document<'_>,
     written: Vec<Spanned<String>>,
 ) -> Result<BTreeSet<String>, Diagnostic> {
+    /// It is a note now.
+    const FORMER_WARNING: &str = "accepted-id-wide";
     let warnings = CODES.iter().filter(|code| code.severity == Severity::Warning);
     let known: Vec<&str> = warnings.map(|code| code.name).collect();
-    if let Some(Spanned { value, place }) =
-        written.iter().find(|it| !known.contains(&it.value.as_str()))
+    if let Some(Spanned { value, place }) = written
+        .iter()
+        .find(|code| !known.contains(&code.value.as_str()) && code.value != FORMER_WARNING)
     {
         let message = match CODES.iter().find(|code| code.name == value) {
             Some(code) => format!(

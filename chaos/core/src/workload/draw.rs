@@ -51,6 +51,7 @@ pub fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFault>) ->
         settle: workload.settle,
         failover: workload.failover,
         lease: workload.lease,
+        allowed_loss: workload.allowed_loss,
         leader_changes: workload.leader_changes,
         messages_per_operation: workload.messages_per_operation,
         timeouts: workload.timeouts,

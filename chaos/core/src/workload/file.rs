@@ -111,6 +111,12 @@ pub(super) struct File {
     /// For `api: lock`: how long an owner may rely on its lock after it has sent `acquire` or `renew`, from 100ms to 2m.
     /// Without this key a lock never expires. The default `duration` and faults grow with it.
     pub(super) lease: Option<Spanned<Time>>,
+    /// For a store that writes behind: a crash may lose the operations of this last time, such as `200ms`. Losing more
+    /// violates `linearizable`.
+    pub(super) may_lose: Option<Spanned<Time>>,
+    /// For a queue or `submit`: whether it may lose messages. It must then deliver none twice, and new ones must
+    /// arrive after the faults. False by default.
+    pub(super) at_most_once: Option<Spanned<bool>>,
     /// A property that the workload violates on purpose, to demonstrate a known weakness. The campaign
     /// fails if no run violates it.
     pub(super) expect: Option<Spanned<Property>>,

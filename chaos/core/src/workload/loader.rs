@@ -3,10 +3,11 @@
 use super::defaults::Defaults;
 use super::file::{File, TimeoutsFile};
 use super::possible::known_model;
+use super::recovery::RecoveryTimes;
 use super::script::{self, Part};
 use super::target::{TargetFile, TargetReader};
 use super::{Choices, Mix, Sampling, Workload};
-use super::{baseline, checks, own};
+use super::{checks, own};
 use crate::faults::{self, Source, upgrade};
 use crate::notation::units::{OneOf, Rate, Time};
 use crate::notation::{Diagnostic, Document, Location, Spanned, Tree};
@@ -96,18 +97,19 @@ impl Loader<'_> {
         let (keys, hot) = self.keys(raw.keys.clone(), raw.hot_keys.take(), &target, &checks)?;
         let operations = self.operations(raw.operations.take(), &profile, &subject)?;
         let read = self.read(raw.read.take(), &profile)?;
-        let recovery = raw.recovery.map_or(self.defaults.recovery, |Time(nanos)| nanos);
+        let recovery = RecoveryTimes::of(&raw, &self.defaults, &target, subject.system().is_some());
         let (model, serving) = (self.model(raw.model.take(), &profile)?, target.serving(nodes));
         Ok(Workload {
             conditions: checks::conditions(&raw, &subject),
-            overtime: baseline::overtime(&raw, &target, subject.system().is_some()),
+            overtime: recovery.overtime,
+            allowed_loss: checks::allowed_loss(document, &raw, &checks)?,
             name: raw.name.unwrap_or_else(|| stem(self.document.name)),
             about: raw.about.unwrap_or_default(),
             nodes: sizes[0],
             clients: clients[0],
             duration,
             has_default_duration: raw.duration.is_none(),
-            assumed_timeout: self.assumed_timeout(&subject, recovery),
+            assumed_timeout: recovery.assumed_timeout,
             sampling: Sampling::CURRENT,
             every: every[0],
             keys: keys[0],
@@ -132,11 +134,13 @@ impl Loader<'_> {
             tour: self.ending("tour", raw.tour, scripted, serving, read)? == Some(true),
             calm: self.calm(raw.calm, duration)?,
             read,
-            recovery,
-            startup: raw.recovery.is_none().then_some(Nanos::ZERO),
+            recovery: recovery.usual,
+            startup: recovery.startup,
             is_external: subject.system().is_some(),
             requested: raw.checks.unwrap_or_default(),
-            settle: raw.settle.map_or(default_settle(read, &checks, recovery), |Time(nanos)| nanos),
+            settle: raw
+                .settle
+                .map_or(default_settle(read, &checks, recovery.usual), |Time(nanos)| nanos),
             default_settle: raw.settle.is_none().then(|| own_settle(&subject, &checks)),
             lease: checks::lease(document, raw.lease.as_ref(), &profile, &checks)?,
             failover: raw.failover.map(|Time(nanos)| nanos),
@@ -225,13 +229,6 @@ impl Loader<'_> {
 
     fn mistake(&self, location: Location, message: String) -> Diagnostic {
         self.document.mistake(location, message)
-    }
-
-    /// A system that recovers within some time has no longer timeout.
-    fn assumed_timeout(&self, subject: &Subject, recovery: Nanos) -> Option<Nanos> {
-        let is_unknown = subject.system().is_some() || recovery > Defaults::USUAL.recovery;
-        let default = self.defaults.timeout.filter(|_| recovery == self.defaults.recovery);
-        default.or(is_unknown.then_some(recovery))
     }
 
     /// Rejects keys about clients if there are none.

@@ -19,6 +19,7 @@ mod long_fault;
 pub mod operations;
 mod own;
 mod possible;
+mod recovery;
 mod sampling;
 mod script;
 mod strikes;
@@ -125,6 +126,7 @@ pub struct Workload {
     pub default_settle: Option<Nanos>,
     /// How long a lock is held without a renewal, if it expires.
     pub lease: Option<Nanos>,
+    pub allowed_loss: Option<crate::plan::AllowedLoss>,
     /// How soon a connected majority must have a leader while faults last, if the file says so.
     pub failover: Option<Nanos>,
     pub leader_changes: Option<u32>,

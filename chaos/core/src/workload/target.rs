@@ -69,6 +69,9 @@ pub(super) struct TargetSettings {
     /// For a cluster that forms by joining. Its nodes start one after the other, and get arguments in `CHAOS_FIRST_BOOT`
     /// when they start without data.
     first_boot: Option<Spanned<FirstBoot>>,
+    /// Whether the standard output of nodes is a terminal. Set it if their lines arrive late, or if your patterns are
+    /// for the format that they print on one.
+    terminal: Option<bool>,
     /// How clients talk to your server: a command that starts a client, `redis`, `maelstrom`, or rules
     /// for HTTP. Without it, containers are only checked for crashes and health.
     client: Option<Spanned<ClientRules>>,
@@ -444,6 +447,7 @@ impl TargetReader<'_> {
             || raw.names.is_some()
             || raw.peers.is_some()
             || raw.first_boot.is_some()
+            || raw.terminal.is_some()
             || raw.localhost.is_some()
             || raw.setup.is_some()
             || raw.memory.or(raw.disk).is_some()
@@ -472,6 +476,7 @@ impl TargetReader<'_> {
             client,
             api: raw.api().to_owned(),
             own_operations: raw.own_operations.clone(),
+            terminal: raw.terminal,
             first_boot: raw.first_boot.clone().map(|arguments| arguments.value),
             leader: text(&raw.leader),
             follows: text(&raw.follows),

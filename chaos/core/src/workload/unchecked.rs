@@ -21,6 +21,8 @@ pub fn unchecked(workload: &Workload) -> Vec<String> {
         optional.extend(election::properties(server));
         optional.push(Property::ELECTION_SAFETY);
         optional.extend(overlap::is_visible(server).then_some(Property::ONE_LEADER));
+    } else if replicas > 1 && workload.target.hides_serving_node() {
+        all.push("failovers, because the client does not say which node served (`leader`, or `${address}` in place of `${addresses}`)");
     } else if has_clients && replicas > 1 && !workload.read.own_state {
         all.push("elections, if it has any (`leader` and `steps_down`)");
     }
@@ -67,7 +69,7 @@ pub fn possible_gaps(workload: &Workload) -> BTreeSet<Diagnostic> {
     let are_replicas = stores && !asks_each_node && server.is_some_and(|it| it.roles.len() <= 1);
     let elects = workload.checks.contains(&Property::ELECTION_SAFETY)
         || server.is_some_and(|it| it.reports_leaders());
-    if nodes >= 2 && (elects || are_replicas) {
+    if nodes >= 2 && (elects || (are_replicas && !workload.target.hides_serving_node())) {
         gaps.insert(Diagnostic::NoFailover);
     }
     if workload.target.is_election() {

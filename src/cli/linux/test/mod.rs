@@ -11,7 +11,6 @@ use crate::campaign::{Campaign, CampaignOptions};
 use crate::cli::args::TestArgs;
 use crate::cli::exit::{Blame, ExitCode, Failure};
 use crate::cli::say::complain;
-use crate::debug_log;
 use crate::platform::exact::kernel;
 use crate::secrets::is_secret;
 use anyhow::{Context, anyhow};
@@ -168,10 +167,6 @@ fn inherited() -> (BTreeMap<String, String>, BTreeSet<String>) {
     let is_known = |name: &str| INHERITED.contains(&name) || name.starts_with("LC_");
     let all = crate::environment::variables().filter(|(name, _)| {
         is_known(name) || PASSED_PREFIXES.iter().any(|it| name.starts_with(it))
-    });
-    let all = all.filter_map(|(name, value)| match name.as_str() {
-        debug_log::VARIABLE => Some((name, debug_log::without_ours(&value)?)),
-        _ => Some((name, value)),
     });
     let (saved, passed): (_, BTreeMap<_, _>) = all.partition(|(name, value)| {
         // Options may have a password, or a URL with one.

@@ -1,12 +1,15 @@
 //! What a run in overtime and its world tell each other. Both are on one thread.
 
 use chaos_core::driver::Overdue;
+use chaos_core::plan::Property;
 use std::cell::Cell;
 
 #[derive(Default)]
 pub struct Overtime {
     overdue: Cell<Option<Overdue>>,
     is_cancelled: Cell<bool>,
+    /// A property whose violation no wait can change.
+    pub(super) violated: Cell<Option<Property>>,
 }
 
 impl Overtime {

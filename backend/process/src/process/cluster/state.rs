@@ -11,7 +11,7 @@ use super::surroundings::Surroundings;
 use super::traffic::Traffic;
 use crate::process::launcher::{Launcher, Site};
 use chaos_core::diagnostic::Diagnostic;
-use chaos_core::driver::{Deadline, Overdue};
+use chaos_core::driver::{Overdue, Pace, Wait};
 use chaos_core::facts::Payload;
 use chaos_core::facts::notes::Note;
 use chaos_core::facts::probe::Stage;
@@ -96,13 +96,31 @@ impl Cluster {
         }
     }
 
-    /// Until when a stage waits that has not recovered yet.
-    pub(super) fn wait_limit(&mut self, stage: Stage, deadline: Deadline) -> Nanos {
-        if self.overtime.is_cancelled() || self.has_crashed() {
-            return deadline.usual;
+    /// A stage is still pending after an attempt that began at this time. Waits for the next one, or returns false if
+    /// the time is over.
+    pub(super) async fn retry(
+        &mut self,
+        stage: Stage,
+        mut wait: Wait,
+        pace: Pace,
+        began: Nanos,
+    ) -> Result<bool, String> {
+        let (now, was_cancelled) = (self.now(), self.overtime.is_cancelled());
+        if was_cancelled || self.has_crashed() || (now >= wait.usual && self.is_decided()) {
+            wait = wait.without_overtime();
         }
-        self.set_overdue(deadline.overdue(stage, self.now()));
-        deadline.last()
+        let Some(next) = wait.retry(pace, began, now) else { return Ok(false) };
+        self.set_overdue(wait.overdue(stage, now + Nanos(1)));
+        let is_shortened = |cluster: &Cluster| cluster.overtime.is_cancelled() != was_cancelled;
+        self.until(tokio::time::sleep((next - now).into()), is_shortened).await?;
+        Ok(true)
+    }
+
+    /// Whether a violation is final, so that the run needs no overtime. Records that.
+    pub(super) fn is_decided(&mut self) -> bool {
+        let Some(property) = self.overtime.violated.get() else { return false };
+        self.record(NodeId(1), Note::Decided(property));
+        true
     }
 
     /// Waits for one event and handles it. It can be cancelled. An error ends the run.

@@ -13,6 +13,7 @@ use chaos_core::plan::Plan;
 use chaos_node::{NodeId, Observation, Reply};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::path::Path;
 
 #[derive(Default)]
 pub(super) struct Traffic {
@@ -21,6 +22,8 @@ pub(super) struct Traffic {
     unasked: BTreeSet<NodeId>,
     /// The node of each client's last request.
     requests: BTreeMap<usize, NodeId>,
+    /// Whether the nodes had no traffic in their boot.
+    booted_apart: bool,
 }
 
 impl Traffic {
@@ -28,6 +31,7 @@ impl Traffic {
         if plan.target.server.is_none() || plan.serving() < 2 {
             return Traffic::default();
         }
+        let booted_apart = are_apart(context, nodes);
         if !plan.target.is_clientless() && plan.serving() == plan.nodes {
             context.site.arena.with_traffic(|links| links.forget_traffic());
         }
@@ -36,7 +40,7 @@ impl Traffic {
             .filter(|id| !shares_file(context, &nodes[*id]))
             .collect();
         let unasked = if plan.target.is_clientless() { BTreeSet::new() } else { watched.clone() };
-        Traffic { watched, unasked, requests: BTreeMap::new() }
+        Traffic { watched, unasked, requests: BTreeMap::new(), booted_apart }
     }
 
     pub(super) fn asked(&mut self, client: usize, node: NodeId) {
@@ -51,6 +55,11 @@ impl Traffic {
         if matches!(attempt, Attempt::Answered(Reply::Ok(_) | Reply::Redirect(Some(_)))) {
             self.watched.remove(&node);
         }
+    }
+
+    /// Whether no node has shown a sign of knowing another in the whole run.
+    pub(super) fn is_absent(&self, context: &Context, nodes: &Nodes) -> bool {
+        self.booted_apart && are_apart(context, nodes)
     }
 
     /// The node is about to restart, or the run is over.
@@ -69,12 +78,22 @@ impl Traffic {
 /// Whether a node has a file of the shared drive open, as one does that waits for a lock there.
 fn shares_file(context: &Context, node: &Node) -> bool {
     let drive = &context.site.place(node.id).drive;
-    let is_used = fs::read_dir(drive).is_ok_and(|mut files| files.next().is_some());
-    let (true, Ok(drive)) = (is_used, drive.canonicalize()) else { return false };
+    let (true, Ok(drive)) = (is_used(drive), drive.canonicalize()) else { return false };
     let tables =
         node.processes().into_iter().flat_map(|pid| fs::read_dir(format!("/proc/{pid}/fd")));
     tables
         .flatten()
         .flatten()
         .any(|file| fs::read_link(file.path()).is_ok_and(|path| path.starts_with(&drive)))
+}
+
+fn are_apart(context: &Context, nodes: &Nodes) -> bool {
+    let has_traffic = |node: &Node| {
+        context.site.arena.with_traffic(|links| links.has_traffic(Endpoint::of(node.id)))
+    };
+    !nodes.iter().any(has_traffic) && !is_used(&context.site.place(NodeId(1)).drive)
+}
+
+fn is_used(drive: &Path) -> bool {
+    fs::read_dir(drive).is_ok_and(|mut files| files.next().is_some())
 }

@@ -85,7 +85,7 @@ impl Open {
         let merged = Process::new("sh").args(["-c", r#"exec "$@" 2>&1"#, "sh", &process.program]);
         let mut merged = merged.args(&process.args).env("PAGER", "cat");
         merged.env.extend(process.env.iter().cloned());
-        let command = NodeCommand { is_line_buffered: true, ..command(site, node, &merged)? };
+        let command = NodeCommand { has_terminal: true, ..command(site, node, &merged)? };
         let (process, input, output) = ClientProcess::start(site, &command)?;
         Ok(Open {
             pool,

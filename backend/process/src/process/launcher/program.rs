@@ -112,6 +112,10 @@ impl ClientFailures {
         self.last.as_ref()
     }
 
+    pub(in crate::process) fn hangs(&self) -> u32 {
+        if self.last().is_some_and(ClientFailure::is_hang) { self.count } else { 0 }
+    }
+
     /// What to report if the cluster has not served.
     pub(in crate::process) fn diagnostic(&self) -> Option<Diagnostic> {
         match self.last()?.symptom {

@@ -6,7 +6,7 @@ use super::link::Link;
 use super::program::ClientProgram;
 use super::runner::{hosts, runner};
 use crate::antithesis;
-use crate::process::{Kind, NodeCommand, find_program};
+use crate::process::{Kind, NodeCommand, find_program, line_buffering};
 use chaos_checker::{Event, EventType};
 use chaos_core::client::INITIAL_STATE;
 use chaos_core::plan::ClusterSpec;
@@ -87,13 +87,19 @@ impl Launcher for Installed {
 
     fn launch(&self, site: &Site, start: Start) -> io::Result<(Vec<NodeCommand>, Nanos)> {
         let place = site.place(start.node);
-        let launch = if start.is_upgraded {
+        let mut launch = if start.is_upgraded {
             self.system.launch_upgraded(place)
         } else {
             self.system.launch(place)
         };
         for (name, text) in launch.files.iter().filter(|_| start.is_new) {
             fs::write(place.data.join(name), text)?;
+        }
+        let directory = antithesis::directory(place);
+        for process in &mut launch.processes {
+            let mut env = process.env.drain(..).collect();
+            line_buffering::enable(&site.spec, &directory, &directory, &mut env)?;
+            process.env.extend(env);
         }
         let kind = Kind::System { ordinary_user: launch.ordinary_user };
         Ok((

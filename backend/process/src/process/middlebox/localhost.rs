@@ -23,6 +23,8 @@ pub(in crate::process) struct SharedLocalhost {
     owners: BTreeMap<u16, Ipv4Addr>,
     /// The protocol, sender and receiver of each flow that was sent to 127.0.0.1, and not to a node's own address.
     local_flows: BTreeSet<(u8, SocketAddrV4, SocketAddrV4)>,
+    /// Who last sent a datagram, by protocol, listed port and the sender's port. Its response may go to 127.0.0.1.
+    askers: BTreeMap<(u8, u16, u16), Ipv4Addr>,
     /// The listed ports that another node has contacted at an address that leads there.
     reached: BTreeSet<u16>,
     /// The local addresses that nodes have contacted although they are not shared, by sender and port.
@@ -35,8 +37,17 @@ pub(in crate::process) struct SharedLocalhost {
 impl SharedLocalhost {
     pub(in crate::process) fn new(slot: u8, nodes: u16, ports: &LocalPorts) -> SharedLocalhost {
         let owners = owners(slot, nodes, ports);
-        let (local_flows, reached, unshared) = Default::default();
-        SharedLocalhost { slot, nodes, owners, local_flows, reached, unshared, is_offloaded: false }
+        let (askers, local_flows, reached, unshared) = Default::default();
+        SharedLocalhost {
+            slot,
+            nodes,
+            owners,
+            askers,
+            local_flows,
+            reached,
+            unshared,
+            is_offloaded: false,
+        }
     }
 
     /// Records where a node looks for its peers.
@@ -80,7 +91,13 @@ impl SharedLocalhost {
         let (mut packet, own) = (Packet::parse(frame)?, of_endpoint(self.slot, wire, self.nodes));
         packet.from.set_ip(own);
         if *packet.to.ip() == LOCALHOST {
-            packet.to.set_ip(*self.owners.get(&packet.to.port()).filter(|it| **it != own)?);
+            if packet.protocol == UDP && !self.owners.contains_key(&packet.from.port()) {
+                self.askers.insert((UDP, packet.to.port(), packet.from.port()), own);
+            }
+            let asker = self.askers.get(&(packet.protocol, packet.from.port(), packet.to.port()));
+            packet.to.set_ip(
+                *self.owners.get(&packet.to.port()).or(asker).filter(|peer| **peer != own)?,
+            );
             self.local_flows.insert((packet.protocol, packet.from, packet.to));
         } else {
             self.local_flows.remove(&(packet.protocol, packet.from, packet.to));

@@ -27,7 +27,8 @@ pub enum Ending {
 #[derive(Clone, Copy, Debug)]
 pub struct Response {
     pub began: Nanos,
-    pub node: NodeId,
+    /// None if the client has chosen one itself.
+    pub node: Option<NodeId>,
     pub has_written: bool,
 }
 
@@ -117,7 +118,7 @@ impl Load {
 
     pub(super) fn succeeded(&mut self, response: Response) {
         if response.has_written {
-            self.last_writer = Some(response.node);
+            self.last_writer = response.node;
         }
     }
 

@@ -182,7 +182,7 @@ impl Script {
         self.load.succeeded(response);
         if let Some(start) = &mut self.start
             && response.began >= start.time
-            && start.nodes.contains(&response.node)
+            && response.node.is_none_or(|node| start.nodes.contains(&node))
         {
             start.operations += 1;
             start.writes += u32::from(response.has_written);

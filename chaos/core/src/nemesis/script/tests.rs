@@ -201,7 +201,7 @@ const FAILOVER: &str = "  - inject: { fault: { pause: {} }, nodes: [leader], as:
 clients: 1";
 
 fn wrote(script: &mut Played, node: u16, began: Nanos) {
-    script.0.succeeded(Response { began, node: NodeId(node), has_written: true });
+    script.0.succeeded(Response { began, node: Some(NodeId(node)), has_written: true });
 }
 
 #[test]

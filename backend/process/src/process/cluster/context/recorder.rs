@@ -1,5 +1,6 @@
 //! What nodes and chaos have observed in a run so far.
 
+use chaos_core::facts::notes::Note;
 use chaos_core::facts::{Payload, Recorded};
 use chaos_core::network::Sent;
 use chaos_node::{Nanos, NodeId};
@@ -16,6 +17,7 @@ pub struct Recorder {
     trouble: Option<String>,
     /// Whether a part of the history that has left the guest showed that the client works.
     pub has_working_client: bool,
+    pub has_failed_assertion: bool,
 }
 
 impl Recorder {
@@ -24,6 +26,8 @@ impl Recorder {
     }
 
     pub fn record(&mut self, time: Nanos, node: NodeId, payload: Payload) {
+        self.has_failed_assertion |=
+            matches!(&payload, Payload::Note(Note::Assertion(hit)) if hit.is_violation());
         self.recorded.record(time, node, payload);
     }
 

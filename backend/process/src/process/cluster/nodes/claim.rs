@@ -1,7 +1,7 @@
 //! The processes that may have logged that their node leads.
 //!
 //! A leader that exits below a supervisor logs nothing, and its node runs on. All processes of a node share its output,
-//! so any that ran when the line was read may have printed it, except for `sleep`.
+//! so any that had written something when the line was read may have printed it.
 
 use super::node::Node;
 use crate::process::NodeProcess;
@@ -21,7 +21,7 @@ impl Claimants {
         // A fork may be about to execute `sleep`, so it counts only from the next check on.
         let claimant =
             |pid| Claimant { pid, may_print: program(pid).is_some_and(|name| name != "sleep") };
-        Claimants(all.filter(|pid| !own.contains(pid)).map(claimant).collect())
+        Claimants(all.filter(|pid| !own.contains(pid) && has_written(*pid)).map(claimant).collect())
     }
 
     /// Whether one has exited since the last call.
@@ -38,4 +38,10 @@ impl Claimants {
         });
         has_lost
     }
+}
+
+/// True if the kernel does not say.
+fn has_written(pid: i32) -> bool {
+    let counters = std::fs::read_to_string(format!("/proc/{pid}/io")).unwrap_or_default();
+    !counters.lines().any(|line| line == "wchar: 0")
 }

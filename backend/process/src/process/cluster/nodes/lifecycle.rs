@@ -2,11 +2,11 @@
 
 use super::disk;
 use super::dns::NameServer;
-use super::log;
 use super::node::{Hold, Node, Phase};
 use super::service::Exit;
 use crate::process::cluster::context::{Context, News, Source, TICK, Timer};
 use crate::process::launcher::{Site, Start};
+use crate::process::line_buffering;
 use chaos_core::check::EXITED;
 use chaos_core::network::Endpoint;
 use chaos_node::{Nanos, NodeId, Observation};
@@ -49,7 +49,7 @@ pub fn launch(context: &mut Context, node: &mut Node, now: Nanos) -> Result<Nano
     let (commands, delay) = launched.map_err(|error| format!("cannot prepare {id}: {error}"))?;
     for mut command in commands {
         command.intercepted = disk::intercepts_syncs(&site.spec);
-        command.is_line_buffered = log::is_evidence(&site.spec);
+        command.has_terminal = line_buffering::needs_terminal(&site.spec, id);
         let failed = |error| format!("cannot start {id} ({}): {error}", command.program.display());
         let mut process = site.arena.spawn(id, &command).map_err(failed)?;
         if let Some(syncs) = process.take_syncs() {

@@ -3,7 +3,6 @@
 use chaos_core::crash_reports::matching_form;
 use chaos_core::facts::log_times::LogTimes;
 use chaos_core::plan::ClusterSpec;
-use chaos_core::plan::server::ClientRules;
 use chaos_node::Nanos;
 use regex_lite::Regex;
 
@@ -71,18 +70,6 @@ impl Log {
     pub fn end(&self, most: usize) -> String {
         String::from_utf8_lossy(&self.bytes[self.bytes.len().saturating_sub(most)..]).into_owned()
     }
-}
-
-/// Whether the workload has a pattern for the log of the user's server. A Maelstrom node logs only to standard error.
-pub(super) fn is_evidence(spec: &ClusterSpec) -> bool {
-    let Some(server) = &spec.target.server else { return false };
-    let of_roles = server.roles.iter().map(|role| &role.ready);
-    let mut patterns =
-        of_roles.chain([&server.ready, &server.leader, &server.follows, &server.steps_down]);
-    server.client != ClientRules::Maelstrom
-        && (patterns.any(Option::is_some)
-            || !server.promises.is_empty()
-            || !spec.never_logged.is_empty())
 }
 
 /// How many lines begin at this offset or later. A killed process may have left half a line before it.

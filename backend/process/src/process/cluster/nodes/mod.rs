@@ -123,6 +123,10 @@ impl Nodes {
         }
     }
 
+    pub(super) fn have_forbidden_line(&self) -> bool {
+        self.iter().any(|node| !node.output.matches.is_empty())
+    }
+
     /// Handles whole lines of a node's output. An error ends the run.
     pub(super) fn printed(
         &mut self,

@@ -283,6 +283,17 @@ fn not_serving(cluster: &mut Cluster, why: &str) -> Option<String> {
         Some((node, _, log)) => {
             format!("{node} ended before the cluster served{}", log_end(log.trim_end()))
         }
+        None if site
+            .spec
+            .target
+            .server
+            .as_ref()
+            .is_some_and(|server| !server.localhost.is_empty()) =>
+        {
+            format!(
+                "{reason}. With `localhost`, clients come from an address such as 10.0.0.9, so the server must not trust only 127.0.0.1, as Redis does in protected mode"
+            )
+        }
         None => reason,
     })
 }

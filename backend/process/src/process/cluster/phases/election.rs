@@ -2,7 +2,7 @@
 
 use crate::process::cluster::context::TICK;
 use crate::process::cluster::state::Cluster;
-use chaos_core::driver::Deadline;
+use chaos_core::driver::{Pace, Wait};
 use chaos_core::election::STEADY;
 use chaos_core::facts::probe::{Samples, Stage};
 use chaos_core::plan::{Plan, Property};
@@ -33,11 +33,7 @@ pub(super) async fn first_leader(cluster: &mut Cluster) -> Result<Result<(), Str
 }
 
 /// Waits until the election is over or its time is, and records when that was. The properties decide which.
-pub(super) async fn settle(
-    cluster: &mut Cluster,
-    plan: &Plan,
-    deadline: Deadline,
-) -> Result<(), String> {
+pub(super) async fn settle(cluster: &mut Cluster, plan: &Plan, wait: Wait) -> Result<(), String> {
     let (began, mut since) = (cluster.now(), None);
     let outsiders = outsiders(cluster, plan);
     let mut presumptions = None;
@@ -48,39 +44,35 @@ pub(super) async fn settle(
         let (live, now): (Vec<NodeId>, _) = (live.map(|node| node.id).collect(), cluster.now());
         let count = election.observer.presumptions();
         let is_contested = presumptions.replace(count).is_some_and(|before| before != count);
-        let is_over = if !is_contested && election.observer.is_settled(&live, &plan.checks) {
+        // An old status would look like an overlap of leaders.
+        if let Some(overdue) = wait.overdue(Stage::Election, now)
+            && !plan.checks.contains(&Property::ONE_LEADER)
+        {
+            election.slow_down(Pace::Poll.pause(overdue.waited).min(STEADY).into());
+        }
+        if !is_contested && election.observer.is_settled(&live, &plan.checks) {
             let steady = now - *since.get_or_insert(now);
-            match plan.target.is_election() && election.observer.has_overlapped() {
-                // A split brain may recur, and no client would notice.
-                true => steady >= STEADY * 5,
-                false => steady >= STEADY || now >= deadline.last(),
+            // A split brain may recur, and no client would notice.
+            let may_recur = plan.target.is_election() && election.observer.has_overlapped();
+            if steady >= STEADY * 5 || (!may_recur && (steady >= STEADY || now >= wait.last())) {
+                break;
             }
-        } else if now >= deadline.usual
+            cluster.until(sleep(TICK.into()), |_| false).await?;
+            continue;
+        }
+        since = None;
+        if now >= wait.usual
             && let Some(reason) = election.observer.wrong_rule()
         {
             cluster.inconclusive(reason);
-            true
-        } else if now >= deadline.usual && election.observer.is_in_doubt(&live) {
-            // A leader that has exited never steps down, so overtime would decide nothing.
-            since = None;
-            true
-        } else {
-            since = None;
-            now >= cluster.wait_limit(Stage::Election, deadline)
-        };
-        if is_over {
             break;
         }
-        let pause =
-            deadline.overdue(Stage::Election, now).map_or(TICK, |it| it.pause().min(STEADY));
-        // An old status would look like an overlap of leaders.
-        if let Some(election) = &cluster.nodes.election
-            && deadline.overdue(Stage::Election, now).is_some()
-            && !plan.checks.contains(&Property::ONE_LEADER)
-        {
-            election.slow_down(pause.into());
+        // A leader that has exited never steps down, so overtime would decide nothing.
+        let wait =
+            if election.observer.is_in_doubt(&live) { wait.without_overtime() } else { wait };
+        if !cluster.retry(Stage::Election, wait, Pace::Poll, now).await? {
+            break;
         }
-        cluster.until(sleep(pause.into()), |_| false).await?;
     }
     let (settled, before, after) = (since.unwrap_or(cluster.now()), Vec::new(), Vec::new());
     let samples =

@@ -4,17 +4,14 @@ use crate::process::cluster::nodes::{STEADY, Service};
 use crate::process::cluster::services::inspect::{POLL, service};
 use crate::process::cluster::state::Cluster;
 use chaos_core::check::{HEALTHY, UNHEALTHY};
-use chaos_core::driver::Deadline;
+use chaos_core::driver::{Pace, Wait};
 use chaos_core::facts::probe::{Samples, Stage, lost};
-use chaos_node::{Nanos, NodeId, Observation};
+use chaos_node::{NodeId, Observation};
 use std::collections::BTreeSet;
 use tokio::time::sleep;
 
-/// With longer pauses, the traffic of a worker would not count as sustained.
-const LONGEST_POLL: Nanos = Nanos::from_secs(2);
-
 /// Waits until all nodes stay healthy, one has crashed, or the time is over. Notes the health of each.
-pub(super) async fn recover(cluster: &mut Cluster, mut deadline: Deadline) -> Result<(), String> {
+pub(super) async fn recover(cluster: &mut Cluster, mut wait: Wait) -> Result<(), String> {
     if cluster.nodes.iter().any(|node| node.service.is_none()) {
         return Ok(());
     }
@@ -23,7 +20,7 @@ pub(super) async fn recover(cluster: &mut Cluster, mut deadline: Deadline) -> Re
     let before: Vec<_> =
         cluster.nodes.iter().flat_map(|node| service(node).baseline.samples(node.id)).collect();
     // The final reads may have taken all the time.
-    deadline.usual = deadline.usual.max(healthy_since + STEADY);
+    wait.usual = wait.usual.max(healthy_since + STEADY);
     // A check that passed during the faults says nothing.
     cluster.services.await_health(healthy_since);
     cluster.services.sample_activity(&cluster.nodes, true, cluster.now());
@@ -32,21 +29,21 @@ pub(super) async fn recover(cluster: &mut Cluster, mut deadline: Deadline) -> Re
         cluster.services.sample_activity(&cluster.nodes, false, now);
         let after: Vec<_> =
             cluster.nodes.iter().flat_map(|node| cluster.services.samples(node, now)).collect();
-        let is_over = if lost(&before, &after).is_empty() {
-            cluster.set_overdue(None);
-            now >= healthy_since + STEADY
-        } else {
-            healthy_since = now;
-            now > cluster.wait_limit(Stage::Services, deadline)
-        };
-        if is_over || cluster.has_crashed() {
+        if cluster.has_crashed() {
             break after;
+        } else if lost(&before, &after).is_empty() {
+            cluster.set_overdue(None);
+            if now >= healthy_since + STEADY {
+                break after;
+            }
+            cluster.until(sleep(POLL.into()), |_| false).await?;
+        } else {
+            let is_over = !cluster.retry(Stage::Services, wait, Pace::Poll, now).await?;
+            healthy_since = cluster.now();
+            if is_over {
+                break after;
+            }
         }
-        let pause =
-            cluster.overtime.overdue().map_or(POLL, |it| it.pause().clamp(POLL, LONGEST_POLL));
-        // The samples must be good for the whole steady time, of which a long pause is no part.
-        healthy_since += pause - POLL;
-        cluster.until(sleep(pause.into()), |_| false).await?;
     };
     let mut unfinished = BTreeSet::new();
     if cluster.has_crashed() {

@@ -12,6 +12,7 @@
 pub(super) mod boot;
 mod boot_faults;
 pub(super) mod checkpoints;
+mod decided;
 mod election;
 mod health;
 mod main_driver;

@@ -4,7 +4,7 @@ use super::checkpoints::{self, Change, Host};
 use super::main_driver::{self, MainDriver};
 use super::probe::{Prober, Served};
 use super::transport::Transport;
-use super::{election, health, suite, template};
+use super::{decided, election, health, suite, template};
 use crate::process::Recording;
 use crate::process::cluster::context::{Context, News, Timer};
 use crate::process::cluster::faults::watch_points;
@@ -39,6 +39,10 @@ struct Run<'a, 'p> {
     has_ended: bool,
     has_client_failed: bool,
     has_injected: bool,
+    /// When a run in overtime next checks whether it must still wait.
+    next_look: Nanos,
+    /// How often the program of the reader has hung in a row.
+    hangs: u32,
     /// Why the program of the reader keeps failing although all nodes listen. The cluster is then not to blame.
     broken_reader: Option<(Diagnostic, String)>,
 }
@@ -120,11 +124,22 @@ pub async fn run<'p>(
         has_ended: false,
         has_client_failed: false,
         has_injected: false,
+        next_look: Nanos::ZERO,
+        hangs: 0,
         broken_reader: None,
     }
     .drive()
     .await?;
-    last_tasks(cluster, plan, driver.last_tasks(), listening, main_drivers).await
+    let tasks = driver.last_tasks();
+    // With a deadline, these have no overtime. A last command needs a cluster that has had its whole time.
+    let waits = |task: &Task| matches!(task, Task::AwaitHealth(_) | Task::AwaitElection(_));
+    if !plan.has_deadline()
+        && !has_ending
+        && (tasks.iter().any(waits) || plan.checks.contains(&Property::SUITE))
+    {
+        decided::look_for_violation(cluster, plan, driver);
+    }
+    last_tasks(cluster, plan, tasks, listening, main_drivers).await
 }
 
 /// `listening` is the number of listeners before the faults.
@@ -153,6 +168,9 @@ async fn last_tasks(
     }
     for node in (1..=plan.nodes).map(NodeId) {
         cluster.traffic.conclude(&mut cluster.context, &cluster.nodes, node);
+    }
+    if !plan.target.is_clientless() && cluster.traffic.is_absent(&cluster.context, &cluster.nodes) {
+        cluster.diagnose(Diagnostic::NodesUnconnected { nodes: plan.nodes });
     }
     if let Some(overtime) = plan.baseline.overtime
         && cluster.overtime.is_cancelled()
@@ -215,6 +233,9 @@ impl Run<'_, '_> {
         let ready = self.cluster.now();
         self.driver.start(ready);
         while self.checkpoint(ready)? && self.work().await? == Pause::Checkpoint {}
+        if self.hangs > 0 {
+            self.cluster.record(NodeId(1), Note::ClientHung(self.hangs));
+        }
         self.broken_reader.take().map_or(Ok(()), |(diagnostic, reason)| {
             self.cluster.diagnose(diagnostic);
             Err(reason)
@@ -240,6 +261,10 @@ impl Run<'_, '_> {
                 self.driver.end_overtime();
             }
             let now = self.cluster.now();
+            if self.driver.overdue(now).is_some() && now >= self.next_look {
+                self.next_look = now * 2;
+                decided::end_needless_wait(self.cluster, self.plan, self.driver);
+            }
             self.cluster.set_overdue(self.driver.overdue(now));
             if self.driver.is_idle() || self.is_over(now) {
                 return Ok(Pause::Done);
@@ -460,7 +485,10 @@ impl Run<'_, '_> {
             self.cluster.nodes.iter().take(self.plan.serving().into()),
         );
         self.broken_reader = None;
-        if failures.is_broken() && serving.all(template::listens) {
+        self.hangs = failures.hangs();
+        // After a fault it may rightly wait for a node, which a control decides.
+        let is_broken = failures.is_broken() || (self.hangs > 0 && !self.has_injected);
+        if is_broken && serving.all(template::listens) {
             self.broken_reader =
                 failures.diagnostic().zip(failures.last().map(ToString::to_string));
             self.has_ended |= failures.is_hopeless();

@@ -7,7 +7,7 @@ use super::template;
 use crate::process::cluster::commands::{Finished, SuiteBaseline};
 use crate::process::cluster::state::Cluster;
 use chaos_core::diagnostic::Diagnostic;
-use chaos_core::driver::Deadline;
+use chaos_core::driver::{Pace, Wait};
 use chaos_core::facts::notes::{CommandResult, Note, SuiteFailure, SuiteResult, TestOutcome};
 use chaos_core::facts::probe::{Outcome, Probe, Sample, Samples, Stage};
 use chaos_core::plan::Plan;
@@ -18,8 +18,6 @@ use tokio::time::sleep;
 
 /// Faults reach all tests of a suite that takes less.
 const SLOW: Nanos = Nanos::from_secs(4);
-const FIRST_PAUSE: Nanos = Nanos::from_millis(500);
-const LONGEST_PAUSE: Nanos = Nanos::from_secs(32);
 
 /// The error says why the suite can show nothing.
 pub(super) async fn record(cluster: &mut Cluster, command: &TestCommand) -> Result<(), String> {
@@ -66,19 +64,14 @@ pub(super) async fn start_early(cluster: &mut Cluster, plan: &Plan) -> Result<()
     cluster.until(sleep(lead.into()), |_| false).await.map(drop)
 }
 
-pub(super) async fn repeat(
-    cluster: &mut Cluster,
-    plan: &Plan,
-    deadline: Deadline,
-) -> Result<(), String> {
+pub(super) async fn repeat(cluster: &mut Cluster, plan: &Plan, wait: Wait) -> Result<(), String> {
     let Some(template) = &plan.template else { return Ok(()) };
     let Some(command) = template.of_kind(CommandKind::Suite) else { return Ok(()) };
     let node = command.node.unwrap_or(NodeId(1));
-    let (began, mut pause) = (cluster.now(), FIRST_PAUSE);
+    let (began, mut is_first) = (cluster.now(), true);
     // That crash is the finding.
     while command.node.is_none_or(|node| !cluster.node(node).is_over()) {
-        let is_last = cluster.has_crashed()
-            || (pause > FIRST_PAUSE && cluster.now() >= cluster.wait_limit(Stage::Suite, deadline));
+        let has_crashed = cluster.has_crashed();
         let (started, connected) = (cluster.now(), connections(cluster, command));
         let finished = template::execute(cluster, command, &template.env).await?;
         let (before, after) = (required(baseline(cluster), node), sampled(&finished, node));
@@ -94,19 +87,14 @@ pub(super) async fn repeat(
         if has_passed && connected.is_some() && connected == connections(cluster, command) {
             cluster.diagnose(Diagnostic::SuiteUnconnected);
         }
-        if has_passed || is_last {
+        let counted = if std::mem::take(&mut is_first) { Nanos::ZERO } else { started };
+        if has_passed
+            || has_crashed
+            || !cluster.retry(Stage::Suite, wait, Pace::Round, counted).await?
+        {
             note(cluster, node, finished, samples);
             break;
         }
-        // One execution begins when the usual time is over.
-        let limit = if cluster.now() < deadline.usual {
-            deadline.usual
-        } else {
-            cluster.wait_limit(Stage::Suite, deadline)
-        };
-        let time = pause.min(limit.saturating_sub(cluster.now()));
-        cluster.until(sleep(time.into()), |cluster| cluster.overtime.is_cancelled()).await?;
-        pause = (pause * 2).min(LONGEST_PAUSE);
     }
     Ok(())
 }

@@ -5,7 +5,7 @@ use crate::process::cluster::context::TICK;
 use crate::process::cluster::nodes::Node;
 use crate::process::cluster::state::Cluster;
 use crate::process::sockets::listeners;
-use chaos_core::driver::Deadline;
+use chaos_core::driver::{Pace, Wait};
 use chaos_core::facts::notes::{CommandEnd, CommandResult, Note};
 use chaos_core::facts::probe::Stage;
 use chaos_core::plan::Plan;
@@ -80,14 +80,11 @@ pub(super) fn listens(node: &Node) -> bool {
 pub(super) async fn await_listeners(
     cluster: &mut Cluster,
     count: usize,
-    deadline: Deadline,
+    wait: Wait,
 ) -> Result<(), String> {
     while listening(cluster) < count
-        && cluster.now() < cluster.wait_limit(Stage::Services, deadline)
-    {
-        let pause = cluster.overtime.overdue().map_or(TICK, |overdue| overdue.pause());
-        cluster.until(sleep(pause.into()), |_| false).await?;
-    }
+        && cluster.retry(Stage::Services, wait, Pace::Poll, cluster.now()).await?
+    {}
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-//! What survives a dead peer must survive a silent one.
+//! What survives a dead peer must survive a silent one, and a dead leader must be replaced.
 //!
 //! A fault ends before anybody knows whether a cluster that has stopped serving is late or stuck. So its victims get
 //! a drill of their own, which waits for the whole overtime. First a control kills them, because a system need not serve
@@ -12,9 +12,12 @@ use super::vary::on_behalf_of;
 use crate::check::control::without_faults;
 use crate::check::{self, Property, Status, absent, with_run};
 use crate::faults::NodeSpec;
-use crate::faults::before_drill;
+use crate::faults::kill::Kill;
+use crate::faults::{before_drill, pause};
 use crate::finding::Case;
-use crate::plan::script::{Act, ELECTION_LIMIT, measured_failover};
+use crate::plan::script::{
+    Act, Condition, ELECTION_LIMIT, NodeRef, ScriptStep, Selection, except, measured_failover,
+};
 use crate::plan::{Baseline, Plan, Silence};
 use crate::properties::availability;
 use chaos_node::{Nanos, NodeId};
@@ -31,6 +34,8 @@ const CONTROLS_PER_NODE: usize = 6;
 struct Drill {
     plan: Plan,
     victims: Vec<NodeId>,
+    /// The number of nodes in their role.
+    replicas: u16,
     /// How long the run has waited.
     waited: Nanos,
 }
@@ -38,8 +43,13 @@ struct Drill {
 /// A drill is [kept](Lab::kept) if it fails. Returns the reason if one was inconclusive.
 pub(super) async fn probe(lab: &Lab, run: &Case) -> Option<String> {
     let drill = drill(lab, run)?;
-    let is_minority = drill.victims.len() <= NodeSpec::Minority.count(run.plan.serving()).into();
-    let is_promised = is_minority && run.plan.checks.contains(&Property::AVAILABILITY);
+    let is_minority = drill.victims.len() <= NodeSpec::Minority.count(drill.replicas).into();
+    if run.plan.target.is_election() {
+        return replace_leader(lab, drill, is_minority).await.break_value().flatten();
+    }
+    let is_promised = is_minority
+        && drill.victims[0].0 <= run.plan.serving()
+        && run.plan.checks.contains(&Property::AVAILABILITY);
     let has_control = !is_promised && drill.plan.baseline.silence.is_some();
     let trials = async {
         if is_promised {
@@ -62,34 +72,94 @@ pub(super) async fn probe(lab: &Lab, run: &Case) -> Option<String> {
 /// Trials go on while they pass. One that is inconclusive ends them with its reason.
 type Next = ControlFlow<Option<String>>;
 
+impl Drill {
+    /// Its plan without checks, and without most of what differs between the runs of one boot.
+    fn control(&self) -> Plan {
+        let mut plan = Plan {
+            recovery: Nanos::from_secs(self.waited.as_millis().div_ceil(1000)),
+            checks: Vec::new(),
+            max_value_size: 0,
+            noise: Vec::new(),
+            ..self.plan.clone()
+        };
+        plan.seed = plan.boot.as_ref().map_or(0, |boot| boot.seed);
+        (plan.baseline.silence, plan.baseline.overtime, plan.baseline.values_above) =
+            (None, None, 0);
+        plan
+    }
+}
+
 /// Whether a fresh cluster serves with these nodes dead.
 async fn control(lab: &Lab, drill: &Drill, victims: &[NodeSpec]) -> Next {
-    let mut plan = Plan {
-        drill: victims.to_vec(),
-        recovery: drill.waited,
-        checks: Vec::new(),
-        ..drill.plan.clone()
-    };
-    (plan.baseline.silence, plan.baseline.overtime) = (None, None);
     let names_nodes = victims.iter().any(|victim| matches!(victim, NodeSpec::Node(_)));
     let is_random = names_nodes && !lab.context.world.is_deterministic();
-    let count = if is_random { CONTROLS_PER_NODE * usize::from(plan.serving()) } else { 1 };
-    let mut controls = lab.series(Purpose::Control, count, move |_| plan.clone());
-    for _ in 0..count {
-        match controls.next().await {
-            Some((_, control)) if control.execution.phases.drilled.is_some() => {}
-            control => {
-                return Break(control.and_then(|(_, control)| control.execution.trouble.clone()));
-            }
-        }
+    let count = if is_random { CONTROLS_PER_NODE * usize::from(drill.replicas) } else { 1 };
+    let plan = Plan { drill: victims.to_vec(), ..drill.control() };
+    require(lab, plan, count, |control| control.execution.phases.drilled.is_some()).await
+}
+
+async fn require(lab: &Lab, plan: Plan, count: usize, passes: fn(&Case) -> bool) -> Next {
+    match lab.shared_control(plan, count, passes).await {
+        Some(control) if passes(&control) => Continue(()),
+        control => Break(control.and_then(|control| control.execution.trouble.clone())),
     }
-    Continue(())
+}
+
+/// Without clients, a silent leader may rightly keep a lock that is tied to its connection, so this drill kills it. One
+/// of two nodes may need the other for a quorum, unless it leads when it starts alone.
+async fn replace_leader(lab: &Lab, drill: Drill, is_minority: bool) -> Next {
+    if !is_minority {
+        let kill = |victims: NodeSpec, among: Selection, name: &str| Act::Inject {
+            fault: Kill { victims }.into(),
+            draw: 0,
+            on: Some(Selection { nodes: vec![NodeRef::Spec(victims)], ..among }),
+            lasts: None,
+            name: Some(name.to_owned()),
+        };
+        let mut plan = Plan { drill: Vec::new(), ..drill.control() };
+        let others = (plan.serving() + 1..=plan.nodes)
+            .map(|node| NodeRef::Spec(NodeSpec::Node(NodeId(node))));
+        let mut survivors = except(&["old"]);
+        survivors.not.extend(others);
+        let acts = [
+            kill(NodeSpec::Leader, Selection::default(), "old"),
+            kill(NodeSpec::All, survivors.clone(), "rest"),
+            Act::Wait { time: plan.duration },
+            Act::End { name: "rest".to_owned() },
+            Act::Await {
+                condition: Condition::Leader,
+                of: survivors,
+                within: plan.recovery,
+                optional: false,
+            },
+        ];
+        (plan.script, plan.duration) =
+            (acts.map(|act| ScriptStep::new(0, act)).into(), plan.recovery * 2);
+        require(lab, plan, 1, |control| {
+            control
+                .execution
+                .script
+                .as_ref()
+                .is_some_and(|end| !matches!(end, ScriptEnd::Failed(_)))
+        })
+        .await?;
+    }
+    let mut plan = Plan {
+        drill: vec![NodeSpec::Leader],
+        checks: vec![Property::TERMINATION],
+        settle: Nanos::ZERO,
+        ..drill.plan
+    };
+    plan.baseline.silence = None;
+    execute(lab, plan).await
 }
 
 async fn silence(lab: &Lab, mut plan: Plan) -> Next {
     execute(lab, plan.clone()).await?;
     // The kernel gives up on an isolated peer in the end, but never on a paused one.
+    let spares = |victim: &NodeSpec| matches!((victim, &plan.target.server), (NodeSpec::Node(node), Some(server)) if !server.exposes(*node, pause::KIND.name));
     if lab.context.may_pause
+        && !plan.drill.iter().any(spares)
         && plan.baseline.silence.replace(Silence::Pause) == Some(Silence::Partition)
     {
         execute(lab, plan).await?;
@@ -136,35 +206,58 @@ fn outage(Case { plan, execution, .. }: &Case) -> Option<(Nanos, Nanos)> {
     {
         return Some((late.time?, plan.recovery));
     }
-    let span = unserved_in_churn(plan, execution)?;
+    let span = unserved(plan, execution)?;
     Some((span.end, plan.recovery.max(span.end - span.start)))
 }
 
-/// Churn does not wait for a cluster that has stopped serving. This is the time of the longest fault that outlasted its
-/// wait for an election, and in which no operation succeeded although a majority was left.
-fn unserved_in_churn(plan: &Plan, execution: &Execution) -> Option<Range<Nanos>> {
-    if !plan.script.iter().any(|step| step.scaled) {
+/// Most faults do not wait for a cluster that has stopped serving. This is the time of the longest one in which no operation
+/// succeeded although a majority was left. In churn it must have outlasted the wait for an election. For replicas behind
+/// another role, which get no churn, it must have outlasted a request.
+fn unserved(plan: &Plan, execution: &Execution) -> Option<Range<Nanos>> {
+    let is_churn = plan.script.iter().any(|step| step.scaled);
+    if plan.target.is_clientless()
+        || !(is_churn || (plan.serving() < plan.nodes && !plan.has_written_steps()))
+    {
         return None;
     }
     let (faults, operations) = (before_drill(execution), Timeline::of(execution).operations);
-    let limit = measured_failover(faults.first()?)? * ELECTION_LIMIT;
+    let limit = if is_churn {
+        measured_failover(faults.first()?)? * ELECTION_LIMIT
+    } else {
+        plan.timeouts.operation
+    };
     let has_served = |span: &Range<Nanos>| {
         let mut begun =
             operations.iter().filter(|operation| span.contains(&Nanos(operation.call.time.0)));
         begun.any(|operation| operation.ok().is_some_and(|end| span.contains(&Nanos(end.time.0))))
     };
-    let leaves_majority = |time: Nanos| {
+    let leaves_enough = |time: Nanos| {
         let away: BTreeSet<_> =
             open_at(faults, time).flat_map(|fault| absent(fault, plan.nodes)).collect();
-        away.len() <= NodeSpec::Minority.count(plan.serving()).into()
+        let away = Vec::from_iter(away);
+        replicas(plan, &away).is_some_and(|all| {
+            away[0].0 > plan.serving()
+                || (is_churn && away.len() <= NodeSpec::Minority.count(all).into())
+        })
     };
     let silences = faults.iter().filter(|fault| Silence::of(&fault.kind).is_some());
     let spans = silences.filter_map(|fault| Some(fault.attempted..fault.ended?));
     spans
         .filter(|span| {
-            span.start + limit <= span.end && leaves_majority(span.end) && !has_served(span)
+            span.start + limit <= span.end && leaves_enough(span.end) && !has_served(span)
         })
         .max_by_key(|span| span.end - span.start)
+}
+
+/// The number of nodes that do the job of these victims. None unless all have the same job, and one is left for it.
+fn replicas(plan: &Plan, victims: &[NodeId]) -> Option<u16> {
+    let job = |node: NodeId| {
+        if node.0 <= plan.serving() { None } else { plan.target.server.as_ref()?.role_of(node) }
+    };
+    let first = job(*victims.first()?);
+    let count = (1..=plan.nodes).filter(|node| job(NodeId(*node)) == first).count();
+    (victims.len() < count && victims.iter().all(|node| job(*node) == first))
+        .then_some(count as u16)
 }
 
 fn open_at(faults: &[FaultRecord], time: Nanos) -> impl Iterator<Item = &FaultRecord> {
@@ -173,9 +266,12 @@ fn open_at(faults: &[FaultRecord], time: Nanos) -> impl Iterator<Item = &FaultRe
 
 fn drill(lab: &Lab, run: &Case) -> Option<Drill> {
     let Case { plan, execution, .. } = run;
-    let must_serve = [Property::RECOVERY, Property::AVAILABILITY]
-        .iter()
-        .any(|check| plan.checks.contains(check));
+    let demands: &[Property] = if plan.target.is_election() {
+        &[Property::TERMINATION]
+    } else {
+        &[Property::RECOVERY, Property::AVAILABILITY]
+    };
+    let must_serve = demands.iter().any(|check| plan.checks.contains(check));
     if !lab.context.may_drill || !must_serve || run.status() != Status::Valid {
         return None;
     }
@@ -203,7 +299,8 @@ fn drill(lab: &Lab, run: &Case) -> Option<Drill> {
     let (timeline, mut victims) = (Timeline::of(execution), Vec::<NodeId>::new());
     for fault in open_at(&execution.faults, time) {
         for node in absent(fault, plan.nodes) {
-            let has_led = timeline.leaders_before(fault.attempted).any(|leader| leader == node);
+            let has_led = node.0 <= plan.serving()
+                && timeline.leaders_before(fault.attempted).any(|leader| leader == node);
             if !victims.contains(&node) {
                 victims.push(node);
                 drill.drill.push(if has_led { NodeSpec::Leader } else { NodeSpec::Node(node) });
@@ -211,7 +308,7 @@ fn drill(lab: &Lab, run: &Case) -> Option<Drill> {
             }
         }
     }
-    let leaves_replica = (1..plan.serving().into()).contains(&victims.len())
-        && victims.iter().all(|node| node.0 <= plan.serving());
-    leaves_replica.then(|| Drill { plan: on_behalf_of(plan, "drill", drill), victims, waited })
+    let replicas = replicas(plan, &victims)?;
+    let suits = !plan.target.is_election() || drill.drill == [NodeSpec::Leader];
+    suits.then(|| Drill { plan: on_behalf_of(plan, "drill", drill), victims, replicas, waited })
 }

@@ -1,0 +1,79 @@
+//! Makes a node flush each line of its log, without changing what it prints.
+//!
+//! C, Perl, Python and Ruby buffer what they print into a pipe, so a line may arrive minutes late, or be lost in a kill. A
+//! terminal would end that, but loggers change their format for one. So each runtime gets its own setting, as with `stdbuf`.
+
+use chaos_core::plan::ClusterSpec;
+use chaos_core::plan::server::ClientRules;
+use chaos_node::NodeId;
+use object::read::elf::ElfFile64;
+use object::{Endianness, Object, ReadCache};
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io;
+use std::path::Path;
+
+const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/lines.so"));
+
+/// Whether the workload has a pattern for the log of the user's server. A Maelstrom node logs only to standard error.
+fn is_evidence(spec: &ClusterSpec) -> bool {
+    let Some(server) = &spec.target.server else { return false };
+    let of_roles = server.roles.iter().map(|role| &role.ready);
+    let mut patterns =
+        of_roles.chain([&server.ready, &server.leader, &server.follows, &server.steps_down]);
+    server.client != ClientRules::Maelstrom
+        && (patterns.any(Option::is_some)
+            || !server.promises.is_empty()
+            || !spec.never_logged.is_empty())
+}
+
+/// Adds to the variables of a node. They name files in `directory`, which the node sees as `visible`.
+pub(super) fn enable(
+    spec: &ClusterSpec,
+    directory: &Path,
+    visible: &Path,
+    env: &mut BTreeMap<String, String>,
+) -> io::Result<()> {
+    if !is_evidence(spec) {
+        return Ok(());
+    }
+    for (name, bytes) in [("lines.so", LIBRARY), ("lines.rb", b"STDOUT.sync = true\n")] {
+        if !directory.join(name).exists() {
+            fs::write(directory.join(name), bytes)?;
+        }
+    }
+    let visible = visible.display();
+    env.insert("PYTHONUNBUFFERED".to_owned(), "1".to_owned());
+    for (name, word) in [
+        ("LD_PRELOAD", format!("{visible}/lines.so")),
+        ("PERL5OPT", "-M5;$|=1".to_owned()),
+        ("RUBYOPT", format!("-r{visible}/lines.rb")),
+    ] {
+        let words = env.get(name).map_or(word.clone(), |own| format!("{own} {word}"));
+        env.insert(name.to_owned(), words);
+    }
+    Ok(())
+}
+
+/// Whether the standard output of a node is a terminal: on request, or if nothing else can make it flush.
+pub(super) fn needs_terminal(spec: &ClusterSpec, node: NodeId) -> bool {
+    let Some(server) = &spec.target.server else { return false };
+    server.terminal.unwrap_or_else(|| {
+        let run = server.role_of(node).map_or(server.run.as_deref(), |role| Some(&role.run));
+        let mut paths =
+            run.unwrap_or_default().split_whitespace().filter(|word| word.contains('/'));
+        is_evidence(spec)
+            && !spec.target.has_containers()
+            && paths.any(|path| is_static_c(Path::new(path)))
+    })
+}
+
+/// Such a program loads no library. Those in Go do not buffer.
+fn is_static_c(path: &Path) -> bool {
+    let Some(Ok(file)) = path.is_file().then(|| File::open(path)) else { return false };
+    let file = ReadCache::new(file);
+    ElfFile64::<Endianness, _>::parse(&file).is_ok_and(|elf| {
+        elf.entry() != 0
+            && [".interp", ".go.buildinfo"].iter().all(|name| elf.section_by_name(name).is_none())
+    })
+}

@@ -1,0 +1,154 @@
+//! A system that recovers only a fraction of its throughput gets a warning.
+//!
+//! A slow end of a run may also come from retries with backoff, or from more data. So such a run is repeated with and
+//! without its faults, and after a rest both get the same burst of writes. Only virtual time is steady enough for that.
+
+use super::lab::{Lab, Purpose};
+use super::vary::on_behalf_of;
+use crate::check::Status;
+use crate::diagnostic::Diagnostic;
+use crate::finding::Case;
+use crate::plan::{Plan, PlannedOperation};
+use crate::world::WorldKind;
+use chaos_checker::Value;
+use chaos_node::{APIS, LOCK, Nanos, Op, Rng, SUBMIT, Values};
+use chaos_property::{Execution, Operation, Timeline};
+use std::collections::BTreeMap;
+
+/// The slowdown that is reported.
+const FACTOR: u64 = 3;
+/// Pools and circuit breakers get this time before the burst.
+const REST: Nanos = Nanos::from_secs(30);
+/// The writes of a burst.
+const BURST: usize = 200;
+/// The times that are measured. A shorter one may be a single reconnection.
+const SHORTEST: Nanos = Nanos::from_secs(1);
+const LONGEST: Nanos = Nanos::from_secs(60);
+
+pub(super) async fn compare(lab: &Lab, run: &Case) -> Option<Diagnostic> {
+    let is_searched = lab.context.world == WorldKind::Exact && !run.plan.has_written_steps();
+    if !is_searched
+        || run.status() != Status::Valid
+        || run.execution.faults.is_empty()
+        || !ends_slowly(&run.execution)?
+    {
+        return None;
+    }
+    let plan = with_burst(run)?;
+    let after = rate(&lab.execute(Purpose::Throughput, plan.clone()).await?)?;
+    let before =
+        rate(&lab.execute(Purpose::Throughput, Plan { faults: Vec::new(), ..plan }).await?)?;
+    let factor = before / after.max(1);
+    (factor >= FACTOR).then(|| Diagnostic::ThroughputLost {
+        factor,
+        before,
+        after,
+        run: run.plan.id(),
+    })
+}
+
+/// Whether requests took much longer after the recovery than in the baseline, or a backlog was worked off slowly.
+fn ends_slowly(execution: &Execution) -> Option<bool> {
+    let (ready, healed) = (execution.phases.ready?.0, execution.phases.healed?.0);
+    let operations = Timeline::of(execution).operations;
+    let fastest = |times: std::ops::Range<u64>| {
+        let reads = operations.iter().filter(|operation| {
+            operation.call.value.is_nil() && times.contains(&operation.call.time.0)
+        });
+        reads.filter_map(|read| Some(read.ok()?.time.0 - read.call.time.0)).min()
+    };
+    let noticeable = SHORTEST.0 / BURST as u64;
+    let is_slower = fastest(0..ready)
+        .zip(fastest(healed..u64::MAX))
+        .is_some_and(|(before, after)| after > before.max(noticeable) * FACTOR);
+    let mut late = Vec::from_iter(
+        confirmations(&operations).into_values().filter(|time| *time > healed + SHORTEST.0),
+    );
+    late.sort_unstable();
+    // A worker that was only absent does its backlog at once.
+    Some(
+        is_slower
+            || (late.len() >= 10 && late[late.len() * 3 / 4] - late[late.len() / 4] > SHORTEST.0),
+    )
+}
+
+/// When each job was first seen done.
+fn confirmations<'a>(operations: &[Operation<'a>]) -> BTreeMap<&'a Value, u64> {
+    let confirms = operations.iter().rev().filter(|operation| operation.call.f == SUBMIT.read);
+    confirms
+        .filter_map(|confirm| {
+            Some((
+                &confirm.call.value,
+                confirm.ok().filter(|end| end.value == Value::Bool(true))?.time.0,
+            ))
+        })
+        .collect()
+}
+
+fn with_burst(Case { plan: run, execution, .. }: &Case) -> Option<Plan> {
+    let server = run.target.server.as_ref()?;
+    // The owners of locks wait for each other.
+    let api = APIS.iter().find(|api| api.name == server.api && api.name != LOCK.name)?;
+    let mut plan = Plan {
+        drill: Vec::new(),
+        tour: Vec::new(),
+        checks: Vec::new(),
+        ..run.as_executed(execution)
+    };
+    let write = api
+        .operations
+        .iter()
+        .find(|known| !known.reads && plan.operations().any(|planned| planned.op.f == known.f))?;
+    plan.faults.retain(|fault| fault.at < plan.duration);
+    for fault in &mut plan.faults {
+        fault.lasts = fault.lasts.min(plan.duration - fault.at);
+    }
+    let at = execution.phases.end - execution.phases.ready? + REST;
+    let (mut values, mut rng) = (
+        Values::new(plan.nodes, 1).above(plan.baseline.values_above + 1000),
+        Rng::stream(plan.seed, "burst"),
+    );
+    for (client, key) in
+        (0..plan.clients.len()).cycle().zip(run.final_reads.iter().cycle()).take(BURST)
+    {
+        let op = Op {
+            f: write.f.to_owned(),
+            key: key.clone(),
+            value: (write.argument)(&mut values, &mut rng),
+        };
+        plan.clients[client].operations.push(PlannedOperation { at, op, ..run.read_of(key) });
+    }
+    if api.name == SUBMIT.name {
+        // Every second `confirm` asks for one of the last jobs.
+        let times = std::iter::successors(Some(SHORTEST), |time| {
+            Some(*time + *time / 20).filter(|next| *next < LONGEST)
+        });
+        let confirm = run.read_of(run.final_reads.first()?);
+        plan.clients
+            .first_mut()?
+            .operations
+            .extend(times.map(|time| PlannedOperation { at: at + time, ..confirm.clone() }));
+    }
+    (plan.duration, plan.baseline.overtime) = (at + LONGEST, None);
+    Some(on_behalf_of(run, "throughput", plan))
+}
+
+/// Writes per minute, until one in the second half of the burst was done. A job is done when it is confirmed.
+fn rate(Case { plan, execution, .. }: &Case) -> Option<u64> {
+    let span = (execution.phases.ready? + plan.duration - LONGEST).0..execution.phases.healed?.0;
+    let operations = Timeline::of(execution).operations;
+    let confirmed = confirmations(&operations);
+    let is_in_burst = |write: &&Operation<'_>| {
+        span.contains(&write.call.time.0) && write.call.f != SUBMIT.read && write.ok().is_some()
+    };
+    let writes = Vec::from_iter(operations.iter().filter(is_in_burst));
+    let rate = |(count, write): (u64, &&Operation<'_>)| {
+        let done = if write.call.f == SUBMIT.name {
+            *confirmed.get(&write.call.value)?
+        } else {
+            write.ok()?.time.0
+        };
+        Some(count * Nanos::from_secs(60).0 / (done - span.start).max(SHORTEST.0))
+    };
+    (1..).zip(&writes).skip(writes.len() / 2).filter_map(rate).max()
+}
