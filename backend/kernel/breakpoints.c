@@ -40,8 +40,8 @@ static void replace(unsigned long address, u8 old, u8 new)
 {
 	u8 *byte = own_byte(address);
 
-	if (byte && *byte == old)
-		*byte = new;
+	if (byte && chaos_uncovered(address, *byte) == old)
+		*byte = chaos_covered(address, new);
 }
 
 static bool force_byte(unsigned long address, u8 byte)
@@ -60,12 +60,12 @@ static struct site *site_at(struct process *process, unsigned long address)
 	return NULL;
 }
 
-/* The byte that the program has at an address, if the memory has `byte` there. */
+/* What the memory would have at an address without our int3, if it has `byte` there. */
 u8 chaos_original(unsigned long address, u8 byte)
 {
 	struct site *site = byte == INT3 ? site_at(chaos_process(false), address) : NULL;
 
-	return site ? site->byte : byte;
+	return site ? chaos_covered(address, site->byte) : byte;
 }
 
 /* The child of a fork gets its own copies of the code, without breakpoints. So the parent's stay its own, too. */

@@ -97,6 +97,16 @@ int chaos_after_step(int is_done);
 /* stores.c */
 void chaos_before_store(struct uml_pt_regs *regs, unsigned long address);
 
+/* cover.c */
+struct page;
+struct vm_area_struct;
+extern char *chaos_hits;
+extern unsigned long chaos_hits_size;
+extern int chaos_plan_starts;
+void chaos_cover_pages(struct vm_area_struct *vma, struct page *page, unsigned int count, unsigned long address);
+void chaos_cover_slice(void);
+int chaos_cover_trap(unsigned long address);
+
 /* loops.c */
 void chaos_before_slice(void);
 int chaos_synchronizes(unsigned long ip);
@@ -138,6 +148,9 @@ void chaos_make_huge(void *start, unsigned long size);
 int chaos_is_program(const char *path);
 int chaos_memory(unsigned long long size);
 void chaos_send(const void *from, unsigned long size);
+int chaos_covers(void);
+void *chaos_host_memory(unsigned long size);
+void chaos_ask_breakpoints(const void *question, unsigned long size, const char *path);
 void chaos_report_loop(const struct chaos_loop *loop);
 void chaos_report_overrun(int kind, unsigned long long used);
 int chaos_captures(void);

@@ -160,11 +160,23 @@ static bool refill(struct mm_id *mm, struct stub_data *data)
 	return true;
 }
 
+/* Whether the process has stopped at a breakpoint of cover.c. An int3 may hide one. */
+static bool cover(struct mm_id *mm, struct stub_data *data)
+{
+	if (data->signal == SIGTRAP && code(data) == SI_KERNEL)
+		chaos_cover_trap(registers(data)[REG_RIP] - 1);
+	if (data->signal != SIGILL || !chaos_cover_trap(registers(data)[REG_RIP]))
+		return false;
+	registers(data)[REG_EFL] &= ~RESUME_FLAG;
+	data->syscall_data_len = mm->syscall_data_len = 0;
+	return true;
+}
+
 static void resume(struct mm_id *mm, struct stub_data *data)
 {
 	do
 		wait_stub_done_seccomp(mm, 0, 0);
-	while (refill(mm, data));
+	while (refill(mm, data) || cover(mm, data));
 	if (data->signal == SIGBUS && code(data) == BUS_ADRERR)
 		chaos_check_error(ENOMEM);
 	/* A program's signal handler must not learn whether the host had the page: after a fork it has none. */
@@ -343,6 +355,7 @@ static void run(struct mm_id *mm, struct stub_data *data)
 void chaos_run(struct mm_id *mm, struct stub_data *data)
 {
 	chaos_identify(&data->stub);
+	chaos_cover_slice();
 	chaos_start_clock(&data->clock);
 	run(mm, data);
 	chaos_stop_clock(&data->clock);

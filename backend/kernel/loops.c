@@ -48,6 +48,8 @@ static u64 code_at(unsigned long address)
 
 	if (page)
 		memcpy(&code, page_address(page) + offset_in_page(address), min(sizeof(code), PAGE_SIZE - offset_in_page(address)));
+	for (int i = 0; i < sizeof(code); i++)
+		((u8 *)&code)[i] = chaos_uncovered(address + i, ((u8 *)&code)[i]);
 	return code;
 }
 

@@ -54,6 +54,8 @@ struct thread {
 	u64 spin_state, spin_hits;
 	/* In a thread group leader: the process has asked how many bytes a socket holds. */
 	bool peeks;
+	/* There too: it has run before the plan began. */
+	bool is_from_boot;
 	/* There too: how many of its loops have used up their time. */
 	u8 long_loops;
 	/* There too: it has had a loop that was reported instead of giving up. */
@@ -132,6 +134,12 @@ static inline struct page *page_at(struct mm_struct *mm, unsigned long address)
 
 	return pte && pte_present(*pte) ? pte_page(*pte) : NULL;
 }
+
+/* cover.c */
+u8 chaos_uncovered(unsigned long address, u8 byte);
+u8 chaos_covered(unsigned long address, u8 byte);
+void chaos_cover_call(struct uml_pt_regs *regs);
+u64 chaos_time(void);
 
 /* events.c */
 bool chaos_allow(u64 number);

@@ -216,7 +216,7 @@ static void decode(struct text *text, unsigned long start, unsigned long size, f
 	if (copy_from_user(code, (void __user *)start, size))
 		size = 0;
 	for (; at < size; at += insn.length) {
-		code[at] = chaos_original(start + at, code[at]);
+		code[at] = chaos_uncovered(start + at, chaos_original(start + at, code[at]));
 		if (insn_decode(&insn, code + at, size - at, INSN_MODE_64))
 			break;
 		kinds[at] = kind_of(&insn);

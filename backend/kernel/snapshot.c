@@ -40,9 +40,12 @@
 #define OVERRUN (~2UL)
 #define PACKET (~3UL)
 #define INSPECT (~4UL)
+#define BREAKPOINTS (~5UL)
 #define FORK (~0UL)
 #define SETTINGS (~1UL)
 #define LOG (~2UL)
+#define PLAN_STARTS (~3UL)
+#define HITS (~4UL)
 
 /* What comes with the header FORK. */
 struct descriptors {
@@ -186,6 +189,26 @@ int chaos_captures(void)
 	return text && *text == '1';
 }
 
+int chaos_covers(void)
+{
+	const char *text = getenv("CHAOS_COVERAGE");
+
+	return text && *text == '1';
+}
+
+/* Memory that Linux does not know. */
+void *chaos_host_memory(unsigned long size)
+{
+	return (void *)must((long)mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0), "map memory");
+}
+
+void chaos_ask_breakpoints(const void *question, unsigned long size, const char *path)
+{
+	send_header(BREAKPOINTS);
+	send_all(question, size);
+	send_all(path, strlen(path));
+}
+
 void chaos_report_packet(struct chaos_packet *packet)
 {
 	packet->header = PACKET;
@@ -316,6 +339,10 @@ static void await_input(void *result)
 			receive(&header, sizeof(header), NULL);
 			must(header > sizeof(chaos_settings) ? -1 : 0, "hold its settings");
 			receive(&chaos_settings, header, NULL);
+		} else if (header == PLAN_STARTS) {
+			chaos_plan_starts = true;
+		} else if (header == HITS) {
+			chaos_send(chaos_hits, chaos_hits_size);
 		} else if (header == LOG) {
 			chaos_send(chaos_log, chaos_log_size);
 			send_header(WAITING);

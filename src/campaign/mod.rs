@@ -19,6 +19,7 @@ mod config;
 mod failure;
 mod findings;
 mod interrupt;
+mod line_coverage;
 mod positive_control;
 mod prepare;
 pub mod remote;
@@ -48,14 +49,17 @@ use chaos::diagnostic::Diagnostic;
 use chaos::shrink::{Interrupt, Trials};
 use chaos::targets::Targets;
 use chaos::world::{World, WorldKind};
+use chaos_backend_coverage::{Collector, Selection};
 use config::source::Source;
 use config::spec::Spec;
 use findings::Examiner;
+use line_coverage::CoverageSink;
 use remote::agent::Agent;
 use remote::expiry::{Expiry, watch_lease};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use store::coverage;
 use store::results::Results;
@@ -80,13 +84,25 @@ impl Campaign {
     ) -> Result<Finished, Failure> {
         check_junit(&self.spec.options.report)?;
         let agent = Agent::start(&self.spec.options.engine).unavailable()?;
-        let world = self.open(targets)?;
+        let paths = self.spec.options.world.machine.coverage.clone();
+        let collector = paths.map(|paths| Arc::new(Collector::new(Selection(paths))));
+        let world = self.open(targets, collector.clone())?;
         let interrupt = interrupt_on_signals().unavailable()?;
         if let Some(whole) = &self.whole {
             watch_lease(whole, &interrupt).unavailable()?;
         }
         let mut sinks = reports(&self.spec, self.resumed.as_ref().map(|(_, file)| file))?;
         sinks.extend(last);
+        if let Some(collector) = collector.clone() {
+            sinks.insert(
+                0,
+                Box::new(CoverageSink {
+                    collector,
+                    campaign: self.spec.start.out.clone(),
+                    recalled: 0,
+                }),
+            );
+        }
         let mut results = Results::new(self.spec.start.clone(), sinks);
         let (mut recalled, known) = (BTreeMap::new(), &Executions::default());
         if let Some((journal, _)) = self.resumed.take() {
@@ -103,8 +119,11 @@ impl Campaign {
         match agent {
             None => {
                 let budget = self.deadline()?;
-                self.spec.measure_boots(&*world, &interrupt);
                 let trials = Trials { world: &*world, targets, stop: &|| interrupt.is_set() };
+                if let Some(collector) = &collector {
+                    line_coverage::look_for_python(&mut self.spec, trials, collector);
+                }
+                self.spec.measure_boots(&*world, &interrupt);
                 runs::execute(&self.spec, trials, recalled, budget, known, &mut results);
             }
             Some(agent) => {
@@ -174,8 +193,13 @@ impl Campaign {
     }
 
     /// Opens the world and creates the folder.
-    fn open<'t>(&mut self, targets: &'t Targets) -> Result<Box<dyn World + 't>, Failure> {
+    fn open<'t>(
+        &mut self,
+        targets: &'t Targets,
+        coverage: Option<Arc<Collector>>,
+    ) -> Result<Box<dyn World + 't>, Failure> {
         let needs = WorldNeeds {
+            coverage,
             options: &self.spec.options.world,
             jobs: self.spec.options.jobs,
             run_timeout: self.spec.options.run_timeout.map(Duration::from),

@@ -293,6 +293,10 @@ impl<T> Batch for Scheduler<'_, T> {
             })
     }
 
+    fn is_run(&self, number: usize) -> bool {
+        number == RUN
+    }
+
     fn shares_boot(&self, number: usize, plan: &Plan) -> bool {
         number == RUN && self.runs.is_some_and(|runs| runs.shares_boot(plan))
     }

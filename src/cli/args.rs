@@ -329,7 +329,7 @@ pub(super) struct LogsArgs {
 
 #[derive(Debug, Args)]
 pub(super) struct ExportArgs {
-    /// The folder of a run
+    /// The folder of a run, or for lcov that of a campaign
     pub(super) run: PathBuf,
     /// The format
     #[arg(long = "as", value_enum, value_name = "FORMAT")]

@@ -1,6 +1,7 @@
 //! `chaos export`: a saved run in the formats of other tools. Each format has a file in `export/`.
 
 mod jepsen;
+mod lcov;
 mod pcapng;
 mod perfetto;
 mod porcupine;
@@ -27,8 +28,14 @@ pub(super) struct Format {
     write: fn(&Path, &mut dyn Write) -> anyhow::Result<Option<String>>,
 }
 
-const FORMATS: [Format; 5] =
-    [perfetto::PERFETTO, jepsen::JEPSEN, porcupine::PORCUPINE, shiviz::SHIVIZ, pcapng::PCAPNG];
+const FORMATS: [Format; 6] = [
+    perfetto::PERFETTO,
+    jepsen::JEPSEN,
+    porcupine::PORCUPINE,
+    shiviz::SHIVIZ,
+    pcapng::PCAPNG,
+    lcov::LCOV,
+];
 
 impl ValueEnum for Format {
     fn value_variants<'a>() -> &'a [Format] {
@@ -41,7 +48,9 @@ impl ValueEnum for Format {
 }
 
 pub(super) fn export(args: &ExportArgs) -> Result<ExitCode, Failure> {
-    check_run(&args.run).usage()?;
+    if args.format.name != lcov::LCOV.name {
+        check_run(&args.run).usage()?;
+    }
     let file = args.output.as_deref();
     let sink: Box<dyn Write> = match file {
         Some(path) => Box::new(LateFile { path, file: None }),

@@ -48,6 +48,7 @@ pub(super) fn mutants(args: &MutantsArgs, targets: &Targets) -> Result<ExitCode,
     args.only.iter().try_for_each(|mutant| check_mutant(mutant, &args.target, targets))?;
     let workloads = chosen(args, targets)?;
     let needs = WorldNeeds {
+        coverage: None,
         options: &args.world,
         jobs: args.jobs,
         run_timeout: None,

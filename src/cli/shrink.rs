@@ -62,6 +62,7 @@ pub(super) fn shrink(
         .map(|file| Ok((file, workloads::from_file(file, targets)?)))
         .transpose()?;
     let needs = WorldNeeds {
+        coverage: None,
         options: &args.world,
         jobs: args.jobs,
         run_timeout: None,

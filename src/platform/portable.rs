@@ -93,7 +93,7 @@ pub fn use_simulator<'a>(
         (world.isolation != IsolationOption::Auto, "`--isolation`"),
         (world.data_dir.is_some(), "`--data-dir`"),
         (!world.images.is_empty(), "`--images`"),
-        (world.machine.needs_exact(), "`--date`, `--cpus` or `--vary-first`"),
+        (world.machine.needs_exact(), "`--coverage`, `--date`, `--cpus` or `--vary-first`"),
     ];
     if let Some((_, option)) = options.iter().find(|(is_given, _)| *is_given) {
         return Err(needs_linux(option));

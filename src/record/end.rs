@@ -11,8 +11,10 @@ use chaos::facts::notes::ServiceKind;
 use chaos::plan::RULES;
 use chaos::text::listed;
 use chaos::world::WorldKind;
+use chaos_backend_coverage::Coverage;
 use chaos_node::Nanos;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// The end of a campaign.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -26,6 +28,7 @@ pub struct CampaignEnd {
     /// The controls that failed.
     pub controls: Vec<Control>,
     pub remarks: BTreeSet<Remark>,
+    pub coverage: Option<Arc<Coverage>>,
     /// Whether it was stopped before its end.
     pub interrupted: bool,
     /// Real time.

@@ -1,5 +1,6 @@
 //! `index.html`, the page of a campaign: rewritten while the campaign runs, complete when it has ended.
 
+use super::html::sources::{SOURCES_PAGE, sources_page};
 use super::{file, html};
 use crate::record::{CampaignEnd, CampaignEvent, RunRecord, Sink};
 use std::io;
@@ -67,6 +68,11 @@ impl Sink for IndexPage {
             CampaignEvent::Recalled(run) | CampaignEvent::RunEnded(run) => self.ran(run),
             CampaignEvent::Ended(end) => {
                 self.running = None;
+                if let Some(coverage) = &end.coverage {
+                    file::write(&end.start.out.join(SOURCES_PAGE), |out| {
+                        out.write_all(sources_page(coverage).as_bytes())
+                    })?;
+                }
                 return write(end, &html::index_page(end));
             }
             _ => {}

@@ -3,6 +3,7 @@
 //! Its JSON Schema is committed as `docs/report.schema.json`. An incompatible change gets a new version.
 
 use super::checks::{Checked, checks};
+use super::line_coverage::CoverageReport;
 use super::recoveries::{self, RecoveryReport};
 use super::words;
 use crate::record::cases::{AssertionTotal, TestTotal};
@@ -108,6 +109,9 @@ struct CampaignReport {
     tests: Vec<TestReport>,
     /// The assertions of Antithesis SDKs.
     assertions: Vec<AssertionReport>,
+    /// With `--coverage`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    coverage: Option<CoverageReport>,
 }
 
 /// Something that limits the verdict, or explains it.
@@ -327,6 +331,7 @@ impl CampaignReport {
         let failures = end.runs.clusters();
         CampaignReport {
             version: VERSION,
+            coverage: end.coverage.as_deref().map(CoverageReport::of),
             chaos: env!("CARGO_PKG_VERSION"),
             campaign: start.workload.clone(),
             world: start.world.clone(),

@@ -15,6 +15,7 @@ mod index;
 mod journal;
 mod json;
 mod junit;
+mod line_coverage;
 mod pcapng;
 mod recoveries;
 mod regressions;

@@ -4,6 +4,7 @@
 //! times. `backend/kernel/README.md` has the protocol. All its files are anonymous, and it dies with this process, so
 //! `kill -9` leaves nothing behind.
 
+use super::coverage::Covering;
 use super::kernel::Kernel;
 use super::limits::{self, Activity, CPU_SECONDS, Overrun};
 use super::memory::Memory;
@@ -28,10 +29,12 @@ use nix::time::{ClockId, clock_getcpuclockid};
 use nix::unistd::Pid;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use std::ffi::OsString;
 use std::fs::File;
 use std::io::ErrorKind::{BrokenPipe, ConnectionReset, Interrupted, WouldBlock};
 use std::io::{self, IoSlice, Read, Seek, Write};
 use std::os::fd::{AsFd, AsRawFd};
+use std::os::unix::ffi::OsStringExt;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::Path;
@@ -58,9 +61,12 @@ const LOOP: u64 = u64::MAX - 1;
 const OVERRUN: u64 = u64::MAX - 2;
 const PACKET: u64 = u64::MAX - 3;
 const INSPECT: u64 = u64::MAX - 4;
+const BREAKPOINTS: u64 = u64::MAX - 5;
 const FORK: u64 = u64::MAX;
 const SETTINGS: u64 = u64::MAX - 1;
 const LOG: u64 = u64::MAX - 2;
+const PLAN_STARTS: u64 = u64::MAX - 3;
+const HITS: u64 = u64::MAX - 4;
 
 /// Why a machine has no result.
 #[derive(Debug)]
@@ -120,6 +126,7 @@ pub(super) struct Machine {
     /// The parts of the history that have left it.
     history: Vec<Arc<Recorded>>,
     texts: SharedTexts,
+    covering: Option<Covering>,
 }
 
 impl Machine {
@@ -130,6 +137,7 @@ impl Machine {
         root: Option<&Path>,
         cpu: usize,
         cpu_time: Duration,
+        covering: Option<Covering>,
         watch: &Watch<'_>,
     ) -> Result<Machine, Stop> {
         let (mut machine, socket) = Machine::without_processes(Memory::new()?, cpu_time)?;
@@ -140,6 +148,8 @@ impl Machine {
         // The kernel finds the top of its address space by the address of a variable.
         command.env_clear().env("HOME", "/").env(CPU_SECONDS, cpu_time.as_secs().to_string());
         command.env("CHAOS_CAPTURE", if order.captures { "1" } else { "0" });
+        command.env("CHAOS_COVERAGE", if covering.is_some() { "1" } else { "0" });
+        machine.covering = covering;
         command.stdout(machine.console.try_clone()?).stderr(machine.console.try_clone()?);
         pass_descriptors(&mut command, &[socket.as_fd(), machine.memory.as_fd(), program.as_fd()])?;
         die_with_parent(&mut command);
@@ -174,6 +184,7 @@ impl Machine {
         log::debug!("guest {pid} is a fork on CPU {cpu}");
         fork.capture = self.capture.clone();
         fork.boot_loops.clone_from(&self.boot_loops);
+        fork.covering.clone_from(&self.covering);
         fork.history.clone_from(&self.history);
         let mut only = CpuSet::new();
         only.set(cpu).and_then(|()| sched_setaffinity(pid, &only)).map_err(io::Error::from)?;
@@ -198,6 +209,7 @@ impl Machine {
                 boot_loops: Vec::new(),
                 history: Vec::new(),
                 texts: SharedTexts::default(),
+                covering: None,
             },
             theirs,
         ))
@@ -241,6 +253,41 @@ impl Machine {
         self.output(watch)
     }
 
+    /// Coverage counts its times from here.
+    pub(super) fn start_plan(&mut self) -> Result<(), Stop> {
+        self.send(&[PLAN_STARTS], &[])
+    }
+
+    /// Adds what its finished run has executed to the campaign's coverage.
+    pub(super) fn collect_coverage(
+        &mut self,
+        execution: &Recorded,
+        watch: &Watch<'_>,
+    ) -> Result<(), Stop> {
+        let Some(covering) = self.covering.clone() else { return Ok(()) };
+        self.send(&[HITS], &[])?;
+        covering.add(&self.message(watch)?, execution);
+        Ok(())
+    }
+
+    fn send_breakpoints(&mut self, watch: &Watch<'_>) -> Result<(), Stop> {
+        let mut word = || self.header(watch);
+        let question = [word()?, word()?, word()?, word()?];
+        let path = OsString::from_vec(self.message(watch)?);
+        let covering = self
+            .covering
+            .as_ref()
+            .ok_or_else(|| Stop::Failed("the guest asked for coverage".to_owned()))?;
+        self.send(&covering.breakpoints(question, Path::new(&path)), &[])
+    }
+
+    /// A length, and that many bytes.
+    fn message(&mut self, watch: &Watch<'_>) -> Result<Vec<u8>, Stop> {
+        let mut bytes = vec![0; self.header(watch)?.min(1 << 30) as usize];
+        self.read(&mut bytes, watch)?;
+        Ok(bytes)
+    }
+
     fn send(&mut self, headers: &[u64], bytes: &[u8]) -> Result<(), Stop> {
         let mut message: Vec<u8> = headers.iter().flat_map(|it| it.to_ne_bytes()).collect();
         message.extend_from_slice(bytes);
@@ -272,6 +319,9 @@ impl Machine {
                 return Ok(output);
             } else if length == PACKET {
                 self.receive_packet(watch)?;
+                continue;
+            } else if length == BREAKPOINTS {
+                self.send_breakpoints(watch)?;
                 continue;
             } else if length == INSPECT {
                 self.inspect(watch)?;

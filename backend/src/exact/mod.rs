@@ -19,6 +19,7 @@
 pub mod builds;
 mod chance;
 mod channel;
+mod coverage;
 mod environment;
 pub mod events;
 pub mod guest;

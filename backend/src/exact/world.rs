@@ -23,6 +23,7 @@ use crate::image::Store;
 use crate::process::Sizes;
 use crate::sync::lock;
 use boot::{BootUse, Started};
+use chaos_backend_coverage::Collector;
 use chaos_core::facts::Recorded;
 use chaos_core::facts::capture::Capture;
 use chaos_core::facts::machine_log::MachineLog;
@@ -30,13 +31,14 @@ use chaos_core::plan::{Boot, Plan, TargetPlan};
 use chaos_core::world::{Batch, OpenedFiles, World, WorldKind, on_threads};
 use chaos_node::Nanos;
 use chaos_property::{Repeat, given_up};
+use run::Scope;
 use std::collections::BTreeMap;
 use std::env;
 use std::io;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 
 /// Executes plans on real processes, each inside a Linux of its own, in virtual time.
@@ -61,6 +63,8 @@ pub struct Exact {
     breakdown: OnceLock<String>,
     /// Whether a run was saved, so that more probably will be. From then on all guests are asked for the files that they opened.
     has_recorded: AtomicBool,
+    /// Gets the lines that runs execute.
+    pub coverage: Option<Arc<Collector>>,
 }
 
 impl Exact {
@@ -101,6 +105,7 @@ impl Exact {
             roots: BTreeMap::new(),
             breakdown,
             has_recorded: AtomicBool::new(false),
+            coverage: None,
         }
     }
 
@@ -212,9 +217,14 @@ impl Exact {
             if batch.shares_boot(number, &plan) { BootUse::Shared } else { BootUse::Unknown };
         let reached = |time| batch.reached(number, &plan, time);
         let wants_files = |execution: &Recorded| batch.wants_files(number, &plan, execution);
-        if let Some(first) =
-            self.first(&plan, None, usage, &|| batch.is_cancelled(number), &reached, &wants_files)
-        {
+        if let Some(first) = self.first(
+            &plan,
+            if batch.is_run(number) { Scope::Run } else { Scope::Trial },
+            usage,
+            &|| batch.is_cancelled(number),
+            &reached,
+            &wants_files,
+        ) {
             let plan = plan.with_loops(MachineLog::of(&first.execution).loops);
             if first.resumed > Nanos::ZERO {
                 batch.resumed(number);

@@ -1,7 +1,9 @@
 //! The options for the machines of exact runs.
 
 use chaos::plan::{Date, Dimension, Machine, Plan};
-use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::builder::{
+    NonEmptyStringValueParser, PossibleValue, PossibleValuesParser, TypedValueParser,
+};
 use clap::{Args, value_parser};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -36,6 +38,14 @@ pub struct MachineOptions {
     /// Number of CPUs that programs see [default: 4 with preemption, otherwise 1]
     #[arg(long, value_name = "N", value_parser = value_parser!(u8).range(1..=i64::from(Machine::MOST_CPUS)), help_heading = HEADING)]
     pub cpus: Option<u8>,
+    /// Report the lines of your C, C++, Go, Python or Rust that never ran; with =PATHS, of the files whose paths contain one of them
+    #[arg(long, value_name = "PATHS", num_args = 0..=1, require_equals = true, value_delimiter = ',', value_parser = NonEmptyStringValueParser::new(), help_heading = HEADING)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub coverage: Option<Vec<String>>,
+    /// Set once a node is seen to run Python.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub python_coverage: Option<Vec<String>>,
 }
 
 fn dimensions() -> impl TypedValueParser<Value = Dimension> {
@@ -50,7 +60,7 @@ impl MachineOptions {
 
     /// Whether the user has asked for something that only an exact run can do.
     pub fn needs_exact(&self) -> bool {
-        self.vary_first || self.date.is_some() || self.cpus.is_some()
+        self.vary_first || self.date.is_some() || self.cpus.is_some() || self.coverage.is_some()
     }
 
     /// The start of an ordinary run. A user's files and certificates must not be from its future. Without those it
@@ -92,6 +102,9 @@ impl MachineOptions {
         let saved = Machine::of(&plan);
         let mut machine = saved.without(&self.no_vary);
         machine.cpus = self.cpus.unwrap_or(machine.cpus);
+        if let Some(rules) = &self.python_coverage {
+            machine.python_coverage.clone_from(rules);
+        }
         if let Some(date) = self.date {
             (machine.start, machine.ordinary_start) = (date, date);
         }
@@ -128,6 +141,14 @@ impl fmt::Display for MachineOptions {
         }
         for (_, name, _) in DIMENSIONS.iter().filter(|(it, ..)| self.no_vary.contains(it)) {
             write!(f, " --no-vary {name}")?;
+        }
+        // Only the agent in Python changes a run.
+        match (self.coverage.as_deref(), &self.python_coverage) {
+            (Some([]), Some(_)) => f.write_str(" --coverage")?,
+            (Some(paths), Some(_)) => {
+                write!(f, " --coverage={}", super::options::quoted(&paths.join(",")))?
+            }
+            _ => {}
         }
         self.date.iter().try_for_each(|date| write!(f, " --date {date}"))?;
         self.dates_from.iter().try_for_each(|date| write!(f, " --dates-from {date}"))?;

@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 /// The options that cannot be given with `--resume`: the campaign's folder has them.
-const FIXED: [&str; 27] = [
+const FIXED: [&str; 28] = [
     "without",
     "tests",
     "tests_in",
@@ -22,6 +22,7 @@ const FIXED: [&str; 27] = [
     "vary_first",
     "date",
     "cpus",
+    "coverage",
     "on",
     "shards",
     "on_args",

@@ -49,6 +49,7 @@ fn again_in<'t>(
     progress: &mut dyn FnMut(&Plan),
 ) -> Option<Again<'t>> {
     let needs = WorldNeeds {
+        coverage: None,
         options: &options,
         jobs: None,
         run_timeout: None,

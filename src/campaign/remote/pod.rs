@@ -201,6 +201,10 @@ fn take(shard: &Path, known: u64, to: impl Write) -> io::Result<()> {
             lines.append(&mut line);
         }
     }
+    let coverage = Path::new(chaos_backend_coverage::FOLDER);
+    if !lines.is_empty() && shard.join(coverage).exists() {
+        parcel.folder(coverage, &shard.join(coverage))?;
+    }
     parcel.file("runs.jsonl", &lines)?;
     if size < PIECE && has_finished {
         parcel.file(FINISHED, &[])?;

@@ -78,7 +78,8 @@ pub fn merge(args: &MergeOptions) -> Result<Finished, Failure> {
         |event| unsaved.extend(sinks.iter_mut().filter_map(|sink| sink.event(&event).err()));
     let mut runs = Runs::of(&start);
     emit(CampaignEvent::Started(Box::new(start.clone())));
-    for part in &parts {
+    for (number, part) in parts.iter().enumerate() {
+        chaos_backend_coverage::copy(&part.folder, number, &out).unavailable()?;
         for run in part.journal.runs().usage()? {
             let run = adopted(run, part, &out)?;
             runs.add(&run);
@@ -93,6 +94,7 @@ pub fn merge(args: &MergeOptions) -> Result<Finished, Failure> {
         causes: parts.iter().flat_map(|part| part.journal.causes.clone()).collect(),
         controls: parts.iter().flat_map(|part| part.journal.controls.clone()).collect(),
         remarks: parts.iter().flat_map(|part| part.journal.remarks.clone()).collect(),
+        coverage: chaos_backend_coverage::Coverage::read(&out).usage()?.map(Into::into),
         interrupted,
         elapsed,
         tester_cpu,

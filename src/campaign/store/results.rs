@@ -7,6 +7,7 @@ use crate::record::{
 use crate::report::Took;
 use chaos::diagnostic::Diagnostic;
 use chaos::experiment::verification::Verification;
+use chaos_backend_coverage::Coverage;
 use chaos_node::Nanos;
 use nix::sys::resource::{Usage, UsageWho, getrusage};
 use nix::sys::time::TimeValLike;
@@ -166,6 +167,10 @@ impl Results {
     }
 
     pub fn finish(mut self) -> Finished {
+        match Coverage::read(&self.end.start.out) {
+            Ok(coverage) => self.end.coverage = coverage.map(Into::into),
+            Err(error) => self.unsaved(error),
+        }
         self.end.elapsed = self.began.elapsed().into();
         self.end.tester_cpu += cpu_time(UsageWho::RUSAGE_SELF).saturating_sub(self.earlier_cpu);
         // Guests, clients and the trials of shrinking are children, but no run counts them.

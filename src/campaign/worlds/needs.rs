@@ -8,9 +8,11 @@ use chaos::plan::TargetPlan;
 use chaos::targets::Targets;
 use chaos::world::sim::Simulator;
 use chaos::world::{World, WorldKind};
+use chaos_backend_coverage::Collector;
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// What a command needs from a world.
@@ -22,6 +24,8 @@ pub struct WorldNeeds<'a> {
     /// The sizes of clusters.
     #[cfg_attr(not(backend), expect(dead_code, reason = "only real clusters are set up by size"))]
     pub sizes: BTreeSet<u16>,
+    #[cfg_attr(not(backend), expect(dead_code, reason = "only exact runs record it"))]
+    pub coverage: Option<Arc<Collector>>,
 }
 
 impl WorldOptions {

@@ -117,6 +117,7 @@ impl<'t> RealTime<'t> {
     fn try_exact(&self, plan: &Plan, stage: Stage, run: &Weak<Plan>) {
         let options = WorldOptions { exact: true, ..WorldOptions::default() };
         let needs = WorldNeeds {
+            coverage: None,
             options: &options,
             jobs: Some(std::num::NonZeroUsize::MIN),
             run_timeout: None,

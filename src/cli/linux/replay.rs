@@ -207,6 +207,7 @@ fn name_new_files(saved: &SavedRun, end: &CampaignEnd) {
 
 fn needs<'a>(args: &'a ReplayArgs, plan: &'a Plan) -> WorldNeeds<'a> {
     WorldNeeds {
+        coverage: None,
         options: &args.world,
         jobs: args.jobs,
         run_timeout: None,

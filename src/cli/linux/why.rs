@@ -60,8 +60,14 @@ pub(super) fn why(mut args: WhyArgs, targets: &Targets) -> Result<ExitCode, Fail
     containers::pin(&mut plan.target, &options, Path::new("reports"))?;
     let plan = &plan;
     let (systems, sizes) = (vec![&plan.target], BTreeSet::from([plan.nodes]));
-    let needs =
-        WorldNeeds { options: &options, jobs: args.jobs, run_timeout: None, systems, sizes };
+    let needs = WorldNeeds {
+        coverage: None,
+        options: &options,
+        jobs: args.jobs,
+        run_timeout: None,
+        systems,
+        sizes,
+    };
     let world = &needs.exact(targets)?;
     let interrupt = &interrupt_on_signals().unavailable()?;
     complain(&text::one_line(&format!("{}: {}", violation.property, violation.summary)));

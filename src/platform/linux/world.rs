@@ -30,7 +30,10 @@ pub fn suit(
         containers::suit_ids(world);
     }
     if !world.exact && world.machine.needs_exact() {
-        return Err(anyhow!("--date, --cpus and --vary-first need exact runs")).usage();
+        return Err(anyhow!(
+            "--coverage, --date, --cpus and --vary-first need exact runs: add --exact"
+        ))
+        .usage();
     }
     let has_user_files = workloads.iter().any(|own| own.target.has_user_files());
     world.machine.dates_from = world.exact.then(|| world.machine.first_date(has_user_files));
@@ -127,7 +130,8 @@ impl WorldNeeds<'_> {
             launchers.iter().flat_map(|(_, it)| it.software().programs()).collect();
         let kernel = super::kernel::find_or_offer().unavailable()?;
         let host = Host::look(self.jobs.map(NonZeroUsize::get)).usage()?;
-        let exact = Exact::new(kernel, host, &programs, self.run_timeout);
+        let mut exact = Exact::new(kernel, host, &programs, self.run_timeout);
+        exact.coverage.clone_from(&self.coverage);
         let exact =
             exact.with_images(&self.systems).context("cannot prepare the images").unavailable()?;
         exact.check_host(&self.systems).unavailable()?;

@@ -31,6 +31,7 @@ pub fn index_page(end: &CampaignEnd) -> String {
         (findings::section(end))
         (diagnostics(end, Stage::Ended))
         (unknown(end))
+        @if let Some(coverage) = &end.coverage { (super::sources::section(coverage)) }
         (properties(end))
         (workloads(end))
         (faults(end))

@@ -9,6 +9,7 @@ mod findings;
 mod machine;
 mod run;
 mod search;
+pub(super) mod sources;
 #[cfg(backend)]
 mod why;
 

@@ -6,6 +6,7 @@
 
 mod cases;
 mod findings;
+mod line_coverage;
 mod progress;
 mod summary;
 

@@ -48,6 +48,9 @@ pub(super) fn summary(end: &CampaignEnd, verbose: bool, paint: Paint) -> String 
     regressions(&mut out, end, paint);
     reproduction(&mut out, end, paint);
     diagnostics(&mut out, end, paint);
+    if let Some(coverage) = &end.coverage {
+        super::line_coverage::gaps(&mut out, coverage, verbose);
+    }
     let _ = writeln!(out);
     never_reached(&mut out, end);
     refusals(&mut out, end, verbose);

@@ -9,8 +9,9 @@ use chaos_node::NodeId;
 use object::read::elf::ElfFile64;
 use object::{Endianness, Object, ReadCache};
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
 use std::io;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/lines.so"));
@@ -37,22 +38,27 @@ pub(super) fn enable(
     if !is_evidence(spec) {
         return Ok(());
     }
-    for (name, bytes) in [("lines.so", LIBRARY), ("lines.rb", b"STDOUT.sync = true\n")] {
-        if !directory.join(name).exists() {
-            fs::write(directory.join(name), bytes)?;
-        }
-    }
-    let visible = visible.display();
+    install(&directory.join("lines.so"), LIBRARY)?;
+    install(&directory.join("lines.rb"), b"STDOUT.sync = true\n")?;
     env.insert("PYTHONUNBUFFERED".to_owned(), "1".to_owned());
-    for (name, word) in [
-        ("LD_PRELOAD", format!("{visible}/lines.so")),
-        ("PERL5OPT", "-M5;$|=1".to_owned()),
-        ("RUBYOPT", format!("-r{visible}/lines.rb")),
-    ] {
-        let words = env.get(name).map_or(word.clone(), |own| format!("{own} {word}"));
-        env.insert(name.to_owned(), words);
+    add_word(env, "LD_PRELOAD", &format!("{}/lines.so", visible.display()));
+    add_word(env, "PERL5OPT", "-M5;$|=1");
+    add_word(env, "RUBYOPT", &format!("-r{}/lines.rb", visible.display()));
+    Ok(())
+}
+
+/// Other processes may have the file mapped, so it is written once, for all users.
+pub(super) fn install(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    if !path.exists() {
+        fs::write(path, bytes)?;
+        fs::set_permissions(path, Permissions::from_mode(0o755))?;
     }
     Ok(())
+}
+
+pub(super) fn add_word(env: &mut BTreeMap<String, String>, name: &str, word: &str) {
+    let words = env.get(name).map_or(word.to_owned(), |own| format!("{own} {word}"));
+    env.insert(name.to_owned(), words);
 }
 
 /// Whether the standard output of a node is a terminal: on request, or if nothing else can make it flush.

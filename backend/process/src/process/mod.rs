@@ -59,6 +59,7 @@ mod node;
 mod offload;
 mod pressure;
 mod processes;
+mod python_coverage;
 mod recording;
 mod relay;
 mod rewiring;

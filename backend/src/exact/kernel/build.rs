@@ -24,7 +24,7 @@ const HOOKS: &str = include_str!("../../../kernel/hooks.diff");
 const CONFIG: &str = include_str!("../../../kernel/config");
 
 /// Our files, and their places in the tree of Linux.
-const FILES: [(&str, &str); 29] = [
+const FILES: [(&str, &str); 30] = [
     ("arch/um/include/shared/chaos.h", include_str!("../../../kernel/chaos.h")),
     ("arch/um/include/shared/chaos_clock.h", include_str!("../../../kernel/clock.h")),
     ("arch/um/include/shared/chaos_disk.h", include_str!("../../../kernel/disk.h")),
@@ -39,6 +39,7 @@ const FILES: [(&str, &str); 29] = [
     ("arch/um/kernel/chaos_localhost.c", include_str!("../../../kernel/localhost.c")),
     ("arch/um/kernel/chaos_machine.h", include_str!("../../../kernel/machine.h")),
     ("arch/um/kernel/chaos_breakpoints.c", include_str!("../../../kernel/breakpoints.c")),
+    ("arch/um/kernel/chaos_cover.c", include_str!("../../../kernel/cover.c")),
     ("arch/um/kernel/chaos_cpus.c", include_str!("../../../kernel/cpus.c")),
     ("arch/um/kernel/chaos_events.c", include_str!("../../../kernel/events.c")),
     ("arch/um/kernel/chaos_io.c", include_str!("../../../kernel/io.c")),

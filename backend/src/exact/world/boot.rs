@@ -1,6 +1,7 @@
 //! Provides a machine with a booted cluster, from a snapshot or from scratch.
 
 use super::{Exact, out_of_turn};
+use crate::exact::coverage::Covering;
 use crate::exact::machine::{Machine, Stop, Watch};
 use crate::exact::protocol::{Booted, Order, Report, Time};
 use crate::exact::root::Root;
@@ -92,6 +93,18 @@ impl Exact {
         }
     }
 
+    /// A second execution has none, and so also verifies that coverage changes nothing.
+    fn covering(&self, order: &Order) -> Option<Covering> {
+        let (collector, target) = (self.coverage.clone()?, order.task.target()?);
+        let trees =
+            self.root(target).into_iter().flat_map(|root| root.manifest.trees()).cloned().collect();
+        (!order.captures).then(|| Covering {
+            collector,
+            trees,
+            is_self_contained: target.is_self_contained(),
+        })
+    }
+
     /// Boots a machine from scratch, and waits for its first report.
     pub(super) fn start(
         &self,
@@ -105,8 +118,15 @@ impl Exact {
             order.task.target().filter(|it| it.is_self_contained()).and_then(|it| self.root(it));
         // `Host::look` has rejected an invalid limit.
         let cpu_time = limits::cpu_time(self.run_timeout.is_some()).unwrap_or_default();
-        let mut machine =
-            Machine::boot(&self.kernel, order, root.map(Root::path), cpu, cpu_time, watch)?;
+        let mut machine = Machine::boot(
+            &self.kernel,
+            order,
+            root.map(Root::path),
+            cpu,
+            cpu_time,
+            self.covering(order),
+            watch,
+        )?;
         machine.set(&Settings::unvaried(loops, detection))?;
         machine.boot_loops = loops.to_vec();
         let report = machine.exchange(order, watch)?;

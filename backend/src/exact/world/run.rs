@@ -26,11 +26,21 @@ pub(super) struct First {
     pub(super) opened: Option<OpenedFiles>,
 }
 
+/// What an execution is for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scope {
+    /// Only these count towards coverage.
+    Run,
+    Trial,
+    /// A trial up to this time of the plan.
+    Until(Nanos),
+}
+
 impl Exact {
     /// Executes a plan only up to this time of the plan. None if it was cancelled.
     pub fn until(&self, plan: &Plan, end: Nanos, cancelled: &dyn Fn() -> bool) -> Option<Recorded> {
         Some(
-            self.first(plan, Some(end), BootUse::Unknown, cancelled, &|_| {}, &|_| false)?
+            self.first(plan, Scope::Until(end), BootUse::Unknown, cancelled, &|_| {}, &|_| false)?
                 .execution,
         )
     }
@@ -40,12 +50,13 @@ impl Exact {
     pub(super) fn first(
         &self,
         plan: &Plan,
-        end: Option<Nanos>,
+        scope: Scope,
         usage: BootUse,
         cancelled: &dyn Fn() -> bool,
         reached: &dyn Fn(Nanos),
         wants_files: &dyn Fn(&Recorded) -> bool,
     ) -> Option<First> {
+        let end = if let Scope::Until(end) = scope { Some(end) } else { None };
         let ended = self.with_loops(plan, cancelled, |loops, cpu, watch| {
             let (head, mut schedule) = Schedule::of(plan, end);
             let (run, settings) = (Run::new(head, plan, Time::NEVER), Settings::of(plan, loops));
@@ -72,6 +83,9 @@ impl Exact {
                 machine.set(&Settings::of(plan, &loops::join(&machine.boot_loops, loops)))?;
                 (trail, report) = (self.prefixes.trail(shared), machine.exchange(&run, watch));
             }
+            if report.is_ok() {
+                machine.start_plan()?;
+            }
             let resumed = inputs.get(index).map_or(Nanos::ZERO, |(time, _)| *time);
             log::debug!(
                 "seed {} starts at {resumed} of its plan, with {} busy loops",
@@ -89,6 +103,9 @@ impl Exact {
             }
             let execution =
                 report.and_then(|it| self.executed(it, (plan, loops), &mut machine, watch));
+            if let (Scope::Run, Ok(execution)) = (scope, &execution) {
+                machine.collect_coverage(execution, watch)?;
+            }
             let is_wanted = execution.as_ref().is_ok_and(|execution| {
                 self.has_recorded.load(Ordering::Relaxed) || wants_files(execution)
             });

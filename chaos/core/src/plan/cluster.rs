@@ -33,6 +33,7 @@ pub struct ClusterSpec {
     pub observe: Nanos,
     /// The faults of the plan, if any of them is injected during the boot.
     pub faults: Vec<PlannedFault>,
+    pub python_coverage: Vec<String>,
 }
 
 impl ClusterSpec {
@@ -52,6 +53,11 @@ impl ClusterSpec {
             disks: Disks::of(plan),
             observe: plan.baseline.observe,
             faults: if plan.has_startup_faults() { plan.faults.clone() } else { Vec::new() },
+            python_coverage: plan
+                .machine
+                .as_ref()
+                .map(|machine| machine.python_coverage.clone())
+                .unwrap_or_default(),
             is_scripted: plan.has_written_steps(),
             counts_messages: plan.script.iter().any(|step| matches!(step.act, Act::Count)),
         }

@@ -71,6 +71,9 @@ pub struct Machine {
     /// Whether the failure needs all that is left.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub minimal: bool,
+    /// The rules for the files of Python whose lines are recorded. That changes the schedule.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub python_coverage: Vec<String>,
 }
 
 /// A loop without system calls, in which time must pass: see `backend/kernel/loops.c`.
@@ -112,6 +115,7 @@ impl Machine {
             events: None,
             loops: None,
             minimal: false,
+            python_coverage: Vec::new(),
         }
     }
 

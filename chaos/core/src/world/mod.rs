@@ -89,6 +89,11 @@ pub trait Batch: Sync {
     /// The next plan, and a number to identify it. After `None` a world asks again whenever an execution is over.
     fn next(&self) -> Option<(usize, Plan)>;
 
+    /// Whether it is a run of a campaign, and not a trial.
+    fn is_run(&self, _number: usize) -> bool {
+        false
+    }
+
     /// Whether other plans are known to have the boot of this one, so that a snapshot pays from its first use.
     fn shares_boot(&self, _number: usize, _plan: &Plan) -> bool {
         false

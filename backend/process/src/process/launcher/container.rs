@@ -9,6 +9,7 @@ use crate::container::{
 };
 use crate::image::Digest;
 use crate::process::line_buffering;
+use crate::process::python_coverage;
 use crate::process::{Kind, NodeCommand};
 use chaos_core::plan::ClusterSpec;
 use chaos_core::plan::server::ServerPlan;
@@ -225,12 +226,14 @@ impl Launcher for Containers {
             Path::new(antithesis::IN_CONTAINER),
             antithesis::Writer::Node,
         ));
-        line_buffering::enable(
-            &site.spec,
-            &antithesis::directory(place),
-            Path::new(antithesis::IN_CONTAINER),
-            &mut container.env,
-        )?;
+        for enable in [line_buffering::enable, python_coverage::enable] {
+            enable(
+                &site.spec,
+                &antithesis::directory(place),
+                Path::new(antithesis::IN_CONTAINER),
+                &mut container.env,
+            )?;
+        }
         let start = runtime::Start {
             image: self.trees.directory(&container.tree)?,
             files: self.manifest.files.as_ref().map(|it| self.trees.directory(it)).transpose()?,

@@ -6,6 +6,7 @@ use super::link::Link;
 use super::program::ClientProgram;
 use super::runner::{hosts, runner};
 use crate::antithesis;
+use crate::process::python_coverage;
 use crate::process::{Kind, NodeCommand, find_program, line_buffering};
 use chaos_checker::{Event, EventType};
 use chaos_core::client::INITIAL_STATE;
@@ -98,7 +99,9 @@ impl Launcher for Installed {
         let directory = antithesis::directory(place);
         for process in &mut launch.processes {
             let mut env = process.env.drain(..).collect();
-            line_buffering::enable(&site.spec, &directory, &directory, &mut env)?;
+            for enable in [line_buffering::enable, python_coverage::enable] {
+                enable(&site.spec, &directory, &directory, &mut env)?;
+            }
             process.env.extend(env);
         }
         let kind = Kind::System { ordinary_user: launch.ordinary_user };

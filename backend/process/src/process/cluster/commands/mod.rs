@@ -11,6 +11,7 @@ use super::nodes::Nodes;
 use crate::antithesis::{self, Writer};
 use crate::process::launcher::{Site, on_host};
 use crate::process::localhost::Localhost;
+use crate::process::python_coverage;
 use crate::process::{Kind, NodeCommand, NodeProcess, children};
 use crate::test_output::{IS_VERBOSE, REPORTERS};
 use chaos_core::diagnostic::Diagnostic;
@@ -86,7 +87,12 @@ impl Commands {
         });
         self.count += 1;
         let id = self.count;
-        add_variables(&mut process, site.place(node), command, is_contained, env);
+        let (mut variables, directory) = (env.clone(), antithesis::directory(site.place(node)));
+        if site.spec.target.is_test() && !is_contained {
+            python_coverage::enable(&site.spec, &directory, &directory, &mut variables)
+                .map_err(|error| format!("cannot record coverage: {error}"))?;
+        }
+        add_variables(&mut process, site.place(node), command, is_contained, &variables);
         let failed = |error| format!("cannot start `{}`: {error}", command.argv[0]);
         if command.kind == CommandKind::Suite && !is_contained {
             process.binds.extend(site.view.clone());
