@@ -13,32 +13,33 @@
 #include <linux/uaccess.h>
 #include <chaos.h>
 
+#define LONGEST_INPUT (256UL << 20)
+
 static char buffer[64 << 10];
 static DEFINE_MUTEX(lock);
 
-/* The unread bytes of the current input. */
+/* The unread bytes of the current input. They leave the socket at once, because cover.c may need it for a question. */
+static char *input, *unread;
 static unsigned long left;
 
 /* The first read of an input waits for it, and returns its length as 8 bytes. */
 static ssize_t read_input(struct file *file, char __user *to, size_t room, loff_t *place)
 {
-	size_t done, part;
-
 	guard(mutex)(&lock);
 	if (!left) {
 		if (room != sizeof(left))
 			return -EINVAL;
 		left = chaos_await_input();
+		BUG_ON(left > LONGEST_INPUT);
+		unread = input = input ?: chaos_host_memory(LONGEST_INPUT);
+		chaos_receive(input, left);
 		return copy_to_user(to, &left, room) ? -EFAULT : room;
 	}
 	room = min(room, left);
-	for (done = 0; done < room; done += part) {
-		part = min(room - done, sizeof(buffer));
-		chaos_receive(buffer, part);
-		left -= part;
-		if (copy_to_user(to + done, buffer, part))
-			return -EFAULT;
-	}
+	if (copy_to_user(to, unread, room))
+		return -EFAULT;
+	unread += room;
+	left -= room;
 	return room;
 }
 

@@ -17,7 +17,7 @@
 /* The agent in Python writes to this descriptor, which no process has. */
 #define AGENT 0x7ffffff0
 #define NO_UNIT U64_MAX
-#define LOG_SIZE SZ_1G
+#define LOG_SIZE SZ_256M
 
 struct spot {
 	u64 byte : 8, is_armed : 8, offset : 48;

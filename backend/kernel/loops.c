@@ -117,6 +117,11 @@ void chaos_found_loop(unsigned long ip, unsigned long sp, unsigned long long tim
 {
 	struct chaos_loop loop = { slices, ip, sp % STACK_ALIGNMENT, code_at(ip), time };
 
+	chaos_log_size = 0;
+	if (time == LAST_TIME) {
+		chaos_set_place(ip, sp, 0);
+		chaos_log_only_thread();
+	}
 	chaos_report_loop(&loop);
 }
 

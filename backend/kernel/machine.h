@@ -127,6 +127,14 @@ static inline void spend(struct budget *budget, s64 ns)
 	budget->full_at = now() + 4 * max_t(s64, spent(budget) + ns, 0);
 }
 
+/* For the description of a thread that computes, of which Linux has only older registers. The machine must exit then. */
+static inline void chaos_set_place(unsigned long ip, unsigned long sp, unsigned long bp)
+{
+	PT_REGS_IP(current_pt_regs()) = ip;
+	PT_REGS_SP(current_pt_regs()) = sp;
+	PT_REGS_BP(current_pt_regs()) = bp;
+}
+
 /* The page at an address, if it is in memory. Causes no fault. */
 static inline struct page *page_at(struct mm_struct *mm, unsigned long address)
 {

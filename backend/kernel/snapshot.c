@@ -168,6 +168,7 @@ void chaos_report_loop(const struct chaos_loop *loop)
 {
 	send_header(LOOP);
 	send_all(loop, sizeof(*loop));
+	chaos_send(chaos_log, chaos_log_size);
 	_exit(0);
 }
 

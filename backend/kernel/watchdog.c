@@ -92,12 +92,10 @@ static void stop(enum overrun kind, u64 used)
 	chaos_report_overrun(kind, used);
 }
 
-/* The thread computes for ever, and virtual time stands still. Linux has only the registers of its last system call. */
+/* The thread computes for ever, and virtual time stands still. */
 void chaos_give_up(unsigned long seconds, unsigned long ip, unsigned long sp, unsigned long bp)
 {
-	PT_REGS_IP(current_pt_regs()) = ip;
-	PT_REGS_SP(current_pt_regs()) = sp;
-	PT_REGS_BP(current_pt_regs()) = bp;
+	chaos_set_place(ip, sp, bp);
 	stop(COMPUTING, seconds * NSEC_PER_SEC);
 }
 

@@ -87,6 +87,7 @@ pub(crate) fn campaign() -> CampaignEnd {
         shrunk: vec![shrunk()],
         controls: Vec::new(),
         remarks: [].into(),
+        coverage: None,
         interrupted: false,
         elapsed: Nanos::from_millis(9_400),
         tester_cpu: Nanos::from_millis(1_700),

@@ -32,6 +32,14 @@ fn packed(text: &str) -> Vec<u8> {
 /// A history, its exit code, and what is said about it.
 const HISTORIES: &[(&str, &str, i32, &str)] = &[
     (
+        "an excerpt that loses the write within which it begins",
+        "{:index 70, :type :ok, :process 1, :f :write, :value 2}
+{:index 71, :type :invoke, :process 2, :f :read}
+{:index 72, :type :ok, :process 2, :f :read, :value nil}",
+        1,
+        "read as an excerpt",
+    ),
+    (
         "an excerpt whose state comes from before it",
         "{:index 70, :type :ok, :process 1, :f :write, :value 2}
 {:index 71, :type :invoke, :process 2, :f :read}

@@ -65,7 +65,7 @@ fn each_runtime_flushes_its_lines_and_sees_no_terminal() {
         ("./static", "", 1),
         (r#"perl -e 'printf "terminal=%d\n", -t STDOUT; sleep'"#, "", 0),
         (
-            r#"/usr/bin/python3 -c 'import os, time; print("terminal=%d" % os.isatty(1)); time.sleep(999)'"#,
+            r#"/usr/bin/python3 -I -c 'import os, time; print("terminal=%d" % os.isatty(1)); time.sleep(999)'"#,
             "",
             0,
         ),
@@ -80,5 +80,18 @@ fn each_runtime_flushes_its_lines_and_sees_no_terminal() {
             ),
         );
         home.uncached("run w.yaml", &[]).code(0);
+    }
+}
+
+#[test(slow, needs(Kernel))]
+fn a_program_that_cannot_be_flushed_is_named() {
+    for (key, code) in [("", 0), (", terminal: true", 1)] {
+        let home = Home::with(&format!(
+            "target: {{ run: 'echo elected; env -i sh node', leader: elected, steps_down: never{key} }}\nnodes: 1\nfaults: []\n\
+             invariants: [{{ name: humble, never_logged: in term 1 }}]"
+        ));
+        home.write("node", BUFFERED);
+        let ended = home.uncached("run w.yaml --exact --no-shrink", &[]).code(code);
+        assert_eq!(ended.out.contains("warning[log-buffered]"), code == 0, "{ended}");
     }
 }

@@ -20,6 +20,7 @@ mod campaign;
 mod clients;
 mod clusters;
 mod compose;
+mod coverage;
 mod deadlines;
 mod defects;
 mod diagnostics;

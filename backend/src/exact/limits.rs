@@ -17,7 +17,7 @@ pub(super) const CPU_SECONDS: &str = "CHAOS_CPU_SECONDS";
 const CPU_TIME: Duration = Duration::from_secs(1800);
 
 /// The address space that a kernel needs besides the guest's memory, in bytes.
-const OVERHEAD: u64 = 512 << 20;
+const OVERHEAD: u64 = 1 << 30;
 /// chaos has three descriptors for each machine, and a workload has up to twenty snapshots.
 const OPEN_FILES: u64 = 128;
 

@@ -4,11 +4,13 @@
 //! runs share. A plan stores both.
 
 use super::machine::Stop;
+use super::{events, symbols::Symbols};
 use crate::sync::lock;
 use chaos_core::plan::{BusyLoop, Machine};
+use chaos_core::text::one_line;
 use chaos_node::Nanos;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
+use std::sync::{Mutex, Once};
 
 /// The order of a boot, and the loops with which it starts.
 type Attempt = (Vec<u8>, Vec<BusyLoop>);
@@ -62,6 +64,19 @@ pub(super) fn reject_computations(
     }
 }
 
+/// Names the first thread whose loop costs seconds to find, because the user can remove that cost.
+pub(super) fn announce(log: &[u8]) {
+    static ANNOUNCED: Once = Once::new();
+    let (log, _) = events::read(log, Some(&Symbols::default()));
+    if let Some(event) = log.events.first() {
+        let place = event.frame().map(|frame| format!(" at {frame}")).unwrap_or_default();
+        let text = format!(
+            "note: thread {} of `{}` spins{place}, which makes runs slow: let that loop sleep",
+            event.thread, event.program
+        );
+        ANNOUNCED.call_once(|| crate::output::print_error(&one_line(&text)));
+    }
+}
 #[cfg(test)]
 mod tests {
     use super::{BootLoops, BusyLoop, Nanos, Stop};

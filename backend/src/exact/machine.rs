@@ -337,14 +337,9 @@ impl Machine {
             } else if length == LOOP {
                 let mut word = || self.header(watch);
                 let (slice, address, stack, code) = (word()?, word()?, word()?, word()?);
-                return Err(Stop::Loop(BusyLoop {
-                    slice,
-                    address,
-                    stack,
-                    code,
-                    time: Nanos(word()?),
-                    boot: None,
-                }));
+                let time = Nanos(word()?);
+                super::loops::announce(&self.message(watch)?);
+                return Err(Stop::Loop(BusyLoop { slice, address, stack, code, time, boot: None }));
             }
             // The kernel writes no more than its log at a time. One that has corrupted its memory may write anything.
             output.resize(known + length.min(8 << 20) as usize, 0);

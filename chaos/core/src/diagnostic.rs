@@ -195,7 +195,7 @@ diagnostics! {
     /// Before or after the faults, the client program hung or printed something that is no response.
     Unknown "client-unresponsive" ClientUnresponsive
     => ("the client program does not respond as it must"),
-    fix: "For each request, print one line of JSON with its `id`, and flush it. Print all else to standard error, and give each call a timeout";
+    fix: "For each request, print one line of JSON with its `id`, and flush it. Print all else to standard error. Give each call a timeout, so that a stuck server is blamed instead";
 
     /// In every run, an operation of your own never succeeded or never found its `value`, or a client program never gave the outcome of an operation.
     Unknown "operation-untested" OperationUntested { name: String }
@@ -361,6 +361,11 @@ diagnostics! {
     Warning "late-under-load" LateUnderLoad
     => ("some runs recovered after their deadline while other programs or runs took the CPUs"),
     fix: "Stop other programs, run fewer clusters at once with `-j`, or use `--exact`";
+
+    /// A program is linked statically or has cleared its variables, so chaos could not make it flush each line.
+    Warning "log-buffered" LogBuffered { program: String }
+    => ("`{program}` may keep its output in a buffer, where `never_logged` does not see it"),
+    fix: "Add `terminal: true` to the target, or `terminal: false` if it flushes by itself";
 
     /// Locks were refused between their release and the end of their lease, and none was granted in that time.
     Warning "release-ignored" ReleaseIgnored

@@ -12,13 +12,15 @@ use crate::plan::{Plan, PlannedOperation};
 use crate::world::WorldKind;
 use chaos_checker::Value;
 use chaos_node::{APIS, LOCK, Nanos, Op, Rng, SUBMIT, Values};
-use chaos_property::{Execution, Operation, Timeline};
+use chaos_property::{Execution, FaultRecord, Operation, Timeline};
 use std::collections::BTreeMap;
 
 /// The slowdown that is reported.
 const FACTOR: u64 = 3;
 /// Pools and circuit breakers get this time before the burst.
 const REST: Nanos = Nanos::from_secs(30);
+/// The operations that make the end of a run slow.
+const SAMPLES: usize = 10;
 /// The writes of a burst.
 const BURST: usize = 200;
 /// The times that are measured. A shorter one may be a single reconnection.
@@ -47,20 +49,27 @@ pub(super) async fn compare(lab: &Lab, run: &Case) -> Option<Diagnostic> {
     })
 }
 
-/// Whether requests took much longer after the recovery than in the baseline, or a backlog was worked off slowly.
+/// Whether the last requests of some kind took much longer than in the baseline, or a backlog was worked off slowly.
 fn ends_slowly(execution: &Execution) -> Option<bool> {
     let (ready, healed) = (execution.phases.ready?.0, execution.phases.healed?.0);
     let operations = Timeline::of(execution).operations;
-    let fastest = |times: std::ops::Range<u64>| {
-        let reads = operations.iter().filter(|operation| {
-            operation.call.value.is_nil() && times.contains(&operation.call.time.0)
-        });
-        reads.filter_map(|read| Some(read.ok()?.time.0 - read.call.time.0)).min()
-    };
-    let noticeable = SHORTEST.0 / BURST as u64;
-    let is_slower = fastest(0..ready)
-        .zip(fastest(healed..u64::MAX))
-        .is_some_and(|(before, after)| after > before.max(noticeable) * FACTOR);
+    let mut latencies = BTreeMap::<_, [Vec<u64>; 2]>::new();
+    for operation in &operations {
+        let (call, Some(end)) = (operation.call.time.0, operation.ok()) else { continue };
+        let meets = |fault: &FaultRecord| {
+            fault.attempted.0 <= end.time.0 && fault.ended.is_none_or(|over| call <= over.0)
+        };
+        if !execution.faults.iter().any(meets) {
+            latencies.entry(&operation.call.f).or_default()[usize::from(call >= ready)]
+                .push(end.time.0 - call);
+        }
+    }
+    let is_slower = latencies.values().any(|[baseline, later]| {
+        let usual = baseline.iter().min().map(|fastest| *fastest.max(&(SHORTEST.0 / BURST as u64)));
+        usual
+            .zip(later.last_chunk::<SAMPLES>())
+            .is_some_and(|(usual, last)| last.iter().all(|time| *time > usual * FACTOR))
+    });
     let mut late = Vec::from_iter(
         confirmations(&operations).into_values().filter(|time| *time > healed + SHORTEST.0),
     );
@@ -68,7 +77,8 @@ fn ends_slowly(execution: &Execution) -> Option<bool> {
     // A worker that was only absent does its backlog at once.
     Some(
         is_slower
-            || (late.len() >= 10 && late[late.len() * 3 / 4] - late[late.len() / 4] > SHORTEST.0),
+            || (late.len() >= SAMPLES
+                && late[late.len() * 3 / 4] - late[late.len() / 4] > SHORTEST.0),
     )
 }
 

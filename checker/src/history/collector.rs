@@ -1,7 +1,7 @@
 //! Collects the records of a file to a history. The first record decides whether they are events or whole
 //! operations.
 
-use super::{Dishonest, excerpt};
+use super::excerpt;
 use std::collections::BTreeSet;
 
 use super::clerk::Clerk;
@@ -96,12 +96,13 @@ impl<'r> Collector<'r> {
     }
 
     pub(super) fn finish(self) -> Result<History, HistoryError> {
-        let mut is_excerpt = false;
+        let (mut is_excerpt, mut starts_late) = (false, false);
         let history = match self.records {
             None => History::default(),
             Some(Records::Events(mut log)) => {
                 log.release(true)?;
-                is_excerpt = !log.begun.is_empty();
+                starts_late = log.held.is_some();
+                is_excerpt = log.release_held()?;
                 log.finish()?
             }
             Some(Records::Operations(log)) => log.finish()?,
@@ -111,7 +112,11 @@ impl<'r> Collector<'r> {
         }
         let history =
             history.in_each_reading(|one| super::drain::expand(super::independent::split(one)));
-        Ok(if is_excerpt { excerpt::with_earlier_state(history) } else { history })
+        Ok(match (is_excerpt, starts_late) {
+            (true, _) => excerpt::with_earlier_state(history),
+            (false, true) => history.with_note("its first indexes are missing: if it is an excerpt, give its state with `--initial`".to_owned()),
+            (false, false) => history,
+        })
     }
 }
 
@@ -152,12 +157,9 @@ struct EventLog {
     alone: Vec<Operation>,
     /// The indexes of queued events that are marked as final.
     finals: BTreeSet<u64>,
-    /// Whether the indexes show that the first events are missing. None before the first line.
-    starts_late: Option<bool>,
-    /// The processes that have had an event in such a file.
-    processes: BTreeSet<u64>,
-    /// The completions of operations that began before it, with their lines.
-    begun: Vec<(u64, Event)>,
+    has_begun: bool,
+    /// All events with their lines, if the first index shows that the file may be an excerpt.
+    held: Option<Vec<(u64, Event)>>,
 }
 
 impl EventLog {
@@ -171,9 +173,8 @@ impl EventLog {
             time_field: None,
             alone: Vec::new(),
             finals: BTreeSet::new(),
-            starts_late: None,
-            processes: BTreeSet::new(),
-            begun: Vec::new(),
+            has_begun: false,
+            held: None,
         }
     }
 
@@ -197,7 +198,9 @@ impl EventLog {
             }
         }
         let (index, time) = (record.index, record.time);
-        self.starts_late.get_or_insert(index > Some(1));
+        if !std::mem::replace(&mut self.has_begun, true) && index > Some(1) {
+            self.held = Some(Vec::new());
+        }
         self.time_field = record.time_field.take().or(self.time_field.take());
         let Some(event) = self.clerk.event(record).map_err(malformed)? else {
             index.into_iter().for_each(|index| self.queue.skip(index));
@@ -223,6 +226,14 @@ impl EventLog {
     }
 
     fn event(&mut self, line: u64, event: Event) -> Result<(), HistoryError> {
+        // Lines may also just be out of order.
+        if self.held.as_ref().is_some_and(Vec::is_empty) && event.index <= 1 {
+            self.held = None;
+        }
+        if let Some(held) = &mut self.held {
+            held.push((line, event));
+            return Ok(());
+        }
         let is_call = event.kind == EventType::Invoke;
         if !self.alone.is_empty() || !is_call && self.builder.is_empty() && has_steps(&event.value)
         {
@@ -233,10 +244,6 @@ impl EventLog {
             }
             let name = self.clerk.name(event.process).cloned();
             self.alone.push(Operation::alone(event, name));
-            return Ok(());
-        }
-        if self.starts_late == Some(true) && self.processes.insert(event.process) && !is_call {
-            self.begun.push((line, event));
             return Ok(());
         }
         if is_call && let Some(name) = self.clerk.name(event.process) {
@@ -253,23 +260,19 @@ impl EventLog {
         Ok(())
     }
 
+    /// Returns whether the file begins within an operation.
+    fn release_held(&mut self) -> Result<bool, HistoryError> {
+        let mut events = self.held.take().unwrap_or_default();
+        let is_excerpt = excerpt::invoke_begun(&mut events);
+        events.into_iter().try_for_each(|(line, event)| self.event(line, event))?;
+        Ok(is_excerpt)
+    }
+
     fn finish(self) -> Result<History, HistoryError> {
         if !self.alone.is_empty() {
             return Ok(self.ignored.note(History::of_sessions(self.alone)));
         }
         let (lines, field) = (self.builder.finish(), self.time_field.as_deref().unwrap_or("time"));
-        if let Some((line, Event { process, f, .. })) = self.begun.first().cloned() {
-            if !(excerpt::is_of_register(&f)
-                && lines.operations().iter().all(|one| excerpt::is_of_register(&one.f)))
-            {
-                return Err(HistoryError::Dishonest {
-                    line,
-                    reason: Dishonest::NoInvocation { process, f },
-                });
-            }
-            let ends = self.begun.into_iter().map(|(_, end)| end).collect();
-            return Ok(self.ignored.note(excerpt::with_begun(lines, ends)));
-        }
         Ok(self.ignored.note(match self.timeline {
             Some(timeline) => timeline.order(lines, field)?,
             None => lines,

@@ -4,23 +4,48 @@
 //! began before its first line.
 
 use super::pairing::Moment;
-use super::{Event, EventType, History, Nanos, Operation, Outcome, Text, Value};
+use super::{Event, EventType, History, Nanos, Operation, Outcome, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
 const READS: [&str; 2] = ["read", "get"];
 const WRITES: [&str; 2] = ["write", "put"];
 
 /// Whether any state of its object can come from one earlier write.
-pub(super) fn is_of_register(f: &str) -> bool {
+fn is_of_register(f: &str) -> bool {
     READS.contains(&f) || WRITES.contains(&f) || f == "cas"
 }
 
-/// Adds the writes among the completions that have no invocation.
-pub(super) fn with_begun(history: History, mut ends: Vec<Event>) -> History {
-    ends.retain(|end| end.kind != EventType::Fail && !READS.contains(&end.f.as_str()));
-    let begun = |end: Event| Operation::invoked(end.clone(), Text::from(end.f.as_str()), None, 0);
-    let note = "it begins within an operation, so it is read as an excerpt: registers may start with any value";
-    prepend(history, ends.into_iter().map(begun).collect()).with_note(note.to_owned())
+/// Gives each operation that began before these events an invocation at their start. A completion that does not repeat its
+/// argument is left out. Returns whether there was such an operation.
+pub(super) fn invoke_begun(events: &mut Vec<(u64, Event)>) -> bool {
+    if !events.iter().all(|(_, event)| is_of_register(&event.f)) {
+        return false;
+    }
+    let (mut processes, mut calls, count) = (BTreeSet::new(), Vec::new(), events.len());
+    events.retain(|(line, event)| {
+        if !processes.insert(event.process) || event.kind == EventType::Invoke {
+            return true;
+        }
+        let is_known = match &event.value {
+            Value::Nil | Value::Bool(_) => false,
+            Value::Text(text) if text.eq_ignore_ascii_case("ok") => false,
+            _ => !READS.contains(&event.f.as_str()),
+        };
+        calls.extend(
+            is_known.then(|| {
+                (*line, Event { kind: EventType::Invoke, time: Nanos(0), ..event.clone() })
+            }),
+        );
+        is_known
+    });
+    if calls.is_empty() && events.len() == count {
+        return false;
+    }
+    events.splice(..0, calls);
+    for (index, (_, event)) in (0..).zip(events) {
+        event.index = index;
+    }
+    true
 }
 
 /// Adds a write for each value that was seen before the first write of its key had ended, or before its own began.
@@ -59,7 +84,15 @@ pub(super) fn with_earlier_state(history: History) -> History {
             });
         }
     }
-    prepend(history, writes)
+    let mut note = "it begins within an operation, so it is read as an excerpt".to_owned();
+    if let Some(first) = writes.first() {
+        note += &format!(
+            ". Values that are taken to come from before it: {}, such as {}",
+            writes.len(),
+            super::Brief(&first.input)
+        );
+    }
+    prepend(history, writes).with_note(note)
 }
 
 fn prepend(history: History, mut all: Vec<Operation>) -> History {

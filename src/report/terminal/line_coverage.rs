@@ -12,11 +12,10 @@ const SHOWN: usize = 5;
 
 pub(super) fn gaps(out: &mut String, coverage: &Coverage, verbose: bool) {
     let mut label = "\ncoverage ";
-    for line in sentences(coverage)
-        .iter()
-        .flat_map(|sentence| text::wrapped(&text::one_line(sentence), WIDTH - 9))
-    {
-        let _ = writeln!(out, "{:<9}{line}", std::mem::take(&mut label));
+    for sentence in sentences(coverage) {
+        for line in text::wrapped(&text::one_line(&sentence), WIDTH - 9) {
+            let _ = writeln!(out, "{:<9}{line}", std::mem::take(&mut label));
+        }
     }
     let short = |line: &str| text::shortened(&text::one_line(line), WIDTH).into_owned();
     for gap in coverage.gaps.iter().take(if verbose { usize::MAX } else { SHOWN }) {

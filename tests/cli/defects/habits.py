@@ -49,7 +49,7 @@ def store(operation, key, value=None):
 
 
 def flush():
-    while True:
+    while "never" not in HABITS:
         time.sleep(2 if "lazy" in HABITS else 0.1)
         with mutex, open("new", "w") as file:
             json.dump(data, file)

@@ -1,20 +1,36 @@
 /* Preloaded into nodes whose log is evidence. It needs no particular C library, so it also loads in containers. */
 
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #pragma weak stdout
 #pragma weak setvbuf
 #pragma weak lseek
+#pragma weak strncmp
+
+__attribute__((weak)) int PySys_AddAuditHook(int (*hook)(const char *, void *, void *), void *data);
+__attribute__((weak)) int PyRun_SimpleStringFlags(const char *code, void *flags);
+
+/* `python -I` ignores PYTHONUNBUFFERED. */
+static int flush_python(const char *event, void *arguments, void *data)
+{
+	if (!strncmp(event, "cpython.run_", 12))
+		PyRun_SimpleStringFlags("__import__('sys').__stdout__.reconfigure(line_buffering=True)", NULL);
+	return 0;
+}
 
 __attribute__((constructor)) static void flush_each_line(void)
 {
 	/* Output into a file is data, and keeps its buffer. */
-	if (setvbuf && lseek(STDOUT_FILENO, 0, SEEK_CUR) < 0)
-		setvbuf(stdout, NULL, _IOLBF, 0);
+	if (!setvbuf || lseek(STDOUT_FILENO, 0, SEEK_CUR) >= 0)
+		return;
+	setvbuf(stdout, NULL, _IOLBF, 0);
+	if (PySys_AddAuditHook)
+		PySys_AddAuditHook(flush_python, NULL);
 }
 
-/* AddressSanitizer would refuse to start behind another library. */
+/* AddressSanitizer would refuse to start behind another library, and `run` may replace ASAN_OPTIONS. */
 const char *__asan_default_options(void)
 {
 	return "verify_asan_link_order=0";

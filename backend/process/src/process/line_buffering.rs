@@ -7,12 +7,12 @@ use chaos_core::plan::ClusterSpec;
 use chaos_core::plan::server::ClientRules;
 use chaos_node::NodeId;
 use object::read::elf::ElfFile64;
-use object::{Endianness, Object, ReadCache};
+use object::{Endianness, Object, ObjectSection, ReadCache};
 use std::collections::BTreeMap;
 use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/lines.so"));
 
@@ -35,13 +35,15 @@ pub(super) fn enable(
     visible: &Path,
     env: &mut BTreeMap<String, String>,
 ) -> io::Result<()> {
-    if !is_evidence(spec) {
+    if !is_evidence(spec)
+        || spec.target.server.as_ref().is_some_and(|server| server.terminal == Some(true))
+    {
         return Ok(());
     }
     install(&directory.join("lines.so"), LIBRARY)?;
     install(&directory.join("lines.rb"), b"STDOUT.sync = true\n")?;
     env.insert("PYTHONUNBUFFERED".to_owned(), "1".to_owned());
-    add_word(env, "LD_PRELOAD", &format!("{}/lines.so", visible.display()));
+    preload(env, &visible.join("lines.so"));
     add_word(env, "PERL5OPT", "-M5;$|=1");
     add_word(env, "RUBYOPT", &format!("-r{}/lines.rb", visible.display()));
     Ok(())
@@ -56,7 +58,12 @@ pub(super) fn install(path: &Path, bytes: &[u8]) -> io::Result<()> {
     Ok(())
 }
 
-pub(super) fn add_word(env: &mut BTreeMap<String, String>, name: &str, word: &str) {
+pub(super) fn preload(env: &mut BTreeMap<String, String>, library: &Path) {
+    add_word(env, "LD_PRELOAD", &library.to_string_lossy());
+    add_word(env, "ASAN_OPTIONS", "verify_asan_link_order=0");
+}
+
+fn add_word(env: &mut BTreeMap<String, String>, name: &str, word: &str) {
     let words = env.get(name).map_or(word.to_owned(), |own| format!("{own} {word}"));
     env.insert(name.to_owned(), words);
 }
@@ -70,16 +77,41 @@ pub(super) fn needs_terminal(spec: &ClusterSpec, node: NodeId) -> bool {
             run.unwrap_or_default().split_whitespace().filter(|word| word.contains('/'));
         is_evidence(spec)
             && !spec.target.has_containers()
-            && paths.any(|path| is_static_c(Path::new(path)))
+            && paths.any(|path| linkage_of_c(Path::new(path)) == Some(Linkage::Static))
     })
 }
 
-/// Such a program loads no library. Those in Go do not buffer.
-fn is_static_c(path: &Path) -> bool {
-    let Some(Ok(file)) = path.is_file().then(|| File::open(path)) else { return false };
-    let file = ReadCache::new(file);
-    ElfFile64::<Endianness, _>::parse(&file).is_ok_and(|elf| {
-        elf.entry() != 0
-            && [".interp", ".go.buildinfo"].iter().all(|name| elf.section_by_name(name).is_none())
-    })
+/// The program of a process whose lines may still wait in a buffer, because the settings have not reached it.
+pub(super) fn unflushed(pid: i32) -> Option<String> {
+    let process = PathBuf::from(format!("/proc/{pid}"));
+    let (exe, name) = (process.join("exe"), super::stat::program(pid)?);
+    let has_library = fs::read_to_string(process.join("maps")).ok()?.contains("/lines.so");
+    let is_tainted_perl =
+        name == "perl" && fs::read_to_string(process.join("cmdline")).ok()?.contains("\0-T");
+    // The commands of busybox flush by themselves.
+    let may_buffer = !has_library
+        && !fs::read_link(&exe).ok()?.ends_with("busybox")
+        && linkage_of_c(&exe).is_some();
+    (may_buffer || is_tainted_perl).then_some(name)
+}
+
+#[derive(PartialEq, Eq)]
+enum Linkage {
+    Dynamic,
+    Static,
+}
+
+/// None for Go and Rust, which flush each line anyway, and for what is no program.
+fn linkage_of_c(path: &Path) -> Option<Linkage> {
+    let file = ReadCache::new(path.is_file().then(|| File::open(path).ok())??);
+    let elf = ElfFile64::<Endianness, _>::parse(&file).ok()?;
+    let compilers =
+        elf.section_by_name(".comment").and_then(|section| section.data().ok()).unwrap_or_default();
+    if elf.entry() == 0
+        || elf.section_by_name(".go.buildinfo").is_some()
+        || String::from_utf8_lossy(compilers).contains("rustc")
+    {
+        return None;
+    }
+    Some(if elf.section_by_name(".interp").is_some() { Linkage::Dynamic } else { Linkage::Static })
 }

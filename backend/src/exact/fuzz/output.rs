@@ -8,6 +8,7 @@ use chaos_backend::test_output::TestScanner;
 use chaos_backend::antithesis::record::Record;
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
+    let _ = chaos_backend_coverage::python::unit(&String::from_utf8_lossy(bytes));
     let mut scanner = TestScanner::default();
     for line in bytes.split(|byte| *byte == b'\n') {
         let _ = Record::parse(line);

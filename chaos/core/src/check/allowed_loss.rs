@@ -4,6 +4,7 @@
 use crate::client::INITIAL_STATE;
 use crate::facts::Recorded;
 use crate::faults::{Outage, kill, outage, power_cut, wipe};
+use crate::finding::anomaly::corrupt_read;
 use crate::plan::{AllowedLoss, Plan, Property};
 use chaos_checker::{EventType, Value};
 use chaos_node::Nanos;
@@ -22,7 +23,7 @@ pub(crate) fn apply<'a>(
     };
     let mut execution = execution.clone();
     match loss {
-        AllowedLoss::Recent(window) => doubt_recent(&mut execution, window),
+        AllowedLoss::Recent(window) => doubt_recent(&mut execution, &plan.model, window),
         AllowedLoss::Messages => {
             let owed = owed_messages(&execution).0;
             doubt(&mut execution, |operation| {
@@ -52,8 +53,8 @@ fn doubt(execution: &mut Execution, may_be_lost: impl Fn(&Operation<'_>) -> bool
     }
 }
 
-/// Reads count too, because they may have seen a write that was then lost.
-pub(super) fn doubt_recent(execution: &mut Execution, window: Nanos) {
+/// Reads count too, because they may have seen a write that was then lost. No loss explains a value that nobody wrote.
+pub(super) fn doubt_recent(execution: &mut Execution, model: &str, window: Nanos) {
     let mut spans = Vec::new();
     for crash in execution.faults.iter().filter(|fault| outage(fault) == Some(Outage::Killed)) {
         let Some(time) = crash.applied else { continue };
@@ -63,9 +64,11 @@ pub(super) fn doubt_recent(execution: &mut Execution, window: Nanos) {
         let end = if is_sudden { time } else { crash.ended.unwrap_or(Nanos::MAX) };
         spans.push((start_of(window, time, crash, &execution.faults), end));
     }
+    let corrupt = corrupt_read(model, execution).map(|read| read.call.index);
     doubt(execution, |operation| {
         let (call, end) = (operation.call.time.0, operation.end.unwrap_or(operation.call).time.0);
-        spans.iter().any(|(from, to)| from.0 <= end && call <= to.0)
+        Some(operation.call.index) != corrupt
+            && spans.iter().any(|(from, to)| from.0 <= end && call <= to.0)
     });
 }
 

@@ -150,21 +150,21 @@ pub fn check_timeline(
             _ if [Property::INVARIANTS, Property::REFUSALS].contains(property) => &whole,
             _ => &run,
         };
-        let verdict = match allowed_loss::apply(plan, *property, judged.execution) {
-            Cow::Borrowed(_) => judge(*property, plan, judged),
-            Cow::Owned(execution) => {
-                let timeline = &plan.api_timeline(&execution);
-                judge(
-                    *property,
-                    plan,
-                    &RecordedRun::new(&execution, timeline, plan.terms(), budget),
-                )
-            }
+        let outcome = |judged: &RecordedRun<'_>| {
+            let verdict = named(judge(*property, plan, judged), &names);
+            let is_decided = !matches!(verdict, Verdict::Unknown(_));
+            let checked = if is_decided { property.measure().of(judged) } else { 0 };
+            Outcome { property: *property, verdict, checked: Some(checked) }
         };
-        let verdict = named(verdict, &names);
-        let is_decided = !matches!(verdict, Verdict::Unknown(_));
-        let checked = if is_decided { property.measure().of(judged) } else { 0 };
-        Outcome { property: *property, verdict, checked: Some(checked) }
+        match allowed_loss::apply(plan, *property, judged.execution) {
+            Cow::Borrowed(_) => outcome(judged),
+            Cow::Owned(execution) => outcome(&RecordedRun::new(
+                &execution,
+                &plan.api_timeline(&execution),
+                plan.terms(),
+                budget,
+            )),
+        }
     };
     let applies = |property: &&Property| {
         **property != Property::ASSERTIONS || plan.checks.len() == 1 || assertions::exist(execution)
@@ -226,7 +226,7 @@ pub fn retold(plan: &Plan, execution: &Execution) -> Option<(Vec<u64>, Retold)> 
         return linearizable::retold(&plan.terms(), execution);
     };
     let mut execution = execution.clone();
-    allowed_loss::doubt_recent(&mut execution, window);
+    allowed_loss::doubt_recent(&mut execution, &plan.model, window);
     linearizable::retold(&plan.terms(), &execution)
 }
 

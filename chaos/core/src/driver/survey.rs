@@ -38,6 +38,7 @@ pub(super) struct Survey<'a> {
     /// The declared refusals of the baseline, by operation. They mark followers, so they are no success.
     of_followers: BTreeSet<(&'static str, String)>,
     round: Round,
+    has_aged: bool,
 }
 
 /// The passes before the faults, or those after them.
@@ -86,6 +87,7 @@ impl<'a> Survey<'a> {
             of_followers: BTreeSet::new(),
             round: Round { began: now, queue: trials.clone().into(), ..Round::default() },
             trials,
+            has_aged: false,
         })
     }
 
@@ -111,6 +113,17 @@ impl<'a> Survey<'a> {
     }
 
     fn next_pass(&mut self, now: Nanos) -> Option<Nanos> {
+        // A crash may lose all recent writes, so those of the first pass must be old when the faults begin.
+        if let Some(AllowedLoss::Recent(window)) = self.plan.allowed_loss
+            && !std::mem::replace(&mut self.has_aged, true)
+        {
+            self.round = Round {
+                began: now + window,
+                queue: self.trials.clone().into(),
+                ..Round::default()
+            };
+            return Some(now + window);
+        }
         let is_over = match self.round.deadline {
             None => self.has_settled(now),
             Some(deadline) => self.is_restored() || self.round.last_pass >= Some(deadline),

@@ -121,7 +121,7 @@ pub(super) fn goes_back(model: &str, execution: &Execution, seen: Nanos) -> bool
 }
 
 /// The first read of a value that no client wrote.
-pub(super) fn corrupt_read<'a>(model: &str, execution: &'a Execution) -> Option<Operation<'a>> {
+pub(crate) fn corrupt_read<'a>(model: &str, execution: &'a Execution) -> Option<Operation<'a>> {
     let keys = by_key(model, &Timeline::of(execution).operations);
     keys.values().filter_map(Key::corruption).min_by_key(ended)
 }

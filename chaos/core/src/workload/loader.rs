@@ -95,7 +95,11 @@ impl Loader<'_> {
         let clients = self.clients(&raw, &target, &sizes, scripted)?;
         let every = self.every(&raw, duration * u64::from(clients != [0]))?;
         let (keys, hot) = self.keys(raw.keys.clone(), raw.hot_keys.take(), &target, &checks)?;
-        let operations = self.operations(raw.operations.take(), &profile, &subject)?;
+        // A removal that may be lost would excuse the loss of everything.
+        let keeps_removals = raw.may_lose.is_none() || raw.operations.is_some();
+        let mut operations = self.operations(raw.operations.take(), &profile, &subject)?;
+        operations[0]
+            .retain(|(operation, _)| keeps_removals || !chaos_node::is_removal(operation.f));
         let read = self.read(raw.read.take(), &profile)?;
         let recovery = RecoveryTimes::of(&raw, &self.defaults, &target, subject.system().is_some());
         let (model, serving) = (self.model(raw.model.take(), &profile)?, target.serving(nodes));

@@ -147,7 +147,8 @@ async fn adopt(
     delays: LinkParams,
 ) -> Result<Option<Served>, String> {
     let site = Rc::get_mut(&mut cluster.context.site).expect("the boot has no clients left");
-    site.spec = ClusterSpec { disks: site.spec.disks, ..ClusterSpec::of(plan) };
+    let python_coverage = site.spec.python_coverage.clone();
+    site.spec = ClusterSpec { disks: site.spec.disks, python_coverage, ..ClusterSpec::of(plan) };
     site.arena.with_links(|links, _| links.replace(site.spec.links().everywhere(delays)));
     let (sessions, probing) = (site.spec.sessions, cluster.context.launcher.probing());
     // The latencies of the boot say nothing about those with other delays.

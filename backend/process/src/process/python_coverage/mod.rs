@@ -1,6 +1,6 @@
 //! Starts the agent that records the lines of Python, if the plan has it.
 
-use super::line_buffering::{add_word, install};
+use super::line_buffering::{install, preload};
 use chaos_core::plan::ClusterSpec;
 use std::collections::BTreeMap;
 use std::io;
@@ -17,7 +17,7 @@ pub(super) fn enable(
 ) -> io::Result<()> {
     if !spec.python_coverage.is_empty() {
         install(&directory.join("coverage.so"), LOADER)?;
-        add_word(env, "LD_PRELOAD", &format!("{}/coverage.so", visible.display()));
+        preload(env, &visible.join("coverage.so"));
         env.insert("CHAOS_PYTHON_AGENT".to_owned(), include_str!("agent.py").to_owned());
         env.insert("CHAOS_PYTHON_FILES".to_owned(), spec.python_coverage.join("\n"));
     }

@@ -5,12 +5,12 @@ use super::main_driver::{self, MainDriver};
 use super::probe::{Prober, Served};
 use super::transport::Transport;
 use super::{decided, election, health, suite, template};
-use crate::process::Recording;
 use crate::process::cluster::context::{Context, News, Timer};
 use crate::process::cluster::faults::watch_points;
-use crate::process::cluster::nodes::affects_syncs;
+use crate::process::cluster::nodes::{Node, affects_syncs};
 use crate::process::cluster::state::Cluster;
 use crate::process::cluster::traffic::Traffic;
+use crate::process::{Recording, line_buffering};
 use chaos_core::client::Attempt;
 use chaos_core::diagnostic::Diagnostic;
 use chaos_core::driver::{Alarm, Booted, Command, Driver, Event, Task};
@@ -172,12 +172,28 @@ async fn last_tasks(
     if !plan.target.is_clientless() && cluster.traffic.is_absent(&cluster.context, &cluster.nodes) {
         cluster.diagnose(Diagnostic::NodesUnconnected { nodes: plan.nodes });
     }
+    report_buffers(cluster);
     if let Some(overtime) = plan.baseline.overtime
         && cluster.overtime.is_cancelled()
     {
         cluster.diagnose(Diagnostic::WaitShortened { limit: overtime.limit });
     }
     Ok(())
+}
+
+/// The other patterns of a log fail loudly if its lines do not arrive.
+fn report_buffers(cluster: &mut Cluster) {
+    let spec = &cluster.context.site.spec;
+    if !spec.never_logged.is_empty()
+        && spec.target.server.as_ref().is_some_and(|server| server.terminal.is_none())
+    {
+        let piped =
+            cluster.nodes.iter().filter(|node| !line_buffering::needs_terminal(spec, node.id));
+        let program = piped.flat_map(Node::processes).find_map(line_buffering::unflushed);
+        if let Some(program) = program {
+            cluster.diagnose(Diagnostic::LogBuffered { program });
+        }
+    }
 }
 
 /// Prepares links and disks for the faults from the index `new` on.
