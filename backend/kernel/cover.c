@@ -25,7 +25,7 @@ struct spot {
 
 static struct covered {
 	dev_t device;
-	u64 inode, unit, count;
+	u64 inode, size, unit, count;
 	struct spot *spots;
 	struct address_space *mapping;
 	struct page **pages;
@@ -75,28 +75,33 @@ static void ask(struct covered *file, const char *path, u64 size, bool is_in_ima
 	chaos_receive(file->spots, file->count * sizeof(*file->spots));
 }
 
-static struct covered *file_of(struct vm_area_struct *vma)
+/* A program that a node has copied has the breakpoints of its original, which is found by its size. */
+static struct covered *file_of(struct vm_area_struct *vma, bool is_copy)
 {
 	struct inode *inode = vma && vma->vm_file ? file_inode(vma->vm_file) : NULL;
 
 	for (int i = 0; inode && i < file_count; i++)
-		if (files[i].inode == inode->i_ino && files[i].device == inode->i_sb->s_dev)
+		if (files[i].size == inode->i_size &&
+		    (is_copy ? files[i].count : files[i].inode == inode->i_ino && files[i].device == inode->i_sb->s_dev))
 			return &files[i];
 	return NULL;
 }
 
-/* chaos can read only the files of the host and of images. */
+/* chaos can read the files of the host and of images. Any other may be a mounted file, which keeps its name. */
 static struct covered *add_file(struct file *file)
 {
 	struct inode *inode = file_inode(file);
-	bool is_in_image = inode->i_sb->s_magic == SQUASHFS_MAGIC;
+	bool is_in_image = inode->i_sb->s_magic != HOSTFS_SUPER_MAGIC;
 	static char buffer[PATH_MAX];
 	char *path;
 
-	if ((!is_in_image && inode->i_sb->s_magic != HOSTFS_SUPER_MAGIC) || file_count == MOST_FILES)
+	/* Clients are in the network of the tester. */
+	if (!is_node(current) || current->nsproxy->net_ns == init_pid_ns.child_reaper->nsproxy->net_ns || file_count == MOST_FILES)
 		return NULL;
 	path = dentry_path_raw(file->f_path.dentry, buffer, sizeof(buffer));
-	files[file_count] = (struct covered){ inode->i_sb->s_dev, inode->i_ino, NO_UNIT };
+	if (!IS_ERR(path) && is_in_image && inode->i_sb->s_magic != SQUASHFS_MAGIC)
+		path = strrchr(path, '/');
+	files[file_count] = (struct covered){ inode->i_sb->s_dev, inode->i_ino, inode->i_size, NO_UNIT };
 	ask(&files[file_count], IS_ERR(path) ? "" : path, inode->i_size, is_in_image);
 	return &files[file_count++];
 }
@@ -122,12 +127,12 @@ static u64 offset_of(struct vm_area_struct *vma, unsigned long address)
 	return address - vma->vm_start + (vma->vm_pgoff << PAGE_SHIFT);
 }
 
-static struct spot *spot_at(unsigned long address, struct covered **file)
+static struct spot *spot_at(unsigned long address, bool is_copy, struct covered **file)
 {
 	struct vm_area_struct *vma = file_count && current->mm ? vma_lookup(current->mm, address) : NULL;
 	struct spot *spot;
 
-	if (!(*file = file_of(vma)))
+	if (!(*file = file_of(vma, is_copy)))
 		return NULL;
 	spot = spot_from(*file, offset_of(vma, address));
 	return spot < (*file)->spots + (*file)->count && spot->offset == offset_of(vma, address) ? spot : NULL;
@@ -160,7 +165,7 @@ void chaos_cover_pages(struct vm_area_struct *vma, struct page *page, unsigned i
 
 	if (!(vma->vm_flags & VM_EXEC) || !vma->vm_file || !chaos_covers())
 		return;
-	file = file_of(vma) ?: is_node(current) ? add_file(vma->vm_file) : NULL;
+	file = file_of(vma, false) ?: add_file(vma->vm_file);
 	if (!file)
 		return;
 	file->mapping = vma->vm_file->f_mapping;
@@ -192,11 +197,11 @@ void chaos_cover_slice(void)
 int chaos_cover_trap(unsigned long address)
 {
 	struct covered *file;
-	struct spot *spot = spot_at(address, &file);
+	struct spot *own = spot_at(address, false, &file), *spot = own ?: spot_at(address, true, &file);
 	struct page *page = spot ? page_at(current->mm, address) : NULL;
 	bool is_ours = page && *(u8 *)(page_address(page) + offset_in_page(address)) == INVALID;
 
-	if (!page)
+	if (!page || !(own || is_ours))
 		return false;
 	if (spot->is_armed)
 		append(file->unit, spot - file->spots, 0);
@@ -211,7 +216,7 @@ int chaos_cover_trap(unsigned long address)
 u8 chaos_uncovered(unsigned long address, u8 byte)
 {
 	struct covered *file;
-	struct spot *spot = byte == INVALID ? spot_at(address, &file) : NULL;
+	struct spot *spot = byte == INVALID ? spot_at(address, false, &file) : NULL;
 
 	return spot ? spot->byte : byte;
 }
@@ -220,7 +225,7 @@ u8 chaos_uncovered(unsigned long address, u8 byte)
 u8 chaos_covered(unsigned long address, u8 byte)
 {
 	struct covered *file;
-	struct spot *spot = spot_at(address, &file);
+	struct spot *spot = spot_at(address, false, &file);
 
 	return spot && spot->is_armed && spot->byte == byte ? INVALID : byte;
 }

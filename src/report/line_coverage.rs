@@ -29,8 +29,8 @@ pub(super) fn sentences(coverage: &Coverage) -> Vec<String> {
             format!("`{}`", skipped.join("`, `"))
         };
         all.push(format!(
-            "no lines of yours were found in {programs}. chaos reads Go and Python, and C, C++ and Rust with debug info (`-g`). \
-             For a dependency, name a part of its path: `--coverage=NAME`"
+            "no lines of yours were found in {programs}. chaos reads only Go, Python from 3.8, and C, C++ and Rust with debug info (`-g`). \
+             `--coverage=NAME` selects the sources whose path contains NAME, also those of a dependency"
         ));
     }
     all

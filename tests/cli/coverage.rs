@@ -59,6 +59,26 @@ fn c_is_covered_through_forks_and_kills_and_runs_as_before() {
     ));
 }
 
+#[test(slow, needs(Kernel, Program("cc")))]
+fn a_copy_of_a_covered_program_runs() {
+    let home = Home::with("");
+    home.write(
+        "x.c",
+        "int main(int count, char **_) {\n if (count > 1)\n  return 0;\n return 0;\n}",
+    );
+    home.write("x.sh", "./x && cp x /tmp/y && /tmp/y more");
+    assert!(
+        Command::new("cc")
+            .args(["-g", "x.c", "-o", "x"])
+            .current_dir(home.path())
+            .status()
+            .unwrap()
+            .success()
+    );
+    let ended = home.uncached("test -n 1 --coverage -- sh x.sh", &[]).code(0);
+    assert!(ended.out.contains("coverage 0 of"), "{ended}");
+}
+
 #[test(slow, needs(Kernel, Program("go")))]
 fn stripped_go_is_covered_and_runs_as_before() {
     assert!(covers(

@@ -11,6 +11,8 @@ use std::{env, fs, io};
 
 /// Smaller programs of the system are tools such as `sh`, which nobody wants covered.
 const LARGEST_TOOL: u64 = 3 << 20;
+/// Their line tables do not describe the user's code.
+const RUNTIMES: [&str; 8] = ["node", "deno", "bun", "java", "beam", "ruby", "php", "perl"];
 
 #[derive(Debug)]
 pub struct Collector {
@@ -82,10 +84,17 @@ impl Collector {
             || (self.selection.is_default()
                 && !self.selection.has(&path.to_string_lossy())
                 && name.contains(".so"));
-        let read = if is_foreign { None } else { native::read(&file, &self.selection) };
+        let is_runtime = self.selection.is_default()
+            && RUNTIMES.contains(
+                &name.split(|letter: char| letter == '.' || letter.is_ascii_digit()).next()?,
+            )
+            && !env::current_dir()
+                .is_ok_and(|here| here.parent().is_some() && file.starts_with(here));
+        let read =
+            if is_foreign || is_runtime { None } else { native::read(&file, &self.selection) };
         let unit = read.filter(|(_, sites)| !sites.is_empty()).map(|(mut unit, sites)| {
             for source in &mut unit.sources {
-                find_text(source, root);
+                find_text(source, root, &file);
             }
             state.add(&unit, sites)
         });
@@ -107,7 +116,7 @@ impl Collector {
             return *known;
         }
         let unit = python::unit(&String::from_utf8_lossy(description)).map(|mut unit| {
-            find_text(&mut unit.sources[0], Path::new("/"));
+            find_text(&mut unit.sources[0], Path::new("/"), Path::new(""));
             state.add(&unit, Vec::new())
         });
         state.scripts.insert(hash, unit);
@@ -197,8 +206,8 @@ impl State {
 }
 
 /// Reads a source, and names it from the working directory if it is there. A program from a container or from another
-/// machine names the place of its build, so the longest end of that path counts.
-fn find_text(source: &mut Source, root: &Path) {
+/// machine names the place of its build, so the longest end of that path counts. A bare name counts only for the project's own program.
+fn find_text(source: &mut Source, root: &Path, program: &Path) {
     let read = |file: &Path| {
         file.is_file()
             .then(|| fs::read(file).ok())?
@@ -211,8 +220,11 @@ fn find_text(source: &mut Source, root: &Path) {
         source.text = read(&root.join(inside));
     }
     let here = env::current_dir().unwrap_or_default();
+    let trusts_name = source.text.is_some() || root != Path::new("/") || program.starts_with(&here);
     let parts = Vec::from_iter(path.strip_prefix(here).or(path.strip_prefix("/")).unwrap_or(&path));
-    for end in (0..parts.len()).map(|skipped| PathBuf::from_iter(&parts[skipped..])) {
+    for end in (0..parts.len().saturating_sub(usize::from(!trusts_name)))
+        .map(|skipped| PathBuf::from_iter(&parts[skipped..]))
+    {
         if let Some(text) = read(&end)
             && source.text.as_ref().is_none_or(|known| *known == text)
         {

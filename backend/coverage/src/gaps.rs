@@ -65,15 +65,19 @@ pub(crate) fn ranked<'a>(
     for (index, graph) in graphs.iter().enumerate() {
         queue.extend(graph.starts().into_iter().map(|start| (usize::MAX, Reverse((index, start)))));
     }
+    let mut branches = BTreeSet::new();
     // Listing a gap can only make others lighter, so an old weight is an upper bound.
     while gaps.len() < MAX_GAPS
         && let Some((bound @ 1.., Reverse((index, start)))) = queue.pop()
     {
         let blocks = graphs[index].behind(start.0, &listed);
-        let weight = graphs[index].weight(start, &blocks);
+        // The cases of one switch are mostly unused commands, so further ones count for less.
+        let is_repeated = start.1.is_some() && branches.contains(&(index, start.1));
+        let weight = graphs[index].weight(start, &blocks) / if is_repeated { FACTOR } else { 1 };
         if weight < bound {
             queue.push((weight, Reverse((index, start))));
         } else {
+            branches.insert((index, start.1));
             gaps.extend(graphs[index].describe(start, &blocks));
             listed.extend(blocks.iter().filter_map(|block| graphs[index].missed[*block]));
         }

@@ -1,7 +1,7 @@
 //! Which source files are the user's.
 
 /// Parts of the paths of standard libraries, dependencies and generated code.
-const FOREIGN: [&str; 17] = [
+const FOREIGN: [&str; 18] = [
     "/rustc/",
     "/rust/deps/",
     "/rustlib/",
@@ -16,6 +16,7 @@ const FOREIGN: [&str; 17] = [
     "/vendor/",
     "/third_party/",
     "/_deps/",
+    "/chaos_reporter.",
     ".pb.",
     "_pb2",
     "<",

@@ -42,10 +42,10 @@ impl Covering {
     fn root_of(&self, path: &Path, size: u64, is_in_image: bool) -> Option<PathBuf> {
         let inside = path.strip_prefix("/").ok()?;
         let mut roots = Vec::new();
-        if is_in_image {
+        if is_in_image && !self.trees.is_empty() {
             let store = Store::open().ok()?;
             roots.extend(self.trees.iter().flat_map(|tree| store.directory(tree, Ids::current())));
-        } else if !self.is_self_contained {
+        } else if !is_in_image && !self.is_self_contained {
             roots.push(PathBuf::from("/"));
         }
         roots.retain(|root| {

@@ -31,7 +31,7 @@ pub fn suit(
     }
     if !world.exact && world.machine.needs_exact() {
         return Err(anyhow!(
-            "--coverage, --date, --cpus and --vary-first need exact runs: add --exact"
+            "--coverage, --date, --cpus and --vary-first need exact runs: add --exact, or leave out --real-time"
         ))
         .usage();
     }

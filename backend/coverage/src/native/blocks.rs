@@ -86,7 +86,7 @@ impl Graph {
             match flow {
                 FlowControl::Call => self.calls.push(edge),
                 FlowControl::ConditionalBranch | FlowControl::UnconditionalBranch => {
-                    self.jumps.push(edge)
+                    self.jumps.push(edge);
                 }
                 FlowControl::IndirectBranch => switch = Some(edge.0),
                 _ => {}

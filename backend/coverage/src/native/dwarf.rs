@@ -29,8 +29,14 @@ pub(super) fn functions(
         }
         if !rows.is_empty() {
             rows.sort_by_key(|(addresses, _)| addresses.start);
+            // A name of C such as `f` is also a mangled type.
+            let name = symbol.name().ok()?;
             all.push(Function {
-                name: demangle_auto(symbol.name().ok()?.into(), None).into_owned(),
+                name: if name.starts_with('_') {
+                    demangle_auto(name.into(), None).into_owned()
+                } else {
+                    name.to_owned()
+                },
                 addresses,
                 rows,
             });

@@ -3,6 +3,7 @@
 use super::{Function, Sources};
 use crate::Selection;
 use gobin::GoBinary;
+use std::collections::BTreeSet;
 
 pub(super) fn functions(
     bytes: &[u8],
@@ -13,19 +14,25 @@ pub(super) fn functions(
     let (table, text) = (program.pclntab()?, program.text_va()?);
     let project =
         program.build_info().and_then(|info| info.main_module.or(info.main_path)).map(project_of);
-    let mut own = Vec::new();
+    let (mut own, mut foreign) = (Vec::new(), BTreeSet::new());
     for function in table.func_entries().filter_map(|(_, offset)| table.parse_func(offset)) {
         let name = table.func_name(function.name_off as u32).unwrap_or_default();
         let Some(file) = table.resolve_source_file(&function) else { continue };
         let is_own = |path: &str| {
             selection.has(path) && (!selection.is_default() || is_in_project(name, path, project))
         };
-        if function.pcln != 0 && is_own(file) && sources.index(file, |_| true).is_some() {
-            own.push((name, function));
+        if function.pcln != 0 && is_own(file) {
+            own.push((name, file, function));
+        } else if !is_own(file) && !is_closure(name) {
+            foreign.insert(file);
         }
     }
+    // The closure of an inlined function is named after its caller.
+    own.retain(|(name, file, _)| {
+        !(is_closure(name) && foreign.contains(file)) && sources.index(file, |_| true).is_some()
+    });
     let mut all = Vec::new();
-    for (name, function) in own {
+    for (name, _, function) in own {
         let (entry, mut from, mut rows) = (text + u64::from(function.entry_off), 0, Vec::new());
         // Both tables give a value with the end of its range.
         let mut files = table.decode_pcvalue(function.pcfile).peekable();
@@ -56,6 +63,8 @@ fn project_of(path: &str) -> &str {
 }
 
 fn is_in_project(function: &str, file: &str, project: Option<&str>) -> bool {
+    // Symbols escape the dots in the last part of a package's path.
+    let function = function.replace("%2e", ".");
     let has_prefix = |prefix: &str| {
         function.strip_prefix(prefix).is_some_and(|rest| rest.starts_with(['.', '/']))
     };
@@ -68,4 +77,8 @@ fn is_in_project(function: &str, file: &str, project: Option<&str>) -> bool {
     (has_prefix("main") && !file.ends_with("_testmain.go"))
         || project.is_some_and(has_prefix)
         || is_here()
+}
+
+fn is_closure(function: &str) -> bool {
+    function.contains(".func")
 }

@@ -10,7 +10,7 @@ use object::{Architecture, Object, ReadCache};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Component, Path, PathBuf};
 
 /// The first instruction of a block.
 #[derive(Clone, Copy, Debug)]
@@ -39,6 +39,12 @@ impl Sources {
     fn index(&mut self, path: &str, is_own: impl FnOnce(&str) -> bool) -> Option<usize> {
         if let Some(known) = self.indexes.get(path) {
             return *known;
+        }
+        let normal = normalized(path);
+        if normal != path {
+            let index = self.index(&normal, is_own);
+            self.indexes.insert(path.to_owned(), index);
+            return index;
         }
         // Assembly may have data between its instructions.
         let is_assembly =
@@ -71,4 +77,27 @@ pub(crate) fn read(path: &Path, selection: &Selection) -> Option<(Unit, Vec<Site
     let (blocks, sites) = blocks::of(&elf, &functions);
     let functions = functions.into_iter().map(|function| function.name).collect();
     Some((Unit { sources: sources.own, functions, blocks }, sites))
+}
+
+/// Without `directory/..`, so that a header has one name however it is included.
+fn normalized(path: &str) -> String {
+    let mut normal = PathBuf::new();
+    for part in Path::new(path).components() {
+        match part {
+            Component::ParentDir if normal.file_name().is_some() => _ = normal.pop(),
+            part => normal.push(part),
+        }
+    }
+    normal.to_string_lossy().into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_header_is_one_source_however_it_is_included() {
+        let mut sources = super::Sources::default();
+        let indexes = ["/x/a/../h.h", "/x/b/../h.h", "/x/./h.h", "../h.h"]
+            .map(|path| sources.index(path, |_| true));
+        assert_eq!(indexes, [0, 0, 0, 1].map(Some));
+    }
 }

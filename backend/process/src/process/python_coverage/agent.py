@@ -14,8 +14,8 @@ from types import CodeType, FrameType
 KERNEL = 0x7FFFFFF0
 RULES = os.environ["CHAOS_PYTHON_FILES"].split("\n")
 SELECTS = RULES[0].startswith("+")
-# Tests may replace it.
-write = os.write
+# Tests may replace them.
+write, open_file, absolute = os.write, open, os.path.abspath
 
 keys: dict[str, int | None] = {}
 counts: dict[tuple[str, int], int] = {}
@@ -45,10 +45,10 @@ def functions(code: CodeType) -> Iterator[str]:
 def describe(module: CodeType) -> int | None:
     """Returns the key of its file, if that is selected."""
     try:
-        path = os.path.abspath(module.co_filename)
+        path = absolute(module.co_filename)
         if module.co_name != "<module>" or any(rule[1:] in path for rule in RULES) != SELECTS:
             return None
-        with open(path, "rb") as file:
+        with open_file(path, "rb") as file:
             description = b"\0".join([os.fsencode(path), "\n".join(functions(module)).encode(), file.read()])
     except (OSError, TypeError, ValueError):
         return None
