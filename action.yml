@@ -39,8 +39,8 @@ runs:
       env:
         WORKLOAD: ${{ inputs.workload }}
         ARGS: ${{ inputs.args }}
-      # Both inputs can be several words. xargs honours quotes, and executes nothing in them.
+      # Both inputs can be several words. shlex splits them as a shell does, and executes nothing in them.
       run: |
-        xargs --no-run-if-empty printf '%s\0' <<<"$ARGS" >"$RUNNER_TEMP/chaos-args"
+        python3 -I -c 'import os, shlex; [print(word, end="\0") for word in shlex.split(os.environ["ARGS"].replace("\\\n", ""))]' >"$RUNNER_TEMP/chaos-args"
         mapfile -d '' args <"$RUNNER_TEMP/chaos-args"
         chaos run $WORKLOAD "${args[@]}"

@@ -23,19 +23,19 @@ jobs:
       image: rust:1.95-bookworm
       options: --init --privileged --tmpfs /dev/shm:exec,size=4g
     steps:
-      - uses: actions/checkout@v4
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/checkout@v5
+      - uses: mamba-org/setup-micromamba@v3
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       # Some tests create namespaces as an unprivileged user.
       - run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: |
             /usr/local/cargo/registry
             ~/.cache/chaos-ci
             target
           key: ci-bookworm-${{ matrix.cache }}-${{ hashFiles('Cargo.lock') }}
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         if: matrix.cache == 'tests'
         with:
           path: ~/.cache/chaos
@@ -49,7 +49,7 @@ jobs:
       matrix:
         containerd-store: [false, true]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - run: rustup default 1.95
       - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - name: select the image store
@@ -60,12 +60,12 @@ jobs:
   workflows:
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - uses: docker://rhysd/actionlint:1.7.7
   installation:
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with: { fetch-depth: 0 }
       - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run installation

@@ -13,9 +13,9 @@ jobs:
       matrix:
         shard: [1, 2, 3, 4]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: |
             ~/.cargo/registry
@@ -31,7 +31,7 @@ jobs:
           ./target/release/chaos run workloads/raft-kv.yaml \
             --budget 40m --seed "$((NIGHT * 1000000))" --shard "$SHARD/4" \
             --out "shards/$SHARD" --junit "junit-$SHARD.xml"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: always()
         with:
           name: shard-${{ matrix.shard }}
@@ -41,16 +41,16 @@ jobs:
   long-tests:
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - run: cargo run --locked --release -- mutants raft --sim -n 10000 --bases 3 --time 0s
       # Compares the checker with the definition of linearizability on many random histories of each model.
       - run: CHAOS_TEST_FACTOR=10 cargo test --locked --release -p chaos-checker --test main
   api:
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with: { fetch-depth: 0 }
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: ~/.cache/chaos-ci
           key: semver-checks-${{ hashFiles('.ci/api') }}
@@ -64,10 +64,10 @@ jobs:
       image: rust:1.95-bookworm
       options: --init --privileged --tmpfs /dev/shm:exec,size=4g
     steps:
-      - uses: actions/checkout@v4
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/checkout@v5
+      - uses: mamba-org/setup-micromamba@v3
       - run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: ~/.cache/chaos
           key: kernel-bookworm-${{ hashFiles('backend/kernel/*') }}
@@ -76,7 +76,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/setup kernel
       - run: .ci/release
@@ -92,9 +92,9 @@ jobs:
       matrix:
         bugs: [known, found]
     steps:
-      - uses: actions/checkout@v4
-      - uses: mamba-org/setup-micromamba@v2
-      - uses: actions/cache@v4
+      - uses: actions/checkout@v5
+      - uses: mamba-org/setup-micromamba@v3
+      - uses: actions/cache@v5
         with:
           path: ~/.cache/chaos
           key: hunt-${{ matrix.bugs }}-${{ hashFiles('backend/kernel/*', 'hunt/with', 'hunt/*.toml') }}
@@ -107,7 +107,7 @@ jobs:
       # Debian has no MongoDB, so `cargo test` does not cover this example.
       - if: ${{ !cancelled() && matrix.bugs == 'known' }}
         run: hunt/with mongodb-8.3.7 target/release/chaos run examples/databases/mongo.yaml -n 1
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: always()
         with:
           name: ${{ matrix.bugs }}-bugs
@@ -117,15 +117,15 @@ jobs:
     needs: campaign
     if: always()
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/cache/restore@v4
+      - uses: actions/checkout@v5
+      - uses: actions/cache/restore@v5
         with:
           path: |
             ~/.cargo/registry
             target
           key: nightly-${{ runner.os }}-${{ hashFiles('Cargo.lock') }}
       - run: cargo build --locked --release
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with:
           path: parts
           pattern: shard-*
@@ -136,7 +136,7 @@ jobs:
           ./target/release/chaos merge parts/*/shards/* --out reports \
             --junit junit.xml --keep-regressions || code=$?
           [ "$code" -le 2 ] || exit "$code"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: always()
         with:
           name: report

@@ -142,12 +142,15 @@ fn run_the_action(home: &Home, step: &str) {
     let env = [
         ("PATH", &*format!("{installed}:{path}")),
         ("WORKLOAD", "w.yaml"),
-        ("ARGS", "--sim --seed 1 -n 12 --no-shrink\n--out \"my $(pwd)\" --junit 'a b'"),
+        ("ARGS", "--sim \\\n --seed 1 -n 12 --no-shrink\n--out \"my \\\"$(pwd)\" --junit 'a b'"),
         ("RUNNER_TEMP", "temp"),
         ("GITHUB_ACTIONS", "true"),
     ];
     let ended = shell(home, step, &env).code(1);
-    assert!(home.path().join("my $(pwd)").is_dir() && home.path().join("a b").is_file(), "{ended}");
+    assert!(
+        home.path().join("my \"$(pwd)").is_dir() && home.path().join("a b").is_file(),
+        "{ended}"
+    );
     assert!(ended.err.contains("::error title="), "{ended}");
     for file in ["man/man1/chaos.1", "bash-completion/completions/chaos"] {
         let file = home.path().join("temp/chaos/share").join(file);

@@ -177,6 +177,26 @@ case_partition() {
     says PartitionTimeLimit
 }
 
+# wrap PROGRAM LINE: the line runs before each call of the program.
+wrap() {
+    mkdir -p wrappers
+    printf '#!/bin/sh\n%s\nexec %s "$@"\n' "$2" "$(command -v "$1")" >"wrappers/$1"
+    chmod +x "wrappers/$1"
+}
+
+# The first submission meets a busy cluster. The site has a banner, and the user has a filter.
+case_busy() {
+    if has_pods; then
+        wrap kubectl 'case "$*" in *--filename=-*) ! mkdir once 2>/dev/null || { echo "(Conflict)" >&2; exit 1; } esac'
+    else
+        wrap sbatch 'echo Welcome; ! mkdir once 2>/dev/null || { echo Socket timed out >&2; exit 1; }'
+    fi
+    PATH=$PWD/wrappers:$PATH SQUEUE_NAMES=other run 0 slow.yaml --sim -j 1 -n 5
+    says 'trying again'
+    has_seeds 5
+    ! grep -q 'lost its job' "$log" || fail "a running job counted as lost"
+}
+
 # The evicted pod goes on beside its successor.
 case_overlap() {
     edit 's/^          resources:/          lifecycle: { preStop: { sleep: { seconds: 25 } } }\n&/'
@@ -269,7 +289,7 @@ if has_pods; then
 else
     own=(partition)
 fi
-[ "$*" != nightly ] || set -- "${own[@]}" budget signals lease compose raft readme
+[ "$*" != nightly ] || set -- "${own[@]}" busy budget signals lease compose raft readme
 for name; do
     began=$SECONDS
     prepare "$name" >/dev/null

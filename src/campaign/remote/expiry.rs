@@ -2,7 +2,7 @@
 
 use crate::output::print_error;
 use chaos::shrink::Interrupt;
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use std::{fs, thread};
@@ -54,6 +54,19 @@ impl Expiry {
         let mut file = NamedTempFile::new_in(self.0.with_file_name("."))?;
         write!(file, "{}", (now() + left).as_millis())?;
         Ok(file)
+    }
+}
+
+/// An input that renews a lease while its bytes flow, however long that takes.
+pub(super) struct Renewing<R>(pub R, pub Expiry);
+
+impl<R: Read> Read for Renewing<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.0.read(buffer)?;
+        if self.1.left() < Some(LEASE / 2) {
+            self.1.set(LEASE)?;
+        }
+        Ok(length)
     }
 }
 

@@ -4,6 +4,7 @@ use super::agent::{Agent, Setup};
 use super::expiry::Expiry;
 use super::shards::Shards;
 use super::{Engine, EngineError, Inputs, JobState};
+use crate::campaign::config::options::EngineOption;
 use crate::campaign::config::options::{IsolationOption, quoted};
 use crate::campaign::config::spec::Spec;
 use crate::campaign::failure::{Blame, Failure};
@@ -23,6 +24,8 @@ use std::time::{Duration, Instant};
 const READ: Duration = Duration::from_millis(250);
 /// The pauses between two polls of the cluster grow from the first to the second.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(3));
+/// Slurm asks for few calls of `squeue`, and its results arrive without them.
+const LONGEST_SLURM_PAUSE: Duration = Duration::from_secs(60);
 
 /// Starts the shards that have not ended, and adds their runs to the results.
 pub(in crate::campaign) fn follow(
@@ -87,6 +90,11 @@ fn watch(
         Expiry::deadline(&spec.start.out).clear()?;
     }
     let (began, mut next_poll) = (Instant::now(), Duration::ZERO);
+    let longest = if spec.options.engine.on == Some(EngineOption::Slurm) {
+        LONGEST_SLURM_PAUSE
+    } else {
+        PAUSES.1
+    };
     while !shards.are_over() && !interrupt.is_set() {
         shards.read(results);
         if results.is_full() || (spec.stops_at_violation() && results.so_far().is_decided()) {
@@ -94,7 +102,7 @@ fn watch(
         }
         if began.elapsed() >= next_poll {
             shards.supervise(engine, began.elapsed(), results)?;
-            next_poll = began.elapsed() + (began.elapsed() / 20).clamp(PAUSES.0, PAUSES.1);
+            next_poll = began.elapsed() + (began.elapsed() / 20).clamp(PAUSES.0, longest);
         }
         sleep(READ);
     }

@@ -4,7 +4,7 @@
 //! are *taken*, a piece at a time, through `kubectl exec`. It stays until its job is deleted or its lease expires, so
 //! that nothing is lost. If it dies, the next pod is given what was taken, and goes on from there.
 
-use super::expiry::{Expiry, LEASE, watch_lease};
+use super::expiry::{Expiry, LEASE, Renewing, watch_lease};
 use super::folder;
 use super::inputs::{CACHE, CHAOS, Inputs, KERNEL, build, hash};
 use super::parcel::{Parcel, unpack};
@@ -69,6 +69,7 @@ impl Errand {
     pub fn run(&self, campaign: &Path, input: impl Read, output: impl Write) -> io::Result<()> {
         fs::create_dir_all(campaign)?;
         Expiry::lease(campaign).set(LEASE)?;
+        let input = Renewing(input, Expiry::lease(campaign));
         match self {
             Errand::Hello => {
                 let hashes =

@@ -26,6 +26,9 @@ use std::time::Duration;
 const TRIES: u32 = 3;
 /// Most waits pass within this time, and so do some refusals, such as those in a new namespace.
 const BRIEF: Duration = Duration::from_secs(10);
+/// Parts of the errors of a busy cluster.
+const TRANSIENT: [&str; 6] =
+    ["timed out", "timeout", "temporarily", "conflict", "too many requests", "unable to contact"];
 
 pub(super) struct Shards<'a> {
     start: &'a CampaignStart,
@@ -39,6 +42,8 @@ pub(super) struct Shards<'a> {
     reasons: BTreeMap<String, Option<Duration>>,
     /// By workload, the first run that a shard has left out.
     missing: BTreeMap<usize, u64>,
+    /// Since when submissions fail, and when to try the next.
+    backoff: Option<(Duration, Duration)>,
 }
 
 struct Shard {
@@ -75,6 +80,7 @@ impl<'a> Shards<'a> {
             stall: None,
             reasons: BTreeMap::new(),
             missing: BTreeMap::new(),
+            backoff: None,
         }
     }
 
@@ -118,7 +124,7 @@ impl<'a> Shards<'a> {
                 JobState::Waiting(..) => is_spent,
                 JobState::Gone(_) if self.has_ended(&mut shard, results) => true,
                 JobState::Gone(why) => {
-                    if shard.was_submitted && shard.tries <= 1 {
+                    if shard.was_submitted && shard.tries <= 1 && self.backoff.is_none() {
                         (self.print)(&format!(
                             "{} has lost its job: {why}",
                             shard.folder.display()
@@ -133,19 +139,50 @@ impl<'a> Shards<'a> {
                 continue;
             }
             if matches!(job, JobState::Gone(_)) {
-                (shard.tries, shard.was_submitted) = (shard.tries + 1, true);
                 lost.insert(number);
             }
             self.open.insert(number, shard);
         }
-        for (number, shard) in self.open.iter().filter(|(_, shard)| shard.tries > TRIES) {
+        for (number, shard) in self.open.iter().filter(|(_, shard)| shard.tries >= TRIES) {
             if let JobState::Gone(why) = &jobs[number] {
                 let name = shard.folder.display();
                 return Err(EngineError::Cluster(format!("{name} failed {TRIES} times: {why}")));
             }
         }
         self.check_waits(&jobs, now)?;
-        if lost.is_empty() { Ok(()) } else { engine.submit(&lost) }
+        if lost.is_empty() {
+            self.backoff = None;
+        } else if self.backoff.is_none_or(|(_, next)| now >= next) {
+            self.submit(engine, &lost, now)?;
+        }
+        Ok(())
+    }
+
+    /// An error is retried for ten minutes if it looks transient, or if the cluster has accepted such a job before.
+    fn submit(
+        &mut self,
+        engine: &mut dyn Engine,
+        lost: &BTreeSet<u64>,
+        now: Duration,
+    ) -> Result<(), EngineError> {
+        let since = self.backoff.take().map_or(now, |(since, _)| since);
+        let may_pass = |why: &str| {
+            self.open.values().any(|shard| shard.was_submitted)
+                || TRANSIENT.iter().any(|sign| why.to_lowercase().contains(sign))
+        };
+        match engine.submit(lost) {
+            Err(EngineError::Cluster(why)) if may_pass(&why) && now < since + LEASE => {
+                (self.print)(&format!("{why}; trying again"));
+                self.backoff = Some((since, now + now.saturating_sub(since).max(BRIEF)));
+            }
+            result => {
+                result?;
+                for (_, shard) in self.open.iter_mut().filter(|(number, _)| lost.contains(number)) {
+                    (shard.tries, shard.was_submitted) = (shard.tries + 1, true);
+                }
+            }
+        }
+        Ok(())
     }
 
     /// A resumed campaign gives another job to a shard that has left runs out.

@@ -40,7 +40,7 @@ struct Job {
 impl Job {
     fn parse(line: &str) -> Option<Job> {
         let mut parts = line.split(';');
-        let number = parts.next().filter(|number| !number.is_empty())?.to_owned();
+        let number = parts.next().filter(|number| number.parse::<u64>().is_ok())?.to_owned();
         let cluster = parts.next().unwrap_or_default().to_owned();
         let first = parts.next().map_or(Some(0), |first| first.parse().ok())?;
         Some(Job { number, cluster, first })
@@ -49,6 +49,13 @@ impl Job {
     /// A command of Slurm for the cluster of this job.
     fn command(&self, program: &str) -> Command {
         let mut command = Command::new(program);
+        // The user's defaults would filter the jobs.
+        let prefix = format!("{}_", program.to_uppercase());
+        for (name, _) in
+            std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with(&prefix))
+        {
+            command.env_remove(name);
+        }
         if !self.cluster.is_empty() {
             command.arg(format!("--clusters={}", self.cluster));
         }
@@ -65,8 +72,7 @@ impl Job {
             };
             Some((self.first + task.parse::<u64>().ok()?, state(name, reason)))
         };
-        // With the user's default, it could list tasks that have ended.
-        match ask(squeue.env_remove("SQUEUE_STATES")) {
+        match ask(&mut squeue) {
             Ok(tasks) => Ok(tasks.lines().filter_map(task).collect()),
             // Slurm forgets a job some minutes after its end.
             Err(error) if error.to_string().contains("Invalid job id") => Ok(Jobs::new()),
@@ -77,24 +83,31 @@ impl Job {
 
 /// What a state and a reason code of `squeue` mean.
 fn state(name: &str, reason: &str) -> JobState {
-    const REFUSED: [&str; 9] = [
+    const REFUSED: [&str; 8] = [
         "BadConstraints",
         "DependencyNeverSatisfied",
         "Invalid",
         "NotAllowed",
         "PartitionConfig",
-        "PartitionNodeLimit",
         "PartitionTimeLimit",
         "PerJob",
         "PerNode",
     ];
-    const BLOCKED: [&str; 5] =
-        ["JobHeldAdmin", "JobHoldMaxRequeue", "PartitionDown", "PartitionInactive", "held"];
+    // Slurm without a database gives the first for jobs that start later, and the second may mean drained nodes.
+    const BLOCKED: [&str; 7] = [
+        "InvalidAccount",
+        "PartitionNodeLimit",
+        "JobHeldAdmin",
+        "JobHoldMaxRequeue",
+        "PartitionDown",
+        "PartitionInactive",
+        "held",
+    ];
     let has = |signs: &[&str]| signs.iter().any(|sign| reason.contains(sign));
     match name {
         "RUNNING" => JobState::Running,
-        "PENDING" if has(&REFUSED) => JobState::Waiting(Wait::Refused, reason.to_owned()),
         "PENDING" if has(&BLOCKED) => JobState::Waiting(Wait::Blocked, reason.to_owned()),
+        "PENDING" if has(&REFUSED) => JobState::Waiting(Wait::Refused, reason.to_owned()),
         "PENDING" => JobState::Waiting(Wait::Queued, reason.to_owned()),
         "CONFIGURING" | "SUSPENDED" => JobState::Waiting(Wait::Queued, name.to_owned()),
         _ => JobState::Waiting(Wait::Blocked, name.to_owned()),
@@ -156,7 +169,11 @@ impl Slurm {
         sbatch.args(self.args.split_whitespace()).arg(script).arg(first.to_string());
         let printed = ask(&mut sbatch)
             .map_err(|error| io::Error::other(format!("sbatch refused the job: {error}")))?;
-        let job = Job::parse(&printed)
+        // A site's wrapper may print a banner.
+        let job = printed
+            .lines()
+            .rev()
+            .find_map(|line| Job::parse(line.trim()))
             .ok_or_else(|| io::Error::other(format!("sbatch printed `{printed}`")))?;
         self.jobs.push(Job { first, ..job.clone() });
         let mut jobs =
@@ -254,6 +271,7 @@ mod tests {
         assert_eq!(Job::parse("123;east"), job("123", "east", 0));
         assert_eq!(Job::parse("123;;2000"), job("123", "", 2000));
         assert_eq!(Job::parse(""), None);
+        assert_eq!(Job::parse("Welcome to the cluster"), None);
         assert_eq!(Job::parse("123;east;x"), None);
     }
 
@@ -268,6 +286,8 @@ mod tests {
             ("Priority", Wait::Queued),
             ("QOSMaxJobsPerUserLimit", Wait::Queued),
             ("QOSMaxWallDurationPerJobLimit", Wait::Refused),
+            ("InvalidAccount", Wait::Blocked),
+            ("InvalidQOS", Wait::Refused),
             ("PartitionDown", Wait::Blocked),
         ] {
             assert_eq!(state("PENDING", reason), JobState::Waiting(wait, reason.to_owned()));

@@ -338,3 +338,12 @@ fn each_wait_outside_a_queue_ends_with_its_reason() {
     Expiry::deadline(&campaign.start.out).set(Duration::ZERO).unwrap();
     assert_eq!(campaign.follow(&mut queued, 1).unwrap().unwrap().status(), Status::Unknown);
 }
+
+#[test]
+fn a_slow_transfer_renews_the_lease() {
+    let folder = tempfile::tempdir().unwrap();
+    let lease = || Expiry::lease(folder.path());
+    lease().set(Duration::ZERO).unwrap();
+    io::read_to_string(super::expiry::Renewing(&b"bytes"[..], lease())).unwrap();
+    assert!(!lease().has_passed());
+}

@@ -47,7 +47,7 @@ impl Kubectl {
                 .starts_with("no")
             {
                 return Err(io::Error::other(format!(
-                    "the cluster forbids your account to {verb} `{resource}`: docs/guides/CLUSTERS.md has the Role that chaos needs"
+                    "the cluster forbids your account to {verb} `{resource}`: `chaos help clusters` has the Role that chaos needs"
                 )));
             }
         }

@@ -135,6 +135,14 @@ mod tests {
     }
 
     #[test]
+    fn a_program_that_a_signal_kills_runs_again() {
+        let folder = tempfile::tempdir().unwrap();
+        let program = format!("! mkdir {}/once || kill $$", folder.path().display());
+        assert_eq!(verdict(None, Some(&program)), Verdict::Valid);
+        assert!(matches!(verdict(None, Some("kill $$")), Verdict::Unknown(_)));
+    }
+
+    #[test]
     fn a_program_that_breaks_decides_nothing() {
         for (program, reason) in [
             ("exit 1", "without a message"),

@@ -14,6 +14,8 @@ use std::time::{Duration, Instant};
 
 const TIMEOUT: Duration = Duration::from_secs(50);
 const POLL: Duration = Duration::from_millis(2);
+/// A shell's exit code if SIGTERM has killed its command.
+const TERMINATED: i32 = 143;
 /// Bytes of each output that are read.
 const MOST_OUTPUT: u64 = 64 << 10;
 const MOST_LINES: usize = 50;
@@ -36,7 +38,11 @@ pub(super) fn run(command: &str, history: &[Event], run: &Run<'_>) -> Result {
             execute(command, history, run).map_err(|error| format!("could not run: {error}"))?;
         executed.ok_or_else(|| "did not finish in time".to_owned())
     };
-    let (status, [out, errors]) = on(history)?;
+    let (status, [out, errors]) = match on(history)? {
+        // A cluster that ends a job signals all its processes, and chaos may be the last.
+        (status, _) if status.code().is_none_or(|code| code == TERMINATED) => on(history)?,
+        first => first,
+    };
     if status.success() {
         return Ok(None);
     }
