@@ -29,6 +29,11 @@ fn prompts_markdown_windows_and_variables_are_understood() {
         ("curl $API/b; curl ${B:-http://a/v2}/c", "/v1/b , /v2/c "),
         ("API_KEY=sample\nT=a\nT=$(id)\ncurl a/$API_KEY/$T", "/${API_KEY}/${T} "),
         (r"curl 'a/b\[0\]'; curl -g 'a/b\['", r"/b[0] , /b\[ "),
+        (r#"curl a/b --data-urlencode "c=$API_KEY &""#, "/b c=${API_KEY}%20%26"),
+        (
+            r#"curl a/b -F 'c="@d;\"";type=e/f'"#,
+            "/b --chaos-boundary\r\nContent-Disposition: form-data; name=\"c\"\r\nContent-Type: e/f\r\n\r\n@d;\"\r\n--chaos-boundary--\r\n",
+        ),
         ("curl a/b > out 2>&1 -d c", "/b c"),
         ("Use curl for this.\n# curl a/b", ""),
     ] {

@@ -156,7 +156,17 @@ impl Command {
             request.target.push(if request.target.contains('?') { '&' } else { '?' });
             request.target += &data.join("&");
         } else {
-            data.join("&").trim().clone_into(&mut request.body);
+            let body = data.join("&");
+            body.trim().clone_into(&mut request.body);
+            let is_json = request
+                .headers
+                .get("content-type")
+                .is_some_and(|kind| kind.starts_with("application/json"));
+            if body != request.body && !is_json {
+                request
+                    .left_out
+                    .push("the white space around a body, such as its last line break".to_owned());
+            }
         }
         if !form.is_empty() {
             if !request.body.is_empty() {
@@ -183,7 +193,16 @@ fn url_encoded(argument: &str, input: Option<&str>) -> Result<String, String> {
         (None, None) => ("", argument.to_owned()),
     };
     let equals = if name.is_empty() { "" } else { "=" };
-    Ok(format!("{name}{equals}{}", utf8_percent_encode(&text, NON_ALPHANUMERIC)))
+    let (mut encoded, mut rest) = (format!("{name}{equals}"), text.as_str());
+    // The client encodes a variable when it fills it in.
+    while let Some((before, after)) = rest.split_once("${")
+        && let Some((variable, after)) = after.split_once('}')
+    {
+        encoded += &format!("{}${{{variable}}}", utf8_percent_encode(before, NON_ALPHANUMERIC));
+        rest = after;
+    }
+    encoded.extend(utf8_percent_encode(rest, NON_ALPHANUMERIC));
+    Ok(encoded)
 }
 
 /// The text of an argument, which names a file if it begins with one of the signs.
@@ -201,10 +220,36 @@ fn content(argument: &str, signs: &[char], input: Option<&str>) -> Result<String
 fn part(argument: &str, input: Option<&str>) -> Result<String, String> {
     let (name, value) = argument.split_once('=').ok_or("expected a field such as `name=value`")?;
     let file = if value.starts_with('@') { "; filename=\"-\"" } else { "" };
-    let value = content(value, &['@', '<'], input)?;
+    let (value, attributes) = if let Some(quoted) = unquoted(value) {
+        quoted
+    } else {
+        let (word, attributes) = value.split_at(value.find(';').unwrap_or(value.len()));
+        (content(word.trim(), &['@', '<'], input)?, attributes)
+    };
+    let kind = match attributes.trim_start_matches([';', ' ']).split_once('=') {
+        None if attributes.is_empty() => String::new(),
+        Some(("type", kind)) if !kind.contains(';') => format!("\r\nContent-Type: {kind}"),
+        _ => {
+            return Err(format!(
+                "`{attributes}` in a field is not supported: if it is text, put the value in double quotes"
+            ));
+        }
+    };
     Ok(format!(
-        "--{BOUNDARY}\r\nContent-Disposition: form-data; name=\"{name}\"{file}\r\n\r\n{value}\r\n"
+        "--{BOUNDARY}\r\nContent-Disposition: form-data; name=\"{name}\"{file}{kind}\r\n\r\n{value}\r\n"
     ))
+}
+
+/// The text of a field in double quotes, and what follows them.
+fn unquoted(value: &str) -> Option<(String, &str)> {
+    let (mut letters, mut text) = (value.trim_start().strip_prefix('"')?.chars(), String::new());
+    loop {
+        match letters.next()? {
+            '"' => return Some((text, letters.as_str().trim())),
+            '\\' if letters.as_str().starts_with(['"', '\\']) => text.push(letters.next()?),
+            letter => text.push(letter),
+        }
+    }
 }
 
 /// The URL may lack its scheme, or begin with a variable.
