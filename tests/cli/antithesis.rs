@@ -237,7 +237,25 @@ fn the_exit_of_a_main_driver_ends_the_run() {
 }
 
 #[test(slow, needs(Kernel, Program(BUSYBOX)))]
-fn an_endless_main_driver_must_be_declared_and_must_assert() {
+fn a_request_to_stop_the_faults_begins_the_final_check_of_an_endless_driver() {
+    let keys = "duration: 3s\ntimeouts: { operation: 20s }";
+    let (stop, work) = (
+        "always true; sleep 2; $ANTITHESIS_STOP_FAULTS 3600",
+        "while sleep 1; do wget -qO- db/passwd; done",
+    );
+    run(&with_main_driver(&format!("always true; {work}"), keys), "--exact").code(0);
+    for (check, code) in [("sleep 15; always false; exit 0", 1), (work, 2)] {
+        let home = with_main_driver(&format!("{stop}; {check}"), keys);
+        home.write(
+            "compose.yaml",
+            "services: { db: { image: db }, client: { image: client, x-chaos-job: false } }",
+        );
+        run(&home, "--exact --no-shrink").code(code);
+    }
+}
+
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
+fn an_endless_main_driver_without_traffic_must_be_declared_and_must_assert() {
     let keys = "duration: 3s\ntimeouts: { operation: 5s }";
     let (working, idle) = (with_main_driver("always true", keys), with_main_driver("", keys));
     let undeclared = run(&working, "--exact").code(2);

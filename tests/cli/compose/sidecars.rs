@@ -46,6 +46,17 @@ fn a_sidecar_must_recover() {
     assert!(ended.words().contains(":81"), "{ended}");
 }
 
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
+fn a_sidecar_may_serve_the_published_port_and_a_restart_of_its_owner_is_warned_of() {
+    let project = Project::new(
+        "services:
+  web: { image: box, command: httpd -f -p 80 -h /state, ports: ['81:81'], healthcheck: { test: 'wget -qO- 127.0.0.1/seed' } }
+  proxy: { image: box, command: httpd -f -p 81 -h /state, network_mode: 'service:web', depends_on: { web: { condition: service_healthy } } }",
+    );
+    let ended = project.run(RESTARTS, "--exact").code(0);
+    assert!(ended.words().contains("`proxy` kept its network when `web` restarted"), "{ended}");
+}
+
 #[test(slow, needs(Namespaces, Root, Program(BUSYBOX)))]
 fn a_sidecar_and_its_owner_restart_separately_in_real_time() {
     Project::new(&POD.replace("LISTEN", "httpd -p 81 -h /state")).run(RESTARTS, "").code(0);

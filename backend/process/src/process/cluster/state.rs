@@ -263,8 +263,23 @@ impl Cluster {
         // Others may have waited for its name.
         if context.launcher.is_container(id) {
             self.start_repaired()?;
+            self.warn_of_sidecar(id);
         }
         Ok(delay)
+    }
+
+    /// Docker gives a container a new network when it starts again, and leaves its sidecars in the old one.
+    fn warn_of_sidecar(&mut self, owner: NodeId) {
+        let site = &self.context.site;
+        let is_sidecar = |node: &NodeId| *node != owner && site.arena.network_owner(*node) == owner;
+        let sidecar = site.spec.node_ids().find(is_sidecar);
+        if let Some(sidecar) = sidecar.filter(|_| self.nodes[owner].starts() == 2) {
+            let [owner, sidecar] = [owner, sidecar].map(|node| site.spec.target.names().of(node));
+            let detail = format!(
+                "`{sidecar}` kept its network when `{owner}` restarted, but under Docker it has none until it restarts too"
+            );
+            self.diagnose(Diagnostic::ComposeDiffers { detail });
+        }
     }
 
     /// Executes an order that the driver gave at the time `decided`.

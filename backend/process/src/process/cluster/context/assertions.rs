@@ -27,6 +27,8 @@ pub struct Assertions {
     is_set_up: bool,
     /// The new requests for quiet periods, with their lengths.
     pub(super) quiet: Vec<(NodeId, Nanos)>,
+    /// The end of the last period that each node has requested.
+    pub quiet_until: BTreeMap<NodeId, Nanos>,
 }
 
 impl Assertions {

@@ -77,7 +77,9 @@ impl Context {
         for (node, length) in std::mem::take(&mut self.assertions.quiet) {
             let text = format!("asked for {length} without faults");
             self.note(node, Observation::Note { topic: "quiet".to_owned(), text });
-            self.events.announce(News::Quiet { until: self.now() + length });
+            let until = self.now() + length;
+            self.assertions.quiet_until.insert(node, until);
+            self.events.announce(News::Quiet { until });
         }
     }
 }

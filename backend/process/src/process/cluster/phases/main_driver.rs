@@ -1,7 +1,8 @@
 //! Containers whose main processes are the test, behind a `first_` command.
 //!
-//! Some such drivers end with a final check and exit, and others never do. SDKs report only the first evaluation of
-//! each assertion, so an endless driver looks like one that hangs before its check. The user must declare it.
+//! Some such drivers end with a final check and exit, and others never do. A request to stop the faults shows that this
+//! check has begun. SDKs report only the first evaluation of each assertion, so only its traffic distinguishes an endless
+//! driver from one that hangs.
 
 use super::template;
 use crate::process::cluster::services::inspect::service;
@@ -10,7 +11,7 @@ use crate::process::sockets::segments_sent;
 use chaos_core::facts::notes::{CommandEnd, CommandResult, Note};
 use chaos_core::plan::Plan;
 use chaos_core::plan::template::{CommandKind, Template};
-use chaos_node::NodeId;
+use chaos_node::{Nanos, NodeId};
 use tokio::time::sleep;
 
 /// The connections of `first_` may send so many TCP segments while they close.
@@ -22,6 +23,8 @@ pub(super) struct MainDriver {
     evaluations: u64,
     /// The TCP segments that it had sent by then.
     segments: u64,
+    /// Those that it had sent by the middle of the wait for its exit.
+    late_segments: Option<u64>,
 }
 
 /// Runs the `first_` command, and returns the drivers that it lets begin.
@@ -50,6 +53,7 @@ pub(super) async fn begin(cluster: &mut Cluster, plan: &Plan) -> Result<Vec<Main
         node,
         evaluations: cluster.context.assertions.evaluations(node),
         segments: segments(cluster, node),
+        late_segments: None,
     };
     Ok(nodes.into_iter().map(driver).collect())
 }
@@ -73,20 +77,26 @@ pub(super) async fn finish(
         return Ok(());
     }
     let has_ending = plan.template.as_ref().is_some_and(Template::has_ending);
+    cluster.context.read_assertions();
     if has_ending {
         // The main process may only keep the container alive for that command.
-        cluster.context.read_assertions();
         drivers.retain(|driver| driver.has_worked(cluster) || cluster.nodes[driver.node].is_over());
     }
     let is_awaited = |driver: &MainDriver, cluster: &Cluster| {
-        !driver.is_endless(cluster) && !cluster.nodes[driver.node].is_over()
+        (!driver.is_endless(cluster) || driver.quiet_until(cluster).is_some())
+            && !cluster.nodes[driver.node].is_over()
     };
-    // A failed assertion does not end the wait, because it may be accepted and precede another one.
-    let is_over = |cluster: &Cluster| {
-        cluster.has_crashed() || !drivers.iter().any(|driver| is_awaited(driver, cluster))
-    };
-    if !plan.checks.is_empty() && !is_over(cluster) {
-        cluster.until(sleep(plan.timeouts.operation.into()), is_over).await?;
+    for is_second_half in [false, true] {
+        for driver in drivers.iter_mut().filter(|_| is_second_half) {
+            driver.late_segments = Some(segments(cluster, driver.node));
+        }
+        // A failed assertion does not end the wait, because it may be accepted and precede another one.
+        let is_over = |cluster: &Cluster| {
+            cluster.has_crashed() || !drivers.iter().any(|driver| is_awaited(driver, cluster))
+        };
+        if !plan.checks.is_empty() && !is_over(cluster) {
+            cluster.until(sleep((plan.timeouts.operation / 2).into()), is_over).await?;
+        }
     }
     cluster.context.read_assertions();
     // The last command is the check for a process that never exits.
@@ -128,6 +138,10 @@ impl MainDriver {
         service(&cluster.nodes[self.node]).lifecycle.is_permanent
     }
 
+    fn quiet_until(&self, cluster: &Cluster) -> Option<Nanos> {
+        cluster.context.assertions.quiet_until.get(&self.node).copied()
+    }
+
     fn has_asserted(&self, cluster: &Cluster) -> bool {
         cluster.context.assertions.evaluations(self.node) > self.evaluations
     }
@@ -139,13 +153,21 @@ impl MainDriver {
 
     fn result(&self, cluster: &Cluster, plan: &Plan) -> CommandResult {
         let (limit, name) = (plan.timeouts.operation, plan.target.names().of(self.node));
-        let is_endless = self.is_endless(cluster);
+        let is_checking = self.quiet_until(cluster).is_some_and(|end| end > cluster.now());
+        let still_works = self
+            .late_segments
+            .is_some_and(|earlier| segments(cluster, self.node) > earlier + CLOSING_SEGMENTS);
+        let is_endless = !is_checking && (self.is_endless(cluster) || still_works);
         if service(&cluster.nodes[self.node]).is_done || (is_endless && self.has_asserted(cluster))
         {
             return CommandResult::Passed;
         }
         CommandResult::Inconclusive(if cluster.has_crashed() {
             format!("the driver `{name}` did not finish before a crash")
+        } else if is_checking {
+            format!(
+                "the driver `{name}` stopped the faults, but did not finish its check within {limit}: raise `timeouts.operation`"
+            )
         } else if is_endless {
             format!(
                 "the driver `{name}` evaluated no assertion after the `first_` command: raise `duration`"

@@ -150,6 +150,13 @@ fn may_start(cluster: &Cluster, id: NodeId, health: &[Health]) -> bool {
                 _ if needed.is_done => true,
                 _ if has_run_hooks(cluster, node).is_err() => false,
                 Condition::Completed => false,
+                // A sidecar may be the one that listens on the ports of its owner.
+                Condition::Healthy
+                    if needed.lifecycle.check.is_some()
+                        && cluster.context.site.arena.network_owner(id) == node.id =>
+                {
+                    cluster.services.health(node, Ok(()), now).is_ok()
+                }
                 Condition::Healthy => {
                     health[usize::from(node.id.0) - 1].is_ok()
                         && (shows_health || now > needed.started + STEADY)
