@@ -153,6 +153,7 @@ void *chaos_host_memory(unsigned long size);
 void chaos_ask_breakpoints(const void *question, unsigned long size, const char *path);
 void chaos_report_loop(const struct chaos_loop *loop);
 void chaos_report_overrun(int kind, unsigned long long used);
+void chaos_report_time(unsigned long long time);
 int chaos_captures(void);
 void chaos_report_packet(struct chaos_packet *packet);
 void chaos_begin_inspection(unsigned long sp, unsigned long thread);

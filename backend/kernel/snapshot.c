@@ -41,6 +41,7 @@
 #define PACKET (~3UL)
 #define INSPECT (~4UL)
 #define BREAKPOINTS (~5UL)
+#define TIME (~6UL)
 #define FORK (~0UL)
 #define SETTINGS (~1UL)
 #define LOG (~2UL)
@@ -170,6 +171,12 @@ void chaos_report_loop(const struct chaos_loop *loop)
 	send_all(loop, sizeof(*loop));
 	chaos_send(chaos_log, chaos_log_size);
 	_exit(0);
+}
+
+void chaos_report_time(unsigned long long time)
+{
+	send_header(TIME);
+	send_header(time);
 }
 
 void chaos_report_overrun(int kind, unsigned long long used)

@@ -109,6 +109,7 @@ void chaos_watch_slice(void)
 	if (!is_busiest() || countdown > 0)
 		return;
 	countdown = INTERVAL;
+	chaos_report_time(chaos_time());
 	limit = chaos_cpu_limit() * NSEC_PER_SEC;
 	if (!limit)
 		return;

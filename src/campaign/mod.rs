@@ -41,6 +41,7 @@ pub use store::results::Finished;
 pub use worlds::needs::WorldNeeds;
 #[cfg(backend)]
 pub use worlds::needs::processors;
+pub use worlds::shown::Shown;
 
 use crate::platform;
 use crate::record::Sink;

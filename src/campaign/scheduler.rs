@@ -5,7 +5,10 @@
 //!
 //! The repetition of a stalled run is the exception. It waits until no new run can start, and then has few others beside it.
 
+use super::worlds::shown::Show;
+use crate::record::CampaignEvent;
 use crate::sync::lock;
+use chaos::driver::RunStatus;
 use chaos::experiment::{Conclusion, Experiment, Purpose, Trial, TrialId};
 use chaos::facts::Recorded;
 use chaos::finding::Case;
@@ -73,8 +76,9 @@ pub(super) fn run<T>(
     trials: Trials<'_>,
     runs: &dyn RunSource<T>,
     concluded: &(dyn Fn(Conclusion<T>) + Sync),
+    show: Show<'_>,
 ) {
-    Scheduler::new(trials, Some(runs), concluded).finish();
+    Scheduler { show, ..Scheduler::new(trials, Some(runs), concluded) }.finish();
 }
 
 /// Executes one experiment, for at most this time.
@@ -97,6 +101,7 @@ struct Scheduler<'a, T> {
     /// How many trials an experiment may be ahead. They are read in order, and one may take longer than others.
     ahead: usize,
     quiet_jobs: usize,
+    show: Show<'a>,
     runs: Option<&'a dyn RunSource<T>>,
     concluded: &'a (dyn Fn(Conclusion<T>) + Sync),
     state: Mutex<State<T>>,
@@ -186,7 +191,15 @@ impl<'a, T> Scheduler<'a, T> {
         };
         let ahead = 2 * trials.world.jobs();
         let quiet_jobs = trials.world.jobs().div_ceil(QUIET_DIVISOR);
-        Scheduler { trials, ahead, quiet_jobs, runs, concluded, state: Mutex::new(state) }
+        Scheduler {
+            trials,
+            ahead,
+            quiet_jobs,
+            show: &|_| {},
+            runs,
+            concluded,
+            state: Mutex::new(state),
+        }
     }
 
     fn add(&self, mut task: Task<T>) {
@@ -273,7 +286,10 @@ impl<'a, T> Scheduler<'a, T> {
                 lock(&self.state).runs -= 1;
                 self.add(runs.ended(plan, execution, opened));
             }
-            _ => self.trial_ended(number, plan, execution),
+            _ => {
+                (self.show)(&CampaignEvent::TrialEnded);
+                self.trial_ended(number, plan, execution);
+            }
         }
     }
 }
@@ -309,6 +325,15 @@ impl<T> Batch for Scheduler<'_, T> {
         if let (RUN, Some(runs)) = (number, self.runs) {
             runs.reached(plan, time);
         }
+    }
+
+    fn is_at(&self, number: usize, plan: &Plan, status: RunStatus, time: Nanos) {
+        let status = if plan.target.is_test() { RunStatus::Commands } else { status };
+        (self.show)(&CampaignEvent::IsAt {
+            seed: (number == RUN).then(|| plan.id()),
+            status,
+            time,
+        });
     }
 
     fn is_cancelled(&self, number: usize) -> bool {
@@ -416,9 +441,14 @@ mod tests {
         for (runs, cpus) in [(1, 1), (1, 4), (3, 41)] {
             let (targets, concluded) = (&crate::targets::builtin(), Mutex::new(Vec::new()));
             let trials = Trials { world: &Crowd::of(cpus), targets, stop: &|| false };
-            run(trials, &Mutex::new(vec![chaos::testing::plan(); runs]), &|conclusion| {
-                lock(&concluded).push((conclusion.value.rate, conclusion.trials.len()));
-            });
+            run(
+                trials,
+                &Mutex::new(vec![chaos::testing::plan(); runs]),
+                &|conclusion| {
+                    lock(&concluded).push((conclusion.value.rate, conclusion.trials.len()));
+                },
+                &|_| {},
+            );
             assert_eq!(*lock(&concluded), vec![(Some(Rate { failed: 8, of: 8 }), 8); runs]);
         }
     }
@@ -481,9 +511,14 @@ mod tests {
         let (world, targets) = (&Crowd::of(1), &crate::targets::builtin());
         let (runs, concluded) =
             (Stalling(Mutex::new(vec![plan]), Some(Instant::now())), Mutex::new(Vec::new()));
-        run(Trials { world, targets, stop: &|| false }, &runs, &|conclusion| {
-            lock(&concluded).push((conclusion.value.case.status(), conclusion.trials.len()));
-        });
+        run(
+            Trials { world, targets, stop: &|| false },
+            &runs,
+            &|conclusion| {
+                lock(&concluded).push((conclusion.value.case.status(), conclusion.trials.len()));
+            },
+            &|_| {},
+        );
         assert_eq!(*lock(&concluded), [(chaos::check::Status::Unknown, 0)]);
     }
 

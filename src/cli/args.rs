@@ -4,7 +4,7 @@
 use super::export::Format;
 use crate::campaign::machine::MachineOptions;
 use crate::campaign::options::EngineOptions;
-use crate::campaign::options::{ReportOptions, WorldOptions, positive};
+use crate::campaign::options::{FormatOption, ReportOptions, WorldOptions, positive};
 use crate::campaign::remote::pod::Errand;
 use crate::campaign::{CampaignOptions, MergeOptions};
 use clap::{Args, Parser, Subcommand, ValueEnum};
@@ -26,7 +26,7 @@ Exit codes:
 
 /// Finds bugs in distributed systems
 #[derive(Debug, Parser)]
-#[command(name = "chaos", version, after_help = EXIT_CODES, max_term_width = 100)]
+#[command(name = "chaos", version, after_help = EXIT_CODES, disable_help_subcommand = true, max_term_width = 100)]
 pub(super) struct Cli {
     #[command(subcommand)]
     pub(super) command: Command,
@@ -76,6 +76,8 @@ pub(super) enum Command {
     Completions(CompletionsArgs),
     /// Print the manual page
     Man,
+    /// Print a page of the manual, or the help of a command. Begin with `chaos help start`
+    Help { topic: Vec<String> },
     /// Run a shard of a campaign, as a job of a cluster
     #[command(hide = true)]
     Shard(ShardArgs),
@@ -320,6 +322,9 @@ pub(super) struct ServeArgs {
 pub(super) struct LogsArgs {
     /// The folder of a run
     pub(super) run: PathBuf,
+    /// With `json`, print only the evidence of each violation
+    #[arg(long, value_enum, default_value = "text")]
+    pub(super) format: FormatOption,
     /// Do not use a pager; the default is $PAGER or `less -R`
     #[arg(long)]
     pub(super) no_pager: bool,

@@ -3,9 +3,12 @@
 use super::args::{ColourArg, LogsArgs, LookArgs};
 use super::exit::{Blame, ExitCode, Failure};
 use super::pager::page;
+use crate::campaign::options::FormatOption;
 use crate::record::{CampaignEvent, Sink, Status};
+use crate::report::evidence::EvidenceReport;
 use crate::report::folder;
 use anyhow::{Context, anyhow};
+use chaos::check::Outcome;
 use chaos::story::columns::{self, Look};
 use chaos::text::Paint;
 use chaos_node::Nanos;
@@ -18,6 +21,13 @@ const WIDTH: usize = 120;
 pub(super) fn logs(args: &LogsArgs) -> Result<ExitCode, Failure> {
     check_run(&args.run).usage()?;
     let saved = folder::read(&args.run).usage()?;
+    if args.format == FormatOption::Json {
+        let violations = saved.outcomes.iter().filter_map(Outcome::violation);
+        let all =
+            Vec::from_iter(violations.map(|violation| EvidenceReport::of(&saved.run(), violation)));
+        page(&(serde_json::to_string_pretty(&all).unavailable()? + "\n"), false)?;
+        return Ok(ExitCode::Valid);
+    }
     let mut text = columns::lines(&saved.run(), &look(&args.look)).join("\n");
     text.push('\n');
     let wants_messages =

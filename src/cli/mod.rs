@@ -97,6 +97,7 @@ fn command(command: Command, targets: &Targets) -> Result<ExitCode, Failure> {
         Command::List => list::list(targets),
         Command::Schema(args) => manual::schema(&args),
         Command::Completions(args) => manual::completions(&args),
+        Command::Help { topic } => manual::help(&topic),
         Command::Man => manual::man(),
         Command::Shard(args) => run::shard(&args, targets),
         Command::Pod(args) => run::pod(&args),

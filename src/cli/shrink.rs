@@ -4,9 +4,10 @@ use super::args::ShrinkArgs;
 use super::exit::{Blame, ExitCode, Failure};
 use super::say::{complain, say};
 use crate::campaign::{
-    ReplayCommand, WorldNeeds, conclude, folders, interrupt_on_signals, keep_regression, quoted,
-    workloads,
+    ReplayCommand, Shown, WorldNeeds, conclude, folders, interrupt_on_signals, keep_regression,
+    quoted, workloads,
 };
+use crate::record::CampaignEvent;
 use crate::record::{Rate, SavedFinding};
 use crate::report::folder;
 use crate::report::reproducer::Reproducer;
@@ -28,6 +29,7 @@ use chaos_node::Nanos;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 /// The shortest time between two lines of progress.
@@ -81,7 +83,9 @@ pub(super) fn shrink(
     };
     complain(&format!("{}\nfrom {}", goal.signature, Size::of(plan)));
     let start = (plan, Some(execution));
-    let mut found = shrink::shrink_to(start, &goal, world, targets, &deadline, &mut progress());
+    let show = trial_counter();
+    let shown = &Shown(world, &show);
+    let mut found = shrink::shrink_to(start, &goal, shown, targets, &deadline, &mut progress());
     let took = Nanos::from_secs(began.elapsed().as_secs().max(1));
     let Some(execution) = found.execution.take() else {
         return nothing(plan, args, world, &deadline);
@@ -91,7 +95,7 @@ pub(super) fn shrink(
     let failures = failures(&found.plan, &execution, &outcomes, &|_| false);
     let summary = save(&found.plan, execution, world, &out, &replay, &deadline)?;
     if let Some(((file, workload), failure)) = keeper.zip(failures.first()) {
-        let trials = Trials { world, targets, stop: &|| deadline.is_interrupted() };
+        let trials = Trials { world: shown, targets, stop: &|| deadline.is_interrupted() };
         let function = |lab| measure(lab, found.plan.clone(), None, failure.signature());
         let experiment = Experiment::new(&Arc::new(Context::new(world.kind())), function);
         let measured = conclude(trials, experiment, None).value;
@@ -213,6 +217,19 @@ fn progress() -> impl FnMut(&Plan) {
             last = Some(Instant::now());
             let seconds = began.elapsed().as_secs_f64();
             complain(&format!("{seconds:5.1} s: {}", Size::of(plan)));
+        }
+    }
+}
+
+/// Prints the number of the present trial every few seconds.
+fn trial_counter() -> impl Fn(&CampaignEvent) + Sync {
+    const INTERVAL: u64 = 5;
+    let (began, ended, lines) = (Instant::now(), AtomicU64::new(0), AtomicU64::new(0));
+    move |event| {
+        let trial = 1 + ended.fetch_add(matches!(event, CampaignEvent::TrialEnded).into(), Relaxed);
+        let due = began.elapsed().as_secs() / INTERVAL;
+        if lines.fetch_max(due, Relaxed) < due {
+            complain(&format!("{:5.1} s: trial {trial}", began.elapsed().as_secs_f64()));
         }
     }
 }

@@ -3,6 +3,7 @@
 use super::end::CampaignEnd;
 use super::run::{RunRecord, ShrunkRun};
 use super::start::CampaignStart;
+use chaos::driver::RunStatus;
 use chaos::plan::Size;
 use chaos_node::Nanos;
 
@@ -20,6 +21,14 @@ pub enum CampaignEvent {
         time: Option<Nanos>,
         duration: Nanos,
     },
+    /// What an exact run is doing at this virtual time. A trial has no seed.
+    IsAt {
+        seed: Option<u64>,
+        status: RunStatus,
+        time: Nanos,
+    },
+    /// An execution of a control, a drill, a shrink or a verification is over.
+    TrialEnded,
     /// With `-n auto`, about how many runs the campaign will have in all.
     Estimated(u64),
     /// An exact run has failed. Before it is saved, it may be executed a second time.

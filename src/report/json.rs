@@ -3,6 +3,8 @@
 //! Its JSON Schema is committed as `docs/report.schema.json`. An incompatible change gets a new version.
 
 use super::checks::{Checked, checks};
+use super::evidence::EvidenceReport;
+use super::folder::read_without_messages;
 use super::line_coverage::CoverageReport;
 use super::recoveries::{self, RecoveryReport};
 use super::words;
@@ -11,7 +13,7 @@ use crate::record::{
     CampaignEnd, CampaignEvent, Cluster, Finding, Fixed, MarkCount, Recurrence, Regression,
     Reported, RunRecord, Sink, State, Tally, Tried,
 };
-use chaos::check::Reactions;
+use chaos::check::{Outcome, Reactions};
 use chaos::diagnostic::Severity;
 use chaos::experiment::verification::Verification;
 use chaos::facts::notes::{Assertion, ServiceKind};
@@ -101,6 +103,8 @@ struct CampaignReport {
     recovery: Vec<RecoveryReport>,
     /// What the system went through in all runs. Simulated runs do not count.
     reactions: Reactions,
+    /// How much of the sweep is done, such as `3 of 33 single outages`.
+    sweep: Option<String>,
     /// The rare paths that targets mark, and how many runs reached them.
     marks: Vec<MarkReport>,
     /// Known failures of `regressions.jsonl`, which were run first.
@@ -216,6 +220,8 @@ struct FindingReport {
     /// Its counterexample as the `steps` of a workload, in lines of YAML, if that is a script.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     steps: Vec<String>,
+    /// Null if it has no folder. `chaos logs RUN --format json` prints it for each violation of a saved run.
+    evidence: Option<EvidenceReport>,
 }
 
 /// A finding that no longer occurs.
@@ -343,7 +349,7 @@ impl CampaignReport {
             elapsed: end.elapsed.0,
             runs: Counts::of(Some(&end.runs.tally)),
             workloads: start.workloads.iter().map(workload).collect(),
-            findings: end.findings().iter().take(MOST).map(finding).collect(),
+            findings: end.findings().iter().take(MOST).map(|found| finding(found, end)).collect(),
             fixed: end.fixed().into_iter().map(fixed).collect(),
             failures: failures.iter().take(MOST).map(|cluster| failure(cluster, end)).collect(),
             checks: checks(end).into_iter().map(check).collect(),
@@ -356,6 +362,7 @@ impl CampaignReport {
             diagnostics: diagnostics.iter().map(diagnostic).collect(),
             recovery: recoveries::all(end),
             reactions: super::search::reactions(end),
+            sweep: super::search::sweep(end),
             marks: end.marks().iter().map(mark).collect(),
             regressions: end.recurrences().into_iter().map(|it| regression(it, end)).collect(),
             tests: end.runs.cases.tests().into_iter().map(test).collect(),
@@ -371,7 +378,14 @@ impl Counts {
     }
 }
 
-fn finding(finding: &Finding<'_>) -> FindingReport {
+fn evidence(finding: &Finding<'_>, end: &CampaignEnd) -> Option<EvidenceReport> {
+    let saved = read_without_messages(&end.start.out.join(finding.folder()?)).ok()?;
+    let mut violations = saved.outcomes.iter().filter_map(Outcome::violation);
+    let own = violations.find(|violation| violation.property.name() == finding.id.property());
+    Some(EvidenceReport::of(&saved.run(), own.or(saved.run().violation())?))
+}
+
+fn finding(finding: &Finding<'_>, end: &CampaignEnd) -> FindingReport {
     FindingReport {
         id: finding.id.to_string(),
         provisional: finding.is_provisional,
@@ -391,6 +405,7 @@ fn finding(finding: &Finding<'_>) -> FindingReport {
         folder: finding.folder().map(|folder| folder.display().to_string()),
         replay: finding.replay().to_owned(),
         verify: finding.verify(),
+        evidence: evidence(finding, end),
         steps: finding.counterexample().map(|shrunk| shrunk.steps.clone()).unwrap_or_default(),
     }
 }

@@ -7,6 +7,7 @@
 
 mod cases;
 mod checks;
+pub(crate) mod evidence;
 pub(crate) mod file;
 pub mod folder;
 mod github;

@@ -15,10 +15,13 @@ pub(super) fn reactions(end: &CampaignEnd) -> Reactions {
 
 /// What the system went through, if anything.
 pub(super) fn caused(end: &CampaignEnd) -> Option<String> {
-    let Reactions { failovers, catch_ups, restarts, drills } = reactions(end);
+    let Reactions { failovers, inferred_failovers, catch_ups, restarts, drills } = reactions(end);
+    // Only a leader shows that nodes replicate.
+    let observed = failovers.saturating_sub(inferred_failovers);
     let all = [
-        (failovers, "failover"),
-        (catch_ups, "catch-up"),
+        (observed, "failover"),
+        (inferred_failovers, "survived outage"),
+        (if observed > 0 { catch_ups } else { 0 }, "catch-up"),
         (restarts, "restart"),
         (drills, "drill"),
     ];

@@ -239,7 +239,7 @@ impl System for Server {
     }
 
     fn about(&self) -> &str {
-        "a server of your own: see docs/guides/YOUR_SERVER.md"
+        "a server of your own: see `chaos help server`"
     }
 
     fn profile(&self) -> Profile {

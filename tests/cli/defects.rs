@@ -112,7 +112,9 @@ fn what_survives_a_dead_peer_must_survive_a_silent_one() {
             &format!("nodes: 3\nkeys: 1\nclients: 2\nrate: 5/s\nfaults: [pause: {{}}]\n{keys}");
         run(&server(&format!("mirror.py {timeout}"), TCP, keys), "--exact -n 2")
     };
-    says(&paused(9999, "").code(1), "recovery/majority-did-not-serve@network");
+    let stuck = paused(9999, "").code(1);
+    says(&stuck, "recovery/majority-did-not-serve@network");
+    says(&stuck, "look for a call without a timeout");
     says(&paused(9999, "consistency: eventual").code(1), "recovery/majority-did-not-serve@network");
     let late = paused(40, "checks: [availability]").code(0);
     says(&late, "note[late-failover]");

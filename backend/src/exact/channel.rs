@@ -1,5 +1,7 @@
 //! The guest's end of the [protocol](super::protocol): a device of our kernel.
 
+use super::protocol::{Report, STATUS};
+use chaos_core::driver::RunStatus;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -30,6 +32,21 @@ impl Channel {
     pub(super) fn send_line(&mut self, line: &impl Serialize) -> io::Result<()> {
         let mut bytes = serde_json::to_vec(line)?;
         bytes.push(b'\n');
+        self.0.write_all(&bytes)
+    }
+
+    /// The host shows it at once. A report may follow in the same system call.
+    pub(super) fn send_status(
+        &mut self,
+        status: RunStatus,
+        report: Option<&Report>,
+    ) -> io::Result<()> {
+        let mut bytes = vec![STATUS];
+        serde_json::to_writer(&mut bytes, &status)?;
+        bytes.push(STATUS);
+        if let Some(report) = report {
+            serde_json::to_writer(&mut bytes, report)?;
+        }
         self.0.write_all(&bytes)
     }
 

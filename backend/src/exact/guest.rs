@@ -9,6 +9,7 @@ use crate::process::launcher::launcher;
 use crate::process::{Arenas, Isolation, Recording, enter};
 use crate::sys::random::reseed;
 use anyhow::Context;
+use chaos_core::driver::RunStatus;
 use chaos_core::facts::Recorded;
 use chaos_core::plan::ClusterSpec;
 use chaos_core::targets::Targets;
@@ -97,12 +98,18 @@ struct Checkpoints<'a> {
 }
 
 impl Host for Checkpoints<'_> {
-    fn checkpoint(&mut self) -> io::Result<(Change, Nanos)> {
-        let Input { change, next } = self.channel.exchange(&Report::Checkpoint)?;
+    fn checkpoint(&mut self, status: RunStatus) -> io::Result<(Change, Nanos)> {
+        self.channel.send_status(status, Some(&Report::Checkpoint))?;
+        let Input { change, next } = self.channel.receive()?;
         if let Change::Branch { seed, .. } = change {
             follow(self.chance.reseeded(seed))?;
         }
         Ok((change, next.0))
+    }
+
+    fn show(&mut self, status: RunStatus) {
+        // The next report meets the same error.
+        let _ = self.channel.send_status(status, None);
     }
 
     fn store(&mut self, part: &Recorded) -> io::Result<()> {

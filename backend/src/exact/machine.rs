@@ -8,11 +8,12 @@ use super::coverage::Covering;
 use super::kernel::Kernel;
 use super::limits::{self, Activity, CPU_SECONDS, Overrun};
 use super::memory::Memory;
-use super::protocol::Order;
+use super::protocol::{Order, STATUS};
 use super::settings::Settings;
 use super::{events, python};
 use crate::sys::process::{die_with_parent, pass_descriptors, pin_to_cpu, reap};
 use chaos_core::client::SharedTexts;
+use chaos_core::driver::RunStatus;
 use chaos_core::facts::Recorded;
 use chaos_core::facts::capture::{Capture, Packet, SNAP_LENGTH};
 use chaos_core::plan::{BusyLoop, Date};
@@ -62,6 +63,7 @@ const OVERRUN: u64 = u64::MAX - 2;
 const PACKET: u64 = u64::MAX - 3;
 const INSPECT: u64 = u64::MAX - 4;
 const BREAKPOINTS: u64 = u64::MAX - 5;
+const TIME: u64 = u64::MAX - 6;
 const FORK: u64 = u64::MAX;
 const SETTINGS: u64 = u64::MAX - 1;
 const LOG: u64 = u64::MAX - 2;
@@ -97,6 +99,8 @@ impl From<io::Error> for Stop {
 pub(super) struct Watch<'a> {
     pub(super) deadline: Option<Instant>,
     pub(super) is_cancelled: &'a dyn Fn() -> bool,
+    /// Gets its status and its virtual time, many times a second.
+    pub(super) show: &'a dyn Fn(RunStatus, Nanos),
 }
 
 impl Watch<'_> {
@@ -127,6 +131,7 @@ pub(super) struct Machine {
     history: Vec<Arc<Recorded>>,
     texts: SharedTexts,
     covering: Option<Covering>,
+    pub(super) status: RunStatus,
 }
 
 impl Machine {
@@ -178,13 +183,18 @@ impl Machine {
         sendmsg::<()>(self.socket.as_raw_fd(), &header, &files, MsgFlags::MSG_NOSIGNAL, None)
             .map_err(io::Error::from)?;
         drop(socket);
-        let watch = Watch { deadline: Some(Instant::now() + HANGS), is_cancelled: &|| false };
+        let watch = Watch {
+            deadline: Some(Instant::now() + HANGS),
+            is_cancelled: &|| false,
+            show: &|_, _| {},
+        };
         let pid = Pid::from_raw(fork.header(&watch)? as i32);
         (fork.processes, fork.is_fork) = (Group(Some(pid)), true);
         log::debug!("guest {pid} is a fork on CPU {cpu}");
         fork.capture = self.capture.clone();
         fork.boot_loops.clone_from(&self.boot_loops);
         fork.covering.clone_from(&self.covering);
+        fork.status = self.status;
         fork.history.clone_from(&self.history);
         let mut only = CpuSet::new();
         only.set(cpu).and_then(|()| sched_setaffinity(pid, &only)).map_err(io::Error::from)?;
@@ -210,6 +220,7 @@ impl Machine {
                 history: Vec::new(),
                 texts: SharedTexts::default(),
                 covering: None,
+                status: RunStatus::Booting,
             },
             theirs,
         ))
@@ -317,6 +328,9 @@ impl Machine {
             let (known, length) = (output.len(), self.header(watch)?);
             if length == WAITING {
                 return Ok(output);
+            } else if length == TIME {
+                (watch.show)(self.status, Nanos(self.header(watch)?));
+                continue;
             } else if length == PACKET {
                 self.receive_packet(watch)?;
                 continue;
@@ -344,6 +358,13 @@ impl Machine {
             // The kernel writes no more than its log at a time. One that has corrupted its memory may write anything.
             output.resize(known + length.min(8 << 20) as usize, 0);
             self.read(&mut output[known..], watch)?;
+            if let [STATUS, rest @ ..] = &output[known..]
+                && let Some(length) = rest.iter().position(|byte| *byte == STATUS)
+                && let Ok(status) = serde_json::from_slice(&rest[..length])
+            {
+                self.status = status;
+                output.drain(known..known + length + 2);
+            }
         }
     }
 

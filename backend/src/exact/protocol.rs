@@ -26,6 +26,9 @@ use serde::{Deserialize, Serialize};
 use std::num::ParseIntError;
 use std::path::PathBuf;
 
+/// Encloses the status of a run at the start of a write. JSON never contains this byte.
+pub(super) const STATUS: u8 = 0x1e;
+
 /// The first input.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Order {

@@ -31,7 +31,7 @@ use chaos_core::plan::{Boot, Plan, TargetPlan};
 use chaos_core::world::{Batch, OpenedFiles, World, WorldKind, on_threads};
 use chaos_node::Nanos;
 use chaos_property::{Repeat, given_up};
-use run::Scope;
+use run::{Progress, Scope};
 use std::collections::BTreeMap;
 use std::env;
 use std::io;
@@ -178,7 +178,7 @@ impl Exact {
         }
         let mut cpu = self.free().pop().expect("there are as many CPUs as threads");
         let deadline = self.run_timeout.and_then(|limit| Instant::now().checked_add(limit));
-        let result = work(&mut cpu, &Watch { deadline, is_cancelled });
+        let result = work(&mut cpu, &Watch { deadline, is_cancelled, show: &|_, _| {} });
         self.free().push(cpu);
         match result {
             Ok(result) => Ok(Some(result)),
@@ -222,7 +222,10 @@ impl Exact {
             if batch.is_run(number) { Scope::Run } else { Scope::Trial },
             usage,
             &|| batch.is_cancelled(number),
-            &reached,
+            Progress {
+                reached: &reached,
+                show: &|status, time| batch.is_at(number, &plan, status, time),
+            },
             &wants_files,
         ) {
             let plan = plan.with_loops(MachineLog::of(&first.execution).loops);

@@ -135,7 +135,7 @@ diagnostics! {
     /// A campaign was to inject random faults, but none made an observable difference.
     Unknown "faults-untested" FaultsUntested
     => ("no fault took effect in any run, so the campaign has tested no fault"),
-    fix: "Do more runs, lower `every` of a fault, or raise its `lasts`";
+    fix: "Do more runs. If the workload has these keys, lower `every` of a fault, or raise its `lasts`";
 
     /// No property was checked in any run.
     Unknown "no-checks" NoChecks
@@ -145,7 +145,7 @@ diagnostics! {
     /// A property that `checks` names found nothing that it could check.
     Unknown "nothing-to-check" NothingToCheck { property: Property }
     => ("`{property}` is in `checks`, but had nothing to check in any run"),
-    fix: "See docs/reference/PROPERTIES.md for what it needs, or remove it";
+    fix: "See `chaos help properties` for what it needs, or remove it";
 
     /// In every run, an accepted finding such as a crash kept a property from being checked.
     Unknown "masked" Masked { property: Property }
@@ -170,7 +170,7 @@ diagnostics! {
     /// No fault was injected, because the mode lacks the faults or because of an error.
     Unknown "no-fault-injected" NoFaultInjected { first: String }
     => ("no fault could be injected; the first was: {first}"),
-    fix: "Correct the fault, or use a mode that has it (docs/reference/FAULTS.md)";
+    fix: "Correct the fault, or use a mode that has it (`chaos help faults`)";
 
     /// Ten or more faults were attempted, and none found a victim.
     Unknown "no-victim" NoVictim { attempted: u64 }
@@ -185,7 +185,7 @@ diagnostics! {
     /// Before any fault, the server responded to the client with 401 for a sixth of `patience`, and at least 5 s.
     Unknown "unauthorized" Unauthorized
     => ("the server rejects the client with 401"),
-    fix: "Send credentials in `headers`, or log in with `setup` (docs/guides/ORDERS.md). If the account appears later, raise `patience`";
+    fix: "Send credentials in `headers`, or log in with `setup` (`chaos help orders`). If the account appears later, raise `patience`";
 
     /// Before or after the faults, the client program exited three times in a row with the same error.
     Unknown "client-exits" ClientExits
@@ -240,12 +240,12 @@ diagnostics! {
     /// No fault of a script or a replay made an observable difference. Allowing this warning also turns `faults-untested` off.
     Warning "no-effect" NoEffect
     => ("no fault took effect in any run"),
-    fix: "Do more runs, lower `every` of a fault, or raise its `lasts`";
+    fix: "Do more runs. If the workload has these keys, lower `every` of a fault, or raise its `lasts`";
 
     /// Faults took effect, but neither clients nor nodes reacted to one.
     Warning "faults-unnoticed" FaultsUnnoticed
     => ("no fault caused a failed request, a retry or a leader change, so failure handling was not tested"),
-    fix: "Set `lasts` of a fault above the system's timeouts, and `duration` above that";
+    fix: "Do more runs. If a fault has `lasts`, raise it above the system's timeouts, and `duration` above that";
 
     /// The workload has faults that kill your programs, but no run happened to have one.
     Warning "no-restart" NoRestart
@@ -275,7 +275,7 @@ diagnostics! {
     /// The mode of the campaign cannot inject one of the workload's faults.
     Warning "fault-left-out" FaultLeftOut { fault: String }
     => ("left out {fault}"),
-    fix: "Use a mode that has this fault (docs/reference/FAULTS.md), or remove it";
+    fix: "Use a mode that has this fault (`chaos help faults`), or remove it";
 
     /// The `lasts` of a fault exceeds the default `duration`, at which all faults end.
     Warning "fault-cut-short" FaultCutShort { fault: String, lasts: Nanos, duration: Nanos }
@@ -325,7 +325,7 @@ diagnostics! {
     /// Accepted messages were never delivered, but for each a `dequeue` with an unknown outcome may have taken it.
     Warning "losses-excused" LossesExcused { messages: u64 }
     => ("excused {} that a `dequeue` without a response may have taken", count(*messages, "lost message")),
-    fix: "A queue with `ack` needs no such excuse (docs/reference/CLIENTS.md)";
+    fix: "A queue with `ack` needs no such excuse (`chaos help clients`)";
 
     /// The workload has operations of its own, but no program that checks their results.
     Warning "operations-unchecked" OperationsUnchecked { names: Vec<String> }
@@ -345,7 +345,7 @@ diagnostics! {
     /// The workload has no clients, tests or assertions.
     Warning "no-clients" NoClients
     => ("only crashes and health were checked, and no data"),
-    fix: "To add clients, run `chaos init`, or see docs/guides/COMPOSE.md";
+    fix: "To add clients, run `chaos init`, or see `chaos help compose`";
 
     /// A node logged an exception and kept running, or its restart policy restarted it.
     Warning "logged-errors" LoggedErrors { runs: u64, first: String }
@@ -420,12 +420,12 @@ diagnostics! {
     /// A file of a test template does not run.
     Warning "template-ignored" TemplateIgnored { detail: String }
     => ("{detail}"),
-    fix: "See docs/guides/ANTITHESIS.md for the names and modes of commands";
+    fix: "See `chaos help antithesis` for the names and modes of commands";
 
     /// A Compose project runs differently than its file says.
     Warning "compose-differs" ComposeDiffers { detail: String }
     => ("{detail}"),
-    fix: "Check whether the project depends on that (docs/guides/COMPOSE.md)";
+    fix: "Check whether the project depends on that (`chaos help compose`)";
 
     /// Nodes have no network namespaces, so fewer network faults work.
     Warning "no-namespaces" NoNamespaces { detail: String }
@@ -435,7 +435,7 @@ diagnostics! {
     /// A job of `--on` may have used other programs or files than the submitting machine has.
     Warning "cluster-differs" ClusterDiffers { differences: Vec<String> }
     => ("on the cluster, {}", listed(differences)),
-    fix: "Install the same files on both sides, or check that the test does not depend on them (docs/guides/CLUSTERS.md)";
+    fix: "Install the same files on both sides, or check that the test does not depend on them (`chaos help clusters`)";
 
     /// `chaos merge` did not get all shards. It exits like an interrupted campaign.
     Warning "shards-missing" ShardsMissing { detail: String }
@@ -500,7 +500,7 @@ diagnostics! {
     /// Operations ended with a response that the client's rules do not cover. Each may or may not have happened.
     Note "unexplained-responses" UnexplainedResponses { operations: u64, commonest: String }
     => ("no rule explains the response to {}, so the outcome is unknown; most often: {commonest}", count(*operations, "operation")),
-    fix: "If its meaning is certain, add it to `ok`, `missing`, `redirect` or `refused` (docs/reference/CLIENTS.md)";
+    fix: "If its meaning is certain, add it to `ok`, `missing`, `redirect` or `refused` (`chaos help clients`)";
 
     /// The campaign ended before its list of situations was done.
     Note "situations-left" SituationsLeft { tried: u64, total: u64, runs: u64, examples: Vec<String> }
@@ -517,7 +517,7 @@ diagnostics! {
     => ("{}", limits.join("; ")),
     fix: "The search varies only what a workload leaves out";
 
-    /// A pattern waited in vain for a reaction such as a failover. The workload does not promise it, so the run only ended early.
+    /// A fault sequence waited in vain for a reaction such as a failover. The workload does not promise it, so the run only ended early.
     Note "reaction-missed" ReactionMissed { runs: u64, first: String }
     => ("the system did not react in {}: {first}", count(*runs, "run")),
     fix: "If it must, `await` the reaction in `steps`. With clients you can instead add `availability` to `checks` and state `failover`";

@@ -56,7 +56,9 @@ pub(super) async fn probe(lab: &Lab, run: &Case) -> Option<String> {
             silence(lab, drill.plan.clone()).await?;
         } else if has_control {
             control(lab, &drill, &drill.plan.drill).await?;
-            silence(lab, drill.plan.clone()).await?;
+            let mut plan = drill.plan.clone();
+            plan.baseline.survives_death = true;
+            silence(lab, plan).await?;
         }
         if is_minority && let Some(repetition) = ending_with(run, &drill) {
             if !has_control || repetition.drill != drill.plan.drill {

@@ -6,8 +6,10 @@ use crate::campaign::config::spec::Spec;
 use crate::campaign::scheduler;
 use crate::campaign::store::results::Results;
 use crate::campaign::store::run_record::Store;
+use crate::campaign::worlds::shown::Shown;
 use crate::record::{CampaignEvent, RunRecord};
 use crate::report::folder::read_without_messages;
+use crate::sync::lock;
 use chaos::diagnostic::{Diagnostic, Step};
 use chaos::experiment::measurement::{Measurement, measure};
 use chaos::experiment::{Conclusion, Context, Experiment, Lab};
@@ -16,7 +18,7 @@ use chaos::plan::Plan;
 use chaos::shrink::{Goal, Interrupt, Trials};
 use chaos::targets::Targets;
 use chaos::world::World;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// For one experiment in real time, or with `--budget`.
@@ -86,8 +88,13 @@ impl Examiner<'_> {
     ) -> T {
         let (context, stop) = (Arc::new(self.context(run)), &|| self.interrupt.is_set());
         let executor = Trials { world: self.world, targets: self.targets, stop };
-        let Conclusion { value, mut trials, is_unfinished } =
-            scheduler::conclude(executor, Experiment::new(&context, function), self.time_limit());
+        let shared = Mutex::new(&mut *results);
+        let world = &Shown(self.world, &|event| lock(&shared).emit(event));
+        let Conclusion { value, mut trials, is_unfinished } = scheduler::conclude(
+            Trials { world, ..executor },
+            Experiment::new(&context, function),
+            self.time_limit(),
+        );
         if is_unfinished {
             self.report_unfinished(step, run, results);
         }

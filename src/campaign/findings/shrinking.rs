@@ -5,9 +5,11 @@ use super::elsewhere;
 use super::examiner::Examiner;
 use super::subject::Subject;
 use crate::campaign::store::results::Results;
+use crate::campaign::worlds::shown::Shown;
 use crate::record::{CampaignEvent, ShrunkRun, State};
 use crate::report::folder::{SHRUNK, link_shrunk};
 use crate::report::reproducer::Reproducer;
+use crate::sync::lock;
 use chaos::diagnostic::Step;
 use chaos::facts::Recorded;
 use chaos::finding::Case;
@@ -21,6 +23,7 @@ use chaos_node::fnv1a;
 use chaos_property::Repeat;
 use std::collections::BTreeSet;
 use std::io;
+use std::sync::Mutex;
 
 impl Examiner<'_> {
     /// Shrinking may show that two findings are one, so the list is read again after each.
@@ -61,11 +64,12 @@ impl Examiner<'_> {
         if self.world.kind().is_deterministic() {
             announce(subject, None, results);
         }
-        let progress = &mut |plan: &Plan| announce(subject, Some(plan), results);
+        let shared = Mutex::new(&mut *results);
+        let progress = &mut |plan: &Plan| announce(subject, Some(plan), &mut lock(&shared));
         let found = shrink::shrink_to(
             start,
             &self.goal(subject),
-            self.world,
+            &Shown(self.world, &|event| lock(&shared).emit(event)),
             self.targets,
             &self.deadline(),
             progress,

@@ -71,7 +71,12 @@ pub(super) fn execute(
         }
         runs.is_stopped()
     };
-    scheduler::run(Trials { stop, ..trials }, &runs, &|conclusion| runs.finish(conclusion));
+    scheduler::run(
+        Trials { stop, ..trials },
+        &runs,
+        &|conclusion| runs.finish(conclusion),
+        &|event| lock(&runs.results).emit(event),
+    );
     // After the violation that ends a campaign, only that matters.
     if !runs.is_decided.load(Ordering::Relaxed) {
         for (workload, diagnostic) in lock(&runs.planner).conclude() {

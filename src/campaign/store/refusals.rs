@@ -4,9 +4,10 @@ use crate::record::Injections;
 use chaos::client::Completion;
 use chaos::faults::unsupported::is_left_out;
 use chaos::faults::{refusal, was_injected};
+use chaos::plan::Names;
 use chaos_checker::{Event, EventType};
 use chaos_node::NodeId;
-use chaos_property::FaultRecord;
+use chaos_property::{Execution, FaultRecord};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
@@ -16,10 +17,15 @@ const MOST_WORDS: usize = 24;
 const LONGEST_WORD: usize = 40;
 
 /// How many operations ended in this way, for each reason.
-pub fn reasons(history: &[Event], kind: EventType) -> BTreeMap<String, u64> {
+pub fn reasons(execution: &Execution, names: &Names, kind: EventType) -> BTreeMap<String, u64> {
     let mut counts = BTreeMap::new();
-    for end in history.iter().filter(|end| end.kind == kind) {
-        let reason = general(end.error.as_deref().unwrap_or("no reason"));
+    for end in execution.history.iter().filter(|end| end.kind == kind) {
+        let mut reason = general(end.error.as_deref().unwrap_or("no reason"), names);
+        if let Some(response) = reason.strip_prefix(Completion::UNEXPLAINED)
+            && execution.faults.iter().any(|fault| has_injected(fault, end, response))
+        {
+            reason = format!("after the fault `http`{response}");
+        }
         if counts.len() < MOST_REASONS || counts.contains_key(&reason) {
             *counts.entry(reason).or_default() += 1;
         } else if reason.starts_with(Completion::UNEXPLAINED) {
@@ -28,6 +34,17 @@ pub fn reasons(history: &[Event], kind: EventType) -> BTreeMap<String, u64> {
         }
     }
     counts
+}
+
+/// Whether the response has a status that this fault injected before.
+fn has_injected(fault: &FaultRecord, end: &Event, response: &str) -> bool {
+    let status = |text: &str| {
+        text.split([' ', ',', ':'])
+            .find_map(|word| word.parse::<u16>().ok().filter(|status| *status >= 400))
+    };
+    fault.kind == "http"
+        && fault.applied.is_some_and(|time| time.0 <= end.time.0)
+        && status(&fault.what).is_some_and(|injected| status(response) == Some(injected))
 }
 
 /// The faults that the world cannot make.
@@ -53,7 +70,7 @@ pub fn injections(faults: &[FaultRecord]) -> BTreeMap<String, Injections> {
 }
 
 /// The reason without the names and numbers that differ each time. An HTTP status stays.
-fn general(reason: &str) -> String {
+fn general(reason: &str, names: &Names) -> String {
     let (mut words, mut previous) = (Vec::new(), "");
     // A command logs first, and ends with its error.
     let reason = match (reason.split_once("`: "), reason.rsplit_once(" ⏎ ")) {
@@ -75,9 +92,18 @@ fn general(reason: &str) -> String {
             // It only says where the rest happened.
             _ if is_node && end == ":" => {}
             _ if is_node => words.push(format!("a node{end}")),
-            _ if core.parse::<SocketAddr>().is_ok() => words.push(format!("the node's port{end}")),
+            _ if core.parse::<SocketAddr>().is_ok() => {
+                let mut address = core.to_owned();
+                names.resolve(&mut address);
+                words.push(format!(
+                    "{}{end}",
+                    if address == core { "the node's port" } else { &address }
+                ));
+            }
             _ if varies && word.contains("\":") => words.push(general_json(word)),
-            _ if varies && !is_status => words.push(format!("…{end}")),
+            _ if varies && !is_status => {
+                words.push(format!("{}…{end}", if word.starts_with('`') { "`" } else { "" }));
+            }
             _ => words.push(word.to_owned()),
         }
     }
@@ -117,7 +143,7 @@ mod tests {
             ("no answer from n3", "no answer from a node"),
             (&"a ".repeat(30), &("a ".repeat(24) + "…")),
         ] {
-            assert_eq!(super::general(reason), general);
+            assert_eq!(super::general(reason, &chaos::plan::Names::default()), general);
         }
     }
 }

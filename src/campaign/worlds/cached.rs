@@ -1,9 +1,11 @@
 //! Keeps recent exact executions. The stages that examine a finding often start from the plan that the last one ended with.
 
 use crate::sync::lock;
+use chaos::driver::RunStatus;
 use chaos::facts::Recorded;
 use chaos::plan::Plan;
 use chaos::world::{Batch, OpenedFiles, World, WorldKind};
+use chaos_node::Nanos;
 use std::collections::VecDeque;
 use std::sync::Mutex;
 
@@ -114,6 +116,10 @@ impl Batch for NewPlans<'_> {
 
     fn shares_boot(&self, number: usize, plan: &Plan) -> bool {
         self.batch.shares_boot(number, plan)
+    }
+
+    fn is_at(&self, number: usize, plan: &Plan, status: RunStatus, time: Nanos) {
+        self.batch.is_at(number, plan, status, time);
     }
 
     fn is_cancelled(&self, number: usize) -> bool {

@@ -3,6 +3,7 @@
 pub mod cached;
 pub mod needs;
 mod overtime;
+pub mod shown;
 
 use super::failure::Failure;
 use crate::platform;

@@ -215,7 +215,7 @@ fn clients(
 fn report_examples(failed: &Failed, notes: &[String]) -> Result<ExitCode, Failure> {
     let why = Vec::from_iter(failed.why.lines().map(one_line)).join("\n         ");
     say(&format!(
-        "{}fails    {why}\nnext     correct the examples or the start, or write rules: docs/reference/CLIENTS.md\n",
+        "{}fails    {why}\nnext     correct the examples or the start, or write rules: `chaos help clients`\n",
         noted(notes)
     ))?;
     Ok(ExitCode::Unknown)

@@ -1,6 +1,9 @@
-//! `chaos schema`, `chaos completions` and `chaos man`: generated documentation.
+//! `chaos help`, `chaos schema`, `chaos completions` and `chaos man`: the documentation in the program.
 
+mod pages;
 mod reference;
+
+pub(super) use pages::help;
 
 use super::args::{Cli, CompletionsArgs, SchemaArg, SchemaArgs};
 use super::exit::{Blame, ExitCode, Failure};

@@ -64,10 +64,27 @@ impl Schema {
         if keys.is_empty() {
             return;
         }
-        let _ = writeln!(self.out, "| key | value | meaning |\n| --- | --- | --- |");
+        let (mut rows, mut shared) = (String::new(), Vec::new());
         for (key, value) in &keys {
-            let (kind, about) = (self.kind(value), self.about(value));
-            let _ = writeln!(self.out, "| `{key}` | {kind} | {about} |");
+            let row = format!("| `{key}` | {} | {} |\n", self.kind(value), self.about(value));
+            let is_timing = ["every", "lasts", "when"].contains(&key.as_str());
+            let of_kill = self.out.split("\n### ").nth(1).unwrap_or_default();
+            if is_timing && of_kill.contains(&row) {
+                shared.push(format!("`{key}`"));
+            } else {
+                rows += &row;
+            }
+        }
+        if !shared.is_empty() {
+            let _ = write!(
+                self.out,
+                "As for `kill`: {}.\n{}",
+                shared.join(", "),
+                if rows.is_empty() { "" } else { "\n" }
+            );
+        }
+        if !rows.is_empty() {
+            let _ = write!(self.out, "| key | value | meaning |\n| --- | --- | --- |\n{rows}");
         }
     }
 

@@ -15,7 +15,7 @@ use crate::record::{
     CampaignEnd, CampaignEvent, CampaignStart, RunRecord, ShrunkRun, Sink, Status,
 };
 use crate::sync::lock;
-use chaos::diagnostic::Severity;
+use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::plan::Property;
 use chaos::text;
 use chaos::text::Paint;
@@ -49,6 +49,8 @@ pub struct Terminal {
     announced: BTreeSet<(String, u64)>,
     /// Whether each finding takes so long that its commands should not wait for the summary.
     is_slow: bool,
+    /// Whether the user knows that clients slow the campaign down.
+    has_named_cost: bool,
     /// What the bar shows, also while no event comes.
     shown: Arc<Mutex<Progress>>,
     /// Also reports runs that do not fail.
@@ -89,6 +91,7 @@ impl Terminal {
             failed,
             announced,
             is_slow,
+            has_named_cost: false,
             shown,
             verbose,
             began,
@@ -110,14 +113,16 @@ impl Terminal {
         for version in &start.versions {
             self.say(&format!("under test: {}", text::one_line(version)))?;
         }
-        // The summary repeats them, but they may be a reason to stop a long campaign now.
+        // The summary repeats the warnings, but they may be a reason to stop a long campaign now.
         let mut early: Vec<_> = start.diagnostics().into_iter().map(|it| (it, None)).collect();
         for workload in &start.workloads {
             early.extend(workload.diagnostics.iter().map(|it| (it.clone(), Some(&*workload.name))));
         }
         for (diagnostic, workload) in early {
             let severity = start.severity(&diagnostic, workload).min(Severity::Warning);
-            self.say(&format!("{}: {}", severity.name(), text::one_line(&diagnostic.to_string())))?;
+            if severity == Severity::Warning {
+                self.say(&format!("warning: {}", text::one_line(&diagnostic.to_string())))?;
+            }
         }
         if !start.regressions.is_empty() {
             let known = words::count(start.regressions.len() as u64, "known failure");
@@ -155,6 +160,15 @@ impl Terminal {
         self.refresh();
         if !self.announced.remove(&(run.workload.clone(), run.seed)) {
             self.announce(run)?;
+        }
+        let cost = run
+            .diagnostics
+            .iter()
+            .find(|diagnostic| matches!(diagnostic, Diagnostic::CostlyClients { .. }));
+        if let Some(cost) = cost.filter(|_| !self.progress.is_complete())
+            && !std::mem::replace(&mut self.has_named_cost, true)
+        {
+            self.say(&format!("note: {}", cost.with_fix()))?;
         }
         // A campaign may go on for hours.
         let is_first =
@@ -244,6 +258,8 @@ impl Sink for Terminal {
             &CampaignEvent::Reached { seed, time, duration } => {
                 self.progress.reached(seed, time, duration, self.began.elapsed());
             }
+            &CampaignEvent::IsAt { seed, status, time } => self.progress.is_at(seed, status, time),
+            CampaignEvent::TrialEnded => self.progress.trial_ended(),
             CampaignEvent::Failed(run) => {
                 self.announced.insert((run.workload.clone(), run.seed));
                 self.announce(run)?;

@@ -3,6 +3,7 @@
 use super::summary::Part;
 use crate::record::{CampaignStart, RunRecord, Tally};
 use crate::report::words;
+use chaos::driver::RunStatus;
 use chaos::plan::Size;
 use chaos::text;
 use chaos_node::Nanos;
@@ -34,6 +35,10 @@ pub(super) struct Progress {
     follow_up: Option<String>,
     /// By seed.
     positions: BTreeMap<u64, Position>,
+    /// What exact runs are doing, with their virtual times, by seed. None is the trial that reported last.
+    statuses: BTreeMap<Option<u64>, (RunStatus, Nanos)>,
+    /// The trials of any kind that have ended.
+    trials_ended: u64,
     /// The trials of the verifications under way.
     trials_done: u64,
     trials: u64,
@@ -81,6 +86,7 @@ impl Progress {
         self.parts(&run.workload).for_each(|part| part.ended(run));
         self.tally.add(run);
         self.positions.remove(&run.seed);
+        self.statuses.remove(&Some(run.seed));
         self.verifications = self.verifications.saturating_sub(run.verification.is_some().into());
     }
 
@@ -92,6 +98,21 @@ impl Progress {
         now: Duration,
     ) {
         self.positions.entry(seed).or_insert(Position { began: now, time, duration }).time = time;
+    }
+
+    pub(super) fn is_at(&mut self, seed: Option<u64>, status: RunStatus, time: Nanos) {
+        self.statuses.insert(seed, (status, time));
+    }
+
+    pub(super) fn trial_ended(&mut self) {
+        self.trials_ended += 1;
+        self.statuses.remove(&None);
+    }
+
+    /// `trial 7 at 3.1 s, 2 faults`
+    fn trial(&self) -> Option<String> {
+        let (status, time) = self.statuses.get(&None)?;
+        Some(format!("trial {} at {}, {status}", self.trials_ended + 1, words::span(*time)))
     }
 
     pub(super) fn verifying(&mut self, done: u64, trials: u64, now: Duration) {
@@ -148,13 +169,26 @@ impl Progress {
         self.trials = self.trials.max(self.trials_done);
     }
 
-    /// ` (40 %)` for a long run. The boot and the recovery come on top, so it stops at 99.
-    fn position(&self, seed: u64, now: Duration) -> Option<String> {
-        let Position { began, time, duration } = *self.positions.get(&seed)?;
-        let taken = now.saturating_sub(began);
-        let percent =
-            (time.unwrap_or(taken.into()).as_millis() * 100).checked_div(duration.as_millis())?;
-        (taken >= LONG_RUN).then(|| format!(" ({} %)", percent.min(99)))
+    /// ` at 3.1 s, 2 faults (40 %)`. The share is that of the time for faults, and only a long run has it.
+    fn position(&self, seed: u64, now: Duration) -> String {
+        let percent = self.positions.get(&seed).and_then(|&Position { began, time, duration }| {
+            let taken = now.saturating_sub(began);
+            (time.unwrap_or(taken.into()).as_millis() * 100)
+                .checked_div(duration.as_millis())
+                .filter(|_| taken >= LONG_RUN)
+        });
+        match (self.statuses.get(&Some(seed)), percent) {
+            (Some((status @ RunStatus::Faults(_), time)), Some(percent @ ..100)) => {
+                format!(" at {}, {status} ({percent} %)", words::span(*time))
+            }
+            (Some((status, time)), _) => format!(" at {}, {status}", words::span(*time)),
+            (None, Some(percent @ ..100)) => format!(" ({percent} %)"),
+            (None, Some(_)) => format!(
+                " (for {})",
+                clock(now.saturating_sub(self.positions[&seed].began).as_secs())
+            ),
+            (None, None) => String::new(),
+        }
     }
 
     pub(super) fn shrinking(&mut self, run: &str, size: Option<Size>) {
@@ -201,11 +235,18 @@ impl Progress {
         let mut parts = vec![clock(elapsed.as_secs())];
         if let Some(follow_up) = &self.follow_up {
             parts.push(follow_up.clone());
+            parts.extend(self.trial().or_else(|| {
+                (self.trials_ended > 0).then(|| words::count(self.trials_ended, "trial"))
+            }));
             return parts.join(" · ");
         }
         if let Some(stage) = self.stage {
             parts.push(if self.done() == 0 { "verifying" } else { "searching" }.to_owned());
             parts.extend(self.time_to_verify(stage, elapsed));
+            parts.extend(
+                self.trial()
+                    .or_else(|| self.running(elapsed).filter(|_| !self.statuses.is_empty())),
+            );
             return parts.join(" · ");
         }
         if self.verifications > 0 {
@@ -230,6 +271,7 @@ impl Progress {
                 .map(|wanted| format!(", {} left", clock(left(wanted).ceil() as u64)));
             parts.push(format!("{rate:.1}/s{}", left.unwrap_or_default()));
         }
+        parts.extend(self.trial());
         parts.extend(self.running(elapsed));
         parts.join(" · ")
     }
@@ -243,12 +285,20 @@ impl Progress {
         }
         runs.sort_unstable();
         let seeds = runs.iter().take(SHOWN).map(|(seed, workload)| match self.several() {
-            None => format!("{seed}{}", self.position(*seed, now).unwrap_or_default()),
+            None => format!("{seed}{}", self.position(*seed, now)),
             Some(_) => format!("{} {seed}", text::one_line(workload)),
         });
         let seeds = seeds.collect::<Vec<_>>();
-        let (more, between) =
-            (runs.len() - seeds.len(), if self.several().is_some() { ", " } else { " " });
+        let (more, between) = (
+            runs.len() - seeds.len(),
+            if self.several().is_some() {
+                ", "
+            } else if self.statuses.is_empty() {
+                " "
+            } else {
+                "; "
+            },
+        );
         let seeds = seeds.join(between);
         match (runs.len(), more) {
             (0, _) => None,

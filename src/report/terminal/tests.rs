@@ -198,6 +198,13 @@ fn a_long_run_and_a_verification_show_how_far_they_are() {
     }
     assert!(progress.line(Duration::from_secs(1)).ends_with("running 1 2"));
     assert!(progress.line(Duration::from_secs(40)).ends_with("running 1 (40 %) 2 (90 %)"));
+    progress.is_at(Some(2), chaos::driver::RunStatus::Faults(3), seconds(9));
+    progress.trial_ended();
+    progress.is_at(None, chaos::driver::RunStatus::Booting, seconds(1));
+    let line = progress.line(Duration::from_secs(400));
+    for part in ["trial 2 at 1", "booting", "running 1 (for 6", "; 2 at 9", "3 faults (90 %)"] {
+        assert!(line.contains(part), "{line}");
+    }
     progress.verifying(0, 39, Duration::ZERO);
     progress.verification_advanced();
     assert!(progress.line(Duration::ZERO).contains("verifying: 1 of 39 executions"));

@@ -57,6 +57,8 @@ pub(super) struct Learned {
     framing: lines::Framing,
     /// Whether any write was sent, and whether a read returned an empty value before that.
     has_written: bool,
+    /// A response without a value is then no sign of a wrong rule.
+    has_read_value: bool,
     starts_empty: bool,
     silence: silence::Silence,
     /// Whether even the empty pages after the end of a list name a next one.

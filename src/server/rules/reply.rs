@@ -153,8 +153,12 @@ impl RuleClient {
             Ok(Value::Text(text)) if text.is_empty() && !is_located && !response.is_http() => {
                 return Err(NO_VALUE.to_owned());
             }
+            Err(advice) if advice == NO_VALUE && lock(&self.learned).has_read_value => {
+                return Err("it has no value".to_owned());
+            }
             result => result?,
         };
+        lock(&self.learned).has_read_value |= matches!(result, Value::Text(_));
         let result = match shape {
             Returns::Text | Returns::Texts | Returns::Message => {
                 let names = [op.key.plain()].into_iter().chain(self.id(op, &Value::Nil));

@@ -63,7 +63,7 @@ simulated:
     advice: { lower `every`: [1h, 10ms], Do more runs: [--sim, --sim -n 30], raise its `lasts`: [1ms, 400ms] }
   - code: faults-unnoticed
     workload: '{ target: raft, nodes: 3, swarm: false, faults: [pause: { lasts: 1ms }], duration: 1s }'
-    advice: { Set `lasts`: ['1ms }], duration: 1s', '2s }], duration: 3s'] }
+    advice: { raise it above: ['1ms }], duration: 1s', '2s }], duration: 3s'] }
   - code: fault-left-out
     workload: '{ target: raft, duration: 500ms, swarm: false, faults: [kill: {}, terminate: {}] }'
     advice: { remove it: [', terminate: {}', ''] }

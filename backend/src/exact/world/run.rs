@@ -10,6 +10,7 @@ use crate::exact::settings::Settings;
 use crate::exact::snapshots::Cpu;
 use crate::exact::{events, loops};
 use crate::process::Recording;
+use chaos_core::driver::RunStatus;
 use chaos_core::facts::Recorded;
 use chaos_core::facts::machine_log::MachineLog;
 use chaos_core::plan::{self, Boot, BusyLoop, ClusterSpec, Plan};
@@ -36,12 +37,26 @@ pub(super) enum Scope {
     Until(Nanos),
 }
 
+/// Who follows an execution: by the time of its plan, and by its status.
+#[derive(Clone, Copy)]
+pub(super) struct Progress<'a> {
+    pub(super) reached: &'a dyn Fn(Nanos),
+    pub(super) show: &'a dyn Fn(RunStatus, Nanos),
+}
+
 impl Exact {
     /// Executes a plan only up to this time of the plan. None if it was cancelled.
     pub fn until(&self, plan: &Plan, end: Nanos, cancelled: &dyn Fn() -> bool) -> Option<Recorded> {
         Some(
-            self.first(plan, Scope::Until(end), BootUse::Unknown, cancelled, &|_| {}, &|_| false)?
-                .execution,
+            self.first(
+                plan,
+                Scope::Until(end),
+                BootUse::Unknown,
+                cancelled,
+                Progress { reached: &|_| {}, show: &|_, _| {} },
+                &|_| false,
+            )?
+            .execution,
         )
     }
 
@@ -53,11 +68,12 @@ impl Exact {
         scope: Scope,
         usage: BootUse,
         cancelled: &dyn Fn() -> bool,
-        reached: &dyn Fn(Nanos),
+        Progress { reached, show }: Progress<'_>,
         wants_files: &dyn Fn(&Recorded) -> bool,
     ) -> Option<First> {
         let end = if let Scope::Until(end) = scope { Some(end) } else { None };
         let ended = self.with_loops(plan, cancelled, |loops, cpu, watch| {
+            let watch = &Watch { show, ..*watch };
             let (head, mut schedule) = Schedule::of(plan, end);
             let (run, settings) = (Run::new(head, plan, Time::NEVER), Settings::of(plan, loops));
             // These two also decide whether another cluster boots instead.
@@ -81,6 +97,7 @@ impl Exact {
             } else {
                 (machine, index) = (self.cluster(plan, usage, cpu, watch)?.machine, 0);
                 machine.set(&Settings::of(plan, &loops::join(&machine.boot_loops, loops)))?;
+                machine.status = RunStatus::Baseline;
                 (trail, report) = (self.prefixes.trail(shared), machine.exchange(&run, watch));
             }
             if report.is_ok() {

@@ -90,6 +90,15 @@ pub struct Outcome {
     pub checked: Option<u64>,
 }
 
+impl Outcome {
+    pub fn violation(&self) -> Option<&Violation> {
+        match &self.verdict {
+            Verdict::Invalid(violation) => Some(violation),
+            Verdict::Valid | Verdict::Unknown(_) => None,
+        }
+    }
+}
+
 /// The result of a run, ordered from good to bad.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -244,7 +253,7 @@ fn evaluate(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> chaos_pro
     } else if property == Property::TESTS {
         properties::test_commands::check(plan.focus.as_deref(), run)
     } else if is(Property::RECOVERY) {
-        properties::recovery::check(plan.has_deadline(), run)
+        properties::recovery::of_plan(plan, run)
     } else if property == Property::TERMINATION {
         properties::termination::check(Some(plan), run)
     } else if is(Property::QUEUE_ONCE) && plan.allowed_loss == Some(AllowedLoss::Messages) {
@@ -356,10 +365,7 @@ pub fn misses_time_limit(plan: &Plan, execution: &Recorded) -> bool {
 
 /// The violation that was visible first: later ones are often its consequences.
 pub fn foremost(outcomes: &[Outcome]) -> Option<&Violation> {
-    let violations = outcomes.iter().filter_map(|outcome| match &outcome.verdict {
-        Verdict::Invalid(violation) => Some(violation.as_ref()),
-        Verdict::Valid | Verdict::Unknown(_) => None,
-    });
+    let violations = outcomes.iter().filter_map(Outcome::violation);
     violations.min_by_key(|violation| violation.time.unwrap_or(Nanos::MAX))
 }
 

@@ -16,6 +16,8 @@ pub struct Reactions {
     /// Another node became leader. If nodes report no leader: the one that had acknowledged the last write was
     /// absent, and another acknowledged the next.
     pub failovers: u64,
+    /// Those of the second kind, which nodes without a leader also have.
+    pub inferred_failovers: u64,
     /// A replica returned that had missed a write.
     pub catch_ups: u64,
     /// A node started again.
@@ -56,6 +58,7 @@ impl Reactions {
             leaders.windows(2).filter(|it| it[0].node != it[1].node && it[1].from > disturbed);
         let mut reactions = Reactions {
             failovers: changes.count() as u64,
+            inferred_failovers: 0,
             catch_ups: 0,
             restarts: execution
                 .nodes
@@ -76,6 +79,7 @@ impl Reactions {
             }
             if leaders.is_empty() && before.last().is_some_and(|it| absent.contains(&it.node)) {
                 reactions.failovers += 1;
+                reactions.inferred_failovers += 1;
             }
             let has_peer = |node: &&NodeId| {
                 (1..=plan.nodes)
@@ -91,6 +95,7 @@ impl Reactions {
 
     pub fn add(&mut self, other: Reactions) {
         self.failovers += other.failovers;
+        self.inferred_failovers += other.inferred_failovers;
         self.catch_ups += other.catch_ups;
         self.restarts += other.restarts;
         self.drills += other.drills;

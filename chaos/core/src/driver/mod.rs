@@ -15,6 +15,7 @@ mod deadline;
 mod faults;
 mod gate;
 mod script;
+mod status;
 mod survey;
 #[cfg(test)]
 mod survey_tests;
@@ -38,6 +39,7 @@ use chaos_property::{Execution, Phases, WAITS_PER_OPERATION};
 use clients::Client;
 use convergence::FinalReadsCheck;
 use gate::Gate;
+pub use status::RunStatus;
 use std::borrow::Cow;
 use std::collections::VecDeque;
 use survey::{Response, Survey};

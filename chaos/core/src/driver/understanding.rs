@@ -82,7 +82,7 @@ impl Driver<'_> {
         match &attempt {
             _ if self.phase != Phase::Baseline => {}
             Attempt::Answered(Reply::Ok(_) | Reply::Fail(_)) => {
-                _ = understanding.unexplained.insert(f.to_owned(), None)
+                _ = understanding.unexplained.insert(f.to_owned(), None);
             }
             Attempt::Unexplained(response) if is_success || [ACQUIRE, RELEASE].contains(&f) => {
                 understanding.unexplained.entry(f.to_owned()).or_insert(Some(response.clone()));

@@ -314,6 +314,10 @@ impl Nemesis {
         !self.overdue.is_empty()
     }
 
+    pub fn attempts(&self) -> u64 {
+        self.records.len() as u64
+    }
+
     /// The records of all faults so far, in the plan's order.
     pub fn records(&self) -> Vec<FaultRecord> {
         self.records.values().cloned().collect()

@@ -40,6 +40,9 @@ pub struct Baseline {
     /// What happens to the victims of the drill, unless they are killed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub silence: Option<Silence>,
+    /// Whether a control has served with the victims of that drill dead.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub survives_death: bool,
     /// Whether faults also hit the roles that the workload spares.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub ignores_roles: bool,

@@ -8,6 +8,7 @@ use crate::facts::notes::{Exchange, Note};
 use crate::facts::probe::{Probe, Samples, Stage};
 use crate::facts::{RecordedRun, compat};
 use crate::faults::{Outage, outage};
+use crate::plan::Plan;
 use crate::text::shortened;
 use chaos_checker::EventType;
 use chaos_node::{Nanos, NodeId, Observation, Role};
@@ -26,6 +27,19 @@ pub(super) static PROPERTY: Definition = Definition {
     timed: true,
     check: |run| compat::check(run, |run| check(true, run)),
 };
+
+/// Also says what the control of a drill has shown.
+pub(crate) fn of_plan(plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
+    let mut verdict = check(plan.has_deadline(), run);
+    if let Verdict::Invalid(evidence) = &mut verdict
+        && plan.baseline.survives_death
+        && evidence.flaw == "majority-did-not-serve"
+    {
+        evidence.summary +=
+            ". A control with a kill instead did serve, so look for a call without a timeout";
+    }
+    verdict
+}
 
 /// Without a deadline, the cluster has had all the time until the run ended.
 pub(crate) fn check(has_deadline: bool, run: &RecordedRun<'_>) -> Verdict {

@@ -36,6 +36,7 @@ pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
         && Api::of(&workload.profile).probe.is_some()
         && plan.checks.iter().any(|check| Property::OF_DATA.contains(check));
     Baseline {
+        survives_death: false,
         awaits_convergence: overtime.is_some()
             && workload.default_settle.is_some()
             && plan.checks.iter().any(|check| Property::OF_FINAL_READS.contains(check)),

@@ -30,7 +30,7 @@ pub(super) struct File {
     #[schemars(with = "Option<OneOf<u16>>")]
     pub(super) clients: Option<Spanned<OneOf<String>>>,
     /// For how long clients work and faults are injected: by default 2500ms (8s with containers), plus the time of long faults.
-    /// With this key, a campaign has no patterns, which take as long as the system needs to react.
+    /// With this key, a campaign has no fault sequences, which take as long as the system needs to react.
     pub(super) duration: Option<Spanned<Time>>,
     /// The rate at which all clients together start operations: 150/s by default, and 30/s with containers or a `command` client. Without
     /// this key, the clients of unmodified programs slow down during a long fault.

@@ -16,12 +16,18 @@ pub(super) fn read(document: Document<'_>, file: &File) -> Result<OwnOperations,
         named.extend(mixes.0.iter().flat_map(|mix| mix.keys()).map(|f| (f, *place)));
     }
     if api == NO_API.name {
-        let (Some(read), Some(_)) = (&file.read, &file.operations) else {
+        let Some(operations) = &file.operations else {
             let message = "`api: none` needs `operations`, and `read` with the one that shows that the cluster serves";
             return Err(document.mistake(*place, message.to_owned()));
         };
-        named.push((&read.value, read.place));
-        own.read = Some(read.value.clone());
+        let stated = file.read.as_ref().map(|read| (&read.value, read.place));
+        let Some(read) = stated.or_else(|| named.iter().copied().find(|(name, _)| *name == "read"))
+        else {
+            let message = "beside `operations`, add `read: NAME` with the one that shows that the cluster serves";
+            return Err(document.mistake(operations.place, message.to_owned()));
+        };
+        named.push(read);
+        own.read = Some(read.0.clone());
     }
     let profile = APIS.iter().find(|known| known.name == api).map_or(&NO_API, |known| known);
     let known = Vec::from_iter(profile.operations.iter().map(|operation| operation.f));

@@ -466,14 +466,13 @@ impl TargetReader<'_> {
         let start_period = raw.project.as_ref().map_or(Nanos::ZERO, |(_, period)| *period);
         let boot = if raw.has_containers() { BOOT_OF_CONTAINERS + start_period } else { BOOT };
         let text = |text: &Option<Spanned<String>>| text.as_ref().map(|text| text.value.clone());
-        let client = raw.client.as_ref().map(|client| client.value.clone()).unwrap_or_default();
         let described = ServerPlan {
             run: text(&raw.run),
             image: raw.image.clone(),
             build: raw.build.clone(),
             compose: raw.project.as_ref().map(|(plan, _)| plan.clone()),
             pinned: None,
-            client,
+            client: raw.client.as_ref().map(|client| client.value.clone()).unwrap_or_default(),
             api: raw.api().to_owned(),
             own_operations: raw.own_operations.clone(),
             terminal: raw.terminal,

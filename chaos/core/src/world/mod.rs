@@ -13,7 +13,7 @@ pub use crate::world_kind::WorldKind;
 pub use limits::Storage;
 pub use threads::on_threads;
 
-use crate::driver::Overdue;
+use crate::driver::{Overdue, RunStatus};
 use crate::facts::Recorded;
 use crate::plan::Plan;
 use chaos_node::Nanos;
@@ -115,6 +115,9 @@ pub trait Batch: Sync {
 
     /// An exact run has reached this time of its plan.
     fn reached(&self, _number: usize, _plan: &Plan, _time: Nanos) {}
+
+    /// What an exact run is doing, and the virtual time since its machine booted.
+    fn is_at(&self, _number: usize, _plan: &Plan, _status: RunStatus, _time: Nanos) {}
 
     /// Receives an execution, unless it was cancelled. May take long: others go on meanwhile.
     fn ended(&self, number: usize, plan: Plan, execution: Recorded);

@@ -35,7 +35,7 @@ fn script(
         repeats: 1,
         overtime: Nanos::MAX,
     };
-    let progress = &mut |_: &Plan| {};
+    let progress = &mut |_: &Plan, _: &crate::facts::Recorded| {};
     let mut shrinker = Shrinker::new(plan.clone(), failed.clone(), oracle, progress);
     let guesses = Vec::from_iter(GUESSES.into_iter().filter(|guess| guess.0.contains(name)));
     Source { run: plan.clone(), events: Events::of(plan, failed), targets }

@@ -55,7 +55,7 @@ impl Stub {
         };
         let failed =
             Failed { execution: Recorded::default(), evidence: evidence(plan).expect("it fails") };
-        let progress = &mut |_: &Plan| {};
+        let progress = &mut |_: &Plan, _: &crate::facts::Recorded| {};
         let mut shrinker = Shrinker::new(plan.clone(), failed, oracle, progress);
         let minimal = passes(&mut shrinker);
         shrinker.finish(minimal).unwrap()

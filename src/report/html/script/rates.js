@@ -10,7 +10,10 @@ const PER_BIN = 10;
 // Bins of a round width, at least some pixels wide, counted when they first become visible.
 const binsOf = (scene) => {
   const { axis, rates } = scene;
-  const least = Math.max((axis.to - axis.from) / axis.plot() * 7, axis.end / Math.max(PER_BIN, rates.length) * PER_BIN);
+  const shown = axis.to - axis.from;
+  // A long outage has few operations, and wide bins would hide when it began.
+  const filled = Math.min(axis.end / 100, axis.end / Math.max(PER_BIN, rates.length) * PER_BIN);
+  const least = Math.max(shown / axis.plot() * 7, filled);
   const width = roundStep(Math.max(1, least));
   if (!scene.bins.has(width)) scene.bins.set(width, new Map());
   const known = scene.bins.get(width);

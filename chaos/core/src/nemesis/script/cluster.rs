@@ -194,12 +194,15 @@ impl Cluster {
         let node = |(node, seen): (&NodeId, &Seen)| {
             let role = match seen.role {
                 _ if !seen.up => "down",
-                None => "silent",
+                None => "up",
                 Some(Role::Follower) => "follower",
                 Some(Role::Candidate) => "candidate",
                 Some(Role::Leader) => "leader",
             };
-            format!("{node} {role} in term {}", seen.term)
+            match (seen.role, seen.term) {
+                (None, 0) => format!("{node} {role}"),
+                (_, term) => format!("{node} {role} in term {term}"),
+            }
         };
         self.seen.iter().map(node).collect::<Vec<_>>().join(", ")
     }

@@ -240,7 +240,8 @@ impl Script {
                     break;
                 }
                 Progress::Waiting(_) => {
-                    let expected = "the script to be over by now".to_owned();
+                    let expected =
+                        format!("the script to end within its `duration` of {}", self.limit);
                     self.fail(step.line, &start, (expected, self.cluster.describe()), now);
                 }
                 Progress::Failed => {

@@ -81,7 +81,7 @@ fn a_failure_names_its_step_and_line() {
     script.act(MS(2000), None);
     let (step, line, expected, seen) = failure(&script);
     assert_eq!((step, line, expected), (2, 5, "a leader of a majority within 1s"));
-    assert_eq!(seen, "n1 silent in term 0, n2 silent in term 0, n3 silent in term 0");
+    assert_eq!(seen, "n1 up, n2 up, n3 up");
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn a_script_that_takes_too_long_fails() {
     script.act(MS(0), None);
     assert_eq!(script.0.next(), Nanos::from_secs(120));
     script.act(Nanos::from_secs(120), None);
-    assert_eq!(failure(&script).2, "the script to be over by now");
+    assert!(failure(&script).2.starts_with("the script to end within its `duration` of "));
 }
 
 #[test]

@@ -9,9 +9,10 @@ use crate::process::cluster::nodes::{Disk, Node, log_end};
 use crate::process::cluster::state::Cluster;
 use crate::process::launcher::{ClientFailures, Group, Launcher, Site, Symptoms};
 use crate::process::sockets::listeners;
-use chaos_core::crash_reports::{Report, STILL_RUNNING};
+use chaos_core::crash_reports::{Report, STILL_RUNNING, first_error};
 use chaos_core::diagnostic::Diagnostic;
 use chaos_core::plan::ClusterSpec;
+use chaos_core::text::shortened;
 use chaos_core::world::WorldKind;
 use chaos_node::{Nanos, NodeId};
 use std::cell::{Cell, RefCell};
@@ -271,7 +272,18 @@ async fn await_service(cluster: &mut Cluster, group: &Group) -> Result<(), Strin
 
 fn not_serving(cluster: &mut Cluster, why: &str) -> Option<String> {
     let (site, launcher) = (cluster.context.site.clone(), cluster.context.launcher.clone());
-    let reason = launcher.not_serving(why, &symptoms(cluster, &site, NodeId(1)))?;
+    let mut reason = launcher.not_serving(why, &symptoms(cluster, &site, NodeId(1)))?;
+    if site.spec.target.server.is_some() {
+        for node in cluster.nodes.iter() {
+            // Replicas mostly fail alike.
+            if let Some(error) =
+                first_error(&node.last_words(), &[]).filter(|error| !reason.contains(error.trim()))
+            {
+                let state = if template::listens(node) { "" } else { "does not listen, and " };
+                reason += &format!(". {} {state}logged: {}", node.id, shortened(error.trim(), 200));
+            }
+        }
+    }
     let ends = site.spec.node_ids().zip(cluster.end_nodes());
     let mut crashes =
         ends.filter_map(|(node, end)| Some((node, end.record.crashed?, end.record.stderr)));

@@ -1,6 +1,6 @@
 //! The moments at which an exact run takes its next input, and the alarm that announces them.
 
-use chaos_core::driver::Keep;
+use chaos_core::driver::{Keep, RunStatus};
 use chaos_core::facts::Recorded;
 use chaos_core::plan::Part;
 use chaos_node::Nanos;
@@ -25,7 +25,10 @@ pub enum Change {
 /// The other side of an exact run.
 pub trait Host {
     /// Returns the change at this checkpoint, and the plan's time of the next. The first is at 0.
-    fn checkpoint(&mut self) -> io::Result<(Change, Nanos)>;
+    fn checkpoint(&mut self, status: RunStatus) -> io::Result<(Change, Nanos)>;
+
+    /// For the time after the last checkpoint.
+    fn show(&mut self, status: RunStatus);
 
     /// Takes a part of the history, which the guest then forgets.
     fn store(&mut self, part: &Recorded) -> io::Result<()>;

@@ -13,9 +13,10 @@ use crate::process::cluster::traffic::Traffic;
 use crate::process::{Recording, line_buffering};
 use chaos_core::client::Attempt;
 use chaos_core::diagnostic::Diagnostic;
-use chaos_core::driver::{Alarm, Booted, Command, Driver, Event, Task};
+use chaos_core::driver::{Alarm, Booted, Command, Driver, Event, RunStatus, Task};
 use chaos_core::facts::Recorded;
 use chaos_core::facts::notes::{Exchange, Note};
+use chaos_core::facts::probe::Stage;
 use chaos_core::plan::template::Template;
 use chaos_core::plan::{Plan, PlannedFault, Property};
 use chaos_node::{Nanos, NodeId, Reply, Request, Value};
@@ -67,7 +68,7 @@ pub async fn run<'p>(
     cluster: &mut Cluster,
     plan: &'p Plan,
     served: Served,
-    host: Option<&mut dyn Host>,
+    mut host: Option<&mut dyn Host>,
     driver: &mut Option<Driver<'p>>,
 ) -> Result<(), String> {
     let reads = served.read_time * plan.timed_reads() as u64;
@@ -108,10 +109,11 @@ pub async fn run<'p>(
     if plan.has_deadline() && !cluster.context.site.world.is_deterministic() {
         driver.end_overtime();
     }
-    let checkpoints = match host {
-        Some(host) => {
-            Some(Checkpoints { host, alarm: checkpoints::Alarm::new().map_err(no_checkpoint)? })
-        }
+    let checkpoints = match &mut host {
+        Some(host) => Some(Checkpoints {
+            host: *host,
+            alarm: checkpoints::Alarm::new().map_err(no_checkpoint)?,
+        }),
         None => None,
     };
     Run {
@@ -139,7 +141,7 @@ pub async fn run<'p>(
     {
         decided::look_for_violation(cluster, plan, driver);
     }
-    last_tasks(cluster, plan, tasks, listening, main_drivers).await
+    last_tasks(cluster, plan, tasks, listening, main_drivers, host).await
 }
 
 /// `listening` is the number of listeners before the faults.
@@ -149,9 +151,18 @@ async fn last_tasks(
     tasks: Vec<Task>,
     listening: usize,
     mut main_drivers: Vec<MainDriver>,
+    mut host: Option<&mut dyn Host>,
 ) -> Result<(), String> {
     for task in tasks {
         cluster.set_overdue(None);
+        if let Some(host) = &mut host {
+            host.show(match task {
+                Task::AwaitHealth(_) => RunStatus::Awaiting(Stage::Services),
+                Task::AwaitElection(_) => RunStatus::Awaiting(Stage::Election),
+                Task::Suite(_) => RunStatus::Awaiting(Stage::Suite),
+                Task::Interrupt | Task::Run(_) => RunStatus::Commands,
+            });
+        }
         match task {
             Task::Interrupt => template::interrupt(cluster).await?,
             Task::AwaitHealth(deadline) => {
@@ -322,7 +333,7 @@ impl Run<'_, '_> {
     /// Takes the next input. False if it ends the run.
     fn checkpoint(&mut self, ready: Nanos) -> Result<bool, String> {
         let Some(Checkpoints { host, alarm }) = &mut self.checkpoints else { return Ok(true) };
-        let (change, next) = host.checkpoint().map_err(no_checkpoint)?;
+        let (change, next) = host.checkpoint(self.driver.status()).map_err(no_checkpoint)?;
         let arena = &self.cluster.context.site.arena;
         match change {
             Change::Part(part) => {

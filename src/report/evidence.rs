@@ -1,0 +1,153 @@
+//! What a fix of a violation needs, as a few kB of data.
+
+use chaos::check::Violation;
+use chaos::facts::notes::Exchange;
+use chaos::story::{self, Run};
+use chaos::text;
+use chaos_node::{Nanos, Observation};
+use chaos_property::Timeline;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+/// Of facts, operations and faults: the last ones before the violation.
+const MAX_ITEMS: usize = 10;
+const MAX_LINES: usize = 30;
+/// In characters.
+const MAX_TEXT: usize = 300;
+
+/// What led to a violation. Times are nanoseconds since the run began, and long texts are cut.
+#[derive(Serialize, JsonSchema)]
+pub struct EvidenceReport {
+    property: String,
+    sentence: String,
+    /// When it was first visible.
+    time: u64,
+    /// What contradicts each other.
+    facts: Vec<LineReport>,
+    /// The operations that show it, or else the last ones before it.
+    operations: Vec<OperationReport>,
+    /// The last faults before it.
+    faults: Vec<FaultReport>,
+    /// The lines of all nodes that are nearest to those operations, and to the violation.
+    log: Vec<LineReport>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct LineReport {
+    time: u64,
+    node: Option<String>,
+    text: String,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct OperationReport {
+    client: u64,
+    node: Option<String>,
+    began: u64,
+    ended: Option<u64>,
+    /// With its result, such as `get x → 7`.
+    operation: String,
+    /// What went over the wire, if the client has rules.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    request: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    response: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<String>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct FaultReport {
+    what: String,
+    began: u64,
+    ended: Option<u64>,
+    effect: Option<String>,
+}
+
+impl EvidenceReport {
+    pub fn of(run: &Run<'_>, violation: &Violation) -> EvidenceReport {
+        let (names, time) = (run.names(), violation.time.unwrap_or(run.execution.phases.end));
+        let operations = operations(run, violation, time);
+        let facts = violation.facts.iter().map(|fact| LineReport {
+            time: fact.time.0,
+            node: fact.node.map(|node| names.of(node)),
+            text: short(&fact.text),
+        });
+        let faults = run.faults().into_iter().filter_map(|fault| {
+            let began = fault.applied.filter(|began| *began <= time)?.0;
+            Some(FaultReport {
+                what: short(&fault.what),
+                began,
+                ended: fault.ended.map(|end| end.0),
+                effect: fault.effect.as_deref().map(short),
+            })
+        });
+        let moments =
+            Vec::from_iter(operations.iter().map(|operation| operation.began).chain([time.0]));
+        EvidenceReport {
+            property: violation.property.to_string(),
+            sentence: violation.summary.clone(),
+            time: time.0,
+            facts: last(facts),
+            operations,
+            faults: last(faults),
+            log: log(run, &moments),
+        }
+    }
+}
+
+fn operations(run: &Run<'_>, violation: &Violation, time: Nanos) -> Vec<OperationReport> {
+    let mut all = story::operations(&Timeline::of(run.execution));
+    story::name_nodes(&mut all, &run.names());
+    let (blamed, exchanges) = (run.blamed(violation, &all), Exchange::all(run.execution));
+    let matter = all.into_iter().filter(|operation| {
+        if blamed.is_empty() { operation.call <= time } else { blamed.contains(&operation.index) }
+    });
+    let report = |operation: story::Operation| {
+        let end = run
+            .execution
+            .history
+            .iter()
+            .find(|event| event.index > operation.index && event.process == operation.process);
+        let exchange = end.and_then(|end| exchanges.get(&end.index));
+        OperationReport {
+            client: operation.process,
+            began: operation.call.0,
+            ended: operation.ret.map(|end| end.0),
+            operation: short(&operation.summary()),
+            request: exchange.map(|exchange| short(&exchange.request)),
+            response: exchange.and_then(|exchange| exchange.response.as_deref()).map(short),
+            error: operation.error.as_deref().map(short),
+            node: operation.node,
+        }
+    };
+    last(matter).into_iter().map(report).collect()
+}
+
+fn log(run: &Run<'_>, moments: &[u64]) -> Vec<LineReport> {
+    let names = run.names();
+    let lines = run.execution.log().filter(|line| !line.is_hidden()).filter_map(|line| {
+        let text = match &line.traced.observation {
+            Observation::Note { text, .. } => short(text),
+            Observation::Role { role, term } => {
+                format!("is {} in term {term}", story::words::role(*role))
+            }
+            _ => return None,
+        };
+        Some(LineReport { time: line.traced.time.0, node: Some(names.of(line.traced.node)), text })
+    });
+    let mut lines = Vec::from_iter(lines);
+    lines.sort_by_cached_key(|line| moments.iter().map(|moment| moment.abs_diff(line.time)).min());
+    lines.truncate(MAX_LINES);
+    lines.sort_by_key(|line| line.time);
+    lines
+}
+
+fn last<T>(items: impl Iterator<Item = T>) -> Vec<T> {
+    let mut all = Vec::from_iter(items);
+    all.split_off(all.len().saturating_sub(MAX_ITEMS))
+}
+
+fn short(whole: &str) -> String {
+    text::shortened(whole, MAX_TEXT).into_owned()
+}
