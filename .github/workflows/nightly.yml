@@ -97,16 +97,16 @@ jobs:
       - uses: actions/cache@v5
         with:
           path: ~/.cache/chaos
-          key: hunt-${{ matrix.bugs }}-${{ hashFiles('backend/kernel/*', 'hunt/with', 'hunt/*.toml') }}
-      - run: apt-get update && xargs -a hunt/packages apt-get install -y --no-install-recommends
+          key: hunt-${{ matrix.bugs }}-${{ hashFiles('backend/kernel/*', 'benches/hunt/with', 'benches/hunt/*.toml') }}
+      - run: apt-get update && xargs -a benches/hunt/packages apt-get install -y --no-install-recommends
       - run: .ci/run kernel
       - run: cargo build --locked --release
-      - run: hunt/known.py --bugs "hunt/$BUGS.toml" --chaos target/release/chaos >> "$GITHUB_STEP_SUMMARY"
+      - run: benches/hunt/known.py --bugs "benches/hunt/$BUGS.toml" --chaos target/release/chaos >> "$GITHUB_STEP_SUMMARY"
         env:
           BUGS: ${{ matrix.bugs }}
       # Debian has no MongoDB, so `cargo test` does not cover this example.
       - if: ${{ !cancelled() && matrix.bugs == 'known' }}
-        run: hunt/with mongodb-8.3.7 target/release/chaos run examples/databases/mongo.yaml -n 1
+        run: benches/hunt/with mongodb-8.3.7 target/release/chaos run examples/databases/mongo.yaml -n 1
       - uses: actions/upload-artifact@v6
         if: always()
         with:

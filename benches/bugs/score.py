@@ -21,10 +21,10 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from hunt.benchmark.bugs import ROOT, NotTried
-from hunt.benchmark.campaign import campaign
-from hunt.benchmark.generic import DATE, SEEDS
-from hunt.benchmark.saved import violations
+from benches.hunt.benchmark.bugs import ROOT, NotTried
+from benches.hunt.benchmark.campaign import campaign
+from benches.hunt.benchmark.generic import DATE, SEEDS
+from benches.hunt.benchmark.saved import violations
 
 HERE = Path(__file__).resolve().parent
 BINARIES = ROOT / "target/bugs"

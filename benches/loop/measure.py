@@ -27,9 +27,9 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from benches.bugs.score import BINARIES, Arm, build, parse_arm, print_row
 from benches.containers import image
-from hunt.benchmark.bugs import ROOT
-from hunt.benchmark.campaign import family
-from hunt.benchmark.generic import DATE
+from benches.hunt.benchmark.bugs import ROOT
+from benches.hunt.benchmark.campaign import family
+from benches.hunt.benchmark.generic import DATE
 
 FLAGS = f"-n 500 --fail-fast --seed 1 --dates-from {DATE} -j 1"
 FAILED_RUN = re.compile(r"(run|seed) \d+.*: ")

@@ -15,8 +15,8 @@ from pathlib import Path
 from benches.bugs.score import BINARIES, build
 from benches.containers import image
 from benches.loop.measure import FAILURES
-from hunt.benchmark.bugs import REPORTED, ROOT, command_with, install, load
-from hunt.benchmark.generic import DATE, generic_workload
+from benches.hunt.benchmark.bugs import REPORTED, ROOT, command_with, install, load
+from benches.hunt.benchmark.generic import DATE, generic_workload
 
 PLANS = Path(__file__).resolve().parent / "plans"
 SUFFIX = ".json.xz"

@@ -24,8 +24,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from benches.bugs.score import Arm, parse_arm, print_row
 from benches.shrinking import cases
-from hunt.benchmark.bugs import ROOT, NotTried, digest
-from hunt.benchmark.campaign import POLL_SECONDS, cpu_seconds
+from benches.hunt.benchmark.bugs import ROOT, NotTried, digest
+from benches.hunt.benchmark.campaign import POLL_SECONDS, cpu_seconds
 
 # Parts of the lines that chaos prints for an execution and for a counterexample.
 EXECUTION, SHRUNK = " of its plan, with ", "its counterexample: "

@@ -187,7 +187,7 @@ fn the_benchmark_tells_a_found_bug_from_a_missed_one() {
     };
     home.write("bugs.toml", &["no", "always"].map(bug).concat());
     let known = |time: &str| {
-        let mut known = Command::new(repository("hunt/known.py"));
+        let mut known = Command::new(repository("benches/hunt/known.py"));
         known.args(["--bugs", "bugs.toml", "--shrink", time, "--out", "out", "--chaos"]);
         known.arg(program()).current_dir(home.path());
         Ended::from(known.output().expect("it starts")).code(1)

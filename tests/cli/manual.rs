@@ -76,12 +76,12 @@ fn every_workload_loads_and_names_the_schema() {
 #[test]
 fn every_workload_of_the_hunt_loads_and_is_in_a_table() {
     let read = |file| fs::read_to_string(repository(file)).expect("a page");
-    let tables = read("hunt/known.toml") + &read("docs/findings/hunt.md");
-    let systems = fs::read_dir(repository("hunt")).expect("the hunt").flatten();
+    let tables = read("benches/hunt/known.toml") + &read("docs/findings/hunt.md");
+    let systems = fs::read_dir(repository("benches/hunt")).expect("the hunt").flatten();
     let files = systems.flat_map(|system| fs::read_dir(system.path())).flatten().flatten();
     for file in files.map(|it| it.path()).filter(|it| it.extension().is_some_and(|it| it == "yaml"))
     {
-        loads(&file, "../..");
+        loads(&file, "../../..");
         let name = file.strip_prefix(repository("")).expect("below").to_string_lossy();
         assert!(tables.contains(&*name), "{name}");
     }
@@ -96,7 +96,7 @@ fn the_table_of_the_hunt_is_that_of_its_ledger() {
 
 #[test(needs(Python))]
 fn a_search_goes_on_with_new_seeds() {
-    let home = Home::with("# hunt/with '' chaos run w.yaml\ntarget: raft\nduration: 500ms");
+    let home = Home::with("# benches/hunt/with '' chaos run w.yaml\ntarget: raft\nduration: 500ms");
     let out = home.path().join("out").display().to_string();
     for _ in 0..2 {
         search(&home, &["w.yaml", "--ledger", "l", "--", "--sim", "-n", "3", "--out", &out])
@@ -109,12 +109,12 @@ fn a_search_goes_on_with_new_seeds() {
 #[test(needs(Python))]
 fn the_generic_benchmark_passes_its_tests() {
     let mut python = Command::new("python3");
-    python.args(["-B", "-m", "unittest", "hunt.benchmark.test_generic"]);
+    python.args(["-B", "-m", "unittest", "benches.hunt.benchmark.test_generic"]);
     Ended::from(python.current_dir(repository("")).output().expect("it starts")).code(0);
 }
 
 fn search(home: &Home, args: &[&str]) -> Ended {
-    let mut search = Command::new(repository("hunt/search.py"));
+    let mut search = Command::new(repository("benches/hunt/search.py"));
     search.arg("--chaos").arg(program()).args(args).current_dir(home.path());
     Ended::from(search.output().expect("it starts"))
 }

@@ -1,0 +1,18 @@
+# yaml-language-server: $schema=../../../docs/workload.schema.json
+#
+#     benches/hunt/with git-2.56.0 chaos run benches/hunt/embedded/git-disks.yaml -n 100 --exact
+#
+about: references of Git under kills and failing disks
+target:
+  run: python3 -m benches.hunt.embedded.node git
+  client: { http: { get: 'GET /${key}', put: 'GET /${key}/${value}' } }
+nodes: 1
+clients: 2
+keys: 20
+rate: 15/s
+duration: 6s
+recovery: 10s
+swarm: false
+faults:
+  - kill: { every: 3s, lasts: 50ms }
+  - disk: { kinds: [slow, full, broken], every: 400ms, lasts: 100ms }

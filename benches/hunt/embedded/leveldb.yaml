@@ -1,0 +1,19 @@
+# yaml-language-server: $schema=../../../docs/workload.schema.json
+#
+#     benches/hunt/with plyvel-1.5.1 chaos run benches/hunt/embedded/leveldb.yaml -n 20
+#
+about: LevelDB while power and disks fail
+target:
+  run: python3 -m benches.hunt.embedded.node leveldb
+  client: { http: { get: 'GET /${key}', put: 'GET /${key}/${value}' } }
+nodes: 1
+clients: 2
+keys: 20
+rate: 50/s
+duration: 6s
+recovery: 10s
+swarm: false
+faults:
+  - power-cut: { every: 2s, lasts: 50ms }
+  - kill: { every: 5s, lasts: 50ms }
+  - disk: { kinds: [slow, full, broken], every: 400ms, lasts: 100ms }

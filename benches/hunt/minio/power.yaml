@@ -1,0 +1,20 @@
+# yaml-language-server: $schema=../../../docs/workload.schema.json
+#
+#     benches/hunt/with minio-server-2025.01.20.14.49.07 chaos run benches/hunt/minio/power.yaml -n 100
+#
+about: four servers of MinIO lose power
+target:
+  run: sh benches/hunt/minio/node.sh
+  client: { http: { get: 'GET /chaos/${key}', put: 'PUT /chaos/${key}' } }
+  version: minio --version
+  patience: 90s
+nodes: 4
+clients: 4
+keys: 5
+rate: 20/s
+duration: 3s
+timeouts: { attempt: 2s, operation: 2s }
+recovery: 150s    # the lock of a dead node lasts up to two minutes
+swarm: false
+faults:
+  - power-cut: { victims: [all], every: 2s }

@@ -1,0 +1,19 @@
+# yaml-language-server: $schema=../../../docs/workload.schema.json
+#
+#     benches/hunt/with valkey-server-9.1.0 chaos run benches/hunt/redis/waitaof.yaml -n 10
+#
+about: a power cut must not lose a write that WAITAOF has confirmed
+target:
+  run: sh benches/hunt/redis/node.sh --appendfsync everysec --auto-aof-rewrite-percentage 0
+  client: python3 -m benches.hunt.redis.client waitaof
+  version: valkey-server --version 2> /dev/null || redis-server --version
+nodes: 1
+clients: 2
+keys: 4
+rate: 20/s
+duration: 10s
+timeouts: { attempt: 3s, operation: 3s }
+recovery: 20s
+swarm: false
+faults:
+  - power-cut: { every: 2s, lasts: 50ms }

@@ -1,6 +1,0 @@
-# yaml-language-server: $schema=../../../docs/workload.schema.json
-about: an application that uses DuckDB
-target:
-  run: python3 -m hunt.reported.libraries.duckdb_app
-  client: { http: { get: 'POST /get/${key}', put: 'POST /put/${key}' } }
-nodes: 1

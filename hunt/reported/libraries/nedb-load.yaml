@@ -1,6 +1,0 @@
-# yaml-language-server: $schema=../../../docs/workload.schema.json
-about: an application that uses NeDB
-target:
-  run: node hunt/reported/libraries/nedb_app.js
-  client: { http: { get: 'POST /get/${key}', put: 'POST /put/${key}' } }
-nodes: 1
