@@ -208,7 +208,8 @@ fn the_table_of_advice_has_every_code_and_quotes_its_fix() {
         unlisted.remove(&**code).expect(code);
     }
     assert!(unlisted.is_empty(), "add these to diagnostics/advice.yaml: {unlisted:#?}");
-    for (module, test) in table.tested_by.values().map(|path| path.split_once("::").unwrap()) {
+    for (module, test) in table.tested_by.values().map(|path| path.rsplit_once("::").unwrap()) {
+        let module = module.replace("::", "/");
         let source = fs::read_to_string(repository(&format!("tests/cli/{module}.rs"))).unwrap();
         assert!(source.contains(&format!("fn {test}(")), "{module} has no `{test}`");
     }

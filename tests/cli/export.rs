@@ -46,7 +46,7 @@ fn exported_histories_keep_their_verdict() {
             assert_eq!(ended.err.contains("each became a put"), swaps, "{ended}");
             let again = home.chaos(&["check", &file]).code(code);
             // Porcupine's format has no times to explain with.
-            let sentence = original.out.lines().nth(1).filter(|_| format == "jepsen");
+            let sentence = original.out.lines().nth(1).filter(|_| format == "jepsen" && code == 1);
             assert!(again.out.contains(sentence.unwrap_or_default()), "{again}{original}");
         }
     }

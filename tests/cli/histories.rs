@@ -33,9 +33,9 @@ fn packed(text: &str) -> Vec<u8> {
 const HISTORIES: &[(&str, &str, i32, &str)] = &[
     (
         "an excerpt that loses the write within which it begins",
-        "{:index 70, :type :ok, :process 1, :f :write, :value 2}
-{:index 71, :type :invoke, :process 2, :f :read}
-{:index 72, :type :ok, :process 2, :f :read, :value nil}",
+        "{:index 70, :type :ok, :process 1, :f :put, :key 1, :value 2}
+{:index 71, :type :invoke, :process 2, :f :get, :key 1}
+{:index 72, :type :ok, :process 2, :f :get, :key 1, :value nil}",
         1,
         "read as an excerpt",
     ),

@@ -112,7 +112,7 @@ fn errors_in_own_operations_and_consoles_name_their_fix() {
         ("./client", "operations: { PUT: 1 }", "did you mean `put`"),
         ("./client", "operations: { enqueue: 1 }", "unknown operation `enqueue`"),
         ("./client", "operations: { '<b>old': 1 }", "expected letters"),
-        ("./client", "  api: none\noperations: { scan: 1 }", "and `read`"),
+        ("./client", "  api: none\noperations: { scan: 1 }", "add `read: NAME`"),
         ("redis", "operations: { scan: 1 }", "unknown operation `scan`"),
         (RULES, "operations: { scan: 1 }", "no way to do `scan`"),
         ("{ console: true, tcp: { get: a } }", "", "needs rules in `command`"),

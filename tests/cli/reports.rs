@@ -91,3 +91,25 @@ fn logs_and_replay_trace_print_the_same_columns() {
     };
     assert_eq!(columns(&again), columns(&logs), "the same run reads the same, in the same world");
 }
+
+#[test]
+fn a_finding_and_its_saved_run_have_the_same_evidence() {
+    let home = Home::with(
+        "{ target: raft, duration: 300ms, faults: [], invariants: [{ name: none, check: 'echo wrong; echo operations: 1; exit 1' }] }",
+    );
+    let json = |text: &str| serde_json::from_str::<serde_json::Value>(text).unwrap();
+    let report = json(
+        &home.uncached("run w.yaml --sim --seed 1 --no-shrink --format json", &[]).code(1).out,
+    );
+    let (evidence, run) =
+        (&report["findings"][0]["evidence"], home.campaign("reports").join("runs/1"));
+    assert_eq!(evidence["operations"].as_array().map(Vec::len), Some(1), "{evidence}");
+    assert!(
+        evidence["log"][0]["node"].is_string() && evidence.to_string().len() < 8000,
+        "{evidence}"
+    );
+    assert_eq!(
+        json(&home.chaos(&["logs", run.to_str().unwrap(), "--format", "json"]).code(0).out)[0],
+        *evidence
+    );
+}

@@ -73,7 +73,7 @@ fn faults_that_nobody_noticed_are_named() {
         run(&Home::with(&workload), &["--sim", "-n", "3"]).code(0).words()
     };
     let said = "no fault caused a failed request, a retry or a leader change";
-    assert!(with("2ms").contains(said) && with("2ms").contains("Set `lasts`"));
+    assert!(with("2ms").contains(said) && with("2ms").contains("has `lasts`"));
     assert!(!with("600ms").contains(said));
 }
 

@@ -374,6 +374,8 @@ fn churn_that_gave_up_on_a_majority_gets_the_control_of_a_drill() {
     ];
     let step = ScriptStep { scaled: true, ..ScriptStep::new(0, Act::Heal) };
     let mut plan = Plan { nodes: 3, script: vec![step], ..of_server("pause") };
+    plan.target.server =
+        Some(serde_saphyr::from_str("api: kv\npatience: 60\nclient: ./client").unwrap());
     plan.baseline.overtime = Some(Overtime { limit: Overtime::LIMIT, has_deadline: false });
     for (row, (program, executions)) in table.into_iter().enumerate() {
         let context = Arc::new(Context { may_drill: true, ..Context::new(WorldKind::Exact) });

@@ -27,7 +27,7 @@ use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
-use summary::{Part, table};
+use summary::{Detail, Part, table};
 
 /// Failures that are reported as they are found; all are in the summary.
 const REPORTED_AT_ONCE: u64 = 5;
@@ -53,8 +53,7 @@ pub struct Terminal {
     has_named_cost: bool,
     /// What the bar shows, also while no event comes.
     shown: Arc<Mutex<Progress>>,
-    /// Also reports runs that do not fail.
-    verbose: bool,
+    detail: Detail,
     began: Instant,
     /// When the table below the bar was last updated.
     drawn: Option<Instant>,
@@ -71,7 +70,14 @@ impl Terminal {
             true => Face::Bar(ProgressBar::hidden()),
             false => Face::Lines(Plain::new(Box::new(io::stderr()))),
         };
-        Terminal { verbose, ..Terminal::with(face, Paint::of_stdout(), Box::new(io::stdout())) }
+        let detail = if verbose {
+            Detail::Verbose
+        } else if io::stdout().is_terminal() {
+            Detail::Screen
+        } else {
+            Detail::Log
+        };
+        Terminal { detail, ..Terminal::with(face, Paint::of_stdout(), Box::new(io::stdout())) }
     }
 
     /// Reports only the progress.
@@ -81,7 +87,7 @@ impl Terminal {
 
     fn with(face: Face, paint: Paint, out: Box<dyn Write + Send>) -> Terminal {
         let (progress, began) = (Progress::default(), Instant::now());
-        let (failed, verbose, drawn) = (0, false, None);
+        let (failed, detail, drawn) = (0, Detail::Log, None);
         let (announced, is_slow, shown) = Default::default();
         Terminal {
             progress,
@@ -93,7 +99,7 @@ impl Terminal {
             is_slow,
             has_named_cost: false,
             shown,
-            verbose,
+            detail,
             began,
             drawn,
         }
@@ -189,7 +195,7 @@ impl Terminal {
     }
 
     fn announce(&mut self, run: &RunRecord) -> io::Result<()> {
-        if self.verbose {
+        if self.detail == Detail::Verbose {
             self.say(&over(run, self.progress.several().is_some()))?;
         } else if run.status == Status::Invalid && !run.is_accepted() {
             self.failed += 1;
@@ -233,7 +239,7 @@ impl Terminal {
             Face::Bar(bar) => bar.finish_and_clear(),
             Face::Lines(lines) => lines.finish(),
         }
-        self.out.write_all(summary::summary(end, self.verbose, self.paint).as_bytes())?;
+        self.out.write_all(summary::summary(end, self.detail, self.paint).as_bytes())?;
         self.out.flush()
     }
 

@@ -9,7 +9,7 @@ use crate::record::{
 };
 use crate::report::{checks, recoveries, search, words};
 use chaos::check::ViolationKind;
-use chaos::diagnostic::Severity;
+use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::facts::notes::ServiceKind;
 use chaos::text;
 use chaos::text::Paint;
@@ -28,9 +28,19 @@ const ENOUGH_RUNS: u64 = 100;
 /// Longer sentences continue on the next line.
 pub(super) const WIDTH: usize = 78;
 
-/// What matters comes first: failures, then what is in doubt, and at last the sums in a line. `verbose` adds
-/// statistics.
-pub(super) fn summary(end: &CampaignEnd, verbose: bool, paint: Paint) -> String {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Detail {
+    /// For a screen: most notes are only named, and times are left out.
+    Screen,
+    /// For a log, whose reader may have no report.
+    Log,
+    /// With statistics.
+    Verbose,
+}
+
+/// What matters comes first: failures, then what is in doubt, and at last the sums in a line.
+pub(super) fn summary(end: &CampaignEnd, detail: Detail, paint: Paint) -> String {
+    let (verbose, is_brief) = (detail == Detail::Verbose, detail == Detail::Screen);
     let tally = &end.runs.tally;
     let mut out = String::new();
     if verbose {
@@ -47,7 +57,7 @@ pub(super) fn summary(end: &CampaignEnd, verbose: bool, paint: Paint) -> String 
     unknowns(&mut out, end, paint);
     regressions(&mut out, end, paint);
     reproduction(&mut out, end, paint);
-    diagnostics(&mut out, end, paint);
+    diagnostics(&mut out, end, is_brief, paint);
     if let Some(coverage) = &end.coverage {
         super::line_coverage::gaps(&mut out, coverage, verbose);
     }
@@ -58,11 +68,15 @@ pub(super) fn summary(end: &CampaignEnd, verbose: bool, paint: Paint) -> String 
     for (label, text) in [
         ("caused", search::caused(end)),
         ("sweep", search::sweep(end)),
-        ("reached", search::reached(end)),
+        ("reached", search::reached(end).filter(|_| !is_brief)),
     ] {
         out.extend(text.map(|text| format!("{label:<9}{text}\n")));
     }
-    let shown_recoveries = if verbose { usize::MAX } else { SLOWEST };
+    let shown_recoveries = match detail {
+        Detail::Screen => 0,
+        Detail::Log => SLOWEST,
+        Detail::Verbose => usize::MAX,
+    };
     for (index, recovery) in recoveries::all(end).iter().take(shown_recoveries).enumerate() {
         let _ =
             writeln!(out, "{:<9}{}", if index == 0 { "recovery" } else { "" }, recovery.line(end));
@@ -153,8 +167,13 @@ fn ratio(tester: Nanos, nodes: Nanos) -> String {
     }
 }
 
-fn diagnostics(out: &mut String, end: &CampaignEnd, paint: Paint) {
-    let all = end.diagnostics();
+fn diagnostics(out: &mut String, end: &CampaignEnd, is_brief: bool, paint: Paint) {
+    // Otherwise a note may explain the result.
+    let folds = is_brief && end.status() == Status::Valid;
+    let (notes, all): (Vec<_>, Vec<_>) = end
+        .diagnostics()
+        .into_iter()
+        .partition(|reported| folds && reported.severity == Severity::Note);
     if !all.is_empty() {
         let _ = writeln!(out);
     }
@@ -174,6 +193,22 @@ fn diagnostics(out: &mut String, end: &CampaignEnd, paint: Paint) {
             Some(run) => writeln!(out, "    repeat  {}", text::one_line(&run.replay)),
             None => Ok(()),
         };
+    }
+    let mut names = BTreeSet::new();
+    for note in &notes {
+        match note.diagnostic {
+            Diagnostic::SituationsLeft { tried, total, runs, .. } => {
+                let _ = writeln!(
+                    out,
+                    "search   {tried} of {total} situations; `-n auto` tries the rest in about {}",
+                    words::count(runs, "run")
+                );
+            }
+            _ => _ = names.insert(note.diagnostic.code().name),
+        }
+    }
+    if !names.is_empty() {
+        let _ = writeln!(out, "notes    {} (see the report)", Vec::from_iter(names).join(", "));
     }
 }
 
@@ -514,7 +549,7 @@ mod tests {
     #[test]
     fn marks_that_no_run_reached_are_named_after_many_runs() {
         let mut end = sample::campaign();
-        let said = |end: &CampaignEnd| summary(end, false, Paint::new(false));
+        let said = |end: &CampaignEnd| summary(end, super::Detail::Log, Paint::new(false));
         assert!(!said(&end).contains("never reached"), "eight runs say little");
         let run = sample::runs(&end)[0].clone();
         (100..200).for_each(|seed| end.runs.add(&RunRecord { seed, ..run.clone() }));
@@ -530,7 +565,7 @@ mod tests {
         let mut run = sample::runs(&end)[0].clone();
         run.indeterminate.insert("no answer from a node".to_owned(), 900_000);
         let is_explained = |end: &CampaignEnd| {
-            let text = summary(end, false, Paint::new(false));
+            let text = summary(end, super::Detail::Log, Paint::new(false));
             text.lines().any(|it| it.starts_with("info ") && it.ends_with("no answer from a node"))
         };
         end.runs.add(&run);

@@ -224,3 +224,20 @@ fn a_failure_is_printed_once_and_before_it_is_saved() {
         assert_eq!(tell(&events[..count]).0.matches(" violated: ").count(), 1);
     }
 }
+
+#[test]
+fn a_green_summary_on_a_screen_only_names_its_notes() {
+    use super::summary::{Detail, summary};
+    let sample = sample::campaign();
+    let mut end = crate::record::CampaignEnd::of(&sample.start);
+    end.runs.add(&sample::runs(&sample)[0]);
+    end.start
+        .diagnostics
+        .insert(chaos::diagnostic::Diagnostic::CostlyClients { percent: 90, processes: 7 });
+    for (detail, text) in
+        [(Detail::Screen, "notes    costly-clients"), (Detail::Log, "in 7 processes")]
+    {
+        let printed = summary(&end, detail, Paint::new(false));
+        assert!(printed.contains(text), "{printed}");
+    }
+}

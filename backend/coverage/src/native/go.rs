@@ -51,7 +51,7 @@ pub(super) fn functions(
             lines.next_if(|(end, _)| *end == to);
             from = to;
         }
-        let name = name.rsplit('/').next().unwrap_or(name).to_owned();
+        let name = name.rsplit('/').next().unwrap_or(name).replace("%2e", ".");
         all.push(Function { name, addresses: entry..entry + u64::from(from), rows });
     }
     Some(all)

@@ -1,10 +1,10 @@
 //! Checks a system that promises less than durability. An operation that it may have lost gets an unknown outcome, and
 //! the usual property decides the rest.
 
+use crate::check::anomaly::corrupt_read;
 use crate::client::INITIAL_STATE;
 use crate::facts::Recorded;
 use crate::faults::{Outage, kill, outage, power_cut, wipe};
-use crate::finding::anomaly::corrupt_read;
 use crate::plan::{AllowedLoss, Plan, Property};
 use chaos_checker::{EventType, Value};
 use chaos_node::Nanos;

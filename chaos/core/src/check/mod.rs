@@ -1,6 +1,7 @@
 //! Judges an execution by the [properties] of its plan.
 
 pub mod allowed_loss;
+pub(crate) mod anomaly;
 pub mod control;
 mod costs;
 mod diagnostics;

@@ -57,7 +57,7 @@ topics! {
     "diagnostic" => Note(Note::Diagnostic(data)),
     "overdue" => Note(Note::Overdue(data)),
     "waited-for-cpu" => Note(Note::Stalled(data)),
-    "decided" => Note(Note::Decided(data)),
+    "violation-final" => Note(Note::Decided(data)),
     "client-hung" => Note(Note::ClientHung(data)),
     "samples" => Samples(data),
     "machine" => MachineLog(data),

@@ -7,7 +7,7 @@ use chaos_checker::Budget;
 use chaos_node::{Nanos, NodeId};
 use chaos_property::{Definition, Execution, Repeat, Traced, Verdict};
 
-const FORMAT_1: [(&str, &str); 14] = [
+const FORMAT_1: [(&str, &str); 16] = [
     (
         "assertion",
         r#"{"assertion":{"message":"a","kind":"always","location":""},"holds":true,"details":""}"#,
@@ -21,6 +21,8 @@ const FORMAT_1: [(&str, &str); 14] = [
     ("diagnostic", r#""exit-code-only""#),
     ("overdue", r#""drain""#),
     ("waited-for-cpu", "7"),
+    ("violation-final", r#""linearizable""#),
+    ("client-hung", "2"),
     ("samples", r#"{"stage":"suite","began":1,"settled":2,"before":[],"after":[]}"#),
     ("machine", r#"{"ids":[1],"events":[],"loops":[]}"#),
     ("log-times", "[[1,2]]"),

@@ -2,9 +2,9 @@
 //!
 //! Users commit ids, so they are readable, need no quotes in YAML or a shell, and have no seed, time or line number.
 
-use super::anomaly::{self, UNCLASSIFIED};
 use super::needs::{Class, Need, Needs, strongest};
 use crate::check::Property;
+use crate::check::anomaly::{self, UNCLASSIFIED};
 use chaos_node::fnv1a;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

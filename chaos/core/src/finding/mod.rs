@@ -5,7 +5,6 @@
 //! symptom and the **suspects**, which are all faults before it. An experiment finds out
 //! which suspects are needed.
 
-pub(crate) mod anomaly;
 mod case;
 mod id;
 pub mod needs;

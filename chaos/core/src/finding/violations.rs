@@ -1,9 +1,9 @@
 //! The symptoms of a run. A check reports only its first violation, so this adds the others: each crash, anomaly, test,
 //! assertion, invariant and unhealthy service.
 
-use super::anomaly;
 use super::needs::service;
 use super::{Id, Title, title};
+use crate::check::anomaly;
 use crate::check::{Outcome, Property, Verdict, Violation, check};
 use crate::crash_reports::{OOM_KILLED, STILL_RUNNING};
 use crate::facts::notes::{CommandEnd, CommandResult, Note, TestOutcome, flaw};

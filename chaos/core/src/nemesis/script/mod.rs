@@ -66,6 +66,7 @@ pub struct Script {
     start: Option<Start>,
     /// When the script must be over.
     limit: Nanos,
+    duration: Nanos,
     next: Nanos,
     end: Option<ScriptEnd>,
     cluster: Cluster,
@@ -129,6 +130,7 @@ impl Script {
             place: 0,
             start: None,
             limit: plan.duration,
+            duration: plan.duration,
             next: Nanos::ZERO,
             end: None,
             names: BTreeMap::new(),
@@ -241,7 +243,7 @@ impl Script {
                 }
                 Progress::Waiting(_) => {
                     let expected =
-                        format!("the script to end within its `duration` of {}", self.limit);
+                        format!("the script to end within its `duration` of {}", self.duration);
                     self.fail(step.line, &start, (expected, self.cluster.describe()), now);
                 }
                 Progress::Failed => {

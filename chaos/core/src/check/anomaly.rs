@@ -17,25 +17,25 @@ const READS: usize = 200;
 const SETTLED: Nanos = Nanos::from_millis(100);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Anomaly {
+pub(crate) enum Anomaly {
     StaleRead,
     LostWrite,
     Duplicate,
 }
 
 /// In ids.
-pub(super) const NAMES: [&str; 4] = ["stale-read", "lost-write", "lost-update", "duplicate"];
-pub(super) const UNCLASSIFIED: &str = "unclassified";
+pub(crate) const NAMES: [&str; 4] = ["stale-read", "lost-write", "lost-update", "duplicate"];
+pub(crate) const UNCLASSIFIED: &str = "unclassified";
 /// The checker's flaw for a corrupt value. An unclassified history cannot be this, so it is not among the names.
-pub(super) const NEVER_WRITTEN: &str = "value-never-written";
+pub(crate) const NEVER_WRITTEN: &str = "value-never-written";
 
-pub(super) fn lacks_write(name: &str) -> bool {
+pub(crate) fn lacks_write(name: &str) -> bool {
     let [stale_read, lost_write, lost_update, _] = NAMES;
     [stale_read, lost_write, lost_update].contains(&name)
 }
 
 /// Whether an anomaly of transactions points to another bug than a lost commit.
-pub(super) fn is_independent_of_loss(flaw: &str) -> bool {
+pub(crate) fn is_independent_of_loss(flaw: &str) -> bool {
     use chaos_checker::transactions::AnomalyKind::{
         DuplicateElements, G1a, G1b, G2Item, GarbageRead, Internal,
     };
@@ -46,7 +46,7 @@ pub(super) fn is_independent_of_loss(flaw: &str) -> bool {
 
 impl Anomaly {
     /// Its name and its headline.
-    pub(super) fn names(self, model: &str) -> (&'static str, &'static str) {
+    pub(crate) fn names(self, model: &str) -> (&'static str, &'static str) {
         let [stale_read, lost_write, lost_update, duplicate] = NAMES;
         match self {
             Anomaly::StaleRead => (stale_read, "Stale read"),
@@ -57,7 +57,7 @@ impl Anomaly {
     }
 
     /// What is wrong with the read that proves it.
-    pub(super) fn defect(self) -> &'static str {
+    pub(crate) fn defect(self) -> &'static str {
         match self {
             Anomaly::StaleRead => "lacks an acknowledged write that a later read has",
             Anomaly::LostWrite => "lacks an acknowledged write, as all later reads do",
@@ -67,14 +67,14 @@ impl Anomaly {
 }
 
 /// The first read that proves each anomaly.
-pub(super) type Proofs<'a> = BTreeMap<Anomaly, Operation<'a>>;
+pub(crate) type Proofs<'a> = BTreeMap<Anomaly, Operation<'a>>;
 
-pub(super) fn knows(model: &str) -> bool {
+pub(crate) fn knows(model: &str) -> bool {
     ["kv", "set", "log", "counter"].contains(&model)
 }
 
 /// `seen` is the time of the first violation, and clients talk to `serving` nodes.
-pub(super) fn proofs<'a>(
+pub(crate) fn proofs<'a>(
     model: &str,
     execution: &'a Execution,
     seen: Nanos,
@@ -112,7 +112,7 @@ pub(super) fn proofs<'a>(
 }
 
 /// Whether the read that ended at this time lacks no acknowledged write, but has an older value than an earlier read.
-pub(super) fn goes_back(model: &str, execution: &Execution, seen: Nanos) -> bool {
+pub(crate) fn goes_back(model: &str, execution: &Execution, seen: Nanos) -> bool {
     let keys = by_key(model, &Timeline::of(execution).operations);
     model == "kv"
         && keys
@@ -158,7 +158,7 @@ fn has_restarted(execution: &Execution, write: &Operation<'_>, read: &Operation<
     kills.filter_map(|it| it.applied).any(|time| (ended(write)..ended(read)).contains(&time))
 }
 
-pub(super) fn ended(operation: &Operation<'_>) -> Nanos {
+pub(crate) fn ended(operation: &Operation<'_>) -> Nanos {
     Nanos(operation.end.unwrap_or(operation.call).time.0)
 }
 
