@@ -86,7 +86,7 @@ fn wrong_rules_are_reported_before_any_fault() {
         (
             "orders/${id}",
             "page",
-            "never confirmed, so check `confirm` and its `until`: GET /page → 200 (HTML) no order no order",
+            "or else check `confirm` and its `until`: GET /page → 200 (HTML) no order no order",
         ),
         ("orders/${id}", "orders/1", "a submission that was never made counts as done"),
     ] {

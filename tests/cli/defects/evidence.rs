@@ -106,7 +106,7 @@ fn a_silent_replica_behind_another_role_must_be_survived() {
         let roles = format!(
             "[{{ name: web, run: {python} proxy {habit} }}, {{ name: db, nodes: 2, run: {python} store }}]"
         );
-        let keys = "keys: 1\nrate: 5/s\nduration: 6s\nswarm: false\nfaults: [pause: { victims: n2, every: 1s, lasts: 1500ms }]";
+        let keys = "keys: 1\nrate: 5/s\nduration: 6s\nswarm: false\nfaults: [pause: { victims: [n2], every: 1s, lasts: 1500ms }]";
         run(&format!("target: {{ roles: {roles}, client: {STORE} }}\n{keys}"), "--exact")
             .code(code);
     }

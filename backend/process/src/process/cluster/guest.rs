@@ -149,7 +149,10 @@ async fn adopt(
     let site = Rc::get_mut(&mut cluster.context.site).expect("the boot has no clients left");
     let python_coverage = site.spec.python_coverage.clone();
     site.spec = ClusterSpec { disks: site.spec.disks, python_coverage, ..ClusterSpec::of(plan) };
-    site.arena.with_links(|links, _| links.replace(site.spec.links().everywhere(delays)));
+    site.arena.with_links(|links, _| {
+        cluster.traffic.remember_boot(links, &cluster.nodes);
+        links.replace(site.spec.links().everywhere(delays));
+    });
     let (sessions, probing) = (site.spec.sessions, cluster.context.launcher.probing());
     // The latencies of the boot say nothing about those with other delays.
     if probing.adapts_timeouts || probing.creates_keys {

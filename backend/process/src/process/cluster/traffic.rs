@@ -8,7 +8,7 @@ use super::context::Context;
 use super::nodes::{Node, Nodes};
 use chaos_core::check::NO_TRAFFIC;
 use chaos_core::client::Attempt;
-use chaos_core::network::Endpoint;
+use chaos_core::network::{Endpoint, Links};
 use chaos_core::plan::Plan;
 use chaos_node::{NodeId, Observation, Reply};
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,23 +24,31 @@ pub(super) struct Traffic {
     requests: BTreeMap<usize, NodeId>,
     /// Whether the nodes had no traffic in their boot.
     booted_apart: bool,
+    /// The nodes that had traffic on the links of a shared boot, which a plan replaces.
+    connected_in_boot: BTreeSet<NodeId>,
 }
 
 impl Traffic {
-    pub(super) fn watch(context: &Context, nodes: &Nodes, plan: &Plan) -> Traffic {
+    pub(super) fn remember_boot(&mut self, links: &Links, nodes: &Nodes) {
+        let all = nodes.iter().map(|node| node.id);
+        self.connected_in_boot = all.filter(|id| links.has_traffic(Endpoint::of(*id))).collect();
+    }
+
+    pub(super) fn watch(&self, context: &Context, nodes: &Nodes, plan: &Plan) -> Traffic {
         if plan.target.server.is_none() || plan.serving() < 2 {
             return Traffic::default();
         }
-        let booted_apart = are_apart(context, nodes);
+        let booted_apart = are_apart(context, nodes) && self.connected_in_boot.is_empty();
         if !plan.target.is_clientless() && plan.serving() == plan.nodes {
             context.site.arena.with_traffic(|links| links.forget_traffic());
         }
         let watched: BTreeSet<_> = (1..=plan.serving())
             .map(NodeId)
             .filter(|id| !shares_file(context, &nodes[*id]))
+            .filter(|id| !(plan.target.is_clientless() && self.connected_in_boot.contains(id)))
             .collect();
         let unasked = if plan.target.is_clientless() { BTreeSet::new() } else { watched.clone() };
-        Traffic { watched, unasked, requests: BTreeMap::new(), booted_apart }
+        Traffic { watched, unasked, booted_apart, ..Traffic::default() }
     }
 
     pub(super) fn asked(&mut self, client: usize, node: NodeId) {

@@ -12,7 +12,6 @@ use crate::process::sockets::listeners;
 use chaos_core::crash_reports::{Report, STILL_RUNNING, first_error};
 use chaos_core::diagnostic::Diagnostic;
 use chaos_core::plan::ClusterSpec;
-use chaos_core::text::shortened;
 use chaos_core::world::WorldKind;
 use chaos_node::{Nanos, NodeId};
 use std::cell::{Cell, RefCell};
@@ -280,7 +279,7 @@ fn not_serving(cluster: &mut Cluster, why: &str) -> Option<String> {
                 first_error(&node.last_words(), &[]).filter(|error| !reason.contains(error.trim()))
             {
                 let state = if template::listens(node) { "" } else { "does not listen, and " };
-                reason += &format!(". {} {state}logged: {}", node.id, shortened(error.trim(), 200));
+                reason += &format!(". {} {state}logged: {}", node.id, error.trim());
             }
         }
     }

@@ -9,7 +9,6 @@ use crate::process::cluster::context::{Context, News, Timer};
 use crate::process::cluster::faults::watch_points;
 use crate::process::cluster::nodes::{Node, affects_syncs};
 use crate::process::cluster::state::Cluster;
-use crate::process::cluster::traffic::Traffic;
 use crate::process::{Recording, line_buffering};
 use chaos_core::client::Attempt;
 use chaos_core::diagnostic::Diagnostic;
@@ -92,7 +91,7 @@ pub async fn run<'p>(
         cluster.nodes.iter().for_each(|node| node.disk.expect(fault));
     }
     let transports = connect(cluster, plan, served).await?;
-    cluster.traffic = Traffic::watch(&cluster.context, &cluster.nodes, plan);
+    cluster.traffic = cluster.traffic.watch(&cluster.context, &cluster.nodes, plan);
     let launcher = cluster.context.launcher.clone();
     let habits = launcher.software().habits();
     let booted = Booted {
