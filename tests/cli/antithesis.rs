@@ -255,11 +255,13 @@ fn a_request_to_stop_the_faults_begins_the_final_check_of_an_endless_driver() {
 }
 
 #[test(slow, needs(Kernel, Program(BUSYBOX)))]
-fn a_check_must_end_in_an_assertion_and_may_repeat() {
+fn a_check_must_end_in_an_exit_or_repeat() {
     let (stop, work) = ("$ANTITHESIS_STOP_FAULTS", "while sleep 1; do wget -qO- db/passwd");
     for (script, code) in [
         (format!("{stop} 2; {work}; done"), 2),
         (format!("{stop} 3600; {stop} 1; always true; {work}; done"), 2),
+        (format!("{stop} 2; always true; {work}; done"), 2),
+        (format!("{work}; done & sleep 17; {stop} 60; always true; sleep 18; always false"), 1),
         (format!("{work}; {stop} 60; always true; done"), 0),
     ] {
         let keys = "duration: 3s\ntimeouts: { operation: 20s }";

@@ -6,6 +6,7 @@
 mod first_write;
 mod inbox;
 mod own_file;
+pub mod quiet;
 pub mod record;
 mod stop_faults;
 pub mod templates;

@@ -3,10 +3,14 @@
 //! Drivers are operations of the plan's clients, named after their files. So they are sampled, recorded and shrunk as other
 //! operations are. The backend runs the first and the last command itself, before and after the faults.
 
-use chaos_node::NodeId;
+use chaos_node::{Nanos, NodeId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+
+/// How long a command may take by default: a minute more than `go test` allows, which prints its goroutines then.
+#[doc(hidden)]
+pub const COMMAND_TIMEOUT: Nanos = Nanos::from_secs(11 * 60);
 
 /// A command whose exit code is the verdict. `chaos test` writes such a target.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

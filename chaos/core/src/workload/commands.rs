@@ -1,13 +1,10 @@
 //! Samples the test commands of a run: a template, and which of its commands run when.
 
 use super::Workload;
-use crate::plan::template::{CommandKind, Template, TestCommand};
+use crate::plan::template::{COMMAND_TIMEOUT, CommandKind, Template, TestCommand};
 use crate::plan::{ClientPlan, Plan, PlannedOperation, Property, Timeouts};
 use chaos_node::{Nanos, NodeId, Op, Rng, Value};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// How long a command may take by default: a minute more than `go test` allows, which prints its goroutines then.
-const TIMEOUT: Nanos = Nanos::from_secs(11 * 60);
 
 /// An executable of a test template.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,7 +25,7 @@ pub(super) fn add(mut plan: Plan, workload: &Workload) -> Plan {
     plan.clients = schedule(workload, &template, rng);
     plan.template = Some(template);
     let is_default = plan.timeouts == Timeouts::DEFAULT;
-    let timeout = if is_default { TIMEOUT } else { plan.timeouts.operation };
+    let timeout = if is_default { COMMAND_TIMEOUT } else { plan.timeouts.operation };
     plan.timeouts = Timeouts { attempt: timeout, operation: timeout };
     if !is_suite && !plan.checks.contains(&Property::TESTS) {
         plan.checks.push(Property::TESTS);

@@ -1,5 +1,6 @@
 //! Collects what the [SDKs](crate::antithesis) in a cluster report.
 
+use crate::antithesis::quiet::QuietRequests;
 use crate::antithesis::record::Record;
 use crate::antithesis::{self, FirstWrite, IN_CONTAINER, Inbox, LIBRARY_PATH};
 use crate::process::launcher::Site;
@@ -28,17 +29,6 @@ pub struct Assertions {
     /// The new requests for quiet periods, with their lengths.
     pub(super) quiet: Vec<(NodeId, Nanos)>,
     pub requests: BTreeMap<NodeId, QuietRequests>,
-}
-
-/// What a node has asked for so far.
-#[derive(Clone, Copy, Default)]
-pub struct QuietRequests {
-    /// The time of the last one.
-    pub last: Nanos,
-    /// When all their periods are over.
-    pub until: Nanos,
-    /// The node's evaluations of assertions at its first request after the setup.
-    pub evaluations: Option<u64>,
 }
 
 impl Assertions {
@@ -95,7 +85,10 @@ impl Assertions {
             }
             Record::SetupComplete | Record::Other => return None,
         };
-        *self.evaluations.entry(node).or_default() += u64::from(hit.is_some());
+        if hit.is_some() {
+            *self.evaluations.entry(node).or_default() += 1;
+            self.requests.entry(node).and_modify(|requests| requests.evaluated(assertion.kind));
+        }
         let (message, kind) = (assertion.message.clone(), assertion.kind);
         (self.declared.len() <= MOST).then_some(())?;
         self.declared.entry((message.clone(), kind)).or_insert(assertion);

@@ -77,11 +77,9 @@ impl Context {
         for (node, length) in std::mem::take(&mut self.assertions.quiet) {
             let text = format!("asked for {length} without faults");
             self.note(node, Observation::Note { topic: "quiet".to_owned(), text });
-            let until = self.now() + length;
-            let (now, evaluations) = (self.now(), self.assertions.evaluations(node));
-            let requests = self.assertions.requests.entry(node).or_default();
-            (requests.last, requests.until) = (now, until.max(requests.until));
-            requests.evaluations.get_or_insert(evaluations);
+            let now = self.now();
+            let until = now + length;
+            self.assertions.requests.entry(node).or_default().request(now, until);
             self.events.announce(News::Quiet { until });
         }
     }

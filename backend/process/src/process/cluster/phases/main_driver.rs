@@ -1,23 +1,22 @@
 //! Containers whose main processes are the test, behind a `first_` command.
 //!
 //! Some such drivers end with a final check and exit, and others never do. A request to stop the faults shows that a
-//! check has begun, which must lead to an exit or to an assertion. SDKs report only the first evaluation of each
+//! check has begun, which must [finish](crate::antithesis::quiet). SDKs report only the first evaluation of each
 //! assertion, so only its traffic distinguishes an endless driver from one that hangs.
 
 use super::template;
+use crate::antithesis::quiet::{QuietRequests, Unfinished, Wait};
 use crate::process::cluster::services::inspect::service;
 use crate::process::cluster::state::Cluster;
 use crate::process::sockets::segments_sent;
 use chaos_core::facts::notes::{CommandEnd, CommandResult, Note};
 use chaos_core::plan::Plan;
-use chaos_core::plan::template::{CommandKind, Template};
-use chaos_node::{Nanos, NodeId};
+use chaos_core::plan::template::{COMMAND_TIMEOUT, CommandKind, Template};
+use chaos_node::NodeId;
 use tokio::time::sleep;
 
 /// The connections of `first_` may send so many TCP segments while they close.
 const CLOSING_SEGMENTS: u64 = 3;
-/// The default timeout of test commands. Without a template, that of the plan is meant for requests.
-const MIN_WAIT: Nanos = Nanos::from_secs(11 * 60);
 
 pub(super) struct MainDriver {
     node: NodeId,
@@ -62,46 +61,42 @@ pub(super) async fn begin(cluster: &mut Cluster, plan: &Plan) -> Result<Vec<Main
     Ok(nodes.into_iter().map(driver).collect())
 }
 
-/// The requests so far only protected the setup.
 fn end_setup(cluster: &mut Cluster) {
-    for requests in cluster.context.assertions.requests.values_mut() {
-        requests.evaluations = None;
-    }
+    cluster.context.assertions.requests.values_mut().for_each(QuietRequests::end_setup);
 }
 
-/// Whether a node has evaluated an assertion since it first stopped the faults. None if it has not stopped them.
-fn has_checked(cluster: &Cluster, node: NodeId) -> Option<bool> {
-    let assertions = &cluster.context.assertions;
-    Some(assertions.evaluations(node) > assertions.requests.get(&node)?.evaluations?)
+fn requests(cluster: &Cluster, node: NodeId) -> Option<&QuietRequests> {
+    cluster.context.assertions.requests.get(&node)
 }
 
-fn no_assertion(name: &str) -> String {
-    format!(
-        "`{name}` stopped the faults, but then neither exited nor evaluated a new assertion: its log may show what it waits for"
-    )
-}
-
-/// Without a template, only its request shows that a container has a check. The run lasts until that period is over.
+/// Without a template, only its request shows that a container has a check.
 pub(super) async fn await_checks(cluster: &mut Cluster, plan: &Plan) -> Result<(), String> {
     if plan.template.is_some() || plan.checks.is_empty() || !cluster.context.assertions.has_sdk() {
         return Ok(());
     }
-    for (node, requests) in cluster.context.assertions.requests.clone() {
-        let left = requests.until.saturating_sub(cluster.now());
+    // The plan's timeout is meant for requests, so it can only extend the wait.
+    let (recent, limit) = (cluster.now(), plan.timeouts.operation);
+    for (node, earlier) in cluster.context.assertions.requests.clone() {
+        let left = earlier.until.saturating_sub(cluster.now());
         match &mut cluster.node(node).service {
-            Some(service) if requests.evaluations.is_some() => service.begin_driving(),
+            Some(service) if earlier.check_began().is_some() => service.begin_driving(),
             _ => continue,
         }
         let is_over = |cluster: &Cluster| cluster.has_crashed() || cluster.nodes[node].is_over();
-        cluster
-            .until(sleep(left.min(plan.timeouts.operation.max(MIN_WAIT)).into()), is_over)
-            .await?;
+        cluster.until(sleep(left.min(COMMAND_TIMEOUT).max(limit).into()), is_over).await?;
         cluster.context.read_assertions();
-        if !is_over(cluster) && has_checked(cluster, node) == Some(false) {
-            cluster.inconclusive(no_assertion(&plan.target.names().of(node)));
+        let wait = Wait { recent, ended: cluster.now(), expects_exit: false };
+        if !is_over(cluster)
+            && let Some(unfinished) = cluster.context.assertions.requests[&node].unfinished(wait)
+        {
+            cluster.inconclusive(unfinished.reason(&plan.target.names().of(node)));
         }
     }
     Ok(())
+}
+
+fn has_ending(plan: &Plan) -> bool {
+    plan.template.as_ref().is_some_and(Template::has_ending)
 }
 
 fn segments(cluster: &Cluster, node: NodeId) -> u64 {
@@ -122,39 +117,52 @@ pub(super) async fn finish(
     if drivers.is_empty() {
         return Ok(());
     }
-    let has_ending = plan.template.as_ref().is_some_and(Template::has_ending);
     cluster.context.read_assertions();
-    if has_ending {
+    if has_ending(plan) {
         // The main process may only keep the container alive for that command.
         drivers.retain(|driver| driver.has_worked(cluster) || cluster.nodes[driver.node].is_over());
     }
-    let is_awaited = |driver: &MainDriver, cluster: &Cluster| {
-        (!driver.is_endless(cluster)
-            || cluster.context.assertions.requests.contains_key(&driver.node))
-            && !cluster.nodes[driver.node].is_over()
-    };
+    let began = cluster.now();
+    await_exits(cluster, plan, &mut drivers).await?;
+    // A check that began during that wait gets a whole one.
+    if drivers.iter().any(|driver| {
+        requests(cluster, driver.node).and_then(QuietRequests::check_began) > Some(began)
+            && driver.unfinished(cluster, plan).is_some()
+    }) {
+        await_exits(cluster, plan, &mut drivers).await?;
+    }
+    // The last command is the check for a process that never exits, unless that has begun its own.
+    drivers.retain(|driver| {
+        !(has_ending(plan) && driver.is_awaited(cluster))
+            || driver.unfinished(cluster, plan).is_some()
+    });
+    for driver in drivers {
+        let result = driver.result(cluster, plan);
+        record(cluster, driver.node, plan.target.names().of(driver.node), result);
+    }
+    Ok(())
+}
+
+async fn await_exits(
+    cluster: &mut Cluster,
+    plan: &Plan,
+    drivers: &mut [MainDriver],
+) -> Result<(), String> {
     for is_second_half in [false, true] {
-        for driver in drivers.iter_mut().filter(|_| is_second_half) {
-            driver.late_segments = Some(segments(cluster, driver.node));
+        if is_second_half {
+            for driver in &mut *drivers {
+                driver.late_segments = Some(segments(cluster, driver.node));
+            }
         }
         // A failed assertion does not end the wait, because it may be accepted and precede another one.
         let is_over = |cluster: &Cluster| {
-            cluster.has_crashed() || !drivers.iter().any(|driver| is_awaited(driver, cluster))
+            cluster.has_crashed() || !drivers.iter().any(|driver| driver.is_awaited(cluster))
         };
         if !plan.checks.is_empty() && !is_over(cluster) {
             cluster.until(sleep((plan.timeouts.operation / 2).into()), is_over).await?;
         }
     }
     cluster.context.read_assertions();
-    // The last command is the check for a process that never exits, unless that has begun its own.
-    drivers.retain(|driver| {
-        !(has_ending && is_awaited(driver, cluster))
-            || has_checked(cluster, driver.node) == Some(false)
-    });
-    for driver in drivers {
-        let result = driver.result(cluster, plan);
-        record(cluster, driver.node, plan.target.names().of(driver.node), result);
-    }
     Ok(())
 }
 
@@ -188,6 +196,22 @@ impl MainDriver {
         service(&cluster.nodes[self.node]).lifecycle.is_permanent
     }
 
+    fn is_awaited(&self, cluster: &Cluster) -> bool {
+        (!self.is_endless(cluster) || requests(cluster, self.node).is_some())
+            && !cluster.nodes[self.node].is_over()
+    }
+
+    /// Call it after [`await_exits`].
+    fn unfinished(&self, cluster: &Cluster, plan: &Plan) -> Option<Unfinished> {
+        if service(&cluster.nodes[self.node]).is_done {
+            return None;
+        }
+        let ended = cluster.now();
+        let recent = ended.saturating_sub(plan.timeouts.operation / 2);
+        let expects_exit = !self.is_endless(cluster) && !has_ending(plan);
+        requests(cluster, self.node)?.unfinished(Wait { recent, ended, expects_exit })
+    }
+
     fn has_asserted(&self, cluster: &Cluster) -> bool {
         cluster.context.assertions.evaluations(self.node) > self.evaluations
     }
@@ -199,28 +223,19 @@ impl MainDriver {
 
     fn result(&self, cluster: &Cluster, plan: &Plan) -> CommandResult {
         let (limit, name) = (plan.timeouts.operation, plan.target.names().of(self.node));
-        let lacks_assertion = has_checked(cluster, self.node) == Some(false);
-        // One that has checked and keeps asking has no last period.
-        let is_checking = lacks_assertion
-            || cluster.context.assertions.requests.get(&self.node).is_some_and(|requests| {
-                requests.until > cluster.now() && requests.last + limit / 2 < cluster.now()
-            });
+        let unfinished = self.unfinished(cluster, plan);
         let still_works = self
             .late_segments
             .is_some_and(|earlier| segments(cluster, self.node) > earlier + CLOSING_SEGMENTS);
-        let is_endless = !is_checking && (self.is_endless(cluster) || still_works);
+        let is_endless = unfinished.is_none() && (self.is_endless(cluster) || still_works);
         if service(&cluster.nodes[self.node]).is_done || (is_endless && self.has_asserted(cluster))
         {
             return CommandResult::Passed;
         }
         CommandResult::Inconclusive(if cluster.has_crashed() {
             format!("the driver `{name}` did not finish before a crash")
-        } else if lacks_assertion {
-            no_assertion(&name) + ". If it needs longer, raise `timeouts.operation`"
-        } else if is_checking {
-            format!(
-                "the driver `{name}` stopped the faults, but did not finish its check within {limit}: let it exit after the check, or raise `timeouts.operation`"
-            )
+        } else if let Some(unfinished) = unfinished {
+            unfinished.reason(&name)
         } else if is_endless {
             format!(
                 "the driver `{name}` evaluated no assertion after the `first_` command: raise `duration`"

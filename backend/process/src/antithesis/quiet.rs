@@ -1,0 +1,132 @@
+//! Decides whether a program that has stopped the faults, and still runs, has finished its check.
+//!
+//! An assertion alone does not show that: a check may evaluate one, and then poll for ever for a server that never recovers.
+
+use chaos_core::facts::notes::AssertionKind;
+use chaos_node::Nanos;
+
+/// The requests of one node for quiet periods.
+#[derive(Clone, Copy, Default)]
+pub struct QuietRequests {
+    /// When all their periods are over.
+    pub until: Nanos,
+    /// It begins with the first request after the setup.
+    check: Option<Check>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Check {
+    began: Nanos,
+    has_assertion: bool,
+    has_always: bool,
+    /// The last request that followed an assertion.
+    repeated: Option<Nanos>,
+}
+
+/// The time that chaos gave a program to exit.
+#[derive(Clone, Copy)]
+pub struct Wait {
+    /// A request after this time shows that it keeps checking.
+    pub recent: Nanos,
+    pub ended: Nanos,
+    pub expects_exit: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unfinished {
+    NoAssertion,
+    InPeriod,
+    NoExit,
+    NoAlways,
+}
+
+impl QuietRequests {
+    pub fn request(&mut self, now: Nanos, until: Nanos) {
+        self.until = self.until.max(until);
+        let check = self.check.get_or_insert(Check { began: now, ..Check::default() });
+        check.repeated = check.has_assertion.then_some(now);
+    }
+
+    pub fn evaluated(&mut self, kind: AssertionKind) {
+        if let Some(check) = &mut self.check {
+            check.has_assertion = true;
+            check.has_always |=
+                matches!(kind, AssertionKind::Always | AssertionKind::AlwaysOrUnreachable);
+        }
+    }
+
+    /// The requests so far only protected the setup.
+    pub fn end_setup(&mut self) {
+        self.check = None;
+    }
+
+    pub fn check_began(&self) -> Option<Nanos> {
+        self.check.map(|check| check.began)
+    }
+
+    pub fn unfinished(&self, wait: Wait) -> Option<Unfinished> {
+        match self.check {
+            Some(Check { has_assertion: false, .. }) => Some(Unfinished::NoAssertion),
+            Some(Check { repeated: Some(time), .. }) if time >= wait.recent => None,
+            _ if self.until > wait.ended => Some(Unfinished::InPeriod),
+            Some(_) if wait.expects_exit => Some(Unfinished::NoExit),
+            Some(Check { has_always: false, .. }) => Some(Unfinished::NoAlways),
+            _ => None,
+        }
+    }
+}
+
+impl Unfinished {
+    pub fn reason(self, name: &str) -> String {
+        let what = match self {
+            Unfinished::NoAssertion => "then neither exited nor evaluated a new assertion",
+            Unfinished::InPeriod => "did not exit, and its quiet period outlasted the run",
+            Unfinished::NoExit => "then neither exited nor kept asking for quiet periods",
+            Unfinished::NoAlways => "then neither exited nor evaluated a new `always`",
+        };
+        let advice = match self {
+            Unfinished::NoExit => {
+                "If its check has finished and it never exits, add `x-chaos-job: false` to its service"
+            }
+            _ => "If its check has finished, let it exit",
+        };
+        format!(
+            "`{name}` stopped the faults, but {what}: its log may show what it waits for. {advice}. \
+             If it needs longer, raise `timeouts.operation`"
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::AssertionKind::{self, Always, Reachable};
+    use super::Unfinished::{self, InPeriod, NoAlways, NoAssertion, NoExit};
+    use super::{Nanos, QuietRequests, Wait};
+
+    /// Each period has its start, its end and its assertions. Returns the result at 100 s if an exit is expected, and if not.
+    fn decide(periods: &[(u64, u64, &[AssertionKind])]) -> [Option<Unfinished>; 2] {
+        let mut requests = QuietRequests::default();
+        for &(start, end, kinds) in periods {
+            requests.request(Nanos::from_secs(start), Nanos::from_secs(end));
+            kinds.iter().for_each(|kind| requests.evaluated(*kind));
+        }
+        let [recent, ended] = [50, 100].map(Nanos::from_secs);
+        [true, false].map(|expects_exit| requests.unfinished(Wait { recent, ended, expects_exit }))
+    }
+
+    #[test]
+    fn an_assertion_alone_does_not_finish_a_check() {
+        assert_eq!(decide(&[(1, 5, &[])]), [Some(NoAssertion); 2]);
+        assert_eq!(decide(&[(1, 5, &[Reachable])]), [Some(NoExit), Some(NoAlways)]);
+        assert_eq!(decide(&[(1, 5, &[Always, Reachable])]), [Some(NoExit), None]);
+        assert_eq!(decide(&[(1, 999, &[]), (2, 3, &[Always])]), [Some(InPeriod); 2]);
+    }
+
+    #[test]
+    fn only_a_recent_request_after_an_assertion_shows_that_checks_repeat() {
+        assert_eq!(decide(&[(1, 5, &[Reachable]), (90, 120, &[])]), [None; 2]);
+        assert_eq!(decide(&[(1, 5, &[Always]), (20, 25, &[])]), [Some(NoExit), None]);
+        assert_eq!(decide(&[(1, 5, &[]), (90, 120, &[])]), [Some(NoAssertion); 2]);
+        assert_eq!(decide(&[(90, 120, &[Always])]), [Some(InPeriod); 2]);
+    }
+}
