@@ -45,8 +45,6 @@ pub struct Terminal {
     out: Box<dyn Write + Send>,
     /// Failures so far.
     failed: u64,
-    /// The runs whose failures were printed before they were saved, by workload and seed.
-    announced: BTreeSet<(String, u64)>,
     /// Whether each finding takes so long that its commands should not wait for the summary.
     is_slow: bool,
     /// Whether the user knows that clients slow the campaign down.
@@ -88,14 +86,13 @@ impl Terminal {
     fn with(face: Face, paint: Paint, out: Box<dyn Write + Send>) -> Terminal {
         let (progress, began) = (Progress::default(), Instant::now());
         let (failed, detail, drawn) = (0, Detail::Log, None);
-        let (announced, is_slow, shown) = Default::default();
+        let (is_slow, shown) = Default::default();
         Terminal {
             progress,
             face,
             paint,
             out,
             failed,
-            announced,
             is_slow,
             has_named_cost: false,
             shown,
@@ -156,6 +153,7 @@ impl Terminal {
     }
 
     fn ended(&mut self, run: &RunRecord) -> io::Result<()> {
+        let is_announced = self.progress.has_failed(&run.workload, run.seed);
         self.progress.ended(run);
         if let Some(runs) = self.progress.begins_new_runs(run, self.began.elapsed()) {
             self.say(&format!(
@@ -164,7 +162,7 @@ impl Terminal {
             ))?;
         }
         self.refresh();
-        if !self.announced.remove(&(run.workload.clone(), run.seed)) {
+        if !is_announced {
             self.announce(run)?;
         }
         let cost = run
@@ -216,14 +214,12 @@ impl Terminal {
     }
 
     fn refresh(&mut self) {
-        let elapsed = self.began.elapsed();
         match &mut self.face {
             Face::Bar(bar) => {
                 let (done, all) = self.progress.executions();
                 bar.set_length(all.unwrap_or(0));
                 bar.set_position(done);
                 lock(&self.shown).clone_from(&self.progress);
-                bar.set_message(beside_bar(&self.progress, elapsed));
                 let due = self.drawn.is_none_or(|drawn| drawn.elapsed() > REDRAW);
                 if let Some(parts) = self.progress.several().filter(|_| due) {
                     bar.set_prefix(live(parts));
@@ -267,8 +263,7 @@ impl Sink for Terminal {
             &CampaignEvent::IsAt { seed, status, time } => self.progress.is_at(seed, status, time),
             CampaignEvent::TrialEnded => self.progress.trial_ended(),
             CampaignEvent::Failed(run) => {
-                self.progress.failed(run.seed);
-                self.announced.insert((run.workload.clone(), run.seed));
+                self.progress.failed(run);
                 self.announce(run)?;
             }
             CampaignEvent::Estimated(runs) => self.progress.estimated(*runs),

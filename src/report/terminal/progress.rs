@@ -38,7 +38,7 @@ pub(super) struct Progress {
     /// What runs are doing, with their own times, by seed. None is the trial that reported last.
     statuses: BTreeMap<Option<u64>, (RunStatus, Nanos)>,
     /// The failed runs, which are executed again to see whether they reproduce.
-    repeated: BTreeSet<u64>,
+    repeated: BTreeSet<(String, u64)>,
     /// The trials of any kind that have ended.
     trials_ended: u64,
     /// The trials of the verifications under way.
@@ -89,7 +89,7 @@ impl Progress {
         self.parts(&run.workload).for_each(|part| part.ended(run));
         self.tally.add(run);
         self.positions.remove(&run.seed);
-        self.repeated.remove(&run.seed);
+        self.repeated.remove(&(run.workload.clone(), run.seed));
         self.statuses.remove(&Some(run.seed));
         self.verifications = self.verifications.saturating_sub(run.verification.is_some().into());
     }
@@ -108,8 +108,12 @@ impl Progress {
         self.statuses.insert(seed, (status, time));
     }
 
-    pub(super) fn failed(&mut self, seed: u64) {
-        self.repeated.insert(seed);
+    pub(super) fn failed(&mut self, run: &RunRecord) {
+        self.repeated.insert((run.workload.clone(), run.seed));
+    }
+
+    pub(super) fn has_failed(&self, workload: &str, seed: u64) -> bool {
+        self.repeated.contains(&(workload.to_owned(), seed))
     }
 
     pub(super) fn trial_ended(&mut self) {
@@ -178,7 +182,7 @@ impl Progress {
     }
 
     /// ` at 3.1 s, 2 faults (40 %)`. The share is that of the time for faults, and only a long run has it.
-    fn position(&self, seed: u64, now: Duration) -> String {
+    fn position(&self, workload: &str, seed: u64, now: Duration) -> String {
         let percent = self.positions.get(&seed).and_then(|&Position { began, time, duration }| {
             let taken = now.saturating_sub(began);
             (time.unwrap_or(taken.into()).as_millis() * 100)
@@ -186,7 +190,7 @@ impl Progress {
                 .filter(|_| taken >= LONG_RUN)
         });
         match (self.statuses.get(&Some(seed)), percent) {
-            (Some((status, time)), _) if self.repeated.contains(&seed) => {
+            (Some((status, time)), _) if self.has_failed(workload, seed) => {
                 format!(" again, at {}, {status}", words::span(*time))
             }
             (Some((status @ RunStatus::Faults(_), time)), Some(percent @ ..100)) => {
@@ -299,7 +303,7 @@ impl Progress {
         }
         runs.sort_unstable();
         let seeds = runs.iter().take(SHOWN).map(|(seed, workload)| match self.several() {
-            None => format!("{seed}{}", self.position(*seed, now)),
+            None => format!("{seed}{}", self.position(workload, *seed, now)),
             Some(_) => format!("{} {seed}", text::one_line(workload)),
         });
         let seeds = seeds.collect::<Vec<_>>();

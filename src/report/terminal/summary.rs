@@ -57,7 +57,7 @@ pub(super) fn summary(end: &CampaignEnd, detail: Detail, paint: Paint) -> String
     unknowns(&mut out, end, is_brief, paint);
     regressions(&mut out, end, paint);
     reproduction(&mut out, end, paint);
-    diagnostics(&mut out, end, is_brief, paint);
+    diagnostics(&mut out, end, detail, paint);
     if let Some(coverage) = &end.coverage {
         super::line_coverage::gaps(&mut out, coverage, verbose);
     }
@@ -161,18 +161,20 @@ fn ratio(tester: Nanos, nodes: Nanos) -> String {
     }
 }
 
-fn diagnostics(out: &mut String, end: &CampaignEnd, is_brief: bool, paint: Paint) {
+fn diagnostics(out: &mut String, end: &CampaignEnd, detail: Detail, paint: Paint) {
     // Otherwise a note may explain the result.
-    let folds = is_brief && end.status() != Status::Unknown;
+    let folds = detail == Detail::Screen && end.status() != Status::Unknown;
     let (notes, mut all): (Vec<_>, Vec<_>) = end.diagnostics().into_iter().partition(|reported| {
         folds && reported.severity == Severity::Note && !explains_failure(&reported.diagnostic)
     });
     // One interruption leaves several steps unfinished, and their advice is the same.
     let is_unfinished =
         |diagnostic: &Diagnostic| matches!(diagnostic, Diagnostic::Unfinished { .. });
-    all.dedup_by(|later, first| {
-        is_unfinished(&later.diagnostic) && is_unfinished(&first.diagnostic)
-    });
+    if detail != Detail::Verbose {
+        all.dedup_by(|later, first| {
+            is_unfinished(&later.diagnostic) && is_unfinished(&first.diagnostic)
+        });
+    }
     if !all.is_empty() {
         let _ = writeln!(out);
     }
