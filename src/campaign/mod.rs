@@ -46,7 +46,6 @@ pub use worlds::shown::Shown;
 use crate::platform;
 use crate::record::Sink;
 use crate::report::Journal;
-use crate::sync::lock;
 use chaos::diagnostic::Diagnostic;
 use chaos::shrink::{Interrupt, Trials};
 use chaos::targets::Targets;
@@ -61,7 +60,7 @@ use remote::expiry::{Expiry, watch_lease};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use store::coverage;
 use store::results::Results;
@@ -125,9 +124,8 @@ impl Campaign {
                 if let Some(collector) = &collector {
                     line_coverage::look_for_python(&mut self.spec, trials, collector);
                 }
-                let shared = Mutex::new(&mut results);
-                self.spec
-                    .measure_boots(&Shown(&*world, &|event| lock(&shared).emit(event)), &interrupt);
+
+                self.spec.measure_boots(&Shown(&*world, &results.emitter()), &interrupt);
                 runs::execute(&self.spec, trials, recalled, budget, known, &mut results);
             }
             Some(agent) => {

@@ -6,10 +6,9 @@ use super::scheduler;
 use super::store::results::Results;
 use super::worlds::shown::Shown;
 use crate::record::Status;
-use crate::sync::lock;
 use chaos::experiment::{Experiment, wipe};
 use chaos::shrink::Trials;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// Fewer runs only try a workload out.
 const MIN_RUNS: u64 = 3;
@@ -26,11 +25,12 @@ pub(super) fn run(spec: &Spec, trials: Trials<'_>, results: &mut Results) {
         {
             let experiment =
                 Experiment::new(&Arc::new(spec.context(index)), |lab| wipe::control(lab, plan));
-            let shared = Mutex::new(&mut *results);
-            let world = &Shown(trials.world, &|event| lock(&shared).emit(event));
-            if let Some(diagnostic) =
-                scheduler::conclude(Trials { world, ..trials }, experiment, None).value
-            {
+            let conclusion = scheduler::conclude(
+                Trials { world: &Shown(trials.world, &results.emitter()), ..trials },
+                experiment,
+                None,
+            );
+            if let Some(diagnostic) = conclusion.value {
                 results.remark(&workload.name, diagnostic);
             }
         }

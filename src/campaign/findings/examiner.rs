@@ -9,7 +9,6 @@ use crate::campaign::store::run_record::Store;
 use crate::campaign::worlds::shown::Shown;
 use crate::record::{CampaignEvent, RunRecord};
 use crate::report::folder::read_without_messages;
-use crate::sync::lock;
 use chaos::diagnostic::{Diagnostic, Step};
 use chaos::experiment::measurement::{Measurement, measure};
 use chaos::experiment::{Conclusion, Context, Experiment, Lab};
@@ -18,7 +17,7 @@ use chaos::plan::Plan;
 use chaos::shrink::{Goal, Interrupt, Trials};
 use chaos::targets::Targets;
 use chaos::world::World;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// For one experiment in real time, or with `--budget`.
@@ -93,10 +92,8 @@ impl Examiner<'_> {
     ) -> T {
         let (context, stop) = (Arc::new(self.context(run)), &|| self.interrupt.is_set());
         let executor = Trials { world: self.world, targets: self.targets, stop };
-        let shared = Mutex::new(&mut *results);
-        let world = &Shown(self.world, &|event| lock(&shared).emit(event));
         let Conclusion { value, mut trials, is_unfinished } = scheduler::conclude(
-            Trials { world, ..executor },
+            Trials { world: &Shown(self.world, &results.emitter()), ..executor },
             Experiment::new(&context, function),
             self.time_limit(),
         );

@@ -194,12 +194,8 @@ impl Examiner<'_> {
                 (!subject.signature.matches(failure)).then(|| failure.title.headline.clone());
             subject.learn(failure, &accepted);
         }
-        let shared = Mutex::new(results);
-        let execution = Shown(world, &|event| lock(&shared).emit(event)).record_unless(
-            &case.plan,
-            case.execution,
-            stop,
-        );
+        let execution =
+            Shown(world, &results.emitter()).record_unless(&case.plan, case.execution, stop);
         shrunk.cause = explanation(&case.plan, &execution);
         let time = foremost(&case.outcomes).and_then(|violation| violation.time);
         if !shrunk.steps.is_empty() && time.is_some() && time < execution.phases.ready {

@@ -5,6 +5,7 @@ use crate::record::{
     CampaignEnd, CampaignEvent, CampaignStart, Cause, Control, Remark, RunRecord, ShrunkRun, Sink,
 };
 use crate::report::Took;
+use crate::sync::lock;
 use chaos::diagnostic::Diagnostic;
 use chaos::experiment::verification::Verification;
 use chaos_backend_coverage::Coverage;
@@ -13,6 +14,7 @@ use nix::sys::resource::{Usage, UsageWho, getrusage};
 use nix::sys::time::TimeValLike;
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Mutex;
 use std::time::Instant;
 
 /// A campaign that is over.
@@ -66,6 +68,12 @@ impl Results {
         let errors: Vec<_> =
             self.sinks.iter_mut().filter_map(|sink| sink.event(event).err()).collect();
         errors.into_iter().for_each(|error| self.unsaved(error));
+    }
+
+    /// [`Results::emit`] for several threads.
+    pub fn emitter(&mut self) -> impl Fn(&CampaignEvent) + Sync {
+        let shared = Mutex::new(self);
+        move |event| lock(&shared).emit(event)
     }
 
     /// Remembers why something could not be saved. If the disk is full, reports that at once.
