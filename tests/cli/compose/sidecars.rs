@@ -74,3 +74,14 @@ fn a_sidecar_may_wait_for_a_job_and_the_exit_of_an_owner_is_warned_of() {
     let ended = project.run("duration: 1s\nfaults: []", "--exact").code(0);
     assert!(ended.words().contains("`agent` kept its network when `job` exited"), "{ended}");
 }
+
+#[test(slow, needs(Kernel, Program(BUSYBOX)))]
+fn a_restart_of_an_owner_during_the_boot_is_warned_of() {
+    let project = Project::new(
+        "services:
+  web: { image: box, command: sh -c 'mkdir /once && exit 1; exec httpd -f -p 80', expose: [80], restart: always }
+  agent: { image: box, command: sleep 999, network_mode: 'service:web' }",
+    );
+    let ended = project.run("duration: 1s\nfaults: []", "--exact").code(0);
+    assert!(ended.words().contains("`agent` kept its network when `web` restarted"), "{ended}");
+}

@@ -9,6 +9,7 @@ use super::overtime::Overtime;
 use super::services::Services;
 use super::surroundings::Surroundings;
 use super::traffic::Traffic;
+use crate::container::Condition;
 use crate::process::launcher::{Launcher, Site};
 use chaos_core::diagnostic::Diagnostic;
 use chaos_core::driver::{Overdue, Pace, Wait};
@@ -280,9 +281,14 @@ impl Cluster {
 
     /// Docker removes the network of a container that stops, and leaves its sidecars without one.
     pub(super) fn warn_of_sidecars(&mut self, owner: NodeId, event: &str) {
-        let running = self
-            .sidecars(owner)
-            .filter(|node| node.has_processes() && !node.is_killed() && !node.is_over());
+        // The boot holds a sidecar back until its owner listens, which Docker does not.
+        let is_held_back = |node: &Node| {
+            let mut needs = node.service.iter().flat_map(|service| &service.lifecycle.needs);
+            node.starts() == 0 && needs.all(|(_, condition)| *condition == Condition::Started)
+        };
+        let running = self.sidecars(owner).filter(|node| {
+            is_held_back(node) || (node.has_processes() && !node.is_killed() && !node.is_over())
+        });
         for sidecar in Vec::from_iter(running.map(|node| node.id)) {
             let [owner, sidecar] =
                 [owner, sidecar].map(|node| self.context.site.spec.target.names().of(node));
