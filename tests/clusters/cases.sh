@@ -184,13 +184,14 @@ wrap() {
     chmod +x "wrappers/$1"
 }
 
-# The first submission meets a busy cluster. The site has a banner, and the user has a filter.
+# The first submission meets a busy cluster. The site has a banner with numbers, and the user has a filter.
 case_busy() {
     if has_pods; then
         wrap kubectl 'case "$*" in *--filename=-*) ! mkdir once 2>/dev/null || { echo "(Conflict)" >&2; exit 1; } ;;
             *jobs,pods*) ! mkdir polled 2>/dev/null || { echo TLS handshake timeout >&2; exit 1; } esac'
     else
         wrap sbatch 'echo Welcome; ! mkdir once 2>/dev/null || { echo Socket timed out >&2; exit 1; }'
+        sed -i 's/^exec \(.*\)/echo 4000; \1 \&\& echo 5000/' wrappers/sbatch
     fi
     PATH=$PWD/wrappers:$PATH SQUEUE_NAMES=other run 0 slow.yaml --sim -j 1 -n 5
     says 'trying again'

@@ -149,26 +149,45 @@ impl Slurm {
         Ok(all)
     }
 
-    /// Cancels the arrays that run the script of this campaign, but whose numbers never arrived.
+    /// The numbers of the arrays that run the script of this campaign, in the cluster of `any`.
+    fn queued(&self, any: &Job) -> io::Result<BTreeSet<String>> {
+        let (script, user) = (self.campaign.join(SCRIPT), getuid().to_string());
+        let queue =
+            ask(any.command("squeue").args(["--noheader", "--format=%F|%o", "--user", &user]))?;
+        let own = |line: &str| {
+            let (number, command) = line.split_once('|')?;
+            command.starts_with(&*script.to_string_lossy()).then(|| number.to_owned())
+        };
+        Ok(queue.lines().filter_map(own).collect())
+    }
+
+    fn knows(&self, number: &str) -> bool {
+        self.jobs.iter().any(|job| job.number == number)
+    }
+
+    /// Cancels the arrays whose numbers never arrived.
     fn cancel_strays(&self) -> io::Result<()> {
-        let (any, script) =
-            (self.jobs.last().cloned().unwrap_or_default(), self.campaign.join(SCRIPT));
-        let queue = ask(any.command("squeue").args([
-            "--noheader",
-            "--format=%F|%o",
-            "--user",
-            &getuid().to_string(),
-        ]))?;
-        for (number, command) in
-            BTreeSet::from_iter(queue.lines().filter_map(|line| line.split_once('|')))
-        {
-            if command.starts_with(&*script.to_string_lossy())
-                && self.jobs.iter().all(|job| job.number != number)
-            {
+        let any = self.jobs.last().cloned().unwrap_or_default();
+        for number in self.queued(&any)? {
+            if !self.knows(&number) {
                 ask(any.command("scancel").arg(number))?;
             }
         }
         Ok(())
+    }
+
+    /// The job in the output of `sbatch`. A site's wrapper may add a banner, which may have numbers too.
+    fn submitted(&self, printed: &str) -> io::Result<Job> {
+        let jobs = Vec::from_iter(printed.lines().filter_map(|line| Job::parse(line.trim())));
+        let is_ambiguous = jobs.len() > 1;
+        for job in jobs {
+            if !is_ambiguous
+                || (!self.knows(&job.number) && self.queued(&job)?.contains(&job.number))
+            {
+                return Ok(job);
+            }
+        }
+        Err(io::Error::other(format!("sbatch printed `{printed}`")))
     }
 
     /// The array job. A user can read it, and submit it again by hand.
@@ -199,12 +218,7 @@ impl Slurm {
         sbatch.args(self.args.split_whitespace()).arg(script).arg(first.to_string());
         let printed = ask(&mut sbatch)
             .map_err(|error| io::Error::other(format!("sbatch refused the job: {error}")))?;
-        // A site's wrapper may print a banner.
-        let job = printed
-            .lines()
-            .rev()
-            .find_map(|line| Job::parse(line.trim()))
-            .ok_or_else(|| io::Error::other(format!("sbatch printed `{printed}`")))?;
+        let job = self.submitted(&printed)?;
         self.jobs.push(Job { first, ..job.clone() });
         let mut jobs =
             OpenOptions::new().append(true).create(true).open(self.campaign.join(JOBS))?;
