@@ -57,6 +57,7 @@ fn what_is_not_sent_is_named() {
         ("curl localhost\n  -d a", "a line of options"),
         ("curl localhost -d a -F b=c", "one body"),
         ("curl localhost --data-urlencode a@b", "reads no file"),
+        ("curl localhost --data-urlencode $PATH", "the encoding of a variable"),
         ("docker exec a curl localhost/b", "the text before"),
         ("Invoke-WebRequest -Uri localhost", "PowerShell"),
     ] {

@@ -30,6 +30,8 @@ struct Command {
     /// The headers that `-H NAME:` removes.
     removed: Vec<String>,
     data: Option<String>,
+    /// Whether `--data-urlencode` has a variable and no name. A client escapes variables only in a body that has names.
+    has_unnamed_variable: bool,
     form: String,
     is_query: bool,
     is_literal: bool,
@@ -118,7 +120,11 @@ impl Command {
             }
             "--data-binary" => self.append("&", &content(&argument, &['@'], input)?),
             "-d" | "--data" | "--data-raw" => self.append("&", &argument),
-            "--data-urlencode" => self.append("&", &url_encoded(&argument, input)?),
+            "--data-urlencode" => {
+                let field = url_encoded(&argument, input)?;
+                self.has_unnamed_variable |= field.contains("${") && !field.contains('=');
+                self.append("&", &field);
+            }
             "-F" | "--form" => self.form += &part(&argument, input)?,
             "--json" => {
                 self.imply("content-type", "application/json".to_owned());
@@ -180,6 +186,10 @@ impl Command {
             request.target.push(if request.target.contains('?') { '&' } else { '?' });
             request.target += query;
         } else if let Some(body) = data {
+            if self.has_unnamed_variable {
+                let part = "the encoding of a variable without a name in `--data-urlencode`";
+                request.left_out.push(part.to_owned());
+            }
             body.trim().clone_into(&mut request.body);
             // A server that accepts JSON as a form ignores its type, so it needs no header in the workload.
             if !body.is_empty() && !request.body.starts_with(['{', '[']) {
