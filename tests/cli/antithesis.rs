@@ -260,21 +260,23 @@ fn a_check_must_end_in_an_exit_or_repeat() {
     for (script, code) in [
         (format!("{stop} 2; {work}; done"), 2),
         (format!("{stop} 3600; {stop} 1; always true; {work}; done"), 2),
-        (format!("{stop} 2; always true; {work}; done"), 2),
+        (format!("{stop} 2; always true; {work}; done & sleep 17; {stop} 2"), 2),
         (format!("{work}; done & sleep 17; {stop} 60; always true; sleep 18; always false"), 1),
         (format!("{work}; {stop} 60; always true; done"), 0),
     ] {
         let keys = "duration: 3s\ntimeouts: { operation: 20s }";
-        run(&with_main_driver(&format!("always true; sleep 1; {script}"), keys), "--exact")
-            .code(code);
+        let home = with_main_driver(&format!("always true; sleep 1; {script}"), keys);
+        run(&home, "--exact --no-shrink").code(code);
     }
 }
 
 #[test(slow, needs(Kernel, Program(BUSYBOX)))]
 fn a_check_is_awaited_without_a_template() {
-    for (check, code) in [("always true", 0), ("always false", 1), ("true", 2)] {
-        let start =
-            format!("{ALWAYS}\n{SETUP}\nsleep 8; $ANTITHESIS_STOP_FAULTS 40; sleep 30; {check}");
+    // The earliest request precedes the end of the boot.
+    for (delay, check, code) in [(8, "always true", 0), (0, "always false", 1), (8, "true", 2)] {
+        let start = format!(
+            "{ALWAYS}\n{SETUP}\nsleep {delay}; $ANTITHESIS_STOP_FAULTS 40; sleep 30; {check}"
+        );
         let home = project(&start, &[], " }\nduration: 10s\nfaults: []");
         run(&home, "--exact --no-shrink").code(code);
     }

@@ -295,7 +295,7 @@ diagnostics! {
     /// Commands of a test template were killed or skipped in every run.
     Warning "commands-unfinished" CommandsUnfinished { commands: Vec<String> }
     => ("these commands finished in no run: {}", quoted(commands, '`')),
-    fix: "Raise `duration`, or inject fewer kills";
+    fix: "Unless a run names another cause, raise `duration` or inject fewer kills";
 
     /// A test command exited with 0, but no test runner reported a test.
     Warning "exit-code-only" ExitCodeOnly

@@ -409,6 +409,7 @@ fn sums(tally: &Tally, end: &CampaignEnd, paint: Paint) -> String {
         _ if *operations == OperationCounts::default()
             && end.start.workloads.iter().any(|workload| !workload.clientless)
             && *invalid + *valid == 0
+            && end.runs.cases.assertions().iter().all(|assertion| assertion.held == 0)
             && tally.faults.attempted == 0
             && tally.mean > Nanos::ZERO =>
         {

@@ -1,6 +1,7 @@
 //! Decides whether a program that has stopped the faults, and still runs, has finished its check.
 //!
 //! An assertion alone does not show that: a check may evaluate one, and then poll for ever for a server that never recovers.
+//! SDKs report only the first evaluation of an assertion, so a repeated check is finished by the request of the next one.
 
 use chaos_core::facts::notes::AssertionKind;
 use chaos_node::Nanos;
@@ -16,19 +17,20 @@ pub struct QuietRequests {
 
 #[derive(Clone, Copy, Default)]
 struct Check {
-    began: Nanos,
+    last_request: Nanos,
+    /// Whether an assertion lies between the first request and the last.
+    is_repeated: bool,
+    /// Since the first request.
     has_assertion: bool,
+    /// Since the last request.
     has_always: bool,
-    /// The last request that followed an assertion.
-    repeated: Option<Nanos>,
 }
 
-/// The time that chaos gave a program to exit.
+/// The time in which chaos waits for the end of a check.
 #[derive(Clone, Copy)]
 pub struct Wait {
-    /// A request after this time shows that it keeps checking.
-    pub recent: Nanos,
-    pub ended: Nanos,
+    pub began: Nanos,
+    pub now: Nanos,
     pub expects_exit: bool,
 }
 
@@ -43,13 +45,18 @@ pub enum Unfinished {
 impl QuietRequests {
     pub fn request(&mut self, now: Nanos, until: Nanos) {
         self.until = self.until.max(until);
-        let check = self.check.get_or_insert(Check { began: now, ..Check::default() });
-        check.repeated = check.has_assertion.then_some(now);
+        let has_assertion = self.check.is_some_and(|check| check.has_assertion);
+        self.check = Some(Check {
+            last_request: now,
+            is_repeated: has_assertion,
+            has_assertion,
+            has_always: false,
+        });
     }
 
-    pub fn evaluated(&mut self, kind: AssertionKind) {
+    pub fn evaluated(&mut self, kind: AssertionKind, holds: bool) {
         if let Some(check) = &mut self.check {
-            check.has_assertion = true;
+            check.has_assertion |= holds || kind != AssertionKind::Sometimes;
             check.has_always |=
                 matches!(kind, AssertionKind::Always | AssertionKind::AlwaysOrUnreachable);
         }
@@ -60,15 +67,16 @@ impl QuietRequests {
         self.check = None;
     }
 
-    pub fn check_began(&self) -> Option<Nanos> {
-        self.check.map(|check| check.began)
+    /// When it last asked after the setup.
+    pub fn last_check(&self) -> Option<Nanos> {
+        self.check.map(|check| check.last_request)
     }
 
     pub fn unfinished(&self, wait: Wait) -> Option<Unfinished> {
         match self.check {
             Some(Check { has_assertion: false, .. }) => Some(Unfinished::NoAssertion),
-            Some(Check { repeated: Some(time), .. }) if time >= wait.recent => None,
-            _ if self.until > wait.ended => Some(Unfinished::InPeriod),
+            Some(check) if check.is_repeated && check.last_request > wait.began => None,
+            _ if self.until > wait.now => Some(Unfinished::InPeriod),
             Some(_) if wait.expects_exit => Some(Unfinished::NoExit),
             Some(Check { has_always: false, .. }) => Some(Unfinished::NoAlways),
             _ => None,
@@ -81,7 +89,7 @@ impl Unfinished {
         let what = match self {
             Unfinished::NoAssertion => "then neither exited nor evaluated a new assertion",
             Unfinished::InPeriod => "did not exit, and its quiet period outlasted the run",
-            Unfinished::NoExit => "then neither exited nor kept asking for quiet periods",
+            Unfinished::NoExit => "then neither exited nor asked for another quiet period",
             Unfinished::NoAlways => "then neither exited nor evaluated a new `always`",
         };
         let advice = match self {
@@ -99,19 +107,20 @@ impl Unfinished {
 
 #[cfg(test)]
 mod tests {
-    use super::AssertionKind::{self, Always, Reachable};
+    use super::AssertionKind::{self, Always, Reachable, Sometimes};
     use super::Unfinished::{self, InPeriod, NoAlways, NoAssertion, NoExit};
     use super::{Nanos, QuietRequests, Wait};
 
-    /// Each period has its start, its end and its assertions. Returns the result at 100 s if an exit is expected, and if not.
+    /// Each period has its start, its end and its assertions, of which a `sometimes` is false. Returns the result of
+    /// a wait from 50 to 100 s if an exit is expected, and if not.
     fn decide(periods: &[(u64, u64, &[AssertionKind])]) -> [Option<Unfinished>; 2] {
         let mut requests = QuietRequests::default();
         for &(start, end, kinds) in periods {
             requests.request(Nanos::from_secs(start), Nanos::from_secs(end));
-            kinds.iter().for_each(|kind| requests.evaluated(*kind));
+            kinds.iter().for_each(|kind| requests.evaluated(*kind, *kind != Sometimes));
         }
-        let [recent, ended] = [50, 100].map(Nanos::from_secs);
-        [true, false].map(|expects_exit| requests.unfinished(Wait { recent, ended, expects_exit }))
+        let [began, now] = [50, 100].map(Nanos::from_secs);
+        [true, false].map(|expects_exit| requests.unfinished(Wait { began, now, expects_exit }))
     }
 
     #[test]
@@ -123,10 +132,10 @@ mod tests {
     }
 
     #[test]
-    fn only_a_recent_request_after_an_assertion_shows_that_checks_repeat() {
+    fn a_further_request_finishes_a_check_that_has_an_assertion() {
         assert_eq!(decide(&[(1, 5, &[Reachable]), (90, 120, &[])]), [None; 2]);
-        assert_eq!(decide(&[(1, 5, &[Always]), (20, 25, &[])]), [Some(NoExit), None]);
-        assert_eq!(decide(&[(1, 5, &[]), (90, 120, &[])]), [Some(NoAssertion); 2]);
+        assert_eq!(decide(&[(1, 5, &[Always]), (20, 25, &[])]), [Some(NoExit), Some(NoAlways)]);
+        assert_eq!(decide(&[(1, 5, &[Sometimes]), (90, 120, &[])]), [Some(NoAssertion); 2]);
         assert_eq!(decide(&[(90, 120, &[Always])]), [Some(InPeriod); 2]);
     }
 }

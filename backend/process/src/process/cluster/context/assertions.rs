@@ -75,7 +75,10 @@ impl Assertions {
 
     fn add(&mut self, node: NodeId, record: Record) -> Option<Hit> {
         self.has_sdk |= !matches!(record, Record::StopFaults(_));
-        self.is_set_up |= record == Record::SetupComplete;
+        if record == Record::SetupComplete && !self.is_set_up {
+            self.is_set_up = true;
+            self.end_setup();
+        }
         let (assertion, hit) = match record {
             Record::Declared(assertion) => (assertion, None),
             Record::Hit(hit) => (hit.assertion.clone(), Some(hit)),
@@ -85,9 +88,11 @@ impl Assertions {
             }
             Record::SetupComplete | Record::Other => return None,
         };
-        if hit.is_some() {
+        if let Some(hit) = &hit {
             *self.evaluations.entry(node).or_default() += 1;
-            self.requests.entry(node).and_modify(|requests| requests.evaluated(assertion.kind));
+            self.requests
+                .entry(node)
+                .and_modify(|requests| requests.evaluated(assertion.kind, hit.holds));
         }
         let (message, kind) = (assertion.message.clone(), assertion.kind);
         (self.declared.len() <= MOST).then_some(())?;
@@ -98,6 +103,10 @@ impl Assertions {
     /// The driver has had its turn since the last read, so the quiet periods have begun.
     pub fn acknowledge(&mut self) {
         self.inboxes.iter_mut().for_each(Inbox::acknowledge);
+    }
+
+    pub fn end_setup(&mut self) {
+        self.requests.values_mut().for_each(QuietRequests::end_setup);
     }
 
     /// Whether any program has written a record.

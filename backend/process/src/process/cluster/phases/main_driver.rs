@@ -12,7 +12,7 @@ use crate::process::sockets::segments_sent;
 use chaos_core::facts::notes::{CommandEnd, CommandResult, Note};
 use chaos_core::plan::Plan;
 use chaos_core::plan::template::{COMMAND_TIMEOUT, CommandKind, Template};
-use chaos_node::NodeId;
+use chaos_node::{Nanos, NodeId};
 use tokio::time::sleep;
 
 /// The connections of `first_` may send so many TCP segments while they close.
@@ -30,7 +30,6 @@ pub(super) struct MainDriver {
 
 /// Runs the `first_` command, and returns the drivers that it lets begin.
 pub(super) async fn begin(cluster: &mut Cluster, plan: &Plan) -> Result<Vec<MainDriver>, String> {
-    end_setup(cluster);
     let Some(commands) = &plan.template else { return Ok(Vec::new()) };
     let mut nodes = Vec::new();
     for node in (1..=plan.nodes).map(NodeId) {
@@ -51,7 +50,7 @@ pub(super) async fn begin(cluster: &mut Cluster, plan: &Plan) -> Result<Vec<Main
     if !nodes.is_empty() {
         cluster.context.read_assertions();
     }
-    end_setup(cluster);
+    cluster.context.assertions.end_setup();
     let driver = |node| MainDriver {
         node,
         evaluations: cluster.context.assertions.evaluations(node),
@@ -59,10 +58,6 @@ pub(super) async fn begin(cluster: &mut Cluster, plan: &Plan) -> Result<Vec<Main
         late_segments: None,
     };
     Ok(nodes.into_iter().map(driver).collect())
-}
-
-fn end_setup(cluster: &mut Cluster) {
-    cluster.context.assertions.requests.values_mut().for_each(QuietRequests::end_setup);
 }
 
 fn requests(cluster: &Cluster, node: NodeId) -> Option<&QuietRequests> {
@@ -75,19 +70,17 @@ pub(super) async fn await_checks(cluster: &mut Cluster, plan: &Plan) -> Result<(
         return Ok(());
     }
     // The plan's timeout is meant for requests, so it can only extend the wait.
-    let (recent, limit) = (cluster.now(), plan.timeouts.operation);
+    let limit = plan.timeouts.operation.max(COMMAND_TIMEOUT);
     for (node, earlier) in cluster.context.assertions.requests.clone() {
         let left = earlier.until.saturating_sub(cluster.now());
         match &mut cluster.node(node).service {
-            Some(service) if earlier.check_began().is_some() => service.begin_driving(),
+            Some(service) if earlier.last_check().is_some() => service.begin_driving(),
             _ => continue,
         }
         let is_over = |cluster: &Cluster| cluster.has_crashed() || cluster.nodes[node].is_over();
-        cluster.until(sleep(left.min(COMMAND_TIMEOUT).max(limit).into()), is_over).await?;
-        cluster.context.read_assertions();
-        let wait = Wait { recent, ended: cluster.now(), expects_exit: false };
-        if !is_over(cluster)
-            && let Some(unfinished) = cluster.context.assertions.requests[&node].unfinished(wait)
+        cluster.until(sleep(left.min(limit).into()), is_over).await?;
+        if let Some(unfinished) = await_check(cluster, node, limit, false).await?
+            && !is_over(cluster)
         {
             cluster.inconclusive(unfinished.reason(&plan.target.names().of(node)));
         }
@@ -95,8 +88,29 @@ pub(super) async fn await_checks(cluster: &mut Cluster, plan: &Plan) -> Result<(
     Ok(())
 }
 
-fn has_ending(plan: &Plan) -> bool {
-    plan.template.as_ref().is_some_and(Template::has_ending)
+/// Gives the check that a node has begun until `limit` after its request to finish.
+async fn await_check(
+    cluster: &mut Cluster,
+    node: NodeId,
+    limit: Nanos,
+    expects_exit: bool,
+) -> Result<Option<Unfinished>, String> {
+    cluster.context.read_assertions();
+    let began = cluster.now();
+    let unfinished = |cluster: &Cluster| {
+        if service(&cluster.nodes[node]).is_done {
+            return None;
+        }
+        requests(cluster, node)?.unfinished(Wait { began, now: cluster.now(), expects_exit })
+    };
+    let is_over = |cluster: &Cluster| cluster.has_crashed() || unfinished(cluster).is_none();
+    if let Some(request) = requests(cluster, node).and_then(QuietRequests::last_check)
+        && !is_over(cluster)
+    {
+        cluster.until(sleep((request + limit).saturating_sub(began).into()), is_over).await?;
+        cluster.context.read_assertions();
+    }
+    Ok(unfinished(cluster))
 }
 
 fn segments(cluster: &Cluster, node: NodeId) -> u64 {
@@ -117,27 +131,22 @@ pub(super) async fn finish(
     if drivers.is_empty() {
         return Ok(());
     }
+    let has_ending = plan.template.as_ref().is_some_and(Template::has_ending);
     cluster.context.read_assertions();
-    if has_ending(plan) {
+    if has_ending {
         // The main process may only keep the container alive for that command.
         drivers.retain(|driver| driver.has_worked(cluster) || cluster.nodes[driver.node].is_over());
     }
-    let began = cluster.now();
     await_exits(cluster, plan, &mut drivers).await?;
-    // A check that began during that wait gets a whole one.
-    if drivers.iter().any(|driver| {
-        requests(cluster, driver.node).and_then(QuietRequests::check_began) > Some(began)
-            && driver.unfinished(cluster, plan).is_some()
-    }) {
-        await_exits(cluster, plan, &mut drivers).await?;
-    }
-    // The last command is the check for a process that never exits, unless that has begun its own.
-    drivers.retain(|driver| {
-        !(has_ending(plan) && driver.is_awaited(cluster))
-            || driver.unfinished(cluster, plan).is_some()
-    });
+    let limit = if plan.checks.is_empty() { Nanos::ZERO } else { plan.timeouts.operation };
     for driver in drivers {
-        let result = driver.result(cluster, plan);
+        let expects_exit = !has_ending && !driver.is_endless(cluster);
+        let unfinished = await_check(cluster, driver.node, limit, expects_exit).await?;
+        // The last command is the check for a process that never exits, unless that has begun its own.
+        if has_ending && driver.is_awaited(cluster) && unfinished.is_none() {
+            continue;
+        }
+        let result = driver.result(cluster, plan, unfinished);
         record(cluster, driver.node, plan.target.names().of(driver.node), result);
     }
     Ok(())
@@ -162,7 +171,6 @@ async fn await_exits(
             cluster.until(sleep((plan.timeouts.operation / 2).into()), is_over).await?;
         }
     }
-    cluster.context.read_assertions();
     Ok(())
 }
 
@@ -201,17 +209,6 @@ impl MainDriver {
             && !cluster.nodes[self.node].is_over()
     }
 
-    /// Call it after [`await_exits`].
-    fn unfinished(&self, cluster: &Cluster, plan: &Plan) -> Option<Unfinished> {
-        if service(&cluster.nodes[self.node]).is_done {
-            return None;
-        }
-        let ended = cluster.now();
-        let recent = ended.saturating_sub(plan.timeouts.operation / 2);
-        let expects_exit = !self.is_endless(cluster) && !has_ending(plan);
-        requests(cluster, self.node)?.unfinished(Wait { recent, ended, expects_exit })
-    }
-
     fn has_asserted(&self, cluster: &Cluster) -> bool {
         cluster.context.assertions.evaluations(self.node) > self.evaluations
     }
@@ -221,9 +218,13 @@ impl MainDriver {
             || segments(cluster, self.node) > self.segments + CLOSING_SEGMENTS
     }
 
-    fn result(&self, cluster: &Cluster, plan: &Plan) -> CommandResult {
+    fn result(
+        &self,
+        cluster: &Cluster,
+        plan: &Plan,
+        unfinished: Option<Unfinished>,
+    ) -> CommandResult {
         let (limit, name) = (plan.timeouts.operation, plan.target.names().of(self.node));
-        let unfinished = self.unfinished(cluster, plan);
         let still_works = self
             .late_segments
             .is_some_and(|earlier| segments(cluster, self.node) > earlier + CLOSING_SEGMENTS);
