@@ -33,6 +33,8 @@ from benches.hunt.benchmark.generic import DATE
 
 FLAGS = f"-n 500 --fail-fast --seed 1 --dates-from {DATE} -j 1"
 FAILED_RUN = re.compile(r"(run|seed) \d+.*: ")
+# The tests' worker slows down to save CPU time, and would then miss its deadline even with the fix.
+KEEP_POLLING = "sed -i 's/ if time.monotonic() < STARTED + 30 else 30//' jobs.py"
 COMPILE_RACE = "cc -g -O1 -pthread -o race race.c"
 
 
@@ -55,7 +57,7 @@ def planted(name: str, server: str, bug: str) -> Failure:
 FAILURES = [
     Failure("stale-read", "examples/raft", f"run raft.yaml --exact {FLAGS}", "sed -i '/elif command.startswith/,+1d' raft.py"),
     planted("elections", "raft", "term-not-saved"),
-    Failure("lost-job", "tests/cli/findings", f"run w.yaml --exact {FLAGS}", "echo > bugs", "echo no-lease > bugs"),
+    Failure("lost-job", "tests/cli/findings", f"run w.yaml --exact {FLAGS}", "echo > bugs", f"echo no-lease > bugs; {KEEP_POLLING}"),
     planted("storage", "recovery", "torn-tail-kept"),
     Failure("compose-crash", "benches/loop/compose", f"run compose.yaml --exact --images box.tar {FLAGS}", "sed -i 's/ || exit 1//' monitor.sh"),
     Failure("race", "benches/loop/race", f"test {FLAGS} -- ./race", f"sed -i 's/lock = 0/lock = 1/' race.c; {COMPILE_RACE}", COMPILE_RACE),
