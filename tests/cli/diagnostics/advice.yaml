@@ -264,7 +264,7 @@ processes:
   - code: commands-unfinished
     workload: '{ target: { run: busybox httpd -f -p 80, port: 80, templates: t }, nodes: 1, duration: 1s, faults: [] }'
     script: template parallel_driver_a 'sleep 2'; template eventually_b true; run --exact
-    advice: { Raise `duration`: [1s, 4s] }
+    advice: { raise `duration`: [1s, 4s] }
   - code: nothing-logged
     workload: |
       target: { run: echo up >log; sleep 999, client: { missing: none, command: { get: 'sh get ${key}', put: 'sh put ${key} ${value}' } } }
