@@ -13,7 +13,7 @@ const OWN_VARIABLE: &str = "CHAOS_LOG";
 /// A bare level such as `debug` is meant for the program under test.
 fn is_ours(directive: &&str) -> bool {
     let name = directive.trim().split(['=', ':']).next().unwrap_or_default();
-    ["chaos", "chaos_cli", "chaos_backend", "chaos_backend_process"].contains(&name)
+    ["chaos", "chaos_cli"].contains(&name) || name.starts_with("chaos_backend")
 }
 
 #[allow(clippy::disallowed_methods, reason = "the log reads the environment and the clock")]
@@ -45,7 +45,7 @@ pub(crate) fn start() {
 /// A filter that names only chaos would hide all lines of a program that inherits it.
 #[cfg(backend)]
 fn separate(ours: &str, others: &str) {
-    use chaos_backend::sys::process::{remove_env, set_env};
+    use chaos_backend_sys::process::{remove_env, set_env};
     // It fails only in a program that embeds chaos and has threads, which cannot start clusters either.
     let _ = set_env([(OWN_VARIABLE, ours), (VARIABLE, others)]);
     if others.is_empty() {

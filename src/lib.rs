@@ -30,7 +30,6 @@ pub mod report;
 mod secrets;
 #[cfg(backend)]
 pub mod server;
-mod sync;
 #[doc(hidden)]
 pub mod targets;
 #[cfg(backend)]

@@ -25,13 +25,13 @@ struct chaos_loop {
 	unsigned long long slice, address, stack, code, time;
 };
 
-/* The start of an IP packet between two nodes, and its fate: see chaos/core/src/facts/capture/mod.rs. */
+/* The start of an IP packet between two nodes, and its fate: see chaos/plan/src/facts/capture/mod.rs. */
 struct chaos_packet {
 	unsigned long long header, sent, arrived, again, from, to, is_forged, length;
 	unsigned char bytes[576];
 };
 
-/* What varies in a run. backend/src/exact/settings.rs writes it, and explains it. */
+/* What varies in a run. backend/exact/src/settings.rs writes it, and explains it. */
 struct chaos_settings {
 	unsigned long long preempts, strategy;
 	unsigned long long pauses, pauses_are_events, slow_ns, stall_ns, directories, reads, ports;

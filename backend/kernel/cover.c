@@ -5,7 +5,7 @@
  * Linux must not notice them. So they are in the page cache, where they need no copy of a page, and host.c answers their
  * traps. They are an invalid opcode, because each int3 belongs to breakpoints.c. All state is private memory of the host,
  * which a fork inherits and which outlives the guest's processes. Nothing here allocates Linux's memory, reads its clock
- * or sleeps. backend/src/exact/coverage.rs is the other side.
+ * or sleeps. backend/exact/src/coverage.rs is the other side.
  */
 
 #include <linux/magic.h>

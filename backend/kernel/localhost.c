@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Exact runs: translates the addresses of a cluster that shares its localhost, by the same rules as
- * backend/process/src/process/middlebox/localhost.rs.
+ * backend/switch/src/middlebox/localhost.rs.
  *
  * A packet for another node's port is diverted from the loopback device to the node's wire. It gets the nodes' own
  * addresses when it enters the switch, and those that its receiver expects at the end of the receiver's wire. So the

@@ -29,14 +29,14 @@ enum { PLUG = 0xc500, AWAIT, FORECAST, RECALL, SHARE, CONTACT };
 #define MOST_ENDPOINTS 256
 #define MOST_PASSAGES 4096
 #define MOST_BYTES (128 << 20)
-/* The same as in chaos/core/src/network/links.rs. */
+/* The same as in chaos/network/src/links.rs. */
 #define LONGEST_QUEUE (250 * NSEC_PER_MSEC)
 #define LONGEST_TRANSMISSION NSEC_PER_SEC
 
 /* In the place of a time: the frame is dropped, is not held back, or has no copy. */
 #define NONE U64_MAX
 
-/* What happens to one frame, in nanoseconds: see `Passage` in chaos/core/src/network/links.rs. */
+/* What happens to one frame, in nanoseconds: see `Passage` in chaos/network/src/links.rs. */
 struct passage {
 	u64 delay, hold, copy, bandwidth, resets;
 };
@@ -171,7 +171,7 @@ static struct sk_buff *rst(struct sk_buff *like, unsigned int to, const struct i
 	return frame;
 }
 
-/* If it is a TCP segment with data, sends an RST to both ends. The same as backend/process/src/process/middlebox/reset.rs. */
+/* If it is a TCP segment with data, sends an RST to both ends. The same as backend/switch/src/middlebox/reset.rs. */
 static bool reset(struct link *link, struct sk_buff *frame, u64 at)
 {
 	u32 from = (link - links) / plugged.count, to = (link - links) % plugged.count;
@@ -197,7 +197,7 @@ static bool reset(struct link *link, struct sk_buff *frame, u64 at)
 	return true;
 }
 
-/* The same as `Link::deliver` in chaos/core/src/network/links.rs. */
+/* The same as `Link::deliver` in chaos/network/src/links.rs. */
 static void carry(struct link *link, struct sk_buff *frame, const struct passage *passage)
 {
 	u64 sent = sent_at(frame), hold = passage->hold == NONE ? 0 : passage->hold, alone, at, again;

@@ -7,6 +7,9 @@ use std::process::Command;
 use std::{env, io};
 
 fn main() -> io::Result<()> {
+    if env::var("CARGO_CFG_TARGET_OS").as_deref() != Ok("linux") {
+        return Ok(());
+    }
     compile(
         "antithesis/voidstar.c",
         "libvoidstar.so",

@@ -58,7 +58,7 @@ class Result:
 
 
 def execute(command: cases.Command, folder: Path, result: Result) -> None:
-    output, environment = folder / "output", os.environ | {"RUST_LOG": "chaos_backend::exact::world::run=debug"}
+    output, environment = folder / "output", os.environ | {"RUST_LOG": "chaos_backend_exact::world::run=debug"}
     with output.open("w") as log, subprocess.Popen(command.words, cwd=command.directory, env=environment, stdout=log, stderr=log) as process:
         used, start, earlier_trials = 0.0, 0.0, 0
         try:

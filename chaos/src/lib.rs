@@ -29,16 +29,22 @@ pub mod shrink;
 #[allow(clippy::disallowed_methods, reason = "an edge: it reads workloads and the environment")]
 mod simulation;
 
-#[doc(hidden)]
-pub use chaos_core::{
-    check, client, clock, crash_reports, diagnostic, driver, election, facts, faults, finding,
-    interrupt, nemesis, network, notation, plan, properties, secret_names, secrets, stack_trace,
-    story, targets, testing, text, workload, world,
-};
 pub use chaos_node as node;
 pub use chaos_property as property;
 pub use chaos_replicated as replicated;
 pub use simulation::{Simulation, sim};
+#[doc(hidden)]
+pub use {
+    chaos_check::{check, finding, properties, story, testing},
+    chaos_client as client,
+    chaos_network::{self as network, clock},
+    chaos_plan::{
+        crash_reports, diagnostic, election, facts, faults, interrupt, notation, plan,
+        secret_names, secrets, stack_trace, targets, text,
+    },
+    chaos_run::{driver, nemesis, world},
+    chaos_workload as workload,
+};
 
 #[cfg(test)]
 fn test_targets() -> targets::Targets {

@@ -1,19 +1,16 @@
-//! The modules of `chaos-core` and `chaos` import only what is below them. Tests may import anything.
+//! The modules of a crate import only what is below them. Tests may import anything. Cargo orders the crates.
 
 #![allow(clippy::disallowed_methods, clippy::unwrap_used, reason = "it reads the sources")]
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// From the bottom, one layer on each line. A module may import those that precede it.
+/// From the bottom. A module may import those that precede it.
 const LAYERS: &str = "
-    text escapes quantities clock interrupt names secret_names secrets property world_kind diagnostic
-    network notation faults client
-    plan targets
-    crash_reports election facts stack_trace
-    nemesis driver
-    properties check world finding story
-    workload testing
+    text escapes quantities interrupt names secret_names secrets property world_kind diagnostic
+    notation faults plan targets validation crash_reports election facts stack_trace
+    properties check finding story
+    nemesis driver world
     search experiment shrink seeds simulation";
 
 fn rank(module: &str) -> Option<usize> {
@@ -51,8 +48,11 @@ fn is_separator(character: char) -> bool {
 #[test]
 fn no_module_imports_upwards() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let modules = entries(&root.join("src")).chain(entries(&root.join("core/src")));
-    let modules = Vec::from_iter(modules.filter(|path| !path.ends_with("lib.rs")));
+    let crates = ["plan/src", "check/src", "run/src", "src"];
+    let mut modules = Vec::from_iter(crates.iter().flat_map(|path| entries(&root.join(path))));
+    modules.retain(|path| {
+        !["lib", "testing", "tests"].iter().any(|name| path.file_stem().unwrap() == *name)
+    });
     let mut found = Vec::new();
     for path in &modules {
         let module = path.file_stem().unwrap().to_str().unwrap();

@@ -32,6 +32,7 @@
 //! | 74 | the disk fails: at once, because it is unknown what is durable |
 //! | 101 | the node panics: at once, and what was not synced is lost |
 
+#![cfg(target_os = "linux")]
 #![allow(
     clippy::disallowed_methods,
     reason = "an edge: it runs nodes on sockets, clocks and files"

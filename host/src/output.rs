@@ -9,7 +9,7 @@
 //! Three more lines have a meaning: [`READY`], [`REACHED`] and [`SENT`].
 
 use super::HostError;
-use chaos_core::network::Sent;
+use chaos_network::Sent;
 use chaos_node::{Nanos, Observation};
 use nix::errno::Errno;
 use serde::{Deserialize, Serialize};
@@ -26,7 +26,7 @@ pub const READY: &str = "@chaos-ready";
 pub const REACHED: &str = "@chaos-reached ";
 
 /// The prefix of a line with the number of messages that the node has sent to its peers since it
-/// started, as [`chaos_core::network::Sent`]. A node prints it after every turn in which it sent
+/// started, as [`chaos_network::Sent`]. A node prints it after every turn in which it sent
 /// something, if its configuration asks for that, which scripts that count messages do.
 pub const SENT: &str = "@chaos-sent ";
 

@@ -7,7 +7,6 @@
 
 use super::worlds::shown::Show;
 use crate::record::CampaignEvent;
-use crate::sync::lock;
 use chaos::driver::RunStatus;
 use chaos::experiment::{Conclusion, Experiment, Purpose, Trial, TrialId};
 use chaos::facts::Recorded;
@@ -17,6 +16,7 @@ use chaos::shrink::Trials;
 use chaos::world::{Batch, OpenedFiles};
 use chaos_checker::Budget;
 use chaos_node::Nanos;
+use chaos_os::sync::lock;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};

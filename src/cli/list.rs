@@ -4,6 +4,7 @@ use super::check::transactions::Subject;
 use super::exit::{ExitCode, Failure};
 use super::say::say;
 use crate::campaign::shipped;
+use chaos::check::PropertyExt;
 use chaos::faults::Kind as FaultKind;
 use chaos::plan::{NO_MODEL, Property};
 use chaos::targets::Targets;

@@ -1,6 +1,7 @@
 //! The records of single runs.
 
 use super::cases::AssertionResult;
+use chaos::check::PropertyExt;
 use chaos::check::control::Diagnosis;
 use chaos::check::{
     Costs, Outcome, Property, Reactions, Recovery, Status, Verdict, Violation, ViolationKind,

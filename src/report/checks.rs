@@ -2,6 +2,7 @@
 
 use super::words;
 use crate::record::{CampaignEnd, Status};
+use chaos::check::PropertyExt;
 use chaos::plan::Property;
 use std::collections::BTreeMap;
 

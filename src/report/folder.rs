@@ -25,7 +25,6 @@ use crate::record::{SavedFailure, ShrunkRun, Status};
 #[cfg(backend)]
 use crate::why::Finding;
 use chaos::check::{Outcome, foremost};
-use chaos::client::Clients;
 use chaos::facts::capture::Capture;
 use chaos::facts::{Recorded, compat};
 use chaos::plan::by_session;
@@ -282,7 +281,7 @@ fn verdict(run: &Run<'_>) -> VerdictFile {
             ExactFile { repeat, kernel, programs }
         }),
         node_cpu: run.execution.node_cpu,
-        clients: Some(Clients::of(run.plan).count()),
+        clients: Some(run.plan.client_numbers().count()),
         nodes: run.execution.nodes.iter().map(line).collect(),
     }
 }
@@ -290,7 +289,7 @@ fn verdict(run: &Run<'_>) -> VerdictFile {
 /// How far the sessions of a client are apart in a saved history. Folders from before that was saved have the numbers
 /// of their world.
 fn clients(plan: &Plan, verdict: &VerdictFile) -> u64 {
-    let all = Clients::of(plan).count();
+    let all = plan.client_numbers().count();
     verdict.clients.unwrap_or(if WorldKind::named(&verdict.world) == WorldKind::Sim {
         all
     } else {

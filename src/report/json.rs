@@ -13,11 +13,13 @@ use crate::record::{
     CampaignEnd, CampaignEvent, Cluster, Finding, Fixed, MarkCount, Recurrence, Regression,
     Reported, RunRecord, Sink, State, Tally, Tried,
 };
+use chaos::check::PropertyExt;
 use chaos::check::{Outcome, Reactions};
 use chaos::diagnostic::Severity;
 use chaos::experiment::verification::Verification;
 use chaos::facts::notes::{Assertion, ServiceKind};
 use chaos::plan::Property;
+use chaos::properties::PropertySchema;
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::io::{self, Write};
@@ -142,6 +144,7 @@ struct DiagnosticReport {
 /// A property in all runs.
 #[derive(Serialize, JsonSchema)]
 struct CheckReport {
+    #[schemars(with = "PropertySchema")]
     property: Property,
     checked: u64,
     /// What `checked` counts, such as `operation`.
@@ -186,6 +189,7 @@ struct Counts {
 struct WorkloadReport {
     name: String,
     /// The property that the workload is expected to violate.
+    #[schemars(with = "Option<PropertySchema>")]
     expect: Option<Property>,
     /// Why it is unknown although its runs are valid.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -208,6 +212,7 @@ struct FindingReport {
     workload: String,
     property: String,
     /// The properties that its runs violated as a consequence.
+    #[schemars(with = "Vec<PropertySchema>")]
     consequences: Vec<Property>,
     /// The violation of its counterexample in a sentence.
     sentence: String,
@@ -247,6 +252,7 @@ struct FailureReport {
     /// The property and the kind of evidence, without names and numbers.
     kind: String,
     /// The violated property.
+    #[schemars(with = "PropertySchema")]
     property: Property,
     /// The violation of the example in a sentence.
     sentence: String,

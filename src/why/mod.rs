@@ -11,7 +11,6 @@ pub use curve::{Interval, Tally};
 pub use finding::{Finding, injected, of};
 
 use crate::platform::exact::Exact;
-use crate::sync::lock;
 use chaos::check::{Violation, ViolationKind};
 use chaos::driver::Keep;
 use chaos::experiment::vary::{Fork, reschedule};
@@ -22,6 +21,7 @@ use chaos::shrink::{Deadline, Interrupt};
 use chaos::world::{Batch, World};
 use chaos_checker::Budget;
 use chaos_node::{Nanos, NodeId, Rng};
+use chaos_os::sync::lock;
 use curve::{Curve, Search};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;

@@ -1,8 +1,8 @@
 //! Runs clusters of processes and containers, on the host or inside the guest of an exact run.
 //!
-//! This is the part of `chaos-backend` that handles each message of a run, so every profile optimizes it. Nothing here is a
-//! stable API.
+//! Nothing here is a stable API.
 
+#![cfg(target_os = "linux")]
 #![allow(unreachable_pub, reason = "`pub` says what a module offers to the others")]
 #![allow(missing_docs, reason = "only `chaos-backend` uses it")]
 
@@ -14,9 +14,6 @@ pub mod container;
 pub mod image;
 #[allow(clippy::disallowed_methods, reason = "an edge: it runs clusters of real processes")]
 pub mod process;
-pub mod sync;
-#[allow(clippy::disallowed_methods, reason = "an edge: it makes system calls")]
-pub mod sys;
 
 use chaos_backend_formats::{compose, test_output};
 use chaos_host as host;

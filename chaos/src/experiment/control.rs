@@ -4,6 +4,7 @@
 
 use super::lab::{Lab, Purpose};
 use super::vary::on_behalf_of;
+use crate::check::PropertyExt;
 use crate::check::control::{self, Cause, Diagnosis};
 use crate::check::{Property, Violation, foremost};
 use crate::diagnostic::Diagnostic;

@@ -2,6 +2,7 @@
 
 use super::lab::{Lab, Purpose, Series};
 use super::vary::{self, Fork};
+use crate::check::PropertyExt;
 use crate::finding::needs::{Need, Needs, strongest};
 use crate::finding::{Case, Failure, Signature};
 use crate::plan::Plan;
@@ -139,7 +140,8 @@ fn shorten(
             *plan = super::vary::until(plan, end);
         }
         if !violation.property.is_timed() && plan.baseline.overtime.is_some() {
-            plan.limit_overtime(whole.overtime_to_show(
+            plan.limit_overtime(crate::check::overtime_to_show(
+                whole,
                 Some(violation.property),
                 Some(seen),
                 execution,

@@ -19,14 +19,12 @@ mod startup;
 mod sweep;
 #[cfg(test)]
 mod tests;
-mod trials;
 
 pub(crate) use feedback::patterns_begun;
 pub use feedback::{Progress, feedback};
 pub use list::NAME as LIST;
 pub(crate) use patterns::simulated as simulated_patterns;
 pub use sweep::{NAME as SWEEP, length as sweep_length};
-pub use trials::{Found, Trials};
 
 use crate::diagnostic::Diagnostic;
 use crate::facts::machine_log::Sighting;

@@ -17,13 +17,14 @@ mod script;
 mod shrinker;
 #[cfg(test)]
 mod tests;
+mod trials;
 
 pub use crate::interrupt::Interrupt;
-pub use crate::search::Trials;
 pub use deadline::Deadline;
 pub use goal::Goal;
 pub use replays::{another_seed, measure};
 pub use shrinker::PassLog;
+pub use trials::{Found, Trials};
 
 use crate::check::{Property, ViolationKind};
 use crate::experiment::{Rate, vary};
@@ -115,9 +116,12 @@ pub fn shrink_to(
         },
         repeats: replays::repeats(rate),
         overtime: match world.kind() {
-            WorldKind::Exact => {
-                plan.overtime_to_show(property, failed.evidence.time, &failed.execution)
-            }
+            WorldKind::Exact => crate::check::overtime_to_show(
+                &plan,
+                property,
+                failed.evidence.time,
+                &failed.execution,
+            ),
             WorldKind::Sim | WorldKind::Processes => Nanos::MAX,
         },
     };

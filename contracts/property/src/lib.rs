@@ -1,7 +1,7 @@
 //! The contract between a property and the runs that it judges.
 //!
 //! A property is a [`Definition`]: its name, what it demands, and a check, which is a pure function
-//! from a [`Run`] to a [`Verdict`]. The general ones are part of the tool, in `chaos/core/src/properties`. A
+//! from a [`Run`] to a [`Verdict`]. The general ones are part of the tool, in `chaos/check/src/properties`. A
 //! property that only makes sense for one system stands in that system's crate, which lists it in a
 //! `PROPERTIES` constant; `src/targets.rs` of the tool adds these lists.
 //!

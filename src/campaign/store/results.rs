@@ -5,11 +5,11 @@ use crate::record::{
     CampaignEnd, CampaignEvent, CampaignStart, Cause, Control, Remark, RunRecord, ShrunkRun, Sink,
 };
 use crate::report::Took;
-use crate::sync::lock;
 use chaos::diagnostic::Diagnostic;
 use chaos::experiment::verification::Verification;
 use chaos_backend_coverage::Coverage;
 use chaos_node::Nanos;
+use chaos_os::sync::lock;
 use nix::sys::resource::{Usage, UsageWho, getrusage};
 use nix::sys::time::TimeValLike;
 use std::collections::BTreeMap;

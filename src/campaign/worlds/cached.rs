@@ -1,11 +1,11 @@
 //! Keeps recent exact executions. The stages that examine a finding often start from the plan that the last one ended with.
 
-use crate::sync::lock;
 use chaos::driver::RunStatus;
 use chaos::facts::Recorded;
 use chaos::plan::Plan;
 use chaos::world::{Batch, OpenedFiles, World, WorldKind};
 use chaos_node::Nanos;
+use chaos_os::sync::lock;
 use std::collections::VecDeque;
 use std::sync::Mutex;
 

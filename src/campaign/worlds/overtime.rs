@@ -8,7 +8,6 @@
 use super::needs::WorldNeeds;
 use crate::campaign::config::options::WorldOptions;
 use crate::output::print_error;
-use crate::sync::lock;
 use chaos::check::misses_time_limit;
 use chaos::diagnostic::Diagnostic;
 use chaos::driver::Overdue;
@@ -24,6 +23,7 @@ use chaos::targets::Targets;
 use chaos::text;
 use chaos::world::{Batch, World, WorldKind};
 use chaos_node::Nanos;
+use chaos_os::sync::lock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, Weak};
 use std::thread::{self, Scope};

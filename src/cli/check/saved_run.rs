@@ -5,6 +5,7 @@ use super::transactions::Subject;
 use super::{Answer, Options, budget, by_model, headed, note, unknown, valid, violated};
 use crate::cli::exit::{Blame, ExitCode, Failure};
 use crate::report::folder::read_without_messages;
+use chaos::check::PropertyExt;
 use chaos::check::{Outcome, Status, Verdict};
 use chaos::diagnostic::Diagnostic;
 use chaos::plan::{NO_MODEL, Plan, Property};

@@ -11,6 +11,7 @@ use super::say::say;
 use crate::campaign::remote;
 use crate::report;
 use chaos::check::Property;
+use chaos::check::PropertyExt;
 use chaos::diagnostic::{CODES, Code, Severity};
 use chaos::workload;
 use clap::{Command, CommandFactory};

@@ -5,7 +5,9 @@ mod kernel;
 mod workloads;
 mod world;
 
-pub use chaos_backend::{antithesis, compose, container, exact, image, process};
+pub use chaos_backend_exact as exact;
+pub use chaos_backend_formats::compose;
+pub use chaos_backend_process::{antithesis, container, image, process};
 pub use chaos_host as host;
 pub use containers::image_files;
 pub use workloads::{check_target, complete, targets, workload_text};

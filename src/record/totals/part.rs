@@ -4,6 +4,7 @@ use super::chosen::{Group, Place, Shared};
 use super::tally::Tally;
 use super::times::Times;
 use crate::record::run::{Injections, OperationCounts, RunRecord, Services};
+use chaos::check::PropertyExt;
 use chaos::check::{Property, Reactions, Status, Verdict, Violation, ViolationKind, foremost};
 use chaos::client::Completion;
 use chaos::diagnostic::Diagnostic;

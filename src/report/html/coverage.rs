@@ -3,6 +3,7 @@
 use crate::record::{CampaignEnd, Service, Status, VictimRoles};
 use crate::report::checks::{Checked, checks};
 use crate::report::{cases, words};
+use chaos::check::PropertyExt;
 use chaos::facts::notes::ServiceKind;
 use chaos::faults::Kind;
 use chaos::text;

@@ -11,7 +11,6 @@ use crate::report::words;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use chaos::check::{self, Violation};
-use chaos::client::Clients;
 use chaos::facts::LogLine;
 use chaos::story::{
     Operation, Outcome, elections, followed, leases, nodes, outage_name, outages, roles,
@@ -178,7 +177,7 @@ impl Data {
         sorted.sort_by_key(|operation| operation.call);
         let guilty = &violation.map_or(Vec::new(), |violation| run.blamed(violation, operations));
         let names = run.names();
-        let clients = Clients::of(run.plan).count();
+        let clients = run.plan.client_numbers().count();
         Data {
             nodes,
             names: names.services().to_vec(),

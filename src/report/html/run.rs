@@ -6,6 +6,7 @@ use super::data::Data;
 use super::{Stage, machine, page, steps, with_code};
 use crate::record::Status;
 use crate::report::words;
+use chaos::check::PropertyExt;
 use chaos::check::{Fact, Outcome, Verdict, Violation};
 use chaos::finding::failures;
 use chaos::plan::{Names, Property};

@@ -14,11 +14,11 @@ use super::words;
 use crate::record::{
     CampaignEnd, CampaignEvent, CampaignStart, RunRecord, ShrunkRun, Sink, Status,
 };
-use crate::sync::lock;
 use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::plan::Property;
 use chaos::text;
 use chaos::text::Paint;
+use chaos_os::sync::lock;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use progress::Progress;
 use std::collections::BTreeSet;

@@ -6,9 +6,9 @@
 use super::Learned;
 use super::greeting::Greeting;
 use super::response::Response;
-use crate::sync::lock;
 use chaos::plan::http::Protocol;
 use chaos::text::whole_lines;
+use chaos_os::sync::lock;
 use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;

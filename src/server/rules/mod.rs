@@ -37,10 +37,10 @@ pub(super) use client::connect;
 pub(super) use command::Commands;
 pub(crate) use request::preview;
 
-use crate::sync::lock;
 use chaos::plan::LeaderHints;
 use chaos::plan::setup::DetailedStep;
 use chaos_node::Value;
+use chaos_os::sync::lock;
 use chaos_system::Place;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;

@@ -6,9 +6,9 @@
 use super::client::RuleClient;
 use super::redirect;
 use super::response::Response;
-use crate::sync::lock;
 use chaos::plan::lookup::{NEXT, rule};
 use chaos_node::{Op, Reply, Value};
+use chaos_os::sync::lock;
 use std::io;
 
 const MOST_PAGES: usize = 10_000;

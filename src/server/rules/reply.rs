@@ -8,12 +8,12 @@ use super::response::{Response, pointer};
 use super::result;
 use super::step::Step;
 use super::submit::CONFIRM;
-use crate::sync::lock;
 use chaos::plan::http::{Locator, Protocol, Rule};
 use chaos::plan::lookup::{CREATE, captures, handles, needs_handle, offers, rule};
 use chaos::plan::matcher::Matcher;
 use chaos_node::behaviour::{Api, Returns};
 use chaos_node::{Op, Reply, SUBMIT, Value};
+use chaos_os::sync::lock;
 use chaos_system::Refused;
 use std::io;
 

@@ -4,11 +4,11 @@ use super::client::RuleClient;
 use super::request::filled;
 use super::response::Response;
 use super::session::Session;
-use crate::sync::lock;
 use chaos::plan::http::{Condition, PLACEHOLDERS, Rule, names};
 use chaos::plan::lookup::rule;
 use chaos_node::behaviour::Probe;
 use chaos_node::{Op, Reply, SUBMIT, Value};
+use chaos_os::sync::lock;
 use std::io;
 
 pub(super) const CONFIRM: &str = SUBMIT.read;

@@ -2,7 +2,7 @@
 
 use super::server::{Behaviour, Server};
 use chaos::check::NO_TRAFFIC;
-use chaos::client::{Attempt, Sessions};
+use chaos::client::Attempt;
 use chaos::driver::{Booted, Command, Driver, Event};
 use chaos::facts::Recorded;
 use chaos::faults::Order;
@@ -29,7 +29,7 @@ struct Cluster {
 
 pub(super) fn execute(plan: &Plan, profile: Profile, behaviour: Behaviour) -> Recorded {
     let booted = Booted {
-        sessions: Sessions::of(plan),
+        sessions: plan.sessions(),
         limits: |_| None,
         profile,
         can: &|_| true,

@@ -1,8 +1,8 @@
 //! What a runner has reported, whatever its format. [`Results`](super::results::Results) folds these events.
 
 use super::scope::Scope;
-use chaos_core::facts::notes::TestOutcome;
 use chaos_node::Nanos;
+use chaos_plan::facts::notes::TestOutcome;
 
 #[derive(Debug)]
 pub(super) enum TestEvent {

@@ -7,7 +7,7 @@ use super::Reader;
 use super::events::{Evidence, TestEvent};
 use super::results::{MOST_RUNNING, Results};
 use super::words::{LONGEST_MESSAGE, brief, outcome};
-use chaos_core::facts::notes::TestOutcome::{Failed, Skipped};
+use chaos_plan::facts::notes::TestOutcome::{Failed, Skipped};
 use serde::Deserialize;
 use std::borrow::Cow;
 use std::collections::BTreeMap;

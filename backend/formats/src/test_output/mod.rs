@@ -35,10 +35,10 @@ mod words;
 pub use go::without_framing;
 pub use results::Unfinished;
 
-use chaos_core::crash_reports::{CrashScanner, Report, without_colours};
-use chaos_core::facts::notes::TestResult;
-use chaos_core::plan::LoggedCrashes;
 use chaos_node::Nanos;
+use chaos_plan::crash_reports::{CrashScanner, Report, without_colours};
+use chaos_plan::facts::notes::TestResult;
+use chaos_plan::plan::LoggedCrashes;
 use events::{Evidence, TestEvent};
 use results::{Case, Results};
 use serde::Deserialize;
@@ -327,7 +327,7 @@ LARGEST_REPORT >> 20
     }
 
     /// The worst result of each subtest that was not skipped.
-    pub fn subtests(&self) -> BTreeMap<String, chaos_core::facts::notes::TestOutcome> {
+    pub fn subtests(&self) -> BTreeMap<String, chaos_plan::facts::notes::TestOutcome> {
         self.sources().flat_map(|results| results.subtests.clone()).collect()
     }
 

@@ -5,7 +5,7 @@ use super::events::TestEvent;
 use super::libtest::Panics;
 use super::results::Results;
 use super::words::count;
-use chaos_core::facts::notes::TestOutcome::{Failed, Passed, Skipped};
+use chaos_plan::facts::notes::TestOutcome::{Failed, Passed, Skipped};
 
 #[derive(Default)]
 pub(super) struct Nextest {

@@ -7,7 +7,7 @@ use super::events::TestEvent;
 use super::results::{MOST_RUNNING, Results};
 use super::scope::{Namesakes, Outline, Scope};
 use super::words::{before_time, number};
-use chaos_core::facts::notes::TestOutcome::{Passed, Skipped};
+use chaos_plan::facts::notes::TestOutcome::{Passed, Skipped};
 
 #[derive(Default)]
 pub(super) struct Node {

@@ -4,7 +4,7 @@ use super::Reader;
 use super::events::TestEvent;
 use super::results::Results;
 use super::words::{count, number, outcome};
-use chaos_core::facts::notes::TestOutcome::Skipped;
+use chaos_plan::facts::notes::TestOutcome::Skipped;
 
 #[derive(Default)]
 pub(super) struct Pytest {

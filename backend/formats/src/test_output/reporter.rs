@@ -4,8 +4,8 @@ use super::Runner;
 use super::events::{Evidence, TestEvent};
 use super::scope::Scope;
 use super::words::seconds;
-use chaos_core::crash_reports::without_colours;
-use chaos_core::facts::notes::TestOutcome;
+use chaos_plan::crash_reports::without_colours;
+use chaos_plan::facts::notes::TestOutcome;
 use serde::Deserialize;
 
 /// Without a name, the start or the end of the runner. Without an outcome, the start of a test.

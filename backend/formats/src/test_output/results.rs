@@ -3,10 +3,10 @@
 use super::events::{Evidence, TestEvent};
 use super::scope::Scope;
 use super::words::brief;
-use chaos_core::facts::notes::TestOutcome::{self, Failed, Skipped};
-use chaos_core::facts::notes::TestResult;
-use chaos_core::text::shortened;
 use chaos_node::Nanos;
+use chaos_plan::facts::notes::TestOutcome::{self, Failed, Skipped};
+use chaos_plan::facts::notes::TestResult;
+use chaos_plan::text::shortened;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 

@@ -6,7 +6,7 @@ use super::node::is_file;
 use super::results::Results;
 use super::scope::{Namesakes, Outline};
 use super::words::number;
-use chaos_core::facts::notes::TestOutcome::{Failed, Passed, Skipped};
+use chaos_plan::facts::notes::TestOutcome::{Failed, Passed, Skipped};
 
 #[derive(Default)]
 pub(super) struct Tap {

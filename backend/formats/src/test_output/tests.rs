@@ -1,5 +1,5 @@
 use super::{Diagnosis, TestScanner, without_framing};
-use chaos_core::facts::notes::TestOutcome;
+use chaos_plan::facts::notes::TestOutcome;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 

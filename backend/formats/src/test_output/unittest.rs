@@ -4,7 +4,7 @@ use super::Reader;
 use super::events::TestEvent;
 use super::results::Results;
 use super::words::number;
-use chaos_core::facts::notes::TestOutcome::{Passed, Skipped};
+use chaos_plan::facts::notes::TestOutcome::{Passed, Skipped};
 
 #[derive(Default)]
 pub(super) struct Unittest {

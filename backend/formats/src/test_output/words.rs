@@ -1,8 +1,8 @@
 //! Parses the words and numbers that many runners print alike.
 
-use chaos_core::facts::notes::TestOutcome::{self, Failed, Passed, Skipped};
-use chaos_core::text::shortened;
 use chaos_node::Nanos;
+use chaos_plan::facts::notes::TestOutcome::{self, Failed, Passed, Skipped};
+use chaos_plan::text::shortened;
 
 pub(super) const LONGEST_MESSAGE: usize = 300;
 

@@ -3,8 +3,8 @@
 //! An assertion alone does not show that: a check may evaluate one, and then poll for ever for a server that never recovers.
 //! SDKs report only the first evaluation of an assertion, so a repeated check is finished by the request of the next one.
 
-use chaos_core::facts::notes::AssertionKind;
 use chaos_node::Nanos;
+use chaos_plan::facts::notes::AssertionKind;
 
 /// The requests of one node for quiet periods.
 #[derive(Clone, Copy, Default)]

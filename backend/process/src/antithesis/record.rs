@@ -1,8 +1,8 @@
 //! Reads the records of the SDKs, protocol 1.1.0: one JSON object in each line.
 
-use chaos_core::facts::notes::{Assertion, AssertionKind, Hit};
-use chaos_core::text::shortened;
 use chaos_node::Nanos;
+use chaos_plan::facts::notes::{Assertion, AssertionKind, Hit};
+use chaos_plan::text::shortened;
 use serde::Deserialize;
 use serde_json::Value;
 

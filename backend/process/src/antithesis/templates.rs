@@ -2,9 +2,9 @@
 
 use crate::container::{Container, Manifest, Source};
 use crate::image::Store;
-use chaos_core::plan::server::{RolePlan, ServerPlan};
-use chaos_core::plan::template::{CommandKind, Templates};
-use chaos_core::workload::{TemplateFile, Workload};
+use chaos_plan::plan::server::{RolePlan, ServerPlan};
+use chaos_plan::plan::template::{CommandKind, Templates};
+use chaos_workload::{TemplateFile, Workload};
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -86,7 +86,7 @@ struct Found {
 }
 
 impl Found {
-    /// See [`Template::is_main_driver`](chaos_core::plan::template::Template::is_main_driver). A file that does not run may have
+    /// See [`Template::is_main_driver`](chaos_plan::plan::template::Template::is_main_driver). A file that does not run may have
     /// been meant as the driver.
     fn has_main_driver(&self) -> bool {
         self.warnings.is_empty()

@@ -1,12 +1,12 @@
 //! Reads the Compose project of a workload from the disk, and makes a role of each service.
 
 use crate::compose::{self, Condition, Project, Selection, Service};
-use chaos_core::faults::Kind;
-use chaos_core::notation::did_you_mean;
-use chaos_core::plan::MOST_NODES;
-use chaos_core::plan::server::{ComposePlan, Mistake, PublishedPort, RolePlan};
-use chaos_core::targets;
 use chaos_node::Nanos;
+use chaos_plan::faults::Kind;
+use chaos_plan::notation::did_you_mean;
+use chaos_plan::plan::MOST_NODES;
+use chaos_plan::plan::server::{ComposePlan, Mistake, PublishedPort, RolePlan};
+use chaos_plan::targets;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf, absolute};

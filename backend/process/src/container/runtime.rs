@@ -12,9 +12,9 @@
 
 use super::manifest::{Container, Hook, User};
 use super::{root, ulimits};
-use crate::sys::container::{limit_capabilities, reset_signal};
-use crate::sys::process::{PidFd, exit_now, fork};
 use anyhow::{Context, anyhow};
+use chaos_backend_sys::container::{limit_capabilities, reset_signal};
+use chaos_backend_sys::process::{PidFd, exit_now, fork};
 use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::resource::{Resource, setrlimit};
 use nix::sys::signal::{SigSet, Signal, kill, raise};

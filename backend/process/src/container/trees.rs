@@ -3,7 +3,7 @@
 use super::Manifest;
 use crate::image::{Digest, Store};
 use crate::process::{Ids, OVERLAY_WORK};
-use crate::sys::container::attach_loop;
+use chaos_backend_sys::container::attach_loop;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use std::fs::{self, File};
 use std::io;

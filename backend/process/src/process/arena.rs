@@ -4,24 +4,24 @@
 //! again. So each network is used over and over: an [`Arena`] is a lease of one of the [`Slot`]s
 //! that [`Arenas`] keeps.
 
-use super::addresses::{
-    Addresses, Fixed, LocalPorts, MOST_NODES, MOST_SLOTS, Ports, collides, on_loopback, on_wire,
-};
 use super::fork_server::Forking;
-use super::middlebox::{Middlebox, SharedLocalhost};
 use super::namespaces::{NamespaceThread, Netns, own_network};
 use super::node::{Base, Body, NodeCommand, NodeProcess, start};
-use super::relay::{RelayThread, Relays};
 use super::rewiring::Rewiring;
-use super::rtnl::Rtnl;
 use super::stderr::StderrThread;
-use super::switch::{Port, SharedLinks, Switch};
 use super::wire;
 use crate::host::true_time;
-use crate::sync::lock;
-use chaos_core::facts::capture::Capture;
-use chaos_core::network::{Endpoint, Links};
+use chaos_backend_switch::addresses::{
+    Addresses, Fixed, LocalPorts, MOST_NODES, MOST_SLOTS, Ports, collides, on_loopback, on_wire,
+};
+use chaos_backend_switch::middlebox::{Middlebox, SharedLocalhost};
+use chaos_backend_switch::relay::{RelayThread, Relays};
+use chaos_backend_switch::rtnl::Rtnl;
+use chaos_backend_switch::switch::{Port, SharedLinks, Switch};
+use chaos_network::{Endpoint, Links};
 use chaos_node::{Nanos, NodeId, Options};
+use chaos_os::sync::lock;
+use chaos_plan::facts::capture::Capture;
 use chaos_system::Place;
 use socket2::{Domain, Protocol, Socket, Type};
 use std::collections::BTreeMap;

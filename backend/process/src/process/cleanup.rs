@@ -10,7 +10,7 @@
 
 use super::family::children;
 use super::namespaces::Netns;
-use crate::sys::process::{daemonize, fork};
+use chaos_backend_sys::process::{daemonize, fork};
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::sys::prctl::set_name;

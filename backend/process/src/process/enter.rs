@@ -7,7 +7,7 @@ use super::ids::Mapping;
 use super::namespaces::{self, Netns, Refusal, is_privileged};
 use super::node::Base;
 use crate::host::true_time;
-use crate::sys::process::thread_count;
+use chaos_backend_sys::process::thread_count;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use serde::{Deserialize, Serialize};
 use std::fs::DirBuilder;

@@ -8,8 +8,8 @@
 
 use super::namespaces::{NamespaceThread, Netns};
 use super::node::{Kind, NodeCommand, Started};
-use crate::sys::descriptors;
-use crate::sys::process::fork_sibling;
+use chaos_backend_sys::descriptors;
+use chaos_backend_sys::process::fork_sibling;
 use nix::sched::{CloneFlags, setns};
 use nix::sys::signal::{Signal, killpg};
 use nix::sys::socket::{

@@ -4,7 +4,7 @@
 //! add the *subordinate* ids that `/etc/subuid` and `/etc/subgid` grant. They must run outside the namespace.
 
 use super::namespaces::is_privileged;
-use crate::sys::user_namespace::unshare_user;
+use chaos_backend_sys::user_namespace::unshare_user;
 use nix::unistd::{User, geteuid, getgid, getuid};
 use std::ffi::OsStr;
 use std::fs;

@@ -4,9 +4,9 @@
 //! terminal would end that, but loggers change their format for one. So each runtime gets its own setting, as with `stdbuf`.
 
 use super::preloading::{add_word, install, preload};
-use chaos_core::plan::ClusterSpec;
-use chaos_core::plan::server::ClientRules;
 use chaos_node::NodeId;
+use chaos_plan::plan::ClusterSpec;
+use chaos_plan::plan::server::ClientRules;
 use object::read::elf::ElfFile64;
 use object::{Endianness, Object, ObjectSection, ReadCache};
 use std::collections::BTreeMap;

@@ -19,7 +19,7 @@
 //! ```
 //!
 //! The kernel forwards TCP on healthy links: see `bypass`. Each other frame waits in the packet socket until
-//! the switch's only thread reads it, asks the cluster's [`Links`](chaos_core::network::Links) about it,
+//! the switch's only thread reads it, asks the cluster's [`Links`](chaos_network::Links) about it,
 //! and sends it on, delays it or drops it. So a cut can be one-way, works for any program, and
 //! needs no firewall. All nodes have the same hardware address and need no ARP, so only the `middlebox`
 //! rewrites frames. Frames are carried with their offload header: a node's write of 64 KiB crosses as one
@@ -36,9 +36,7 @@
 //! to nodes directly, a connection through a cut still opens (and carries nothing), and a process
 //! that left its node's process group is not found.
 
-mod addresses;
 mod arena;
-mod bypass;
 mod cleanup;
 #[cfg_attr(not(target_arch = "x86_64"), path = "no_clocks.rs")]
 mod clocks;
@@ -52,24 +50,18 @@ pub mod launcher;
 mod line_buffering;
 mod load;
 mod localhost;
-mod loopback;
-mod middlebox;
 mod namespaces;
 mod node;
-mod offload;
 mod preloading;
 mod pressure;
 mod processes;
 mod python_coverage;
 mod recording;
-mod relay;
 mod rewiring;
-mod rtnl;
 mod sizes;
 mod sockets;
 mod stat;
 mod stderr;
-mod switch;
 mod syncs;
 mod terminal;
 mod throttle;
@@ -79,8 +71,8 @@ mod volumes;
 mod waits;
 mod wire;
 
-pub use addresses::{Addresses, MOST_SLOTS};
 pub use arena::{Arena, ArenaError, Arenas};
+pub use chaos_backend_switch::addresses::{Addresses, MOST_SLOTS};
 pub use clocks::Clocks;
 pub use doctor::{Finding, container_ids, diagnose};
 pub use enter::{EnterError, Isolation, enter, enter_with_ids};

@@ -5,9 +5,9 @@
 //! that fails. The tester itself takes only steps that the child could take.
 
 use super::ids::{Gated, Mapping};
-use super::rtnl::{End, FIRST_DEVICE, LOOPBACK, Rtnl};
-use crate::sys::packet::PacketSocket;
-use crate::sys::process::{exit_now, fork};
+use chaos_backend_switch::rtnl::{End, FIRST_DEVICE, LOOPBACK, Rtnl};
+use chaos_backend_sys::packet::PacketSocket;
+use chaos_backend_sys::process::{exit_now, fork};
 use nix::errno::Errno;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, setns, unshare};

@@ -4,12 +4,13 @@ use super::cluster::{Overtime, execute_with};
 use super::launcher::Launcher;
 use super::pressure::Pressure;
 use super::{Arenas, Recording, Throttle};
-use chaos_core::driver::RunStatus;
-use chaos_core::facts::Recorded;
-use chaos_core::facts::notes::Note;
-use chaos_core::plan::{Plan, TargetPlan};
-use chaos_core::world::{Batch, World, WorldKind};
+use chaos_backend_events::{Tasks, block_on};
 use chaos_node::Nanos;
+use chaos_plan::facts::Recorded;
+use chaos_plan::facts::notes::Note;
+use chaos_plan::plan::{Plan, TargetPlan};
+use chaos_run::driver::RunStatus;
+use chaos_run::world::{Batch, World, WorldKind};
 use std::io;
 use std::path::PathBuf;
 use std::rc::Rc;
@@ -18,7 +19,7 @@ use std::thread::{self, Scope};
 use std::time::{Duration, Instant};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
-use tokio::task::{AbortHandle, JoinSet, LocalSet, spawn_local};
+use tokio::task::{AbortHandle, spawn_local};
 
 /// The launcher of each target.
 pub type Launchers = Vec<(TargetPlan, Arc<dyn Launcher>)>;
@@ -98,23 +99,23 @@ impl Processes {
         scope: &'scope Scope<'scope, '_>,
     ) {
         // A run keeps its place until it is checked, so that checks take part in the throttling.
-        let mut tasks: JoinSet<Option<Run>> = JoinSet::new();
+        let mut tasks: Tasks<Option<Run>> = Tasks::default();
         let mut running: Vec<Running> = Vec::new();
         let mut sample = spawn_local(Pressure::sample());
         loop {
-            while self.throttle().admits(tasks.len()) {
+            while self.throttle().admits(tasks.count()) {
                 let Some((number, plan)) = batch.next() else { break };
                 let (arenas, launcher, limit) =
                     (self.arenas.clone(), self.launcher(&plan), self.run_timeout);
                 let (plan, overtime) = (Arc::new(plan), Rc::<Overtime>::default());
-                let task = tasks.spawn_local({
+                let task = tasks.spawn(Box::pin({
                     let (plan, overtime) = (Plan::clone(&plan), overtime.clone());
                     async move {
                         let (execution, recording) =
                             execute_with(&plan, &arenas, launcher, limit, overtime).await;
                         Some(Run { number, plan, execution, recording })
                     }
-                });
+                }));
                 running.push(Running {
                     number,
                     plan,
@@ -127,7 +128,7 @@ impl Processes {
             let ended = tokio::select! {
                 biased;
                 pressure = &mut sample => {
-                    self.throttle().measured(pressure.expect("it is not cancelled"), tasks.len());
+                    self.throttle().measured(pressure.expect("it is not cancelled"), tasks.count());
                     sample = spawn_local(Pressure::sample());
                     Ok(None)
                 }
@@ -146,10 +147,10 @@ impl Processes {
                         batch.ended(run.number, run.plan, run.execution);
                         let _ = done.send(());
                     });
-                    tasks.spawn_local(async move {
+                    tasks.spawn(Box::pin(async move {
                         checked.await.expect("a panic while a run was checked");
                         None
-                    });
+                    }));
                 }
                 Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
                 Ok(None) | Err(_) => {}
@@ -190,8 +191,7 @@ impl World for Processes {
     }
 
     fn execute(&self, batch: &dyn Batch) {
-        let tasks = LocalSet::new();
-        thread::scope(|scope| tasks.block_on(&self.runtime, self.drive(batch, scope)));
+        thread::scope(|scope| block_on(&self.runtime, self.drive(batch, scope)));
     }
 
     fn record(&self, _: &Plan, execution: Recorded) -> Recorded {

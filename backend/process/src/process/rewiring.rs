@@ -1,10 +1,11 @@
 //! Changes of a cluster's network during one run: the default routes of containers, and their IP and MAC addresses.
 //! The next run uses the same namespaces, so all is undone at the end.
 
-use super::addresses::{Fixed, of_endpoint, of_node};
-use super::rtnl::{Change, Route, Rtnl};
-use super::wire::{NODE_MAC, own_device, replace_address};
-use chaos_core::network::Endpoint;
+use super::wire::{own_device, replace_address};
+use chaos_backend_switch::addresses::{Fixed, of_endpoint, of_node};
+use chaos_backend_switch::devices::NODE_MAC;
+use chaos_backend_switch::rtnl::{Change, Route, Rtnl};
+use chaos_network::Endpoint;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::Ipv4Addr;

@@ -1,8 +1,8 @@
 //! How much memory an exact run has, and how large its disks are. Only what is used costs something.
 
 use crate::container::Manifest;
-use chaos_core::notation::units::Bytes;
-use chaos_core::plan::TargetPlan;
+use chaos_plan::notation::units::Bytes;
+use chaos_plan::plan::TargetPlan;
 
 const LEAST_MEMORY: u64 = 2 << 30;
 /// Linux needs a sixtieth of the memory to manage it, so limits do not raise it further.

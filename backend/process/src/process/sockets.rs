@@ -1,8 +1,8 @@
 //! The TCP sockets of a node's processes.
 
-use super::loopback::is_placeholder;
 use crate::container::NAME_SERVER;
-use crate::sys::process::PidFd;
+use chaos_backend_switch::loopback::is_placeholder;
+use chaos_backend_sys::process::PidFd;
 use nix::errno::Errno;
 use socket2::{Socket, Type};
 use std::collections::BTreeSet;

@@ -1,6 +1,6 @@
 //! Reads the standard error of processes, and keeps its end.
 
-use crate::sync::lock;
+use chaos_os::sync::lock;
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTimeout};

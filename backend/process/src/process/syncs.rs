@@ -12,8 +12,8 @@
 //! A process can have only one listener, so this one also responds to the `statfs` of containers with [limits](cgroup).
 
 use crate::container::cgroup;
-use crate::sys::process::{niceness, schedule_promptly};
-use crate::sys::seccomp::{self, Listener};
+use chaos_backend_sys::process::{niceness, schedule_promptly};
+use chaos_backend_sys::seccomp::{self, Listener};
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use std::fs;

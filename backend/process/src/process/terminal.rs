@@ -1,6 +1,6 @@
 //! A pseudo-terminal as the standard output of a process.
 
-use crate::sys::process::resize_terminal;
+use chaos_backend_sys::process::resize_terminal;
 use nix::fcntl::OFlag;
 use nix::pty::{posix_openpt, ptsname_r, unlockpt};
 use nix::sys::termios::{SetArg, cfmakeraw, tcgetattr, tcsetattr};

@@ -5,7 +5,7 @@
 //! in consecutive pages form one range, which may consist of several writes.
 
 use super::volumes::OVERLAY_WORK;
-use crate::sys::disk::UnsyncedPage;
+use chaos_backend_sys::disk::UnsyncedPage;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};

@@ -20,12 +20,12 @@
 //! * tears or fails a write of the file system's metadata, so it always mounts and never turns read-only;
 //! * shows a restarted node cached pages whose write-back has failed, or reports that failure to it.
 
-pub(crate) use crate::sys::disk::{Device, Settings, Status};
+pub(crate) use chaos_backend_sys::disk::{Device, Settings, Status};
 
 use super::unsynced::{self, Before, Damage};
-use crate::sys::disk::{Pattern, shut_down};
-use chaos_core::faults::power_cut::Files;
+use chaos_backend_sys::disk::{Pattern, shut_down};
 use chaos_node::Rng;
+use chaos_plan::faults::power_cut::Files;
 use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, fallocate};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};

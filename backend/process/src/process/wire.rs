@@ -1,11 +1,12 @@
 //! The wires of one cluster: a network namespace for each node, each linked to the switch's.
 
-use super::addresses::{Fixed, LocalPorts, MOST_NODES, of_endpoint, programs};
-use super::loopback::Loopback;
 use super::namespaces::Netns;
-use super::rtnl::{Change, End, FIRST_DEVICE, LOOPBACK, Route, Rtnl};
-use crate::sys::packet::PacketSocket;
-use chaos_core::network::Endpoint;
+use chaos_backend_switch::addresses::{Fixed, LocalPorts, MOST_NODES, of_endpoint, programs};
+use chaos_backend_switch::devices::{NODE_MAC, device};
+use chaos_backend_switch::loopback::Loopback;
+use chaos_backend_switch::rtnl::{Change, End, FIRST_DEVICE, LOOPBACK, Route, Rtnl};
+use chaos_backend_sys::packet::PacketSocket;
+use chaos_network::Endpoint;
 use std::io;
 use std::net::Ipv4Addr;
 use std::os::fd::AsFd;
@@ -23,9 +24,6 @@ pub(super) struct Wires {
     pub(super) loopbacks: Vec<Loopback>,
 }
 
-/// The MAC address of the clients and of all nodes but [containers](super::rewiring). Without ARP, a device sends to its
-/// own address. The switch's devices have another one, so that the kernel there ignores the frames.
-pub(super) const NODE_MAC: [u8; 6] = [0x02, 0, 0, 0, 0, 0x01];
 const SWITCH_MAC: [u8; 6] = [0x02, 0, 0, 0, 0, 0x02];
 const MTU: u32 = 1_500;
 /// Whatever fits a loopback device must fit the wire that continues it.
@@ -33,19 +31,9 @@ const LOOPBACK_MTU: u32 = 65_535;
 const PREFIX: u8 = 24;
 const NODE_DEVICE: u32 = FIRST_DEVICE;
 
-/// The device of an endpoint in the switch's namespace.
-pub(super) fn device(endpoint: Endpoint) -> u32 {
-    FIRST_DEVICE + u32::from(endpoint.0)
-}
-
 /// The device of an endpoint in its own namespace. The clients of all slots share theirs.
 pub(super) fn own_device(slot: u8, endpoint: Endpoint, nodes: u16) -> u32 {
     if endpoint.0 == nodes { FIRST_DEVICE + u32::from(slot) } else { NODE_DEVICE }
-}
-
-/// The endpoint of a device in the switch's namespace.
-pub(super) fn endpoint(device: u32) -> Option<Endpoint> {
-    u16::try_from(device.checked_sub(FIRST_DEVICE)?).ok().map(Endpoint)
 }
 
 /// Makes the wires of a cluster, on the [`NamespaceThread`](super::namespaces::NamespaceThread).

@@ -1,11 +1,12 @@
 //! The steps of which patterns consist.
 
 use super::faults::Faults;
+use crate::faults::ladder;
 use crate::faults::{Fault, NodeSpec};
 use crate::plan::script::{Act, Condition, NodeRef, ScriptStep, Selection};
 use crate::plan::{Plan, PlannedOperation, Property};
 use crate::workload::operations::Generator;
-use crate::workload::{Mix, Workload, draw, ladder, longest_timeout};
+use crate::workload::{Mix, Workload, draw, longest_timeout};
 use crate::world::WorldKind;
 use chaos_node::{Nanos, NodeId, Operation, Rng, Value};
 use std::collections::BTreeSet;
@@ -263,7 +264,8 @@ impl Builder<'_> {
 
     /// Whether a client may wait for a response until after a failover.
     pub(super) fn may_be_patient(&self) -> bool {
-        self.workload.clients > 1 && self.workload.timeouts.allow_patience(&self.workload.checks)
+        self.workload.clients > 1
+            && crate::plan::allows_patience(self.workload.timeouts, &self.workload.checks)
     }
 
     /// Sends each operation to one node only, and does not wait for responses, which may come after a failover or never.

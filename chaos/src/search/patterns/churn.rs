@@ -7,13 +7,13 @@
 //! ends its own faults, so that shrinking can remove any of them.
 
 use super::builder::{Builder, LEADER, ONE, all, leader, only};
+use crate::faults::ladder;
 use crate::faults::links::Links;
 use crate::faults::slow_link::SlowLink;
 use crate::faults::{Between, Fault, NodeSpec};
 use crate::network::{LinkParams, Ppm};
 use crate::plan::Property;
 use crate::plan::script::{Condition, ELECTION_LIMIT, FAILOVER, NodeRef, Selection, except};
-use crate::workload::ladder;
 use chaos_node::{Nanos, Rng};
 
 const REIGNS_PER_EPISODE: usize = 6;

@@ -1,8 +1,8 @@
 //! Churn without clients: each leader is absent until another node leads, however long its lease is, and then returns.
 
 use super::builder::{Builder, LEADER, all};
+use crate::faults::ladder;
 use crate::plan::script::{Act, Condition, FAILOVER, except};
-use crate::workload::ladder;
 use crate::world::WorldKind;
 use chaos_node::Nanos;
 

@@ -36,6 +36,7 @@ apis! {
     submit,
 }
 
+pub use self::log::LOG;
 pub use bank::{ACCOUNTS, BALANCES, BANK, TRANSFER};
 pub use broadcast::BROADCAST;
 pub use consensus::CONSENSUS;
@@ -47,7 +48,6 @@ pub use grow_set::GROW_SET;
 pub use kafka::KAFKA;
 pub use key_value::{KEY_VALUE, KEY_VALUE_AND_WHO, is_compare_and_set};
 pub use lock::LOCK;
-pub use log::LOG;
 pub use queue::QUEUE;
 pub use set::SET;
 pub use submit::SUBMIT;

@@ -10,7 +10,7 @@ use crate::campaign::remote::inputs::{CHAOS, INPUTS, Shipment, hash};
 use crate::campaign::remote::parcel::{Parcel, unpack};
 use crate::campaign::remote::pod::{Errand, FINISHED, Hello};
 use crate::report::whole_lines;
-use crate::sync::lock;
+use chaos_os::sync::lock;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufReader, Seek};

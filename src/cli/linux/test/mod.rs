@@ -17,7 +17,7 @@ use anyhow::{Context, anyhow};
 use chaos::plan::Plan;
 use chaos::plan::template::TestCommand;
 use chaos::targets::Targets;
-use chaos_backend::test_output::{IS_VERBOSE, REPORTERS};
+use chaos_backend_formats::test_output::{IS_VERBOSE, REPORTERS};
 use chaos_node::Nanos;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};

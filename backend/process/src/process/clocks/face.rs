@@ -1,6 +1,6 @@
 //! What the clocks of a machine show.
 
-use crate::sys::clock_shim::COUNT;
+use chaos_backend_sys::clock_shim::COUNT;
 use chaos_node::Nanos;
 
 /// One value for each clock that can be wrong, in nanoseconds: CLOCK_REALTIME, then

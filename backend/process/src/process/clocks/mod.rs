@@ -24,7 +24,7 @@ mod face;
 mod stop;
 mod vdso;
 
-use crate::sys::clock_shim::{self, EXTRA, LATEST, MARK, SEGMENTS};
+use chaos_backend_sys::clock_shim::{self, EXTRA, LATEST, MARK, SEGMENTS};
 use chaos_node::Nanos;
 use face::{Face, Pair};
 use nix::time::{ClockId, clock_gettime};

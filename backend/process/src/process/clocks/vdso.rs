@@ -1,7 +1,7 @@
 //! The vDSO: functions that the kernel maps into every process, so that it can ask for the time
 //! without a system call. Static programs use it, too.
 
-use crate::sys::clock_shim;
+use chaos_backend_sys::clock_shim;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt;

@@ -5,7 +5,7 @@
 
 use super::context::Context;
 use crate::process::{Kind, NodeCommand, NodeProcess, find_program};
-use crate::sys::process::resize_terminal;
+use chaos_backend_sys::process::resize_terminal;
 use chaos_node::{Nanos, NodeId};
 use nix::fcntl::OFlag;
 use nix::poll::{PollFd, PollFlags, ppoll};

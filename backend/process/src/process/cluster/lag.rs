@@ -3,8 +3,8 @@
 use super::context::{Context, TICK, Timer};
 use super::nodes::{Node, Nodes};
 use crate::process::Waits;
-use chaos_core::driver::Stall;
 use chaos_node::Nanos;
+use chaos_run::driver::Stall;
 
 pub(super) struct Lag {
     longest: Nanos,

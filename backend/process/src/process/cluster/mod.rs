@@ -1,6 +1,6 @@
 //! The process backend: boots a cluster of real processes, and then runs a plan on it.
 //!
-//! One loop owns the [`Cluster`](state::Cluster) and the [`Driver`](chaos_core::driver::Driver). Tasks only read the output of nodes and
+//! One loop owns the [`Cluster`](state::Cluster) and the [`Driver`](chaos_run::driver::Driver). Tasks only read the output of nodes and
 //! carry requests, and hand their results to that loop. The future can be dropped at any moment, because the arena
 //! kills all nodes.
 //!
@@ -34,13 +34,13 @@ pub use guest::{Guest, Outcome};
 pub use overtime::Overtime;
 pub use phases::checkpoints::{Change, Host};
 
-use crate::process::addresses::local_ports;
 use crate::process::launcher::Launcher;
 use crate::process::{Arenas, Recording};
-use chaos_core::facts::Recorded;
-use chaos_core::plan::{ClusterSpec, Plan};
-use chaos_core::world::WorldKind;
+use chaos_backend_switch::addresses::local_ports;
+use chaos_plan::facts::Recorded;
+use chaos_plan::plan::{ClusterSpec, Plan};
 use chaos_property::{Execution, given_up};
+use chaos_run::world::WorldKind;
 use phases::{boot, run};
 use std::rc::Rc;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! What a run and its world tell each other: its phase, and whether its overtime goes on. Both are on one thread.
 
-use chaos_core::driver::{Overdue, RunStatus};
-use chaos_core::plan::Property;
+use chaos_plan::plan::Property;
+use chaos_run::driver::{Overdue, RunStatus};
 use std::cell::Cell;
 
 #[derive(Default)]

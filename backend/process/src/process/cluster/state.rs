@@ -11,14 +11,15 @@ use super::surroundings::Surroundings;
 use super::traffic::Traffic;
 use crate::container::Condition;
 use crate::process::launcher::{Launcher, Site};
-use chaos_core::diagnostic::Diagnostic;
-use chaos_core::driver::{Overdue, Pace, Wait};
-use chaos_core::facts::Payload;
-use chaos_core::facts::notes::Note;
-use chaos_core::facts::probe::Stage;
-use chaos_core::faults::Order;
-use chaos_core::plan::PlannedFault;
 use chaos_node::{Nanos, NodeId, Observation};
+use chaos_plan::diagnostic::Diagnostic;
+use chaos_plan::facts::Payload;
+use chaos_plan::facts::notes::Note;
+use chaos_plan::facts::probe::Stage;
+use chaos_plan::faults::Order;
+use chaos_plan::plan::PlannedFault;
+use chaos_run::driver::{Alarm, Overdue, Pace, Wait};
+use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
 use std::rc::Rc;
@@ -127,10 +128,15 @@ impl Cluster {
     /// Waits for one event and handles it. It can be cancelled. An error ends the run.
     pub(super) async fn step(&mut self) -> Result<(), String> {
         let now = self.now();
-        match self.context.events.next(now).await {
+        match poll_fn(|task| self.context.events.poll_next(now, task)).await {
             Input::Timer(at, timer) => self.fire(at, timer),
             Input::Output(event) => self.handle(event),
         }
+    }
+
+    /// Handles all that nodes have printed by now. It precedes each decision that depends on their reports.
+    pub(super) fn catch_up(&mut self) -> Result<(), String> {
+        self.context.events.drain().into_iter().try_for_each(|event| self.handle(event))
     }
 
     /// Handles events until the work is done, or until the cluster makes it pointless.
@@ -168,6 +174,11 @@ impl Cluster {
             Timer::Clock { fault, node, every } => {
                 faults.tend_clock(fault, &nodes[node]);
                 context.after(every, timer);
+            }
+            // A line from before a fault must neither get a later time, nor count as that of a dead node.
+            Timer::Driver(news @ News::Alarm(Alarm::Nemesis | Alarm::Heal)) => {
+                self.catch_up()?;
+                self.context.events.announce(news);
             }
             Timer::Driver(news) => context.events.announce(news),
         }
@@ -347,14 +358,14 @@ impl Cluster {
         Ok(())
     }
 
-    /// Kills all nodes.
+    /// Stops all nodes, and reads their last lines. One may report a crash, or the cause of what another node has reported.
+    pub(super) fn freeze_nodes(&mut self) {
+        self.nodes.freeze();
+        self.catch_up().unwrap_or_else(|reason| self.inconclusive(reason));
+    }
+
+    /// Kills the [frozen](Cluster::freeze_nodes) nodes.
     pub(super) fn end_nodes(&mut self) -> Vec<Ended> {
-        // A last line may report a crash.
-        while let Some(event) = self.context.events.pending_output() {
-            if matches!(event, Event::Lines(..)) {
-                self.handle(event).unwrap_or_else(|reason| self.inconclusive(reason));
-            }
-        }
         if let Some(reason) = self.nodes.unreachable_peer(&self.context.site) {
             self.inconclusive(reason);
         }

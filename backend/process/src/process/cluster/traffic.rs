@@ -6,11 +6,11 @@
 
 use super::context::Context;
 use super::nodes::{Node, Nodes};
-use chaos_core::check::NO_TRAFFIC;
-use chaos_core::client::Attempt;
-use chaos_core::network::{Endpoint, Links};
-use chaos_core::plan::Plan;
+use chaos_check::check::NO_TRAFFIC;
+use chaos_client::Attempt;
+use chaos_network::{Endpoint, Links};
 use chaos_node::{NodeId, Observation, Reply};
+use chaos_plan::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;

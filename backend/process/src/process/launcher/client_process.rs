@@ -2,8 +2,8 @@
 
 use super::contract::Site;
 use crate::process::{NodeCommand, NodeProcess};
-use chaos_core::diagnostic::Diagnostic;
 use chaos_node::Nanos;
+use chaos_plan::diagnostic::Diagnostic;
 use std::cell::Cell;
 use std::io;
 use std::ops::Deref;

@@ -3,11 +3,11 @@
 use super::contract::{Group, Launcher, Probing, Site, Software, Start, Symptoms};
 use super::system::Installed;
 use crate::process::NodeCommand;
-use chaos_core::plan::ClusterSpec;
-use chaos_core::plan::http::HttpRules;
-use chaos_core::plan::members::FirstBoot;
-use chaos_core::plan::server::{ClientRules, ServerPlan};
 use chaos_node::{Nanos, NodeId};
+use chaos_plan::plan::ClusterSpec;
+use chaos_plan::plan::http::HttpRules;
+use chaos_plan::plan::members::FirstBoot;
+use chaos_plan::plan::server::{ClientRules, ServerPlan};
 use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;

@@ -1,13 +1,14 @@
 //! Nodes that chaos hosts: see [`crate::host`].
 
 use super::contract::{Group, Habits, Launcher, Output, Site, Software, Start, Symptoms};
-use super::link::{Connection, Link};
+use super::link::Link;
 use crate::host::{HostConfig, Observed, REACHED, READY, SENT};
 use crate::process::{Kind, NodeCommand};
-use chaos_core::plan::ClusterSpec;
-use chaos_core::world::Storage;
+use chaos_backend_events::Connection;
 use chaos_node::{Nanos, NodeId, Profile, Rng};
+use chaos_plan::plan::ClusterSpec;
 use chaos_property::OVERLOADED;
+use chaos_run::world::Storage;
 use chaos_system::{Place, Promise};
 use std::ffi::OsString;
 use std::io;
@@ -102,7 +103,14 @@ impl Software for Hosted {
 
     fn read(&self, line: &[u8], _: &Place, means: &mut dyn FnMut(Output)) {
         let Ok(text) = std::str::from_utf8(line).map(str::trim_end) else { return };
-        if text == READY {
+        if let Some(observed) = Observed::from_line(text) {
+            means(match observed {
+                Ok(Observed { time, clock, observation, .. }) => {
+                    Output::Observed(observation, Some((time, clock)))
+                }
+                Err(error) => Output::Unreadable("observation", error.to_string()),
+            });
+        } else if text == READY {
             means(Output::Ready);
         } else if let Some(sent) = text.strip_prefix(SENT) {
             let unreadable = |error: serde_json::Error| {
@@ -111,13 +119,6 @@ impl Software for Hosted {
             means(serde_json::from_str(sent).map_or_else(unreadable, Output::Sent));
         } else if let Some(mark) = text.strip_prefix(REACHED) {
             means(Output::Reached(mark.to_owned()));
-        } else if let Some(observed) = Observed::from_line(text) {
-            means(match observed {
-                Ok(Observed { time, clock, observation, .. }) => {
-                    Output::Observed(observation, Some((time, clock)))
-                }
-                Err(error) => Output::Unreadable("observation", error.to_string()),
-            });
         }
     }
 

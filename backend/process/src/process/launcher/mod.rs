@@ -27,9 +27,9 @@ pub(super) use link::Link;
 pub(super) use program::ClientFailures;
 
 use super::{Kind, NodeCommand, find_program};
-use chaos_core::plan::{TargetKind, TargetPlan};
-use chaos_core::targets::Targets;
-use chaos_core::world::Storage;
+use chaos_plan::plan::{TargetKind, TargetPlan};
+use chaos_plan::targets::Targets;
+use chaos_run::world::Storage;
 use chaos_system::{Place, System};
 use std::io;
 use std::sync::Arc;

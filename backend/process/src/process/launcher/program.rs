@@ -13,11 +13,11 @@ use super::contract::Site;
 use crate::antithesis::is_banner;
 use crate::host::AnswerLine;
 use crate::process::{NodeCommand, NodeProcess};
-use chaos_core::diagnostic::Diagnostic;
-use chaos_core::plan::LeaderHints;
-use chaos_core::plan::own;
-use chaos_core::text::shortened;
 use chaos_node::{NodeId, Reply, Request};
+use chaos_plan::diagnostic::Diagnostic;
+use chaos_plan::plan::LeaderHints;
+use chaos_plan::plan::own;
+use chaos_plan::text::shortened;
 use chaos_system::Place;
 use serde_json::{Value as Json, json};
 use std::fmt;
@@ -232,7 +232,7 @@ impl ClientProgram {
             "addresses": addresses,
         });
         if self.site.spec.sessions.retries > 0 {
-            line["request_id"] = chaos_core::client::request_id(request.id(), 0).into();
+            line["request_id"] = chaos_client::request_id(request.id(), 0).into();
         }
         let value =
             if line["value"].is_null() { String::new() } else { format!(" {}", line["value"]) };

@@ -3,9 +3,9 @@
 use super::contract::{Group, Launcher, Site, Software, Start, Symptoms};
 use super::system::Installed;
 use crate::process::{Kind, NodeCommand};
-use chaos_core::plan::ClusterSpec;
-use chaos_core::plan::template::TestPlan;
 use chaos_node::{Nanos, NodeId};
+use chaos_plan::plan::ClusterSpec;
+use chaos_plan::plan::template::TestPlan;
 use std::path::PathBuf;
 use std::{fs, io};
 

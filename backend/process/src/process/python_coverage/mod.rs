@@ -1,7 +1,7 @@
 //! Starts the agent that records the lines of Python, if the plan has it.
 
 use super::preloading::{install, preload};
-use chaos_core::plan::ClusterSpec;
+use chaos_plan::plan::ClusterSpec;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;

@@ -14,10 +14,10 @@ use crate::process::localhost::Localhost;
 use crate::process::python_coverage;
 use crate::process::{Kind, NodeCommand, NodeProcess, children};
 use crate::test_output::{IS_VERBOSE, REPORTERS};
-use chaos_core::diagnostic::Diagnostic;
-use chaos_core::facts::notes::{CommandResult, Note};
-use chaos_core::plan::template::{CommandKind, TestCommand};
 use chaos_node::{Nanos, NodeId};
+use chaos_plan::diagnostic::Diagnostic;
+use chaos_plan::facts::notes::{CommandResult, Note};
+use chaos_plan::plan::template::{CommandKind, TestCommand};
 use chaos_property::Traced;
 use chaos_system::Place;
 use reporters::{NamedReports, Reporters, path_on_host};
@@ -111,7 +111,7 @@ impl Commands {
         // A missing interpreter would otherwise only shorten the list of commands.
         let mut process =
             spawned.map_err(failed).inspect_err(|why| context.inconclusive(why.clone()))?;
-        context.events.follow(&mut process, Source::Command(id)).map_err(failed)?;
+        context.follow(&mut process, Source::Command(id)).map_err(failed)?;
         let process = Rc::new(process);
         if is_contained {
             nodes[node].adopt(&process);

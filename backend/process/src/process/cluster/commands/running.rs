@@ -5,13 +5,13 @@ use super::time_limit::TimeLimit;
 use crate::container::runtime::NOT_STARTED;
 use crate::process::NodeProcess;
 use crate::test_output::{Diagnosis, TestScanner, Unfinished, without_framing};
-use chaos_core::crash_reports::Report;
-use chaos_core::facts::notes::{
+use chaos_node::Nanos;
+use chaos_plan::crash_reports::Report;
+use chaos_plan::facts::notes::{
     CommandEnd, CommandFailure, CommandResult, TestOutcome, TestResult,
 };
-use chaos_core::plan::template::{CommandKind, TestCommand};
-use chaos_core::text::shortened;
-use chaos_node::Nanos;
+use chaos_plan::plan::template::{CommandKind, TestCommand};
+use chaos_plan::text::shortened;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 use std::os::unix::process::ExitStatusExt;

@@ -1,22 +1,17 @@
 //! What all parts of a cluster use: where it runs, its events, and the record of the run.
 
 mod assertions;
-mod events;
-mod output;
-mod recorder;
-mod timers;
 
-pub(super) use events::{Input, News, TICK, Timer};
-pub(super) use output::{Event, Source};
+pub(super) use chaos_backend_events::{Event, Input, News, Source, TICK, Timer};
 
+use crate::process::NodeProcess;
 use crate::process::launcher::{Launcher, Site};
 use assertions::Assertions;
-use chaos_core::facts::Payload;
-use chaos_core::facts::notes::Note;
+use chaos_backend_events::{Events, Recorder};
 use chaos_node::{Nanos, NodeId, Observation};
+use chaos_plan::facts::Payload;
+use chaos_plan::facts::notes::Note;
 use chaos_property::Traced;
-use events::Events;
-use recorder::Recorder;
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -48,6 +43,12 @@ impl Context {
     pub fn after(&mut self, time: Nanos, timer: Timer) {
         let now = self.now();
         self.events.set(now, now + time, timer);
+    }
+
+    /// Reads the output of a process from now on.
+    pub fn follow(&mut self, process: &mut NodeProcess, source: Source) -> io::Result<()> {
+        let Some(output) = process.take_stdout() else { return Ok(()) };
+        self.events.read(output, process.take_terminal(), source)
     }
 
     /// Adds to the trace what has no part in the course of the run.

@@ -1,10 +1,10 @@
 //! The wrong clocks of a cluster's nodes: see [`Clocks`].
 
 use crate::process::Clocks;
-use chaos_core::faults::Trouble;
-use chaos_core::faults::clock::Skew;
-use chaos_core::world::troubles::Troubles;
 use chaos_node::{Nanos, NodeId};
+use chaos_plan::faults::Trouble;
+use chaos_plan::faults::clock::Skew;
+use chaos_run::world::troubles::Troubles;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

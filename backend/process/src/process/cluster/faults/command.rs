@@ -3,9 +3,9 @@
 use crate::process::cluster::nodes::Node;
 use crate::process::launcher::{Launcher, Site, on_host};
 use crate::process::{Kind, NodeProcess};
-use chaos_core::faults::command::{Command, NO_HEAL_IN_CONTAINERS, Stage};
-use chaos_core::text::shortened;
 use chaos_node::{Nanos, NodeId};
+use chaos_plan::faults::command::{Command, NO_HEAL_IN_CONTAINERS, Stage};
+use chaos_plan::text::shortened;
 use std::fs::File;
 use std::io::Read;
 use std::process::ExitStatus;

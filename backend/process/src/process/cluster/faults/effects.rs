@@ -4,13 +4,13 @@ use super::Faults;
 use crate::process::Arena;
 use crate::process::cluster::context::Context;
 use crate::process::cluster::nodes::{Nodes, describe_power_cut};
-use chaos_core::faults::{Fault, Outage, outage};
-use chaos_core::plan::Names;
-use chaos_core::plan::PlannedFault;
-use chaos_core::world::Storage;
-use chaos_core::world::troubles::with_effects;
 use chaos_node::NodeId;
+use chaos_plan::faults::{Fault, Outage, outage};
+use chaos_plan::plan::Names;
+use chaos_plan::plan::PlannedFault;
 use chaos_property::FaultRecord;
+use chaos_run::world::Storage;
+use chaos_run::world::troubles::with_effects;
 
 impl Faults {
     /// Completes the driver's records with what the faults really did.
@@ -37,7 +37,7 @@ impl Faults {
                 clocks.refusals.get(&record.index).filter(|_| !harm.contains_key(&record.index))
             {
                 (record.applied, record.what) =
-                    (None, chaos_core::faults::refused(&record.what, reason));
+                    (None, chaos_plan::faults::refused(&record.what, reason));
             }
         }
         let mut records =

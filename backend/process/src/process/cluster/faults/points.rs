@@ -2,7 +2,7 @@
 
 use crate::process::cluster::context::{Context, Source};
 use crate::process::cluster::nodes::Nodes;
-use chaos_core::plan::{Moment, PlannedFault};
+use chaos_plan::plan::{Moment, PlannedFault};
 use std::os::fd::AsRawFd;
 use std::{fs, io};
 
@@ -24,7 +24,7 @@ pub fn watch_points(context: &mut Context, nodes: &Nodes) -> io::Result<()> {
     }
     let (reader, writer) = io::pipe()?;
     fs::write(CONTROL, format!("start {}", writer.as_raw_fd()))?;
-    context.events.read(reader.into(), Source::Points)
+    context.events.read(reader.into(), None, Source::Points)
 }
 
 pub(super) fn arm(context: &Context, fault: usize, planned: &PlannedFault) -> Result<(), String> {

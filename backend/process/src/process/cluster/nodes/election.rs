@@ -3,9 +3,9 @@
 use super::claim::Claimants;
 use crate::process::cluster::context::{Context, Event};
 use chaos_connection::http::{Answer, Connection, Method};
-use chaos_core::election::{Observer, Rules, STATUS_TIMEOUT};
-use chaos_core::plan::members::Directory;
 use chaos_node::NodeId;
+use chaos_plan::election::{Observer, Rules, STATUS_TIMEOUT};
+use chaos_plan::plan::members::Directory;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::io;

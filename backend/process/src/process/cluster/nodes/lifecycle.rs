@@ -7,8 +7,8 @@ use super::service::Exit;
 use crate::process::cluster::context::{Context, News, Source, TICK, Timer};
 use crate::process::launcher::{Site, Start};
 use crate::process::line_buffering;
-use chaos_core::check::EXITED;
-use chaos_core::network::Endpoint;
+use chaos_check::check::EXITED;
+use chaos_network::Endpoint;
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_property::Crash;
 
@@ -56,7 +56,6 @@ pub fn launch(context: &mut Context, node: &mut Node, now: Nanos) -> Result<Nano
             node.disk.serve(syncs).map_err(failed)?;
         }
         context
-            .events
             .follow(&mut process, Source::Node { node: id, start: start.number })
             .map_err(failed)?;
         node.processes.push(process);

@@ -4,8 +4,8 @@
 
 use super::{Node, Nodes};
 use crate::process::launcher::Site;
-use crate::process::middlebox::SharedLocalhost;
 use crate::process::sockets::{has_udp_port, listeners};
+use chaos_backend_switch::middlebox::SharedLocalhost;
 
 impl Nodes {
     /// Says which node cannot reach which, and what to change.

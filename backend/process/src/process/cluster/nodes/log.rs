@@ -1,9 +1,9 @@
 //! The log of a node: its end, the times of its lines, and the lines that an invariant forbids.
 
-use chaos_core::crash_reports::matching_form;
-use chaos_core::facts::log_times::LogTimes;
-use chaos_core::plan::ClusterSpec;
 use chaos_node::Nanos;
+use chaos_plan::crash_reports::matching_form;
+use chaos_plan::facts::log_times::LogTimes;
+use chaos_plan::plan::ClusterSpec;
 use regex_lite::Regex;
 
 /// How many bytes are kept at least: of a node, and of `chaos test`, whose log is all that its user has.

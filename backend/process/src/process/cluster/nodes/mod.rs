@@ -22,11 +22,11 @@ use crate::process::NodeProcess;
 use crate::process::launcher::Output;
 use crate::process::node::any_has_exited;
 use chaos_connection::http::Answer;
-use chaos_core::election::Report;
-use chaos_core::facts::notes::LOGGED;
-use chaos_core::world::troubles::Harm;
 use chaos_node::{Nanos, NodeId, Observation};
+use chaos_plan::election::Report;
+use chaos_plan::facts::notes::LOGGED;
 use chaos_property::Traced;
+use chaos_run::world::troubles::Harm;
 use claim::Claimants;
 use election::Election;
 use std::collections::BTreeMap;
@@ -42,6 +42,8 @@ const MOST_OF_RUN: usize = 64 << 20;
 pub struct Nodes {
     /// n1 first.
     all: Vec<Node>,
+    /// The bytes of all their observations.
+    observed: usize,
     pub(super) election: Option<Election>,
 }
 
@@ -64,7 +66,11 @@ impl Nodes {
     pub(super) fn new(context: &Context) -> Nodes {
         let spec = &context.site.spec;
         let node = |id| Node::new(id, spec, context.launcher.lifecycle(id).map(Service::new));
-        Nodes { all: spec.node_ids().map(node).collect(), election: Election::new(context) }
+        Nodes {
+            all: spec.node_ids().map(node).collect(),
+            observed: 0,
+            election: Election::new(context),
+        }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -94,11 +100,14 @@ impl Nodes {
         }
     }
 
-    /// Kills all nodes.
-    pub(super) fn end(&mut self, context: &mut Context, now: Nanos) -> Vec<Ended> {
-        // None may see the exit of another and exit by itself, which would look like a crash.
+    /// None may see the exit of another and exit by itself, which would look like a crash.
+    pub(super) fn freeze(&mut self) {
         self.iter_mut().for_each(Node::sweep);
         self.iter().for_each(Node::freeze);
+    }
+
+    /// Kills all nodes.
+    pub(super) fn end(&mut self, context: &mut Context, now: Nanos) -> Vec<Ended> {
         context.read_assertions();
         self.iter_mut().map(|node| node.end(now)).collect()
     }
@@ -136,7 +145,7 @@ impl Nodes {
         bytes: &[u8],
     ) -> Result<(), String> {
         let (launcher, site) = (context.launcher.clone(), context.site.clone());
-        for line in bytes.split_inclusive(|byte| *byte == b'\n') {
+        for line in chaos_backend_events::lines(bytes) {
             if let Some(election) = &mut self.election
                 && let Some(report) = election.rules.line(String::from_utf8_lossy(line).trim_end())
             {
@@ -210,13 +219,13 @@ impl Nodes {
     /// Counts bytes of observations towards the limits.
     pub(super) fn charge(&mut self, node: NodeId, bytes: usize) {
         self[node].observed += bytes;
+        self.observed += bytes;
     }
 
     pub(super) fn within_limits(&self, node: NodeId) -> Result<(), String> {
-        let all: usize = self.iter().map(|node| node.observed).sum();
         let (who, most) = match () {
             () if self[node].observed > MOST_OF_NODE => (node.to_string(), MOST_OF_NODE),
-            () if all > MOST_OF_RUN => ("the nodes".to_owned(), MOST_OF_RUN),
+            () if self.observed > MOST_OF_RUN => ("the nodes".to_owned(), MOST_OF_RUN),
             () => return Ok(()),
         };
         Err(format!("{who} printed more than {} MiB of observations", most >> 20))
@@ -232,7 +241,7 @@ impl Nodes {
     ) {
         let (now, epoch) = (context.now(), context.site.arena.epoch());
         if matches!(output, Output::Observed(..) | Output::Reached(_)) {
-            self[id].observed += line.len().max(size_of::<Traced>());
+            self.charge(id, line.len().max(size_of::<Traced>()));
             if self.within_limits(id).is_err() {
                 return;
             }
@@ -251,9 +260,11 @@ impl Nodes {
                 // No observation can be from the future.
                 let (time, clock) = times
                     .map_or((now, now), |(at, clock)| (at.saturating_sub(epoch).min(now), clock));
-                context
-                    .events
-                    .announce(News::Observed { index: context.recorder.trace().len(), is_current });
+                context.events.announce(News::Observed {
+                    index: context.recorder.trace().len(),
+                    is_current,
+                    has_time: times.is_some(),
+                });
                 context.recorder.observe(Traced { time, node: id, clock, observation });
             }
             Output::Reached(mark) => context.recorder.reach(mark),

@@ -4,8 +4,8 @@ use super::Nodes;
 use super::dns::{NameServer, PORT, Zone};
 use crate::process::cluster::context::Context;
 use crate::process::sockets::has_udp_port;
-use chaos_core::faults::dns::DnsFailure;
 use chaos_node::NodeId;
+use chaos_plan::faults::dns::DnsFailure;
 use std::io;
 use std::path::PathBuf;
 

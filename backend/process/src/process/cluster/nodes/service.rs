@@ -8,8 +8,8 @@
 
 use crate::container::runtime::NOT_STARTED;
 use crate::container::{Lifecycle, Restart};
-use chaos_core::facts::notes::ServiceState;
 use chaos_node::Nanos;
+use chaos_plan::facts::notes::ServiceState;
 use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;

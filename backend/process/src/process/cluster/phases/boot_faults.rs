@@ -4,10 +4,10 @@
 
 use crate::process::cluster::state::Cluster;
 use crate::process::sockets::listeners;
-use chaos_core::faults::View;
-use chaos_core::nemesis::Nemesis;
 use chaos_node::Nanos;
+use chaos_plan::faults::View;
 use chaos_property::FaultRecord;
+use chaos_run::nemesis::Nemesis;
 use tokio::time::sleep;
 
 const POLL: Nanos = Nanos::from_millis(2);

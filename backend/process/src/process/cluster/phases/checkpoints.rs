@@ -1,9 +1,9 @@
 //! The moments at which an exact run takes its next input, and the alarm that announces them.
 
-use chaos_core::driver::{Keep, RunStatus};
-use chaos_core::facts::Recorded;
-use chaos_core::plan::Part;
 use chaos_node::Nanos;
+use chaos_plan::facts::Recorded;
+use chaos_plan::plan::Part;
+use chaos_run::driver::{Keep, RunStatus};
 use nix::sys::time::TimeSpec;
 use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags};
 use serde::{Deserialize, Serialize};

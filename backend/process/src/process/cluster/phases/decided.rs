@@ -1,11 +1,11 @@
 //! Ends the overtime of a run whose verdict it could not change.
 
 use crate::process::cluster::state::Cluster;
-use chaos_core::check::{allowed_loss, final_violation};
-use chaos_core::driver::Driver;
-use chaos_core::facts::probe::Stage;
-use chaos_core::plan::{AllowedLoss, Plan, Property};
+use chaos_check::check::{allowed_loss, final_violation};
+use chaos_plan::facts::probe::Stage;
+use chaos_plan::plan::{AllowedLoss, Plan, Property};
 use chaos_property::Execution;
+use chaos_run::driver::Driver;
 
 pub(super) fn look_for_violation(cluster: &Cluster, plan: &Plan, driver: &Driver<'_>) {
     if !plan.baseline.ends_at_violation || cluster.overtime.violated.get().is_some() {

@@ -2,11 +2,11 @@
 
 use crate::process::cluster::context::TICK;
 use crate::process::cluster::state::Cluster;
-use chaos_core::driver::{Pace, Wait};
-use chaos_core::election::STEADY;
-use chaos_core::facts::probe::{Samples, Stage};
-use chaos_core::plan::{Plan, Property};
 use chaos_node::{NodeId, Observation};
+use chaos_plan::election::STEADY;
+use chaos_plan::facts::probe::{Samples, Stage};
+use chaos_plan::plan::{Plan, Property};
+use chaos_run::driver::{Pace, Wait};
 use std::collections::BTreeSet;
 use tokio::time::sleep;
 
@@ -37,7 +37,9 @@ pub(super) async fn settle(cluster: &mut Cluster, plan: &Plan, wait: Wait) -> Re
     let (began, mut since) = (cluster.now(), None);
     let outsiders = outsiders(cluster, plan);
     let mut presumptions = None;
-    while let Some(election) = &cluster.nodes.election {
+    loop {
+        cluster.catch_up()?;
+        let Some(election) = &cluster.nodes.election else { break };
         let live = cluster.nodes.iter().filter(|node| {
             !outsiders.contains(&node.id) && !node.is_killed() && node.crashed().is_none()
         });

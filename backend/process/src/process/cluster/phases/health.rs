@@ -3,10 +3,10 @@
 use crate::process::cluster::nodes::{STEADY, Service};
 use crate::process::cluster::services::inspect::{POLL, service};
 use crate::process::cluster::state::Cluster;
-use chaos_core::check::{HEALTHY, UNHEALTHY};
-use chaos_core::driver::{Pace, Wait};
-use chaos_core::facts::probe::{Samples, Stage, lost};
+use chaos_check::check::{HEALTHY, UNHEALTHY};
 use chaos_node::{NodeId, Observation};
+use chaos_plan::facts::probe::{Samples, Stage, lost};
+use chaos_run::driver::{Pace, Wait};
 use std::collections::BTreeSet;
 use tokio::time::sleep;
 

@@ -9,10 +9,10 @@ use crate::antithesis::quiet::{QuietRequests, Unfinished, Wait};
 use crate::process::cluster::services::inspect::service;
 use crate::process::cluster::state::Cluster;
 use crate::process::sockets::segments_sent;
-use chaos_core::facts::notes::{CommandEnd, CommandResult, Note};
-use chaos_core::plan::Plan;
-use chaos_core::plan::template::{COMMAND_TIMEOUT, CommandKind, Template};
 use chaos_node::{Nanos, NodeId};
+use chaos_plan::facts::notes::{CommandEnd, CommandResult, Note};
+use chaos_plan::plan::Plan;
+use chaos_plan::plan::template::{COMMAND_TIMEOUT, CommandKind, Template};
 use tokio::time::sleep;
 
 /// The connections of `first_` may send so many TCP segments while they close.

@@ -5,11 +5,11 @@
 use super::transport::Transport;
 use crate::process::cluster::context::TICK;
 use chaos_checker::EventType;
-use chaos_core::client::{Attempt, Completion, Session, Sessions, Todo};
-use chaos_core::facts::notes::Exchange;
-use chaos_core::plan::{PlannedOperation, Timeouts};
+use chaos_client::{Attempt, Completion, Session, Sessions, Todo};
 use chaos_node::behaviour::{Api, Probe, Returns, is_idempotent};
 use chaos_node::{Nanos, NodeId, Op, Reply, SUBMIT, Value};
+use chaos_plan::facts::notes::Exchange;
+use chaos_plan::plan::{PlannedOperation, Timeouts};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};

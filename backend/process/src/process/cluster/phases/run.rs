@@ -11,16 +11,17 @@ use crate::process::cluster::faults::watch_points;
 use crate::process::cluster::nodes::{Node, affects_syncs};
 use crate::process::cluster::state::Cluster;
 use crate::process::{Recording, line_buffering};
-use chaos_core::client::Attempt;
-use chaos_core::diagnostic::Diagnostic;
-use chaos_core::driver::{Alarm, Booted, Command, Driver, Event, RunStatus, Task};
-use chaos_core::facts::Recorded;
-use chaos_core::facts::notes::{Exchange, Note};
-use chaos_core::facts::probe::Stage;
-use chaos_core::plan::template::Template;
-use chaos_core::plan::{Plan, PlannedFault, Property};
+use chaos_backend_events::Tasks;
+use chaos_client::Attempt;
 use chaos_node::{Nanos, NodeId, Reply, Request, Value};
+use chaos_plan::diagnostic::Diagnostic;
+use chaos_plan::facts::Recorded;
+use chaos_plan::facts::notes::{Exchange, Note};
+use chaos_plan::facts::probe::Stage;
+use chaos_plan::plan::template::Template;
+use chaos_plan::plan::{Plan, PlannedFault, Property};
 use chaos_property::{Execution, Phases};
+use chaos_run::driver::{Alarm, Booted, Command, Driver, Event, RunStatus, Task};
 use std::collections::BTreeMap;
 use std::io;
 use tokio::task::JoinSet;
@@ -34,9 +35,9 @@ struct Run<'a, 'p> {
     checkpoints: Option<Checkpoints<'a>>,
     plan: &'p Plan,
     /// By the number of the client, unless a task has it.
-    transports: BTreeMap<usize, Transport>,
+    transports: BTreeMap<usize, Box<Transport>>,
     /// Each returns a client's transport, with the result of an attempt or after the restart of its program.
-    tasks: JoinSet<(usize, Transport, Option<Attempt>)>,
+    tasks: Tasks<(usize, Box<Transport>, Option<Attempt>)>,
     has_ended: bool,
     has_client_failed: bool,
     has_injected: bool,
@@ -112,7 +113,7 @@ pub async fn run<'p>(
         can: &|f| launcher.software().can(f),
         deduplicates: habits.deduplicates,
         has_slow_reads: !habits.is_light,
-        check_final_reads: chaos_core::check::of_final_reads,
+        check_final_reads: chaos_check::check::of_final_reads,
     };
     let driver = driver.insert(Driver::new(plan, &booted));
     // The verdict is certain by then, and a better explanation is not worth minutes of real time.
@@ -129,7 +130,7 @@ pub async fn run<'p>(
         checkpoints,
         plan,
         transports,
-        tasks: JoinSet::new(),
+        tasks: Tasks::default(),
         has_ended: false,
         has_client_failed: false,
         has_injected: false,
@@ -250,7 +251,7 @@ async fn connect(
     cluster: &mut Cluster,
     plan: &Plan,
     served: Served,
-) -> Result<BTreeMap<usize, Transport>, String> {
+) -> Result<BTreeMap<usize, Box<Transport>>, String> {
     let mut starting = JoinSet::new();
     for client in (0..plan.clients.len()).chain([plan.clients.len() + 1]) {
         let mut transport = Transport::new(&cluster.context.site, &cluster.context.launcher)
@@ -263,7 +264,7 @@ async fn connect(
             {
                 transport.program = Some(transport.site.arena.now().saturating_sub(began));
             }
-            (client, transport)
+            (client, Box::new(transport))
         });
     }
     Ok(cluster.until(starting.join_all(), |_| false).await?.into_iter().flatten().collect())
@@ -294,14 +295,14 @@ impl Run<'_, '_> {
         self.work().await?;
         // The faults would break them, and the final reads would find out.
         let connected = self.transports.values_mut().filter(|it| it.program.is_none());
-        connected.for_each(Transport::disconnect);
+        connected.for_each(|transport| transport.disconnect());
         Ok(())
     }
 
     async fn work(&mut self) -> Result<Pause, String> {
         loop {
             self.pass_news()?;
-            self.pass(Event::Poll(self.cluster.context.recorder.sent()))?;
+            self.poll_script()?;
             self.export_history()?;
             if self.cluster.overtime.is_cancelled() {
                 self.driver.end_overtime();
@@ -344,13 +345,24 @@ impl Run<'_, '_> {
         }
     }
 
+    /// A step begins or ends only when the driver has all that nodes have printed.
+    fn poll_script(&mut self) -> Result<(), String> {
+        let mut now = self.cluster.now();
+        if self.driver.is_between_steps(now) {
+            self.cluster.catch_up()?;
+            self.pass_news()?;
+            now = self.cluster.now();
+        }
+        self.pass_at(now, Event::Poll(self.cluster.context.recorder.sent()))
+    }
+
     fn export_history(&mut self) -> Result<(), String> {
         let Some(Checkpoints { host, .. }) = &mut self.checkpoints else { return Ok(()) };
         let Some(history) = self.driver.export_history(HISTORY_IN_GUEST) else { return Ok(()) };
         let Context { recorder, launcher, site, .. } = &mut self.cluster.context;
         let mut part = recorder.split_off(history);
         recorder.has_working_client |= launcher.software().doubt(&part).is_none();
-        chaos_core::facts::hide_secrets(&mut part, self.plan, &launcher.software().secrets(site));
+        chaos_plan::facts::hide_secrets(&mut part, self.plan, &launcher.software().secrets(site));
         host.store(&part).map_err(|error| format!("cannot send the history to the host: {error}"))
     }
 
@@ -381,15 +393,18 @@ impl Run<'_, '_> {
         while let Some(news) = self.cluster.context.events.take_news() {
             match news {
                 News::Alarm(Alarm::Client(client))
-                    if self.transports.get(&client).is_none_or(Transport::needs_restart) =>
+                    if self
+                        .transports
+                        .get(&client)
+                        .is_none_or(|transport| transport.needs_restart()) =>
                 {
                     let mut transport = self.take_transport(client);
-                    self.tasks.spawn_local(async move {
+                    self.tasks.spawn(Box::pin(async move {
                         if transport.needs_restart() {
                             transport.restart().await;
                         }
                         (client, transport, None)
-                    });
+                    }));
                 }
                 News::Alarm(alarm) => self.pass(Event::Alarm(alarm))?,
                 News::Driven if !main_driver::are_done(self.cluster) => {}
@@ -406,13 +421,14 @@ impl Run<'_, '_> {
                 }
                 News::Down { node, crashed } => self.pass(Event::Down { node, crashed })?,
                 News::Executed { fault, node } => self.pass(Event::Executed { fault, node })?,
-                News::Observed { index, is_current } => {
+                News::Observed { index, is_current, has_time } => {
                     let (now, traced) =
                         (self.cluster.now(), &self.cluster.context.recorder.trace()[index]);
                     self.driver.on(
                         now,
                         Event::Observed {
                             node: traced.node,
+                            time: has_time.then_some(traced.time),
                             observation: &traced.observation,
                             is_current,
                         },
@@ -438,15 +454,18 @@ impl Run<'_, '_> {
         let mut transport = self.take_transport(client);
         self.cluster.traffic.asked(client, node);
         transport.drop_dead_link(node, self.cluster.nodes[node].running_since(), &request);
-        self.tasks.spawn_local(async move {
+        self.tasks.spawn(Box::pin(async move {
             let attempt = transport.attempt(node, request, until).await;
             (client, transport, Some(attempt))
-        });
+        }));
+    }
+
+    fn pass(&mut self, event: Event<'_>) -> Result<(), String> {
+        self.pass_at(self.cluster.now(), event)
     }
 
     /// Passes an event to the driver, unless it comes too late, and executes all commands.
-    fn pass(&mut self, event: Event<'_>) -> Result<(), String> {
-        let now = self.cluster.now();
+    fn pass_at(&mut self, now: Nanos, event: Event<'_>) -> Result<(), String> {
         if let Event::Attempt { client, attempt } = &event {
             self.cluster.traffic.attempted(*client, attempt);
         }
@@ -481,7 +500,9 @@ impl Run<'_, '_> {
                     continue;
                 }
                 Command::Disconnect { client } => {
-                    self.transports.get_mut(&client).into_iter().for_each(Transport::disconnect);
+                    if let Some(transport) = self.transports.get_mut(&client) {
+                        transport.disconnect();
+                    }
                     continue;
                 }
                 Command::Inject(order) => {
@@ -555,10 +576,10 @@ impl Run<'_, '_> {
     }
 
     /// The clients of a script come without one.
-    fn take_transport(&mut self, client: usize) -> Transport {
+    fn take_transport(&mut self, client: usize) -> Box<Transport> {
         let Context { site, launcher, .. } = &self.cluster.context;
         self.transports.remove(&client).unwrap_or_else(|| {
-            Transport::new(site, launcher).with_padding(self.plan.max_value_size)
+            Box::new(Transport::new(site, launcher).with_padding(self.plan.max_value_size))
         })
     }
 }
@@ -569,6 +590,7 @@ pub fn finish(
     plan: &Plan,
     driver: Option<Driver<'_>>,
 ) -> (Recorded, Recording) {
+    cluster.freeze_nodes();
     let end = cluster.now();
     let unserved =
         Execution { phases: Phases { end, ..Phases::default() }, ..Execution::default() };
@@ -607,7 +629,7 @@ pub fn finish(
         execution.trouble = cluster.context.launcher.software().doubt(&execution);
     }
     let secrets = cluster.context.launcher.software().secrets(&cluster.context.site);
-    chaos_core::facts::hide_secrets(&mut execution, plan, &secrets);
+    chaos_plan::facts::hide_secrets(&mut execution, plan, &secrets);
     for (node, times) in (1..).map(NodeId).zip(log_times) {
         times.add_to(&mut execution, node);
     }

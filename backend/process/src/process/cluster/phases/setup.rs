@@ -3,11 +3,11 @@
 use super::template;
 use crate::process::cluster::context::TICK;
 use crate::process::cluster::state::Cluster;
-use chaos_core::diagnostic::Diagnostic;
-use chaos_core::facts::notes::{CommandResult, SETUP};
-use chaos_core::plan::server::ServerPlan;
-use chaos_core::plan::template::{CommandKind, TestCommand};
 use chaos_node::{NodeId, Observation};
+use chaos_plan::diagnostic::Diagnostic;
+use chaos_plan::facts::notes::{CommandResult, SETUP};
+use chaos_plan::plan::server::ServerPlan;
+use chaos_plan::plan::template::{CommandKind, TestCommand};
 use chaos_system::Refused;
 use std::collections::BTreeMap;
 use tokio::time::{sleep, timeout};

@@ -6,10 +6,10 @@ use crate::process::cluster::services::inspect::{
     self, Health, POLL, Processes, closed, exit, service,
 };
 use crate::process::cluster::state::Cluster;
-use chaos_core::crash_reports::first_error;
-use chaos_core::facts::notes::Note;
-use chaos_core::text::shortened;
 use chaos_node::{Nanos, NodeId};
+use chaos_plan::crash_reports::first_error;
+use chaos_plan::facts::notes::Note;
+use chaos_plan::text::shortened;
 use tokio::time::sleep;
 
 /// A service that opens no further port for so long may never do so.

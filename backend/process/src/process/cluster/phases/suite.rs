@@ -6,13 +6,13 @@
 use super::template;
 use crate::process::cluster::commands::{Finished, SuiteBaseline};
 use crate::process::cluster::state::Cluster;
-use chaos_core::diagnostic::Diagnostic;
-use chaos_core::driver::{Pace, Wait};
-use chaos_core::facts::notes::{CommandResult, Note, SuiteFailure, SuiteResult, TestOutcome};
-use chaos_core::facts::probe::{Outcome, Probe, Sample, Samples, Stage};
-use chaos_core::plan::Plan;
-use chaos_core::plan::template::{CommandKind, TestCommand};
 use chaos_node::{Nanos, NodeId, Rng};
+use chaos_plan::diagnostic::Diagnostic;
+use chaos_plan::facts::notes::{CommandResult, Note, SuiteFailure, SuiteResult, TestOutcome};
+use chaos_plan::facts::probe::{Outcome, Probe, Sample, Samples, Stage};
+use chaos_plan::plan::Plan;
+use chaos_plan::plan::template::{CommandKind, TestCommand};
+use chaos_run::driver::{Pace, Wait};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::sleep;
 

@@ -3,9 +3,9 @@
 use super::template::listens;
 use crate::process::cluster::nodes::Node;
 use crate::process::cluster::state::Cluster;
-use chaos_core::crash_reports::{STILL_RUNNING, first_error, without_colours};
-use chaos_core::diagnostic::Diagnostic;
-use chaos_core::driver::Driver;
+use chaos_plan::crash_reports::{STILL_RUNNING, first_error, without_colours};
+use chaos_plan::diagnostic::Diagnostic;
+use chaos_run::driver::Driver;
 
 /// How much of a log is quoted. Lines stay whole, because a part of a secret would not be hidden.
 const LINES: usize = 2;

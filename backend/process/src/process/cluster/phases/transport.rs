@@ -1,8 +1,8 @@
 //! The connections of one client.
 
 use crate::process::launcher::{ClientFailures, Launcher, Link, Site};
-use chaos_core::client::Attempt;
-use chaos_core::client::padding::Padding;
+use chaos_client::Attempt;
+use chaos_client::padding::Padding;
 use chaos_node::{Nanos, NodeId, Reply, Request, is_removal};
 use chaos_system::{Malformed, Refused};
 use std::cell::RefCell;

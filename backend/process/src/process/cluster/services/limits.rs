@@ -11,8 +11,8 @@ use crate::process::cluster::context::{Context, News};
 use crate::process::cluster::nodes::{Hold, Node, Nodes};
 use crate::process::family::family;
 use crate::process::stat::{cpu_with_children, proportional_memory, resident_memory};
-use chaos_core::crash_reports::OOM_KILLED;
 use chaos_node::{Nanos, NodeId};
+use chaos_plan::crash_reports::OOM_KILLED;
 use chaos_property::Crash;
 
 const MEMORY_INTERVAL: Nanos = Nanos::from_millis(200);

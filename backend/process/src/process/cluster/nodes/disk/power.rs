@@ -5,9 +5,9 @@
 
 use crate::process::unsynced::Damage;
 use crate::process::volumes::PowerLoss;
-use chaos_core::faults::disk::POSIX_ONLY;
-use chaos_core::faults::power_cut::UNSYNCED;
 use chaos_node::{NodeId, Observation};
+use chaos_plan::faults::disk::POSIX_ONLY;
+use chaos_plan::faults::power_cut::UNSYNCED;
 use chaos_property::FaultRecord;
 use chaos_system::Place;
 use std::fs;

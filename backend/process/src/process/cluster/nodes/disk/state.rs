@@ -1,10 +1,10 @@
 //! The faults of one disk. The threads that answer its syncs share them with the cluster's loop.
 
 use crate::process::volumes::{Device, Settings, Status};
-use chaos_core::faults::Trouble;
-use chaos_core::faults::disk::DiskTrouble;
-use chaos_core::world::troubles::{Harm, Troubles};
 use chaos_node::Nanos;
+use chaos_plan::faults::Trouble;
+use chaos_plan::faults::disk::DiskTrouble;
+use chaos_run::world::troubles::{Harm, Troubles};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -4,7 +4,7 @@
 use super::state::{Shared, State};
 use crate::process::syncs::{Interrupted, Subject};
 use crate::process::{Sync, Syncs};
-use chaos_core::faults::disk::DiskTrouble;
+use chaos_plan::faults::disk::DiskTrouble;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::mpsc::{Receiver, Sender, channel};

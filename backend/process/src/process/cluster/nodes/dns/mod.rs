@@ -13,11 +13,11 @@ mod zone;
 pub(super) use zone::{Stopped, Zone};
 
 use crate::process::Arena;
-use crate::sync::lock;
-use chaos_core::faults::dns::DnsFailure;
-use chaos_core::network::Endpoint;
-use chaos_core::world::troubles::Harm;
+use chaos_network::Endpoint;
 use chaos_node::NodeId;
+use chaos_os::sync::lock;
+use chaos_plan::faults::dns::DnsFailure;
+use chaos_run::world::troubles::Harm;
 use nix::errno::Errno;
 use nix::sys::socket::{SockaddrIn, recvfrom};
 use simple_dns::Packet;

@@ -1,0 +1,59 @@
+//! Tasks on one thread. Their types are erased, so that Tokio's generic scheduler is compiled only here.
+
+use chaos_system::Promise;
+use std::any::Any;
+use std::future::poll_fn;
+use std::marker::PhantomData;
+use std::task::{Context, Poll};
+use tokio::runtime::Runtime;
+use tokio::task::{AbortHandle, JoinError, JoinSet, LocalSet};
+
+/// Runs a future that may spawn local tasks.
+pub fn block_on<T>(runtime: &Runtime, future: impl Future<Output = T>) -> T {
+    let mut result = None;
+    run(runtime, Box::pin(async { result = Some(future.await) }));
+    result.expect("the future has completed")
+}
+
+fn run(runtime: &Runtime, future: Promise<'_, ()>) {
+    LocalSet::new().block_on(runtime, future);
+}
+
+/// Like a [`JoinSet`] of local tasks.
+pub struct Tasks<T> {
+    set: JoinSet<Box<dyn Any>>,
+    output: PhantomData<T>,
+}
+
+impl<T> Default for Tasks<T> {
+    fn default() -> Tasks<T> {
+        Tasks { set: JoinSet::new(), output: PhantomData }
+    }
+}
+
+impl<T: 'static> Tasks<T> {
+    pub fn count(&self) -> usize {
+        self.set.len()
+    }
+
+    pub fn spawn(&mut self, task: Promise<'static, T>) -> AbortHandle {
+        spawn(&mut self.set, Box::pin(async { Box::new(task.await) as Box<dyn Any> }))
+    }
+
+    /// None if there is no task. It can be cancelled.
+    pub async fn join_next(&mut self) -> Option<Result<T, JoinError>> {
+        let ended = poll_fn(|context| poll_next(&mut self.set, context)).await?;
+        Some(ended.map(|output| *output.downcast().expect("all tasks have this type")))
+    }
+}
+
+fn spawn(set: &mut JoinSet<Box<dyn Any>>, task: Promise<'static, Box<dyn Any>>) -> AbortHandle {
+    set.spawn_local(task)
+}
+
+fn poll_next(
+    set: &mut JoinSet<Box<dyn Any>>,
+    context: &mut Context<'_>,
+) -> Poll<Option<Result<Box<dyn Any>, JoinError>>> {
+    set.poll_join_next(context)
+}

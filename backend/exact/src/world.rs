@@ -1,0 +1,337 @@
+//! Exact runs as a [`World`]: hands the plans of a batch to the CPUs, and records what their executions depend on.
+
+mod ask;
+mod boot;
+mod order;
+mod run;
+
+use super::environment;
+use super::hidden::Visible;
+use super::host::Host;
+use super::inventory::Inventory;
+use super::kernel::Kernel;
+use super::limits::{self, Unfit};
+use super::loops::BootLoops;
+use super::machine::{Stop, Watch};
+use super::prefixes::Prefixes;
+use super::protocol::{Report, Task};
+use super::root::Root;
+use super::settings::Detection;
+use super::snapshots::{Cpu, Snapshots};
+use super::symbols::Symbols;
+use boot::{BootUse, Started};
+use chaos_backend_coverage::Collector;
+use chaos_backend_process::image::Store;
+use chaos_backend_process::process::Sizes;
+use chaos_node::Nanos;
+use chaos_os::sync::lock;
+use chaos_plan::facts::Recorded;
+use chaos_plan::facts::capture::Capture;
+use chaos_plan::facts::machine_log::MachineLog;
+use chaos_plan::plan::{Boot, Plan, TargetPlan};
+use chaos_property::{Repeat, given_up};
+use chaos_run::driver::RunStatus;
+use chaos_run::world::{Batch, OpenedFiles, World, WorldKind, on_threads};
+use run::{Progress, Scope};
+use std::collections::BTreeMap;
+use std::env;
+use std::io;
+use std::ops::ControlFlow;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::time::{Duration, Instant};
+
+/// Executes plans on real processes, each inside a Linux of its own, in virtual time.
+pub struct Exact {
+    kernel: Kernel,
+    snapshots: Snapshots,
+    prefixes: Prefixes,
+    boot_loops: BootLoops,
+    symbols: Symbols,
+    /// How many machines run at a time, each on a processor of its own.
+    jobs: usize,
+    /// The processors that no machine uses.
+    free: Mutex<Vec<Cpu>>,
+    run_timeout: Option<Duration>,
+    /// What the runs depend on.
+    pub inventory: Inventory,
+    /// What all runs see of the hidden directories.
+    visible: Visible,
+    /// The files of targets with containers, by their manifests.
+    roots: BTreeMap<String, Root>,
+    /// Set by the first run that cannot start, and says why.
+    breakdown: OnceLock<String>,
+    /// Whether a run was saved, so that more probably will be. From then on all guests are asked for the files that they opened.
+    has_recorded: AtomicBool,
+    /// Gets the lines that runs execute.
+    pub coverage: Option<Arc<Collector>>,
+}
+
+impl Exact {
+    /// Runs as many machines at a time as the host has processors for.
+    pub fn new(
+        kernel: Kernel,
+        host: Host,
+        programs: &[PathBuf],
+        run_timeout: Option<Duration>,
+    ) -> Exact {
+        let inventory = Inventory::of(&kernel, programs);
+        let jobs = host.processors.len();
+        log::debug!("kernel {} on the CPUs {:?}", kernel.version, host.processors);
+        // Runs take the last one, and the host names the likeliest to be idle first.
+        let free = Mutex::new(host.processors.into_iter().rev().map(Cpu::new).collect());
+        let mut visible = Visible::default();
+        // The kernel shows chaos itself as `/.chaos`.
+        let own = env::current_exe().unwrap_or_default();
+        for program in programs.iter().filter(|program| **program != own) {
+            visible.add_file(program);
+        }
+        for directory in env::split_paths(environment::path()).chain(env::current_dir()) {
+            visible.add_directory(&directory);
+        }
+        let (snapshots, breakdown) = (Snapshots::new(host.snapshots), OnceLock::new());
+        let prefixes = Prefixes::default();
+        Exact {
+            kernel,
+            snapshots,
+            prefixes,
+            boot_loops: BootLoops::default(),
+            symbols: Symbols::default(),
+            jobs,
+            free,
+            run_timeout,
+            inventory,
+            visible,
+            roots: BTreeMap::new(),
+            breakdown,
+            has_recorded: AtomicBool::new(false),
+            coverage: None,
+        }
+    }
+
+    /// Makes the images of these targets available to guests.
+    ///
+    /// # Errors
+    /// If the cache lacks them, or cannot be written.
+    pub fn with_images(mut self, targets: &[&TargetPlan]) -> io::Result<Exact> {
+        for pinned in targets.iter().filter_map(|it| it.server.as_ref()?.pinned.as_ref()) {
+            self.roots.insert(pinned.clone(), Root::new(&Store::open()?, pinned)?);
+        }
+        Ok(self)
+    }
+
+    fn root(&self, target: &TargetPlan) -> Option<&Root> {
+        self.roots.get(target.server.as_ref()?.pinned.as_ref()?)
+    }
+
+    fn sizes(&self, target: &TargetPlan) -> Sizes {
+        Sizes::of(target, self.root(target).map(|root| &root.manifest))
+    }
+
+    /// Checks the host's limits against what guests of these targets need.
+    ///
+    /// # Errors
+    /// If no run could start.
+    pub fn check_host(&self, targets: &[&TargetPlan]) -> Result<(), Unfit> {
+        let memory = targets.iter().map(|target| self.sizes(target).memory).max();
+        limits::prepare(memory.unwrap_or(Sizes::USUAL.memory))
+    }
+
+    /// Starts a machine without a plan.
+    ///
+    /// # Errors
+    /// Why this computer cannot run machines.
+    pub fn rehearse(&self) -> Result<(), String> {
+        self.check_host(&[]).map_err(|error| error.to_string())?;
+        self.print(Task::Nothing).map(drop)
+    }
+
+    /// The version of a target's program, as it prints it in a guest.
+    pub fn version(&self, target: &TargetPlan) -> Option<String> {
+        match self.print(Task::Version(Box::new(target.clone()))) {
+            Ok(printed) => String::from_utf8(printed).ok().filter(|text| !text.is_empty()),
+            Err(why) => Some(format!("an unknown version: {why}")),
+        }
+    }
+
+    /// What a task without a cluster prints.
+    fn print(&self, task: Task) -> Result<Vec<u8>, String> {
+        let order = self.order(task);
+        let printed = self.on_cpu(&|| false, |cpu, watch| {
+            match self.start(&order, &[], Detection::Off, cpu.number, watch)? {
+                (_, Report::Printed(printed)) => Ok(printed),
+                _ => Err(out_of_turn()),
+            }
+        });
+        printed.map(Option::unwrap_or_default)
+    }
+
+    /// Does the work of one run. None if it was cancelled. The error says why there is no result.
+    fn on_cpu<T>(
+        &self,
+        is_cancelled: &dyn Fn() -> bool,
+        work: impl FnOnce(&mut Cpu, &Watch<'_>) -> Result<T, Stop>,
+    ) -> Result<Option<T>, String> {
+        if is_replaced() {
+            let why = || "the program chaos was replaced or deleted while it ran".to_owned();
+            return Err(self.breakdown.get_or_init(why).clone());
+        }
+        let mut cpu = self.free().pop().expect("there are as many CPUs as threads");
+        let deadline = self.run_timeout.and_then(|limit| Instant::now().checked_add(limit));
+        let result = work(&mut cpu, &Watch { deadline, is_cancelled, show: &|_, _| {} });
+        self.free().push(cpu);
+        match result {
+            Ok(result) => Ok(Some(result)),
+            Err(Stop::Cancelled) => Ok(None),
+            Err(Stop::TimedOut) => Err(given_up(self.run_timeout.unwrap_or_default().into())),
+            Err(Stop::Loop(_)) => Err("the guest reported a busy loop outside a run".to_owned()),
+            Err(Stop::OutOfMemory) => Err("the guest ran out of memory".to_owned()),
+            Err(Stop::Overrun(overrun)) => Err(overrun.explain(None)),
+            Err(Stop::Failed(why)) => Err(why),
+        }
+    }
+
+    fn free(&self) -> MutexGuard<'_, Vec<Cpu>> {
+        lock(&self.free)
+    }
+
+    /// Adds what an execution depends on.
+    fn with_inputs(
+        &self,
+        plan: &Plan,
+        mut execution: Recorded,
+        repeat: Repeat,
+        mut opened: OpenedFiles,
+    ) -> Recorded {
+        // The manifest pins these.
+        let root = self.root(&plan.target).and_then(|root| root.path().canonicalize().ok());
+        let is_image = |path: &PathBuf| root.as_ref().is_some_and(|root| path.starts_with(root));
+        opened.retain(|path| !plan.target.is_self_contained() && !is_image(path));
+        self.inventory.keep_build();
+        execution.exact = Some(self.inventory.record(repeat, &opened));
+        execution
+    }
+
+    fn work(&self, number: usize, plan: Plan, batch: &dyn Batch) -> ControlFlow<()> {
+        let usage =
+            if batch.shares_boot(number, &plan) { BootUse::Shared } else { BootUse::Unknown };
+        let reached = |time| batch.reached(number, &plan, time);
+        let wants_files = |execution: &Recorded| batch.wants_files(number, &plan, execution);
+        if let Some(first) = self.first(
+            &plan,
+            if batch.is_run(number) { Scope::Run } else { Scope::Trial },
+            usage,
+            &|| batch.is_cancelled(number),
+            Progress {
+                reached: &reached,
+                show: &|status, time| batch.is_at(number, &plan, status, time),
+            },
+            &wants_files,
+        ) {
+            let plan = plan.with_loops(MachineLog::of(&first.execution).loops);
+            if first.resumed > Nanos::ZERO {
+                batch.resumed(number);
+            }
+            match first.opened {
+                Some(opened) => batch.ended_with_files(number, plan, first.execution, opened),
+                None => batch.ended(number, plan, first.execution),
+            }
+        }
+        if self.breakdown.get().is_some() {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        }
+    }
+}
+
+fn out_of_turn() -> Stop {
+    Stop::Failed("the guest sent an unexpected report".to_owned())
+}
+
+/// Each machine starts this program from its file, which a build or an update takes away.
+fn is_replaced() -> bool {
+    env::current_exe().is_ok_and(|path| !path.exists())
+}
+
+impl World for Exact {
+    fn kind(&self) -> WorldKind {
+        WorldKind::Exact
+    }
+
+    fn breakdown(&self) -> Option<String> {
+        self.breakdown.get().cloned()
+    }
+
+    fn jobs(&self) -> usize {
+        self.jobs
+    }
+
+    fn complete(&self, plan: Plan) -> Plan {
+        Plan { boot: Some(Boot::of(&plan)), ..plan }
+    }
+
+    fn boot_work(&self, plan: &Plan, stop: &dyn Fn() -> bool) -> Option<u64> {
+        self.boot_shown(plan, stop, &|_, _| {})
+    }
+
+    fn boot_shown(
+        &self,
+        plan: &Plan,
+        stop: &dyn Fn() -> bool,
+        show: &dyn Fn(RunStatus, Nanos),
+    ) -> Option<u64> {
+        let booted = self.on_cpu(stop, |cpu, watch| {
+            let watch = &Watch { show, ..*watch };
+            // The first run will find the snapshot.
+            let Started { machine, booted, .. } =
+                self.cluster(plan, BootUse::Shared, cpu, watch)?;
+            cpu.recycle(machine);
+            Ok(booted)
+        });
+        booted.ok().flatten().filter(|it| it.serves).map(|it| it.work)
+    }
+
+    fn execute(&self, batch: &dyn Batch) {
+        on_threads(batch, self.jobs, &|number, plan| self.work(number, plan, batch));
+    }
+
+    fn record(&self, plan: &Plan, execution: Recorded) -> Recorded {
+        self.record_unless(plan, execution, &|| false)
+    }
+
+    fn record_unless(&self, plan: &Plan, execution: Recorded, stop: &dyn Fn() -> bool) -> Recorded {
+        self.record_shown(plan, execution, stop, &|_, _| {})
+    }
+
+    /// Executes the plan again, and notes whether the same happened, which files it depends on, and its packets.
+    fn record_shown(
+        &self,
+        plan: &Plan,
+        mut execution: Recorded,
+        stop: &dyn Fn() -> bool,
+        show: &dyn Fn(RunStatus, Nanos),
+    ) -> Recorded {
+        if execution.phases.ready.is_none() || is_replaced() {
+            return execution;
+        }
+        let Some((again, (opened, recording))) = self.second(plan, stop, show) else {
+            return execution;
+        };
+        self.has_recorded.store(true, Ordering::Relaxed);
+        // It may have been recorded before.
+        Capture::take(&mut execution);
+        let repeat = execution.compare(&again);
+        // The packets of another execution would mislead.
+        if repeat == Repeat::Alike {
+            recording.add_to(&mut execution);
+        }
+        self.with_inputs(plan, execution, repeat, opened)
+    }
+
+    fn record_once(&self, plan: &Plan, mut execution: Recorded, opened: OpenedFiles) -> Recorded {
+        execution.facts.is_unrepeated = true;
+        self.with_inputs(plan, execution, Repeat::Alike, opened)
+    }
+}

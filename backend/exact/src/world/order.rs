@@ -1,0 +1,64 @@
+//! What a guest is started with: its size, date and variables, and what it sees of the host.
+
+use super::Exact;
+use crate::chance::Chance;
+use crate::environment;
+use crate::hidden::Visible;
+use crate::protocol::{Order, Task, Time};
+use crate::root::Root;
+use chaos_backend_process::process::Sizes;
+use chaos_plan::plan::{self, ClusterSpec, Date, Plan, TargetPlan};
+use chaos_property::Execution;
+use std::env;
+
+impl Exact {
+    pub(super) fn boot_order(&self, plan: &Plan, spec: ClusterSpec, pause: Time) -> Order {
+        let plan::Machine { cpus, start, ordinary_start, .. } = plan::Machine::of(plan);
+        let date = Time(if plan.target.is_test() { ordinary_start } else { start }.since_1970());
+        Order { cpus, date, ..self.order(Task::Boot(Box::new(spec), pause)) }
+    }
+
+    pub(super) fn order(&self, task: Task) -> Order {
+        let (target, seed) =
+            (task.target(), if let Task::Boot(spec, _) = &task { spec.seed } else { 0 });
+        let sees_host = !target.is_some_and(TargetPlan::is_self_contained);
+        Order {
+            chance: Chance::of(seed),
+            cpus: 1,
+            memory: target.map_or(Sizes::USUAL, |it| self.sizes(it)).memory,
+            date: Time(Date::UNNAMED.since_1970()),
+            variables: environment::variables(target),
+            folder: env::current_dir().ok().filter(|_| sees_host).unwrap_or_else(|| "/".into()),
+            visible: if sees_host { self.visible(target).into_paths() } else { Vec::new() },
+            images: target.filter(|_| sees_host).and_then(|it| self.root(it)).map(Root::images),
+            captures: false,
+            task,
+        }
+    }
+
+    fn visible(&self, target: Option<&TargetPlan>) -> Visible {
+        let mut visible = self.visible.clone();
+        if let Some(target) = target {
+            let variables = environment::variables(Some(target));
+            visible.add_named(target, variables.iter().map(|(_, value)| value));
+        }
+        visible
+    }
+
+    /// If a cluster never served and complains of a path that only the host has, says why.
+    pub(super) fn name_hidden_path(&self, target: &TargetPlan, execution: &mut Execution) {
+        let trouble = execution.trouble.as_mut().filter(|_| !target.has_containers());
+        let (None, Some(trouble)) = (execution.phases.ready, trouble) else {
+            return;
+        };
+        let visible = self.visible(Some(target));
+        let mut logs = execution.nodes.iter().map(|node| &node.stderr);
+        if let Some(path) = logs.find_map(|log| visible.first_hidden(log)) {
+            *trouble = format!(
+                "exact runs hide `{}`, like most of /tmp, /run and /var/tmp: move it, or add its \
+                 directory to PATH; {trouble}",
+                path.display()
+            );
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! One execution of a plan in a guest: the first, which may resume from a checkpoint, or the second, which verifies it.
+
+use super::boot::BootUse;
+use super::{Exact, out_of_turn};
+use crate::machine::{Machine, Stop, Watch};
+use crate::prefixes::Prefix;
+use crate::protocol::{Report, Run, Time};
+use crate::schedule::Schedule;
+use crate::settings::Settings;
+use crate::snapshots::Cpu;
+use crate::{events, loops};
+use chaos_backend_process::process::Recording;
+use chaos_node::Nanos;
+use chaos_plan::facts::Recorded;
+use chaos_plan::facts::machine_log::MachineLog;
+use chaos_plan::plan::{self, Boot, BusyLoop, ClusterSpec, Plan};
+use chaos_run::driver::RunStatus;
+use chaos_run::world::OpenedFiles;
+use serde_json::value::to_raw_value;
+use std::io;
+use std::sync::atomic::Ordering;
+
+pub(super) struct First {
+    pub(super) execution: Recorded,
+    /// The plan's time of the snapshot from which it resumed, or 0.
+    pub(super) resumed: Nanos,
+    pub(super) opened: Option<OpenedFiles>,
+}
+
+/// What an execution is for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scope {
+    /// Only these count towards coverage.
+    Run,
+    Trial,
+    /// A trial up to this time of the plan.
+    Until(Nanos),
+}
+
+/// Who follows an execution: by the time of its plan, and by its status.
+#[derive(Clone, Copy)]
+pub(super) struct Progress<'a> {
+    pub(super) reached: &'a dyn Fn(Nanos),
+    pub(super) show: &'a dyn Fn(RunStatus, Nanos),
+}
+
+impl Exact {
+    /// Executes a plan only up to this time of the plan. None if it was cancelled.
+    pub fn until(&self, plan: &Plan, end: Nanos, cancelled: &dyn Fn() -> bool) -> Option<Recorded> {
+        Some(
+            self.first(
+                plan,
+                Scope::Until(end),
+                BootUse::Unknown,
+                cancelled,
+                Progress { reached: &|_| {}, show: &|_, _| {} },
+                &|_| false,
+            )?
+            .execution,
+        )
+    }
+
+    /// The first execution of a plan, which resumes from a snapshot inside an earlier run if it can. None if it was
+    /// cancelled.
+    pub(super) fn first(
+        &self,
+        plan: &Plan,
+        scope: Scope,
+        usage: BootUse,
+        cancelled: &dyn Fn() -> bool,
+        Progress { reached, show }: Progress<'_>,
+        wants_files: &dyn Fn(&Recorded) -> bool,
+    ) -> Option<First> {
+        let end = if let Scope::Until(end) = scope { Some(end) } else { None };
+        let ended = self.with_loops(plan, cancelled, |loops, cpu, watch| {
+            let watch = &Watch { show, ..*watch };
+            let (head, mut schedule) = Schedule::of(plan, end);
+            let (run, settings) = (Run::new(head, plan, Time::NEVER), Settings::of(plan, loops));
+            // These two also decide whether another cluster boots instead.
+            let spec = ClusterSpec::shared(plan, &Boot::of(plan));
+            let start = serde_json::to_vec(&(self.boot_order(plan, spec, Time::NEVER), &run));
+            let mut prefix =
+                Prefix::default().then(&start.map_err(io::Error::from)?).then(&settings.0);
+            let (mut prefixes, mut inputs) = (Vec::new(), Vec::new());
+            while !schedule.is_exhausted() {
+                let time = schedule.time();
+                let input = to_raw_value(&schedule.next()).map_err(io::Error::from)?;
+                prefixes.push(prefix);
+                prefix = prefix.then(input.get().as_bytes());
+                inputs.push((time, input));
+            }
+            let shared = self.prefixes.begin(&prefixes);
+            let (mut machine, mut index, mut trail, mut report);
+            if let Some(resumed) = self.prefixes.resume(&prefixes, cpu) {
+                (machine, index) = resumed;
+                (trail, report) = (self.prefixes.trail(shared), Ok(Report::Checkpoint));
+            } else {
+                (machine, index) = (self.cluster(plan, usage, cpu, watch)?.machine, 0);
+                machine.set(&Settings::of(plan, &loops::join(&machine.boot_loops, loops)))?;
+                machine.status = RunStatus::Baseline;
+                (trail, report) = (self.prefixes.trail(shared), machine.exchange(&run, watch));
+            }
+            if report.is_ok() {
+                machine.start_plan()?;
+            }
+            let resumed = inputs.get(index).map_or(Nanos::ZERO, |(time, _)| *time);
+            log::debug!(
+                "seed {} starts at {resumed} of its plan, with {} busy loops",
+                plan.seed,
+                loops.len()
+            );
+            while let Ok(Report::Checkpoint) = report {
+                reached(inputs.get(index).map_or(schedule.time(), |(time, _)| *time));
+                trail.pass(index, &machine, self.snapshots.room(), cpu);
+                report = match inputs.get(index) {
+                    Some((_, input)) => machine.exchange(input, watch),
+                    None => machine.exchange(&schedule.next(), watch),
+                };
+                index += 1;
+            }
+            let execution =
+                report.and_then(|it| self.executed(it, (plan, loops), &mut machine, watch));
+            if let (Scope::Run, Ok(execution)) = (scope, &execution) {
+                machine.collect_coverage(execution, watch)?;
+            }
+            let is_wanted = execution.as_ref().is_ok_and(|execution| {
+                self.has_recorded.load(Ordering::Relaxed) || wants_files(execution)
+            });
+            let opened = if is_wanted { machine.exchange(&(), watch).ok() } else { None };
+            cpu.recycle(machine);
+            Ok((execution?, (resumed, opened)))
+        });
+        let (execution, (resumed, opened)) = self.explained(plan, ended)?;
+        Some(First { execution, resumed, opened })
+    }
+
+    /// Executes a plan from its start, on a boot of its own. Also returns the host files that it opened, and its packets.
+    pub(super) fn second(
+        &self,
+        plan: &Plan,
+        cancelled: &dyn Fn() -> bool,
+        show: &dyn Fn(RunStatus, Nanos),
+    ) -> Option<(Recorded, (OpenedFiles, Recording))> {
+        let ended = self.with_loops(plan, cancelled, |loops, cpu, watch| {
+            let watch = &Watch { show, ..*watch };
+            let (head, mut schedule) = Schedule::of(plan, None);
+            let mut machine = self.cluster(plan, BootUse::Second, cpu, watch)?.machine;
+            machine.set(&Settings::of(plan, &loops::join(&machine.boot_loops, loops)))?;
+            let mut report = machine.exchange(&Run::new(head, plan, Time::NEVER), watch);
+            while let Ok(Report::Checkpoint) = report {
+                report = machine.exchange(&schedule.next(), watch);
+            }
+            let ended = report
+                .and_then(|it| self.executed(it, (plan, loops), &mut machine, watch))
+                .and_then(|execution| {
+                    let opened = machine.exchange(&(), watch)?;
+                    let recording: Recording = machine.exchange(&(), watch)?;
+                    Ok((execution, (opened, recording.with_offloaded(machine.take_capture()))))
+                });
+            cpu.recycle(machine);
+            ended
+        });
+        self.explained(plan, ended)
+    }
+
+    /// The execution in a guest's last report, with the log of its kernel.
+    fn executed(
+        &self,
+        report: Report,
+        (plan, loops): (&Plan, &[BusyLoop]),
+        machine: &mut Machine,
+        watch: &Watch<'_>,
+    ) -> Result<Recorded, Stop> {
+        let Report::Executed(mut execution) = report else { return Err(out_of_turn()) };
+        execution.rejoin(machine.take_history());
+        let symbols = (!plan.target.has_containers()).then_some(&self.symbols);
+        let (log, expired) = events::read(&machine.log(watch)?, symbols);
+        let loops = loops::join(&machine.boot_loops, loops);
+        loops::reject_computations(&loops, machine.boot_loops.len(), &expired)?;
+        MachineLog { loops, ..log }.add_to(&mut execution);
+        Ok(*execution)
+    }
+
+    /// Does the work of one run, and starts again for each busy loop that it finds.
+    pub(super) fn with_loops<T>(
+        &self,
+        plan: &Plan,
+        is_cancelled: &dyn Fn() -> bool,
+        mut work: impl FnMut(&[BusyLoop], &mut Cpu, &Watch<'_>) -> Result<T, Stop>,
+    ) -> Result<Option<T>, String> {
+        let mut loops = plan::Machine::of(plan).loops.unwrap_or_default();
+        self.on_cpu(is_cancelled, |cpu, watch| {
+            loop {
+                match work(&loops, cpu, watch) {
+                    Err(Stop::Loop(found)) => loops::add(&mut loops, found),
+                    Err(Stop::Overrun(overrun)) if !plan.target.has_containers() => {
+                        return Err(Stop::Failed(overrun.explain(Some(&self.symbols))));
+                    }
+                    Err(Stop::OutOfMemory) if plan.target.is_test() => {
+                        return Err(Stop::Failed(self.sizes(&plan.target).test_out_of_memory()));
+                    }
+                    Err(Stop::OutOfMemory) => {
+                        return Err(Stop::Failed(self.sizes(&plan.target).out_of_memory()));
+                    }
+                    result => return result,
+                }
+            }
+        })
+    }
+
+    /// A run without a result is an execution that says why.
+    fn explained<T: Default>(
+        &self,
+        plan: &Plan,
+        ended: Result<Option<(Recorded, T)>, String>,
+    ) -> Option<(Recorded, T)> {
+        let (mut execution, more) = ended
+            .unwrap_or_else(|trouble| Some((Recorded::inconclusive(trouble), T::default())))?;
+        self.name_hidden_path(&plan.target, &mut execution);
+        Some((execution, more))
+    }
+}

@@ -1,0 +1,215 @@
+//! The control of a failure: the same operations from one client, and no fault.
+//!
+//! Few servers fail that. If one does, its workload more likely describes it wrongly, and the history says how.
+
+use chaos_checker::Value;
+use chaos_network::LinkParams;
+use chaos_plan::diagnostic::Diagnostic;
+use chaos_plan::facts::Recorded;
+use chaos_plan::facts::notes::Exchange;
+use chaos_plan::facts::probe::{Outcome, Probe, Samples, Stage};
+use chaos_plan::plan::{Baseline, ClientPlan, Plan, PlannedOperation, Property};
+use chaos_property::{Evidence, Operation, Timeline};
+use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use std::fmt;
+
+/// A list that stops growing at a smaller size is hardly a page.
+const SMALLEST_PAGE: usize = 5;
+
+/// The client stays with one node while that responds, so replication lag is no part of the control.
+pub fn plan(failed: &Plan, property: Property) -> Plan {
+    let all = failed.clients.iter().flat_map(|client| &client.operations);
+    let mut operations: Vec<_> =
+        all.map(|it| PlannedOperation { first: None, stays: false, ..it.clone() }).collect();
+    operations.sort_by_key(|operation| operation.at);
+    let mut plan = Plan {
+        clients: vec![ClientPlan { operations }],
+        checks: vec![property],
+        ..without_faults(failed)
+    };
+    if property != Property::RECOVERY {
+        plan.baseline.operations.clear();
+    }
+    plan
+}
+
+/// What a run says if its control has the same: an operation succeeded in the baseline, and was refused at the end.
+/// None if anything else was lost too, apart from the visibility of the writes that were refused.
+pub fn refusal(execution: &Recorded) -> Option<Diagnostic> {
+    let (_, samples) = Samples::of(execution, Stage::Operations)?;
+    let mut first = None;
+    for loss in samples.lost() {
+        match (&loss.probe, &loss.outcome) {
+            (Probe::Succeeds(f), Outcome::Refused { status, .. }) => {
+                first.get_or_insert(Diagnostic::RefusedWithoutFaults {
+                    operation: f.clone(),
+                    status: *status,
+                });
+            }
+            (Probe::ShowsWrites, _) => {}
+            _ => return None,
+        }
+    }
+    first
+}
+
+/// The same clients on a cluster that nothing disturbs.
+pub fn without_faults(plan: &Plan) -> Plan {
+    Plan {
+        faults: Vec::new(),
+        script: Vec::new(),
+        drill: Vec::new(),
+        tour: Vec::new(),
+        network: LinkParams::default(),
+        baseline: Baseline { overtime: None, ..plan.baseline.clone() },
+        ..plan.clone()
+    }
+}
+
+/// How a workload may misdescribe its server.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Cause {
+    ErrorInBody,
+    /// With their size.
+    Pages(usize),
+    SharedObject,
+    DefaultValue(Value),
+    /// It stops serving under load alone.
+    Exhausted,
+    Unclear,
+}
+
+/// Why a control failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Diagnosis {
+    pub cause: Cause,
+    /// Of the write that is to blame, and of the wrong response.
+    pub exchanges: Vec<Exchange>,
+}
+
+/// None if the violation involves more than one node, because the replicas may really differ.
+pub fn diagnose(plan: &Plan, execution: &Recorded, evidence: &Evidence) -> Option<Diagnosis> {
+    let (operations, exchanges) = (Timeline::of(execution).operations, Exchange::all(execution));
+    let involved: Vec<_> =
+        operations.iter().filter(|it| evidence.events.contains(&it.call.index)).collect();
+    let wrong = *involved.last()?;
+    let is_write = |it: &&Operation<'_>| {
+        (it.call.f != plan.read || plan.reads_in_transactions())
+            && it.key() == wrong.key()
+            && it.is_before(wrong)
+    };
+    let write =
+        involved.iter().copied().rfind(is_write).or_else(|| operations.iter().rfind(is_write));
+    let node = |it: &Operation<'_>| it.end?.node.as_ref()?.parse::<chaos_node::NodeId>().ok();
+    if write.and_then(node).is_some_and(|other| Some(other) != node(wrong)) {
+        return None;
+    }
+    let shown = write.into_iter().chain([wrong]);
+    let exchanges: Vec<_> = shown.filter_map(|it| exchanges.get(&it.end?.index).cloned()).collect();
+    let cause = match exchanges.iter().filter_map(|it| it.response.as_deref()).any(has_error) {
+        true => Cause::ErrorInBody,
+        false => cause(wrong, &operations).unwrap_or(Cause::Unclear),
+    };
+    Some(Diagnosis { cause, exchanges })
+}
+
+fn cause(wrong: &Operation<'_>, all: &[Operation<'_>]) -> Option<Cause> {
+    let found = &wrong.ok()?.value;
+    let values = found.as_list().unwrap_or(std::slice::from_ref(found));
+    // For each value, whether it was written only to other keys.
+    let mut is_elsewhere: FxHashMap<&Value, bool> = FxHashMap::default();
+    for operation in all {
+        let written = &operation.call.value;
+        for value in written.as_list().unwrap_or(std::slice::from_ref(written)) {
+            *is_elsewhere.entry(value).or_insert(true) &= operation.key() != wrong.key();
+        }
+    }
+    for value in values.iter().filter(|value| matches!(value, Value::Text(_))) {
+        // Clients write numbers, and an `append` joins them.
+        let is_foreign = !value.to_string().contains(|c: char| c.is_ascii_digit());
+        if is_foreign && found.as_list().is_none() {
+            return Some(Cause::DefaultValue(value.clone()));
+        } else if is_elsewhere.get(value) == Some(&true) {
+            return Some(Cause::SharedObject);
+        }
+    }
+    let longest = all.iter().filter_map(|it| Some(it.ok()?.value.as_list()?.len())).max()?;
+    (wrong.call.f != chaos_node::BALANCES.f && values.len() == longest && longest >= SMALLEST_PAGE)
+        .then_some(Cause::Pages(longest))
+}
+
+/// Whether the JSON of a response reports a failure in one of the usual ways.
+fn has_error(response: &str) -> bool {
+    let body = response.find('{').map_or("", |start| &response[start..]);
+    let Ok(body) = serde_json::from_str::<Json>(body) else {
+        // A long body is cut off.
+        return body.contains("\"errors\"") || body.contains("\"error\"");
+    };
+    let is_set = |it: &Json| {
+        !(it.is_null() || it == false || it == "" || it.as_array().is_some_and(Vec::is_empty))
+    };
+    is_set(&body["error"])
+        || is_set(&body["errors"])
+        || body["ok"] == false
+        || body["success"] == false
+        || body["status"] == "error"
+}
+
+impl fmt::Display for Cause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Cause::ErrorInBody => f.write_str(
+                "the server reports an error in a response that counts as success, such as one with a 2xx status. Add \
+                 a condition to `client`, such as `ok: { /errors: null }`",
+            ),
+            Cause::Pages(size) => write!(f, "the list has pages of {size}, and only the first is read. Add `next` to the rule, such as `next: /next`"),
+            Cause::SharedObject => f.write_str("all keys are the same object. Put `${key}` into the requests, or set `keys: 1`"),
+            Cause::DefaultValue(value) => write!(f, "the server returns the default value {value} instead of none. Check `value` and `missing`"),
+            Cause::Exhausted => f.write_str("the load alone uses something up, such as a quota, a session or a pool that leaks"),
+            Cause::Unclear => f.write_str("the write and the read name different objects, or the server applies writes later"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Cause, Timeline, Value, cause, has_error};
+    use crate::testing::Clients;
+
+    /// One client writes 1 to 6 to `x` and 7 to `y`, and then reads `x`.
+    fn after_reading(found: Value) -> Option<Cause> {
+        let execution = Clients::execution(|clients| {
+            for n in 1..=7 {
+                let write = ("add", if n < 7 { "x" } else { "y" }, n.to_string().as_str().into());
+                clients.did(0, (2 * n, 2 * n + 1), write, Ok(Value::Nil));
+            }
+            clients.did(0, (20, 21), ("read", "x", Value::Nil), Ok(found));
+        });
+        let all = Timeline::of(&execution).operations;
+        cause(all.last().unwrap(), &all)
+    }
+
+    #[test]
+    fn the_wrong_result_names_the_cause() {
+        let first =
+            |count: u8| Value::list((1..=count).map(|n| Value::from(n.to_string().as_str())));
+        assert_eq!(after_reading(first(5)), Some(Cause::Pages(5)));
+        assert_eq!(after_reading(first(7)), Some(Cause::SharedObject));
+        assert_eq!(after_reading("none".into()), Some(Cause::DefaultValue("none".into())));
+        assert_eq!(after_reading(first(2)), None);
+        assert_eq!(after_reading("5".into()), None);
+    }
+
+    #[test]
+    fn an_empty_error_is_none() {
+        for body in [r#"{"errors": [{}]}"#, r#"{"ok": false}"#, r#"{"error": "a long te…"#] {
+            assert!(has_error(&format!("200 {body}")), "{body}");
+        }
+        for body in [r#"{"errors": []}"#, r#"{"error": null, "ok": true}"#, "error", ""] {
+            assert!(!has_error(&format!("200 {body}")), "{body}");
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! How long a cluster took to recover from each fault.
+//!
+//! The time counts from the end of a fault to the next operation that succeeds. For the last fault it lasts until all
+//! that the run had to wait for works again. chaos only samples, so each time is an upper bound.
+
+use crate::check::PropertyExt;
+use chaos_checker::{Event, EventType, Value};
+use chaos_node::Nanos;
+use chaos_plan::diagnostic::Recovery;
+use chaos_plan::facts::Recorded;
+use chaos_plan::facts::notes::Note;
+use chaos_plan::facts::probe::{Samples, Stage};
+use chaos_plan::faults::before_drill;
+use chaos_plan::plan::Plan;
+use chaos_plan::plan::Property;
+use chaos_plan::quantities::span;
+use chaos_property::{Execution, Fact, FaultRecord, Verdict};
+
+/// A stage that is over sooner has only confirmed an earlier recovery. A worker's traffic takes longer to observe.
+const PROMPT: Nanos = Nanos::from_millis(500);
+const PROMPT_SERVICES: Nanos = Nanos::from_millis(2500);
+
+/// Those of a valid run. A fault has none if another one outlasts it, or begins before the cluster has recovered.
+pub fn recoveries(plan: &Plan, execution: &Recorded) -> Vec<Recovery> {
+    let period = |fault: &FaultRecord| fault.applied.zip(fault.ended.or(execution.phases.healed));
+    let effective = before_drill(execution).iter().filter(|fault| fault.effect.is_some());
+    let mut faults: Vec<_> = effective.filter_map(|fault| Some((period(fault)?, fault))).collect();
+    faults.sort_by_key(|(period, _)| *period);
+    let (mut all, mut first, mut end) = (Vec::new(), 0, Nanos::ZERO);
+    for (index, ((_, own_end), _)) in faults.iter().enumerate() {
+        end = end.max(*own_end);
+        let served = match faults.get(index + 1) {
+            Some(((next, _), _)) if *next <= end => continue,
+            Some(((next, _), _)) => next_success(plan, execution, end).filter(|time| time < next),
+            None => fully_recovered(plan, execution, end),
+        };
+        if let Some(served) = served {
+            let last = faults[first..=index].iter().filter(|((_, own), _)| *own == end);
+            all.extend(last.map(|(_, fault)| recovery(plan, fault, served.saturating_sub(end))));
+        }
+        first = index + 1;
+    }
+    all
+}
+
+fn recovery(plan: &Plan, fault: &FaultRecord, time: Nanos) -> Recovery {
+    let roles = fault.victims.iter().filter_map(|node| plan.target.server.as_ref()?.role_of(*node));
+    Recovery {
+        time,
+        fault: fault.kind.clone(),
+        services: roles.map(|role| role.name.clone()).collect(),
+    }
+}
+
+fn successes_since(execution: &Execution, time: Nanos) -> impl DoubleEndedIterator<Item = &Event> {
+    let later = &execution.history[execution.history.partition_point(|it| it.time.0 < time.0)..];
+    later.iter().filter(|event| event.kind == EventType::Ok)
+}
+
+/// The value of a test command is its exit code.
+fn next_success(plan: &Plan, execution: &Execution, since: Nanos) -> Option<Nanos> {
+    let has_passed = |event: &&Event| plan.template.is_none() || event.value == Value::Int(0);
+    successes_since(execution, since).find(has_passed).map(|event| Nanos(event.time.0))
+}
+
+fn fully_recovered(plan: &Plan, execution: &Recorded, since: Nanos) -> Option<Nanos> {
+    let (healed, read) = (execution.phases.healed?, execution.phases.recovered?);
+    let mut served = next_success(plan, execution, since);
+    if read > healed + plan.settle + PROMPT {
+        served = served.max(Some(read));
+    }
+    // Nothing else is sampled in the protocols that chaos hosts.
+    if plan.baseline.is_empty() && plan.target.server.is_none() {
+        return served;
+    }
+    for (_, Samples { stage, began, settled, .. }) in Samples::all(execution) {
+        let prompt = if stage == Stage::Services { PROMPT_SERVICES } else { PROMPT };
+        if settled > began + prompt || served.is_none() {
+            served = served.max(Some(settled));
+        }
+    }
+    // The drain of leases always waits for one to expire.
+    if plan.lease.is_none()
+        && plan.checks.iter().any(|check| super::Property::OF_DRAIN.contains(check))
+    {
+        served = served.max(last_work(execution, read + PROMPT));
+    }
+    served
+}
+
+/// When the drain last got a message, or found a submission done.
+fn last_work(execution: &Execution, since: Nanos) -> Option<Nanos> {
+    let is_work = |event: &&Event| !matches!(event.value, Value::Nil | Value::Bool(false));
+    successes_since(execution, since).rfind(is_work).map(|event| Nanos(event.time.0))
+}
+
+/// The verdict on a drain that has a deadline. Work that was done in overtime is not lost, but late.
+pub(super) fn in_time(verdict: Verdict, plan: &Plan, execution: &Recorded) -> Verdict {
+    let overdue = Note::overdue(execution).find(|(_, stage)| *stage == Stage::Drain);
+    let (Verdict::Valid, Some((due, _)), Some(healed)) =
+        (&verdict, overdue, execution.phases.healed)
+    else {
+        return verdict;
+    };
+    let Some(done) = last_work(execution, due) else { return verdict };
+    let summary = format!(
+        "nothing was lost, but accepted work was done only {} after the faults ended, and `recovery` allows {} \
+         without progress. Raise `recovery`, or remove it",
+        span(done.saturating_sub(healed)),
+        plan.recovery
+    );
+    let facts = [
+        (healed, "all faults were over"),
+        (due, "`recovery` was over"),
+        (done, "the last work was done"),
+    ];
+    Verdict::refuted(
+        "done-too-late",
+        summary,
+        facts.map(|(time, text)| Fact::at(time, text.to_owned())).into(),
+    )
+}
+
+/// The overtime after which a similar plan has probably shown a violation that this execution showed at a time.
+pub fn overtime_to_show(
+    plan: &Plan,
+    violated: Option<Property>,
+    seen: Option<Nanos>,
+    execution: &Execution,
+) -> Nanos {
+    const MARGIN: Nanos = Nanos::from_secs(10);
+    let needed = match (seen, execution.phases.healed) {
+        (Some(seen), Some(healed)) if violated.is_some_and(|property| !property.is_timed()) => {
+            seen.saturating_sub(healed)
+        }
+        _ => Nanos::ZERO,
+    };
+    needed.max(plan.settle + plan.time_to_recover()) * 2 + MARGIN
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Nanos, recoveries};
+    use chaos_plan::facts::Recorded;
+    use serde_json::{from_value, json};
+
+    /// Each fault has its start and its end, and all times are seconds.
+    fn times(faults: &[(&str, u64, u64)], successes: &[u64]) -> Vec<(String, u64)> {
+        let at = Nanos::from_secs;
+        let mut execution = Recorded::default();
+        for &(kind, from, to) in faults {
+            let fault = json!({ "index": 0, "kind": kind, "what": "", "victims": [], "attempted": at(from), "applied": at(from), "ended": at(to), "effect": "" });
+            execution.faults.push(from_value(fault).unwrap());
+        }
+        for &time in successes {
+            let event = json!({ "index": 0, "time": at(time).0, "process": 0, "type": "ok", "f": "get", "value": 1 });
+            execution.history.push(from_value(event).unwrap());
+        }
+        (execution.phases.healed, execution.phases.recovered) =
+            (Some(at(20)), successes.last().copied().map(at));
+        let all = recoveries(&crate::testing::plan(), &execution);
+        all.into_iter().map(|it| (it.fault, it.time.0 / at(1).0)).collect()
+    }
+
+    #[test]
+    fn a_time_belongs_to_the_fault_that_ended_last() {
+        let faults = [("kill", 1, 5), ("pause", 2, 3), ("links", 8, 9), ("partition", 10, 12)];
+        assert_eq!(times(&faults, &[4, 7, 13, 20]), [("kill".into(), 2), ("partition".into(), 1)]);
+    }
+
+    #[test]
+    fn one_success_is_no_recovery_if_the_final_reads_had_to_wait() {
+        assert_eq!(times(&[("kill", 1, 5)], &[6, 52]), [("kill".into(), 47)]);
+    }
+}

@@ -1,0 +1,38 @@
+//! What is certain while a run still waits for its cluster.
+
+use super::{Property, Violation, check, foremost, may_be_late};
+use crate::properties::confirmation;
+use chaos_checker::Budget;
+use chaos_checker::transactions::Level;
+use chaos_plan::facts::Recorded;
+use chaos_plan::plan::Plan;
+
+/// A property that an unfinished execution violates, whatever follows.
+pub fn final_violation(plan: &Plan, so_far: &Recorded) -> Option<Property> {
+    let of_safety = [
+        Property::CONFIRMATION,
+        Property::ELECTION_SAFETY,
+        Property::MUTUAL_EXCLUSION,
+        Property::QUEUE_ONCE,
+    ];
+    let mut plan = plan.clone();
+    plan.checks.retain(|check| {
+        of_safety.contains(check)
+            || Property::OF_DATA.contains(check)
+            || check.name().parse::<Level>().is_ok()
+    });
+    // In real time, other runs wait during this check.
+    let outcomes = check(&plan, so_far, &Budget { configurations: 100_000, ..Budget::default() });
+    let mut violations = outcomes.chunks(1).filter_map(foremost);
+    violations.find(|violation| is_final(violation)).map(|violation| violation.property)
+}
+
+/// Whether no longer wait could have changed it.
+pub(super) fn is_final(violation: &Violation) -> bool {
+    if violation.property == Property::CONFIRMATION {
+        return confirmation::FINAL_FLAWS.contains(&violation.flaw.as_str());
+    }
+    !(super::is_awaited(violation.property)
+        || Property::OF_OUTCOME.contains(&violation.property)
+        || may_be_late(violation))
+}

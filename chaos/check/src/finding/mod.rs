@@ -1,0 +1,169 @@
+//! Findings: failures grouped by their cause.
+//!
+//! An [`Id`] has two parts. The **symptom** is what went wrong: a property with its anomaly or crash site. The **needs**
+//! are the classes of faults, with their services, without which it does not go wrong. One execution gives only the
+//! symptom and the **suspects**, which are all faults before it. An experiment finds out
+//! which suspects are needed.
+
+mod case;
+mod id;
+pub mod needs;
+mod signature;
+#[cfg(test)]
+mod tests;
+mod title;
+mod violations;
+
+pub use case::Case;
+pub use id::Id;
+pub use needs::avoid;
+pub use signature::Signature;
+pub use title::Title;
+
+use crate::check::{Outcome, Property, Violation, ViolationKind};
+use chaos_node::NodeId;
+use chaos_plan::facts::Recorded;
+use chaos_plan::plan::Plan;
+use chaos_property::Timeline;
+use needs::Classifier;
+use serde::{Deserialize, Serialize};
+use violations::Symptom;
+
+/// One thing that went wrong in a run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Failure {
+    /// Its needs are only suspects, until they are examined.
+    pub id: Id,
+    pub kind: ViolationKind,
+    pub title: Title,
+    /// That of its violation.
+    pub summary: String,
+    /// The node, if it is a crash.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub crashed: Option<NodeId>,
+    /// The symptom of an earlier failure of the run that explains this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub follows: Option<String>,
+    /// Whether it was shown to be a finding that the workload accepts.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_accepted: bool,
+    /// The symptom that earlier releases gave this crash or subtest, if it was another one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub former: Option<Id>,
+    /// Its own symptom, if `id` has the former one because the workload accepts that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub narrower: Option<Id>,
+    /// Whether it is a crash that says too little to be told from others.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unspecific: bool,
+    /// The file and line of a crash.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site: Option<String>,
+    /// The subtests that have failed it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub subtests: Vec<String>,
+}
+
+impl Failure {
+    /// For a run of an older release, which stored only its violations.
+    pub fn without_execution(violation: &Violation) -> Failure {
+        Failure::new(&Symptom::plain(violation.clone()))
+    }
+
+    fn new(symptom: &Symptom) -> Failure {
+        Failure {
+            id: symptom.id.clone(),
+            kind: symptom.violation.kind(),
+            title: symptom.title.clone(),
+            summary: symptom.violation.summary.clone(),
+            crashed: symptom.crashed,
+            follows: None,
+            is_accepted: false,
+            former: symptom.former.clone(),
+            narrower: None,
+            is_unspecific: symptom.is_unspecific,
+            site: symptom.site.clone(),
+            subtests: symptom.subtests.clone(),
+        }
+    }
+
+    pub fn property(&self) -> Option<Property> {
+        self.kind.property()
+    }
+
+    /// What to look for in other executions.
+    pub fn signature(&self) -> Signature {
+        Signature::Symptom { id: self.id.clone(), needs_proof: false }
+    }
+
+    /// Whether it has this symptom, also by the id of an earlier release or of a subtest.
+    fn has_symptom(&self, symptom: &str) -> bool {
+        let mut ids =
+            [Some(&self.id), self.former.as_ref(), self.narrower.as_ref()].into_iter().flatten();
+        ids.any(|id| id.symptom() == symptom)
+            || self.subtests.iter().any(|test| Id::of_test(test).symptom() == symptom)
+    }
+
+    /// Takes its former id if only that is accepted.
+    fn fall_back(&mut self, is_accepted: &dyn Fn(&Id) -> bool) {
+        let Some(former) = self.former.as_ref().map(|former| former.with_needs_of(&self.id)) else {
+            return;
+        };
+        if is_accepted(&former) && !is_accepted(&self.id) {
+            (self.former, self.narrower) = (None, Some(std::mem::replace(&mut self.id, former)));
+        }
+    }
+
+    /// One failure for each subtest if an acceptance concerns any of them, so that it hides no other.
+    fn split(self, is_accepted: &dyn Fn(&Id) -> bool) -> Vec<Failure> {
+        let id = |test: &String| Id::of_test(test).with_needs_of(&self.id);
+        if !self.subtests.iter().any(|test| is_accepted(&self.id) || is_accepted(&id(test))) {
+            return vec![self];
+        }
+        let parent =
+            Failure { subtests: Vec::new(), former: Some(self.id.clone()), ..self.clone() };
+        let part = |test: &String| {
+            let (summary, subtests) = (format!("{test} failed"), vec![test.clone()]);
+            let mut part = Failure { id: id(test), summary, subtests, ..parent.clone() };
+            part.fall_back(is_accepted);
+            part
+        };
+        self.subtests.iter().map(part).collect()
+    }
+}
+
+/// All failures of a run, in order of time. What follows from a symptom that `is_accepted` stands by itself, so that
+/// it cannot hide there. Only a crash always explains that its node is down.
+pub fn failures(
+    plan: &Plan,
+    execution: &Recorded,
+    outcomes: &[Outcome],
+    is_accepted: &dyn Fn(&Id) -> bool,
+) -> Vec<Failure> {
+    let symptoms = violations::symptoms(plan, execution, outcomes);
+    if symptoms.is_empty() {
+        return Vec::new();
+    }
+    let timeline = Timeline::of(execution);
+    let mut all: Vec<Failure> = Vec::new();
+    for symptom in &symptoms {
+        let classifier = Classifier { plan, crashed: symptom.crashed };
+        let suspects = classifier.suspects(execution, symptom.violation.time);
+        let mut failure = Failure::new(symptom);
+        // Steps that a user wrote are one scenario. No trial can remove one, and users have accepted its id.
+        if !plan.has_written_steps() {
+            failure.id.needs = suspects.iter().flat_map(|fault| classifier.of(fault)).collect();
+        }
+        failure.fall_back(is_accepted);
+        failure.title.trigger =
+            title::trigger(&classifier, &suspects, symptom.violation.time, &timeline);
+        let explains = |(earlier, it): &(&Symptom, &Failure)| {
+            it.follows.is_none()
+                && (earlier.implies(symptom) || (earlier.explains(symptom) && !is_accepted(&it.id)))
+        };
+        failure.follows =
+            symptoms.iter().zip(&all).find(explains).map(|(_, it)| it.id.symptom().to_owned());
+        all.push(failure);
+    }
+    all.into_iter().flat_map(|failure| failure.split(is_accepted)).collect()
+}

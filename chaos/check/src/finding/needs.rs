@@ -1,0 +1,235 @@
+//! The classes of faults that a finding can need, and plans that keep only some of them.
+//!
+//! Classes are coarse, so that one bug is one finding: a peer cannot tell a pause from a partition. Faults that users
+//! may accept separately, such as a kill and a power cut, are different classes.
+
+use super::Id;
+use super::id::slug;
+use chaos_node::{Nanos, NodeId, Rng};
+use chaos_plan::faults::before_drill;
+use chaos_plan::faults::kill::Kill;
+use chaos_plan::faults::{self, Fault, NodeSpec, was_injected};
+use chaos_plan::plan::{Moment, Plan, PlannedFault};
+use chaos_property::{Execution, FaultRecord};
+use std::collections::BTreeSet;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Class {
+    Restart,
+    /// Messages are late or lost.
+    Network,
+    /// For a crash, any failure of the network or of another node. The crash site says which call has failed.
+    Outage,
+    /// A kind of fault that is a class by itself.
+    Own(&'static str),
+}
+
+impl Class {
+    fn of(kind: &str) -> Option<Class> {
+        use faults::{kill, links, partition, pause, reset, slow, slow_link};
+        let network =
+            [pause::KIND, partition::KIND, links::KIND, slow::KIND, slow_link::KIND, reset::KIND];
+        if kind == kill::KIND.name {
+            Some(Class::Restart)
+        } else if network.iter().any(|it| it.name == kind) {
+            Some(Class::Network)
+        } else {
+            faults::Kind::ALL.iter().find(|it| it.name == kind).map(|it| Class::Own(it.name))
+        }
+    }
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Class::Restart => "restart",
+            Class::Network => "network",
+            Class::Outage => "outage",
+            Class::Own(name) => name,
+        }
+    }
+
+    pub(super) fn named(name: &str) -> Option<Class> {
+        let mut all =
+            [Class::Restart, Class::Network, Class::Outage].into_iter().chain(Class::of(name));
+        all.find(|class| class.name() == name)
+    }
+
+    /// Whether it is a restart with further damage, so that a plain one may suffice.
+    fn includes_restart(self) -> bool {
+        use faults::{power_cut, recreate, upgrade, wipe};
+        [power_cut::KIND, wipe::KIND, recreate::KIND, upgrade::KIND]
+            .iter()
+            .any(|it| self == Class::Own(it.name))
+    }
+
+    fn is_on_links(self) -> bool {
+        use faults::{dns, http, idle, split};
+        self == Class::Network
+            || [http::KIND, split::KIND, dns::KIND, idle::KIND]
+                .iter()
+                .any(|it| self == Class::Own(it.name))
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Need {
+    pub(super) class: Class,
+    /// None if all nodes are equal, or if the fault is between services.
+    pub(super) service: Option<String>,
+}
+
+/// It includes what its members imply.
+pub type Needs = BTreeSet<Need>;
+
+impl Need {
+    fn implied(&self) -> Option<Need> {
+        self.class.includes_restart().then(|| Need { class: Class::Restart, ..self.clone() })
+    }
+
+    pub fn with_implied(&self) -> Needs {
+        self.implied().into_iter().chain([self.clone()]).collect()
+    }
+}
+
+/// Those that no other implies.
+pub fn strongest(needs: &Needs) -> Needs {
+    needs - &needs.iter().filter_map(Need::implied).collect()
+}
+
+/// Classifies the faults of a plan for one symptom.
+pub(super) struct Classifier<'a> {
+    pub(super) plan: &'a Plan,
+    pub(super) crashed: Option<NodeId>,
+}
+
+impl Classifier<'_> {
+    /// The faults that began before this time.
+    pub(super) fn suspects<'e>(
+        &self,
+        execution: &'e Execution,
+        until: Option<Nanos>,
+    ) -> Vec<&'e FaultRecord> {
+        let is_earlier = |fault: &FaultRecord| until.is_none_or(|time| fault.applied <= Some(time));
+        execution.faults.iter().filter(|it| self.may_matter(it) && is_earlier(it)).collect()
+    }
+
+    /// A command restarts its victim even if it has failed.
+    fn may_matter(&self, record: &FaultRecord) -> bool {
+        let restarts = |fault: &Fault| matches!(fault, Fault::Command(command) if command.restart);
+        was_injected(record) || (record.applied.is_some() && self.plan.all_faults().any(restarts))
+    }
+
+    pub(super) fn of(&self, fault: &FaultRecord) -> Needs {
+        self.classify(&fault.kind, &fault.victims)
+    }
+
+    fn classify(&self, kind: &str, victims: &[NodeId]) -> Needs {
+        let Some(class) = Class::of(kind) else { return Needs::new() };
+        let outage = Need { class: Class::Outage, service: None };
+        if class.is_on_links() && self.crashed.is_some() {
+            return [outage].into();
+        }
+        if class.is_on_links() || victims.is_empty() {
+            let mut services: BTreeSet<_> =
+                victims.iter().filter_map(|node| service(self.plan, *node)).collect();
+            // Between two services, a fault of one is also a fault of the other.
+            let has_one = services.len() == 1 && roles(self.plan) > 2;
+            return [Need { class, service: if has_one { services.pop_first() } else { None } }]
+                .into();
+        }
+        let stops = faults::Kind::ALL.iter().any(|it| it.name == kind && it.outage.is_some());
+        let of_node = |node: &NodeId| match self.crashed {
+            Some(crashed) if stops && crashed != *node => outage.with_implied(),
+            _ => Need { class, service: service(self.plan, *node) }.with_implied(),
+        };
+        victims.iter().flat_map(of_node).collect()
+    }
+
+    /// The plan with only those faults of an execution that have no other needs.
+    pub(super) fn restricted(&self, execution: &Execution, kept: &Needs) -> Plan {
+        let mut plan = self.plan.as_executed(execution);
+        let (records, drill) = execution.faults.split_at(before_drill(execution).len());
+        let mut of_steps = records.iter().filter(|it| !it.victims.is_empty());
+        for (index, planned) in std::mem::take(&mut plan.faults).into_iter().enumerate() {
+            let record = match self.plan.has_generated_steps() {
+                true => of_steps.next(),
+                false => records.iter().find(|it| it.index == index),
+            };
+            let faults = record.map(|it| self.parts(&planned.fault, it, kept)).unwrap_or_default();
+            plan.faults
+                .extend(faults.into_iter().map(|fault| PlannedFault { fault, ..planned.clone() }));
+        }
+        if drill.is_empty() || !drill.iter().all(|it| self.of(it).is_subset(kept)) {
+            (plan.drill, plan.tour) = (Vec::new(), Vec::new());
+        }
+        if let Some(machine) = &mut plan.machine {
+            (machine.loops, machine.minimal) = (None, false);
+        }
+        plan
+    }
+
+    /// What stays of a fault: all of it, or its effect on some victims, or a kill of them.
+    fn parts(&self, fault: &Fault, record: &FaultRecord, kept: &Needs) -> Vec<Fault> {
+        let Some(class) = Class::of(&record.kind).filter(|_| self.may_matter(record)) else {
+            return Vec::new();
+        };
+        if self.of(record).is_subset(kept) {
+            return vec![fault.clone()];
+        } else if class.is_on_links() {
+            return Vec::new();
+        }
+        let part = |node: &NodeId| {
+            let kill =
+                class.includes_restart().then(|| Kill { victims: NodeSpec::Node(*node) }.into());
+            let mut forms = fault.aimed_at(*node).into_iter().chain(kill);
+            forms.find(|it| self.classify(it.kind(), &[*node]).is_subset(kept))
+        };
+        record.victims.iter().filter_map(part).collect()
+    }
+
+    /// The needs of a fault before it is injected. Victims that depend on the run are left out.
+    fn predicted(&self, planned: &PlannedFault) -> Needs {
+        let (kind, server) = (planned.fault.kind(), self.plan.target.server.as_ref());
+        let is_exposed = |node: &NodeId| server.is_none_or(|it| it.exposes(*node, kind));
+        let nodes: Vec<_> = (1..=self.plan.nodes).map(NodeId).filter(is_exposed).collect();
+        let victims = match planned.fault.clone().victims_mut() {
+            Some(NodeSpec::Node(node)) => vec![*node],
+            Some(rule) if planned.when == Moment::Anytime => {
+                rule.choose(&nodes, None, &mut Rng::new(planned.draw))
+            }
+            _ => Vec::new(),
+        };
+        self.classify(kind, &victims)
+    }
+}
+
+fn roles(plan: &Plan) -> usize {
+    plan.target.server.as_ref().map_or(0, |server| server.roles.len())
+}
+
+/// The role or service of a node as a part of an id, unless all nodes are equal.
+pub(super) fn service(plan: &Plan, node: NodeId) -> Option<String> {
+    let role = plan.target.server.as_ref()?.role_of(node)?;
+    (roles(plan) > 1).then(|| slug(&role.name))
+}
+
+/// Removes the faults of one need of a finding, if the plan has all of them and keeps other faults.
+pub fn avoid(plan: &mut Plan, known: &Id) {
+    let classifier = Classifier { plan, crashed: None };
+    let predicted: Vec<Needs> = plan.faults.iter().map(|it| classifier.predicted(it)).collect();
+    let Some(avoided) = strongest(&known.needs).pop_last() else { return };
+    let has_all = known.needs.iter().all(|need| predicted.iter().any(|it| it.contains(need)));
+    if has_all && predicted.iter().any(|it| !it.contains(&avoided)) {
+        let mut predicted = predicted.iter();
+        plan.faults.retain(|_| predicted.next().is_some_and(|it| !it.contains(&avoided)));
+    }
+}
+
+/// Whether this kind of fault belongs to a class that a finding needs.
+pub fn is_needed(kind: &str, finding: &Id) -> bool {
+    let Some(class) = Class::of(kind) else { return false };
+    let is_outage = class.is_on_links() || class == Class::Restart;
+    finding
+        .needs
+        .iter()
+        .any(|need| need.class == class || (need.class == Class::Outage && is_outage))
+}

@@ -1,0 +1,93 @@
+//! The one definition of "the same failure". Experiments, shrinking, `why` and regressions all use it.
+
+use super::{Failure, Id, violations};
+use crate::check::{Outcome, Property, Violation, ViolationKind};
+use chaos_plan::facts::Recorded;
+use chaos_plan::plan::Plan;
+use std::collections::BTreeSet;
+use std::fmt;
+
+/// Recognizes a failure in another execution. The faults before it do not matter.
+#[derive(Clone, Debug)]
+pub enum Signature {
+    /// The symptom of a finding.
+    Symptom {
+        id: Id,
+        /// Whether an ambiguous failure does not count, because the system is known to have several anomalies.
+        needs_proof: bool,
+    },
+    /// For a failure of which only the violation is known.
+    Kind(ViolationKind),
+}
+
+impl Signature {
+    /// Any violation of a property.
+    pub fn any(property: Property) -> Signature {
+        Signature::Kind(ViolationKind::any(property))
+    }
+
+    /// None if a stored failure names a property that this program does not have.
+    pub fn property(&self) -> Option<Property> {
+        match self {
+            Signature::Symptom { id, .. } => Property::named(id.property()),
+            Signature::Kind(kind) => kind.property(),
+        }
+    }
+
+    /// For executions with other operations, on which a symptom does not depend.
+    #[must_use]
+    pub fn for_other_operations(self) -> Signature {
+        match self {
+            Signature::Kind(kind) => Signature::Kind(kind.for_other_operations()),
+            symptom @ Signature::Symptom { .. } => symptom,
+        }
+    }
+
+    pub fn matches(&self, failure: &Failure) -> bool {
+        match self {
+            Signature::Symptom { id, needs_proof } => {
+                failure.has_symptom(id.symptom())
+                    || failure.id.property() == id.symptom()
+                    || id.may_be(&failure.id)
+                    || (failure.id.may_be(id) && !needs_proof)
+            }
+            Signature::Kind(kind) => kind.matches(&failure.kind),
+        }
+    }
+
+    /// Whether a failure that does not match is likely to be the same bug under another schedule.
+    pub fn is_sibling(&self, failure: &Failure) -> bool {
+        matches!(self, Signature::Symptom { id, .. } if id.is_sibling_of(&failure.id))
+    }
+
+    /// What a counterexample may show in its place. An anomaly that is known as a finding may be another bug.
+    pub fn siblings(&self, accepted: &BTreeSet<Id>) -> Vec<Signature> {
+        let Signature::Symptom { id, needs_proof: false } = self else { return Vec::new() };
+        let is_new =
+            |sibling: &Id| accepted.iter().all(|known| known.symptom() != sibling.symptom());
+        id.siblings()
+            .filter(is_new)
+            .map(|id| Signature::Symptom { id, needs_proof: false })
+            .collect()
+    }
+
+    /// Its violation in an execution.
+    pub fn violation(
+        &self,
+        plan: &Plan,
+        execution: &Recorded,
+        outcomes: &[Outcome],
+    ) -> Option<Violation> {
+        let mut all = violations::symptoms(plan, execution, outcomes).into_iter();
+        all.find(|symptom| self.matches(&Failure::new(symptom))).map(|symptom| symptom.violation)
+    }
+}
+
+impl fmt::Display for Signature {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Signature::Symptom { id, .. } => f.write_str(id.symptom()),
+            Signature::Kind(kind) => kind.fmt(f),
+        }
+    }
+}

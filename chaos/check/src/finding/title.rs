@@ -1,0 +1,165 @@
+//! The title of a finding: "Lost write after the leader n3 was partitioned".
+
+use super::needs::{Class, Classifier, Need, strongest};
+use crate::check::{Property, Violation};
+use chaos_node::{Nanos, NodeId};
+use chaos_plan::faults::{
+    disk, kill, links, partition, pause, power_cut, recreate, slow, slow_link, terminate, upgrade,
+    wipe,
+};
+use chaos_plan::plan::Plan;
+use chaos_property::{FaultRecord, Timeline};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// Faults that a title names.
+const NAMED: usize = 2;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Title {
+    /// What went wrong.
+    pub headline: String,
+    /// The faults before it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub trigger: String,
+    /// The error and the site of a crash.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub detail: String,
+}
+
+impl fmt::Display for Title {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.headline)?;
+        for (separator, part) in [(" ", &self.trigger), (": ", &self.detail)] {
+            if !part.is_empty() {
+                write!(f, "{separator}{part}")?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The headlines of flaws that do not read well as words.
+const HEADLINES: [(&str, &str); 15] = [
+    ("never-confirmed", "Acknowledged work is never done"),
+    ("confirmed-then-undone", "Confirmed work is lost"),
+    ("id-reused", "An id is issued twice"),
+    ("did-not-serve", "No recovery"),
+    ("served-too-late", "Late recovery"),
+    ("majority-did-not-serve", "A majority does not serve"),
+    ("stopped-working", "An operation keeps failing"),
+    ("stopped-responding", "A node no longer responds"),
+    ("stays-stale", "A node no longer sees new writes"),
+    ("delivered-twice", "Duplicate delivery"),
+    ("message-forgotten", "A node forgets what it has promised"),
+    ("lost-in-restart", "Log entries are lost"),
+    ("overtaken", "Reordered delivery"),
+    ("value-never-written", "Read of a value that was never written"),
+    ("stale-or-lost-value", "Stale read or lost write"),
+];
+
+pub(super) fn headline(violation: &Violation) -> String {
+    let (property, flaw) = (violation.property, violation.flaw.as_str());
+    if flaw.is_empty() {
+        return format!("`{property}` is violated");
+    } else if [Property::TESTS, Property::SUITE].contains(&property) {
+        return format!("Test failure `{flaw}`");
+    } else if [Property::INVARIANTS, Property::ASSERTIONS, Property::SCRIPT].contains(&property) {
+        return format!("`{flaw}` does not hold");
+    }
+    let known = HEADLINES.iter().find(|(it, _)| *it == flaw);
+    let mut words = known.map_or_else(|| flaw.replace('-', " "), |(_, it)| (*it).to_owned());
+    if let Some(first) = words.get_mut(..1) {
+        first.make_ascii_uppercase();
+    }
+    words
+}
+
+/// The name of its service in backticks, or else its number.
+pub(super) fn node(plan: &Plan, node: NodeId) -> String {
+    let name = plan.target.names().of(node);
+    if name == node.to_string() { name } else { format!("`{name}`") }
+}
+
+/// Names a fault only if it is the only candidate for its need. If a node crashed during an outage, the outages that
+/// were over at that `time` are no candidates.
+pub(super) fn trigger(
+    classifier: &Classifier<'_>,
+    suspects: &[&FaultRecord],
+    time: Option<Nanos>,
+    timeline: &Timeline<'_>,
+) -> String {
+    let plan = classifier.plan;
+    if plan.target.is_test() || (plan.has_written_steps() && suspects.is_empty()) {
+        return String::new();
+    }
+    let mut by_need: BTreeMap<Need, Vec<&FaultRecord>> = BTreeMap::new();
+    for fault in suspects {
+        for need in strongest(&classifier.of(fault)) {
+            by_need.entry(need).or_default().push(fault);
+        }
+    }
+    let is_active = |fault: &&FaultRecord| fault.ended.is_none() || fault.ended > time;
+    let mut phrases = Vec::new();
+    for (need, mut faults) in by_need {
+        if need.class == Class::Outage && faults.iter().any(is_active) {
+            faults.retain(is_active);
+        }
+        let mut all: Vec<_> = faults.iter().map(|it| described(plan, it, timeline)).collect();
+        all.dedup();
+        let phrase = if all.len() == 1 { all.remove(0) } else { several(&need) };
+        if !phrases.contains(&phrase) {
+            phrases.push(phrase);
+        }
+    }
+    match phrases.len() {
+        0 => "without any fault".to_owned(),
+        1..=NAMED => format!("after {}", phrases.join(", and after ")),
+        _ => "after faults of several kinds".to_owned(),
+    }
+}
+
+fn several(Need { class, service }: &Need) -> String {
+    let faults = match class {
+        Class::Restart => "restarts".to_owned(),
+        Class::Network => "network faults or pauses".to_owned(),
+        Class::Outage => "outages".to_owned(),
+        Class::Own(kind) => format!("`{kind}` faults"),
+    };
+    service.iter().fold(faults, |faults, service| format!("{faults} of `{service}`"))
+}
+
+fn described(plan: &Plan, fault: &FaultRecord, timeline: &Timeline<'_>) -> String {
+    let verbs = [
+        (kill::KIND, "killed"),
+        (pause::KIND, "paused"),
+        (partition::KIND, "partitioned"),
+        (power_cut::KIND, "hit by a power cut"),
+        (disk::KIND, "hit by a disk fault"),
+        (terminate::KIND, "shut down"),
+        (recreate::KIND, "recreated"),
+        (upgrade::KIND, "upgraded"),
+        (wipe::KIND, "wiped"),
+        (slow::KIND, "slowed down"),
+    ];
+    let verb = verbs.iter().find(|(kind, _)| kind.name == fault.kind).map(|(_, verb)| *verb);
+    let name =
+        |victim: &NodeId| match timeline.leaders_before(fault.attempted).any(|it| it == *victim) {
+            true => format!("the leader {}", node(plan, *victim)),
+            false => node(plan, *victim),
+        };
+    match (verb, &fault.victims[..]) {
+        _ if [links::KIND.name, slow_link::KIND.name].contains(&&*fault.kind) => {
+            "messages were delayed or lost".to_owned()
+        }
+        (None, _) | (_, []) => format!("the fault `{}`", fault.kind),
+        (Some(verb), [one]) => format!("{} was {verb}", name(one)),
+        _ if fault.kind == partition::KIND.name => "a partition".to_owned(),
+        (Some(verb), [one, other]) => format!("{} and {} were {verb}", name(one), name(other)),
+        (Some(verb), all) if all.len() == usize::from(plan.nodes) => {
+            format!("all nodes were {verb}")
+        }
+        (Some(verb), all) => format!("{} nodes were {verb}", all.len()),
+    }
+}

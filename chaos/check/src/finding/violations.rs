@@ -1,0 +1,320 @@
+//! The symptoms of a run. A check reports only its first violation, so this adds the others: each crash, anomaly, test,
+//! assertion, invariant and unhealthy service.
+
+use super::needs::service;
+use super::{Id, Title, title};
+use crate::check::PropertyExt;
+use crate::check::anomaly;
+use crate::check::{Outcome, Property, Verdict, Violation, check};
+use crate::properties::{confirmation, no_crash};
+use chaos_checker::Budget;
+use chaos_node::{LOST_COMMIT, Nanos, NodeId};
+use chaos_plan::crash_reports::{OOM_KILLED, STILL_RUNNING};
+use chaos_plan::facts::notes::{CommandEnd, CommandResult, Note, TestOutcome, flaw};
+use chaos_plan::facts::probe::{Samples, Stage};
+use chaos_plan::facts::{Recorded, RecordedRun};
+use chaos_plan::plan::Plan;
+use chaos_plan::stack_trace::CrashCause;
+use chaos_plan::text::{bare, shortened};
+use chaos_property::{Evidence, Execution, Operation, Timeline};
+use std::collections::BTreeSet;
+
+pub(super) struct Symptom {
+    pub(super) violation: Violation,
+    /// Without needs.
+    pub(super) id: Id,
+    pub(super) former: Option<Id>,
+    pub(super) is_unspecific: bool,
+    pub(super) site: Option<String>,
+    pub(super) subtests: Vec<String>,
+    /// Without a trigger.
+    pub(super) title: Title,
+    pub(super) crashed: Option<NodeId>,
+}
+
+impl Symptom {
+    /// One that its flaw identifies.
+    pub(super) fn plain(violation: Violation) -> Symptom {
+        let (flaw, headline) = (violation.flaw.clone(), title::headline(&violation));
+        Symptom::named(violation, &[&flaw], headline)
+    }
+
+    fn named(violation: Violation, parts: &[&str], headline: String) -> Symptom {
+        let (id, title) =
+            (Id::new(violation.property, parts), Title { headline, ..Title::default() });
+        Symptom {
+            violation,
+            id,
+            former: None,
+            is_unspecific: false,
+            site: None,
+            subtests: Vec::new(),
+            title,
+            crashed: None,
+        }
+    }
+
+    /// Whether the system did not serve, as opposed to returning wrong data.
+    fn is_unavailability(&self) -> bool {
+        self.violation.property.is_timed() && self.violation.events.is_empty()
+    }
+
+    /// Whether it is a crash, and the later symptom only says that its node is down.
+    pub(super) fn implies(&self, later: &Symptom) -> bool {
+        let service = |it: &'_ Symptom| it.id.symptom().split('/').nth(1).map(str::to_owned);
+        let is_own = service(later).is_none_or(|it| Some(it) == service(self));
+        let property = later.violation.property;
+        self.crashed.is_some()
+            && (property == Property::RECOVERY || (property == Property::HEALTH && is_own))
+    }
+
+    /// Whether a later symptom is a likely consequence. A protocol that has broken its own invariant may do anything,
+    /// and a system that is down is unavailable in more than one way.
+    pub(super) fn explains(&self, later: &Symptom) -> bool {
+        if [self, later].iter().all(|it| it.violation.property == Property::CONFIRMATION) {
+            return true;
+        } else if self.violation.property.is_timed() || self.crashed.is_some() {
+            return later.is_unavailability() && self.violation.events.is_empty();
+        }
+        let (own, later) = (&self.violation, &later.violation);
+        let is_users =
+            [Property::TESTS, Property::ASSERTIONS, Property::INVARIANTS].contains(&own.property);
+        !is_users
+            && own.property != later.property
+            && (own.events.is_empty() || own.time == later.time)
+    }
+}
+
+/// In order of time, each once.
+pub(super) fn symptoms(plan: &Plan, execution: &Recorded, outcomes: &[Outcome]) -> Vec<Symptom> {
+    let mut all = Vec::new();
+    for outcome in outcomes {
+        let Verdict::Invalid(first) = &outcome.verdict else { continue };
+        let (property, before) = (outcome.property, all.len());
+        let execution = &*crate::check::allowed_loss::apply(plan, property, execution);
+        if property == Property::NO_CRASH {
+            all.extend(crashes(plan, execution));
+        } else if property == Property::LINEARIZABLE && anomaly::knows(&plan.model) {
+            all.extend(anomalies(first, plan, execution));
+        } else if property == Property::HEALTH {
+            all.extend(unhealthy(first, plan));
+        } else if first.flaw == LOST_COMMIT && plan.reads_in_transactions() {
+            all.extend(lost_commit(first, plan, execution));
+        }
+        if all.len() == before {
+            all.push(Symptom::plain(Violation::clone(first)));
+            let others = others(first, plan, execution).into_iter();
+            all.extend(others.map(|evidence| Symptom::plain(Violation { property, evidence })));
+        }
+    }
+    all.sort_by_key(|it| it.violation.time.unwrap_or(Nanos::MAX));
+    let mut seen = BTreeSet::new();
+    all.retain(|it| seen.insert(it.id.clone()));
+    if all.iter().any(|symptom| symptom.violation.property == Property::TESTS) {
+        add_subtests(&mut all, execution);
+    }
+    all
+}
+
+/// Go fails a test with its subtest `TEST/NAME`, and the rows of a table mostly fail for one reason. So they are one failure.
+fn add_subtests(symptoms: &mut [Symptom], execution: &Recorded) {
+    let mut failed = BTreeSet::new();
+    for (_, note) in Note::all(execution) {
+        if let Note::Command(mut end) = note {
+            end.subtests.retain(|_, outcome| *outcome == TestOutcome::Failed);
+            failed.extend(end.subtests.keys().map(|test| flaw(test)));
+        }
+    }
+    // `0` is the character after the slash.
+    let below = |test: &str| failed.range(format!("{test}/")..format!("{test}0"));
+    for symptom in
+        symptoms.iter_mut().filter(|symptom| symptom.violation.property == Property::TESTS)
+    {
+        let innermost = below(&symptom.violation.flaw).filter(|test| below(test).next().is_none());
+        symptom.subtests = innermost.cloned().collect();
+    }
+}
+
+fn crashes(plan: &Plan, execution: &Recorded) -> Vec<Symptom> {
+    let (mut all, names) = (Vec::new(), plan.target.names());
+    for (node, record) in (1..).map(NodeId).zip(&execution.nodes) {
+        let Some(crash) = &record.crashed else { continue };
+        let cause = CrashCause::in_run(crash, node, execution);
+        let mut evidence = no_crash::evidence(node, crash, &cause);
+        names.apply(&mut evidence.summary);
+        names.resolve(&mut evidence.summary);
+        let verb = match &*crash.status {
+            OOM_KILLED => "runs out of memory",
+            STILL_RUNNING => "logs a crash",
+            _ => "crashes",
+        };
+        let violation = Violation { property: Property::NO_CRASH, evidence };
+        let parts = [&*service(plan, node).unwrap_or_default(), &*cause.key];
+        let mut symptom =
+            Symptom::named(violation, &parts, format!("{} {verb}", title::node(plan, node)));
+        (symptom.crashed, symptom.is_unspecific) = (Some(node), cause.is_wide);
+        let former = Id::new(Property::NO_CRASH, &[parts[0], &cause.former_key]);
+        symptom.former = (former != symptom.id).then_some(former);
+        symptom.title.detail =
+            shortened(cause.message.as_ref().unwrap_or(&crash.status), 160).into_owned();
+        symptom.site = cause.site.as_ref().map(ToString::to_string);
+        symptom.title.detail.extend(cause.site.map(|site| format!(" ({site})")));
+        names.resolve(&mut symptom.title.detail);
+        all.push(symptom);
+    }
+    all
+}
+
+fn anomalies(first: &Violation, plan: &Plan, execution: &Execution) -> Vec<Symptom> {
+    let seen = first.time.unwrap_or_default();
+    let by_read = |read: &Operation<'_>, defect| {
+        let mut violation = by_read(first, read, defect);
+        plan.target.names().apply(&mut violation.summary);
+        violation
+    };
+    let mut proofs = Vec::from_iter(anomaly::proofs(&plan.model, execution, seen, plan.serving()));
+    proofs.sort_by_key(|(_, read)| anomaly::ended(read));
+    let is_explained = proofs.first().is_some_and(|(_, read)| anomaly::ended(read) <= seen);
+    let mut all = Vec::new();
+    if !is_explained && !["stale-or-lost-value", "impossible-result"].contains(&&*first.flaw) {
+        all.push(Symptom::plain(first.clone()));
+    } else if proofs.is_empty() {
+        // It shares the id of other unclassified histories, because workloads have accepted it by that.
+        let headline = if anomaly::goes_back(&plan.model, execution, seen) {
+            "A read goes back to an older value".to_owned()
+        } else {
+            title::headline(first)
+        };
+        all.push(Symptom::named(first.clone(), &[anomaly::UNCLASSIFIED], headline));
+    }
+    for (anomaly, read) in proofs {
+        // The checker's counterexample stands for the first anomaly.
+        let violation =
+            if all.is_empty() { first.clone() } else { by_read(&read, anomaly.defect()) };
+        let (name, headline) = anomaly.names(&plan.model);
+        all.push(Symptom::named(violation, &[name], headline.to_owned()));
+    }
+    if let Some(read) = anomaly::corrupt_read(&plan.model, execution)
+        && anomaly::ended(&read) > seen
+    {
+        let mut violation = by_read(&read, "no client wrote");
+        violation.flaw = anomaly::NEVER_WRITTEN.to_owned();
+        all.push(Symptom::plain(violation));
+    }
+    all
+}
+
+/// The anomaly that the history has without its final reads is another symptom. If a loss explains it, it is the id
+/// that earlier releases gave to this one.
+fn lost_commit(first: &Violation, plan: &Plan, execution: &Recorded) -> Vec<Symptom> {
+    let (mut lost, mut earlier) = (Symptom::plain(first.clone()), execution.clone());
+    let healed = execution.phases.healed.unwrap_or(Nanos::MAX);
+    let clients = plan.clients.len() as u64;
+    earlier.history.retain(|event| event.process < clients || event.time.0 < healed.0);
+    let alone = Plan { checks: vec![first.property], ..plan.clone() };
+    let outcome = check(&alone, &earlier, &Budget::default()).pop();
+    let Some(Outcome { verdict: Verdict::Invalid(other), .. }) = outcome else { return vec![lost] };
+    let other = Symptom::plain(*other);
+    if anomaly::is_independent_of_loss(&other.violation.flaw) {
+        return vec![lost, other];
+    }
+    lost.former = Some(other.id);
+    vec![lost]
+}
+
+fn by_read(first: &Violation, read: &Operation<'_>, defect: &str) -> Violation {
+    let (call, end) = (read.call, read.end.unwrap_or(read.call));
+    let summary = format!(
+        "{} {} by client {} returned {} at {:.3} s{}, which {defect}",
+        call.f,
+        bare(&read.key()),
+        call.process,
+        shortened(&end.value.to_string(), 100),
+        anomaly::ended(read).as_secs_f64(),
+        end.node.as_ref().map(|node| format!(" (served by {node})")).unwrap_or_default(),
+    );
+    let (flaw, time, events) =
+        (first.flaw.clone(), Some(anomaly::ended(read)), vec![call.index, end.index]);
+    Violation {
+        property: first.property,
+        evidence: Evidence { flaw, summary, time, events, ..Evidence::default() },
+    }
+}
+
+fn unhealthy(first: &Violation, plan: &Plan) -> Vec<Symptom> {
+    let mut all = Vec::new();
+    for fact in &first.facts {
+        let Some(node) = fact.node else { continue };
+        let mut violation = first.clone();
+        if !all.is_empty() {
+            violation.summary =
+                format!("{} was not healthy: {}", plan.target.names().of(node), fact.text);
+        }
+        let headline = format!("{} stays unhealthy", title::node(plan, node));
+        all.push(Symptom::named(violation, &[&service(plan, node).unwrap_or_default()], headline));
+    }
+    all
+}
+
+/// The violations of a property that consists of several checks. They may repeat the first.
+fn others(first: &Violation, plan: &Plan, execution: &Recorded) -> Vec<Evidence> {
+    let (mut all, property) = (Vec::new(), first.property);
+    let mut add = |name: &str, summary: String, time: Nanos| {
+        all.push(Evidence { flaw: flaw(name), summary, time: Some(time), ..Evidence::default() });
+    };
+    for (traced, note) in Note::all(execution) {
+        match note {
+            Note::Assertion(hit) if property == Property::ASSERTIONS && hit.is_violation() => {
+                add(&hit.assertion.message, hit.to_string(), traced.time);
+            }
+            // A plan with a focus is about one test.
+            Note::Command(CommandEnd { result: CommandResult::Failed(failure), .. })
+                if property == Property::TESTS && plan.focus.is_none() =>
+            {
+                for (test, summary) in
+                    [(failure.kind, failure.summary)].into_iter().chain(failure.others)
+                {
+                    add(&test, summary, traced.time);
+                }
+            }
+            _ => {}
+        }
+    }
+    if property == Property::SUITE
+        && let Some((traced, samples)) = Samples::of(execution, Stage::Suite)
+    {
+        for test in samples.lost().iter().filter_map(|it| it.test()) {
+            add(
+                test,
+                format!("{test} passes before the faults, and fails after them"),
+                traced.time,
+            );
+        }
+    }
+    if property == Property::CONFIRMATION {
+        let (timeline, budget) = (&Timeline::of(execution), &Budget::default());
+        all.extend(confirmation::violations(&RecordedRun::new(
+            execution,
+            timeline,
+            plan.terms(),
+            budget,
+        )));
+    }
+    if property == Property::INVARIANTS {
+        for invariant in
+            plan.invariants.iter().skip_while(|it| flaw(&it.name) != first.flaw).skip(1)
+        {
+            let alone = Plan {
+                checks: vec![property],
+                invariants: vec![invariant.clone()],
+                ..plan.clone()
+            };
+            if let Some(Outcome { verdict: Verdict::Invalid(it), .. }) =
+                check(&alone, execution, &Budget::default()).pop()
+            {
+                all.push(it.evidence);
+            }
+        }
+    }
+    all
+}

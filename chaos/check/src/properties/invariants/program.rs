@@ -1,0 +1,126 @@
+//! Runs the `check` program of an invariant on the host, after a run in any world.
+
+use chaos_checker::Event;
+use chaos_plan::crash_reports::Report;
+use chaos_plan::text::shortened;
+use chaos_property::Run;
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, BufWriter, Read, Seek, Write};
+
+use std::process::{Child, Command, ExitStatus};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+const TIMEOUT: Duration = Duration::from_secs(50);
+const POLL: Duration = Duration::from_millis(2);
+/// A shell's exit code if SIGTERM has killed its command.
+const TERMINATED: i32 = 143;
+/// Bytes of each output that are read.
+const MOST_OUTPUT: u64 = 64 << 10;
+const MOST_LINES: usize = 50;
+const MOST_EVENTS: usize = 100;
+
+/// Why a program rejects a history.
+pub(super) struct Objection {
+    /// At least one line.
+    pub(super) message: Vec<String>,
+    /// The indexes of the events that it names.
+    pub(super) events: BTreeSet<u64>,
+}
+
+/// The error says what the program did instead of deciding.
+pub(super) type Result = std::result::Result<Option<Objection>, String>;
+
+pub(super) fn run(command: &str, history: &[Event], run: &Run<'_>) -> Result {
+    let on = |history: &[Event]| {
+        let executed =
+            execute(command, history, run).map_err(|error| format!("could not run: {error}"))?;
+        executed.ok_or_else(|| "did not finish in time".to_owned())
+    };
+    let (status, [out, errors]) = match on(history)? {
+        // A cluster that ends a job signals all its processes, and chaos may be the last.
+        (status, _) if status.code().is_none_or(|code| code == TERMINATED) => on(history)?,
+        first => first,
+    };
+    if status.success() {
+        return Ok(None);
+    }
+    // Python, Node.js and Java exit with 1 after an uncaught exception.
+    let exception = Report::all(&errors).next();
+    let is_frame =
+        |line: &str| ["at ", "File \"", "from "].iter().any(|it| line.trim_start().starts_with(it));
+    let has_stack = errors.lines().any(|line| line.starts_with([' ', '\t']) && is_frame(line));
+    let has_crashed = has_stack || exception.as_ref().is_some_and(|report| report.form.is_crash);
+    // So does an interpreter that cannot load the program, whatever the history is.
+    let is_unstarted = || {
+        out.is_empty() && !errors.is_empty() && on(&[]).is_ok_and(|(_, [_, again])| again == errors)
+    };
+    if status.code() != Some(1) || has_crashed || is_unstarted() {
+        let exception = exception.map(|report| report.headline());
+        let last = errors.lines().rfind(|line| line.contains("Error")).or(errors.lines().last());
+        let why = exception.as_deref().or(last).unwrap_or("it printed no error");
+        return Err(format!("failed ({status}): {}", shortened(why, 300)));
+    }
+    let (mut message, mut events) = (Vec::new(), BTreeSet::new());
+    for line in out.lines().chain(errors.lines()).filter(|line| !line.trim().is_empty()) {
+        match line.strip_prefix("operations:") {
+            Some(list) => {
+                events
+                    .extend(list.split(|c: char| !c.is_ascii_digit()).flat_map(str::parse::<u64>));
+            }
+            None => message.push(line.to_owned()),
+        }
+    }
+    message.truncate(MOST_LINES);
+    match message.is_empty() {
+        true => Err("exited with 1 without a message: print what is wrong".to_owned()),
+        false => {
+            Ok(Some(Objection { message, events: events.into_iter().take(MOST_EVENTS).collect() }))
+        }
+    }
+}
+
+/// None if it ran out of time. With files instead of pipes, the program need not read, and cannot block.
+fn execute(
+    command: &str,
+    history: &[Event],
+    run: &Run<'_>,
+) -> io::Result<Option<(ExitStatus, [String; 2])>> {
+    let mut input = BufWriter::new(tempfile::tempfile()?);
+    for event in history {
+        serde_json::to_writer(&mut input, event)?;
+        writeln!(input)?;
+    }
+    let mut input = input.into_inner()?;
+    input.rewind()?;
+    let (out, errors) = (tempfile::tempfile()?, tempfile::tempfile()?);
+    let mut shell = Command::new("sh");
+    shell.args(["-c", command]).stdin(input).stdout(out.try_clone()?).stderr(errors.try_clone()?);
+    shell.env("CHAOS_HEALED", run.execution.phases.healed.unwrap_or_default().0.to_string());
+    #[cfg(unix)]
+    std::os::unix::process::CommandExt::process_group(&mut shell, 0);
+    let (mut child, began) = (shell.spawn()?, Instant::now());
+    loop {
+        if let Some(status) = child.try_wait()? {
+            return Ok(Some((status, [text(out)?, text(errors)?])));
+        } else if began.elapsed() > TIMEOUT || (run.budget.expired)() {
+            return kill(child).map(|()| None);
+        }
+        sleep(POLL);
+    }
+}
+
+/// Kills the shell and what it started. `std` cannot signal a process group.
+fn kill(mut child: Child) -> io::Result<()> {
+    let _ = Command::new("sh").args(["-c", &format!("kill -s KILL -- -{}", child.id())]).output();
+    child.kill()?;
+    child.wait().map(drop)
+}
+
+fn text(mut file: File) -> io::Result<String> {
+    let mut bytes = Vec::new();
+    file.rewind()?;
+    file.take(MOST_OUTPUT).read_to_end(&mut bytes)?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}

@@ -1,0 +1,94 @@
+//! The definition behind the name of a [`Property`].
+
+use super::{GENERAL, Measure};
+use chaos_plan::property::{Origin, Property};
+use chaos_property::Definition;
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use std::borrow::Cow;
+
+pub(crate) fn measure(property: Property) -> Measure {
+    match property.0 {
+        Origin::General(index) => GENERAL[index].1,
+        Origin::Own(_) => Measure::Events,
+    }
+}
+
+impl PropertyExt for Property {}
+
+/// What the checks know about a property. Plans know only its name.
+pub trait PropertyExt: Into<Property> + Copy {
+    fn definition(self) -> &'static Definition {
+        match self.into().0 {
+            Origin::General(index) => GENERAL[index].0,
+            Origin::Own(definition) => definition,
+        }
+    }
+
+    /// What it says, in a line.
+    fn about(self) -> &'static str {
+        self.definition().about
+    }
+
+    /// What it demands, in a sentence for newcomers.
+    fn demands(self) -> &'static str {
+        self.definition().demands
+    }
+
+    /// The paper that defines it; may be empty.
+    fn source(self) -> &'static str {
+        self.definition().source
+    }
+
+    /// What the amount that it checked counts, in the singular.
+    fn unit(self) -> &'static str {
+        measure(self.into()).unit()
+    }
+
+    /// Whether it has a time limit.
+    fn is_timed(self) -> bool {
+        self.definition().timed
+    }
+
+    /// Whether it is a general property of the results that clients got.
+    fn reads_history(self) -> bool {
+        matches!(
+            measure(self.into()),
+            Measure::Operations
+                | Measure::Submissions
+                | Measure::Locks
+                | Measure::Transfers
+                | Measure::Claims
+        ) && !Property::OF_RATES.contains(&self.into())
+    }
+}
+
+/// Stands for a [`Property`] in the schema of workloads.
+pub struct PropertySchema;
+
+impl JsonSchema for PropertySchema {
+    fn schema_name() -> Cow<'static, str> {
+        "Property".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        let schema = |property: &Property| {
+            let Definition { name, about, source, .. } = property.definition();
+            let description = match source.is_empty() {
+                true => (*about).to_owned(),
+                false => format!("{about} ({source})"),
+            };
+            json_schema!({ "const": name, "description": description, "type": "string" })
+        };
+        let all: Vec<Schema> = Property::all().iter().map(schema).collect();
+        json_schema!({ "description": "A property that a run can be checked for.", "oneOf": all })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn names_and_definitions_have_the_same_order() {
+        let defined = Vec::from_iter(super::GENERAL.iter().map(|(definition, _)| definition.name));
+        assert_eq!(defined, chaos_plan::property::GENERAL);
+    }
+}

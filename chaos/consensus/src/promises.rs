@@ -1,0 +1,139 @@
+//! Each node keeps its [`Promise`]s, also across restarts. Only the loss of its whole disk frees it.
+
+use crate::evidence::{At, restarts, was_wiped};
+use chaos_node::{NodeId, Promise, Stance};
+use chaos_property::{Definition, Run, Traced, Verdict};
+use rustc_hash::FxHashMap;
+
+pub static PROPERTY: Definition = Definition {
+    name: "promises",
+    about: "each node keeps what it promised, also after a restart",
+    demands: "What a node reports must fit its earlier promises, also after a restart: a number such as \
+        its term never falls, and a choice such as its vote never changes.",
+    source: "",
+    timed: false,
+    check,
+};
+
+/// A promise, with the note that has it.
+#[derive(Clone, Copy)]
+struct Statement<'a> {
+    stance: Stance,
+    promise: Promise<'a>,
+    traced: &'a Traced,
+}
+
+fn check(run: &Run<'_>) -> Verdict {
+    let mut binding: FxHashMap<(NodeId, &str), Statement<'_>> = FxHashMap::default();
+    let mut has_any = false;
+    for traced in &run.execution.trace {
+        let Some((stance, text)) = traced.observation.stance() else { continue };
+        if stance == Stance::Released {
+            binding.retain(|(node, name), _| *node != traced.node || !name.starts_with(text));
+            continue;
+        }
+        let Some(promise) = Promise::parse(text) else {
+            return Verdict::Unknown(format!(
+                "expected a promise such as `term >= 3` or `vote in term 3 = n2`, found `{text}`"
+            ));
+        };
+        let (now, key) = (Statement { stance, promise, traced }, (traced.node, promise.name()));
+        if let Some(&before) = binding.get(&key)
+            && !promise.keeps(before.promise)
+            && !was_wiped(run.execution, before.traced, traced)
+        {
+            match (stance, promise) {
+                (Stance::Implied, Promise::AtLeast(..)) => continue,
+                _ => return broken(run, before, now),
+            }
+        }
+        if stance != Stance::Recalled {
+            binding.insert(key, now);
+            has_any = true;
+        }
+    }
+    match has_any {
+        true => Verdict::Valid,
+        false => Verdict::Unknown("no node reported a promise".to_owned()),
+    }
+}
+
+fn broken(run: &Run<'_>, before: Statement<'_>, now: Statement<'_>) -> Verdict {
+    let mut facts = restarts(run, before.traced, now.traced);
+    let is_implied = |it: Statement<'_>| it.stance == Stance::Implied;
+    let flaw = match (facts.is_empty(), is_implied(before) || is_implied(now)) {
+        (true, false) => "broken",
+        (false, false) => "forgotten",
+        (true, true) => "message-contradicted",
+        (false, true) => "message-forgotten",
+    };
+    let when = if facts.is_empty() { "" } else { ", after a restart" };
+    let verb = |it, own| if is_implied(it) { "sent a message that promises" } else { own };
+    let (promised, reported) = (verb(before, "promised"), verb(now, "reported"));
+    let summary = format!(
+        "{} {promised} `{}` at {}, but {reported} `{}` at {}{when}",
+        now.traced.node,
+        before.promise,
+        At(before.traced.time),
+        now.promise,
+        At(now.traced.time)
+    );
+    facts.extend([
+        before.traced.fact(format!("{promised} {}", before.promise)),
+        now.traced.fact(format!("{reported} {}", now.promise)),
+    ]);
+    Verdict::refuted(flaw, summary, facts)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::PROPERTY;
+    use crate::judge;
+    use chaos_node::Stance::{self, Given, Implied, Recalled, Released};
+    use chaos_plan::testing::{Trace, fault, invalid, is_unknown, is_valid};
+    use chaos_property::{Execution, Verdict};
+
+    /// The fault strikes n1 between the first two promises.
+    fn judged(promises: &[(u16, &str)], kind: &str) -> Verdict {
+        stated(promises.iter().map(|(node, text)| (*node, Given, *text)), kind)
+    }
+
+    fn stated<'a>(notes: impl Iterator<Item = (u16, Stance, &'a str)>, kind: &str) -> Verdict {
+        let mut trace = Trace::new();
+        for (node, stance, text) in notes {
+            trace.reports(node, stance.note(text.to_owned()));
+        }
+        let at = trace.done().first().map_or(0, |first| first.time.as_millis());
+        let faults = vec![fault(kind, (at, at), &[1], &[])];
+        judge(&PROPERTY, &Execution { faults, ..trace.execution(2) })
+    }
+
+    #[test]
+    fn numbers_rise_and_choices_stay() {
+        is_valid(&judged(
+            &[(1, "t >= 2"), (2, "t >= 1"), (1, "t >= 2"), (1, "v = nothing"), (1, "v = a")],
+            "kill",
+        ));
+        assert_eq!(invalid(judged(&[(1, "t >= 2"), (1, "t >= 1")], "pause")).flaw, "broken");
+        assert_eq!(invalid(judged(&[(1, "v = a"), (1, "v = b")], "pause")).flaw, "broken");
+        assert_eq!(invalid(judged(&[(1, "v = a"), (1, "v = nothing")], "kill")).flaw, "forgotten");
+        is_valid(&judged(&[(1, "v = a"), (1, "v = nothing")], "wipe"));
+        is_unknown(&judged(&[], "kill"), "no node reported a promise");
+    }
+
+    #[test]
+    fn a_message_binds_its_sender_and_what_it_recalls_does_not() {
+        let of = |notes: &[(Stance, &str)]| stated(notes.iter().map(|it| (1, it.0, it.1)), "kill");
+        let acked = (Implied, "c1 log >= 5");
+        is_valid(&of(&[acked, (Recalled, "c1 log >= 9"), (Recalled, "c1 log >= 5")]));
+        is_valid(&of(&[acked, (Implied, "c1 log >= 3")]));
+        is_valid(&of(&[acked, (Released, "c1 "), (Recalled, "c1 log >= 0")]));
+        for between in [(Implied, "c1 log >= 3"), (Released, "c2 ")] {
+            let violation = invalid(of(&[acked, between, (Recalled, "c1 log >= 4")]));
+            assert_eq!(violation.flaw, "message-forgotten");
+            assert!(violation.summary.starts_with("n1 sent a message that promises `c1 log >= 5`"));
+        }
+        invalid(of(&[(Implied, "v = a"), (Implied, "v = b")]));
+        is_unknown(&of(&[(Recalled, "v = a")]), "no node reported a promise");
+    }
+}

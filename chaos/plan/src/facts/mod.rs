@@ -1,0 +1,260 @@
+//! What chaos records about a run besides its [`Execution`], which is public and cannot get new fields.
+//!
+//! Inside chaos a run travels as [`Recorded`], and its [`Facts`] are types. Stored runs and users' properties see them as
+//! notes and marks of the execution, and only [`compat`] converts between the two forms.
+//!
+//! A `Recorded` dereferences to its execution *without* the facts. Code that stores or compares a whole run must go
+//! through `compat`.
+
+pub mod capture;
+pub mod compat;
+pub mod log_times;
+pub mod machine_log;
+pub mod notes;
+pub mod probe;
+mod redaction;
+#[cfg(test)]
+mod tests;
+
+pub use redaction::hide_secrets;
+
+use crate::facts::capture::Capture;
+use crate::facts::log_times::LogTimes;
+use crate::facts::machine_log::MachineLog;
+use crate::facts::notes::{Assertion, Note};
+use crate::facts::probe::Samples;
+use chaos_checker::{Budget, Event};
+use chaos_node::{Nanos, NodeId, Observation};
+use chaos_property::{Execution, Fact, Repeat, Run, Terms, Timeline, Traced};
+use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
+use std::ops::{Deref, DerefMut};
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Recorded {
+    pub execution: Execution,
+    pub facts: Facts,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Facts {
+    /// In order of time.
+    pub entries: Vec<(Stamp, Payload)>,
+    /// The assertions that the programs have, evaluated or not.
+    pub declared: Vec<Assertion>,
+    /// Whether an exact run was executed only once. Its [`Repeat`] then means nothing.
+    pub is_unrepeated: bool,
+}
+
+/// When and where a fact was recorded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stamp {
+    pub time: Nanos,
+    pub node: NodeId,
+    /// How many observations of the trace precede it. Times do not say that, because many are equal.
+    position: usize,
+}
+
+/// A fact that has a place in the stored trace.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Payload {
+    Note(Note),
+    Samples(Samples),
+    MachineLog(MachineLog),
+    LogTimes(LogTimes),
+    Capture(Capture),
+}
+
+enum Merged<'a> {
+    Observed(&'a Traced),
+    Fact(&'a Stamp, &'a Payload),
+}
+
+/// An observation, or a [`Note`] as a sentence under its topic.
+pub struct LogLine<'a> {
+    pub traced: Cow<'a, Traced>,
+    pub note: Option<&'a Note>,
+}
+
+/// A [`Run`] for the built-in checks that read facts.
+pub struct RecordedRun<'a> {
+    pub execution: &'a Recorded,
+    run: Run<'a>,
+}
+
+impl Recorded {
+    /// A run of which only the reason is known why it cannot be checked.
+    pub fn inconclusive(reason: String) -> Recorded {
+        Execution { trouble: Some(reason), ..Execution::default() }.into()
+    }
+
+    /// Adds a fact after all that was recorded so far.
+    pub fn record(&mut self, time: Nanos, node: NodeId, payload: impl Into<Payload>) {
+        self.facts.push(&self.execution.trace, time, node, payload.into());
+    }
+
+    /// Adds a fact about the whole run.
+    pub(crate) fn attach(&mut self, node: NodeId, payload: Payload) {
+        self.record(self.last_time().unwrap_or_default(), node, payload);
+    }
+
+    /// The time of the last observation or fact.
+    pub fn last_time(&self) -> Option<Nanos> {
+        let observed = self.trace.last().map(|traced| traced.time);
+        observed.max(self.facts.entries.last().map(|(stamp, _)| stamp.time))
+    }
+
+    /// Sorts observations and facts by time and node, as one stable sequence.
+    #[inline]
+    pub fn sort(&mut self) {
+        let keys = self.trace.iter().zip(0..);
+        let mut keys: Vec<_> =
+            keys.map(|(traced, index)| (traced.time, traced.node, index)).collect();
+        keys.sort_unstable();
+        for (stamp, _) in &mut self.facts.entries {
+            stamp.position =
+                keys.partition_point(|key| *key < (stamp.time, stamp.node, stamp.position));
+        }
+        self.facts.entries.sort_by_key(|(stamp, _)| (stamp.time, stamp.node));
+        self.trace.sort_by_key(|traced| (traced.time, traced.node));
+    }
+
+    /// Makes a part of a long run from a part of its history, and from the requests and responses so far.
+    #[must_use]
+    pub fn split_off(&mut self, history: Vec<Event>) -> Recorded {
+        let is_exchange = |(_, payload): &mut (Stamp, Payload)| {
+            matches!(payload, Payload::Note(Note::Exchange(_)))
+        };
+        let entries = self.facts.entries.extract_if(.., is_exchange).collect();
+        Recorded {
+            execution: Execution { history, ..Execution::default() },
+            facts: Facts { entries, ..Facts::default() },
+        }
+    }
+
+    /// Puts those parts back into a sorted run.
+    pub fn rejoin(&mut self, parts: Vec<Recorded>) {
+        if parts.is_empty() {
+            return;
+        }
+        let last = std::mem::take(&mut self.history);
+        for Recorded { execution, facts } in parts {
+            self.history.extend(execution.history);
+            for (stamp, payload) in facts.entries {
+                let position = self.trace.partition_point(|traced| {
+                    (traced.time, traced.node) <= (stamp.time, stamp.node)
+                });
+                self.facts.entries.push((Stamp { position, ..stamp }, payload));
+            }
+        }
+        self.history.extend(last);
+        self.facts.entries.sort_by_key(|(stamp, _)| (stamp.position, stamp.time, stamp.node));
+    }
+
+    /// Compares this with a second execution of its plan, facts included.
+    pub fn compare(&self, second: &Recorded) -> Repeat {
+        Repeat::of(&compat::to_public(self), &compat::to_public(second))
+    }
+
+    /// The observations and notes of all nodes, in order of time.
+    pub fn log(&self) -> impl Iterator<Item = LogLine<'_>> {
+        self.merged().filter_map(|item| match item {
+            Merged::Observed(traced) => Some(LogLine { traced: Cow::Borrowed(traced), note: None }),
+            Merged::Fact(stamp, payload @ Payload::Note(note)) => {
+                let traced = stamp.traced(compat::topic(payload), note.to_string());
+                Some(LogLine { traced: Cow::Owned(traced), note: Some(note) })
+            }
+            Merged::Fact(..) => None,
+        })
+    }
+
+    fn merged(&self) -> impl Iterator<Item = Merged<'_>> {
+        let mut trace = self.trace.iter().enumerate().peekable();
+        let mut facts = self.facts.entries.iter().peekable();
+        std::iter::from_fn(move || {
+            let next = trace.peek().map_or(usize::MAX, |(index, _)| *index);
+            match facts.next_if(|(stamp, _)| stamp.position <= next) {
+                Some((stamp, payload)) => Some(Merged::Fact(stamp, payload)),
+                None => trace.next().map(|(_, traced)| Merged::Observed(traced)),
+            }
+        })
+    }
+}
+
+impl Facts {
+    /// Adds a fact after the observations of `trace`.
+    pub fn push(&mut self, trace: &[Traced], time: Nanos, node: NodeId, payload: Payload) {
+        self.entries.push((Stamp { time, node, position: trace.len() }, payload));
+    }
+}
+
+impl Stamp {
+    /// A line of evidence at this time and node.
+    pub fn fact(&self, text: String) -> Fact {
+        Fact::of(self.node, self.time, text)
+    }
+
+    fn traced(&self, topic: &str, text: String) -> Traced {
+        let observation = Observation::Note { topic: topic.to_owned(), text };
+        Traced { time: self.time, node: self.node, clock: self.time, observation }
+    }
+}
+
+impl LogLine<'_> {
+    /// Whether it is too frequent for the log of its node.
+    pub fn is_hidden(&self) -> bool {
+        self.traced.observation.is_bookkeeping() || matches!(self.note, Some(Note::Exchange(_)))
+    }
+}
+
+impl<'a> RecordedRun<'a> {
+    pub fn new(
+        execution: &'a Recorded,
+        timeline: &'a Timeline<'a>,
+        terms: Terms<'a>,
+        budget: &'a Budget<'a>,
+    ) -> RecordedRun<'a> {
+        RecordedRun { execution, run: Run { execution, timeline, terms, budget } }
+    }
+}
+
+/// For an execution that has no facts. [`compat::from_public`] finds those of a stored one.
+impl From<Execution> for Recorded {
+    fn from(execution: Execution) -> Recorded {
+        Recorded { execution, facts: Facts::default() }
+    }
+}
+
+impl From<Note> for Payload {
+    fn from(note: Note) -> Payload {
+        Payload::Note(note)
+    }
+}
+
+impl From<Samples> for Payload {
+    fn from(samples: Samples) -> Payload {
+        Payload::Samples(samples)
+    }
+}
+
+impl Deref for Recorded {
+    type Target = Execution;
+
+    fn deref(&self) -> &Execution {
+        &self.execution
+    }
+}
+
+impl DerefMut for Recorded {
+    fn deref_mut(&mut self) -> &mut Execution {
+        &mut self.execution
+    }
+}
+
+impl<'a> Deref for RecordedRun<'a> {
+    type Target = Run<'a>;
+
+    fn deref(&self) -> &Run<'a> {
+        &self.run
+    }
+}

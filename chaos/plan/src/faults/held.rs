@@ -1,0 +1,139 @@
+//! What faults hold, and how they release it at their ends.
+
+use super::Order;
+use super::command::{Command, Stage};
+use chaos_node::NodeId;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What faults did and must be taken back at their ends.
+#[derive(Debug, Default)]
+pub struct Done {
+    /// The faults that keep a node down.
+    pub(super) killers: Holders,
+    /// The faults that keep a node paused.
+    pub(super) pausers: Holders,
+    /// The faults with an [`Order::Lift`] to come.
+    pub(super) lifted: BTreeSet<usize>,
+    /// Nodes in their grace period, each with its fault.
+    pub(super) stopping: BTreeMap<NodeId, usize>,
+    /// The faults whose [`Order::Idle`] is not over.
+    pub(super) idling: BTreeSet<usize>,
+    pub(super) upgraded: Vec<NodeId>,
+    /// In this round of a rolling restart.
+    pub(super) restarted: Vec<NodeId>,
+    command: Option<ActiveCommand>,
+}
+
+#[derive(Debug)]
+struct ActiveCommand {
+    fault: usize,
+    running: Vec<NodeId>,
+    unhealed: Vec<NodeId>,
+    /// The victims to kill before the healing.
+    unstopped: Vec<NodeId>,
+}
+
+impl Done {
+    /// Keeps nodes down. Returns those that still run, perhaps in their grace period.
+    pub(super) fn kill(&mut self, nodes: &[NodeId], fault: usize) -> Vec<NodeId> {
+        let up = hold(&mut self.killers, nodes, fault);
+        nodes
+            .iter()
+            .copied()
+            .filter(|it| up.contains(it) || self.stopping.contains_key(it))
+            .collect()
+    }
+
+    /// Returns its victims: none if the command of another fault is under way. It restarts only nodes that run.
+    pub(super) fn begin_command(
+        &mut self,
+        fault: usize,
+        mut nodes: Vec<NodeId>,
+        command: &Command,
+        orders: &mut Vec<Order>,
+    ) -> Vec<NodeId> {
+        nodes.retain(|node| {
+            !(command.restart && (held(&self.killers, *node) || held(&self.pausers, *node)))
+        });
+        if self.command.is_some() || nodes.is_empty() {
+            return Vec::new();
+        }
+        let unhealed = if command.heal.is_some() { nodes.clone() } else { Vec::new() };
+        let unstopped =
+            if command.restart { hold(&mut self.killers, &nodes, fault) } else { Vec::new() };
+        self.command = Some(ActiveCommand { fault, running: nodes.clone(), unhealed, unstopped });
+        orders.extend(nodes.iter().map(|&node| Order::Run { fault, node, stage: Stage::Run }));
+        nodes
+    }
+
+    /// The world has finished an order that takes time.
+    pub fn executed(&mut self, fault: usize, node: NodeId) {
+        self.idling.remove(&fault);
+        self.stopping.retain(|other, its| (*other, *its) != (node, fault));
+        if let Some(command) = self.command.as_mut().filter(|it| it.fault == fault) {
+            command.running.retain(|other| *other != node);
+        }
+    }
+
+    /// A fault's time is over: takes back what it did, unless another fault does the same. False if it has to wait
+    /// for the world.
+    pub fn end(&mut self, fault: usize, orders: &mut Vec<Order>) -> bool {
+        let Done { killers, pausers, lifted, stopping, idling, command, .. } = self;
+        if let Some(own) = command.as_mut().filter(|it| it.fault == fault && it.running.is_empty())
+        {
+            orders.extend(own.unstopped.drain(..).map(Order::Kill));
+            own.running = std::mem::take(&mut own.unhealed);
+            orders.extend(own.running.iter().map(|&node| Order::Run {
+                fault,
+                node,
+                stage: Stage::Heal,
+            }));
+        }
+        command.take_if(|it| it.fault == fault && it.running.is_empty());
+        if command.as_ref().is_some_and(|it| it.fault == fault)
+            || stopping.values().any(|its| *its == fault)
+            || idling.contains(&fault)
+        {
+            return false;
+        }
+        orders.extend(release(killers, fault).into_iter().map(Order::Start));
+        // The pause of a process that died meanwhile is over, too.
+        let paused = release(pausers, fault).into_iter().filter(|node| !held(killers, *node));
+        orders.extend(paused.map(Order::Resume));
+        if lifted.remove(&fault) {
+            orders.push(Order::Lift { fault });
+        }
+        true
+    }
+}
+
+/// For each node the faults that hold it.
+pub(super) type Holders = BTreeMap<NodeId, BTreeSet<usize>>;
+
+pub(super) fn held(holders: &Holders, node: NodeId) -> bool {
+    holders.get(&node).is_some_and(|faults| !faults.is_empty())
+}
+
+/// Lets a fault hold nodes. Returns those that no fault held before.
+pub(super) fn hold(holders: &mut Holders, nodes: &[NodeId], fault: usize) -> Vec<NodeId> {
+    let mut newly = Vec::new();
+    for node in nodes {
+        let faults = holders.entry(*node).or_default();
+        if faults.is_empty() {
+            newly.push(*node);
+        }
+        faults.insert(fault);
+    }
+    newly
+}
+
+/// Lets a fault release its nodes. Returns those that no fault holds any more.
+fn release(holders: &mut Holders, fault: usize) -> Vec<NodeId> {
+    let mut free = Vec::new();
+    for (node, faults) in holders {
+        if faults.remove(&fault) && faults.is_empty() {
+            free.push(*node);
+        }
+    }
+    free
+}

@@ -1,0 +1,27 @@
+//! The data of a run: its plan with the faults, and the facts and diagnostics that a backend records.
+//!
+//! Nothing here is a stable API.
+
+#![allow(unreachable_pub, reason = "`pub` says what a module offers to the others")]
+#![allow(missing_docs, reason = "only the other crates of chaos use it")]
+
+pub mod crash_reports;
+pub mod diagnostic;
+pub mod election;
+mod escapes;
+pub mod facts;
+pub mod faults;
+pub mod interrupt;
+mod names;
+pub mod notation;
+pub mod plan;
+pub mod property;
+pub mod quantities;
+pub mod secret_names;
+pub mod secrets;
+pub mod stack_trace;
+pub mod targets;
+pub mod testing;
+pub mod text;
+pub mod validation;
+pub mod world_kind;

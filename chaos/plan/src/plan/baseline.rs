@@ -1,0 +1,125 @@
+//! What a run records before the faults, and requires again after them.
+
+use super::Plan;
+use crate::faults::partition::{self, Partition, Shape};
+use crate::faults::pause::{self, Pause};
+use crate::faults::{Fault, NodeSpec};
+use chaos_node::{Nanos, NodeId, Value};
+use serde::{Deserialize, Serialize};
+
+/// The default records nothing, as in the plans of older releases and of protocols that chaos hosts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Baseline {
+    /// The keys that are read first, so that the model starts from their values.
+    pub keys: Vec<Value>,
+    /// The operations that are tried at each node.
+    pub operations: Vec<String>,
+    /// They write numbers above this one, which no client of the plan reaches.
+    pub values_above: u64,
+    /// If chaos has added keys, the number of the workload's own. The cluster has recovered when those are read, and
+    /// each further read gets the time to recover anew.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timed_keys: Option<usize>,
+    /// How long the health checks of containers allow a start to take. It extends `recovery`.
+    pub startup: Nanos,
+    /// How long containers run without faults before their baseline is recorded, so that slow jobs can finish.
+    pub observe: Nanos,
+    /// Without it, the run ends when `recovery` is over.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub overtime: Option<Overtime>,
+    /// Whether a run with a final violation gets no overtime. An accepted one must not hide a second failure.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ends_at_violation: bool,
+    /// Whether `settle` is only a default. Then it says when the final reads begin, and is no deadline.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_convergence: bool,
+    /// Whether the final reads are repeated at each node once the cluster serves, although some may rightly refuse them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub tries_each_node: bool,
+    /// What happens to the victims of the drill, unless they are killed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub silence: Option<Silence>,
+    /// Whether a control has served with the victims of that drill dead.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub survives_death: bool,
+    /// Whether faults also hit the roles that the workload spares.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ignores_roles: bool,
+}
+
+/// The ways in which a node can be absent without closing its connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Silence {
+    Pause,
+    Partition,
+}
+
+impl Silence {
+    /// That of a kind of fault.
+    pub fn of(kind: &str) -> Option<Silence> {
+        let all = [(pause::KIND.name, Silence::Pause), (partition::KIND.name, Silence::Partition)];
+        all.into_iter().find(|(name, _)| *name == kind).map(|(_, silence)| silence)
+    }
+
+    pub fn fault(self, node: NodeId) -> Fault {
+        match self {
+            Silence::Pause => Pause { victims: NodeSpec::Node(node) }.into(),
+            Silence::Partition => {
+                Partition { node: Some(node), ..Partition::of(Shape::One) }.into()
+            }
+        }
+    }
+}
+
+/// How a run keeps waiting when `recovery` is over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Overtime {
+    /// What has not recovered so long after the last fault never does.
+    pub limit: Nanos,
+    /// Whether the user has stated `recovery`. Then only the drain waits on, to distinguish late work from lost work.
+    pub has_deadline: bool,
+}
+
+impl Overtime {
+    /// The backoff of gRPC and of TCP grows to two minutes, and five are a common length of leases and pool timeouts.
+    pub const LIMIT: Nanos = Nanos::from_secs(360);
+}
+
+impl Baseline {
+    pub fn is_empty(&self) -> bool {
+        *self == Baseline::default()
+    }
+}
+
+impl Plan {
+    /// How many of the last reads must succeed within the time to recover.
+    pub fn timed_reads(&self) -> usize {
+        let keys = self.final_reads.len().min(self.baseline.timed_keys.unwrap_or(usize::MAX));
+        keys * if self.read_each_node { self.serving().into() } else { 1 }
+    }
+
+    /// Whether a recovery after the [time to recover](Plan::time_to_recover) is a violation.
+    pub fn has_deadline(&self) -> bool {
+        self.baseline.overtime.is_none_or(|overtime| overtime.has_deadline)
+    }
+
+    pub fn limit_overtime(&mut self, most: Nanos) {
+        if let Some(overtime) = &mut self.baseline.overtime {
+            overtime.limit = overtime.limit.min(most);
+        }
+    }
+
+    /// How long a failover may take if the workload states neither `failover` nor `recovery`.
+    pub fn failover_overtime(&self) -> Option<Nanos> {
+        let overtime = self.baseline.overtime?;
+        (self.failover.is_none() && !overtime.has_deadline).then_some(overtime.limit)
+    }
+
+    /// How long the cluster may take to serve again, once it has had the time to settle.
+    pub fn time_to_recover(&self) -> Nanos {
+        self.recovery.max(self.baseline.startup)
+    }
+}

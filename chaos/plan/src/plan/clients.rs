@@ -1,0 +1,55 @@
+//! The clients and sessions that follow from a plan.
+
+use super::{Plan, Property, Timeouts};
+use chaos_checker::Event;
+use chaos_client::{Clients, Sessions, sessions};
+
+impl Plan {
+    pub fn client_numbers(&self) -> Clients {
+        Clients::new(self.clients.len() as u64, self.submitted() as u64)
+    }
+
+    pub fn sessions(&self) -> Sessions {
+        Sessions {
+            seed: self.seed,
+            nodes: self.serving(),
+            clients: self.client_numbers(),
+            timeouts: self.timeouts,
+            retries: self.retries,
+        }
+    }
+
+    /// Those of a boot that plans with other seeds and clients share.
+    pub fn boot_sessions(&self, seed: u64) -> Sessions {
+        Sessions { seed, clients: Clients::UNKNOWN, ..self.sessions() }
+    }
+}
+
+/// Whether an operation may be [patient](super::PlannedOperation::patient) with these timeouts and checks.
+pub fn allows_patience(timeouts: Timeouts, checks: &[Property]) -> bool {
+    timeouts == Timeouts::DEFAULT
+        // Other checks may need all writes to be over soon after the faults.
+        && checks.contains(&Property::LINEARIZABLE)
+        && !checks.contains(&Property::AVAILABILITY)
+}
+
+/// A history with the numbers of sessions instead of clients, as it is saved.
+pub fn by_session(plan: &Plan, history: &[Event]) -> Vec<Event> {
+    let numbers = sessions(history, plan.client_numbers().count());
+    history.iter().zip(numbers).map(|(event, process)| Event { process, ..event.clone() }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing::plan;
+
+    #[test]
+    fn no_two_sessions_have_one_number() {
+        let plan = plan();
+        let clients = plan.client_numbers();
+        let mut session = plan.sessions().open(clients.reader());
+        plan.sessions().renew(&mut session);
+        assert_eq!(session.id(), clients.reader() + clients.count());
+        assert!(clients.of_script(0) >= clients.count() || plan.submitted() > 0);
+    }
+}

@@ -1,0 +1,93 @@
+//! The part of a plan that boots a cluster. It has no operations of the history.
+
+use super::script::Act;
+use super::{Boot, Disks, LoggedCrashes, Plan, PlannedFault, PlannedOperation, TargetPlan};
+use chaos_client::{Clients, Sessions};
+use chaos_network::{LinkParams, Links};
+use chaos_node::{Nanos, NodeConfig, NodeId};
+use serde::{Deserialize, Serialize};
+
+/// What a backend needs to boot a cluster.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ClusterSpec {
+    pub seed: u64,
+    pub target: TargetPlan,
+    pub nodes: u16,
+    pub network: LinkParams,
+    pub logged_crashes: LoggedCrashes,
+    /// The patterns of the plan's invariants.
+    pub never_logged: Vec<String>,
+    /// Whether the cluster is there for test commands.
+    pub has_template: bool,
+    pub sessions: Sessions,
+    /// The number of the client that finds out when the cluster serves.
+    pub probe: u64,
+    /// A read of each key. The cluster serves when it responds to the first.
+    pub reads: Vec<PlannedOperation>,
+    pub disks: Disks,
+    /// Whether nodes report how many messages they sent.
+    pub counts_messages: bool,
+    /// Whether steps decide all that happens to the cluster.
+    pub is_scripted: bool,
+    /// See [`Baseline::observe`](super::Baseline::observe).
+    pub observe: Nanos,
+    /// The faults of the plan, if any of them is injected during the boot.
+    pub faults: Vec<PlannedFault>,
+    pub python_coverage: Vec<String>,
+}
+
+impl ClusterSpec {
+    /// The cluster on which a plan can run.
+    pub fn of(plan: &Plan) -> ClusterSpec {
+        ClusterSpec {
+            seed: plan.seed,
+            target: plan.target.clone(),
+            nodes: plan.nodes,
+            network: plan.network,
+            logged_crashes: plan.logged_crashes.clone(),
+            never_logged: plan.invariants.iter().filter_map(|it| it.never_logged.clone()).collect(),
+            has_template: plan.template.is_some(),
+            sessions: plan.sessions(),
+            probe: plan.client_numbers().probe(),
+            reads: plan.final_reads.iter().map(|key| plan.read_of(key)).collect(),
+            disks: Disks::of(plan),
+            observe: plan.baseline.observe,
+            faults: if plan.has_startup_faults() { plan.faults.clone() } else { Vec::new() },
+            python_coverage: plan
+                .machine
+                .as_ref()
+                .map(|machine| machine.python_coverage.clone())
+                .unwrap_or_default(),
+            is_scripted: plan.has_written_steps(),
+            counts_messages: plan.script.iter().any(|step| matches!(step.act, Act::Count)),
+        }
+    }
+
+    /// The cluster of a boot, which has nothing of the plan's seed, clients, keys and later faults.
+    pub fn shared(plan: &Plan, boot: &Boot) -> ClusterSpec {
+        let sessions = plan.boot_sessions(boot.seed);
+        ClusterSpec {
+            seed: boot.seed,
+            sessions,
+            probe: Clients::UNKNOWN.probe(),
+            reads: boot.keys.iter().map(|key| plan.read_of(key)).collect(),
+            disks: boot.disks,
+            ..ClusterSpec::of(plan)
+        }
+    }
+
+    /// Its links when nothing is wrong.
+    pub fn links(&self) -> Links {
+        Links::new(usize::from(self.nodes) + 1, self.network, self.seed)
+    }
+
+    /// All nodes, in order.
+    pub fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
+        (1..=self.nodes).map(NodeId)
+    }
+
+    /// The configuration of a node that chaos hosts.
+    pub fn config(&self, id: NodeId) -> NodeConfig {
+        NodeConfig { id, ..self.target.first_node(self.nodes) }
+    }
+}

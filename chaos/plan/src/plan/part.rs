@@ -1,0 +1,105 @@
+//! A plan in parts, for a run whose past must not depend on its future.
+//!
+//! The head has what a run needs from the start. Operations, faults and the end follow shortly before their times. So
+//! two plans that differ only from some time on have the same head, and the same parts until then. Even how long a
+//! fault lasts comes at its end, because shortening a plan shortens the faults under way.
+
+use super::{ClientPlan, Plan, PlannedFault, PlannedOperation};
+use crate::faults::NodeSpec;
+use chaos_node::{Nanos, NodeId};
+use serde::{Deserialize, Serialize};
+use std::collections::VecDeque;
+
+/// The `duration` of a head, and what a fault of a part `lasts`.
+pub const OPEN_ENDED: Nanos = Nanos::MAX;
+
+/// What a plan has for one interval of time.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Part {
+    /// Each with its client.
+    pub operations: Vec<(usize, PlannedOperation)>,
+    pub faults: Vec<PlannedFault>,
+    /// How long faults of this or an earlier part last, by their index in the plan.
+    pub lengths: Vec<(usize, Nanos)>,
+    /// Nothing follows it.
+    pub ending: Option<Ending>,
+}
+
+/// When the faults end, and what follows.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ending {
+    pub duration: Nanos,
+    pub drill: Vec<NodeSpec>,
+    pub tour: Vec<Vec<NodeId>>,
+}
+
+/// What is left of a plan, each item with the time at which a run needs it.
+#[derive(Debug, Default)]
+pub struct Parts {
+    operations: VecDeque<(Nanos, (usize, PlannedOperation))>,
+    faults: VecDeque<(Nanos, PlannedFault)>,
+    lengths: VecDeque<(Nanos, (usize, Nanos))>,
+    ending: Option<Ending>,
+}
+
+impl Plan {
+    /// Its head and the rest. Neither has its noise or its machine. A plan with a script is all head.
+    pub fn split(&self) -> (Plan, Parts) {
+        use std::mem::{replace, take};
+        let mut head =
+            Plan { noise: Vec::new(), machine: None, focus: None, lineage: None, ..self.clone() };
+        if !head.script.is_empty() {
+            return (head, Parts::default());
+        }
+        let mut operations = Vec::new();
+        for (client, ClientPlan { operations: own }) in head.clients.iter_mut().enumerate() {
+            let own = take(own).into_iter().map(|operation| (operation.at, (client, operation)));
+            operations.extend(in_order(own.collect()));
+        }
+        let (mut faults, mut lengths) = (Vec::new(), Vec::new());
+        for (index, fault) in take(&mut head.faults).into_iter().enumerate() {
+            lengths.push((fault.at + fault.lasts, (index, fault.lasts)));
+            faults.push((fault.at, PlannedFault { lasts: OPEN_ENDED, ..fault }));
+        }
+        operations.sort_by_key(|(at, _)| *at);
+        lengths.sort_by_key(|(at, _)| *at);
+        let ending = Ending {
+            duration: replace(&mut head.duration, OPEN_ENDED),
+            drill: take(&mut head.drill),
+            tour: take(&mut head.tour),
+        };
+        let (operations, faults) = (operations.into(), in_order(faults).into());
+        (head, Parts { operations, faults, lengths: lengths.into(), ending: Some(ending) })
+    }
+}
+
+/// An edited plan may list an item after a later one. That one then comes early, so that the list keeps its order.
+fn in_order<T>(mut items: Vec<(Nanos, T)>) -> Vec<(Nanos, T)> {
+    for index in (1..items.len()).rev() {
+        items[index - 1].0 = items[index - 1].0.min(items[index].0);
+    }
+    items
+}
+
+impl Parts {
+    /// Removes what a run needs before this time.
+    pub fn before(&mut self, time: Nanos) -> Part {
+        fn due<T>(items: &mut VecDeque<(Nanos, T)>, is_due: impl Fn(Nanos) -> bool) -> Vec<T> {
+            let count = items.partition_point(|(at, _)| is_due(*at));
+            items.drain(..count).map(|(_, item)| item).collect()
+        }
+        let ending = self.ending.take_if(|ending| ending.duration < time);
+        let is_due = |at| at < time || ending.is_some();
+        Part {
+            operations: due(&mut self.operations, is_due),
+            faults: due(&mut self.faults, is_due),
+            lengths: due(&mut self.lengths, is_due),
+            ending,
+        }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.ending.is_none()
+    }
+}

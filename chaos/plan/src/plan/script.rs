@@ -1,0 +1,414 @@
+//! The steps of a script, as a plan has them.
+
+use super::{ClientPlan, IoPoint, Plan, PlannedOperation};
+use crate::faults::{Fault, NodeSpec};
+use crate::notation::units::string_schema;
+use chaos_network::LinkParams;
+use chaos_node::{Nanos, Op};
+use chaos_property::FaultRecord;
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use std::fmt;
+use std::str::FromStr;
+
+/// The most steps that a script may have after all repetitions.
+pub const MOST_STEPS: usize = 20_000;
+/// The most operations that a script may submit.
+pub const MOST_SUBMITTED: usize = 20_000;
+
+/// The time that stands for one failover in a [scaled](ScriptStep::scaled) step.
+pub const FAILOVER: Nanos = Nanos::from_secs(1);
+/// After so many failovers without a leader, churn goes on without one.
+pub const ELECTION_LIMIT: u64 = 6;
+/// A system without a leader seems to fail over at once.
+const SHORTEST_FAILOVER: Nanos = Nanos::from_millis(100);
+
+/// For so long an [`Act::Send`] is repeated by default.
+pub const SEND_WITHIN: Nanos = Nanos::from_secs(10);
+/// The most operations of such steps that can be under way at once.
+const MOST_SENDERS: usize = 100;
+
+/// A request to a certain node, or one that nobody waits for, is not repeated by default.
+pub fn default_within(to: &Selection, waits: bool) -> Nanos {
+    if waits && to.nodes.is_empty() { SEND_WITHIN } else { Nanos::ZERO }
+}
+
+/// A step in a plan.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ScriptStep {
+    /// Its line in the workload, or 0 in a pattern.
+    pub line: u64,
+    pub act: Act,
+    /// Whether its times count in units of [`FAILOVER`]. The run's first fault measures that: it lasts until another node leads.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub scaled: bool,
+}
+
+impl ScriptStep {
+    pub fn new(line: u64, act: Act) -> ScriptStep {
+        ScriptStep { line, act, scaled: false }
+    }
+
+    /// What it does in a run with this first fault.
+    pub fn resolve(&self, first: Option<&FaultRecord>) -> Act {
+        let mut act = self.act.clone();
+        let (true, Some(failover)) = (self.scaled, first.and_then(measured_failover)) else {
+            return act;
+        };
+        let scale = |time: &mut Nanos| {
+            time.0 = time.0.saturating_mul(failover.as_millis()) / FAILOVER.as_millis();
+        };
+        // Reports print the delays of faults.
+        let scale_to_millis = |time: &mut Nanos| {
+            scale(time);
+            *time = Nanos::from_millis(time.as_millis());
+        };
+        match &mut act {
+            Act::Wait { time } | Act::Await { within: time, .. } => scale(time),
+            Act::Inject { fault: Fault::SlowLink(slow), .. } => scale_to_millis(&mut slow.delay),
+            Act::Inject { fault: Fault::Links(links), .. } => {
+                scale_to_millis(&mut links.params.delay);
+                scale_to_millis(&mut links.params.hold);
+            }
+            _ => {}
+        }
+        act
+    }
+}
+
+/// The time of a failover, according to the first fault of a run with [scaled](ScriptStep::scaled) steps.
+pub fn measured_failover(first: &FaultRecord) -> Option<Nanos> {
+    Some(first.ended?.saturating_sub(first.attempted).max(SHORTEST_FAILOVER))
+}
+
+/// What a step does or expects. `StepFile` describes each of them. `name` is the name by which later
+/// steps can refer to the nodes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Act {
+    AwaitLeader {
+        within: Nanos,
+        not: Vec<NodeRef>,
+        name: Option<String>,
+    },
+    NoLeader {
+        during: Nanos,
+    },
+    SameTerm {
+        during: Nanos,
+    },
+    StepsDown {
+        nodes: Vec<NodeRef>,
+        within: Nanos,
+    },
+    Cut {
+        nodes: Vec<NodeRef>,
+        name: Option<String>,
+    },
+    Split {
+        nodes: Vec<NodeRef>,
+        name: Option<String>,
+    },
+    Reconnect {
+        nodes: Vec<NodeRef>,
+    },
+    Heal,
+    Kill {
+        nodes: Vec<NodeRef>,
+        name: Option<String>,
+    },
+    Start {
+        nodes: Vec<NodeRef>,
+    },
+    KeepMajority,
+    Links {
+        params: LinkParams,
+    },
+    Submit {
+        to: Option<NodeRef>,
+        operations: Vec<Op>,
+    },
+    Committed {
+        within: Nanos,
+    },
+    NoCommit {
+        during: Nanos,
+    },
+    Agree {
+        within: Nanos,
+    },
+    Wait {
+        time: Nanos,
+    },
+    Count,
+    Messages {
+        most: u64,
+    },
+    Bytes {
+        most: u64,
+    },
+    Log {
+        most: u64,
+    },
+    /// Without `on`, the fault has its own victims. Without `lasts`, it stays until a step ends it.
+    Inject {
+        fault: Fault,
+        draw: u64,
+        on: Option<Selection>,
+        lasts: Option<Nanos>,
+        name: Option<String>,
+    },
+    End {
+        name: String,
+    },
+    /// Unless it is `optional`, the script fails if the time runs out.
+    Await {
+        condition: Condition,
+        of: Selection,
+        within: Nanos,
+        optional: bool,
+    },
+    /// An idle client sends one operation. For the time `within` it repeats a read that fails, or a write that
+    /// certainly had no effect.
+    Send {
+        operation: PlannedOperation,
+        to: Selection,
+        within: Nanos,
+        waits: bool,
+    },
+    /// Marks the beginning of a pattern, which ends all of its faults. Workloads have neither this step nor the next two.
+    Pattern {
+        name: String,
+    },
+    /// Replaces the operations that the plan's clients have yet to start. The time of each counts from the start of
+    /// the one before. With `retry`, reads are repeated until they succeed.
+    Load {
+        operations: Vec<PlannedOperation>,
+        to: Selection,
+        retry: bool,
+    },
+    /// Makes these nodes the victims of the drill. The steps before it have shown that the cluster serves without them.
+    Drill {
+        victims: Vec<NodeSpec>,
+    },
+    /// As soon as one of these nodes reaches one of these points, the script skips to its next [`Act::Inject`].
+    Watch {
+        of: Selection,
+        points: Vec<IoPoint>,
+    },
+}
+
+/// What a step awaits of some nodes. Only operations count that began during the step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Condition {
+    /// One of them reports that it leads. If the last leader is not known, it acknowledges a write instead.
+    Leader,
+    /// So many operations succeed at them.
+    Operations(u32),
+    Writes(u32),
+    /// Each of them runs, and listens on a TCP port.
+    Listening,
+    /// The operations of the last [`Act::Load`] are over.
+    Idle,
+}
+
+/// Some nodes, or all if it names none, without others.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Selection {
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<NodeRef>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub not: Vec<NodeRef>,
+}
+
+/// All nodes but those with these names.
+pub fn except<T: ToString>(names: &[T]) -> Selection {
+    let not = names.iter().map(|name| NodeRef::Named(name.to_string())).collect();
+    Selection { nodes: Vec::new(), not }
+}
+
+impl Plan {
+    /// Adds the clients for its [`Act::Send`] steps: one for those that wait, and one for each other.
+    pub fn add_senders(&mut self) {
+        let count = |wanted: bool| {
+            let is_such =
+                |step: &&ScriptStep| matches!(step.act, Act::Send { waits, .. } if waits == wanted);
+            self.script.iter().filter(is_such).count()
+        };
+        let homes = if self.sticky { self.serving().into() } else { 1 };
+        let senders = MOST_SENDERS.max(homes).min((count(true).min(1) + count(false)) * homes);
+        self.clients.extend(vec![ClientPlan { operations: Vec::new() }; senders]);
+    }
+
+    /// The faults that have a time, and those of [`Act::Inject`].
+    pub fn all_faults(&self) -> impl Iterator<Item = &Fault> {
+        let injected = self.script.iter().filter_map(|step| match &step.act {
+            Act::Inject { fault, .. } => Some(fault),
+            _ => None,
+        });
+        self.faults.iter().map(|planned| &planned.fault).chain(injected)
+    }
+
+    /// The operations of its clients: those that have a time, and those of its steps.
+    pub fn operations(&self) -> impl Iterator<Item = &PlannedOperation> {
+        let loads = self.script.iter().flat_map(|step| step.act.operations());
+        self.clients.iter().flat_map(|client| &client.operations).chain(loads)
+    }
+}
+
+impl Act {
+    /// For how long it watches the reports of nodes, if it does.
+    #[inline]
+    pub fn time_limit(&self) -> Option<Nanos> {
+        match *self {
+            Act::NoLeader { during } | Act::SameTerm { during } | Act::NoCommit { during } => {
+                Some(during)
+            }
+            Act::AwaitLeader { within, .. }
+            | Act::StepsDown { within, .. }
+            | Act::Agree { within }
+            | Act::Await { within, .. } => Some(within),
+            _ => None,
+        }
+    }
+
+    pub fn send(op: Op, once: bool, to: Selection, within: Nanos, waits: bool) -> Act {
+        let stays = !to.nodes.is_empty();
+        let operation = PlannedOperation {
+            at: Nanos::ZERO,
+            op,
+            first: None,
+            stays,
+            once,
+            patient: false,
+            direct: stays,
+        };
+        Act::Send { operation, to, within, waits }
+    }
+
+    /// The operations that it gives to the clients of its plan.
+    pub fn operations(&self) -> &[PlannedOperation] {
+        match self {
+            Act::Load { operations, .. } => operations,
+            Act::Send { operation, .. } => std::slice::from_ref(operation),
+            _ => &[],
+        }
+    }
+
+    pub fn selection(&self) -> Option<&Selection> {
+        match self {
+            Act::Inject { on, .. } => on.as_ref(),
+            Act::Await { of: selection, .. }
+            | Act::Watch { of: selection, .. }
+            | Act::Send { to: selection, .. }
+            | Act::Load { to: selection, .. } => Some(selection),
+            _ => None,
+        }
+    }
+
+    /// All nodes that it mentions.
+    pub fn references(&self) -> impl Iterator<Item = &NodeRef> {
+        let selected = self.selection().into_iter().flat_map(|it| it.nodes.iter().chain(&it.not));
+        self.nodes().iter().chain(selected)
+    }
+
+    /// The nodes that it refers to, unless it has a selection.
+    pub fn nodes(&self) -> &[NodeRef] {
+        match self {
+            Act::AwaitLeader { not: nodes, .. }
+            | Act::StepsDown { nodes, .. }
+            | Act::Cut { nodes, .. }
+            | Act::Split { nodes, .. }
+            | Act::Reconnect { nodes }
+            | Act::Kill { nodes, .. }
+            | Act::Start { nodes } => nodes,
+            Act::Submit { to, .. } => to.as_slice(),
+            _ => &[],
+        }
+    }
+
+    /// The name that it gives to nodes.
+    pub fn name(&self) -> Option<&str> {
+        match self {
+            Act::AwaitLeader { name, .. }
+            | Act::Cut { name, .. }
+            | Act::Split { name, .. }
+            | Act::Inject { name, .. }
+            | Act::Kill { name, .. } => name.as_deref(),
+            _ => None,
+        }
+    }
+}
+
+/// A reference to nodes. It is resolved when its step begins.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NodeRef {
+    Spec(NodeSpec),
+    /// One node that is up, reaches a majority and is not the leader.
+    Follower,
+    /// All nodes but the leader.
+    Followers,
+    /// All nodes that are down.
+    Down,
+    /// The nodes to which an earlier step gave this name.
+    Named(String),
+}
+
+impl fmt::Display for NodeRef {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            NodeRef::Spec(spec) => write!(f, "{spec}"),
+            NodeRef::Follower => f.write_str("follower"),
+            NodeRef::Followers => f.write_str("followers"),
+            NodeRef::Down => f.write_str("down"),
+            NodeRef::Named(name) => f.write_str(name),
+        }
+    }
+}
+
+impl FromStr for NodeRef {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<NodeRef, String> {
+        match text {
+            "follower" => return Ok(NodeRef::Follower),
+            "followers" => return Ok(NodeRef::Followers),
+            "down" => return Ok(NodeRef::Down),
+            _ => {}
+        }
+        let word = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '_';
+        let named = text.starts_with(|c: char| c.is_ascii_lowercase())
+            && text.len() <= 32
+            && text.chars().all(word);
+        match text.parse() {
+            Ok(spec) => Ok(NodeRef::Spec(spec)),
+            Err(_) if named => Ok(NodeRef::Named(text.to_owned())),
+            Err(_) => Err(format!(
+                "expected leader, follower, followers, one, minority, majority, all, down, a node \
+                 such as n2, or a name that an earlier step gives, found `{text}`"
+            )),
+        }
+    }
+}
+
+impl Serialize for NodeRef {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl<'de> Deserialize<'de> for NodeRef {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<NodeRef, D::Error> {
+        String::deserialize(deserializer)?.parse().map_err(D::Error::custom)
+    }
+}
+
+string_schema!(
+    NodeRef,
+    "^[a-z][a-z0-9_-]*$",
+    "which nodes: leader, follower, followers, one, minority, majority, all, \
+     down, a node such as n2, or a name that an earlier step gives"
+);

@@ -1,0 +1,198 @@
+//! The system under test of a plan, and its kind.
+
+use super::lookup::needs_handle;
+use super::server::{ClientRules, ServerPlan};
+use super::template::TestPlan;
+use crate::faults::NodeSpec;
+use crate::names::Names;
+use chaos_node::behaviour::RELEASE;
+use chaos_node::{KAFKA, NodeConfig, NodeId, Options};
+use serde::{Deserialize, Serialize};
+
+/// The system under test.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TargetPlan {
+    pub name: String,
+    /// The user's own server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub server: Option<ServerPlan>,
+    /// A program that runs a node instead of `chaos` itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub program: Option<Vec<String>>,
+    /// The bug that is switched on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mutant: Option<String>,
+    /// The target's own settings.
+    #[serde(default)]
+    pub options: Options,
+}
+
+/// What runs in a cluster. Stored plans say that by optional keys, from which [`TargetPlan::kind`] derives it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TargetKind<'a> {
+    /// A protocol or a system that chaos knows by its name.
+    Known,
+    /// The user's program, which behaves like a node of a known protocol.
+    Program(&'a [String]),
+    /// The user's server, started by commands on the host.
+    Commands(&'a ServerPlan),
+    /// The same, if any node runs in a container.
+    Containers(&'a ServerPlan),
+    /// One test command, without a cluster.
+    Test(&'a TestPlan),
+}
+
+impl ServerPlan {
+    fn kind(&self) -> TargetKind<'_> {
+        match &self.test {
+            Some(test) => TargetKind::Test(test),
+            None if self.has_containers() => TargetKind::Containers(self),
+            None => TargetKind::Commands(self),
+        }
+    }
+}
+
+impl TargetPlan {
+    /// Whether its nodes run different programs.
+    pub fn has_roles(&self) -> bool {
+        self.server.as_ref().is_some_and(|server| server.roles.len() > 1)
+    }
+
+    /// Whether it has `test` or `tests`, so that all of its plans have the same template.
+    pub fn has_test_command(&self) -> bool {
+        self.server.as_ref().is_some_and(|it| it.test.is_some() || it.tests.is_some())
+    }
+
+    /// The option in which a plan stores the workload's key of this name.
+    pub const TEST_RESULTS: &str = "test_results";
+
+    /// The path or glob of the JUnit XML that its test command or suite writes.
+    pub fn test_results(&self) -> Option<&str> {
+        self.options.0.get(TargetPlan::TEST_RESULTS)?.as_text()
+    }
+
+    pub fn kind(&self) -> TargetKind<'_> {
+        match (&self.server, &self.program) {
+            (Some(server), _) => server.kind(),
+            (None, Some(words)) => TargetKind::Program(words),
+            (None, None) => TargetKind::Known,
+        }
+    }
+
+    /// How many of so many nodes clients talk to, from n1 on.
+    pub fn serving(&self, nodes: u16) -> u16 {
+        self.server.as_ref().and_then(ServerPlan::serving).unwrap_or(nodes)
+    }
+
+    /// Whether any node runs in a container.
+    pub fn has_containers(&self) -> bool {
+        matches!(self.kind(), TargetKind::Containers(_))
+    }
+
+    /// Whether it runs programs that the user has named.
+    pub fn has_user_files(&self) -> bool {
+        self.kind() != TargetKind::Known
+    }
+
+    /// Whether a run needs no file of the host.
+    pub fn is_self_contained(&self) -> bool {
+        self.server.as_ref().is_some_and(ServerPlan::is_self_contained)
+    }
+
+    /// Whether it is tested without clients.
+    pub fn is_clientless(&self) -> bool {
+        self.server.as_ref().is_some_and(|server| server.client.is_none())
+    }
+
+    /// See [`ServerPlan::is_election`].
+    pub fn is_election(&self) -> bool {
+        self.server.as_ref().is_some_and(ServerPlan::is_election)
+    }
+
+    /// Whether it reports who becomes leader, but not who steps down.
+    pub fn hides_step_downs(&self) -> bool {
+        self.server.as_ref().is_some_and(|server| !server.reports_step_downs())
+    }
+
+    pub fn has_client_program(&self) -> bool {
+        self.server.as_ref().is_some_and(|server| matches!(server.client, ClientRules::Program(_)))
+    }
+
+    /// Whether its commands get all addresses, and choose a node themselves.
+    pub fn hides_serving_node(&self) -> bool {
+        let Some(rules) = self.server.as_ref().and_then(|server| server.http()) else {
+            return false;
+        };
+        let of_one_node = ["address", "ip", "node", "number", "index", "name"];
+        rules
+            .operations()
+            .values()
+            .any(|rule| rule.has("addresses") && !of_one_node.iter().any(|name| rule.has(name)))
+    }
+
+    pub fn is_own_operation(&self, f: &str) -> bool {
+        self.server.as_ref().is_some_and(|server| server.own_operations.names.contains(f))
+    }
+
+    /// Whether a poll may move its consumer on although chaos gets no response. For Maelstrom, chaos keeps the position.
+    pub fn keeps_poll_position(&self) -> bool {
+        self.server.as_ref().is_some_and(|server| {
+            server.api == KAFKA.name && server.client != ClientRules::Maelstrom
+        })
+    }
+
+    /// Whether the release of a lock needs something from the response that has granted it.
+    pub fn releases_by_id(&self) -> bool {
+        self.server
+            .as_ref()
+            .and_then(ServerPlan::http)
+            .is_some_and(|rules| needs_handle(rules, RELEASE))
+    }
+
+    /// Whether it is one test command, without a cluster.
+    pub fn is_test(&self) -> bool {
+        matches!(self.kind(), TargetKind::Test(_))
+    }
+
+    /// Whether the same programs run its nodes. Settings and mutants do not matter.
+    pub fn runs_like(&self, other: &TargetPlan) -> bool {
+        self.name == other.name && self.program == other.program && self.server == other.server
+    }
+
+    /// The configuration of n1, to check the target's settings.
+    pub fn first_node(&self, nodes: u16) -> NodeConfig {
+        NodeConfig {
+            id: NodeId(1),
+            nodes: (1..=nodes).map(NodeId).collect(),
+            mutant: self.mutant.clone(),
+            options: self.options.clone(),
+        }
+    }
+}
+
+impl TargetPlan {
+    pub fn names(&self) -> Names {
+        let server = self.server.as_ref().filter(|it| it.compose.is_some() || it.roles.len() > 1);
+        self.named(|node| server?.role_name(NodeId(node)))
+    }
+
+    /// The names that a workload may use, which include those of roles. A role such as `leader` does not hide the
+    /// usual meaning of that word.
+    pub fn aliases(&self) -> Names {
+        let name = |node| {
+            let (server, node) = (self.server.as_ref()?, NodeId(node));
+            let is_reserved = server.role_of(node)?.name.parse::<NodeSpec>().is_ok();
+            match is_reserved && server.compose.is_none() {
+                true => Some(node.to_string()),
+                false => server.role_name(node),
+            }
+        };
+        self.named(name)
+    }
+
+    fn named(&self, name: impl Fn(u16) -> Option<String>) -> Names {
+        let are_services = self.server.as_ref().is_some_and(|it| it.compose.is_some());
+        Names::new((1..=u16::MAX).map_while(name).collect(), are_services)
+    }
+}

@@ -1,0 +1,183 @@
+//! The user's test commands: the one of `chaos test`, a project's suite, or those of a test template in the convention of Antithesis.
+//!
+//! Drivers are operations of the plan's clients, named after their files. So they are sampled, recorded and shrunk as other
+//! operations are. The backend runs the first and the last command itself, before and after the faults.
+
+use chaos_node::{Nanos, NodeId};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// How long a command may take by default: a minute more than `go test` allows, which prints its goroutines then.
+#[doc(hidden)]
+pub const COMMAND_TIMEOUT: Nanos = Nanos::from_secs(11 * 60);
+
+/// A command whose exit code is the verdict. `chaos test` writes such a target.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "Test")]
+pub struct TestPlan {
+    /// The command. A shell runs it in the directory where chaos was started.
+    pub run: String,
+    /// Its environment variables. They are saved with each run, so name secrets in `env` instead.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub variables: BTreeMap<String, String>,
+    /// Directories that it sees as empty, because they change during a campaign: `[reports]` by default.
+    #[serde(default = "reports")]
+    pub hide: Vec<String>,
+    /// The `go test` or `cargo test` command that built the programs of `run`. `chaos replay --verify` repeats it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub built_by: Vec<String>,
+}
+
+fn reports() -> Vec<String> {
+    vec!["reports".to_owned()]
+}
+
+/// The project's own tests: a command, or a map with `run` and `in`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(
+    untagged,
+    deny_unknown_fields,
+    expecting = "expected a command, or a map with `run` and `in`"
+)]
+pub enum Suite {
+    /// It runs on this machine, and finds the published ports on `localhost`.
+    OnHost(String),
+    Inside {
+        /// The command.
+        run: String,
+        /// The service, role or node in whose container it runs.
+        #[serde(rename = "in")]
+        node: String,
+    },
+}
+
+impl Suite {
+    pub fn run(&self) -> &String {
+        let (Suite::OnHost(run) | Suite::Inside { run, .. }) = self;
+        run
+    }
+
+    pub fn node(&self) -> Option<&str> {
+        if let Suite::Inside { node, .. } = self { Some(node) } else { None }
+    }
+}
+
+/// Where test templates come from.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged, expecting = "expected a directory, true or false")]
+#[schemars(inline)]
+pub enum Templates {
+    InImages(bool),
+    Directory(String),
+}
+
+/// The commands of one run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Template {
+    pub name: String,
+    /// At most one is `eventually` or `finally`. Only the first of the kind `first` runs: its copies name further
+    /// [main drivers](Template::is_main_driver).
+    pub commands: Vec<TestCommand>,
+    /// More variables for all of them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub env: BTreeMap<String, String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TestCommand {
+    pub name: String,
+    pub kind: CommandKind,
+    /// The node in which it runs. Without one it runs beside the clients.
+    pub node: Option<NodeId>,
+    pub argv: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum CommandKind {
+    First,
+    Parallel,
+    Serial,
+    Singleton,
+    Anytime,
+    Eventually,
+    Finally,
+    /// A [`Suite`], which runs before, during and after the faults.
+    Suite,
+    /// A step of `setup`. No template has one.
+    Setup,
+}
+
+impl TestCommand {
+    pub fn shell(name: &str, kind: CommandKind, node: Option<NodeId>, run: &str) -> TestCommand {
+        TestCommand {
+            name: name.to_owned(),
+            kind,
+            node,
+            argv: ["sh", "-c", run].map(Into::into).into(),
+        }
+    }
+
+    /// What its lines begin with in a log that also has other output.
+    pub fn log_prefix(&self) -> String {
+        format!("[{}] ", self.name)
+    }
+}
+
+impl CommandKind {
+    pub const PREFIXES: [(&str, CommandKind); 7] = [
+        ("first_", CommandKind::First),
+        ("parallel_driver_", CommandKind::Parallel),
+        ("serial_driver_", CommandKind::Serial),
+        ("singleton_driver_", CommandKind::Singleton),
+        ("anytime_", CommandKind::Anytime),
+        ("eventually_", CommandKind::Eventually),
+        ("finally_", CommandKind::Finally),
+    ];
+
+    pub fn of_file(name: &str) -> Option<CommandKind> {
+        let mut prefixes = CommandKind::PREFIXES.into_iter();
+        prefixes.find(|(prefix, _)| name.starts_with(prefix)).map(|(_, kind)| kind)
+    }
+}
+
+impl Template {
+    pub fn named(&self, name: &str) -> Option<&TestCommand> {
+        self.commands.iter().find(|command| command.name == name)
+    }
+
+    pub fn of_kind(&self, kind: CommandKind) -> Option<&TestCommand> {
+        self.commands.iter().find(|command| command.kind == kind)
+    }
+
+    /// Whether the main process of a container is the test, which `first_` only lets begin. A
+    /// template with a last command is a test by itself, so its servers and declared workers stay what they are.
+    pub fn is_main_driver(&self, node: NodeId, is_service: bool) -> bool {
+        let is_its_first = |command: &TestCommand| {
+            command.kind == CommandKind::First && command.node == Some(node)
+        };
+        let stays = self.has_ending() && is_service;
+        !self.has_load() && !stays && self.commands.iter().any(is_its_first)
+    }
+
+    /// Whether any command runs under faults.
+    pub fn has_load(&self) -> bool {
+        use CommandKind::{Eventually, Finally, First};
+        self.commands.iter().any(|command| !matches!(command.kind, First | Eventually | Finally))
+    }
+
+    pub fn has_ending(&self) -> bool {
+        let kinds = [CommandKind::Eventually, CommandKind::Finally, CommandKind::Suite];
+        kinds.into_iter().any(|kind| self.of_kind(kind).is_some())
+    }
+
+    /// Whether drivers are killed when the faults end. A singleton is the whole test, so it may finish.
+    pub fn interrupts_drivers(&self) -> bool {
+        self.of_kind(CommandKind::Eventually).is_some()
+            && self.of_kind(CommandKind::Singleton).is_none()
+    }
+}

@@ -1,0 +1,86 @@
+//! Turns patterns into the timetable that one of their executions followed.
+//!
+//! Shrinking can move and remove single operations of a timetable, and a control needs the load without the faults.
+
+use super::script::Act;
+use super::{Moment, Plan, PlannedFault, PlannedOperation};
+use crate::faults::NodeSpec;
+use crate::faults::before_drill;
+use chaos_client::to_checker;
+use chaos_node::behaviour::Api;
+use chaos_node::{Nanos, Value};
+use chaos_property::{Execution, Timeline};
+
+impl Plan {
+    /// The operations and faults of this execution, each at its time and its node. A plan without patterns stays.
+    #[must_use]
+    pub fn as_executed(&self, execution: &Execution) -> Plan {
+        let mut plan = self.clone();
+        if !self.has_generated_steps() {
+            return plan;
+        }
+        let ready = execution.phases.ready.unwrap_or_default();
+        let time = |time: Option<Nanos>| time.unwrap_or(execution.phases.end).saturating_sub(ready);
+        (plan.script, plan.duration) = (Vec::new(), time(execution.phases.healed));
+
+        let (records, drill) = execution.faults.split_at(before_drill(execution).len());
+        let mut watched = Vec::new();
+        let mut steps = self.script.iter().filter_map(|step| match step.resolve(records.first()) {
+            Act::Inject { fault, draw, .. } => Some((fault, draw, std::mem::take(&mut watched))),
+            Act::Watch { points, .. } => {
+                watched = points;
+                None
+            }
+            _ => None,
+        });
+        for record in records {
+            let Some((fault, draw, points)) = steps.find(|step| step.0.kind() == record.kind)
+            else {
+                break;
+            };
+            let (fault, when) = match record.victims[..] {
+                [] => continue,
+                [node] => {
+                    // A record is public, and has no field for its point.
+                    let point =
+                        points.into_iter().find(|point| record.what.ends_with(&point.to_string()));
+                    let when = point.map_or(Moment::Anytime, |point| Moment::Point { node, point });
+                    (fault.aimed_at(node).unwrap_or(fault), when)
+                }
+                _ => (fault, Moment::Anytime),
+            };
+            let at = time(Some(record.attempted));
+            let lasts = time(record.ended).min(plan.duration).saturating_sub(time(record.applied));
+            plan.faults.push(PlannedFault { at, when, lasts, fault, draw });
+        }
+        if plan.drill.is_empty() && plan.tour.is_empty() {
+            plan.drill =
+                drill.iter().flat_map(|it| &it.victims).copied().map(NodeSpec::Node).collect();
+        }
+
+        let (all, mut last) = (Vec::from_iter(self.operations()), 0);
+        for operation in Timeline::of(execution).operations {
+            let call = operation.call;
+            let Some(client) = plan.clients.get_mut(call.process as usize) else { continue };
+            // Follow-up operations are in no plan.
+            let is_it = |index: &usize| {
+                let op = &all[*index].op;
+                Api::is_recorded_as(&op.f, &call.f)
+                    && to_checker(&op.key) == operation.key()
+                    && (op.value == Value::Nil || to_checker(&op.value) == call.value)
+            };
+            // Operations start in the order of the script. Only a value identifies one.
+            let Some(index) = (last..all.len()).chain(0..last).find(is_it) else { continue };
+            let planned = all[index];
+            if planned.op.value != Value::Nil {
+                last = index;
+            }
+            let (at, first) = (
+                time(Some(Nanos(call.time.0))),
+                operation.end.and_then(|it| it.node.as_ref()?.parse().ok()),
+            );
+            client.operations.push(PlannedOperation { at, first, stays: false, ..planned.clone() });
+        }
+        plan
+    }
+}

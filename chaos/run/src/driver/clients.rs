@@ -1,0 +1,410 @@
+//! The clients of a run: from a planned operation, through its follow-ups, to the next.
+
+use super::{Alarm, Command, Driver, Phase};
+use crate::nemesis::Response;
+use chaos_checker::EventType;
+use chaos_client::{Completion, Session, Todo};
+use chaos_node::behaviour::{Outcome, Route, Step, Turn, Workflow, is_idempotent};
+use chaos_node::{Nanos, NodeId, Op, Value, is_compare_and_set};
+use chaos_plan::plan::template::TestCommand;
+use chaos_plan::plan::{OPEN_ENDED, PlannedOperation, Property, Timeouts};
+use std::borrow::Cow;
+
+/// The reader's timeouts grow to this in overtime.
+const LONGEST_READ: Nanos = Nanos::from_secs(20);
+
+pub(super) struct Client<'a> {
+    pub(super) session: Session,
+    pub(super) operations: Cow<'a, [PlannedOperation]>,
+    /// The index of the operation that is under way or comes next.
+    pub(super) next: usize,
+    state: ClientState,
+    /// When it sent its last operation.
+    began: Nanos,
+    /// The workflow's operation, which is sent instead of the planned one.
+    follow_up: Option<PlannedOperation>,
+    /// Whether the first step for the planned operation succeeded.
+    pub(super) succeeded: Option<bool>,
+    /// Whether that step certainly had no effect.
+    pub(super) has_failed: bool,
+    /// The last node that left its program without an outcome, and until when it begins its operations elsewhere.
+    shunned: Option<(NodeId, Nanos)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ClientState {
+    Idle,
+    /// It sends its follow-up operation at the next alarm.
+    Ready,
+    /// Its workflow resumes at the next alarm.
+    Waiting,
+    Sending,
+}
+
+impl<'a> Client<'a> {
+    pub(super) fn new(session: Session, operations: Cow<'a, [PlannedOperation]>) -> Client<'a> {
+        Client {
+            session,
+            operations,
+            next: 0,
+            state: ClientState::Idle,
+            began: Nanos::ZERO,
+            follow_up: None,
+            succeeded: None,
+            has_failed: false,
+            shunned: None,
+        }
+    }
+
+    fn planned(&self) -> Option<&PlannedOperation> {
+        self.operations.get(self.next)
+    }
+
+    /// The operation that is under way.
+    pub(super) fn sending(&self) -> Option<&Op> {
+        Some(&self.follow_up.as_ref().or(self.planned())?.op)
+    }
+
+    /// Gives a write of the drill a new value. The last attempt may have happened, and a unique constraint would refuse it.
+    fn renumber(&mut self) {
+        if let Some(planned) = self.operations.to_mut().get_mut(self.next)
+            && let Value::Text(text) = &mut planned.op.value
+            && let Ok(number) = text.parse::<u64>()
+        {
+            *text = (number + u64::from(chaos_plan::plan::MOST_NODES)).to_string();
+        }
+    }
+
+    pub(super) fn is_done(&self) -> bool {
+        self.state == ClientState::Idle && self.planned().is_none()
+    }
+}
+
+impl<'a> Driver<'a> {
+    /// The test command that a client's operation names.
+    fn test_command(&self, index: usize) -> Option<&'a TestCommand> {
+        self.plan.template.as_ref()?.named(&self.clients[index].planned()?.op.f)
+    }
+
+    pub(super) fn schedule(&mut self, client: usize) {
+        if let Some(planned) = self.clients[client].planned() {
+            self.wake(self.now.max(self.ready() + planned.at), Alarm::Client(client));
+        }
+    }
+
+    pub(super) fn disconnect_idle_clients(&mut self) {
+        let done = (0..self.plan.clients.len()).filter(|it| self.clients[*it].is_done());
+        self.commands.extend(done.map(|client| Command::Disconnect { client }));
+    }
+
+    pub(super) fn due(&mut self, index: usize) {
+        if self.test_command(index).is_some_and(|command| !self.gate.enter(index, command.kind)) {
+            return;
+        }
+        let client = &self.clients[index];
+        match (client.state, client.planned()) {
+            (ClientState::Idle, None) => self.finished(index),
+            (ClientState::Idle, _) if self.skips_operations && index < self.plan.clients.len() => {
+                self.finished(index);
+            }
+            (ClientState::Idle, Some(planned)) if self.workflow.is_some() => {
+                let op = planned.op.clone();
+                self.consult(index, |workflow, turn| workflow.begin(turn, &op));
+            }
+            (ClientState::Idle | ClientState::Ready, _) => self.send(index),
+            (ClientState::Waiting, _) => {
+                self.consult(index, |workflow, turn| workflow.resume(turn, Outcome::Waited));
+            }
+            (ClientState::Sending, _) => unreachable!("a client does one operation at a time"),
+        }
+    }
+
+    /// Asks the workflow for a client's next step. Without one the client is done with its operation.
+    fn consult(
+        &mut self,
+        index: usize,
+        ask: impl FnOnce(&mut dyn Workflow, &mut Turn<'_>) -> Step,
+    ) {
+        let (recovery, backoff) = (self.drain_timeout(), self.backoff());
+        let Some(workflow) = &mut self.workflow else { return self.finished(index) };
+        let mut turn = Turn {
+            client: index,
+            now: self.now,
+            is_healed: self.phases.healed.is_some(),
+            keys: &self.plan.final_reads,
+            nodes: self.sessions.nodes,
+            recovery,
+            disconnects: false,
+        };
+        let step = ask(workflow.as_mut(), &mut turn);
+        self.commands.extend(turn.disconnects.then_some(Command::Disconnect { client: index }));
+        let client = &mut self.clients[index];
+        match step {
+            Step::Send(op, route) => {
+                let planned =
+                    client.planned().cloned().unwrap_or_else(|| self.plan.read_of(&Value::Nil));
+                let (first, stays) = match route {
+                    Route::AsPlanned => (planned.first, planned.stays),
+                    Route::Prefer(node) => (Some(node), false),
+                    Route::Only(node) => (Some(node), true),
+                };
+                let once = planned.once || self.profile.operation(&op.f).is_some_and(|it| it.once);
+                let direct = planned.direct && planned.op.f == op.f;
+                client.follow_up =
+                    Some(PlannedOperation { op, first, stays, once, direct, ..planned });
+                client.state = ClientState::Ready;
+                self.wake(self.now, Alarm::Client(index));
+            }
+            Step::Wait(time) => {
+                client.state = ClientState::Waiting;
+                // A workflow that has more to do at once does not poll.
+                let time = if time == Nanos::ZERO { time } else { time.max(backoff) };
+                self.wake(self.now + time, Alarm::Client(index));
+            }
+            Step::Done => self.finished(index),
+        }
+    }
+
+    /// A slow read of much data must not look like an outage. So after a third of its time the reader waits for a third
+    /// of the rest, which leaves time to ask other nodes. In overtime it waits for a third of the time so far.
+    fn reader_timeouts(&self) -> Timeouts {
+        let usual = self.sessions.timeouts;
+        let (Phase::Recovery { deadline, .. }
+        | Phase::Comparison { deadline }
+        | Phase::Convergence { deadline, .. }
+        | Phase::InitialState { deadline, .. }) = self.phase
+        else {
+            return usual;
+        };
+        let left = deadline.saturating_sub(self.now);
+        if left > self.plan.time_to_recover() * 2 / 3 {
+            return usual;
+        }
+        // The last pass of a survey gives the reason, so it must not be cut short.
+        let left = if self.is_surveying() { left.max(self.plan.recovery / 3) } else { left };
+        let least =
+            self.overdue(self.now).map_or(left, |overdue| overdue.waited.min(LONGEST_READ * 3)) / 3;
+        Timeouts { attempt: usual.attempt.max(least), operation: usual.operation.max(least) }
+    }
+
+    /// Whether a final read still waits for its own node, which may have just restarted. Later any node will do.
+    fn insists_on_node(&self, client: usize) -> bool {
+        client == self.reader()
+            && self.clients[client].planned().is_some_and(|read| read.first.is_some())
+            && self.end_of_wait_for_nodes().is_some_and(|end| self.now < end)
+    }
+
+    fn send(&mut self, index: usize) {
+        if self.has_slow_reads && index == self.reader() {
+            let timeouts = self.reader_timeouts();
+            self.clients[index].session.set_timeouts(timeouts);
+            let pause = self.backoff() / u64::from(self.sessions.nodes);
+            self.clients[index].session.set_least_pause(pause);
+            let mut silenced = self.nemesis.silenced();
+            silenced.retain(|node| node.0 <= self.sessions.nodes);
+            self.clients[index].session.leave(silenced);
+        }
+        let command = self.test_command(index);
+        let is_trial = self.is_trial(index);
+        let is_recording = self.is_recording();
+        let insists = self.insists_on_node(index);
+        let is_aimed = is_trial || self.has_assigned_operations();
+        let Client { session, operations, next, follow_up, state, began, shunned, .. } =
+            &mut self.clients[index];
+        let mut planned = Cow::Borrowed(follow_up.as_ref().unwrap_or_else(|| &operations[*next]));
+        if self.has_unpadded_number && is_compare_and_set(&planned.op.f) {
+            let reason = "`cas` cannot compare padded values with the numbers that keys had from the start: \
+                          remove `max_value_size`, or start without data";
+            self.commands.push_back(Command::GiveUp(reason.to_owned()));
+        }
+        // Even a read may change the state of a client program.
+        if !self.deduplicates
+            && (self.plan.target.has_client_program()
+                || !is_idempotent(&self.profile, &planned.op.f))
+        {
+            planned.to_mut().once = true;
+        }
+        if let Some(home) = self.plan.home_of(index) {
+            let planned = planned.to_mut();
+            (planned.first, planned.stays, planned.direct) =
+                (Some(home), true, self.plan.retries == 0);
+        } else if insists {
+            planned.to_mut().stays = true;
+        } else if let Some((node, until)) = *shunned
+            && self.now <= until
+            && !(planned.stays || planned.direct || (is_aimed && planned.first.is_some()))
+        {
+            planned.to_mut().first = session.instead_of(node, planned.first);
+        }
+        if let Some(command) = command {
+            let planned = planned.to_mut();
+            (planned.first, planned.stays) = (command.node.or(Some(NodeId(1))), true);
+        }
+        (*state, *began) = (ClientState::Sending, self.now);
+        if is_recording {
+            self.recorder.invoked(self.now, index as u64, &planned.op);
+        }
+        let begin = if is_trial { Session::begin_direct } else { Session::begin };
+        let todo = begin(session, self.now, &planned);
+        self.follow(index, todo, false);
+    }
+
+    pub(super) fn follow(&mut self, client: usize, todo: Todo, is_response: bool) {
+        self.commands.push_back(match todo {
+            Todo::Send { node, request, until } => Command::Send { client, node, request, until },
+            // A client may learn of a broken connection just after its deadline.
+            Todo::Wait { until } => Command::Sleep { client, until: until.max(self.now) },
+            Todo::Done(done) => return self.completed(client, &done, is_response),
+        });
+    }
+
+    fn completed(&mut self, index: usize, done: &Completion, is_response: bool) {
+        if self.is_in_baseline() && self.clients[index].succeeded.is_none() {
+            let op = self.clients[index].operations[0].op.clone();
+            // A workflow may first finish an earlier operation, such as a release. Then the trial is repeated.
+            let is_other = self.clients[index].follow_up.as_ref().is_some_and(|it| it.op.f != op.f);
+            if !(is_other && (done.kind == EventType::Ok || is_response)) {
+                self.surveyed(&op, done);
+            }
+        }
+        let is_recording = self.is_recording();
+        let client = &mut self.clients[index];
+        let follow_up = client.follow_up.take();
+        let op = &follow_up.as_ref().unwrap_or_else(|| &client.operations[client.next]).op;
+        if is_recording {
+            self.recorder.completed(self.now, index as u64, op, done);
+        }
+        if let Some(script) = &mut self.script
+            && done.kind == EventType::Ok
+        {
+            // A compare-and-set that returns false has changed nothing.
+            let has_written = done.value != Value::Bool(false)
+                && !self.plan.is_outside_api(&op.f)
+                && self.profile.operation(&op.f).is_some_and(|it| !it.reads);
+            let node = (!self.plan.target.hides_serving_node()).then_some(done.node);
+            script.succeeded(Response { began: client.began, node, has_written });
+        }
+        let note = done.note(index as u64, op).map(|note| (done.node, note));
+        self.commands.push_back(Command::Completed {
+            client: index,
+            event: self.recorder.last().filter(|_| is_recording),
+            session: client.session.id(),
+            kind: done.kind,
+            note,
+        });
+        if client.succeeded.is_none() {
+            (client.succeeded, client.has_failed) =
+                (Some(done.kind == EventType::Ok), done.kind == EventType::Fail);
+        }
+        let outcome = match done.kind {
+            EventType::Ok => Outcome::Ok { value: &done.value, node: done.node },
+            EventType::Fail if is_response => Outcome::Failed,
+            EventType::Fail => Outcome::NotExecuted,
+            EventType::Info | EventType::Invoke => {
+                if self.plan.target.has_client_program() {
+                    client.shunned = Some((done.node, self.now + (self.now - client.began)));
+                }
+                self.sessions.renew(&mut client.session);
+                Outcome::Unknown
+            }
+        };
+        self.consult(index, |workflow, turn| workflow.resume(turn, outcome));
+    }
+
+    /// A client is done with an operation of the plan and all that followed from it.
+    fn finished(&mut self, index: usize) {
+        for admitted in self.gate.leave(index) {
+            self.wake(self.now, Alarm::Client(admitted));
+        }
+        let succeeded = self.clients[index].succeeded.take() == Some(true);
+        self.clients[index].state = ClientState::Idle;
+        match self.is_in_baseline() {
+            true => self.continue_baseline(succeeded),
+            false => self.advance(index, succeeded),
+        }
+        match self.phase {
+            Phase::Quiescing if self.clients.iter().all(Client::is_done) => self.compare(),
+            Phase::Stragglers { .. } if self.clients.iter().all(Client::is_done) => {
+                self.drain(false);
+            }
+            _ => {}
+        }
+    }
+
+    fn drain(&mut self, is_overdue: bool) {
+        self.phase = Phase::Drain { is_overdue };
+        self.consult(self.reader(), |workflow, turn| workflow.drain(turn));
+    }
+
+    /// Schedules a client's next operation, and ends the phase that waited for its last.
+    fn advance(&mut self, index: usize, succeeded: bool) {
+        let reader = self.reader();
+        let is_open = self.phase == Phase::Faults && self.plan_time() < self.duration;
+        let moves_on = self.plan.baseline.tries_each_node
+            && index == reader
+            && !succeeded
+            && !self.insists_on_node(index);
+        let client = &mut self.clients[index];
+        if moves_on && let Some(read) = client.operations.to_mut().get_mut(client.next) {
+            read.first = None;
+        }
+        client.next = match index == reader {
+            // The reader repeats an operation until it succeeds.
+            true => client.next + usize::from(succeeded),
+            false if is_open => client.next + 1,
+            false => client.operations.len(),
+        };
+        if index == reader && !succeeded && !self.nemesis.silenced().is_empty() {
+            client.renumber();
+        }
+        if index != reader && client.is_done() {
+            let gets_more = self.duration == OPEN_ENDED
+                || (self.phase == Phase::Faults
+                    && index < reader
+                    && self.has_assigned_operations());
+            // A queue keeps a message for its consumer as long as that is connected.
+            self.commands.extend((!gets_more).then_some(Command::Disconnect { client: index }));
+            self.release(index, succeeded);
+        }
+        if index == reader && succeeded {
+            self.renew_deadline();
+        }
+        match (self.phase, self.backoff()) {
+            (Phase::Recovery { .. } | Phase::Convergence { .. }, pause)
+                if pause > Nanos::ZERO
+                    && index == reader
+                    && !succeeded
+                    && !self.clients[reader].is_done() =>
+            {
+                self.wake(self.now + pause, Alarm::Client(reader));
+            }
+            _ => self.schedule(index),
+        }
+        match self.phase {
+            Phase::Recovery { deadline, deaths } if self.clients[reader].is_done() => {
+                self.note_grace(deadline);
+                match deaths == 0 && self.plan.baseline.awaits_convergence {
+                    true => self.converge(deadline, self.disturbed + self.plan.settle),
+                    false => self.recovered(deadline, deaths),
+                }
+            }
+            Phase::Convergence { deadline, round } if self.clients[reader].is_done() => {
+                self.converge(deadline, round);
+            }
+            Phase::Drain { is_overdue: false }
+                if self.overtime > Nanos::ZERO
+                    && (self
+                        .plan
+                        .checks
+                        .iter()
+                        .any(|check| Property::OF_DRAIN.contains(check))
+                        || self.plan.reads_in_transactions() && !self.plan.has_deadline())
+                    && self.workflow.as_ref().is_some_and(|it| it.has_pending_work()) =>
+            {
+                self.drain(true);
+            }
+            Phase::Drain { .. } => self.phase = Phase::Over,
+            _ => {}
+        }
+    }
+}

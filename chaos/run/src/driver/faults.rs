@@ -1,0 +1,109 @@
+//! The faults of a run, from the first to the healing, the recovery and the drill.
+
+use super::wait::Excused;
+use super::{Alarm, Command, Driver, Phase};
+use chaos_node::{Nanos, NodeId, Observation, Role};
+use chaos_plan::faults::{Order, View};
+
+impl Driver<'_> {
+    pub(super) fn observed(&mut self, node: NodeId, observation: &Observation) {
+        match *observation {
+            Observation::Role { role: Role::Leader, term } => {
+                let newer = self.leader.filter(|(newest, _)| *newest > term);
+                self.leader = newer.or(Some((term, node)));
+            }
+            Observation::Role { .. } => self.depose(node),
+            _ => {}
+        }
+        if self.nemesis.saw(node, observation, self.plan_time()) {
+            self.schedule_nemesis();
+        }
+    }
+
+    pub(super) fn depose(&mut self, node: NodeId) {
+        self.leader = self.leader.filter(|(_, leader)| *leader != node);
+    }
+
+    pub(super) fn view(&self) -> View {
+        View { leader: self.leader.map(|(_, node)| node) }
+    }
+
+    pub(super) fn inject(&mut self, orders: Vec<Order>) {
+        if let Some(script) = &mut self.script {
+            script.ordered(&orders);
+        }
+        self.commands.extend(orders.into_iter().map(Command::Inject));
+    }
+
+    pub(super) fn schedule_nemesis(&mut self) {
+        if let Some(next) = self.nemesis.next().filter(|next| *next < self.duration) {
+            self.wake(self.ready() + next, Alarm::Nemesis);
+        }
+    }
+
+    pub(super) fn keep_quiet(&mut self) {
+        if self.phase == Phase::Faults && self.quiet_until > self.now {
+            let orders = self.nemesis.quiet(self.plan_time(), self.quiet_until - self.ready());
+            self.inject(orders);
+        }
+    }
+
+    /// A script is played to its end.
+    pub(super) fn end_early(&mut self) {
+        if self.phase == Phase::Faults && self.script.is_none() {
+            self.nemesis.cancel();
+            self.heal();
+        }
+    }
+
+    pub(super) fn heal(&mut self) {
+        assert_eq!(self.phase, Phase::Faults, "faults end once");
+        let orders = self.nemesis.heal(self.plan_time());
+        self.inject(orders);
+        self.phase = Phase::Healing;
+        self.end_healing();
+    }
+
+    pub(super) fn end_healing(&mut self) {
+        if self.phase == Phase::Healing && !self.nemesis.is_waiting() {
+            self.phases.healed = Some(self.now);
+            self.recover(0, self.now + self.plan.settle);
+        }
+    }
+
+    fn recover(&mut self, deaths: usize, reads: Nanos) {
+        (self.disturbed, self.excused) = (self.now, Excused::since(self.now));
+        self.phase = Phase::Recovery {
+            deadline: self.now + self.plan.settle + self.plan.time_to_recover(),
+            deaths,
+        };
+        self.wake(reads, Alarm::Client(self.reader()));
+    }
+
+    /// The reader is done, so the cluster serves. The baseline is compared, or the next node of the drill dies.
+    pub(super) fn recovered(&mut self, deadline: Nanos, deaths: usize) {
+        self.phases.recovered.get_or_insert(self.served.unwrap_or(self.now));
+        if self.survey.is_some() {
+            self.phase = Phase::Quiescing;
+            return;
+        }
+        let orders = self.nemesis.drill(self.plan_time(), &self.view());
+        if orders.is_empty() {
+            self.phases.drilled = (deaths > 0).then_some(self.now);
+            let orders = self.nemesis.end_drill(self.plan_time());
+            if !orders.is_empty() {
+                self.disturbed = self.now;
+                self.inject(orders);
+            }
+            let deadline = match &self.plan.template {
+                Some(template) => template.interrupts_drivers().then_some(self.now),
+                None => (!self.drains()).then_some(deadline),
+            };
+            self.phase = Phase::Stragglers { deadline };
+            return;
+        }
+        self.inject(orders);
+        self.set_reads(self.plan.after_death(deaths + 1));
+        self.recover(deaths + 1, self.now);
+    }
+}

@@ -1,0 +1,783 @@
+//! Runs a plan on a booted cluster: the phases of a run and its clients, for every backend.
+//!
+//! The reader records a baseline. Clients work while faults are injected. Then all faults are healed, the reader reads
+//! every key, and tries again what worked in the baseline. In the drill nodes die one after the other, and the reader
+//! repeats its reads after each death. The client API may drain the cluster. At last come the [`Task`]s, which need no
+//! client.
+//!
+//! The driver is pure. A backend passes it [`Event`]s, executes its [`Command`]s in order, and only carries time
+//! and bytes. It may give the driver only the head of a plan, and [the rest](Driver::extend) in time.
+
+mod baseline;
+mod clients;
+mod convergence;
+mod deadline;
+mod faults;
+mod gate;
+mod script;
+mod status;
+mod survey;
+#[cfg(test)]
+mod survey_tests;
+mod understanding;
+mod wait;
+
+use crate::nemesis::{LogStep, Nemesis, Script};
+use chaos_checker::EventType;
+use chaos_checker::transactions::Level;
+use chaos_client::{Attempt, Recorder, Sessions};
+use chaos_network::Sent;
+use chaos_node::behaviour::{Api, LockTerms, Workflow};
+use chaos_node::commits::CatchUp;
+use chaos_node::{Nanos, NodeId, Observation, Profile, Reply, Request};
+use chaos_plan::facts::Payload;
+use chaos_plan::faults::{Limits, Order};
+pub use chaos_plan::plan::Keep;
+use chaos_plan::plan::template::{CommandKind, Template};
+use chaos_plan::plan::{OPEN_ENDED, Part, Plan, PlannedFault, PlannedOperation, Property};
+use chaos_property::{Execution, Phases, WAITS_PER_OPERATION};
+use clients::Client;
+use convergence::FinalReadsCheck;
+use gate::Gate;
+pub use status::RunStatus;
+use std::borrow::Cow;
+use std::collections::VecDeque;
+use survey::{Response, Survey};
+use understanding::Understanding;
+use wait::Excused;
+pub use wait::{Overdue, Pace, Stall, Wait};
+
+/// The most events for which room is reserved at the start.
+const MOST_ROOM: usize = 1 << 16;
+/// The room for the final reads.
+const FINAL_EVENTS: usize = 128;
+
+/// What happened in the backend.
+#[derive(Debug)]
+pub enum Event<'a> {
+    /// The time of a [`Command::Wake`] has come.
+    Alarm(Alarm),
+    /// The one result of a [`Command::Send`] or [`Command::Sleep`].
+    Attempt { client: usize, attempt: Attempt },
+    /// The HTTP status of the attempt that follows.
+    Status { client: usize, status: u16 },
+    /// A node reported something. `is_current` is false if it was killed since. `time` is when it happened, if that is
+    /// known and may be earlier than now.
+    Observed { node: NodeId, time: Option<Nanos>, observation: &'a Observation, is_current: bool },
+    /// A node no longer runs. This causes no command.
+    Down { node: NodeId, crashed: bool },
+    /// An [`Order::Terminate`], an [`Order::Run`] or an [`Order::Idle`] is over.
+    Executed { fault: usize, node: NodeId },
+    /// A thread is held at the point of an [`Order::Arm`].
+    Held { fault: usize },
+    /// A program under test has asked for a period without faults.
+    Quiet { until: Nanos },
+    /// The program that was the only load has finished, so further faults would test nothing.
+    LoadEnded,
+    /// The result of a [`Command::FindListener`], if there is one. This causes no command.
+    Listening(NodeId),
+    /// In real time, the waits since the last such event. This causes no command.
+    Stalled(Stall),
+    /// Lets a script continue. It follows every other event, with the messages that nodes have sent, if the backend knows them.
+    Poll(Option<Sent>),
+}
+
+/// What the driver waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Alarm {
+    /// This client's next step. A backend may delay it until the client can send.
+    Client(usize),
+    Nemesis,
+    Script,
+    Heal,
+}
+
+/// What the backend must do.
+#[derive(Debug)]
+pub enum Command {
+    Wake {
+        at: Nanos,
+        alarm: Alarm,
+    },
+    Send {
+        client: usize,
+        node: NodeId,
+        request: Request,
+        until: Nanos,
+    },
+    /// Report [`Attempt::Elapsed`] at this time.
+    Sleep {
+        client: usize,
+        until: Nanos,
+    },
+    /// Close the client's connections.
+    Disconnect {
+        client: usize,
+    },
+    Inject(Order),
+    /// Check whether this node listens on a TCP port.
+    FindListener(NodeId),
+    /// End the run, which cannot be checked for this reason.
+    GiveUp(String),
+    /// Add this to the trace.
+    Note(NodeId, Observation),
+    /// Add this to the facts. The box keeps the frequent commands small.
+    Record(NodeId, Box<Payload>),
+    /// An operation is over. The note is for the trace of its node.
+    Completed {
+        client: usize,
+        /// The index of its end in the history, if it is there.
+        event: Option<u64>,
+        session: u64,
+        kind: EventType,
+        note: Option<(NodeId, Observation)>,
+    },
+}
+
+/// A last phase, which the backend carries out by itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Task {
+    /// Kill the test commands that still run.
+    Interrupt,
+    /// Wait until the nodes are as healthy as before the faults, at most until this time.
+    AwaitHealth(Wait),
+    /// Wait until the election is over, at most until this time.
+    AwaitElection(Wait),
+    /// Run the test command of this kind, if the plan has one.
+    Run(CommandKind),
+    /// Run the suite, if the target has one, until it passes or this time is over.
+    Suite(Wait),
+}
+
+/// What the driver must know of a booted cluster.
+pub struct Booted<'a> {
+    pub sessions: Sessions,
+    pub limits: Limits,
+    pub profile: Profile,
+    /// Whether clients can do an operation of the profile.
+    pub can: &'a dyn Fn(&str) -> bool,
+    /// Whether nodes recognize a request that is sent again. Otherwise a write is not retried once it may have
+    /// happened.
+    pub deduplicates: bool,
+    /// Whether a read may take longer as the data grows. Then the reader's timeouts grow, too.
+    pub has_slow_reads: bool,
+    /// The driver repeats the final reads while this blames one of them.
+    pub check_final_reads: FinalReadsCheck,
+}
+
+/// The state of a run.
+pub struct Driver<'a> {
+    /// Perhaps only its head.
+    plan: &'a Plan,
+    /// That of the plan, once it is known.
+    duration: Nanos,
+    skips_operations: bool,
+    /// Whether a key had a number from the start that clients would [pad](chaos_client::padding).
+    has_unpadded_number: bool,
+    now: Nanos,
+    phase: Phase,
+    phases: Phases,
+    /// When the faults ended, or a node of the drill died.
+    disturbed: Nanos,
+    excused: Excused,
+    /// When the [timed reads](Plan::timed_reads) were done, if more follow.
+    served: Option<Nanos>,
+    /// The limit of the plan's overtime. It is 0 without one, and once waiting is pointless.
+    overtime: Nanos,
+    /// The leader of the newest term.
+    leader: Option<(u64, NodeId)>,
+    nemesis: Nemesis,
+    /// The end of the quiet periods that programs have asked for, perhaps before the start.
+    quiet_until: Nanos,
+    script: Option<Script>,
+    sessions: Sessions,
+    profile: Profile,
+    deduplicates: bool,
+    has_slow_reads: bool,
+    check_final_reads: FinalReadsCheck,
+    workflow: Option<Box<dyn Workflow>>,
+    /// By [number](chaos_client::Clients).
+    clients: Vec<Client<'a>>,
+    /// Until it was repeated after the faults.
+    survey: Option<Survey<'a>>,
+    response: Response,
+    understanding: Understanding,
+    gate: Gate,
+    recorder: Recorder,
+    commands: VecDeque<Command>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    /// The backend reports what nodes observed while they booted.
+    Booted,
+    /// The reader reads the key with this index, at most until the deadline.
+    InitialState {
+        key: usize,
+        deadline: Nanos,
+    },
+    Baseline,
+    Faults,
+    /// Their time is over, but a node still shuts down or a command still runs.
+    Healing,
+    /// The reader must finish by the deadline, after so many deaths of the drill.
+    Recovery {
+        deadline: Nanos,
+        deaths: usize,
+    },
+    /// The reader repeats its reads from the time `round` on, because they lacked writes.
+    Convergence {
+        deadline: Nanos,
+        round: Nanos,
+    },
+    /// All data is read. Slow clients must finish, or they could see writes that are not in the history.
+    Quiescing,
+    /// The reader tries what worked in the baseline.
+    Comparison {
+        deadline: Nanos,
+    },
+    /// The reader is done, and slow clients may finish. Before a drain they must.
+    Stragglers {
+        deadline: Option<Nanos>,
+    },
+    Drain {
+        is_overdue: bool,
+    },
+    Over,
+}
+
+impl<'a> Driver<'a> {
+    /// It takes the observations of the boot, and then [starts](Driver::start).
+    pub fn new(plan: &'a Plan, cluster: &Booted<'_>) -> Driver<'a> {
+        let planned = plan.clients.iter().map(|client| Cow::Borrowed(&client.operations[..]));
+        // The probe has done its work.
+        let all = planned.chain([Cow::Owned(Vec::new()), Cow::Owned(plan.last_reads())]);
+        let client = |(operations, number)| Client::new(cluster.sessions.open(number), operations);
+        let operations: usize = plan.clients.iter().map(|client| client.operations.len()).sum();
+        let mut workflow = Api::of(&cluster.profile).workflow(cluster.can);
+        if let Some(workflow) = &mut workflow {
+            workflow.configure(LockTerms {
+                lease: plan.lease,
+                clients: plan.clients.len(),
+                drains: plan.checks.contains(&Property::LOCK_LIVENESS),
+                releases_by_id: plan.target.releases_by_id(),
+                // Plans of earlier releases have neither check.
+                defers_releases: [Property::MUTUAL_EXCLUSION, Property::LOCK_LIVENESS]
+                    .iter()
+                    .any(|check| plan.checks.contains(check)),
+            });
+        }
+        Driver {
+            plan,
+            duration: plan.duration,
+            skips_operations: false,
+            has_unpadded_number: false,
+            now: Nanos::ZERO,
+            phase: Phase::Booted,
+            phases: Phases::default(),
+            disturbed: Nanos::ZERO,
+            excused: Excused::default(),
+            served: None,
+            overtime: plan.baseline.overtime.map_or(Nanos::ZERO, |it| it.limit),
+            leader: None,
+            nemesis: Nemesis::new(plan, cluster.limits),
+            quiet_until: Nanos::ZERO,
+            script: Script::new(plan),
+            sessions: cluster.sessions,
+            profile: cluster.profile,
+            deduplicates: cluster.deduplicates,
+            has_slow_reads: cluster.has_slow_reads,
+            check_final_reads: cluster.check_final_reads,
+            workflow: catch_up(plan).or(workflow),
+            clients: all.zip(0..).map(client).collect(),
+            survey: None,
+            response: Response::default(),
+            understanding: Understanding::default(),
+            gate: Gate::default(),
+            recorder: Recorder::with_room((2 * operations + FINAL_EVENTS).min(MOST_ROOM))
+                .naming_nodes(!plan.target.hides_serving_node()),
+            commands: VecDeque::new(),
+        }
+    }
+
+    /// Clients and faults begin. The times of the plan count from now.
+    pub fn start(&mut self, now: Nanos) {
+        assert_eq!(self.phase, Phase::Booted, "a plan starts once");
+        (self.now, self.phase, self.phases.ready) = (now, Phase::Faults, Some(now));
+        self.keep_quiet();
+        (0..self.plan.clients.len()).for_each(|client| self.schedule(client));
+        self.schedule_nemesis();
+        match &mut self.script {
+            Some(script) => script.begin(now),
+            None if self.duration == OPEN_ENDED => {}
+            None => self.wake(now + self.duration, Alarm::Heal),
+        }
+    }
+
+    /// Adds the next part to the head of a plan that has started.
+    pub fn extend(&mut self, now: Nanos, part: Part) {
+        self.now = now;
+        let before = self.nemesis.next();
+        self.nemesis.extend(&part);
+        for (index, operation) in part.operations {
+            let client = &mut self.clients[index];
+            let was_done = client.is_done();
+            client.operations.to_mut().push(operation);
+            if was_done {
+                self.schedule(index);
+            }
+        }
+        if let Some(ending) = part.ending {
+            self.duration = ending.duration;
+            self.wake(self.ready() + self.duration, Alarm::Heal);
+            self.disconnect_idle_clients();
+        }
+        if self.nemesis.next() != before {
+            self.schedule_nemesis();
+        }
+    }
+
+    /// Drops the rest for good, including that of later parts.
+    pub fn keep(&mut self, keep: Keep) {
+        self.skips_operations |= keep == Keep::Nothing;
+        if keep != Keep::All {
+            self.nemesis.cancel();
+        }
+    }
+
+    /// The faults that it knows so far, by the index of their orders and records.
+    pub fn faults(&self) -> &[PlannedFault] {
+        self.nemesis.faults()
+    }
+
+    #[inline]
+    pub fn on(&mut self, now: Nanos, event: Event<'_>) {
+        self.now = now;
+        match event {
+            Event::Alarm(Alarm::Client(client)) => self.due(client),
+            Event::Alarm(Alarm::Nemesis) => {
+                let orders = self.nemesis.act(self.plan_time(), &self.view());
+                self.inject(orders);
+                self.schedule_nemesis();
+            }
+            Event::Alarm(Alarm::Script) => {}
+            Event::Alarm(Alarm::Heal) if self.phase != Phase::Faults => {}
+            Event::Alarm(Alarm::Heal) => self.heal(),
+            Event::LoadEnded => self.end_early(),
+            Event::Attempt { client, attempt } => {
+                let attempt = self.understand(client, attempt);
+                let is_response = matches!(attempt, Attempt::Answered(Reply::Fail(_)));
+                self.response.has_arrived |= self.is_trial(client)
+                    && matches!(
+                        attempt,
+                        Attempt::Answered(_) | Attempt::Refused(_) | Attempt::Unexplained(_)
+                    );
+                let todo = self.clients[client].session.attempted(now, attempt);
+                self.follow(client, todo, is_response);
+            }
+            Event::Status { client, status } if self.is_trial(client) => {
+                self.response.status = Some(status);
+            }
+            Event::Status { .. } => {}
+            Event::Observed { node, time, observation, is_current } => {
+                if is_current {
+                    self.observed(node, observation);
+                }
+                if let Some(script) = &mut self.script {
+                    script.observed(node, observation, time, is_current);
+                }
+            }
+            Event::Down { node, crashed } => {
+                self.depose(node);
+                // That crash is the finding, and nothing restarts the node.
+                if crashed && self.plan.checks.contains(&Property::NO_CRASH) {
+                    self.end_overtime();
+                }
+                self.script.iter_mut().filter(|_| crashed).for_each(|script| script.stopped(node));
+            }
+            Event::Executed { fault, node } => {
+                let orders = self.nemesis.executed(fault, node, self.plan_time());
+                self.inject(orders);
+                self.end_healing();
+            }
+            Event::Held { fault } => {
+                if let Some(script) = &mut self.script {
+                    script.held(fault);
+                }
+                let orders = self.nemesis.held(fault, self.plan_time(), &self.view());
+                self.inject(orders);
+                self.schedule_nemesis();
+            }
+            Event::Quiet { until } => {
+                self.quiet_until = self.quiet_until.max(until);
+                self.keep_quiet();
+            }
+            Event::Listening(node) => {
+                if let Some(script) = &mut self.script {
+                    script.listens(node);
+                }
+            }
+            Event::Stalled(stall) => {
+                self.excused.add(stall, self.plan.timeouts.operation / WAITS_PER_OPERATION, now);
+            }
+            Event::Poll(sent) if self.script.is_some() => self.play(sent),
+            Event::Poll(_) => {}
+        }
+    }
+
+    /// Whether [`Event::Observed`] with this observation is known to change nothing.
+    #[inline]
+    pub(crate) fn ignores(&self, observation: &Observation) -> bool {
+        LogStep::of(observation).is_some_and(|step| self.nemesis.ignores(step))
+            && self.script.is_none()
+    }
+
+    /// The oldest command that was not executed yet.
+    #[inline]
+    pub fn command(&mut self) -> Option<Command> {
+        self.commands.pop_front()
+    }
+
+    /// No alarm announces a deadline, so a backend must ask now and then.
+    #[inline]
+    pub fn is_over(&self, now: Nanos) -> bool {
+        match self.phase {
+            Phase::Recovery { deadline, .. } => now > self.wait(deadline).last() + self.grace(),
+            Phase::Convergence { deadline, .. } => {
+                now > self.wait(deadline).last() + self.plan.time_to_recover() + self.grace()
+            }
+            Phase::Stragglers { deadline: Some(deadline) } => now > deadline,
+            phase => phase == Phase::Over,
+        }
+    }
+
+    /// Whether the faults are over, and the cluster has not served since.
+    pub fn has_not_recovered(&self) -> bool {
+        self.phases.healed.is_some() && self.phases.recovered.is_none()
+    }
+
+    /// What follows, in this order, when it [is over](Driver::is_over).
+    pub fn last_tasks(&self) -> Vec<Task> {
+        let Some(healed) = self.phases.healed else { return Vec::new() };
+        let needs_health = self.plan.checks.contains(&Property::HEALTH)
+            || self.plan.template.as_ref().is_some_and(Template::has_ending);
+        let deadline = self.wait(healed + self.plan.settle + self.plan.time_to_recover());
+        // A drill may have killed the leader.
+        let election = self.wait(self.disturbed + self.plan.time_to_recover());
+        let commands = [CommandKind::Eventually, CommandKind::Finally].map(Task::Run);
+        [Task::Interrupt]
+            .into_iter()
+            .chain(needs_health.then_some(Task::AwaitHealth(deadline)))
+            .chain(
+                chaos_plan::election::is_awaited(self.plan)
+                    .then_some(Task::AwaitElection(election)),
+            )
+            .chain(commands)
+            .chain([Task::Suite(deadline)])
+            .collect()
+    }
+
+    /// Whether this client is doing the final reads.
+    pub fn is_final_reader(&self, client: usize) -> bool {
+        client == self.reader()
+            && matches!(self.phase, Phase::Recovery { deaths: 0, .. } | Phase::Convergence { .. })
+    }
+
+    /// The history since the last export, if it takes more than about so many bytes. [`Driver::finish`] leaves it out.
+    pub fn export_history(&mut self, bytes: usize) -> Option<Vec<chaos_checker::Event>> {
+        let events = self.recorder.export(bytes)?;
+        if self.plan.baseline.awaits_convergence {
+            self.recorder.keep_outline(&events, &self.plan.read);
+        }
+        for client in &mut self.clients[..self.plan.clients.len()] {
+            client.operations.to_mut().drain(..std::mem::take(&mut client.next));
+        }
+        Some(events)
+    }
+
+    /// The history, the faults and the phases until now. None once a part of the history has been exported.
+    pub fn so_far(&self) -> Option<Execution> {
+        let faults =
+            self.nemesis.records().into_iter().map(|record| record.since(self.ready())).collect();
+        let (history, phases) =
+            (self.recorder.whole()?.to_vec(), Phases { end: self.now, ..self.phases });
+        Some(Execution { history, faults, phases, ..Execution::default() })
+    }
+
+    /// The history, the faults, the script's result and the phases. The backend adds the rest.
+    pub fn finish(self, now: Nanos) -> Execution {
+        let ready = self.ready();
+        let faults = self.nemesis.records().into_iter().map(|record| record.since(ready)).collect();
+        Execution {
+            history: self.recorder.into_history(),
+            faults,
+            script: self.script.and_then(|script| script.end().cloned()),
+            phases: Phases { end: now, ..self.phases },
+            ..Execution::default()
+        }
+    }
+
+    fn ready(&self) -> Nanos {
+        self.phases.ready.unwrap_or_default()
+    }
+
+    fn plan_time(&self) -> Nanos {
+        self.now.saturating_sub(self.ready())
+    }
+
+    fn reader(&self) -> usize {
+        self.plan.clients.len() + 1
+    }
+
+    fn set_reads(&mut self, operations: Vec<PlannedOperation>) {
+        let reader = self.reader();
+        (self.clients[reader].operations, self.clients[reader].next) = (operations.into(), 0);
+    }
+
+    fn drains(&self) -> bool {
+        self.workflow.as_ref().is_some_and(|workflow| workflow.drains())
+    }
+
+    fn wake(&mut self, at: Nanos, alarm: Alarm) {
+        self.commands.push_back(Command::Wake { at, alarm });
+    }
+}
+
+/// The workflow of transactions, which profiles of any API may have.
+fn catch_up(plan: &Plan) -> Option<Box<dyn Workflow>> {
+    if !plan.reads_in_transactions() {
+        return None;
+    }
+    let level: Level = plan.checks.iter().filter_map(|check| check.name().parse().ok()).max()?;
+    let is_strict = level == Level::StrictSerializable;
+    Some(Box::new(CatchUp::new(&plan.read, plan.time_to_recover(), is_strict)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use chaos_node::{Role, Value};
+    use chaos_plan::facts::notes::Note;
+    use chaos_plan::faults::{NodeSpec, no_limits};
+    use chaos_plan::testing::plan;
+
+    fn started(plan: &Plan, now: Nanos) -> Driver<'_> {
+        let booted = Booted {
+            sessions: plan.sessions(),
+            limits: no_limits,
+            profile: chaos_node::KEY_VALUE,
+            can: &|_| true,
+            deduplicates: true,
+            has_slow_reads: true,
+            check_final_reads: chaos_check::check::of_final_reads,
+        };
+        let mut driver = Driver::new(plan, &booted);
+        driver.start(now);
+        driver
+    }
+
+    /// Responds to all requests at this time, until the driver injects a fault or waits.
+    fn serve(driver: &mut Driver<'_>, now: Nanos) {
+        while let Some(command) = driver.command() {
+            let attempt = Attempt::Answered(Reply::Ok(Value::Nil));
+            match command {
+                Command::Wake { alarm, .. } => driver.on(now, Event::Alarm(alarm)),
+                Command::Send { client, .. } => driver.on(now, Event::Attempt { client, attempt }),
+                Command::Inject(_) => return,
+                _ => {}
+            }
+        }
+    }
+
+    #[test]
+    fn each_death_gives_the_cluster_its_time_again() {
+        let (plan, at) = (Plan { drill: vec![NodeSpec::One], ..plan() }, Nanos::from_secs);
+        let mut driver = started(&plan, at(1));
+        assert!(!driver.is_over(at(50)), "faults end by an alarm");
+        serve(&mut driver, at(50));
+        let deadline = at(50) + plan.recovery;
+        assert!(!driver.is_over(deadline) && driver.is_over(deadline + Nanos(1)));
+        serve(&mut driver, at(51));
+        assert!(driver.is_over(at(51)));
+        let Phases { ready, recovered, drilled, .. } = driver.finish(at(51)).phases;
+        assert_eq!([ready, recovered, drilled], [1, 50, 51].map(|time| Some(at(time))));
+    }
+
+    /// When the reader is done after the faults, if each response takes this long.
+    fn recovery_with_responses_after(delay: Nanos, has_slow_reads: bool) -> Option<Nanos> {
+        let plan = Plan { recovery: Nanos::from_secs(30), clients: Vec::new(), ..plan() };
+        recovery_of(&plan, delay, has_slow_reads)
+    }
+
+    fn recovery_of(plan: &Plan, delay: Nanos, has_slow_reads: bool) -> Option<Nanos> {
+        let mut driver = Driver { has_slow_reads, ..started(plan, Nanos::ZERO) };
+        let mut now = Nanos::ZERO;
+        while !driver.is_over(now) {
+            let event;
+            (now, event) = match driver.command().unwrap() {
+                Command::Wake { at, alarm } => (now.max(at), Event::Alarm(alarm)),
+                Command::Send { client, until, .. } if now + delay <= until => {
+                    let attempt = Attempt::Answered(Reply::Ok(Value::Nil));
+                    (now + delay, Event::Attempt { client, attempt })
+                }
+                Command::Send { client, until, .. } | Command::Sleep { client, until } => {
+                    (until, Event::Attempt { client, attempt: Attempt::Elapsed })
+                }
+                _ => continue,
+            };
+            driver.on(now, event);
+        }
+        Some(driver.finish(now).phases.recovered?.saturating_sub(plan.duration))
+    }
+
+    #[test]
+    fn the_reader_waits_for_reads_that_take_longer_than_the_timeouts() {
+        let at = Nanos::from_secs;
+        assert_eq!(recovery_with_responses_after(at(2), false), None);
+        assert!(recovery_with_responses_after(at(2), true).is_some_and(|took| took < at(20)));
+        assert_eq!(recovery_with_responses_after(at(8), true), None);
+    }
+
+    #[test]
+    fn keys_that_chaos_has_added_do_not_count_against_the_deadline() {
+        let (final_reads, delay) = ((0..40).map(Value::Int).collect(), Nanos::from_millis(200));
+        let mut plan =
+            Plan { final_reads, recovery: Nanos::from_secs(1), clients: Vec::new(), ..plan() };
+        assert_eq!(recovery_of(&plan, delay, false), None);
+        plan.baseline.timed_keys = Some(3);
+        assert_eq!(recovery_of(&plan, delay, false), Some(delay * 3));
+    }
+
+    #[test]
+    fn a_client_disconnects_after_its_last_operation() {
+        let mut plan = plan();
+        plan.clients[1].operations = vec![plan.read_of(&Value::Nil); 2];
+        let mut driver = started(&plan, Nanos::ZERO);
+        for is_last in [false, true] {
+            let attempt = Attempt::Answered(Reply::Ok(Value::Nil));
+            driver.on(Nanos(1), Event::Alarm(Alarm::Client(1)));
+            driver.on(Nanos(2), Event::Attempt { client: 1, attempt });
+            let mut commands = std::iter::from_fn(|| driver.command());
+            assert_eq!(commands.any(|it| matches!(it, Command::Disconnect { client: 1 })), is_last);
+        }
+    }
+
+    /// The faults and requests of a run against a cluster that responds at once. With `parts` the driver gets the plan
+    /// in parts, and after 1 s keeps only so much.
+    fn course(plan: &Plan, parts: Option<Keep>) -> Vec<(Nanos, String)> {
+        const STEP: Nanos = Nanos::from_millis(100);
+        let (head, mut rest) = plan.split();
+        let mut driver = started(if parts.is_some() { &head } else { plan }, Nanos::ZERO);
+        let (mut now, mut checkpoint) = (Nanos::ZERO, Nanos::ZERO);
+        let (mut alarms, mut course) = (Vec::new(), Vec::new());
+        while !driver.is_over(now) {
+            match driver.command() {
+                Some(Command::Wake { at, alarm }) => alarms.push((at, alarm)),
+                Some(Command::Send { client, request, .. }) => {
+                    course.push((now, format!("send {client} {request:?}")));
+                    let attempt = Attempt::Answered(Reply::Ok(Value::Nil));
+                    driver.on(now, Event::Attempt { client, attempt });
+                }
+                Some(Command::Inject(order)) => course.push((now, format!("inject {order:?}"))),
+                Some(_) => {}
+                None => match (parts, (0..alarms.len()).min_by_key(|it| alarms[*it].0)) {
+                    (Some(keep), first) if first.is_none_or(|it| alarms[it].0 >= checkpoint) => {
+                        (now, checkpoint) = (checkpoint, checkpoint + STEP);
+                        driver.extend(now, rest.before(checkpoint));
+                        driver.keep(if now >= Nanos::from_secs(1) { keep } else { Keep::All });
+                    }
+                    (_, first) => {
+                        let (at, alarm) = alarms.remove(first.unwrap());
+                        now = at;
+                        driver.on(now, Event::Alarm(alarm));
+                    }
+                },
+            }
+        }
+        course.sort();
+        course
+    }
+
+    fn sampled(seed: u64) -> Plan {
+        use chaos_workload::{draw, load};
+        let workload = load("w", "target: raft\nduration: 3s", &crate::test_targets());
+        draw::plan(&workload.unwrap(), seed)
+    }
+
+    #[test]
+    fn a_plan_in_parts_runs_like_the_whole() {
+        for plan in (0..30).map(sampled) {
+            assert_eq!(course(&plan, Some(Keep::All)), course(&plan, None), "seed {}", plan.seed);
+        }
+    }
+
+    #[test]
+    fn a_run_that_keeps_less_is_that_of_the_plan_without_it() {
+        for plan in (0..30).map(sampled) {
+            let mut less = Plan { drill: Vec::new(), tour: Vec::new(), ..plan.clone() };
+            less.faults.retain(|fault| fault.at < Nanos::from_secs(1));
+            assert_eq!(course(&plan, Some(Keep::Operations)), course(&less, None));
+            for client in &mut less.clients {
+                client.operations.retain(|operation| operation.at < Nanos::from_secs(1));
+            }
+            assert_eq!(course(&plan, Some(Keep::Nothing)), course(&less, None));
+        }
+    }
+
+    #[test]
+    fn waits_for_a_cpu_extend_a_deadline_and_a_recovery_that_needed_them_is_noted() {
+        let (plan, at) = (plan(), Nanos::from_secs);
+        let deadline = at(50) + plan.recovery;
+        let recover = |(time, total, longest), responds| {
+            let mut driver = started(&plan, at(1));
+            driver.on(at(2), Event::Stalled(Stall { total: at(1), longest: at(1) }));
+            driver.on(at(50), Event::Alarm(Alarm::Heal));
+            driver.on(at(time), Event::Stalled(Stall { total: at(total), longest: at(longest) }));
+            let extension = (0..).find(|it| driver.is_over(deadline + at(*it) + Nanos(1)));
+            let mut notes = Vec::new();
+            while let Some(command) = driver.command() {
+                let attempt = Attempt::Answered(Reply::Ok(Value::Nil));
+                match command {
+                    Command::Wake { alarm: Alarm::Heal, .. } => {}
+                    Command::Wake { alarm, .. } => driver.on(responds, Event::Alarm(alarm)),
+                    Command::Send { client, .. } => {
+                        driver.on(responds, Event::Attempt { client, attempt });
+                    }
+                    Command::Record(_, payload) => notes.push(*payload),
+                    _ => {}
+                }
+            }
+            (at(extension.unwrap()), notes)
+        };
+        assert_eq!(recover((52, 0, 0), deadline), (Nanos::ZERO, vec![]));
+        assert_eq!(recover((52, 1, 0), deadline), (at(1), vec![]));
+        assert_eq!(
+            recover((52, 1, 0), deadline + Nanos(1)),
+            (at(1), vec![Note::Stalled(at(1)).into()])
+        );
+        assert_eq!(recover((52, 0, 1), deadline).0, at(2), "a long wait restarts it");
+        assert_eq!(recover((950, 900, 0), deadline).0, chaos_plan::plan::Overtime::LIMIT);
+    }
+
+    #[test]
+    fn a_plan_without_final_reads_recovers_at_once() {
+        let plan = Plan { final_reads: Vec::new(), ..plan() };
+        let mut driver = started(&plan, Nanos::ZERO);
+        serve(&mut driver, plan.duration);
+        assert!(driver.is_over(plan.duration));
+    }
+
+    #[test]
+    fn a_late_report_of_an_old_leader_does_not_count() {
+        let plan = plan();
+        let mut driver = started(&plan, Nanos::ZERO);
+        let mut report = |node, role, term| {
+            driver.observed(NodeId(node), &Observation::Role { role, term });
+            driver.view().leader
+        };
+        assert_eq!(report(1, Role::Leader, 2), Some(NodeId(1)));
+        assert_eq!(report(3, Role::Leader, 1), Some(NodeId(1)));
+        assert_eq!(report(3, Role::Follower, 2), Some(NodeId(1)));
+        assert_eq!(report(1, Role::Follower, 3), None);
+    }
+}

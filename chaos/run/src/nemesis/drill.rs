@@ -1,0 +1,191 @@
+//! The drill: when all faults are over and the cluster serves again, nodes die one after the other, until
+//! only as many are left as the system needs. After each death, the cluster must serve again.
+//!
+//! A node that hears no votes or stores no entries is not missed while the others suffice. In the drill,
+//! each node that is left is needed. In some runs the leaders die, so that the others must elect one. In
+//! other runs followers die, so that their leader depends on each of the others.
+//!
+//! A *silent* drill pauses or isolates its victims instead, and lets them return at its end.
+
+use super::Nemesis;
+use chaos_node::{Nanos, NodeId, Rng};
+use chaos_plan::faults::kill::Kill;
+use chaos_plan::faults::{NodeSpec, Order, View};
+use chaos_plan::plan::{Ending, Plan, Silence};
+use std::collections::VecDeque;
+
+/// The deaths to come.
+#[derive(Debug)]
+pub(super) struct Drill {
+    victims: VecDeque<NodeSpec>,
+    tour: VecDeque<Vec<NodeId>>,
+    pub(super) alive: Vec<NodeId>,
+    others: Vec<NodeId>,
+    rng: Rng,
+    silence: Option<Silence>,
+    /// The victims of a silent drill so far.
+    silenced: Vec<NodeId>,
+}
+
+impl Drill {
+    pub(super) fn new(plan: &Plan) -> Drill {
+        Drill {
+            victims: plan.drill.iter().copied().collect(),
+            tour: plan.tour.iter().cloned().collect(),
+            alive: (1..=plan.serving()).map(NodeId).collect(),
+            others: (plan.serving() + 1..=plan.nodes).map(NodeId).collect(),
+            rng: Rng::stream(plan.seed, "drill victims"),
+            silence: plan.baseline.silence,
+            silenced: Vec::new(),
+        }
+    }
+
+    pub(super) fn none() -> Drill {
+        Drill {
+            victims: VecDeque::new(),
+            tour: VecDeque::new(),
+            alive: Vec::new(),
+            others: Vec::new(),
+            rng: Rng::new(0),
+            silence: None,
+            silenced: Vec::new(),
+        }
+    }
+
+    pub(super) fn extend(&mut self, ending: &Ending) {
+        self.victims.extend(&ending.drill);
+        self.tour.extend(ending.tour.iter().cloned());
+    }
+
+    pub(super) fn replace(&mut self, victims: &[NodeSpec]) {
+        self.victims = victims.iter().copied().collect();
+    }
+
+    /// The next node to die: if the plan does not name the leader, any other one.
+    fn next(&mut self, leader: Option<NodeId>) -> Option<NodeId> {
+        let rule = self.victims.pop_front()?;
+        // It may be a replica that no client talks to.
+        if let NodeSpec::Node(node) = rule
+            && self.others.contains(&node)
+        {
+            return Some(node);
+        }
+        let leader = leader.filter(|leader| self.alive.contains(leader));
+        let followers = self.alive.iter().copied().filter(|node| Some(*node) != leader);
+        let followers: Vec<NodeId> = followers.collect();
+        let eligible = if matches!(rule, NodeSpec::Node(_)) { &self.alive } else { &followers };
+        let chosen = rule.choose(eligible, leader, &mut self.rng).first().copied();
+        let victim = chosen.or_else(|| self.rng.pick(&followers).copied())?;
+        self.alive.retain(|node| *node != victim);
+        Some(victim)
+    }
+}
+
+impl Nemesis {
+    /// Whether a death or a turn of the tour is still to come.
+    pub fn has_drill(&self) -> bool {
+        !(self.drill.victims.is_empty() && self.drill.tour.is_empty())
+    }
+
+    /// The victims of a silent drill, which would only keep a client waiting.
+    pub fn silenced(&self) -> Vec<NodeId> {
+        self.drill.silenced.clone()
+    }
+
+    /// Lets those nodes return.
+    pub fn end_drill(&mut self, now: Nanos) -> Vec<Order> {
+        if std::mem::take(&mut self.drill.silenced).is_empty() {
+            Vec::new()
+        } else {
+            self.heal(now)
+        }
+    }
+
+    /// The cluster serves again. Lets the next node die, or takes the next turn of the tour.
+    /// No order means that the drill is over.
+    pub fn drill(&mut self, now: Nanos, view: &View) -> Vec<Order> {
+        if self.is_cancelled {
+            return Vec::new();
+        }
+        if let Some(majority) = self.drill.tour.pop_front() {
+            return self.turn(majority, now);
+        }
+        match self.drill.next(view.leader) {
+            Some(victim) if let Some(silence) = self.drill.silence => {
+                self.drill.silenced.push(victim);
+                self.add(silence.fault(victim), now)
+            }
+            Some(victim) => self.add(Kill { victims: NodeSpec::Node(victim) }.into(), now),
+            None => Vec::new(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::nemesis::Nemesis;
+    use chaos_node::{Nanos, NodeId};
+    use chaos_plan::faults::{NodeSpec, Order, View, no_limits};
+    use chaos_plan::plan::Plan;
+    use chaos_workload::{draw, load};
+    use std::collections::BTreeSet;
+
+    fn plan(text: &str, seed: u64) -> Plan {
+        let workload =
+            load("w.yaml", text, &crate::test_targets()).unwrap_or_else(|it| panic!("{it}"));
+        draw::plan(&workload, seed)
+    }
+
+    fn deaths(plan: &Plan, leader: Option<NodeId>) -> Vec<Order> {
+        let mut nemesis = Nemesis::new(plan, no_limits);
+        let next = |_| nemesis.drill(Nanos(1), &View { leader });
+        (0..plan.nodes).flat_map(next).collect()
+    }
+
+    #[test]
+    fn a_majority_is_left() {
+        for (nodes, left) in [(1, 1), (2, 2), (3, 2), (4, 3), (5, 3)] {
+            let plan = plan(&format!("target: raft\nnodes: {nodes}"), 1);
+            let dead: BTreeSet<String> =
+                deaths(&plan, None).iter().map(|order| format!("{order:?}")).collect();
+            assert_eq!(dead.len(), nodes - left, "each node dies once: {dead:?}");
+        }
+    }
+
+    #[test]
+    fn the_leader_dies_if_it_is_known_and_alive() {
+        let drill = vec![NodeSpec::Leader; 2];
+        let plan = Plan { drill, ..plan("target: raft", 1) };
+        let leader = NodeId(4);
+        let deaths = deaths(&plan, Some(leader));
+        assert_eq!(deaths[0], Order::Kill(leader));
+        assert!(deaths.len() == 2 && deaths[1] != deaths[0], "{deaths:?}");
+    }
+
+    #[test]
+    fn followers_die_under_their_leader() {
+        let leader = NodeId(4);
+        for seed in 0..20 {
+            let plan = Plan { drill: vec![NodeSpec::One; 2], ..plan("target: raft", seed) };
+            assert!(!deaths(&plan, Some(leader)).contains(&Order::Kill(leader)));
+        }
+    }
+
+    #[test]
+    fn only_systems_that_promise_it_have_a_drill() {
+        let drill = |text| plan(text, 1).drill.len();
+        assert_eq!(drill("target: raft"), 2);
+        assert_eq!(drill("target: raft\ndrill: false"), 0);
+        assert_eq!(drill("target: { name: raft, options: { members: 3 } }"), 0);
+        assert_eq!(drill("target: raft\nsteps: [{ wait: 1s }]"), 0);
+        assert_eq!(drill("target: raft\nfaults: []"), 0);
+        assert_eq!(drill("target: bully"), 0);
+        assert_eq!(drill("target: bully\ndrill: true"), 2);
+    }
+
+    #[test]
+    fn some_runs_kill_leaders_and_others_followers() {
+        let rules: BTreeSet<_> = (0..20).map(|seed| plan("target: raft", seed).drill).collect();
+        assert_eq!(rules.len(), 2, "{rules:?}");
+    }
+}

@@ -1,0 +1,654 @@
+//! The nemesis strikes with the faults of a plan, at their times, and ends them.
+//!
+//! It is pure. A world asks for the time of its next action ([`Nemesis::next`]), calls
+//! [`Nemesis::act`] at that time, and carries out the returned [`Order`]s. It also reports what nodes
+//! observe ([`Nemesis::saw`]), because a fault may wait for an event.
+//!
+//! Each fault has a record: *attempted* when its time has come, *applied* when it struck a node, and
+//! *ended*. The world adds the *effect*: the proof that the fault made a difference.
+//!
+//! Faults overlap. A node stays down until every fault that killed it is over. A node that one fault
+//! paused and another one killed starts when the kill is over.
+//!
+//! A graceful shutdown and a command take time. Such a fault ends only when the world has reported that
+//! ([`Nemesis::executed`]).
+
+mod drill;
+#[cfg(test)]
+mod link_tests;
+mod script;
+mod tour;
+
+pub use script::{Ending, PATTERN, Response, Script, Wish};
+
+use chaos_node::{Nanos, NodeId, Observation, Rng};
+use chaos_plan::faults::{Done, Fault, Limits, Order, Strike, Struck, View};
+use chaos_plan::plan::server::ServerPlan;
+use chaos_plan::plan::{ClusterSpec, Moment, OPEN_ENDED, Part, Plan, PlannedFault, TargetPlan};
+use chaos_property::FaultRecord;
+use drill::Drill;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What nodes report for each entry of their logs. That is most of a trace.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum LogStep {
+    Appended,
+    Committed,
+    Applied,
+}
+
+impl LogStep {
+    const EVENTS: [&str; 3] = ["appended", "committed", "applied"];
+
+    #[inline]
+    pub(crate) fn of(observation: &Observation) -> Option<LogStep> {
+        match observation {
+            Observation::Appended { .. } => Some(LogStep::Appended),
+            Observation::Committed { .. } => Some(LogStep::Committed),
+            Observation::Applied { .. } => Some(LogStep::Applied),
+            _ => None,
+        }
+    }
+}
+
+/// The schedule of a plan's faults, and their state.
+#[derive(Debug)]
+pub struct Nemesis {
+    nodes: Vec<NodeId>,
+    /// Its roles may spare some nodes.
+    server: Option<ServerPlan>,
+    limits: Limits,
+    faults: Vec<PlannedFault>,
+    /// Future steps, the latest first.
+    agenda: Vec<Step>,
+    /// Faults that wait for an event, each with the event's name.
+    waiting: Vec<(usize, String)>,
+    /// The nodes that reported the events for which faults waited.
+    reporters: BTreeMap<usize, NodeId>,
+    /// The names of all events so far, if a fault may have to pick one.
+    events: Option<Vec<String>>,
+    /// By [`LogStep`]. False is always safe.
+    ignored: [bool; 3],
+    /// When faults were injected whose lengths a later part brings.
+    open_ended: BTreeMap<usize, Nanos>,
+    /// Faults whose time is over, and that wait for the world.
+    overdue: BTreeSet<usize>,
+    /// No fault begins any more.
+    is_cancelled: bool,
+    /// Faults are skipped before this time.
+    quiet_until: Nanos,
+    records: BTreeMap<usize, FaultRecord>,
+    done: Done,
+    drill: Drill,
+}
+
+/// The next step of a fault. Ends sort before strikes of the same time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Step {
+    at: Nanos,
+    edge: Edge,
+    fault: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Edge {
+    End,
+    /// Its time has come. It strikes, or begins to wait for an event.
+    Due,
+    /// The event has happened: it strikes.
+    Strike,
+}
+
+impl Nemesis {
+    /// Times count from the moment when the cluster first serves.
+    pub fn new(plan: &Plan, limits: Limits) -> Nemesis {
+        let picks = |fault: &PlannedFault| matches!(fault.when, Moment::AnyEvent { .. });
+        Nemesis {
+            events: (plan.duration == OPEN_ENDED || plan.faults.iter().any(picks)).then(Vec::new),
+            drill: Drill::new(plan),
+            server: if plan.baseline.ignores_roles { None } else { plan.target.server.clone() },
+            ..Nemesis::of(&plan.target, plan.nodes, plan.faults.clone(), limits)
+        }
+    }
+
+    /// For the faults of the boot. Times count from the moment when all nodes listen.
+    pub fn of_startup(spec: &ClusterSpec, limits: Limits) -> Nemesis {
+        let at_once =
+            |fault: &PlannedFault| PlannedFault { when: Moment::Anytime, ..fault.clone() };
+        let faults = spec.faults.iter().map(at_once).collect();
+        let mut nemesis = Nemesis::of(&spec.target, spec.nodes, faults, limits);
+        nemesis.agenda.retain(|step| spec.faults[step.fault].when == Moment::Startup);
+        nemesis
+    }
+
+    fn of(target: &TargetPlan, nodes: u16, faults: Vec<PlannedFault>, limits: Limits) -> Nemesis {
+        let due = |(fault, planned): (usize, &PlannedFault)| Step {
+            at: planned.at,
+            edge: Edge::Due,
+            fault,
+        };
+        let mut agenda: Vec<Step> = faults.iter().enumerate().map(due).collect();
+        agenda.sort_by(|a, b| b.cmp(a));
+        Nemesis {
+            nodes: (1..=nodes).map(NodeId).collect(),
+            server: target.server.clone(),
+            limits,
+            faults,
+            agenda,
+            waiting: Vec::new(),
+            ignored: [false; 3],
+            reporters: BTreeMap::new(),
+            events: None,
+            open_ended: BTreeMap::new(),
+            overdue: BTreeSet::new(),
+            is_cancelled: false,
+            quiet_until: Nanos::ZERO,
+            records: BTreeMap::new(),
+            done: Done::default(),
+            drill: Drill::none(),
+        }
+    }
+
+    /// Adds the faults of a part of the plan.
+    pub fn extend(&mut self, part: &Part) {
+        for planned in &part.faults {
+            self.schedule(Step { at: planned.at, edge: Edge::Due, fault: self.faults.len() });
+            self.faults.push(planned.clone());
+        }
+        for &(fault, lasts) in &part.lengths {
+            self.faults[fault].lasts = lasts;
+            if let Some(struck) = self.open_ended.remove(&fault) {
+                self.schedule(Step { at: struck + lasts, edge: Edge::End, fault });
+            }
+        }
+        part.ending.iter().for_each(|ending| self.drill.extend(ending));
+    }
+
+    /// Drops the faults that have not begun, and the rest of the drill. Those under way end as planned.
+    pub fn cancel(&mut self) {
+        self.is_cancelled = true;
+    }
+
+    /// The faults that it knows so far, by the index of their records.
+    pub fn faults(&self) -> &[PlannedFault] {
+        &self.faults
+    }
+
+    /// The time of the next [`Nemesis::act`]. None if nothing is left to do.
+    pub fn next(&self) -> Option<Nanos> {
+        self.agenda.last().map(|step| step.at)
+    }
+
+    /// Takes all steps that are due, and returns the orders for them.
+    pub fn act(&mut self, now: Nanos, view: &View) -> Vec<Order> {
+        let mut orders = Vec::new();
+        while let Some(step) = self.agenda.pop_if(|step| step.at <= now) {
+            match step.edge {
+                Edge::Due | Edge::Strike if self.is_cancelled => {}
+                Edge::Due if let Moment::Point { point, .. } = &self.faults[step.fault].when => {
+                    let kind = self.faults[step.fault].fault.kind();
+                    let what = chaos_plan::faults::refused(kind, &format!("no thread was {point}"));
+                    self.record(step.fault, now, Struck { what, ..Struck::default() });
+                    orders.push(Order::Arm { fault: step.fault });
+                }
+                // A backend that has injected it replaces this record.
+                Edge::Due if self.faults[step.fault].when == Moment::Startup => {
+                    let kind = self.faults[step.fault].fault.kind();
+                    let what = chaos_plan::faults::refused(
+                        kind,
+                        chaos_plan::faults::unsupported::NO_STARTUP,
+                    );
+                    self.record(step.fault, now, Struck { what, ..Struck::default() });
+                }
+                Edge::Due => match self.awaited(step.fault) {
+                    Some(event) => self.wait(step.fault, event, now),
+                    None => self.strike(step.fault, now, view, &mut orders),
+                },
+                Edge::Strike => self.strike(step.fault, now, view, &mut orders),
+                Edge::End => self.end(step.fault, now, &mut orders),
+            }
+        }
+        orders
+    }
+
+    /// Whether [`Nemesis::saw`] is known to do nothing about an observation of this step.
+    #[inline]
+    pub(crate) fn ignores(&self, step: LogStep) -> bool {
+        self.ignored[step as usize]
+    }
+
+    fn update_ignored(&mut self) {
+        self.ignored = LogStep::EVENTS.map(|event| {
+            self.waiting.iter().all(|(_, awaited)| awaited != event)
+                && self.events.as_ref().is_none_or(|known| known.iter().any(|it| it == event))
+        });
+    }
+
+    /// A node has reported an event. Schedules the faults that wait for it, each after its reflex.
+    /// Returns whether [`Nemesis::next`] may have changed.
+    pub fn saw(&mut self, node: NodeId, observation: &Observation, now: Nanos) -> bool {
+        if observation.is_passive() {
+            return false;
+        }
+        if LogStep::of(observation).is_some() {
+            self.update_ignored();
+        }
+        let event = observation.event();
+        if let Some(events) = &mut self.events
+            && !events.iter().any(|known| known == event)
+        {
+            events.push(event.to_owned());
+        }
+        if self.waiting.iter().all(|(_, awaited)| awaited != event) {
+            return false;
+        }
+        let ready = self.waiting.extract_if(.., |(_, awaited)| awaited == event);
+        let mut ready: Vec<usize> = ready.map(|(fault, _)| fault).collect();
+        ready.sort_unstable();
+        for &fault in &ready {
+            let reflex = match self.faults[fault].when {
+                Moment::Anytime | Moment::Point { .. } | Moment::Startup => Nanos::ZERO,
+                Moment::Election { reflex } | Moment::Leadership { reflex } => reflex,
+                Moment::Event { reflex, .. } | Moment::AnyEvent { reflex } => {
+                    self.reporters.insert(fault, node);
+                    reflex
+                }
+            };
+            self.schedule(Step { at: now + reflex, edge: Edge::Strike, fault });
+        }
+        !ready.is_empty()
+    }
+
+    /// A thread is held at the point of an [`Order::Arm`].
+    pub fn held(&mut self, fault: usize, now: Nanos, view: &View) -> Vec<Order> {
+        let mut orders = Vec::new();
+        if !self.is_cancelled && self.records.get(&fault).is_some_and(|it| it.ended.is_none()) {
+            self.strike(fault, now, view, &mut orders);
+        }
+        orders
+    }
+
+    /// Ends the faults under way, and skips those that would begin before `until`.
+    pub fn quiet(&mut self, now: Nanos, until: Nanos) -> Vec<Order> {
+        self.quiet_until = until;
+        let applied = self.records.values().filter(|record| record.applied.is_some());
+        let mut orders = Vec::new();
+        for fault in applied.map(|record| record.index).collect::<Vec<_>>() {
+            self.end(fault, now, &mut orders);
+        }
+        orders
+    }
+
+    /// Records a fault as skipped if it falls into a quiet period.
+    fn skips(&mut self, fault: usize, now: Nanos) -> bool {
+        let is_quiet = now < self.quiet_until;
+        if is_quiet {
+            let kind = self.faults[fault].fault.kind();
+            let what =
+                chaos_plan::faults::refused(kind, "a program had called `ANTITHESIS_STOP_FAULTS`");
+            self.record(fault, now, Struck { what, ..Struck::default() });
+        }
+        is_quiet
+    }
+
+    /// Ends all faults and drops those to come.
+    pub fn heal(&mut self, now: Nanos) -> Vec<Order> {
+        self.agenda.clear();
+        self.waiting.clear();
+        let mut orders = Vec::new();
+        let open = self.records.values().filter(|record| record.ended.is_none());
+        let open: Vec<usize> = open.map(|record| record.index).collect();
+        for fault in open {
+            self.end(fault, now, &mut orders);
+        }
+        orders
+    }
+
+    /// The world has finished an [`Order::Terminate`], an [`Order::Run`] or an [`Order::Idle`].
+    pub fn executed(&mut self, fault: usize, node: NodeId, now: Nanos) -> Vec<Order> {
+        let mut orders = Vec::new();
+        self.done.executed(fault, node);
+        if self.overdue.contains(&fault) {
+            self.end(fault, now, &mut orders);
+        }
+        orders
+    }
+
+    /// Whether a fault whose time is over still waits for the world.
+    pub fn is_waiting(&self) -> bool {
+        !self.overdue.is_empty()
+    }
+
+    pub fn attempts(&self) -> u64 {
+        self.records.len() as u64
+    }
+
+    /// The records of all faults so far, in the plan's order.
+    pub fn records(&self) -> Vec<FaultRecord> {
+        self.records.values().cloned().collect()
+    }
+
+    /// The name of the event that a fault waits for, if it waits for one.
+    fn awaited(&self, fault: usize) -> Option<String> {
+        let planned = &self.faults[fault];
+        match &planned.when {
+            Moment::Anytime | Moment::Point { .. } | Moment::Startup => None,
+            Moment::Election { .. } => Some(Observation::CANDIDATE.to_owned()),
+            Moment::Leadership { .. } => Some(Observation::LEADER.to_owned()),
+            Moment::Event { name, .. } => Some(name.clone()),
+            // A target that has reported nothing may never do so.
+            Moment::AnyEvent { .. } => {
+                Rng::stream(planned.draw, "event").pick(self.events.as_deref()?).cloned()
+            }
+        }
+    }
+
+    /// The fault waits for its event. The record stays as it is if the event never happens.
+    fn wait(&mut self, fault: usize, event: String, now: Nanos) {
+        let kind = self.faults[fault].fault.kind();
+        let what =
+            chaos_plan::faults::refused(kind, &format!("waited in vain for the event `{event}`"));
+        self.waiting.push((fault, event));
+        self.update_ignored();
+        self.record(fault, now, Struck { what, ..Struck::default() });
+    }
+
+    fn strike(&mut self, fault: usize, now: Nanos, view: &View, orders: &mut Vec<Order>) {
+        match self.faults[fault].lasts {
+            OPEN_ENDED => _ = self.open_ended.insert(fault, now),
+            lasts => self.schedule(Step { at: now + lasts, edge: Edge::End, fault }),
+        }
+        if !self.skips(fault, now) {
+            self.hit(fault, now, view, orders);
+        }
+    }
+
+    fn hit(&mut self, fault: usize, now: Nanos, view: &View, orders: &mut Vec<Order>) {
+        let planned = &self.faults[fault];
+        let before = orders.len();
+        let is_exposed = |node: &NodeId| {
+            self.server.as_ref().is_none_or(|it| it.exposes(*node, planned.fault.kind()))
+        };
+        let exposed: Vec<NodeId> = self.nodes.iter().copied().filter(is_exposed).collect();
+        let mut struck = planned.fault.strike(&mut Strike {
+            nodes: &exposed,
+            leader: view.leader.filter(is_exposed),
+            reporter: self.reporters.get(&fault).copied().filter(is_exposed),
+            rng: Rng::new(planned.draw),
+            limits: self.limits,
+            fault,
+            done: &mut self.done,
+            orders,
+        });
+        if let Moment::Point { node, point } = &planned.when {
+            let place =
+                if struck.victims == [*node] { String::new() } else { format!(" when {node} is") };
+            struck.what = format!("{}{place} {point}", struck.what);
+        }
+        self.record(fault, now, struck);
+        let cut = |order: &Order| match order {
+            Order::Cut { from, to, .. } => Some((*from, *to)),
+            _ => None,
+        };
+        let cut = orders[before..].iter().filter_map(cut).collect();
+        self.records.entry(fault).and_modify(|record| record.cut = cut);
+    }
+
+    /// Strikes with a fault that is not in the plan's schedule, and never ends it.
+    fn add(&mut self, fault: Fault, now: Nanos) -> Vec<Order> {
+        let (when, lasts) = (Moment::Anytime, Nanos::MAX);
+        self.faults.push(PlannedFault { at: now, when, lasts, fault, draw: 0 });
+        let mut orders = Vec::new();
+        self.hit(self.faults.len() - 1, now, &View::default(), &mut orders);
+        orders
+    }
+
+    fn schedule(&mut self, step: Step) {
+        let place = self.agenda.partition_point(|other| *other > step);
+        self.agenda.insert(place, step);
+    }
+
+    fn record(&mut self, fault: usize, now: Nanos, struck: Struck) {
+        let Struck { what, victims, sides } = struck;
+        let record = FaultRecord {
+            index: fault,
+            kind: self.faults[fault].fault.kind().to_owned(),
+            what,
+            applied: (!victims.is_empty()).then_some(now),
+            victims,
+            sides,
+            cut: Vec::new(),
+            attempted: now,
+            ended: None,
+            effect: None,
+        };
+        self.records.insert(fault, record);
+    }
+
+    fn end(&mut self, fault: usize, now: Nanos, orders: &mut Vec<Order>) {
+        let record = self.records.get_mut(&fault).filter(|record| record.ended.is_none());
+        let Some(record) = record else { return };
+        if self.done.end(fault, orders) {
+            record.ended = Some(now);
+            self.overdue.remove(&fault);
+        } else {
+            self.overdue.insert(fault);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Nemesis;
+    use chaos_node::{Nanos, NodeId, Observation, Role};
+    use chaos_plan::faults::command::{Command, Stage};
+    use chaos_plan::faults::kill::Kill;
+    use chaos_plan::faults::partition::{Partition, Shape};
+    use chaos_plan::faults::pause::Pause;
+    use chaos_plan::faults::terminate::{Stop, Terminate};
+    use chaos_plan::faults::{Fault, NodeSpec, Order, View, no_limits};
+    use chaos_plan::plan::{Moment, Plan, PlannedFault};
+    use chaos_workload::{draw, load};
+
+    fn plan(faults: Vec<(u64, u64, Fault)>) -> Plan {
+        let workload = load("w", "target: raft\nfaults: []", &crate::test_targets()).unwrap();
+        let planned = faults.into_iter().map(|(at, lasts, fault)| PlannedFault {
+            at: Nanos(at),
+            when: Moment::Anytime,
+            lasts: Nanos(lasts),
+            fault,
+            draw: at,
+        });
+        Plan { faults: planned.collect(), ..draw::plan(&workload, 1) }
+    }
+
+    fn kill(node: u16) -> Fault {
+        Kill { victims: NodeSpec::Node(NodeId(node)) }.into()
+    }
+
+    fn pause(node: u16) -> Fault {
+        Pause { victims: NodeSpec::Node(NodeId(node)) }.into()
+    }
+
+    /// All orders of a plan, each with its time.
+    fn story(plan: &Plan) -> Vec<(u64, Order)> {
+        let mut nemesis = Nemesis::new(plan, no_limits);
+        let mut story = Vec::new();
+        while let Some(at) = nemesis.next() {
+            let orders = nemesis.act(at, &View::default());
+            story.extend(orders.into_iter().map(|order| (at.0, order)));
+        }
+        story
+    }
+
+    #[test]
+    fn a_node_stays_down_until_all_kills_are_over() {
+        let plan = plan(vec![(10, 20, kill(1)), (20, 30, kill(1))]);
+        assert_eq!(story(&plan), [(10, Order::Kill(NodeId(1))), (50, Order::Start(NodeId(1)))]);
+    }
+
+    #[test]
+    fn a_fault_without_a_node_to_strike_is_attempted_but_not_applied() {
+        let plan = plan(vec![(10, 20, kill(1)), (20, 5, pause(1))]);
+        let mut nemesis = Nemesis::new(&plan, no_limits);
+        nemesis.act(Nanos(100), &View::default());
+        let records = nemesis.records();
+        assert!(records[0].applied.is_some());
+        assert_eq!((records[1].applied, records[1].what.as_str()), (None, "pause"));
+    }
+
+    #[test]
+    fn a_paused_node_that_was_killed_meanwhile_is_not_resumed() {
+        let plan = plan(vec![(10, 30, pause(1)), (20, 100, kill(1))]);
+        let expected = [
+            (10, Order::Pause(NodeId(1))),
+            (20, Order::Kill(NodeId(1))),
+            (120, Order::Start(NodeId(1))),
+        ];
+        assert_eq!(story(&plan), expected);
+    }
+
+    #[test]
+    fn a_terminated_node_starts_after_its_exit_and_may_be_killed_before() {
+        let (node, stop, view) = (NodeId(1), Stop::default(), View::default());
+        let terminate = Terminate { victims: Some(NodeSpec::Node(node)), stop }.into();
+        let mut nemesis =
+            Nemesis::new(&plan(vec![(10, 5, terminate), (20, 5, kill(1))]), no_limits);
+        assert_eq!(nemesis.act(Nanos(10), &view), [Order::Terminate { fault: 0, node, stop }]);
+        assert_eq!(nemesis.act(Nanos(20), &view), [Order::Kill(node)]);
+        assert!(nemesis.heal(Nanos(21)).is_empty() && nemesis.is_waiting());
+        assert_eq!(nemesis.executed(0, node, Nanos(30)), [Order::Start(node)]);
+        assert!(!nemesis.is_waiting() && nemesis.records()[0].ended == Some(Nanos(30)));
+    }
+
+    #[test]
+    fn a_rolling_restart_takes_each_node_in_turn_and_waits_for_it() {
+        let rolling = |at| (at, 1, Terminate { victims: None, stop: Stop::default() }.into());
+        let mut nemesis =
+            Nemesis::new(&plan((1..=20).map(|it| rolling(10 * it)).collect()), no_limits);
+        let mut nodes = Vec::new();
+        for at in (10..200).step_by(20) {
+            let orders = nemesis.act(Nanos(at), &View::default());
+            let [Order::Terminate { fault, node, .. }] = orders[..] else { panic!("{orders:?}") };
+            assert_eq!(nemesis.act(Nanos(at + 10), &View::default()), []);
+            assert_eq!(nemesis.executed(fault, node, Nanos(at + 15)), [Order::Start(node)]);
+            nodes.push(node.0);
+        }
+        nodes.chunks_mut(5).for_each(<[u16]>::sort_unstable);
+        assert_eq!(nodes, [1, 2, 3, 4, 5].repeat(2));
+    }
+
+    #[test]
+    fn a_command_is_healed_after_its_exit_and_excludes_others() {
+        let (node, view) = (NodeId(1), View::default());
+        let (run, heal) = ("a".to_owned(), Some("b".to_owned()));
+        let command = Fault::from(Command {
+            restart: false,
+            victims: NodeSpec::Node(node),
+            run,
+            heal,
+            timeout: Nanos(99),
+        });
+        let mut nemesis =
+            Nemesis::new(&plan([10, 20, 50].map(|at| (at, 5, command.clone())).into()), no_limits);
+        let order = |fault, stage| [Order::Run { fault, node, stage }];
+        assert_eq!(nemesis.act(Nanos(10), &view), order(0, Stage::Run));
+        assert_eq!(nemesis.act(Nanos(20), &view), []);
+        assert_eq!(nemesis.executed(0, node, Nanos(30)), order(0, Stage::Heal));
+        assert_eq!(nemesis.executed(0, node, Nanos(40)), []);
+        assert_eq!(nemesis.act(Nanos(50), &view), order(2, Stage::Run));
+    }
+
+    #[test]
+    fn a_command_that_restarts_heals_while_its_node_is_down_and_no_kill_interferes() {
+        let (node, view) = (NodeId(1), View::default());
+        let (run, heal) = ("a".to_owned(), Some("b".to_owned()));
+        let command =
+            Command { restart: true, victims: NodeSpec::Node(node), run, heal, timeout: Nanos(99) };
+        let mut nemesis =
+            Nemesis::new(&plan(vec![(10, 20, command.into()), (15, 0, kill(1))]), no_limits);
+        let order = |stage| Order::Run { fault: 0, node, stage };
+        assert_eq!(nemesis.act(Nanos(10), &view), [order(Stage::Run)]);
+        assert_eq!(nemesis.executed(0, node, Nanos(12)), []);
+        assert_eq!(nemesis.act(Nanos(15), &view), []);
+        assert_eq!(nemesis.act(Nanos(30), &view), [Order::Kill(node), order(Stage::Heal)]);
+        assert_eq!(nemesis.executed(0, node, Nanos(40)), [Order::Start(node)]);
+    }
+
+    #[test]
+    fn a_quiet_period_ends_faults_and_skips_those_within_it() {
+        let plan = plan(vec![(10, 100, kill(1)), (30, 100, kill(2)), (50, 100, kill(1))]);
+        let (mut nemesis, view) = (Nemesis::new(&plan, no_limits), View::default());
+        nemesis.act(Nanos(10), &view);
+        assert_eq!(nemesis.quiet(Nanos(20), Nanos(50)), [Order::Start(NodeId(1))]);
+        assert_eq!(nemesis.act(Nanos(30), &view), []);
+        assert_eq!(nemesis.act(Nanos(50), &view), [Order::Kill(NodeId(1))]);
+        assert_eq!(nemesis.act(Nanos(140), &view), []);
+        assert_eq!(nemesis.records()[1].applied, None);
+    }
+
+    #[test]
+    fn healing_ends_all_faults_at_once() {
+        let halves = Partition::of(Shape::Halves).into();
+        let plan = plan(vec![(10, 100, kill(2)), (20, 100, halves), (90, 10, pause(3))]);
+        let mut nemesis = Nemesis::new(&plan, no_limits);
+        nemesis.act(Nanos(30), &View::default());
+        let orders = nemesis.heal(Nanos(40));
+        assert_eq!(orders, [Order::Start(NodeId(2)), Order::Lift { fault: 1 }]);
+        assert_eq!(nemesis.next(), None);
+        assert!(nemesis.records().iter().all(|record| record.ended == Some(Nanos(40))));
+        let cut: Vec<usize> = nemesis.records().iter().map(|record| record.cut.len()).collect();
+        assert_eq!(cut, [0, 12]);
+    }
+
+    #[test]
+    fn a_fault_that_waits_for_an_election_strikes_then_and_lasts_from_then() {
+        let mut plan = plan(vec![(10, 20, kill(1)), (50, 20, kill(2))]);
+        let reflex = Nanos(3);
+        plan.faults[0].when = Moment::Election { reflex };
+        plan.faults[1].when = Moment::Leadership { reflex };
+        let (mut nemesis, view) = (Nemesis::new(&plan, no_limits), View::default());
+        let node = NodeId(2);
+        assert!(!nemesis.saw(node, &role(Role::Candidate), Nanos(5)));
+        assert_eq!(nemesis.act(Nanos(10), &view), []);
+        assert!(!nemesis.saw(node, &role(Role::Leader), Nanos(20)));
+        assert!(nemesis.saw(node, &role(Role::Candidate), Nanos(30)));
+        assert_eq!(nemesis.next(), Some(Nanos(33)));
+        assert_eq!(nemesis.act(Nanos(33), &view), [Order::Kill(NodeId(1))]);
+        assert_eq!(nemesis.act(Nanos(53), &view), [Order::Start(NodeId(1))]);
+        nemesis.heal(Nanos(90));
+        let records = nemesis.records();
+        assert_eq!(records[0].applied, Some(Nanos(33)));
+        assert_eq!((records[1].applied, records[1].ended), (None, Some(Nanos(90))));
+    }
+    fn role(role: Role) -> Observation {
+        Observation::Role { role, term: 1 }
+    }
+
+    fn note(topic: &str) -> Observation {
+        Observation::Note { topic: topic.to_owned(), text: String::new() }
+    }
+
+    #[test]
+    fn a_fault_that_waits_for_an_event_strikes_the_node_that_reports_it() {
+        let one = || Fault::from(Kill { victims: NodeSpec::One });
+        let mut plan = plan(vec![(10, 20, one()), (10, 20, one())]);
+        let reflex = Nanos(3);
+        plan.faults[0].when = Moment::Event { name: "snapshot".to_owned(), reflex };
+        plan.faults[1].when = Moment::AnyEvent { reflex };
+        let (mut nemesis, view) = (Nemesis::new(&plan, no_limits), View::default());
+        nemesis.saw(NodeId(4), &note("vote"), Nanos(5));
+        assert_eq!(nemesis.act(Nanos(10), &view), []);
+        assert!(nemesis.saw(NodeId(5), &note("snapshot"), Nanos(20)));
+        assert!(nemesis.saw(NodeId(3), &note("vote"), Nanos(21)));
+        assert_eq!(nemesis.act(Nanos(23), &view), [Order::Kill(NodeId(5))]);
+        assert_eq!(nemesis.act(Nanos(24), &view), [Order::Kill(NodeId(3))]);
+    }
+
+    #[test]
+    fn a_fault_that_waits_for_any_event_strikes_at_once_if_the_target_reports_none() {
+        let mut plan = plan(vec![(10, 20, kill(1))]);
+        plan.faults[0].when = Moment::AnyEvent { reflex: Nanos(3) };
+        assert_eq!(story(&plan)[0], (10, Order::Kill(NodeId(1))));
+    }
+}

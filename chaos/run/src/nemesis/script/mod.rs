@@ -1,0 +1,479 @@
+//! The interpreter of scripts.
+//!
+//! It is pure, like the nemesis. A world reports what nodes observe ([`Script::observed`]), which of
+//! them stopped by themselves ([`Script::stopped`]) and which submitted operations are over
+//! ([`Script::completed`]). After each report, and at the time of [`Script::next`], it calls
+//! [`Script::act`] and carries out the returned [`Wish`]es. The script is over after its last step, or
+//! after the first step that fails. Its faults are injected, ended and recorded by the [`Nemesis`].
+//!
+//! A real node's report arrives some time after its event. A step counts the events between its start and its deadline,
+//! whenever they arrive.
+
+mod cluster;
+mod expectations;
+mod faults;
+mod load;
+mod points;
+
+pub use load::{Ending, Response};
+
+use super::Nemesis;
+use chaos_network::Sent;
+use chaos_node::{Nanos, NodeId, Observation, Op, Rng};
+use chaos_plan::faults::{NodeSpec, Order};
+use chaos_plan::plan::script::{Act, Condition, NodeRef, ScriptStep, Selection};
+use chaos_plan::plan::{Plan, PlannedOperation};
+use chaos_property::{ScriptEnd, ScriptFailure};
+use cluster::Cluster;
+use faults::Held;
+use load::Load;
+use points::Points;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::rc::Rc;
+
+/// The topic of the note that marks the beginning of a pattern.
+pub const PATTERN: &str = "pattern";
+
+/// The least time between two checks whether a node listens. It grows to a tenth of the wait.
+const POLL: Nanos = Nanos::from_millis(10);
+
+/// What a world must do for a script.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Wish {
+    Order(Order),
+    Note(Observation),
+    /// Call [`Script::listens`] if this node listens on a port.
+    FindListener(NodeId),
+    /// Let an idle client of the plan begin this operation, with at least this pause between its attempts.
+    Assign {
+        client: usize,
+        operation: PlannedOperation,
+        pause: Nanos,
+        avoid: Vec<NodeId>,
+    },
+    /// Let a new client begin this operation, and pass its number to [`Script::completed`].
+    Submit {
+        number: usize,
+        operation: PlannedOperation,
+    },
+}
+
+/// A script that is being played.
+#[derive(Debug)]
+pub struct Script {
+    nodes: Vec<NodeId>,
+    steps: Vec<ScriptStep>,
+    /// The index of the current step.
+    place: usize,
+    /// `None` if the current step has not begun.
+    start: Option<Start>,
+    /// When the script must be over.
+    limit: Nanos,
+    duration: Nanos,
+    next: Nanos,
+    end: Option<ScriptEnd>,
+    cluster: Cluster,
+    /// What happened after the deadline of the current step, which must not see it.
+    after_deadline: Vec<(NodeId, Observation, bool)>,
+    /// The names that steps gave to nodes.
+    names: BTreeMap<String, Vec<NodeId>>,
+    rng: Rng,
+    submitted: usize,
+    /// The operations of the last `submit`.
+    batch: Range<usize>,
+    acknowledged: BTreeSet<usize>,
+    /// The messages and bytes that nodes have sent, if the world counts them.
+    sent: Option<Sent>,
+    /// The same at the last `count`.
+    counted: Option<Sent>,
+    /// Its faults that have not ended, by their index in the nemesis.
+    held: BTreeMap<usize, Held>,
+    /// When it began. The times of the nemesis count from then.
+    origin: Nanos,
+    has_patterns: bool,
+    is_derived_loop: bool,
+    has_sends: bool,
+    load: Load,
+    points: Points,
+}
+
+/// The state of the cluster when a step began, and what its nodes have done since.
+#[derive(Clone, Debug)]
+struct Start {
+    /// With its times scaled.
+    act: Rc<Act>,
+    time: Nanos,
+    committed: u64,
+    term: u64,
+    elections: u64,
+    /// The nodes that the step refers to.
+    nodes: Vec<NodeId>,
+    /// Those that began during the step, and succeeded.
+    operations: u32,
+    writes: u32,
+    listening: BTreeSet<NodeId>,
+    /// When to check again who listens.
+    poll: Nanos,
+}
+
+/// The state of a step.
+enum Progress {
+    Done,
+    /// Look again at this time, or when something happens before.
+    Waiting(Nanos),
+    Failed,
+    /// The world does not show what the step asks for.
+    Unseen(&'static str),
+}
+
+impl Script {
+    /// The script of a plan, if it has one.
+    pub fn new(plan: &Plan) -> Option<Script> {
+        let nodes: Vec<NodeId> = (1..=plan.nodes).map(NodeId).collect();
+        (!plan.script.is_empty()).then(|| Script {
+            cluster: Cluster::new(&nodes),
+            after_deadline: Vec::new(),
+            nodes,
+            steps: plan.script.clone(),
+            place: 0,
+            start: None,
+            limit: plan.duration,
+            duration: plan.duration,
+            next: Nanos::ZERO,
+            end: None,
+            names: BTreeMap::new(),
+            rng: Rng::stream(plan.seed, "script"),
+            submitted: 0,
+            batch: 0..0,
+            acknowledged: BTreeSet::new(),
+            sent: None,
+            counted: None,
+            origin: Nanos::ZERO,
+            has_patterns: plan.has_generated_steps(),
+            is_derived_loop: plan.rounds().is_some(),
+            has_sends: plan.script.iter().any(|step| matches!(step.act, Act::Send { .. })),
+            load: Load::new(plan),
+            held: BTreeMap::new(),
+            points: Points::default(),
+        })
+    }
+
+    /// The cluster serves. The first step begins with the next [`Script::act`].
+    pub fn begin(&mut self, now: Nanos) {
+        self.limit += now;
+        (self.origin, self.next) = (now, now);
+    }
+
+    /// Without a `time`, it counts for the current step. `is_current` is false if the node was killed since.
+    pub fn observed(
+        &mut self,
+        node: NodeId,
+        observation: &Observation,
+        time: Option<Nanos>,
+        is_current: bool,
+    ) {
+        let before = self.cluster.elections;
+        let step = self.start.as_mut().zip(time);
+        if let Some((start, time)) = &step
+            && start.act.time_limit().is_some_and(|limit| *time > start.time + limit)
+        {
+            self.after_deadline.push((node, observation.clone(), is_current));
+            return;
+        }
+        self.cluster.observed(node, observation, is_current);
+        if let Some((start, time)) = step
+            && time < start.time
+        {
+            start.elections += self.cluster.elections - before;
+            start.committed = start.committed.max(cluster::committed(observation));
+            start.term = start.term.max(cluster::term(observation));
+        }
+    }
+
+    /// Whether [`Script::act`] would end or begin a step.
+    pub fn is_between_steps(&self, now: Nanos) -> bool {
+        let waits =
+            |start: &Start| matches!(self.judge(&start.act, start, now), Progress::Waiting(_));
+        now >= self.limit || !self.start.as_ref().is_some_and(waits)
+    }
+
+    /// A node stopped by itself. Nothing restarts it, so patterns would wait for it in vain.
+    pub fn stopped(&mut self, node: NodeId) {
+        self.cluster.set_up(node, false);
+        if self.has_patterns {
+            self.place = self.steps.len();
+        }
+    }
+
+    /// The nemesis has given these orders by itself, because a fault has ended.
+    pub fn ordered(&mut self, orders: &[Order]) {
+        self.cluster.ordered(orders);
+    }
+
+    pub fn listens(&mut self, node: NodeId) {
+        if let Some(start) = &mut self.start {
+            start.listening.insert(node);
+        }
+    }
+
+    /// An operation of any client has succeeded.
+    pub fn succeeded(&mut self, response: Response) {
+        self.load.succeeded(response);
+        if let Some(start) = &mut self.start
+            && response.began >= start.time
+            && response.node.is_none_or(|node| start.nodes.contains(&node))
+        {
+            start.operations += 1;
+            start.writes += u32::from(response.has_written);
+        }
+    }
+
+    /// A client is done with a [`Wish::Assign`], and all that followed from it.
+    pub fn released(&mut self, client: usize, ending: Ending, now: Nanos) {
+        self.load.release(client, ending, now);
+    }
+
+    /// A submitted operation is over. `ok` if it was acknowledged.
+    pub fn completed(&mut self, number: usize, ok: bool) {
+        if ok {
+            self.acknowledged.insert(number);
+        }
+    }
+
+    /// Whether idle clients of the plan may get further operations from it.
+    pub fn assigns_operations(&self) -> bool {
+        self.has_patterns || self.has_sends
+    }
+
+    /// When it must act next, if nothing happens before.
+    pub fn next(&self) -> Nanos {
+        self.next
+    }
+
+    /// Its result, once it is over.
+    pub fn end(&self) -> Option<&ScriptEnd> {
+        self.end.as_ref()
+    }
+
+    /// Takes as many steps as it can. `sent` is what nodes have sent so far, if the world counts it.
+    pub fn act(&mut self, now: Nanos, sent: Option<Sent>, nemesis: &mut Nemesis) -> Vec<Wish> {
+        self.sent = sent;
+        let mut wishes = Vec::new();
+        while self.end.is_none() {
+            let Some(step) = self.steps.get(self.place) else {
+                self.end = Some(ScriptEnd::Passed);
+                break;
+            };
+            let line = step.line;
+            let mut start = match self.start.take() {
+                Some(start) => start,
+                None => {
+                    let act = step.resolve(nemesis.records.values().next());
+                    self.enter(&act, now, nemesis, &mut wishes)
+                }
+            };
+            let act = start.act.clone();
+            match self.judge(&act, &start, now) {
+                Progress::Done => self.leave(&act),
+                Progress::Waiting(until) if now < self.limit => {
+                    let due = self.load.dispatch(now, &mut wishes);
+                    let poll = self.poll(&act, &mut start, now, &mut wishes);
+                    self.next = due.into_iter().chain(poll).fold(until.min(self.limit), Nanos::min);
+                    self.start = Some(start);
+                    break;
+                }
+                Progress::Waiting(_) => {
+                    let expected =
+                        format!("the script to end within its `duration` of {}", self.duration);
+                    self.fail(line, &start, (expected, self.cluster.describe()), now);
+                }
+                Progress::Failed => {
+                    self.fail(line, &start, self.explain(&act, &start), now);
+                }
+                Progress::Unseen(why) => self.end = Some(ScriptEnd::Unseen(why.to_owned())),
+            }
+        }
+        wishes
+    }
+
+    /// Checks who listens, if the step awaits that. Returns when to do so again.
+    fn poll(
+        &self,
+        act: &Act,
+        start: &mut Start,
+        now: Nanos,
+        wishes: &mut Vec<Wish>,
+    ) -> Option<Nanos> {
+        let Act::Await { condition: Condition::Listening, .. } = act else { return None };
+        if now >= start.poll {
+            let is_awaited =
+                |node: &NodeId| self.cluster.is_up(*node) && !start.listening.contains(node);
+            wishes.extend(start.nodes.iter().copied().filter(is_awaited).map(Wish::FindListener));
+            start.poll = now + POLL.max((now - start.time) / 10);
+        }
+        Some(start.poll)
+    }
+
+    fn fail(&mut self, line: u64, start: &Start, (expected, seen): (String, String), time: Nanos) {
+        let (step, entered) = (self.place + 1, start.time);
+        let failure = ScriptFailure { step, line, expected, seen, entered, time };
+        self.end = Some(ScriptEnd::Failed(failure));
+    }
+
+    /// Begins a step: resolves its nodes and does what it says.
+    fn enter(
+        &mut self,
+        act: &Act,
+        now: Nanos,
+        nemesis: &mut Nemesis,
+        wishes: &mut Vec<Wish>,
+    ) -> Start {
+        for (node, observation, is_current) in std::mem::take(&mut self.after_deadline) {
+            self.cluster.observed(node, &observation, is_current);
+        }
+        let nodes = match act.selection() {
+            Some(selection) => {
+                let selected = self.select(selection);
+                self.points.held_among(selection).map_or(selected, |node| [node].into())
+            }
+            None => act.nodes().iter().flat_map(|node| self.resolve(node)).collect(),
+        };
+        let nodes: Vec<NodeId> = nodes.into_iter().collect();
+        let start = Start {
+            act: Rc::new(act.clone()),
+            time: now,
+            committed: self.cluster.committed(),
+            term: self.cluster.term(),
+            elections: self.cluster.elections,
+            nodes: nodes.clone(),
+            operations: 0,
+            writes: 0,
+            listening: BTreeSet::new(),
+            poll: now,
+        };
+        if let Some(name) = act.name().filter(|_| !matches!(act, Act::AwaitLeader { .. })) {
+            self.names.insert(name.to_owned(), nodes.clone());
+        }
+        match act {
+            Act::Submit { operations, to } => {
+                // Without a matching node the clients ask any node.
+                let only = to.as_ref().and(nodes.first().copied());
+                self.submit(operations, only, wishes);
+            }
+            Act::Load { operations, retry, to } => {
+                self.load.replace(operations, nodes, *retry, now);
+                if to.nodes.is_empty() {
+                    self.load.avoid_others();
+                }
+            }
+            Act::Send { operation, within, waits, .. } => {
+                let (first, patient) = (self.presumed_leader(), !waits && operation.direct);
+                let operation = PlannedOperation { first, patient, ..operation.clone() };
+                self.load.send(operation, nodes, now..now + *within);
+            }
+            Act::Pattern { name } => {
+                wishes.push(Wish::Note(Observation::Note {
+                    topic: PATTERN.to_owned(),
+                    text: name.clone(),
+                }));
+            }
+            Act::Drill { victims } => nemesis.drill.replace(victims),
+            Act::Watch { of, points } => {
+                self.watch(of, &nodes, points, now - self.origin, nemesis, wishes);
+            }
+            Act::Count => self.counted = self.sent,
+            _ => {
+                let orders = self.perform(act, &nodes, now - self.origin, nemesis);
+                self.cluster.ordered(&orders);
+                wishes.extend(orders.into_iter().map(Wish::Order));
+            }
+        }
+        start
+    }
+
+    /// Whether it ends at a `send` that no node serves. A derived script goes on, because a fix may refuse it during
+    /// a fault. But a loop must leave an outage without faults to the check of the recovery.
+    fn requires_service(&self) -> bool {
+        !self.has_patterns || (self.is_derived_loop && self.held.is_empty())
+    }
+
+    fn leave(&mut self, act: &Act) {
+        self.place += 1;
+        if let Act::AwaitLeader { name: Some(name), .. } = act {
+            self.names.insert(name.clone(), self.cluster.leader().into_iter().collect());
+        }
+    }
+
+    /// The node that says that it leads, or else the one that clients would take for the leader.
+    fn presumed_leader(&self) -> Option<NodeId> {
+        self.cluster.elected().filter(|node| self.cluster.leads(*node)).or(self.load.last_writer())
+    }
+
+    fn select(&mut self, Selection { nodes, not }: &Selection) -> BTreeSet<NodeId> {
+        let mut candidates = self.nodes.clone();
+        let excluded = self.choose(not, &candidates);
+        candidates.retain(|node| !excluded.contains(node));
+        if nodes.is_empty() {
+            candidates.into_iter().collect()
+        } else {
+            self.choose(nodes, &candidates)
+        }
+    }
+
+    fn choose(&mut self, references: &[NodeRef], candidates: &[NodeId]) -> BTreeSet<NodeId> {
+        let leader = self.presumed_leader().filter(|node| candidates.contains(node));
+        let mut followers = candidates.to_vec();
+        followers.retain(|node| Some(*node) != leader);
+        let resolve = |reference: &NodeRef| match reference {
+            NodeRef::Spec(NodeSpec::Leader) if leader.is_none() => {
+                NodeSpec::One.choose(candidates, None, &mut self.rng)
+            }
+            NodeRef::Spec(spec) => spec.choose(candidates, leader, &mut self.rng),
+            NodeRef::Follower => NodeSpec::One.choose(&followers, None, &mut self.rng),
+            NodeRef::Followers => followers.clone(),
+            NodeRef::Down | NodeRef::Named(_) => self.resolve(reference),
+        };
+        references.iter().flat_map(resolve).filter(|node| candidates.contains(node)).collect()
+    }
+
+    fn resolve(&mut self, node: &NodeRef) -> Vec<NodeId> {
+        let leader = self.cluster.leader();
+        let mut nodes = self.nodes.clone();
+        match node {
+            NodeRef::Spec(spec) => return spec.choose(&self.nodes, leader, &mut self.rng),
+            NodeRef::Followers => nodes.retain(|node| Some(*node) != leader),
+            NodeRef::Follower => {
+                nodes.retain(|node| Some(*node) != leader && self.cluster.has_majority(*node));
+                return self.rng.pick(&nodes).copied().into_iter().collect();
+            }
+            NodeRef::Down => return self.cluster.down(),
+            NodeRef::Named(name) => return self.names.get(name).cloned().unwrap_or_default(),
+        }
+        nodes
+    }
+
+    fn submit(&mut self, operations: &[Op], only: Option<NodeId>, wishes: &mut Vec<Wish>) {
+        self.batch = self.submitted..self.submitted + operations.len();
+        self.submitted = self.batch.end;
+        let numbered = self.batch.clone().zip(operations);
+        wishes.extend(numbered.map(|(number, op)| {
+            let (op, at, stays) = (op.clone(), Nanos::ZERO, only.is_some());
+            Wish::Submit {
+                number,
+                operation: PlannedOperation {
+                    at,
+                    op,
+                    first: only,
+                    stays,
+                    once: false,
+                    patient: false,
+                    direct: false,
+                },
+            }
+        }));
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,132 @@
+//! Decides what the baseline of a plan has.
+
+use super::Workload;
+use super::script::Numbers;
+use chaos_check::check::PropertyExt;
+use chaos_node::behaviour::Api;
+use chaos_node::{Nanos, NodeId, Operation, Rng, is_compare_and_set};
+use chaos_plan::plan::{Baseline, Plan, Property, Silence};
+
+/// The most values that one operation writes: those of a transaction.
+pub const VALUES_PER_OPERATION: u64 = 4;
+
+pub(super) fn of(plan: &Plan, workload: &Workload) -> Baseline {
+    let startup = workload.startup.unwrap_or_default();
+    // Without a property that has a time limit, no verdict depends on the wait.
+    let is_timed = plan.checks.iter().any(|check| check.definition().timed)
+        || !workload.templates.is_empty()
+        || plan.reads_in_transactions();
+    let overtime = if is_timed { workload.overtime } else { None };
+    let timed_keys = (workload.cold_keys > 0).then_some(workload.keys.into());
+    let ends_at_violation =
+        overtime.is_some() && workload.accepted.is_empty() && workload.expect.is_none();
+    if !workload.is_external || plan.target.is_clientless() {
+        return Baseline {
+            timed_keys,
+            startup,
+            overtime,
+            ends_at_violation,
+            ..Baseline::default()
+        };
+    }
+    let has_faults = !workload.faults.is_empty() || !plan.script.is_empty();
+    let compares = has_faults && plan.checks.contains(&Property::RECOVERY);
+    let planned = plan.operations().count();
+    // Known systems start empty.
+    let may_have_data = plan.target.server.is_some()
+        && Api::of(&workload.profile).probe.is_some()
+        && plan.checks.iter().any(|check| Property::OF_DATA.contains(check));
+    Baseline {
+        survives_death: false,
+        awaits_convergence: overtime.is_some()
+            && workload.default_settle.is_some()
+            && plan.checks.iter().any(|check| Property::OF_FINAL_READS.contains(check)),
+        tries_each_node: plan.serving() > 1
+            && !plan.read_each_node
+            && workload.sampling.has_final_checks()
+            && plan.checks.iter().any(|check| Property::OF_EACH_NODE.contains(check)),
+        silence: silence(plan, workload),
+        ignores_roles: false,
+        keys: if may_have_data || plan.checks.contains(&Property::TRANSFERS) {
+            plan.final_reads.clone()
+        } else {
+            Vec::new()
+        },
+        operations: if compares { operations(workload, plan.seed) } else { Vec::new() },
+        values_above: (Numbers::of(&workload.script).highest()
+            + planned as u64 * VALUES_PER_OPERATION
+            + 1)
+        .next_multiple_of(1000),
+        timed_keys,
+        startup,
+        observe: Nanos::ZERO,
+        overtime,
+        ends_at_violation,
+    }
+}
+
+/// Half of the drills pause or isolate their victims, if the workload has that fault. Silence takes longer to notice
+/// than a closed connection, so a stated `recovery` may not allow for it.
+fn silence(plan: &Plan, workload: &Workload) -> Option<Silence> {
+    let (server, rng) = (plan.target.server.as_ref()?, &mut Rng::stream(plan.seed, "silent drill"));
+    if plan.drill.is_empty()
+        || workload.overtime?.has_deadline
+        || !workload.sampling.has_silent_drills()
+        || rng.below(2) == 0
+    {
+        return None;
+    }
+    let kinds = workload.faults.iter().map(|source| source.kind);
+    let allowed =
+        kinds.filter(|kind| (1..=plan.nodes).all(|node| server.exposes(NodeId(node), kind)));
+    rng.pick(&Vec::from_iter(allowed.filter_map(Silence::of))).copied()
+}
+
+/// The operations of clients, and the final read. Where a write may use up what clients are to compete for, half of the
+/// runs have only the reads.
+fn operations(workload: &Workload, seed: u64) -> Vec<String> {
+    let is_used = |known: &&Operation| {
+        known.f == workload.final_read()
+            || workload.operations.iter().any(|(it, weight)| it.f == known.f && *weight > 0)
+    };
+    let mut used: Vec<_> = workload.profile.operations.iter().filter(is_used).collect();
+    let writes =
+        !may_be_scarce(workload, &used) || Rng::stream(seed, "baseline writes").below(2) == 0;
+    used.retain(|it| {
+        Api::variant(it.f).is_none()
+            && (it.reads || writes || workload.target.is_own_operation(it.f))
+    });
+    used.iter().map(|operation| operation.f.to_owned()).collect()
+}
+
+/// Whether only the first writes may succeed: those that sell a stock, decide a key, or compare it with nil.
+fn may_be_scarce(workload: &Workload, used: &[&Operation]) -> bool {
+    let (api, server) = (Api::of(&workload.profile), workload.target.server.as_ref());
+    let has_rules = !workload.refusals.is_empty()
+        || workload.invariants.iter().any(|invariant| invariant.check.is_some())
+        || server.and_then(|it| it.http()).is_some_and(|it| it.client_errors().next().is_some());
+    let only_compares = used.iter().all(|it| it.reads || is_compare_and_set(it.f));
+    has_rules || only_compares || api.profile.write.is_some_and(|f| api.creating.contains(&f))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Workload, draw, load};
+
+    #[test]
+    fn some_runs_leave_the_first_write_to_the_clients_if_only_that_may_succeed() {
+        let runs_that_write = |keys: &str| {
+            let workload =
+                load("w", &format!("target: raft\n{keys}"), &crate::test_targets()).unwrap();
+            let workload = Workload { is_external: true, ..workload };
+            (0..20)
+                .filter(|seed| draw::plan(&workload, *seed).baseline.operations.len() > 1)
+                .count()
+        };
+        assert_eq!(runs_that_write(""), 20);
+        assert_eq!(runs_that_write("faults: []"), 0);
+        for keys in ["operations: { get: 1, cas: 1 }", "refusals: { sold out: transient }"] {
+            assert!((5..=15).contains(&runs_that_write(keys)), "{keys}");
+        }
+    }
+}

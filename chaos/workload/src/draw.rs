@@ -1,0 +1,451 @@
+//! From a workload and a seed to a plan.
+//!
+//! Each concern draws from a random stream of its own, so that one more fault changes no operation.
+
+pub use super::sampling::possible_plans;
+pub use super::sampling::saved_plan;
+
+use super::{Workload, baseline, commands, long_fault, operations, script, strikes, variants};
+use chaos_node::behaviour::Api;
+use chaos_node::{Nanos, NodeId, Rng, Value};
+use chaos_plan::faults::NodeSpec;
+use chaos_plan::plan::script::ScriptStep;
+use chaos_plan::plan::{Baseline, PLAN_VERSION, Plan, PlannedFault, Property, RULES};
+
+/// How often an option that the workload does not set differs from its default, in millionths.
+const VARIED: u32 = 500_000;
+
+/// How many runs of a swarm have the tour that their workload allows, in millionths. It takes seconds.
+const TOURS: u32 = 250_000;
+
+/// The plan of a seed.
+pub fn plan(workload: &Workload, seed: u64) -> Plan {
+    let mut workload = choose(workload, seed);
+    let mut faults = strikes::plan(&workload, seed);
+    let growth = long_fault::lengthen(&workload, seed, &mut faults);
+    let faults = faults.into_iter().map(|sampled| sampled.planned).collect();
+    workload.duration += growth;
+    with_faults(&workload, seed, faults)
+}
+
+/// The plan of a seed with other faults. The workload has [its choices](choose).
+pub fn with_faults(workload: &Workload, seed: u64, faults: Vec<PlannedFault>) -> Plan {
+    let unmodelled = workload.profile.operations.iter().filter(|operation| !operation.modelled);
+    let tour = tour(workload, &mut Rng::stream(seed, "tour"));
+    let mut plan = Plan {
+        version: PLAN_VERSION,
+        rules: RULES,
+        workload: workload.name.clone(),
+        seed,
+        boot: None,
+        baseline: Baseline::default(),
+        noise: Vec::new(),
+        machine: None,
+        preemption: workload.preemption,
+        focus: None,
+        lineage: None,
+        target: workload.target.clone(),
+        nodes: workload.nodes,
+        duration: workload.duration,
+        recovery: workload.recovery,
+        settle: workload.settle,
+        failover: workload.failover,
+        lease: workload.lease,
+        allowed_loss: workload.allowed_loss,
+        leader_changes: workload.leader_changes,
+        messages_per_operation: workload.messages_per_operation,
+        timeouts: workload.timeouts,
+        clients: operations::clients(workload, &faults, seed),
+        network: workload.network,
+        script: script::unroll(workload, &mut Rng::stream(seed, "steps")),
+        drill: match tour.is_empty() {
+            true => drill(workload, &faults, &mut Rng::stream(seed, "drill")),
+            false => Vec::new(),
+        },
+        faults,
+        tour,
+        final_reads: match workload.read.keyless {
+            true => vec![Value::Nil],
+            false => workload.all_keys(),
+        },
+        read: workload.final_read().to_owned(),
+        write: workload.profile.write.map(str::to_owned),
+        read_each_node: workload.read.own_state || workload.checks.contains(&Property::EVENTUAL),
+        unmodelled: unmodelled.map(|operation| operation.f.to_owned()).collect(),
+        model: workload.model.clone(),
+        checks: checks(workload),
+        logged_crashes: workload.logged_crashes.clone(),
+        invariants: workload.invariants.clone(),
+        refusals: workload.refusals.clone(),
+        retries: workload.retries,
+        max_value_size: workload.max_value_size.unwrap_or(0),
+        sticky: workload.sticky,
+        template: None,
+    };
+    plan.add_senders();
+    script::add_keys(&mut plan);
+    if let Some(time) = slowdown(workload) {
+        // Its default follows `recovery`, but elections are no slower.
+        plan.failover = plan.failover.or(plan.failover());
+        plan.recovery += time;
+    }
+    commands::add(Plan { baseline: baseline::of(&plan, workload), ..plan }, workload)
+}
+
+/// The time that the sampled options add to a recovery.
+fn slowdown(chosen: &Workload) -> Option<Nanos> {
+    if !chosen.sampling.allows_for_slow_options() {
+        return None;
+    }
+    let is_sampled = |name: &&str| {
+        chosen.target.options.0.contains_key(*name)
+            && chosen.variety.iter().any(|(varied, _)| varied == name)
+    };
+    let slow = chosen.slow_variety.iter().filter(|(names, _)| names.iter().all(is_sampled));
+    slow.map(|(_, time)| *time).max()
+}
+
+/// The plan of a seed in which steps inject the faults and give the clients their operations, for at most this time.
+pub fn with_script(
+    workload: &Workload,
+    seed: u64,
+    script: Vec<ScriptStep>,
+    duration: Nanos,
+) -> Plan {
+    let empty =
+        with_faults(&Workload { duration: Nanos::ZERO, ..workload.clone() }, seed, Vec::new());
+    let plan = Plan { duration, script, ..empty };
+    Plan { baseline: baseline::of(&plan, workload), ..plan }
+}
+
+/// The checks without those that need an option of the target that is off.
+fn checks(workload: &Workload) -> Vec<Property> {
+    let options = &workload.target.options.0;
+    let is_off = |option: &str| options.get(option) == Some(&Value::Bool(false));
+    let left_out = |check: &Property| {
+        workload.conditions.iter().any(|(property, option)| property == check && is_off(option))
+    };
+    workload.checks.iter().copied().filter(|check| !left_out(check)).collect()
+}
+
+/// The workload with one value of each list of choices.
+pub fn choose(workload: &Workload, seed: u64) -> Workload {
+    fn pick<T: Clone>(from: &[T], to: &mut T, rng: &mut Rng) {
+        if let Some(picked) = rng.pick(from) {
+            *to = picked.clone();
+        }
+    }
+    let rng = &mut Rng::stream(seed, "configuration");
+    let mut chosen = variants::sample(workload, &mut Rng::stream(seed, "variant"));
+    chosen
+        .faults
+        .retain(|source| !source.is_compose_default || workload.sampling.has_compose_faults());
+    if !workload.sampling.has_truncated_responses() {
+        for source in &mut chosen.faults {
+            source.draw.use_earlier();
+        }
+    }
+    if workload.sampling.has_final_checks() {
+        chosen.settle = chosen.settle.max(chosen.default_settle.unwrap_or_default());
+    } else {
+        chosen.checks = chosen
+            .checks
+            .iter()
+            .filter_map(|check| super::checks::former(*check, workload))
+            .collect();
+    }
+    let choices = std::mem::take(&mut chosen.choices);
+    pick(&choices.nodes, &mut chosen.nodes, rng);
+    pick(&choices.clients, &mut chosen.clients, rng);
+    pick(&choices.keys, &mut chosen.keys, rng);
+    pick(&choices.every, &mut chosen.every, rng);
+    pick(&choices.operations, &mut chosen.operations, rng);
+    for (name, values) in choices.options {
+        pick(&values, chosen.target.options.0.entry(name).or_default(), rng);
+    }
+    for (name, values) in chosen.variety.iter().filter(|_| workload.swarm) {
+        // A stream of its own, so that a target's new option changes nothing else.
+        let rng = &mut Rng::stream(seed, &format!("option {name}"));
+        let value = rng.pick(values).filter(|_| rng.chance(VARIED));
+        chosen.target.options.0.extend(value.map(|value| (name.clone(), value.clone())));
+    }
+    if decides_keys(&chosen) {
+        (chosen.keys, chosen.hot_keys) = (40, Some(2));
+    }
+    if chosen.varies_load() && chosen.cold_write().is_some() {
+        pick(&operations::COLD_KEYS, &mut chosen.cold_keys, &mut Rng::stream(seed, "cold keys"));
+    }
+    chosen
+}
+
+/// Whether the first write of a key decides it for ever. A few keys would all be decided before the first fault.
+fn decides_keys(workload: &Workload) -> bool {
+    workload.sampling.has_final_checks()
+        && workload.has_default_keys
+        && workload.hot_keys.is_none()
+        && workload
+            .target
+            .server
+            .as_ref()
+            .is_some_and(|server| !server.has_one_key() && !server.client.is_none())
+        && workload.profile.write.is_some_and(|f| Api::of(&workload.profile).creating.contains(&f))
+}
+
+/// Draws the drill of a run.
+fn drill(workload: &Workload, faults: &[PlannedFault], rng: &mut Rng) -> Vec<NodeSpec> {
+    let (nodes, options) = (workload.target.serving(workload.nodes), &workload.target.options);
+    // Without faults, nothing may go wrong at the end either.
+    let wanted = workload.drill.unwrap_or(!workload.faults.is_empty());
+    let spare = match workload.profile.spare {
+        Some(spare) if wanted => spare(nodes, options),
+        None if workload.drill == Some(true) => NodeSpec::Minority.count(nodes),
+        Some(_) | None => 0,
+    };
+    // If the faults hit only certain nodes, those are the ones that may have stopped taking part.
+    if spare > 0 && workload.is_external && workload.sampling.drill_needs_victims() {
+        let rules: Vec<_> =
+            faults.iter().map(|it| it.fault.clone().victims_mut().copied()).collect();
+        let mut others: Vec<_> = (1..=nodes).map(NodeId).map(NodeSpec::Node).collect();
+        others.retain(|node| !rules.contains(&Some(*node)));
+        if (spare..nodes).contains(&(others.len() as u16)) {
+            rng.shuffle(&mut others);
+            others.truncate(spare.into());
+            return others;
+        }
+    }
+    let victims = if rng.chance(500_000) { NodeSpec::Leader } else { NodeSpec::One };
+    vec![victims; usize::from(spare)]
+}
+
+/// Draws the majorities of a tour. Each begins with the last node of the one before.
+fn tour(workload: &Workload, rng: &mut Rng) -> Vec<Vec<NodeId>> {
+    let nodes = workload.target.serving(workload.nodes);
+    let spare = workload.profile.spare.map(|spare| spare(nodes, &workload.target.options));
+    let any_majority_serves = spare.is_none_or(|spare| spare >= NodeSpec::Minority.count(nodes));
+    if !workload.tour || !any_majority_serves || (workload.swarm && !rng.chance(TOURS)) {
+        return Vec::new();
+    }
+    let mut ring: Vec<NodeId> = (1..=nodes).map(NodeId).collect();
+    rng.shuffle(&mut ring);
+    let size = usize::from(NodeSpec::Majority.count(nodes));
+    let majority = |turn| ring.iter().copied().cycle().skip(turn * (size - 1)).take(size).collect();
+    (0..=ring.len()).map(majority).collect()
+}
+
+/// Draws an item, with a probability in proportion to its weight.
+pub fn weighted<'a, T>(mix: &[(&'a T, u32)], rng: &mut Rng) -> &'a T {
+    let total: u64 = mix.iter().map(|(_, weight)| u64::from(*weight)).sum();
+    let mut left = rng.below(total);
+    for (operation, weight) in mix {
+        match left.checked_sub(u64::from(*weight)) {
+            None => return operation,
+            Some(rest) => left = rest,
+        }
+    }
+    unreachable!("a draw below the total weight lies within one of the weights")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{plan, saved_plan};
+    use crate::{Sampling, Workload, load};
+    use chaos_node::{Nanos, Value};
+    use chaos_plan::plan::Plan;
+    use std::collections::BTreeSet;
+
+    fn workload(text: &str) -> Workload {
+        load("w.yaml", text, &crate::test_targets()).unwrap_or_else(|mistake| panic!("{mistake}"))
+    }
+
+    fn first_plan(workload: &Workload, seed: u64) -> Plan {
+        plan(&Workload { sampling: Sampling::V1, ..workload.clone() }, seed)
+    }
+
+    #[test]
+    fn the_same_seed_gives_the_same_bytes() {
+        let workload = workload("target: raft");
+        let bytes = |seed| serde_json::to_string(&plan(&workload, seed)).unwrap();
+        assert_eq!(bytes(7), bytes(7));
+        assert_ne!(bytes(7), bytes(8));
+    }
+
+    #[test]
+    fn a_check_is_left_out_if_its_option_is_off() {
+        let leadership = |text: &str| {
+            let checks = plan(&workload(text), 7).checks;
+            checks.iter().any(|check| check.name() == "leadership")
+        };
+        // Otherwise seeds draw them.
+        let on = "target: { name: raft, options: { pre_vote: true, check_quorum: true } }";
+        assert!(leadership(on));
+        let off = &on.replace("pre_vote: true", "pre_vote: false");
+        assert!(!leadership(off));
+        assert!(leadership(&format!("{off}\nchecks: [leadership]")), "the workload asks for it");
+    }
+
+    #[test]
+    fn a_program_gets_only_the_options_that_the_workload_sets() {
+        let options = |target: &str| -> BTreeSet<String> {
+            let workload =
+                workload(&format!("target: {{ name: raft, options: {{ max_batch: 7 }}{target} }}"));
+            let plans = (0..32).map(|seed| plan(&workload, seed));
+            plans.flat_map(|plan| plan.target.options.0.into_keys()).collect()
+        };
+        assert!(options("").contains("batch_bytes"));
+        assert_eq!(options(", program: [./my-node]"), BTreeSet::from(["max_batch".to_owned()]));
+    }
+
+    #[test]
+    fn a_saved_seed_keeps_its_plan() {
+        let (same, other) =
+            (workload("target: raft\nfaults: [kill: {}]"), workload("target: raft"));
+        let differs = |seed: &u64| first_plan(&same, *seed) != plan(&same, *seed);
+        let seed = (0..20).find(differs).expect("the first rules had many fault-free runs");
+        for saved in [first_plan(&same, seed), plan(&same, seed)] {
+            assert_eq!(saved_plan(&other, seed, &saved.fingerprint()), None);
+            assert_eq!(saved_plan(&same, seed, &saved.fingerprint()), Some(saved));
+        }
+    }
+
+    #[test]
+    fn a_plan_survives_its_file() {
+        let plan = plan(&workload("target: raft"), 7);
+        let text = serde_json::to_string(&plan).unwrap();
+        assert_eq!(serde_json::from_str::<Plan>(&text).unwrap(), plan);
+    }
+
+    #[test]
+    fn faults_end_with_the_duration_and_are_in_order() {
+        let workload = workload("target: raft\nswarm: false");
+        for seed in 0..50 {
+            let plan = plan(&workload, seed);
+            assert!(plan.faults.iter().all(|fault| fault.at + fault.lasts <= plan.duration));
+            assert!(plan.faults.is_sorted_by_key(|fault| fault.at));
+            assert!(!plan.faults.is_empty());
+        }
+    }
+
+    #[test]
+    fn no_fault_strikes_in_the_calm_time() {
+        let workload = workload("target: raft\nduration: 3s\ncalm: 1s\nswarm: false");
+        let plan = plan(&workload, 1);
+        let end = Nanos::from_secs(2);
+        assert!(plan.faults.iter().all(|fault| fault.at + fault.lasts <= end));
+        assert!(!plan.faults.is_empty());
+        assert!(plan.clients.iter().flat_map(|c| &c.operations).any(|op| op.at > end));
+    }
+
+    #[test]
+    fn removing_a_fault_changes_no_operation() {
+        let with = plan(&workload("target: raft"), 3);
+        let without = plan(&workload("target: raft\nfaults: []"), 3);
+        assert_eq!(with.clients, without.clients);
+        assert!(without.faults.is_empty());
+    }
+
+    #[test]
+    fn a_swarm_turns_each_kind_on_and_off() {
+        let workload = workload("target: raft");
+        let kinds = |seed| -> BTreeSet<&str> {
+            plan(&workload, seed).faults.iter().map(|fault| fault.fault.kind()).collect()
+        };
+        let all: Vec<_> = (0..100).map(kinds).collect();
+        for kind in ["kill", "pause", "partition", "links"] {
+            let on = all.iter().filter(|kinds| kinds.contains(kind)).count();
+            assert!((30..=80).contains(&on), "{kind} is on in {on} of 100 runs");
+        }
+    }
+
+    #[test]
+    fn clients_work_at_the_stated_rate() {
+        let plan = plan(&workload("target: raft\nrate: 200/s\nduration: 10s"), 1);
+        let count: usize = plan.clients.iter().map(|client| client.operations.len()).sum();
+        assert!((1_800..=2_200).contains(&count), "{count}");
+        assert!(plan.clients.iter().all(|c| c.operations.is_sorted_by_key(|op| op.at)));
+        assert!(
+            plan.clients.iter().flat_map(|c| &c.operations).all(|op| op.at < Nanos::from_secs(10))
+        );
+    }
+
+    #[test]
+    fn hot_keys_move_from_the_first_keys_to_the_last() {
+        let text = "target: raft\nclients: 1\nkeys: 12\nhot_keys: 3\nduration: 10s";
+        let plan = plan(&workload(text), 1);
+        for second in 0..10 {
+            let during = Nanos::from_secs(second)..Nanos::from_secs(second + 1);
+            let operations = plan.clients[0].operations.iter().filter(|it| during.contains(&it.at));
+            let used: BTreeSet<_> = operations.map(|it| it.op.key.clone()).collect();
+            let hot = (second + 1..=second + 3).map(|number| Value::Text(format!("k{number}")));
+            assert_eq!(used, hot.collect());
+        }
+        assert_eq!(plan.final_reads.len(), 12);
+    }
+
+    #[test]
+    fn hot_keys_change_nothing_if_all_keys_are_hot() {
+        assert_eq!(plans(&format!("{SWARM}hot_keys: 9")), plans(SWARM));
+    }
+
+    const SWARM: &str = "\
+target: { name: raft, options: { pre_vote: [true, false], snapshot_every: 7 } }
+nodes: [3, 5]
+clients: [2, 4]
+keys: [1, 9]
+rate: [50/s, 100/s]
+operations: [{ get: 1 }, { put: 1, append: 2 }]
+";
+
+    fn plans(text: &str) -> Vec<Plan> {
+        let workload = workload(text);
+        (0..64).map(|seed| plan(&workload, seed)).collect()
+    }
+
+    fn seen<T: Ord>(of: impl Fn(&Plan) -> T) -> BTreeSet<T> {
+        plans(SWARM).iter().map(of).collect()
+    }
+
+    #[test]
+    fn each_seed_draws_one_value_of_each_list() {
+        assert_eq!(seen(|plan| plan.nodes), BTreeSet::from([3, 5]));
+        assert_eq!(seen(|plan| plan.clients.len()), BTreeSet::from([2, 4]));
+        assert_eq!(seen(|plan| plan.final_reads.len()), BTreeSet::from([1, 9]));
+        let option =
+            |name: &'static str| move |plan: &Plan| plan.target.options.0[name].to_string();
+        assert_eq!(seen(option("pre_vote")).len(), 2);
+        assert_eq!(seen(option("snapshot_every")).len(), 1);
+        assert_eq!(seen(|plan| (plan.nodes, plan.clients.len(), plan.final_reads.len())).len(), 8);
+    }
+
+    #[test]
+    fn seeds_draw_the_options_that_the_file_leaves_open() {
+        let seen = |text: &str, name: &str| -> BTreeSet<Option<Value>> {
+            plans(text).iter().map(|plan| plan.target.options.0.get(name).cloned()).collect()
+        };
+        let open = seen("target: raft", "vote_file");
+        assert!(open.contains(&None) && open.len() > 1, "{open:?}");
+        let set = "target: { name: raft, options: { vote_file: 7 } }";
+        assert_eq!(seen(set, "vote_file"), BTreeSet::from([Some(Value::Int(7))]));
+        for fixed in ["target: raft\nswarm: false", "target: raft\nsteps: [heal]"] {
+            assert_eq!(seen(fixed, "vote_file"), BTreeSet::from([None]));
+        }
+    }
+
+    #[test]
+    fn a_run_has_the_operations_of_one_choice() {
+        for plan in plans(SWARM) {
+            let operations = plan.clients.iter().flat_map(|client| &client.operations);
+            let kinds: BTreeSet<&str> = operations.map(|operation| &*operation.op.f).collect();
+            assert!(!kinds.contains("get") || kinds.len() == 1, "{kinds:?}");
+        }
+    }
+
+    #[test]
+    fn a_list_of_one_value_is_that_value() {
+        let one = "target: { name: raft, options: { pre_vote: false } }\nnodes: 3\nkeys: 2\n";
+        let listed =
+            "target: { name: raft, options: { pre_vote: [false] } }\nnodes: [3]\nkeys: [2]\n";
+        assert_eq!(plans(one), plans(listed));
+        let value = &plans(listed)[0].target.options.0["pre_vote"];
+        assert_eq!(*value, Value::Bool(false));
+    }
+}

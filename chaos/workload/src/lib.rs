@@ -1,0 +1,236 @@
+//! Workloads, and the plans that seeds make of them.
+//!
+//! To follow a key of a workload file, read these in order:
+//!
+//! 1. `file.rs` declares the key in `File`, whose documentation is the schema, and `loader.rs` checks its value.
+//!    Every mistake has its place in the file. Faults have their own keys: see [`chaos_plan::faults`]. So have
+//!    `steps` (`script.rs`) and the target (`target.rs`).
+//! 2. A [`Workload`] is the result. It is valid.
+//! 3. `draw.rs` makes a [`Plan`](chaos_plan::plan::Plan) of it and a seed.
+//!
+//! Nothing here is a stable API.
+
+#![allow(unreachable_pub, reason = "`pub` says what a module offers to the others")]
+#![allow(missing_docs, reason = "only the other crates of chaos use it")]
+
+mod baseline;
+mod checks;
+mod commands;
+mod defaults;
+pub mod draw;
+mod file;
+mod loader;
+mod long_fault;
+pub mod operations;
+mod own;
+mod recovery;
+mod sampling;
+mod script;
+mod strikes;
+mod target;
+#[cfg(test)]
+mod tests;
+mod unchecked;
+mod variants;
+
+pub use baseline::VALUES_PER_OPERATION;
+pub use chaos_plan::notation::did_you_mean;
+pub use chaos_plan::validation::MAX_DURATION;
+pub use commands::TemplateFile;
+pub use file::schema;
+pub use loader::MOST_OPERATIONS;
+pub use loader::load;
+pub use long_fault::longest_timeout;
+pub use sampling::Sampling;
+pub use script::steps_of;
+pub use unchecked::{possible_gaps, unchecked};
+pub use variants::Variant;
+
+use chaos_check::finding::Id;
+use chaos_network::LinkParams;
+use chaos_node::{Nanos, NodeId, Operation, Profile};
+use chaos_plan::diagnostic::Diagnostic;
+use chaos_plan::faults::Source;
+use chaos_plan::plan::{
+    Invariant, LoggedCrashes, Overtime, Property, Refusals, TargetPlan, Timeouts,
+};
+use chaos_plan::targets::OptionValues;
+use script::Part;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// A valid workload.
+#[derive(Clone, Debug)]
+pub struct Workload {
+    pub name: String,
+    /// One line; may be empty.
+    pub about: String,
+    pub target: TargetPlan,
+    pub nodes: u16,
+    /// The number of clients that work at once. May be 0 if there is a script. Without a client API they run test commands.
+    pub clients: u16,
+    /// Whether the workload leaves `clients` to chaos.
+    pub has_default_clients: bool,
+    /// For how long clients work and faults strike.
+    pub duration: Nanos,
+    /// Whether the workload leaves `duration` to chaos, which then extends runs with a long fault.
+    pub has_default_duration: bool,
+    /// An upper bound of the system's timeouts, if its options may not state them.
+    pub assumed_timeout: Option<Nanos>,
+    pub sampling: Sampling,
+    /// The mean time between the starts of two operations, over all clients.
+    pub every: Nanos,
+    /// Whether the workload leaves `rate` to chaos.
+    pub has_default_rate: bool,
+    /// The number of keys.
+    pub keys: u16,
+    /// Whether the workload leaves `keys` to chaos.
+    pub has_default_keys: bool,
+    /// The number of further keys, which are seldom overwritten. Each run samples it.
+    pub cold_keys: u16,
+    /// How many of them clients use at a time, unless they use all.
+    pub hot_keys: Option<u16>,
+    /// The operations of clients.
+    pub operations: Mix,
+    /// The target's defaults.
+    pub profile: Profile,
+    pub timeouts: Timeouts,
+    pub retries: u32,
+    /// In bytes. None if the workload leaves it to the search.
+    pub max_value_size: Option<u32>,
+    pub sticky: bool,
+    /// Whether threads are preempted between instructions.
+    pub preemption: bool,
+    /// The commands of its test templates. The caller finds them, because they may be in images.
+    pub templates: Vec<TemplateFile>,
+    /// The links between nodes when nothing is wrong.
+    pub network: LinkParams,
+    /// The faults. Empty if there is a script.
+    pub faults: Vec<Source>,
+    /// Whether the workload has neither `faults` nor `default_faults`.
+    pub has_default_faults: bool,
+    pub script: Vec<Part>,
+    /// Whether each seed draws which of the faults are on, and how hard they strike.
+    pub swarm: bool,
+    /// Whether runs end with a drill. If the file does not say, the target's promise decides.
+    pub drill: Option<bool>,
+    /// Whether some runs end with a tour instead.
+    pub tour: bool,
+    /// The last part of the duration, in which no fault strikes.
+    pub calm: Nanos,
+    /// The operation that reads a key, and shows that the cluster serves.
+    pub read: &'static Operation,
+    /// How soon after the last fault the cluster must serve again.
+    pub recovery: Nanos,
+    /// The longest start that a health check allows, unless the file states `recovery`. The caller finds it, because
+    /// images have health checks, too.
+    pub startup: Option<Nanos>,
+    pub overtime: Option<Overtime>,
+    /// Whether its nodes are programs that were not written for chaos.
+    pub is_external: bool,
+    /// How long after the last fault elections may go on.
+    pub settle: Nanos,
+    /// The protocol's own default, which replaces a shorter one. None if the file states `settle`.
+    pub default_settle: Option<Nanos>,
+    /// How long a lock is held without a renewal, if it expires.
+    pub lease: Option<Nanos>,
+    pub allowed_loss: Option<chaos_plan::plan::AllowedLoss>,
+    /// How soon a connected majority must have a leader while faults last, if the file says so.
+    pub failover: Option<Nanos>,
+    pub leader_changes: Option<u32>,
+    pub messages_per_operation: Option<u32>,
+    pub logged_crashes: LoggedCrashes,
+    pub invariants: Vec<Invariant>,
+    pub refusals: Refusals,
+    /// The known weakness that the workload demonstrates.
+    pub expect: Option<Property>,
+    /// The codes of the warnings that it allows.
+    pub allowed_warnings: BTreeSet<String>,
+    /// The findings in `accept`, with their reasons.
+    pub accepted: std::collections::BTreeMap<Id, String>,
+    /// What the caller has found out about it since it was loaded.
+    pub diagnostics: BTreeSet<Diagnostic>,
+    /// The name of the sequential specification.
+    pub model: String,
+    pub checks: Vec<Property>,
+    /// Those that the file names in `checks`.
+    pub requested: Vec<Property>,
+    /// Checks that a run leaves out if this option of the target is false.
+    pub conditions: Vec<(Property, &'static str)>,
+    pub choices: Choices,
+    /// The target's settings that are not in the file, with values that seeds draw instead of the
+    /// defaults.
+    pub variety: OptionValues,
+    /// See [`chaos_node::Target::slow_variety`].
+    pub slow_variety: &'static [(&'static [&'static str], Nanos)],
+    /// Each seed samples one of them. Empty if the file has none.
+    pub variants: Arc<[Variant]>,
+}
+
+/// Operations with their weights. At least one weight is not 0.
+pub type Mix = Vec<(&'static Operation, u32)>;
+
+/// The settings with a list of values in the file. Each seed draws one value of each list. The fields
+/// of the [`Workload`] hold the first values.
+///
+/// A bug that three nodes with short timeouts show within a second may never show with five patient
+/// ones, or the other way round. So a campaign can try many configurations (Groce et al., *Swarm
+/// Testing*, ISSTA 2012).
+#[derive(Clone, Debug, Default)]
+pub struct Choices {
+    pub nodes: Vec<u16>,
+    pub clients: Vec<u16>,
+    pub keys: Vec<u16>,
+    pub every: Vec<Nanos>,
+    pub operations: Vec<Mix>,
+    /// The target's settings.
+    pub options: OptionValues,
+}
+
+impl Workload {
+    /// The names of the faults that may strike, for the start of a campaign.
+    pub fn fault_names(&self) -> BTreeSet<String> {
+        match self.script.is_empty() {
+            true => self.sources().map(|source| source.kind.to_owned()).collect(),
+            false => BTreeSet::from(["those in `steps`".to_owned()]),
+        }
+    }
+
+    /// Whether unmodified programs get some of its faults only in exact runs, and it is about those.
+    pub fn needs_exact(&self) -> bool {
+        self.sources().any(|source| source.draw.needs_exact)
+    }
+
+    /// Whether its faults may pause the nodes that clients talk to.
+    pub fn pauses_replicas(&self) -> bool {
+        let name = chaos_plan::faults::pause::KIND.name;
+        self.sources().any(|source| source.kind == name)
+            && self.target.server.as_ref().is_none_or(|server| server.exposes(NodeId(1), name))
+    }
+
+    /// The faults of all its runs.
+    pub(crate) fn sources(&self) -> impl Iterator<Item = &Source> {
+        let own = self.faults.iter().filter(|_| self.variants.is_empty());
+        own.chain(self.variants.iter().flat_map(Variant::faults))
+            .chain(script::sources(&self.script))
+    }
+
+    /// All numbers of nodes that its runs may have.
+    pub fn sizes(&self) -> Vec<u16> {
+        if !self.variants.is_empty() {
+            let sizes: BTreeSet<u16> = self.variants.iter().flat_map(Variant::sizes).collect();
+            return sizes.into_iter().collect();
+        }
+        match self.choices.nodes.is_empty() {
+            true => vec![self.nodes],
+            false => self.choices.nodes.clone(),
+        }
+    }
+}
+
+#[cfg(test)]
+fn test_targets() -> chaos_plan::targets::Targets {
+    let own: [&'static dyn chaos_node::Target; 4] =
+        [&chaos_raft::Raft, &chaos_bully::Bully, &chaos_ring::Ring, &chaos_gfs_lease::Gfs];
+    chaos_plan::targets::Targets::none().with(&own)
+}

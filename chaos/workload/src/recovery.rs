@@ -1,0 +1,45 @@
+//! Resolves the key `recovery` into the values that depend on it.
+
+use super::defaults::Defaults;
+use super::file::File;
+use chaos_check::check::PropertyExt;
+use chaos_node::Nanos;
+use chaos_plan::notation::units::Time;
+use chaos_plan::plan::{Overtime, TargetPlan};
+
+pub(super) struct RecoveryTimes {
+    /// A slower recovery is late. That is a violation only if the overtime has a deadline, or there is none.
+    pub usual: Nanos,
+    pub overtime: Option<Overtime>,
+    /// The longest timeout that the system may have, which long faults outlast.
+    pub assumed_timeout: Option<Nanos>,
+    /// What the health checks of containers add. None if the user has stated a deadline.
+    pub startup: Option<Nanos>,
+}
+
+impl RecoveryTimes {
+    pub(super) fn of(
+        file: &File,
+        defaults: &Defaults,
+        target: &TargetPlan,
+        is_external: bool,
+    ) -> RecoveryTimes {
+        let (usual, has_deadline) =
+            (file.recovery.map_or(defaults.recovery, |Time(time)| time), file.recovery.is_some());
+        let expects_lateness =
+            file.expect.as_ref().is_some_and(|property| property.value.definition().timed);
+        // chaos knows the timeouts of the protocols that it hosts.
+        let may_be_slow = target.server.is_some() || (is_external && !has_deadline);
+        RecoveryTimes {
+            usual,
+            overtime: (may_be_slow && !target.is_test() && !expects_lateness)
+                .then_some(Overtime { limit: Overtime::LIMIT, has_deadline }),
+            assumed_timeout: match defaults.timeout {
+                Some(timeout) if usual == defaults.recovery => Some(timeout),
+                // A system that recovers within some time has no longer timeout.
+                _ => (is_external || usual > Defaults::USUAL.recovery).then_some(usual),
+            },
+            startup: (!has_deadline).then_some(Nanos::ZERO),
+        }
+    }
+}

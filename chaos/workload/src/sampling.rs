@@ -1,0 +1,128 @@
+//! The rules by which each release has turned seeds into plans.
+//!
+//! Campaigns and `regressions.jsonl` store seeds, so the rules of every release stay available. No other module names a
+//! version: it asks whether the rules have a feature.
+
+use super::{Workload, draw};
+use chaos_plan::plan::Plan;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Sampling {
+    V1,
+    V2,
+    V3,
+    V4,
+    V5,
+    V6,
+}
+
+impl Sampling {
+    pub const CURRENT: Sampling = Sampling::V6;
+    /// Those whose seeds may have other plans. V6 has changed only the search.
+    const OLDER: [Sampling; 4] = [Sampling::V4, Sampling::V3, Sampling::V2, Sampling::V1];
+
+    /// For stored data that names none.
+    pub fn first() -> Sampling {
+        Sampling::V1
+    }
+
+    pub fn is_first(&self) -> bool {
+        *self == Sampling::V1
+    }
+
+    /// Whether victims are eligible, and at most one run in ten is fault-free.
+    pub(super) fn ensures_faults(self) -> bool {
+        self >= Sampling::V2
+    }
+
+    pub(super) fn has_long_faults(self) -> bool {
+        self >= Sampling::V2
+    }
+
+    pub(super) fn has_stale_comparisons(self) -> bool {
+        self >= Sampling::V2
+    }
+
+    pub(super) fn has_compose_faults(self) -> bool {
+        self >= Sampling::V3
+    }
+
+    pub fn has_truncated_responses(self) -> bool {
+        self >= Sampling::V4
+    }
+
+    pub(super) fn has_medium_faults(self) -> bool {
+        self >= Sampling::V4
+    }
+
+    /// Whether runs vary their keys, and clients slow down in long faults.
+    pub(super) fn varies_load(self) -> bool {
+        self >= Sampling::V4
+    }
+
+    /// Whether the drill leaves the nodes alive that faults name.
+    pub(super) fn drill_needs_victims(self) -> bool {
+        self >= Sampling::V4
+    }
+
+    /// Whether sampled options that slow a recovery down extend its deadline.
+    pub(super) fn allows_for_slow_options(self) -> bool {
+        self >= Sampling::V5
+    }
+
+    /// Whether the defaults have the checks of locks and transfers, keys that stay undecided, and a protocol's own `settle`.
+    pub(super) fn has_final_checks(self) -> bool {
+        self >= Sampling::V5
+    }
+
+    /// Whether faults only wait for events that the user's server can report.
+    pub(super) fn awaits_possible_events(self) -> bool {
+        self >= Sampling::V5
+    }
+
+    pub(super) fn polls_once(self) -> bool {
+        self >= Sampling::V5
+    }
+
+    pub(super) fn has_silent_drills(self) -> bool {
+        self >= Sampling::V5
+    }
+
+    pub(super) fn reads_in_transactions(self) -> bool {
+        self >= Sampling::V5
+    }
+
+    /// Whether the search has churn, crash loops, resets in its sweep, and patterns in the simulator.
+    pub fn has_churn(self) -> bool {
+        self >= Sampling::V5
+    }
+
+    /// Whether exact campaigns work through a list of situations.
+    pub fn has_list(self) -> bool {
+        self >= Sampling::V6
+    }
+
+    /// Whether a campaign has patterns, and outages of minutes.
+    pub fn has_patterns(self) -> bool {
+        self >= Sampling::V4
+    }
+}
+
+/// The plan of a seed that was saved with this fingerprint. None if the workload has changed.
+pub fn saved_plan(workload: &Workload, seed: u64, fingerprint: &str) -> Option<Plan> {
+    possible_plans(workload, seed).find(|plan| plan.fingerprint() == fingerprint)
+}
+
+/// The plans that a saved seed may have had: by the rules of each release, and before variants were added.
+pub fn possible_plans(workload: &Workload, seed: u64) -> impl Iterator<Item = Plan> {
+    let plain = Workload { variants: Arc::default(), ..workload.clone() };
+    let both = [workload.clone(), plain].into_iter();
+    let rules = |workload: Workload| {
+        let all = [workload.sampling].into_iter().chain(Sampling::OLDER);
+        all.map(move |sampling| Workload { sampling, ..workload.clone() })
+    };
+    both.flat_map(rules).map(move |workload| draw::plan(&workload, seed))
+}

@@ -1,0 +1,272 @@
+//! The steps as a workload file has them. Their documentation is the schema.
+
+use chaos_node::Value;
+use chaos_plan::faults::FaultFile;
+use chaos_plan::notation::units::{Percent, Time};
+use chaos_plan::notation::{LinksFile, Spanned};
+use chaos_plan::plan::script::NodeRef;
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+/// Steps as written in the file.
+pub type Steps = Vec<Spanned<StepFile>>;
+
+/// A step of a script.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum StepFile {
+    /// Injects any fault once. It stays for its `lasts`, or else until `end` or the end of the script.
+    Inject(Box<InjectFile>),
+    /// As soon as a node reaches an I/O point, the script skips to its next `inject`. Only in exact runs.
+    Watch(WatchFile),
+    /// Ends the fault of the step that has this name in `as`.
+    End(#[schemars(with = "String")] Spanned<String>),
+    /// Sends one operation, and waits until it is over, with what a client does after it, such as holding and releasing a lock.
+    Send(Box<SendFile>),
+    /// Waits for a reaction of the system.
+    Await(AwaitFile),
+    /// Expects that there is a leader that reaches a majority, or soon will be.
+    AwaitLeader(AwaitLeaderFile),
+    /// Expects that no node becomes leader during this time.
+    NoLeader(Time),
+    /// Expects that no node enters a newer term during this time.
+    SameTerm(Time),
+    /// Expects that these nodes stop leading within a time.
+    StepsDown(StepsDownFile),
+    /// Isolates each of the nodes from all others.
+    Cut(NamedNodesFile),
+    /// Separates these nodes from the others.
+    Split(NamedNodesFile),
+    /// Takes back each `cut` of the nodes.
+    Reconnect(NodesFile),
+    /// Ends all faults, except those that keep a node down.
+    Heal,
+    /// Kills these nodes. They lose what they had not synced.
+    Kill(NamedNodesFile),
+    /// Starts the nodes that are down, on their disks.
+    Start(NodesFile),
+    /// Starts one node if fewer than a majority are up.
+    KeepMajority,
+    /// Makes all links between nodes worse.
+    Links(LinksFile),
+    /// Submits writes of new values, all at once, each by a client of its own.
+    Submit(SubmitFile),
+    /// Expects that everything in the last `submit` is acknowledged within this time.
+    Committed(Time),
+    /// Expects that no new entry is committed during this time.
+    NoCommit(Time),
+    /// Expects that within this time all nodes that are up and reach a majority have applied every
+    /// committed entry.
+    Agree(Time),
+    /// Waits.
+    Wait(Time),
+    /// Waits for a random time.
+    WaitBetween(BetweenFile),
+    /// Starts to count messages and bytes.
+    Count,
+    /// Expects at most so many messages between nodes since `count`. Only for nodes written for chaos.
+    Messages(MostFile),
+    /// Expects at most so many bytes between nodes since `count`. Only for nodes written for chaos.
+    Bytes(MostFile),
+    /// Expects at most so many entries in the log of each node that is up.
+    Log(MostFile),
+    /// Repeats steps.
+    Repeat(RepeatFile),
+    /// Does steps in some runs or repetitions, which each seed samples.
+    Maybe(MaybeFile),
+}
+
+/// A fault to inject.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct InjectFile {
+    /// An entry as in `faults`, without `every` and `when`, such as `{ pause: {} }`.
+    pub(super) fault: Spanned<FaultFile>,
+    /// Its victims, instead of those of the fault. If no node reports that it leads, `leader` is the one that
+    /// acknowledged the last write, or else any.
+    #[serde(default)]
+    pub(super) nodes: Vec<Spanned<NodeRef>>,
+    /// Nodes that are spared. Without `nodes`, all others are victims.
+    #[serde(default)]
+    pub(super) not: Vec<Spanned<NodeRef>>,
+    /// Fixes its random choices, such as what a power cut loses. By default they differ in each run.
+    pub(super) seed: Option<u64>,
+    /// A name by which later steps can refer to the fault and its victims.
+    #[serde(rename = "as")]
+    #[schemars(with = "Option<String>")]
+    pub(super) name: Option<Spanned<NodeRef>>,
+}
+
+/// An I/O point to watch for.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct WatchFile {
+    /// Two consecutive operations of a thread, as a counterexample prints them: `sync:log.#>rename:log.#`.
+    #[schemars(with = "String")]
+    pub(super) point: Spanned<String>,
+    /// The nodes to watch: all by default. If the `inject` has the same `nodes`, it hits the one that reached the point.
+    #[serde(default)]
+    pub(super) nodes: Vec<Spanned<NodeRef>>,
+    /// Nodes that are not watched.
+    #[serde(default)]
+    pub(super) not: Vec<Spanned<NodeRef>>,
+}
+
+/// An operation to send.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SendFile {
+    /// An operation of the client API, such as `put`.
+    #[schemars(with = "String")]
+    pub(super) op: Spanned<String>,
+    /// Its key: k1, k2 and so on. The default is k1.
+    #[schemars(with = "Option<String>")]
+    pub(super) key: Option<Spanned<String>>,
+    /// Its argument, in the form that histories have, such as `"7"`. By default each time a new one.
+    #[schemars(with = "Option<serde_json::Value>")]
+    pub(super) value: Option<Spanned<Value>>,
+    /// The only node that is asked. By default the client tries all nodes, the leader first.
+    pub(super) to: Option<Spanned<NodeRef>>,
+    /// Nodes that are not asked.
+    #[serde(default)]
+    pub(super) not: Vec<Spanned<NodeRef>>,
+    /// For so long a read that fails is repeated, and a write that certainly had no effect: 10s by default, and 0s with `to`.
+    pub(super) within: Option<Time>,
+    /// With false, the next step begins while the operation is under way, and it is not repeated.
+    pub(super) wait: Option<bool>,
+}
+
+/// A reaction to wait for.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AwaitFile {
+    /// What must happen.
+    #[serde(rename = "for")]
+    pub(super) condition: Spanned<ConditionFile>,
+    /// How many `operations` or `writes`: 1 by default.
+    #[schemars(with = "Option<u32>")]
+    pub(super) count: Option<Spanned<u64>>,
+    /// The nodes that count: all by default.
+    #[serde(default)]
+    pub(super) nodes: Vec<Spanned<NodeRef>>,
+    /// Nodes that do not count.
+    #[serde(default)]
+    pub(super) not: Vec<Spanned<NodeRef>>,
+    /// The longest time that it may take.
+    pub(super) within: Time,
+    /// Whether the script continues when that time is over. By default it fails.
+    #[serde(default)]
+    pub(super) optional: bool,
+}
+
+/// A reaction of the system.
+#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum ConditionFile {
+    /// One of the nodes leads. Without a `leader` pattern, it acknowledges a write of the `clients`.
+    Leader,
+    /// New operations of the `clients` succeed at the nodes.
+    Operations,
+    /// The nodes acknowledge new writes of the `clients`.
+    Writes,
+    /// Each of the nodes runs, and listens on a TCP port.
+    Listening,
+}
+
+/// The expected leader.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AwaitLeaderFile {
+    /// The longest time that it may take.
+    pub(super) within: Time,
+    /// Nodes that do not count as leaders.
+    #[serde(default)]
+    pub(super) not: Vec<Spanned<NodeRef>>,
+    /// A name by which later steps can refer to the leader.
+    #[serde(rename = "as")]
+    #[schemars(with = "Option<String>")]
+    pub(super) name: Option<Spanned<NodeRef>>,
+}
+
+/// The nodes that must stop leading.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct StepsDownFile {
+    /// The nodes.
+    pub(super) nodes: Vec<Spanned<NodeRef>>,
+    /// The longest time that it may take.
+    pub(super) within: Time,
+}
+
+/// Nodes that can get a name.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NamedNodesFile {
+    /// The nodes.
+    pub(super) nodes: Vec<Spanned<NodeRef>>,
+    /// A name by which later steps can refer to these nodes.
+    #[serde(rename = "as")]
+    #[schemars(with = "Option<String>")]
+    pub(super) name: Option<Spanned<NodeRef>>,
+}
+
+/// Nodes.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NodesFile {
+    /// The nodes.
+    pub(super) nodes: Vec<Spanned<NodeRef>>,
+}
+
+/// Operations to submit.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SubmitFile {
+    /// The number of operations: 1 to 1000.
+    #[schemars(with = "u16", range(min = 1, max = 1000))]
+    pub(super) count: Spanned<u64>,
+    /// The only node that is asked. By default clients try all nodes.
+    pub(super) to: Option<Spanned<NodeRef>>,
+    /// The least length of each value: 0 by default, 100000 at most.
+    #[schemars(with = "Option<u32>", range(max = 100_000))]
+    pub(super) bytes: Option<Spanned<u64>>,
+}
+
+/// A range of times.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct BetweenFile {
+    /// The shortest time.
+    pub(super) least: Time,
+    /// The longest time.
+    pub(super) most: Spanned<Time>,
+}
+
+/// A limit.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MostFile {
+    /// The limit.
+    pub(super) most: u64,
+}
+
+/// Steps to repeat.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RepeatFile {
+    /// How often: 1 to 10000 times.
+    #[schemars(with = "u16", range(min = 1, max = 10000))]
+    pub(super) times: Spanned<u64>,
+    /// The steps.
+    pub(super) steps: Steps,
+}
+
+/// Steps that may happen.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MaybeFile {
+    /// The probability.
+    pub(super) chance: Percent,
+    /// The steps.
+    pub(super) steps: Steps,
+}

@@ -1,0 +1,151 @@
+//! Scripts: the `steps` of a workload say what happens one after the other, and what must be seen.
+//!
+//! A step has three forms. In the file it is a `StepFile`, whose documentation is the schema. In a
+//! [`Workload`] it is a [`Part`], which may leave something for the seed to draw. In a plan it is a plain
+//! [`ScriptStep`] with the line on which it was written. [`chaos_run::nemesis::Script`] plays it.
+
+mod file;
+mod reader;
+mod send;
+mod writer;
+
+pub(super) use file::Steps;
+pub(super) use reader::read;
+pub(super) use send::{ClientApi, Numbers, add_keys};
+pub use writer::steps_of;
+
+use super::Workload;
+use chaos_node::{Nanos, Op, Rng, Value, Values};
+use chaos_plan::faults::Source;
+use chaos_plan::plan::script::{Act, NodeRef, ScriptStep, Selection};
+
+/// A part of a script in a workload.
+#[derive(Clone, Debug)]
+pub enum Part {
+    Step(ScriptStep),
+    /// Injects a fault whose form the seed samples.
+    Inject {
+        line: u64,
+        source: Source,
+        seed: Option<u64>,
+        on: Option<Selection>,
+        name: Option<String>,
+    },
+    Send {
+        line: u64,
+        request: send::Request,
+        to: Selection,
+        within: Nanos,
+        waits: bool,
+    },
+    /// Waits for a random time.
+    Wait {
+        line: u64,
+        least: Nanos,
+        most: Nanos,
+    },
+    /// Submits `count` writes of new values, each of `bytes` bytes or more.
+    Submit {
+        line: u64,
+        /// The operation that writes.
+        f: &'static str,
+        to: Option<NodeRef>,
+        count: u16,
+        bytes: u32,
+    },
+    Repeat {
+        times: u16,
+        parts: Vec<Part>,
+    },
+    /// Happens with this probability.
+    Maybe {
+        chance: u32,
+        parts: Vec<Part>,
+    },
+}
+
+/// The faults of all `inject` steps.
+pub(super) fn sources(parts: &[Part]) -> Vec<&Source> {
+    let mut all = Vec::new();
+    for part in parts {
+        match part {
+            Part::Inject { source, .. } => all.push(source),
+            Part::Repeat { parts, .. } | Part::Maybe { parts, .. } => all.extend(sources(parts)),
+            Part::Step(_) | Part::Send { .. } | Part::Wait { .. } | Part::Submit { .. } => {}
+        }
+    }
+    all
+}
+
+/// The steps of a seed.
+pub(super) fn unroll(workload: &Workload, rng: &mut Rng) -> Vec<ScriptStep> {
+    let values = Values::new(workload.nodes, workload.keys)
+        .above(Numbers::of(&workload.script).highest_stated);
+    let keys = values.keys().collect();
+    let mut unrolled = Unrolled { workload, keys, values, steps: Vec::new(), written: 0 };
+    unrolled.all(&workload.script, rng);
+    unrolled.steps
+}
+
+struct Unrolled<'a> {
+    workload: &'a Workload,
+    values: Values,
+    keys: Vec<Value>,
+    steps: Vec<ScriptStep>,
+    written: usize,
+}
+
+impl Unrolled<'_> {
+    fn all(&mut self, parts: &[Part], rng: &mut Rng) {
+        for part in parts {
+            self.one(part, rng);
+        }
+    }
+
+    fn one(&mut self, part: &Part, rng: &mut Rng) {
+        match part {
+            Part::Step(step) => self.steps.push(step.clone()),
+            Part::Inject { line, source, seed, on, name } => {
+                let act = Act::Inject {
+                    fault: source.draw.fault(rng),
+                    draw: seed.unwrap_or_else(|| rng.next_u64()),
+                    on: on.clone(),
+                    lasts: (!source.has_default_length).then_some(source.lasts),
+                    name: name.clone(),
+                };
+                self.steps.push(ScriptStep::new(*line, act));
+            }
+            Part::Send { line, request, to, within, waits } => {
+                let send::Request { operation, key, value } = request.clone();
+                let value = value.unwrap_or_else(|| (operation.argument)(&mut self.values, rng));
+                let op = Op { f: operation.f.to_owned(), key, value };
+                let act =
+                    Act::send(op, self.workload.sends_once(operation), to.clone(), *within, *waits);
+                self.steps.push(ScriptStep::new(*line, act));
+            }
+            Part::Wait { line, least, most } => {
+                let time = rng.time(*least..=*most);
+                self.steps.push(ScriptStep::new(*line, Act::Wait { time }));
+            }
+            Part::Submit { line, f, to, count, bytes } => {
+                let operations = (0..*count).map(|_| self.write(f, *bytes as usize)).collect();
+                let act = Act::Submit { to: to.clone(), operations };
+                self.steps.push(ScriptStep::new(*line, act));
+            }
+            Part::Repeat { times, parts } => (0..*times).for_each(|_| self.all(parts, rng)),
+            Part::Maybe { chance, parts } => {
+                if rng.chance(*chance) {
+                    self.all(parts, rng);
+                }
+            }
+        }
+    }
+
+    /// A write of a new value, to each key in turn.
+    fn write(&mut self, f: &str, width: usize) -> Op {
+        let key = self.keys[self.written % self.keys.len()].clone();
+        self.written += 1;
+        let value = Value::Text(format!("{:0>width$}", format!("s{}", self.written)));
+        Op { f: f.to_owned(), key, value }
+    }
+}
