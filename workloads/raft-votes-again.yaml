@@ -6,6 +6,7 @@
 #     chaos run workloads/raft-votes-again.yaml -n 1000 --sim
 #
 about: leaders are elected quickly although most messages are lost, because votes are repeated
+modes: [sim]
 target: { name: raft, options: { pre_vote: false, election_timeout: 400ms, heartbeat: 10ms } }
 nodes: 3
 duration: 36s

@@ -39,10 +39,11 @@ pub use {
     chaos_client as client,
     chaos_network::{self as network, clock},
     chaos_plan::{
-        crash_reports, diagnostic, election, facts, faults, interrupt, notation, plan,
-        secret_names, secrets, stack_trace, targets, text,
+        crash_reports, diagnostic, election, facts, faults, interrupt, notation, plan, stack_trace,
+        targets, vocabulary,
     },
     chaos_run::{driver, nemesis, world},
+    chaos_text::{secret_names, secrets, text},
     chaos_workload as workload,
 };
 

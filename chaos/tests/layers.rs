@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 /// From the bottom. A module may import those that precede it.
 const LAYERS: &str = "
-    text escapes quantities interrupt names secret_names secrets property world_kind diagnostic
+    quantities interrupt names vocabulary property world_kind diagnostic
     notation faults plan targets validation crash_reports election facts stack_trace
     properties check finding story
     nemesis driver world
@@ -68,7 +68,7 @@ fn no_module_imports_upwards() {
 
 #[test]
 fn an_upward_import_is_found_outside_comments_and_tests() {
-    let source = "use crate::{text, driver};\n/// [`crate::story`]\nfn f() { crate::check::g() }\n\
+    let source = "use crate::{names, driver};\n/// [`crate::story`]\nfn f() { crate::check::g() }\n\
         #[cfg(test)]\nmod tests {\nuse crate::workload; }";
     assert_eq!(upward_imports("plan", source), ["driver", "check"]);
 }

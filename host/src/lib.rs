@@ -53,7 +53,7 @@ pub use output::{Observed, PREFIX, REACHED, READY, SENT};
 
 use chaos_node::{ConfigError, Nanos, Target};
 use hosted::{Hosted, Turn};
-use nix::time::{ClockId, clock_gettime};
+use rustix::time::{ClockId, clock_gettime};
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -82,16 +82,16 @@ pub fn run(target: &dyn Target, config: HostConfig) -> Result<(), HostError> {
 
 /// True time: the machine's monotonic clock, the same in all processes and namespaces.
 pub fn true_time() -> Nanos {
-    time_of(ClockId::CLOCK_MONOTONIC)
+    time_of(ClockId::Monotonic)
 }
 
 /// The clock by which a node lives. Faults make it wrong, but it never goes back.
 fn machine_time() -> Nanos {
-    time_of(ClockId::CLOCK_MONOTONIC_RAW)
+    time_of(ClockId::MonotonicRaw)
 }
 
 fn time_of(clock: ClockId) -> Nanos {
-    Duration::from(clock_gettime(clock).expect("every Linux has this clock")).into()
+    Duration::try_from(clock_gettime(clock)).expect("it counts from the boot").into()
 }
 
 /// Why a host could not run its node, or could not go on.

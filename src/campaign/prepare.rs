@@ -46,12 +46,18 @@ impl Campaign {
         let mut loaded = saved.load(targets)?;
         saved.origin = origin::here(&loaded);
         platform::suit(&mut saved.options.world, &loaded, targets)?;
+        for workload in &loaded {
+            workload
+                .check_mode(saved.options.world.kind())
+                .map_err(|error| anyhow!(error))
+                .usage()?;
+        }
         saved.pin(&mut loaded)?;
         if !options.engine.is_local() {
             saved.keep_projects(&loaded, targets)?;
         }
         let single = options.fixed_runs() == Some(1) && options.budget.is_none();
-        let random = || if single { eventful_seed(&loaded) } else { random_seed() };
+        let random = || if single { eventful_seed(&loaded, random_seed()) } else { random_seed() };
         let seed = options.seed.unwrap_or_else(random);
         saved.options.seed = Some(seed);
         let regressions = match saved.options.no_regressions {

@@ -204,7 +204,7 @@ pub(super) struct TestArgs {
         required = true,
         trailing_var_arg = true,
         value_name = "COMMAND",
-        help_heading = "Arguments"
+        help_heading = None
     )]
     pub(super) command: Vec<String>,
 }

@@ -183,7 +183,7 @@ fn of_totals(workload: &WorkloadStart, part: &Part, runs: &Runs) -> Vec<Diagnost
     if ok < fail + info && !workload.test {
         if part.tally.operations.ok == 0 {
             all.push(Diagnostic::NoSuccess);
-        } else if part.tally.status() != Status::Invalid {
+        } else if part.tally.status() != Status::Invalid && !workload.has_only_steps {
             all.push(Diagnostic::FewSuccesses { percent: (ok * 100 / (ok + fail + info)).max(1) });
         }
     }
@@ -303,10 +303,9 @@ fn of_faults(workload: &WorkloadStart, part: &Part) -> Option<Diagnostic> {
         }
     }
     if part.tally.faults.effective == 0 && !workload.faults.is_empty() {
-        // One seed in ten has no faults on purpose, and `--seed` may name it.
-        let is_fault_free_seed = part.tally.runs() == 1 && part.attempted == 0;
+        // Some seeds have no fault that takes effect, and `--seed` may name one.
         let is_excused = !workload.needs_effect
-            || is_fault_free_seed
+            || part.tally.runs() == 1
             || workload.allowed_warnings.contains(Diagnostic::NoEffect.code().name);
         return Some(if is_excused { Diagnostic::NoEffect } else { Diagnostic::FaultsUntested });
     }

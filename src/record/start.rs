@@ -127,6 +127,9 @@ pub struct WorkloadStart {
     /// Whether the campaign is unknown unless one of its random faults takes effect.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_effect: bool,
+    /// Whether all its operations are those of `steps`, which say themselves what must succeed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_only_steps: bool,
     /// Whether it is one test command.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub test: bool,

@@ -147,7 +147,7 @@ fn log(run: &Run<'_>, moments: &[u64]) -> Vec<LineReport> {
             }
             Observation::Note { text, .. } => short(text),
             Observation::Role { role, term } => {
-                format!("is {} in term {term}", story::words::role(*role))
+                run.vocabulary().apply(&format!("is {} in term {term}", story::words::role(*role)))
             }
             _ => return None,
         };

@@ -194,28 +194,37 @@ fn write_files(folder: &Path, run: &Run<'_>) -> Result<(), FolderError> {
         let own = folder.join("nodes").join(id.to_string());
         create(&own)?;
         put(&own, "stderr.log", |out| out.write_all(node.stderr.as_bytes()))?;
-        put(&own, "notes.log", |out| notes(out, id, execution))
+        put(&own, "notes.log", |out| notes(out, id, run))
     }));
     written.push(put(folder, PAGE, |out| out.write_all(html::run_page(run).as_bytes())));
     written.into_iter().collect()
 }
 
-/// Links the page of a run and the page of its smallest case to each other, unless shrinking removed nothing.
+/// Links the page of a run and that of its counterexample in the folder `case` to each other, unless shrinking removed nothing.
 ///
 /// # Errors
 /// If a page cannot be read or written.
-pub fn link_shrunk(folder: &Path, shrunk: &ShrunkRun) -> Result<(), FolderError> {
-    let link = |page: PathBuf, href: &str, text: &str| {
+pub fn link_shrunk(folder: &Path, case: &str, shrunk: &ShrunkRun) -> Result<(), FolderError> {
+    let edit = |page: PathBuf, change: &dyn Fn(&str) -> String| {
         let known = file::read(&page, MOST_JSON).map_err(refused(&page))?;
-        let linked = html::with_link(&String::from_utf8_lossy(&known), href, text);
-        let written = file::write(&page, |out| out.write_all(linked.as_bytes()));
-        written.map_err(refused(&page))
+        let changed = change(&String::from_utf8_lossy(&known));
+        file::write(&page, |out| out.write_all(changed.as_bytes())).map_err(refused(&page))
     };
     if shrunk.unshrunk {
         return Ok(());
     }
-    link(folder.join(PAGE), &format!("{SHRUNK}/{PAGE}"), &words::shrunk(shrunk))?;
-    link(folder.join(SHRUNK).join(PAGE), &format!("../{PAGE}"), "the run before it was shrunk")
+    let mut about = words::shrunk(shrunk);
+    if case != SHRUNK
+        && let Some(property) = shrunk.kind.property()
+    {
+        about = format!("{property}: {about}");
+    }
+    edit(folder.join(PAGE), &|page| html::with_link(page, &format!("{case}/{PAGE}"), &about))?;
+    edit(folder.join(case).join(PAGE), &|page| {
+        // Shrinking may have changed the seed.
+        let page = html::with_name(page, &format!("run {}, shrunk", shrunk.seed));
+        html::with_link(&page, &format!("../{PAGE}"), "the run before it was shrunk")
+    })
 }
 
 /// Saves a plan alone. It creates its directory, but not that of a campaign that was deleted.
@@ -297,11 +306,12 @@ fn clients(plan: &Plan, verdict: &VerdictFile) -> u64 {
     })
 }
 
-fn notes(out: &mut dyn Write, node: NodeId, execution: &Recorded) -> io::Result<()> {
-    let mut own = execution
+fn notes(out: &mut dyn Write, node: NodeId, run: &Run<'_>) -> io::Result<()> {
+    let mut own = run
+        .execution
         .log()
         .filter(|line| line.traced.node == node)
-        .filter_map(|line| words::note(&line));
+        .filter_map(|line| words::note(&line, run.vocabulary()));
     own.try_for_each(|line| writeln!(out, "{line}"))
 }
 
@@ -528,9 +538,15 @@ mod tests {
         let small = folder.path().join(SHRUNK);
         let shrunk = &sample::campaign().shrunk[0];
         write(folder.path(), &testing::stale_read().run()).unwrap();
-        assert!(link_shrunk(folder.path(), shrunk).is_err(), "there is none");
+        assert!(link_shrunk(folder.path(), SHRUNK, shrunk).is_err(), "there is none");
         write(&small, &testing::stale_read().run()).unwrap();
-        link_shrunk(folder.path(), shrunk).unwrap();
+        link_shrunk(folder.path(), SHRUNK, shrunk).unwrap();
+        let page = fs::read_to_string(small.join(PAGE)).unwrap();
+        assert_eq!(
+            page.matches(&format!("run {}, shrunk", shrunk.seed)).count(),
+            2,
+            "in the title and the header"
+        );
         let links = |folder: &Path, href: &str| {
             let page = fs::read_to_string(folder.join(PAGE)).unwrap();
             page.matches(&format!("<a href=\"{href}\">")).count()

@@ -60,6 +60,7 @@ pub(crate) fn campaign() -> CampaignEnd {
         workloads: vec![WorkloadStart {
             sweep: None,
             needs_effect: false,
+            has_only_steps: false,
             name: "raft-kv".to_owned(),
             target: "raft".to_owned(),
             expect: None,

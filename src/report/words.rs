@@ -8,7 +8,9 @@ use chaos::check::control::Cause;
 use chaos::diagnostic::Severity;
 pub(crate) use chaos::story::words::{at, count, fault, grouped, note, role, span, status};
 use chaos::text;
+use chaos::vocabulary::Vocabulary;
 use chaos::world::WorldKind;
+use chaos_node::Options;
 
 pub(crate) const PROVISIONAL: &str =
     "provisional: it may name faults that the failure does not need";
@@ -34,8 +36,11 @@ pub(crate) fn recorded(record: &RunRecord, several: bool) -> String {
     }
 }
 
-/// The mean and the standard deviation.
+/// The mean and the standard deviation, if there is one.
 pub(crate) fn run_time(tally: &Tally) -> String {
+    if tally.runs() < 2 {
+        return span(tally.mean);
+    }
     format!("{} ± {}", span(tally.mean), span(tally.deviation))
 }
 
@@ -216,4 +221,13 @@ pub fn resume(end: &CampaignEnd) -> Option<String> {
         if end.start.recipe.is_some() { "chaos run" } else { end.start.verify_command.as_ref()? };
     let folder = crate::campaign::quoted(&end.start.out.to_string_lossy());
     end.interrupted.then(|| format!("{command} --resume {folder}"))
+}
+
+/// The words that all systems of a campaign share.
+pub(super) fn vocabulary(end: &CampaignEnd) -> Vocabulary {
+    let workloads = end.start.workloads.iter();
+    let mut all =
+        Vec::from_iter(workloads.map(|own| Vocabulary::of(&own.target, &Options::default())));
+    all.dedup();
+    if let [only] = all[..] { only } else { Vocabulary::default() }
 }

@@ -70,12 +70,13 @@ fn auto_names_a_flag_that_needs_a_number() {
 fn a_campaign_whose_faults_had_no_effect_is_unknown() {
     let workload = "target: bully\nnodes: 3\nrate: 5/s\nduration: 500ms\nchecks: [no-crash]\nswarm: false\n\
                     faults: [partition: { every: 1h, lasts: 1ms, when: anytime }]";
-    for (keys, code, diagnostic) in [
-        ("", 2, "unknown[faults-untested]"),
-        ("allow_warnings: [no-effect]", 0, "allowed warning[no-effect]"),
+    for (keys, runs, code, diagnostic) in [
+        ("", "2", 2, "unknown[faults-untested]"),
+        ("", "1", 0, "\nwarning[no-effect]"),
+        ("allow_warnings: [no-effect]", "2", 0, "allowed warning[no-effect]"),
     ] {
         let home = Home::with(&format!("{workload}\n{keys}"));
-        let ended = home.chaos(&["run", "w.yaml", "--sim", "--seed", "2"]).code(code);
+        let ended = home.chaos(&["run", "w.yaml", "--sim", "--seed", "2", "-n", runs]).code(code);
         assert!(ended.out.contains(diagnostic), "{ended}");
     }
 }

@@ -23,13 +23,13 @@ pub struct Connection {
 
 impl Connection {
     /// Waits until the stream is connected.
-    pub fn establish(stream: std::net::TcpStream) -> Promise<'static, io::Result<Connection>> {
-        Box::pin(Connection::new(stream))
+    pub fn establish(stream: std::net::TcpStream) -> Promise<'static, io::Result<Box<Connection>>> {
+        Box::pin(async { Connection::new(stream).await.map(Box::new) })
     }
 
-    pub fn call(&mut self, request: Request) -> Promise<'_, io::Result<Reply>> {
+    pub fn call<'a>(&'a mut self, request: &'a Request) -> Promise<'a, io::Result<Reply>> {
         Box::pin(async {
-            self.send(request).await?;
+            self.send(request.clone()).await?;
             self.answer().await
         })
     }

@@ -18,4 +18,4 @@ pub use connection::Connection;
 pub use events::{Events, Input, News, TICK, Timer};
 pub use output::{Event, Source, lines};
 pub use recorder::Recorder;
-pub use tasks::{Tasks, block_on};
+pub use tasks::{Tasks, before, block_on};

@@ -4,9 +4,11 @@ use chaos_system::Promise;
 use std::any::Any;
 use std::future::poll_fn;
 use std::marker::PhantomData;
+use std::pin::{Pin, pin};
 use std::task::{Context, Poll};
 use tokio::runtime::Runtime;
 use tokio::task::{AbortHandle, JoinError, JoinSet, LocalSet};
+use tokio::time::{Instant, timeout_at};
 
 /// Runs a future that may spawn local tasks.
 pub fn block_on<T>(runtime: &Runtime, future: impl Future<Output = T>) -> T {
@@ -56,4 +58,15 @@ fn poll_next(
     context: &mut Context<'_>,
 ) -> Poll<Option<Result<Box<dyn Any>, JoinError>>> {
     set.poll_join_next(context)
+}
+
+/// Like [`tokio::time::timeout_at`]. None if the time is over.
+pub async fn before<T>(deadline: Instant, work: Promise<'_, T>) -> Option<T> {
+    let mut result = None;
+    limited(deadline, pin!(async { result = Some(work.await) })).await;
+    result
+}
+
+fn limited(deadline: Instant, work: Pin<&mut dyn Future<Output = ()>>) -> Promise<'_, ()> {
+    Box::pin(async move { _ = timeout_at(deadline, work).await })
 }

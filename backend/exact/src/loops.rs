@@ -8,7 +8,7 @@ use super::{events, symbols::Symbols};
 use chaos_node::Nanos;
 use chaos_os::sync::lock;
 use chaos_plan::plan::{BusyLoop, Machine};
-use chaos_plan::text::one_line;
+use chaos_text::text::one_line;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, Once};
 

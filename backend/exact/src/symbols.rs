@@ -236,5 +236,5 @@ fn origin(path: &Path) -> Origin {
 fn short(function: &str) -> String {
     let path = function.split(['[', '(', '<', ':']).next().unwrap_or_default();
     let name = &function[path.rfind('/').map_or(0, |at| at + 1)..];
-    chaos_plan::text::shortened(name.trim_end_matches("::{{closure}}"), 80).into_owned()
+    chaos_text::text::shortened(name.trim_end_matches("::{{closure}}"), 80).into_owned()
 }

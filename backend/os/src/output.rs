@@ -1,7 +1,7 @@
 //! Prints to the terminal. Control characters are escaped here, because messages contain names of files
 //! and words of programs that anyone can choose.
 
-use chaos_plan::text;
+use chaos_text::text;
 use std::io::{self, Write};
 
 /// Prints to standard output. A closed pipe, as `head` leaves it, is no error.

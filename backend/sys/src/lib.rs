@@ -20,3 +20,4 @@ pub mod random;
 pub mod seccomp;
 pub mod switch;
 pub mod user_namespace;
+pub mod waits;

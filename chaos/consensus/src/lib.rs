@@ -7,6 +7,7 @@
 #![allow(unreachable_pub, reason = "`pub` says what a module offers to the others")]
 #![allow(missing_docs, reason = "only the other crates of chaos use it")]
 
+pub mod amounts;
 pub mod commit_rule;
 pub mod evidence;
 mod fate;

@@ -2,7 +2,7 @@
 
 use crate::evidence::{At, restarts, was_wiped};
 use chaos_node::{NodeId, Promise, Stance};
-use chaos_property::{Definition, Run, Traced, Verdict};
+use chaos_property::{Definition, Execution, Run, Traced, Verdict};
 use rustc_hash::FxHashMap;
 
 pub static PROPERTY: Definition = Definition {
@@ -24,27 +24,47 @@ struct Statement<'a> {
 }
 
 fn check(run: &Run<'_>) -> Verdict {
+    match first_broken(run.execution) {
+        Ok(Some([before, now])) => broken(run, before, now),
+        Ok(None) => Verdict::Valid,
+        Err(reason) => Verdict::Unknown(reason),
+    }
+}
+
+/// Names the broken promise: `n1 changed its vote in term 3`.
+pub fn headline(execution: &Execution) -> Option<String> {
+    let [_, now] = first_broken(execution).ok()??;
+    let verb = match (now.stance, now.promise) {
+        (Stance::Recalled, _) => "forgot",
+        (_, Promise::AtLeast(..)) => "lowered",
+        _ => "changed",
+    };
+    Some(format!("{} {verb} its {}", now.traced.node, now.promise.name()))
+}
+
+/// A promise and the statement that breaks it, or why that is unknown.
+fn first_broken(execution: &Execution) -> Result<Option<[Statement<'_>; 2]>, String> {
     let mut binding: FxHashMap<(NodeId, &str), Statement<'_>> = FxHashMap::default();
     let mut has_any = false;
-    for traced in &run.execution.trace {
+    for traced in &execution.trace {
         let Some((stance, text)) = traced.observation.stance() else { continue };
         if stance == Stance::Released {
             binding.retain(|(node, name), _| *node != traced.node || !name.starts_with(text));
             continue;
         }
         let Some(promise) = Promise::parse(text) else {
-            return Verdict::Unknown(format!(
+            return Err(format!(
                 "expected a promise such as `term >= 3` or `vote in term 3 = n2`, found `{text}`"
             ));
         };
         let (now, key) = (Statement { stance, promise, traced }, (traced.node, promise.name()));
         if let Some(&before) = binding.get(&key)
             && !promise.keeps(before.promise)
-            && !was_wiped(run.execution, before.traced, traced)
+            && !was_wiped(execution, before.traced, traced)
         {
             match (stance, promise) {
                 (Stance::Implied, Promise::AtLeast(..)) => continue,
-                _ => return broken(run, before, now),
+                _ => return Ok(Some([before, now])),
             }
         }
         if stance != Stance::Recalled {
@@ -53,8 +73,8 @@ fn check(run: &Run<'_>) -> Verdict {
         }
     }
     match has_any {
-        true => Verdict::Valid,
-        false => Verdict::Unknown("no node reported a promise".to_owned()),
+        true => Ok(None),
+        false => Err("no node reported a promise".to_owned()),
     }
 }
 

@@ -4,10 +4,10 @@
 //! restarts a child. A *crash* is a report that a runtime prints only for a bug, and it violates `no-crash`. A
 //! *warning* is one that correct servers print too, such as Python's traceback when a client disconnects.
 
-use crate::escapes::without_escapes;
 use crate::plan::LoggedCrashes;
 use chaos_node::Nanos;
 use chaos_property::Crash;
+use chaos_text::escapes::without_escapes;
 use regex_lite::Regex;
 use std::borrow::Cow;
 

@@ -5,9 +5,9 @@
 
 use crate::property::Property;
 use crate::quantities::{count, span};
-use crate::text::listed;
 use crate::world_kind::WorldKind;
 use chaos_node::Nanos;
+use chaos_text::text::listed;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -237,10 +237,10 @@ diagnostics! {
     => ("a control wiped all nodes after acknowledged writes and still passed, so this workload cannot see a loss of data"),
     fix: "Keep the data in `$CHAOS_DATA`, read it without a cache in the client, and keep the API's own property in `checks`";
 
-    /// No fault of a script or a replay made an observable difference. Allowing this warning also turns `faults-untested` off.
+    /// No fault of a single run, a script or a replay made an observable difference. Allowing this warning also turns `faults-untested` off.
     Warning "no-effect" NoEffect
     => ("no fault took effect in any run"),
-    fix: "Do more runs. If the workload has these keys, lower `every` of a fault, or raise its `lasts`";
+    fix: "With random faults, do more runs or leave out `--seed`. In `steps`, add a `wait` before the fault ends";
 
     /// Faults took effect, but neither clients nor nodes reacted to one.
     Warning "faults-unnoticed" FaultsUnnoticed
@@ -340,7 +340,7 @@ diagnostics! {
     /// Fewer than half of the operations outside the sweep and the list of situations succeeded, and nothing was violated.
     Warning "few-successes" FewSuccesses { percent: u64 }
     => ("only {percent} % of the operations succeeded, so this proves little"),
-    fix: "A client program must respond with `ok` to a regular result such as \"no funds\". If clients begin too early, add `ready`. If your own `faults` keep the cluster down, raise `every` and lower `lasts`. `--keep` saves the errors in each history";
+    fix: "If your own `faults` keep the cluster down, raise `every` and lower `lasts`. If clients begin too early, add `ready`. `--keep` saves the errors in each history. If you wrote a client program, it must respond with `ok` to each regular result";
 
     /// The workload has no clients, tests or assertions.
     Warning "no-clients" NoClients
@@ -454,7 +454,7 @@ diagnostics! {
 
     /// A client program exited, hung or printed no valid response during an operation, whose outcome is then unknown. chaos started it again.
     Note "client-restarted" ClientRestarted { error: String }
-    => ("{}", crate::text::shortened(error, 300)),
+    => ("{}", chaos_text::text::shortened(error, 300)),
     fix: "Catch that error in the client, and respond with `info` or `fail`";
 
     /// Client processes took most of the CPU time of a run. In exact runs the share is that of system calls.

@@ -145,6 +145,10 @@ impl Property {
     pub const TRANSFERS: Property = general("transfers");
     /// Two nodes never lead at once.
     pub const ONE_LEADER: Property = general("one-leader");
+    /// Those that forbid two nodes to hold something at once.
+    pub const OF_OVERLAPS: [Property; 2] = [Property::ONE_LEADER, Property::LEASE_EXCLUSIVE];
+    pub const LEASE_EXCLUSIVE: Property = general("lease-exclusive");
+    pub const PROMISES: Property = general("promises");
     pub const QUEUE_DELIVERY: Property = general("queue-delivery");
     pub const QUEUE_ONCE: Property = general("queue-once");
     /// Those that compare what was read with what was written.
@@ -173,7 +177,7 @@ impl Property {
     pub const TESTS: Property = general("tests");
     /// Those that take what nodes report for promises. A program of the user's is held to them only on
     /// request, because it may mean less.
-    pub const OF_PROMISES: [Property; 2] = [general("promises"), general("log-durability")];
+    pub const OF_PROMISES: [Property; 2] = [Property::PROMISES, general("log-durability")];
 
     /// All properties, in the order in which they are reported: the general ones, then those of
     /// targets.
@@ -196,6 +200,11 @@ impl Property {
     /// The property with exactly this definition, even if a known one has the same name.
     pub fn defined_by(definition: &'static Definition) -> Property {
         Property(Origin::Own(definition))
+    }
+
+    /// Whether chaos defines it, and not a target or a user.
+    pub fn is_general(self) -> bool {
+        matches!(self.0, Origin::General(_))
     }
 
     /// The name in workloads and reports.

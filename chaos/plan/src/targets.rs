@@ -2,6 +2,7 @@
 
 use crate::plan::TargetPlan;
 use crate::plan::server::{ComposePlan, Mistake, RolePlan, ServerPlan};
+use crate::vocabulary;
 use chaos_node::{ConfigError, Mutant, Nanos, Profile, Target, Value};
 use chaos_system::System;
 use std::sync::Arc;
@@ -135,6 +136,7 @@ impl Targets {
 
     /// These.
     pub fn new(known: Vec<Subject>, server: Describe) -> Targets {
+        known.iter().filter_map(Subject::hosted).for_each(vocabulary::register);
         Targets { known, server: Some(server), compose: None, project: None }
     }
 
@@ -154,6 +156,7 @@ impl Targets {
     #[must_use]
     pub fn with(mut self, more: &[&'static dyn Target]) -> Targets {
         self.known.retain(|known| more.iter().all(|target| target.name() != known.name()));
+        more.iter().copied().for_each(vocabulary::register);
         self.known.extend(more.iter().copied().map(Subject::Hosted));
         self
     }

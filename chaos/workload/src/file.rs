@@ -1,5 +1,6 @@
 //! The keys of a workload file. The documentation of [`File`] is that of the format: `chaos schema` prints it.
 
+use super::modes::Mode;
 use super::script::Steps;
 use super::target::TargetFile;
 use super::variants::VariantFile;
@@ -21,6 +22,9 @@ pub(super) struct File {
     pub(super) name: Option<String>,
     /// The purpose of the workload, in one line.
     pub(super) about: Option<String>,
+    /// The modes in which its result holds, such as `[sim]`. `chaos run` refuses the others. Without any, it runs in all that its target allows.
+    #[serde(default)]
+    pub(super) modes: Vec<Mode>,
     /// The system under test.
     #[schemars(with = "TargetFile")]
     pub(super) target: Option<Spanned<TargetFile>>,

@@ -21,6 +21,7 @@ pub mod draw;
 mod file;
 mod loader;
 mod long_fault;
+mod modes;
 pub mod operations;
 mod own;
 mod recovery;
@@ -65,6 +66,8 @@ pub struct Workload {
     pub name: String,
     /// One line; may be empty.
     pub about: String,
+    /// Empty if it runs in all that its target allows.
+    pub modes: Vec<modes::Mode>,
     pub target: TargetPlan,
     pub nodes: u16,
     /// The number of clients that work at once. May be 0 if there is a script. Without a client API they run test commands.
@@ -192,6 +195,7 @@ impl Workload {
     pub fn fault_names(&self) -> BTreeSet<String> {
         match self.script.is_empty() {
             true => self.sources().map(|source| source.kind.to_owned()).collect(),
+            false if !script::has_faults(&self.script) => BTreeSet::new(),
             false => BTreeSet::from(["those in `steps`".to_owned()]),
         }
     }
@@ -199,6 +203,10 @@ impl Workload {
     /// Whether unmodified programs get some of its faults only in exact runs, and it is about those.
     pub fn needs_exact(&self) -> bool {
         self.sources().any(|source| source.draw.needs_exact)
+    }
+
+    pub fn may_kill(&self) -> bool {
+        self.sources().flat_map(Source::forms).any(|fault| fault.kills())
     }
 
     /// Whether its faults may pause the nodes that clients talk to.

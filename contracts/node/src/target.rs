@@ -76,6 +76,13 @@ pub trait Target: Sync {
         self.node(config).map(drop)
     }
 
+    /// Its own words for those that reports would use, such as `("term", "epoch")`. Reports speak of a `leader`, a
+    /// `candidate`, a `follower` and a `term`, and of the `resource` and the `epoch` of a lease.
+    fn vocabulary(&self, options: &Options) -> &'static [(&'static str, &'static str)] {
+        let _ = options;
+        &[]
+    }
+
     /// Describes a message between nodes in one line for logs and pages: `t3 RequestVote last=4@2`.
     /// `None` if the bytes are not a message, or the target describes none.
     fn describe(&self, message: &[u8]) -> Option<String> {

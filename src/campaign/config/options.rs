@@ -127,7 +127,7 @@ pub struct CampaignOptions {
     #[serde(default, skip_serializing_if = "EngineOptions::is_local")]
     pub engine: EngineOptions,
     /// The command that starts a node of your server, or more arguments for a target's `program`
-    #[arg(last = true, value_name = "COMMAND", help_heading = "Arguments")]
+    #[arg(last = true, value_name = "COMMAND", help_heading = None)]
     #[serde(default)]
     pub node_args: Vec<String>,
 }

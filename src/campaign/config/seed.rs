@@ -1,5 +1,6 @@
 //! The first seed of a campaign for which the user names none.
 
+use chaos::plan::Moment;
 use chaos::workload::{Workload, draw};
 use std::collections::BTreeSet;
 
@@ -10,21 +11,52 @@ pub fn random_seed() -> u64 {
     chaos_node::Rng::new(nanos ^ u64::from(std::process::id())).below(1_000_000_000) * 1000
 }
 
-/// A random seed with a restart, and with as many kinds of faults as possible. Many seeds turn some of them off,
-/// so a single run would often show little.
-pub fn eventful_seed(workloads: &[Workload]) -> u64 {
+/// A seed from `first` on whose faults take effect, for a single run. Many seeds turn most faults off.
+pub fn eventful_seed(workloads: &[Workload], first: u64) -> u64 {
     const TRIES: u64 = 200;
-    let first = random_seed();
-    let missing = |seed: &u64| -> usize {
-        let kinds = |workload: &Workload| {
-            let plan = draw::plan(workload, *seed);
-            let kinds: BTreeSet<_> = plan.faults.iter().map(|fault| fault.fault.kind()).collect();
-            let all = workload.fault_names().len();
-            let stops_node = plan.faults.iter().any(|planned| planned.fault.kills());
-            all.saturating_sub(kinds.len()) * if stops_node { 1 } else { all }
-        };
-        workloads.iter().filter(|workload| workload.script.is_empty()).map(kinds).sum()
-    };
-    let seeds = || first..first + TRIES;
-    seeds().find(|seed| missing(seed) == 0).or_else(|| seeds().min_by_key(missing)).unwrap_or(first)
+    let random = Vec::from_iter(workloads.iter().filter(|workload| workload.script.is_empty()));
+    let missing =
+        |seed: &u64| -> usize { random.iter().map(|workload| shortfall(workload, *seed)).sum() };
+    let mut best = (usize::MAX, first);
+    for seed in first..first + TRIES {
+        best = best.min((missing(&seed), seed));
+        if best.0 == 0 {
+            break;
+        }
+    }
+    best.1
+}
+
+/// The number of kinds of fault that a plan lacks. It is worse to lack a restart, and worst if all faults wait for an
+/// event, which may never come.
+fn shortfall(workload: &Workload, seed: u64) -> usize {
+    let (plan, all) = (draw::plan(workload, seed), workload.fault_names());
+    let kinds: BTreeSet<_> = plan.faults.iter().map(|planned| planned.fault.kind()).collect();
+    let certain =
+        Vec::from_iter(plan.faults.iter().filter(|planned| planned.when == Moment::Anytime));
+    let lacks_restart = !certain.iter().any(|planned| planned.fault.kills());
+    let penalties =
+        usize::from(lacks_restart && workload.may_kill()) + 2 * usize::from(certain.is_empty());
+    all.len().saturating_sub(kinds.len()) + penalties * all.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::campaign::config::shipped;
+
+    #[test]
+    fn the_faults_of_the_chosen_seed_take_effect() {
+        let targets = crate::targets::builtin();
+        for name in ["raft-kv", "bully", "gfs-lease", "ring", "raft-kv-partitions"] {
+            let text = shipped::text(name.as_ref()).unwrap();
+            let workloads = [chaos::workload::load(name, text, &targets).unwrap()];
+            for first in 1..=10 {
+                let plan = draw::plan(&workloads[0], eventful_seed(&workloads, first * first));
+                let execution = chaos::world::sim::execute(&plan, &targets);
+                let faults = chaos::faults::before_drill(&execution);
+                assert!(faults.iter().any(|fault| fault.effect.is_some()), "{name} {}", plan.seed);
+            }
+        }
+    }
 }

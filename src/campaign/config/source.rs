@@ -33,6 +33,7 @@ impl Source {
                         && own.templates.is_empty()
                         && !own.checks.contains(&Property::SUITE),
                     needs_effect: own.script.is_empty() && own.sampling.has_list(),
+                    has_only_steps: !own.script.is_empty() && own.clients == 0,
                     test: own.target.is_test(),
                     diagnostics: own.diagnostics.clone(),
                     unchecked: chaos::workload::unchecked(own),

@@ -214,14 +214,12 @@ impl Examiner<'_> {
             }
         };
         let (saved, mut unsaved) =
-            self.store().save(&case.plan, &execution, case.outcomes, Some(folder.join(name)));
+            self.store().save(&case.plan, &execution, case.outcomes, Some(folder.join(&name)));
         if saved.folder.is_some() {
             (shrunk.folder, shrunk.replay) = (saved.folder, saved.replay);
-            if is_first {
-                unsaved = link_shrunk(&self.spec.start.out.join(folder), &shrunk)
-                    .err()
-                    .map(io::Error::from);
-            }
+            unsaved = link_shrunk(&self.spec.start.out.join(folder), &name, &shrunk)
+                .err()
+                .map(io::Error::from);
         }
         (shrunk, unsaved)
     }

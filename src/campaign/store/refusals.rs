@@ -18,9 +18,10 @@ const LONGEST_WORD: usize = 40;
 
 /// How many operations ended in this way, for each reason.
 pub fn reasons(execution: &Execution, names: &Names, kind: EventType) -> BTreeMap<String, u64> {
-    let mut counts = BTreeMap::new();
+    let (mut counts, mut known) = (BTreeMap::new(), BTreeMap::new());
     for end in execution.history.iter().filter(|end| end.kind == kind) {
-        let mut reason = general(end.error.as_deref().unwrap_or("no reason"), names);
+        let error = end.error.as_deref().unwrap_or("no reason");
+        let mut reason = known.entry(error).or_insert_with(|| general(error, names)).clone();
         if let Some(response) = reason.strip_prefix(Completion::UNEXPLAINED)
             && execution.faults.iter().any(|fault| has_injected(fault, end, response))
         {

@@ -297,7 +297,7 @@ fn unknown(end: &CampaignEnd) -> Markup {
                     @for (reason, (runs, first)) in reasons.iter().take(MOST_REASONS) {
                         li {
                             span.badge.unknown { (words::count(*runs, "run")) }
-                            (text::shortened(&text::one_line(reason), 300)) ", such as "
+                            (with_code(&text::shortened(&text::one_line(reason), 300))) ", such as "
                             (linked(first, &name(first, end)))
                         }
                     }
@@ -434,7 +434,7 @@ fn run_row(run: &RunRecord, end: &CampaignEnd) -> Markup {
         tr {
             td.right data-by=(run.seed) { (linked(run, &name(run, end))) }
             td { span class={ "badge " (class) } { (status) } }
-            td.what { (text::shortened(&text::one_line(&what), 300)) }
+            td.what { (with_code(&text::shortened(&text::one_line(&what), 300))) }
             @for number in [run.operations.ok, run.operations.fail, run.operations.info] {
                 td.right data-by=(number) { (words::grouped(number)) }
             }

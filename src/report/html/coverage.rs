@@ -1,5 +1,6 @@
 //! The tables of a campaign's report that say what was tested: properties, faults, tests and rare paths.
 
+use super::with_code;
 use crate::record::{CampaignEnd, Service, Status, VictimRoles};
 use crate::report::checks::{Checked, checks};
 use crate::report::{cases, words};
@@ -28,7 +29,7 @@ pub(super) fn properties(end: &CampaignEnd) -> Markup {
                                     td.name { (property) }
                                     td { span class={ "badge " (words::status(checked.status())) } { (result(checked)) } }
                                     td.name { (checked.amount(property)) }
-                                    td.what { (property.about()) }
+                                    td.what { (with_code(&words::vocabulary(end).apply(property.about()))) }
                                 }
                             }
                             @if lacks_data {
@@ -76,7 +77,7 @@ pub(super) fn faults(end: &CampaignEnd) -> Markup {
         }
     };
     let by_role = |name, count: fn(&VictimRoles) -> u64| {
-        row(name, &|kind| Some(sums.get(kind).map_or(0, count)))
+        row(&words::vocabulary(end).apply(name), &|kind| Some(sums.get(kind).map_or(0, count)))
     };
     let jobs = end.services(ServiceKind::Job);
     html! {
@@ -102,7 +103,7 @@ pub(super) fn faults(end: &CampaignEnd) -> Markup {
                             }
                             @if sums.values().any(|it| it.leader + it.others > 0) {
                                 (by_role("the leader", |it| it.leader))
-                                (by_role("only followers", |it| it.others))
+                                (by_role("only other nodes", |it| it.others))
                                 (by_role("while no node led", |it| it.leaderless))
                             }
                             (by_role("total", VictimRoles::total))

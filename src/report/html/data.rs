@@ -19,7 +19,7 @@ use chaos::story::{Run, columns};
 use chaos::text::bare;
 use chaos::{facts::log_times, plan, text};
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation, OperationId, Role};
-use chaos_property::{Drop, Execution, FaultRecord, MessageRecord, OutageKind, Timeline, Traced};
+use chaos_property::{Drop, FaultRecord, MessageRecord, OutageKind, Timeline, Traced};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use rustc_hash::FxHashMap;
@@ -45,6 +45,9 @@ pub(super) struct Data {
     /// Those of services, n1 first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     names: Vec<String>,
+    /// The system's words for a leader and for what a lease is about.
+    leader: String,
+    resource: String,
     end: u64,
     /// The part of the run to show first.
     window: [u64; 2],
@@ -181,6 +184,8 @@ impl Data {
         Data {
             nodes,
             names: names.services().to_vec(),
+            leader: run.vocabulary().apply("leader"),
+            resource: run.vocabulary().apply("resource"),
             end: micros(end),
             window: [micros(window.start), micros(window.end)],
             moment: moment.map(micros),
@@ -188,7 +193,7 @@ impl Data {
             faults: run.faults().iter().map(fault).collect(),
             leases: violation.map(|v| leases_of(v, &execution.trace)).unwrap_or_default(),
             operations: Operations::of(&sorted, guilty, &mut texts),
-            spans: Spans::of(execution, nodes, &names, &mut texts),
+            spans: Spans::of(run, nodes, &names, &mut texts),
             commits: Commits::of(&execution.trace, nodes, &window),
             logs: Logs::of(run, nodes, focus, &mut texts),
             messages: execution.messages.as_ref().map(|messages| {
@@ -379,7 +384,8 @@ struct Span {
 }
 
 impl Spans {
-    fn of(execution: &Execution, nodes: u16, names: &plan::Names, texts: &mut Texts) -> Spans {
+    fn of(run: &Run<'_>, nodes: u16, names: &plan::Names, texts: &mut Texts) -> Spans {
+        let (execution, vocabulary) = (run.execution, run.vocabulary());
         let timeline = &Timeline::of(execution);
         let mut all = Vec::new();
         let mut add = |from, to, node: u16, kind, resource, text| {
@@ -413,7 +419,7 @@ impl Spans {
         }
         for lease in leases(execution, timeline, nodes) {
             let text =
-                format!("{} holds lease {}, epoch {}", lease.node, lease.resource, lease.epoch);
+                format!("{} leases resource {}, epoch {}", lease.node, lease.resource, lease.epoch);
             add(lease.from, lease.to, lease.node.0, 7, lease.resource, text);
         }
         for (from, to, text) in elections(timeline) {
@@ -421,7 +427,8 @@ impl Spans {
         }
         all.sort_by_key(|span| (span.from, span.kind));
         let mut table = Spans::default();
-        for Span { from, to, node, kind, resource, mut text } in all {
+        for Span { from, to, node, kind, resource, text } in all {
+            let mut text = vocabulary.apply(&text);
             names.apply(&mut text);
             table.from.0.push(micros(from));
             table.took.push(micros(to).saturating_sub(micros(from)));
@@ -544,7 +551,7 @@ impl Logs {
         let left_out = rare.len() + printed.len() + sent.len() + frequent.len() - kept.len();
         let mut table = Logs { left_out, ..Logs::default() };
         for traced in kept {
-            let line = columns::named_line(&traced.observation, names);
+            let line = columns::named_line(&traced.observation, names, run.vocabulary());
             table.time.0.push(micros(traced.time));
             table.node.push(traced.node.0);
             table.topic.push(table.topics.add(&line.topic));

@@ -81,7 +81,7 @@ fn entry(finding: &Finding<'_>, end: &CampaignEnd) -> Markup {
 
 fn details(finding: &Finding<'_>) -> Markup {
     html! {
-        p { (text::one_line(finding.summary())) }
+        p { (with_code(&text::one_line(finding.summary()))) }
         @if let Some(consequences) = words::consequences(finding) { p { (consequences) } }
         @if let Some(control) = finding.control {
             p.caveat { (with_code(&text::one_line(&words::control(control)))) }

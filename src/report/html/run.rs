@@ -40,10 +40,26 @@ const SCRIPT: [&str; 7] = [
 /// Where a page can get a link later. Texts of a run are escaped, so none contains this.
 const LINK: &str = "<!-- link -->";
 
-/// Adds a link to the page of a run, unless it has one.
+/// Stands before and after the name of the run.
+const NAME: &str = "<!-- name -->";
+
+/// Adds a link to the page of a run, unless it has one to that place.
 pub(crate) fn with_link(page: &str, href: &str, text: &str) -> String {
-    let link = html! { p { a href=(href) { (text) } } };
+    if page.contains(&format!("<a href=\"{href}\">")) {
+        return page.to_owned();
+    }
+    let link = html! { p { a href=(href) { (with_code(text)) } } (PreEscaped(LINK)) };
     page.replacen(LINK, &link.into_string(), 1)
+}
+
+/// Renames the run in the header and the title of its page.
+pub(crate) fn with_name(page: &str, name: &str) -> String {
+    let [head, old, rest] = Vec::from_iter(page.splitn(3, NAME))[..] else {
+        return page.to_owned();
+    };
+    let new = html! { (name) }.into_string();
+    let head = head.replacen(&format!("{old}</title>"), &format!("{new}</title>"), 1);
+    [&head, &new, rest].join(NAME)
 }
 
 /// The page of a run: one self-contained file.
@@ -140,7 +156,7 @@ fn header(run: &Run<'_>, violation: Option<&Violation>) -> Markup {
             p.kicker {
                 span class={ "badge " (words::status(status)) } { (badge) }
                 (text::one_line(&run.plan.workload)) " · "
-                (run.plan.name()) " · "
+                (PreEscaped(NAME)) (run.plan.name()) (PreEscaped(NAME)) " · "
                 (words::count(u64::from(run.plan.nodes), "node"))
                 @if let Some(mutant) = &run.plan.target.mutant {
                     " · mutant " (text::one_line(mutant))
@@ -148,21 +164,23 @@ fn header(run: &Run<'_>, violation: Option<&Violation>) -> Markup {
             }
             @if let Some(failure) = failure {
                 h1 { (with_code(&text::one_line(&failure.title.to_string()))) }
-                p { (headline) }
+                p { (with_code(&headline)) }
             } @else {
-                h1 { (headline) }
+                h1 { (with_code(&headline)) }
             }
             @if let Some(violation) = violation {
                 (machine::cause(&story::machine::explanation(run.plan, run.execution)))
-                p.demands { (violation.property.demands()) }
-                @let circumstances = circumstances(run, violation);
-                @if !circumstances.is_empty() { p { "At that moment: " (circumstances.join("; ")) "." } }
+                p.demands { (with_code(&run.vocabulary().apply(violation.property.demands()))) }
+                @if let Some(onset) = violation.onset() {
+                    @let circumstances = circumstances(run, onset);
+                    @if !circumstances.is_empty() { p { "At " (words::at(onset)) ": " (circumstances.join("; ")) "." } }
+                }
             }
             @if !others.is_empty() {
                 p { "Also violated: " a href="#checks" { (others.join(", ")) } "." }
             }
             @if let Some(trouble) = &run.execution.trouble {
-                p { "Properties that are not violated are unknown: " (text::one_line(trouble)) "." }
+                p { "Properties that are not violated are unknown: " (with_code(&text::one_line(trouble))) "." }
             }
             pre.command { code { (text::one_line(run.replay)) } }
             @if run.execution.facts.is_unrepeated {
@@ -189,8 +207,7 @@ fn repeated(repeat: &Repeat) -> String {
 }
 
 /// Active faults and leaders at the moment of a violation.
-fn circumstances(run: &Run<'_>, violation: &Violation) -> Vec<String> {
-    let Some(moment) = violation.time else { return Vec::new() };
+fn circumstances(run: &Run<'_>, moment: Nanos) -> Vec<String> {
     let since = |from: Nanos| format!("(since {})", words::at(from));
     let fault = |fault: &FaultRecord| {
         let from = fault.applied.filter(|applied| *applied <= moment)?;
@@ -222,7 +239,11 @@ fn circumstances(run: &Run<'_>, violation: &Violation) -> Vec<String> {
     faults
         .iter()
         .filter_map(fault)
-        .chain(nodes(run.execution, run.plan.nodes).filter_map(leader))
+        .chain(
+            nodes(run.execution, run.plan.nodes)
+                .filter_map(leader)
+                .map(|text| run.vocabulary().apply(&text)),
+        )
         .collect()
 }
 
@@ -234,7 +255,7 @@ fn facts(violation: &Violation, names: &Names) -> Markup {
                 span.number { (number) }
                 span.time { (words::at(fact.time)) }
                 @if let Some(node) = fact.node { strong { (names.of(node)) } " " }
-                (text::one_line(&fact.text))
+                (with_code(&text::one_line(&fact.text)))
             }
         }
     };
@@ -282,6 +303,9 @@ fn timeline(run: &Run<'_>) -> Markup {
             div.explorer hidden {
                 ul.legend aria-label="legend" {
                     @for (class, meaning) in bars { li { i class=(class) {} (meaning) } }
+                    @if run.execution.faults.iter().any(|fault| !fault.sides.is_empty()) {
+                        li { "A, B: the sides of a partition" }
+                    }
                 }
             }
             p #explore-keys hidden {
@@ -439,7 +463,7 @@ fn checks(outcomes: &[Outcome], headline: Option<&Violation>) -> Markup {
                             @if headline.is_some_and(|it| it.property == outcome.property) {
                                 td { a href="#" { "see the top of this report" } }
                             } @else {
-                                td { (text::one_line(why)) }
+                                td { (with_code(&text::one_line(why))) }
                             }
                         }
                     }
@@ -451,7 +475,7 @@ fn checks(outcomes: &[Outcome], headline: Option<&Violation>) -> Markup {
 
 fn node(run: &Run<'_>, id: NodeId, record: &NodeRecord) -> Markup {
     let own = run.execution.log().filter(|line| line.traced.node == id);
-    let notes: Vec<String> = own.filter_map(|line| words::note(&line)).collect();
+    let notes: Vec<String> = own.filter_map(|line| words::note(&line, run.vocabulary())).collect();
     let (stderr, cut) = text::tail(&record.stderr, MOST_STDERR);
     let earlier = |file: &str| format!("(earlier lines are in nodes/{id}/{file})\n");
     html! {

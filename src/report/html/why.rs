@@ -131,8 +131,9 @@ fn events(run: &Run<'_>, finding: &Finding, jump: Interval) -> Markup {
         )
     });
     let notes = run.execution.log().filter(|line| (from..=to).contains(&line.traced.time));
-    let notes =
-        notes.filter_map(|line| Some(format!("{} {}", line.traced.node, words::note(&line)?)));
+    let notes = notes.filter_map(|line| {
+        Some(format!("{} {}", line.traced.node, words::note(&line, run.vocabulary())?))
+    });
     html! {
         (lines("Faults injected in this interval", &injected(run.execution, jump).map(story::words::fault).collect::<Vec<_>>()))
         (lines("Faults under way", &earlier.map(story::words::fault).collect::<Vec<_>>()))

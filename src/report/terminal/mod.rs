@@ -7,6 +7,7 @@
 mod cases;
 mod findings;
 mod line_coverage;
+mod passed;
 mod progress;
 mod summary;
 

@@ -2,13 +2,14 @@
 
 use super::cases::own_tests;
 use super::findings::findings;
+use super::passed;
 use crate::campaign::quoted;
 use crate::record::{
     CampaignEnd, Expectation, FaultCounts, NotReproduced, OperationCounts, Recurrence, RunRecord,
     Spans, Status, Tally, TotalCosts, WorkloadStart,
 };
 use crate::report::{checks, recoveries, search, words};
-use chaos::check::ViolationKind;
+use chaos::check::{Property, ViolationKind};
 use chaos::diagnostic::{Diagnostic, Severity};
 use chaos::facts::notes::ServiceKind;
 use chaos::text;
@@ -38,17 +39,27 @@ pub(super) enum Detail {
     Verbose,
 }
 
-/// What matters comes first: failures, then what is in doubt, and at last the sums in a line.
+/// What matters comes first: failures or what held, then what is in doubt, and at last the sums in a line.
 pub(super) fn summary(end: &CampaignEnd, detail: Detail, paint: Paint) -> String {
     let (verbose, is_brief) = (detail == Detail::Verbose, detail == Detail::Screen);
     let tally = &end.runs.tally;
     let mut out = String::new();
+    let has_passed = passed::applies(end);
+    if has_passed {
+        let _ = writeln!(out);
+        passed::properties(&mut out, end, verbose, paint);
+        let _ = writeln!(out);
+        passed::faults(&mut out, end);
+    }
+    let head = out.len();
     if verbose {
         let _ = writeln!(out);
         totals(&mut out, tally, end, paint);
     }
     let parts = parts(end);
-    if parts.len() > 1 {
+    // Its rows would all be folded.
+    let is_folded = parts.len() > DULL && tally.invalid + tally.unknown == 0;
+    if parts.len() > 1 && !is_folded {
         let _ = writeln!(out, "\n{}", table(&parts, usize::MAX, paint).join("\n"));
     }
     own_tests(&mut out, end, verbose, paint);
@@ -61,10 +72,17 @@ pub(super) fn summary(end: &CampaignEnd, detail: Detail, paint: Paint) -> String
     if let Some(coverage) = &end.coverage {
         super::line_coverage::gaps(&mut out, coverage, verbose);
     }
-    let _ = writeln!(out);
+    if !has_passed || out.len() > head {
+        let _ = writeln!(out);
+    }
     never_reached(&mut out, end);
     // Faults cause them, so they only matter if they may explain a doubt.
-    if !is_brief || end.status() == Status::Unknown || tally.operations.ok < tally.operations.fail {
+    let are_declared =
+        has_passed && !verbose && checks::checks(end).contains_key(&Property::REFUSALS);
+    if !(is_brief || are_declared)
+        || end.status() == Status::Unknown
+        || tally.operations.ok < tally.operations.fail
+    {
         refusals(&mut out, end, verbose);
     }
     checked(&mut out, end, verbose);
@@ -76,7 +94,7 @@ pub(super) fn summary(end: &CampaignEnd, detail: Detail, paint: Paint) -> String
         out.extend(text.map(|text| format!("{label:<9}{text}\n")));
     }
     let shown_recoveries = match detail {
-        Detail::Screen => 0,
+        Detail::Screen => usize::from(has_passed),
         Detail::Log => SLOWEST,
         Detail::Verbose => usize::MAX,
     };
@@ -327,6 +345,7 @@ fn refusals(out: &mut String, end: &CampaignEnd, verbose: bool) {
 fn checked(out: &mut String, end: &CampaignEnd, verbose: bool) {
     let all = checks::checks(end);
     let is_shown = (verbose || all.len() <= SHOWN)
+        && !passed::applies(end)
         && all.values().any(|it| it.amount > 0)
         && !end.start.workloads.iter().all(|workload| workload.test);
     let amounts = all.iter().filter(|_| is_shown).map(|(name, it)| {
@@ -340,11 +359,16 @@ fn checked(out: &mut String, end: &CampaignEnd, verbose: bool) {
     for (label, items) in
         [("servers", servers), ("workers", workers), ("jobs", jobs), ("checked", amounts.collect())]
     {
-        let joined = text::one_line(&items.join(", ")).into_owned();
-        let lines = text::wrapped(&joined, WIDTH - 9);
-        for (number, line) in lines.iter().filter(|line| !line.is_empty()).enumerate() {
-            let _ = writeln!(out, "{:<9}{line}", if number == 0 { label } else { "" });
-        }
+        labelled(out, label, &items);
+    }
+}
+
+/// A list behind its label, unless it is empty.
+pub(super) fn labelled(out: &mut String, label: &str, items: &[String]) {
+    let joined = text::one_line(&items.join(", ")).into_owned();
+    let lines = text::wrapped(&joined, WIDTH - 9);
+    for (number, line) in lines.iter().filter(|line| !line.is_empty()).enumerate() {
+        let _ = writeln!(out, "{:<9}{line}", if number == 0 { label } else { "" });
     }
 }
 

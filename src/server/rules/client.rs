@@ -25,6 +25,7 @@ use chaos_node::behaviour::{Probe, Returns};
 use chaos_node::{Op, OperationId, Profile, Reply, Request, Value};
 use chaos_os::sync::lock;
 use chaos_system::{Client, Console, Place, Promise};
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
@@ -64,7 +65,7 @@ pub(in crate::server) fn connect<'a>(
             redirected: BTreeMap::new(),
             target: String::new(),
             root,
-            frames: Frames::of(rules),
+            frames: OnceCell::new(),
             hosts,
             has_trial: !setup.plan.has_one_key() && offers(rules, "put"),
             rules: Rc::new(rules.clone()),
@@ -87,7 +88,8 @@ pub(super) struct RuleClient {
     /// The path and the query of the last HTTP request.
     pub(super) target: String,
     pub(super) root: Url,
-    pub(super) frames: Frames,
+    /// Most connections during a fault never get a result.
+    pub(super) frames: OnceCell<Frames>,
     pub(super) hosts: Hosts,
     /// Whether a `put` to [`Probe::KEY`] precedes the run.
     has_trial: bool,

@@ -33,7 +33,8 @@ mod settings;
 mod table;
 
 use chaos_node::{
-    ConfigError, FENCED_LOCK, Nanos, Node, NodeConfig, NodeId, Operation, Profile, Promise, Target,
+    ConfigError, FENCED_LOCK, Nanos, Node, NodeConfig, NodeId, Operation, Options, Profile,
+    Promise, Target,
 };
 use mark::Mark;
 use mutant::Mutant;
@@ -85,6 +86,10 @@ impl Target for Bully {
 
     fn check(&self, config: &NodeConfig) -> Result<(), ConfigError> {
         Settings::read(config).map(drop)
+    }
+
+    fn vocabulary(&self, _: &Options) -> &'static [(&'static str, &'static str)] {
+        &[("term", "epoch")]
     }
 
     fn node(&self, config: &NodeConfig) -> Result<Box<dyn Node>, ConfigError> {

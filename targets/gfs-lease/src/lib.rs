@@ -35,7 +35,7 @@ mod settings;
 
 pub use check::PROPERTIES;
 
-use chaos_node::{ConfigError, Node, NodeConfig, NodeId, Profile, Promise, Target, Value};
+use chaos_node::{ConfigError, Node, NodeConfig, NodeId, Options, Profile, Promise, Target, Value};
 use mark::Mark;
 use mutant::Mutant;
 use settings::Settings;
@@ -77,6 +77,18 @@ impl Target for Gfs {
 
     fn check(&self, config: &NodeConfig) -> Result<(), ConfigError> {
         Settings::read(config).map(drop)
+    }
+
+    fn vocabulary(&self, options: &Options) -> &'static [(&'static str, &'static str)] {
+        const WORDS: &[(&str, &str)] = &[
+            ("follower", "chunkserver"),
+            ("leader", "master"),
+            ("term", "incarnation"),
+            ("resource", "chunk"),
+            ("epoch", "version"),
+        ];
+        // A shadow master is a follower too.
+        if options.0.contains_key("shadows") { &WORDS[1..] } else { WORDS }
     }
 
     fn node(&self, config: &NodeConfig) -> Result<Box<dyn Node>, ConfigError> {

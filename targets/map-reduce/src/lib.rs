@@ -29,7 +29,7 @@ mod worker;
 
 pub use check::PROPERTIES;
 
-use chaos_node::{ConfigError, Node, NodeConfig, OperationId, Profile, Target, decode};
+use chaos_node::{ConfigError, Node, NodeConfig, OperationId, Options, Profile, Target, decode};
 use message::Message;
 use mutant::Mutant;
 use settings::Settings;
@@ -57,6 +57,10 @@ impl Target for MapReduce {
 
     fn min_nodes(&self) -> u16 {
         2
+    }
+
+    fn vocabulary(&self, _: &Options) -> &'static [(&'static str, &'static str)] {
+        &[("leader", "coordinator")]
     }
 
     fn node(&self, config: &NodeConfig) -> Result<Box<dyn Node>, ConfigError> {

@@ -16,7 +16,7 @@ mod mutant;
 mod node;
 mod settings;
 
-use chaos_node::{ConfigError, Nanos, Node, NodeConfig, Operation, Profile, Target};
+use chaos_node::{ConfigError, Nanos, Node, NodeConfig, Operation, Options, Profile, Target};
 use mutant::Mutant;
 use settings::Settings;
 
@@ -58,6 +58,10 @@ impl Target for MongoDb {
 
     fn check(&self, config: &NodeConfig) -> Result<(), ConfigError> {
         Settings::read(config).map(drop)
+    }
+
+    fn vocabulary(&self, _: &Options) -> &'static [(&'static str, &'static str)] {
+        &[("leader", "primary"), ("follower", "secondary")]
     }
 
     fn node(&self, config: &NodeConfig) -> Result<Box<dyn Node>, ConfigError> {

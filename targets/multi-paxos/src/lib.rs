@@ -29,7 +29,8 @@ mod settings;
 pub use check::PROPERTIES;
 
 use chaos_node::{
-    ConfigError, KEY_VALUE, Node, NodeConfig, OperationId, Profile, Target, Value, minority,
+    ConfigError, KEY_VALUE, Node, NodeConfig, OperationId, Options, Profile, Target, Value,
+    minority,
 };
 use mark::Mark;
 use message::Message;
@@ -76,6 +77,10 @@ impl Target for MultiPaxos {
 
     fn check(&self, config: &NodeConfig) -> Result<(), ConfigError> {
         Settings::read(config).map(drop)
+    }
+
+    fn vocabulary(&self, _: &Options) -> &'static [(&'static str, &'static str)] {
+        &[("term", "ballot")]
     }
 
     fn node(&self, config: &NodeConfig) -> Result<Box<dyn Node>, ConfigError> {

@@ -19,7 +19,7 @@ mod node;
 mod settings;
 mod token;
 
-use chaos_node::{ConfigError, Nanos, Node, NodeConfig, Operation, Profile, Target};
+use chaos_node::{ConfigError, Nanos, Node, NodeConfig, Operation, Options, Profile, Target};
 use settings::{Settings, TOKEN_LOST};
 
 /// Chang and Roberts' election, as a system under test.
@@ -59,6 +59,10 @@ impl Target for Ring {
 
     fn check(&self, config: &NodeConfig) -> Result<(), ConfigError> {
         Settings::read(config).map(drop)
+    }
+
+    fn vocabulary(&self, _: &Options) -> &'static [(&'static str, &'static str)] {
+        &[("term", "epoch")]
     }
 
     fn node(&self, config: &NodeConfig) -> Result<Box<dyn Node>, ConfigError> {

@@ -28,7 +28,7 @@ mod storage;
 
 pub use check::PROPERTIES;
 
-use chaos_node::{ConfigError, Node, NodeConfig, OperationId, Profile, Target, decode};
+use chaos_node::{ConfigError, Node, NodeConfig, OperationId, Options, Profile, Target, decode};
 use message::Message;
 use mutant::Mutant;
 
@@ -55,6 +55,10 @@ impl Target for VmwareFt {
 
     fn min_nodes(&self) -> u16 {
         3
+    }
+
+    fn vocabulary(&self, _: &Options) -> &'static [(&'static str, &'static str)] {
+        &[("leader", "primary"), ("follower", "backup")]
     }
 
     fn node(&self, config: &NodeConfig) -> Result<Box<dyn Node>, ConfigError> {

@@ -29,7 +29,7 @@ mod mutant;
 mod node;
 mod settings;
 
-use chaos_node::{ConfigError, KEY_VALUE, Node, NodeConfig, OperationId, Profile, Target};
+use chaos_node::{ConfigError, KEY_VALUE, Node, NodeConfig, OperationId, Options, Profile, Target};
 use mark::Mark;
 use message::Message;
 use mutant::Mutant;
@@ -72,6 +72,10 @@ impl Target for Zab {
 
     fn check(&self, config: &NodeConfig) -> Result<(), ConfigError> {
         Settings::read(config).map(drop)
+    }
+
+    fn vocabulary(&self, _: &Options) -> &'static [(&'static str, &'static str)] {
+        &[("term", "epoch")]
     }
 
     fn node(&self, config: &NodeConfig) -> Result<Box<dyn Node>, ConfigError> {

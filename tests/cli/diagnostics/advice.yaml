@@ -59,8 +59,15 @@ simulated:
     advice: { remove a `when`: ['when: { event: members }, ', ''] }
   - code: faults-untested
     workload: '{ target: bully, nodes: 3, rate: 5/s, duration: 500ms, checks: [no-crash], swarm: false, faults: [partition: { every: 1h, lasts: 1ms, when: anytime }] }'
-    script: chaos run w.yaml --sim --seed 2
-    advice: { lower `every`: [1h, 10ms], Do more runs: [--sim, --sim -n 30], raise its `lasts`: [1ms, 400ms] }
+    script: chaos run w.yaml --sim --seed 2 -n 2
+    advice: { lower `every`: [1h, 10ms], Do more runs: [-n 2, -n 30], raise its `lasts`: [1ms, 400ms] }
+  - code: no-effect
+    workload: '{ target: raft, steps: [cut: { nodes: [n1] }, reconnect: { nodes: [n1] }] }'
+    advice: { add a `wait`: ['reconnect:', 'wait: 1s, reconnect:'] }
+  - code: no-effect
+    workload: '{ target: raft }'
+    script: chaos run raft-kv --sim --seed 1
+    advice: { do more runs: [--sim, --sim -n 3] }
   - code: faults-unnoticed
     workload: '{ target: raft, nodes: 3, swarm: false, faults: [pause: { lasts: 1ms }], duration: 1s }'
     advice: { raise it above: ['1ms }], duration: 1s', '2s }], duration: 3s'] }

@@ -6,7 +6,7 @@ use super::words::brief;
 use chaos_node::Nanos;
 use chaos_plan::facts::notes::TestOutcome::{self, Failed, Skipped};
 use chaos_plan::facts::notes::TestResult;
-use chaos_plan::text::shortened;
+use chaos_text::text::shortened;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! Distinguishes tests that share a name. A name is part of a finding's id, so it is qualified only if it is ambiguous.
 
-use chaos_plan::text::shortened;
+use chaos_text::text::shortened;
 use std::collections::BTreeMap;
 
 const LONGEST_SUITE: usize = 200;

@@ -2,7 +2,7 @@
 
 use chaos_node::Nanos;
 use chaos_plan::facts::notes::TestOutcome::{self, Failed, Passed, Skipped};
-use chaos_plan::text::shortened;
+use chaos_text::text::shortened;
 
 pub(super) const LONGEST_MESSAGE: usize = 300;
 

@@ -2,7 +2,7 @@
 
 use chaos_node::Nanos;
 use chaos_plan::facts::notes::{Assertion, AssertionKind, Hit};
-use chaos_plan::text::shortened;
+use chaos_text::text::shortened;
 use serde::Deserialize;
 use serde_json::Value;
 

@@ -68,11 +68,11 @@ mod throttle;
 mod unsynced;
 mod usage;
 mod volumes;
-mod waits;
 mod wire;
 
 pub use arena::{Arena, ArenaError, Arenas};
 pub use chaos_backend_switch::addresses::{Addresses, MOST_SLOTS};
+pub use chaos_backend_sys::waits::Waits;
 pub use clocks::Clocks;
 pub use doctor::{Finding, container_ids, diagnose};
 pub use enter::{EnterError, Isolation, enter, enter_with_ids};
@@ -90,4 +90,3 @@ pub use throttle::Throttle;
 pub use usage::cpu_time;
 pub(crate) use volumes::{OVERLAY_WORK, mke2fs};
 pub use volumes::{Volume, share_mounts};
-pub use waits::Waits;

@@ -1,6 +1,6 @@
 //! Measures whether the machine, or the one thread that drives all clusters, has room for more work.
 
-use super::waits::{CPUS, busy_time};
+use chaos_backend_sys::waits::{CPUS, busy_time};
 use chaos_node::Nanos;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;

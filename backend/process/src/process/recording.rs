@@ -5,7 +5,7 @@ use crate::container::Manifest;
 use chaos_node::Nanos;
 use chaos_plan::facts::Recorded;
 use chaos_plan::facts::capture::Capture;
-use chaos_plan::secret_names::in_variable;
+use chaos_text::secret_names::in_variable;
 use serde::{Deserialize, Serialize};
 
 /// The capture of a finished run. It still has its secrets, and the times of the machine's clock.

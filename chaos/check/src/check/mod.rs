@@ -76,6 +76,14 @@ impl DerefMut for Violation {
 }
 
 impl Violation {
+    /// When it began. Two holders overlap before the last fact, which only shows that the first one went on.
+    pub fn onset(&self) -> Option<Nanos> {
+        match &self.facts[..] {
+            [.., second, _] if Property::OF_OVERLAPS.contains(&self.property) => Some(second.time),
+            _ => self.time,
+        }
+    }
+
     pub fn kind(&self) -> ViolationKind {
         ViolationKind::new(self.property.name(), &self.flaw)
     }
@@ -323,6 +331,13 @@ fn judge(property: Property, plan: &Plan, run: &RecordedRun<'_>) -> Verdict {
         chaos_property::Verdict::Unknown(reason) => Verdict::Unknown(reason),
         chaos_property::Verdict::Invalid(evidence) => {
             let mut evidence = posix_only::label(*evidence, run.execution);
+            if property.is_general() {
+                let words = plan.target.vocabulary();
+                let facts = evidence.facts.iter_mut().map(|fact| &mut fact.text);
+                for text in facts.chain([&mut evidence.summary]) {
+                    *text = words.apply(text);
+                }
+            }
             if property == Property::LINEARIZABLE && plan.target.server.is_some() {
                 let hint = consistency::hint(run, &evidence);
                 evidence.summary.extend(hint);

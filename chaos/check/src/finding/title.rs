@@ -2,13 +2,14 @@
 
 use super::needs::{Class, Classifier, Need, strongest};
 use crate::check::{Property, Violation};
+use chaos_consensus::promises;
 use chaos_node::{Nanos, NodeId};
 use chaos_plan::faults::{
     disk, kill, links, partition, pause, power_cut, recreate, slow, slow_link, terminate, upgrade,
     wipe,
 };
 use chaos_plan::plan::Plan;
-use chaos_property::{FaultRecord, Timeline};
+use chaos_property::{Execution, FaultRecord, ScriptEnd, ScriptFailure, Timeline};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -59,10 +60,32 @@ const HEADLINES: [(&str, &str); 15] = [
     ("stale-or-lost-value", "Stale read or lost write"),
 ];
 
+/// With what only the run knows: the failed step, the broken promise, and the words of the system.
+pub(super) fn headline_in_run(violation: &Violation, plan: &Plan, execution: &Execution) -> String {
+    if violation.property == Property::SCRIPT
+        && let Some(ScriptEnd::Failed(ScriptFailure { step, line: line @ 1.., .. })) =
+            &execution.script
+        && let Some(step) = step.checked_sub(1).and_then(|index| plan.script.get(index))
+    {
+        format!("The step `{}` in line {line} fails", step.act.keyword())
+    } else if violation.property == Property::PROMISES
+        && let Some(mut headline) = promises::headline(execution)
+    {
+        plan.target.names().apply(&mut headline);
+        headline
+    } else if violation.property.is_general() {
+        plan.target.vocabulary().apply(&headline(violation))
+    } else {
+        headline(violation)
+    }
+}
+
 pub(super) fn headline(violation: &Violation) -> String {
     let (property, flaw) = (violation.property, violation.flaw.as_str());
     if flaw.is_empty() {
         return format!("`{property}` is violated");
+    } else if property == Property::LEASE_EXCLUSIVE {
+        return "Two nodes hold the lease of one resource".to_owned();
     } else if [Property::TESTS, Property::SUITE].contains(&property) {
         return format!("Test failure `{flaw}`");
     } else if [Property::INVARIANTS, Property::ASSERTIONS, Property::SCRIPT].contains(&property) {
@@ -108,7 +131,7 @@ pub(super) fn trigger(
         }
         let mut all: Vec<_> = faults.iter().map(|it| described(plan, it, timeline)).collect();
         all.dedup();
-        let phrase = if all.len() == 1 { all.remove(0) } else { several(&need) };
+        let phrase = if all.len() == 1 { all.remove(0) } else { several(&need, &faults) };
         if !phrases.contains(&phrase) {
             phrases.push(phrase);
         }
@@ -120,9 +143,13 @@ pub(super) fn trigger(
     }
 }
 
-fn several(Need { class, service }: &Need) -> String {
+fn several(Need { class, service }: &Need, faults: &[&FaultRecord]) -> String {
+    let is_pause =
+        |fault: &&FaultRecord| [pause::KIND.name, slow::KIND.name].contains(&&*fault.kind);
     let faults = match class {
         Class::Restart => "restarts".to_owned(),
+        Class::Network if faults.iter().all(is_pause) => "pauses".to_owned(),
+        Class::Network if !faults.iter().any(is_pause) => "network faults".to_owned(),
         Class::Network => "network faults or pauses".to_owned(),
         Class::Outage => "outages".to_owned(),
         Class::Own(kind) => format!("`{kind}` faults"),
@@ -144,11 +171,13 @@ fn described(plan: &Plan, fault: &FaultRecord, timeline: &Timeline<'_>) -> Strin
         (slow::KIND, "slowed down"),
     ];
     let verb = verbs.iter().find(|(kind, _)| kind.name == fault.kind).map(|(_, verb)| *verb);
-    let name =
-        |victim: &NodeId| match timeline.leaders_before(fault.attempted).any(|it| it == *victim) {
-            true => format!("the leader {}", node(plan, *victim)),
-            false => node(plan, *victim),
-        };
+    let name = |victim: &NodeId| match timeline
+        .leaders_before(fault.attempted)
+        .any(|it| it == *victim)
+    {
+        true => format!("the {} {}", plan.target.vocabulary().apply("leader"), node(plan, *victim)),
+        false => node(plan, *victim),
+    };
     match (verb, &fault.victims[..]) {
         _ if [links::KIND.name, slow_link::KIND.name].contains(&&*fault.kind) => {
             "messages were delayed or lost".to_owned()

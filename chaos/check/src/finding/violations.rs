@@ -15,8 +15,8 @@ use chaos_plan::facts::probe::{Samples, Stage};
 use chaos_plan::facts::{Recorded, RecordedRun};
 use chaos_plan::plan::Plan;
 use chaos_plan::stack_trace::CrashCause;
-use chaos_plan::text::{bare, shortened};
 use chaos_property::{Evidence, Execution, Operation, Timeline};
+use chaos_text::text::{bare, shortened};
 use std::collections::BTreeSet;
 
 pub(super) struct Symptom {
@@ -102,7 +102,8 @@ pub(super) fn symptoms(plan: &Plan, execution: &Recorded, outcomes: &[Outcome]) 
             all.extend(lost_commit(first, plan, execution));
         }
         if all.len() == before {
-            all.push(Symptom::plain(Violation::clone(first)));
+            let headline = title::headline_in_run(first, plan, execution);
+            all.push(Symptom::named(Violation::clone(first), &[&first.flaw], headline));
             let others = others(first, plan, execution).into_iter();
             all.extend(others.map(|evidence| Symptom::plain(Violation { property, evidence })));
         }

@@ -2,8 +2,8 @@
 
 use chaos_plan::facts::notes::{Note, flaw};
 use chaos_plan::facts::{Recorded, compat};
-use chaos_plan::text::shortened;
 use chaos_property::{Definition, Verdict};
+use chaos_text::text::shortened;
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "assertions",

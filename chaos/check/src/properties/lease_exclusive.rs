@@ -8,6 +8,7 @@
 
 use chaos_consensus::evidence::At;
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation};
+use chaos_plan::quantities;
 use chaos_property::{Definition, Fact, Traced, Verdict};
 use std::collections::BTreeMap;
 
@@ -30,6 +31,8 @@ struct Span {
     to: Nanos,
     /// The end of the lease by the holder's clock.
     until: Nanos,
+    /// That clock at the time `to`.
+    clock: Nanos,
 }
 
 fn check(trace: &[Traced]) -> Verdict {
@@ -61,12 +64,12 @@ fn held(trace: &[Traced]) -> Vec<(u64, Span)> {
         }
         let own = open.iter_mut().filter(|((holder, _), _)| *holder == node);
         for (_, span) in own.filter(|(_, span)| traced.clock < span.until) {
-            span.to = traced.time;
+            (span.to, span.clock) = (traced.time, traced.clock);
         }
         match traced.observation {
             Observation::Lease(LeaseFact::Held { resource, epoch, until }) => {
                 let from = traced.time;
-                let new = Span { node, epoch, from, to: from, until };
+                let new = Span { node, epoch, from, to: from, until, clock: traced.clock };
                 match open.get_mut(&(node, resource)) {
                     Some(span) if span.epoch == epoch && traced.clock < span.until => {
                         span.until = until.max(span.until);
@@ -124,7 +127,10 @@ fn two_holders(resource: u64, first: Span, second: Span) -> Verdict {
         let text = format!("holds the lease of resource {resource}, epoch {}", span.epoch);
         Fact::of(span.node, span.from, text)
     };
-    let still = format!("still holds it: it ends when its own clock shows {}", At(first.until));
+    let still = format!(
+        "still holds it, with {} left",
+        quantities::span(first.until.saturating_sub(first.clock))
+    );
     let facts = vec![got(first), got(second), Fact::of(first.node, first.to, still)];
     Verdict::refuted("two-holders", summary, facts)
 }

@@ -10,8 +10,8 @@ use chaos_client::GaveUp;
 use chaos_consensus::evidence::At;
 use chaos_node::Nanos;
 use chaos_node::behaviour::{ACQUIRE, RELEASE, RENEW, is_final_owner};
-use chaos_plan::text::bare;
 use chaos_property::{Definition, Fact, OVERLOADED, Operation, Run, Verdict};
+use chaos_text::text::bare;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) static EXCLUSION: Definition = Definition {

@@ -4,8 +4,8 @@ use chaos_checker::Value;
 use chaos_client::INITIAL_STATE;
 use chaos_consensus::evidence::At;
 use chaos_node::Nanos;
-use chaos_plan::text::bare;
 use chaos_property::{Evidence, Operation, Run};
+use chaos_text::text::bare;
 use rustc_hash::FxHashSet;
 
 /// None if the violation is not that of a read which lacks an acknowledged element of its counterexample.

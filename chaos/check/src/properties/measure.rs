@@ -3,6 +3,7 @@
 use super::health::{HEALTHY, UNHEALTHY};
 use chaos_checker::{Event, EventType};
 use chaos_client::INITIAL_STATE;
+use chaos_consensus::amounts;
 use chaos_node::{Observation, Role};
 use chaos_plan::facts::RecordedRun;
 use chaos_plan::facts::notes::{CommandResult, Note, SuiteResult};
@@ -74,7 +75,7 @@ impl Measure {
     }
 
     pub(crate) fn of(self, run: &RecordedRun<'_>) -> u64 {
-        use Observation::{Appended, Applied, Chosen, Committed, Installed, Lease, Restored};
+        use Observation::{Chosen, Lease};
         let execution = run.execution;
         let observed = || execution.trace.iter().map(|traced| &traced.observation);
         let notes = || Note::all(execution).map(|(_, note)| note);
@@ -91,14 +92,12 @@ impl Measure {
             Measure::RecoveryOperations => return recovery_operations(run),
             Measure::Submissions => succeeded(run).filter(|it| it.f == "submit").count(),
             Measure::Elections | Measure::ElectionsWithFailover => elections(&run.timeline.roles),
-            Measure::LogEntries => observed()
-                .filter(|it| matches!(it, Appended { .. } | Restored { .. } | Installed { .. }))
-                .count(),
-            Measure::Commits => observed().filter(|it| matches!(it, Committed { .. })).count(),
-            Measure::AppliedEntries => observed().filter(|it| matches!(it, Applied { .. })).count(),
+            Measure::LogEntries => amounts::log_updates(&execution.trace),
+            Measure::Commits => amounts::commits(&execution.trace),
+            Measure::AppliedEntries => amounts::applied_entries(&execution.trace),
             Measure::ChosenValues => observed().filter(|it| matches!(it, Chosen { .. })).count(),
             Measure::LeaseEvents => observed().filter(|it| matches!(it, Lease(_))).count(),
-            Measure::Promises => observed().filter(|it| it.stance().is_some()).count(),
+            Measure::Promises => amounts::promises(&execution.trace),
             Measure::NodeStarts => execution.nodes.iter().map(|node| node.starts as usize).sum(),
             Measure::Containers => observed().filter(|it| is_health(it)).count(),
             Measure::Assertions => notes().filter(|it| matches!(it, Note::Assertion(_))).count(),

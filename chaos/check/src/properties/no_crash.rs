@@ -5,8 +5,8 @@ use chaos_node::NodeId;
 use chaos_plan::crash_reports::{OOM_KILLED, Report, STILL_RUNNING};
 use chaos_plan::facts::{Recorded, compat};
 use chaos_plan::stack_trace::CrashCause;
-use chaos_plan::text::shortened;
 use chaos_property::{Crash, Definition, Evidence, Fact, NodeRecord, Verdict};
+use chaos_text::text::shortened;
 
 pub(super) static PROPERTY: Definition = Definition {
     name: "no-crash",

@@ -18,8 +18,7 @@ use std::collections::BTreeMap;
 pub(super) static PROPERTY: Definition = Definition {
     name: "one-leader",
     about: "two nodes never lead at the same time",
-    demands: "No node may claim to a client that it leads while another node leads: both could hand \
-        out the same resource. Without the operation `who`, the logs or the status of your server say who leads.",
+    demands: "No node may claim to lead while another node leads: both could hand out the same resource.",
     source: "",
     timed: false,
     check: |run| check(run.timeline),

@@ -11,10 +11,10 @@ use chaos_plan::facts::probe::{Probe, Samples, Stage};
 use chaos_plan::facts::{RecordedRun, compat};
 use chaos_plan::faults::{Outage, outage};
 use chaos_plan::plan::Plan;
-use chaos_plan::text::shortened;
 use chaos_property::{
     Definition, Evidence, Fact, FaultRecord, OVERLOADED, RoleSpan, Run, Timeline, Verdict,
 };
+use chaos_text::text::shortened;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) static PROPERTY: Definition = Definition {

@@ -9,8 +9,8 @@ use chaos_checker::{Event, EventType, Value};
 use chaos_client::GaveUp;
 use chaos_node::{Nanos, is_compare_and_set};
 use chaos_plan::plan::refusals::{Claim, Refusals, read_of};
-use chaos_plan::text::shortened;
 use chaos_property::{Definition, Evidence, Operation, Run, Verdict};
+use chaos_text::text::shortened;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 

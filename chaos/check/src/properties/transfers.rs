@@ -65,7 +65,7 @@ fn balances(read: &Operation<'_>) -> Option<Balances> {
     for (account, balance) in (1..).zip(&mut all) {
         let is_own = |pair: &&[Value]| {
             pair.first()
-                .is_some_and(|name| chaos_plan::text::bare(name).parse() == Ok::<i64, _>(account))
+                .is_some_and(|name| chaos_text::text::bare(name).parse() == Ok::<i64, _>(account))
         };
         *balance = pairs.iter().filter_map(Value::as_list).find(is_own)?.get(1)?.as_int()?.into();
     }

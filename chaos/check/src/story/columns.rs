@@ -12,10 +12,11 @@ use chaos_plan::facts::capture::is_handshake;
 use chaos_plan::facts::log_times::{self, OUTPUT};
 use chaos_plan::facts::notes::Note;
 use chaos_plan::plan::Names;
-use chaos_plan::text::{self, Paint};
+use chaos_plan::vocabulary::Vocabulary;
 use chaos_property::{
     Drop, Execution, FaultRecord, MessageRecord, Outage, OutageKind, RoleSpan, Timeline, Traced,
 };
+use chaos_text::text::{self, Paint};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
@@ -195,7 +196,7 @@ fn items(run: &Run<'_>) -> Vec<Item> {
     }
     let shown = execution.log().filter(|line| !line.is_hidden());
     items.extend(shown.map(|LogLine { traced, note }| {
-        let Line { topic, text, tone } = named_line(&traced.observation, &names);
+        let Line { topic, text, tone } = named_line(&traced.observation, &names, run.vocabulary());
         let tone = if note.is_some_and(Note::is_failure) { Tone::Bad } else { tone };
         let text = match &traced.observation {
             Observation::Note { .. } => format!("{topic}: {text}"),
@@ -335,9 +336,15 @@ pub struct Line<'a> {
     tone: Tone,
 }
 
-/// The same as [`line()`], with the names of nodes.
-pub fn named_line<'a>(observation: &'a Observation, names: &Names) -> Line<'a> {
+/// The same as [`line()`], with the names of nodes and the words of the system.
+pub fn named_line<'a>(observation: &'a Observation, names: &Names, words: Vocabulary) -> Line<'a> {
     let mut line = line(observation);
+    if matches!(
+        observation,
+        Observation::Role { .. } | Observation::Follows { .. } | Observation::Lease(_)
+    ) {
+        line.text = words.apply(&line.text);
+    }
     if matches!(observation, Observation::Follows { .. }) {
         names.apply(&mut line.text);
     }
@@ -422,6 +429,7 @@ const MOST_LINES: usize = 8;
 struct Layout {
     nodes: Vec<(NodeId, Vec<RoleSpan>, Vec<Outage>)>,
     names: Names,
+    words: Vocabulary,
     /// The width of a column with the sign before it, if there is room for columns.
     column: Option<usize>,
     width: usize,
@@ -438,11 +446,18 @@ impl Layout {
         let width = look.width.clamp(40, 1000);
         let column = (width - TIME) / (nodes.len() + 1);
         let column = (column > NARROWEST + 1).then_some(column);
-        Layout { nodes, names: run.names(), column, width, paint: Paint::new(look.colours) }
+        Layout {
+            nodes,
+            names: run.names(),
+            words: run.vocabulary(),
+            column,
+            width,
+            paint: Paint::new(look.colours),
+        }
     }
 
     fn head(&self) -> Vec<String> {
-        let signs = "│ follower  ┆ candidate  ┃ leader  ╳ down  ‖ paused".to_owned();
+        let signs = self.words.apply("│ follower  ┆ candidate  ┃ leader  ╳ down  ‖ paused");
         let Some(column) = self.column else { return vec![signs, String::new()] };
         let names =
             self.nodes.iter().map(|(node, ..)| padded(&format!(" {}", self.name(*node)), column));

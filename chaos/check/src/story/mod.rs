@@ -11,8 +11,9 @@ use chaos_checker::{Event, EventType, Value};
 use chaos_node::{LeaseFact, Nanos, NodeId, Observation, Role, is_transaction};
 use chaos_plan::facts::Recorded;
 use chaos_plan::plan::{Names, Plan};
-use chaos_plan::text::{self, bare};
+use chaos_plan::vocabulary::Vocabulary;
 use chaos_property::{Execution, FaultRecord, Outage, OutageKind, RoleSpan, Timeline};
+use chaos_text::text::{self, bare};
 use lost_update::LostUpdate;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -39,10 +40,15 @@ impl<'a> Run<'a> {
         self.plan.target.aliases()
     }
 
+    pub fn vocabulary(&self) -> Vocabulary {
+        self.plan.target.vocabulary()
+    }
+
     /// Its faults, with those names.
     pub fn faults(&self) -> Vec<FaultRecord> {
         let (names, mut faults) = (self.names(), self.execution.faults.clone());
         for text in faults.iter_mut().flat_map(|it| it.effect.iter_mut().chain([&mut it.what])) {
+            *text = self.vocabulary().apply(text);
             names.apply(text);
         }
         faults

@@ -5,8 +5,9 @@ pub use chaos_plan::quantities::{at, count, grouped, span, term};
 use crate::check::Status;
 use chaos_node::{Observation, Role};
 use chaos_plan::facts::LogLine;
-use chaos_plan::text;
+use chaos_plan::vocabulary::Vocabulary;
 use chaos_property::FaultRecord;
+use chaos_text::text;
 
 pub fn role(role: Role) -> &'static str {
     match role {
@@ -37,13 +38,13 @@ pub fn fault(fault: &FaultRecord) -> String {
 }
 
 /// A note or a role of a node, as a line of its `notes.log`.
-pub fn note(line: &LogLine<'_>) -> Option<String> {
+pub fn note(line: &LogLine<'_>, words: Vocabulary) -> Option<String> {
     let traced = &line.traced;
     let (topic, said) = match &traced.observation {
         _ if line.is_hidden() => return None,
         Observation::Note { topic, text } => (text::one_line(topic), text::one_line(text)),
         Observation::Role { role: now, term } => {
-            ("role".into(), format!("{} in term {term}", role(*now)).into())
+            ("role".into(), words.apply(&format!("{} in term {term}", role(*now))).into())
         }
         _ => return None,
     };

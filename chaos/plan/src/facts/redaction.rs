@@ -1,4 +1,4 @@
-//! Removes [secrets](crate::secrets) from a recorded run.
+//! Removes [secrets](chaos_text::secrets) from a recorded run.
 
 use crate::diagnostic::Diagnostic;
 use crate::facts::notes::{
@@ -8,9 +8,9 @@ use crate::facts::notes::{
 use crate::facts::probe::{Outcome, Probe};
 use crate::facts::{Payload, Recorded};
 use crate::plan::Plan;
-use crate::secrets::hidden;
 use chaos_checker::EventType;
 use chaos_node::Observation;
+use chaos_text::secrets::hidden;
 use regex_lite::Regex;
 use serde_json::Value as Json;
 

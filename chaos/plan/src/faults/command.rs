@@ -9,8 +9,8 @@ use super::strike::{Strike, Struck, Trouble};
 use super::{Kind, NodeSpec, Strikes};
 use crate::notation::units::Time;
 use crate::notation::{Diagnostic, Spanned};
-use crate::text::{one_line, shortened};
 use chaos_node::Nanos;
+use chaos_text::text::{one_line, shortened};
 use serde::{Deserialize, Serialize};
 
 pub(super) const KIND: Kind = Kind {

@@ -260,6 +260,26 @@ impl Plan {
 }
 
 impl Act {
+    /// Its key in a workload, such as `no-commit`.
+    pub fn keyword(&self) -> String {
+        match serde_json::to_value(self) {
+            Ok(serde_json::Value::Object(tagged)) => tagged.keys().cloned().collect(),
+            Ok(serde_json::Value::String(tag)) => tag,
+            _ => unreachable!("serde writes a variant as its name, or as a map of one entry"),
+        }
+    }
+
+    pub fn injects_fault(&self) -> bool {
+        matches!(
+            self,
+            Act::Cut { .. }
+                | Act::Split { .. }
+                | Act::Kill { .. }
+                | Act::Links { .. }
+                | Act::Inject { .. }
+        )
+    }
+
     /// For how long it watches the reports of nodes, if it does.
     #[inline]
     pub fn time_limit(&self) -> Option<Nanos> {

@@ -5,6 +5,7 @@ use super::server::{ClientRules, ServerPlan};
 use super::template::TestPlan;
 use crate::faults::NodeSpec;
 use crate::names::Names;
+use crate::vocabulary::Vocabulary;
 use chaos_node::behaviour::RELEASE;
 use chaos_node::{KAFKA, NodeConfig, NodeId, Options};
 use serde::{Deserialize, Serialize};
@@ -175,6 +176,10 @@ impl TargetPlan {
     pub fn names(&self) -> Names {
         let server = self.server.as_ref().filter(|it| it.compose.is_some() || it.roles.len() > 1);
         self.named(|node| server?.role_name(NodeId(node)))
+    }
+
+    pub fn vocabulary(&self) -> Vocabulary {
+        Vocabulary::of(&self.name, &self.options)
     }
 
     /// The names that a workload may use, which include those of roles. A role such as `leader` does not hide the

@@ -72,7 +72,7 @@ impl Driver<'_> {
             let reason = format!(
                 "`{f}` must return {expected}, but the client program responded to `{f} {}` with `\"ok\": {}`",
                 op.key,
-                chaos_plan::text::shortened(&result, 100)
+                chaos_text::text::shortened(&result, 100)
             );
             self.commands.push_back(Command::GiveUp(reason.clone()));
             return Attempt::Unexplained(reason);

@@ -77,6 +77,15 @@ pub(super) fn sources(parts: &[Part]) -> Vec<&Source> {
     all
 }
 
+pub(super) fn has_faults(parts: &[Part]) -> bool {
+    parts.iter().any(|part| match part {
+        Part::Inject { .. } => true,
+        Part::Step(step) => step.act.injects_fault(),
+        Part::Repeat { parts, .. } | Part::Maybe { parts, .. } => has_faults(parts),
+        Part::Send { .. } | Part::Wait { .. } | Part::Submit { .. } => false,
+    })
+}
+
 /// The steps of a seed.
 pub(super) fn unroll(workload: &Workload, rng: &mut Rng) -> Vec<ScriptStep> {
     let values = Values::new(workload.nodes, workload.keys)

@@ -217,15 +217,15 @@ const makePanels = (scene, panel) => {
   const panels = [panel('Timeline of clients, nodes and faults', drawTimeline, timelineHit)];
   if (messages) {
     const label = 'Space-time diagram: the messages between nodes';
-    const made = panel(label, drawMessages, messageHit, MESSAGE_LEGEND, messagesLeftOut(messages));
+    const made = panel(label, drawMessages, messageHit, messageLegend(scene.run), messagesLeftOut(messages));
     panels.push({ ...made, refilter: () => filterMessages(scene), lanes: () => messageLanes(scene) });
   }
   const rates = panel('Latency and rate of operations', drawRates, rateHit, RATE_LEGEND);
   return [...panels, { ...rates, refilter: () => filterRates(scene) }];
 };
 
-const MESSAGE_LEGEND = '→ arrived · ✕ dropped · dashed: duplicate · dotted: overtaken by a later one '
-  + '· ○ the receiver was down · thick green: leader · orange: candidate';
+const messageLegend = (run) => '→ arrived · ✕ dropped · dashed: duplicate · dotted: overtaken by a later one '
+  + `· ○ the receiver was down · thick green: ${run.leader} · orange: candidate`;
 const RATE_LEGEND = 'above, the latency: ▪ ok, × failed, △ outcome unknown; lines: median, 95 % (dashed), '
   + '99 % (dotted) of those that are ok · below, the rate of calls';
 

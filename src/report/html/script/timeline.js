@@ -66,7 +66,7 @@ const leaseLanes = (run, filter) => {
     if (!byResource.has(spans.resource[row])) byResource.set(spans.resource[row], []);
     byResource.get(spans.resource[row]).push(row);
   }
-  const all = [...byResource].map(([resource, rows]) => ({ label: `lease ${resource}`, resource, rows }));
+  const all = [...byResource].map(([resource, rows]) => ({ label: `${run.resource} ${resource}`, resource, rows }));
   const rank = ({ resource }) => (run.leases.includes(resource) ? -1 : resource);
   return all.sort((a, b) => rank(a) - rank(b)).slice(0, MOST_LEASES).map((lane) => {
     const ends = [-1, -1];

@@ -3,12 +3,12 @@
 use super::program::ClientProgram;
 use chaos_backend_events::Connection;
 use chaos_node::{Reply, Request};
-use chaos_system::{Client, Place};
+use chaos_system::{Client, Place, Promise};
 use std::io;
 
 pub enum Link {
     /// To a node that chaos hosts.
-    Hosted(Connection),
+    Hosted(Box<Connection>),
     /// To other software.
     System(Box<dyn Client>),
     /// Through a program of the user's.
@@ -17,16 +17,16 @@ pub enum Link {
 
 impl Link {
     /// Sends a request to one of the nodes that serve clients, and waits for the response.
-    pub async fn call(
-        &mut self,
-        request: Request,
-        to: &Place,
-        serving: &[Place],
-    ) -> io::Result<Reply> {
+    pub fn call<'a>(
+        &'a mut self,
+        request: &'a Request,
+        to: &'a Place,
+        serving: &'a [Place],
+    ) -> Promise<'a, io::Result<Reply>> {
         match self {
-            Link::Hosted(connection) => connection.call(request).await,
-            Link::System(client) => client.call(&request).await,
-            Link::Program(program) => program.call(&request, to, serving).await,
+            Link::Hosted(connection) => connection.call(request),
+            Link::System(client) => client.call(request),
+            Link::Program(program) => Box::pin(program.call(request, to, serving)),
         }
     }
 

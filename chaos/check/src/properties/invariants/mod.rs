@@ -8,8 +8,8 @@ use chaos_client::Completion;
 use chaos_node::Observation;
 use chaos_plan::facts::notes::{BASELINE, LOGGED, flaw};
 use chaos_plan::plan::Invariant;
-use chaos_plan::text::shortened;
 use chaos_property::{Definition, Evidence, Operation, Run, Verdict};
+use chaos_text::text::shortened;
 use regex_lite::Regex;
 
 pub(super) static PROPERTY: Definition = Definition {

@@ -2,8 +2,8 @@
 
 use chaos_checker::Event;
 use chaos_plan::crash_reports::Report;
-use chaos_plan::text::shortened;
 use chaos_property::Run;
+use chaos_text::text::shortened;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufWriter, Read, Seek, Write};

@@ -1,7 +1,7 @@
 //! Finds the payload of a packet, and describes it in one line.
 
 use crate::quantities::count;
-use crate::text::shortened;
+use chaos_text::text::shortened;
 
 const ICMP: u8 = 1;
 const TCP: u8 = 6;

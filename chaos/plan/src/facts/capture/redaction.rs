@@ -2,8 +2,8 @@
 //!
 //! Each packet is searched by itself. A secret stays if it is compressed, or if a program writes it in two parts.
 
-use crate::secret_names::{self, is_in_name, is_protocol_state, is_secret};
-use crate::secrets;
+use chaos_text::secret_names::{self, is_in_name, is_protocol_state, is_secret};
+use chaos_text::secrets;
 use std::iter::repeat_n;
 use std::ops::Range;
 

@@ -1,6 +1,6 @@
 use super::*;
-use crate::secret_names::in_variable;
 use crate::testing;
+use chaos_text::secret_names::in_variable;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;

@@ -11,7 +11,7 @@ use chaos_plan::facts::notes::{
     CommandEnd, CommandFailure, CommandResult, TestOutcome, TestResult,
 };
 use chaos_plan::plan::template::{CommandKind, TestCommand};
-use chaos_plan::text::shortened;
+use chaos_text::text::shortened;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 use std::os::unix::process::ExitStatusExt;

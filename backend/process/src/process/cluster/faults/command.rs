@@ -5,7 +5,7 @@ use crate::process::launcher::{Launcher, Site, on_host};
 use crate::process::{Kind, NodeProcess};
 use chaos_node::{Nanos, NodeId};
 use chaos_plan::faults::command::{Command, NO_HEAL_IN_CONTAINERS, Stage};
-use chaos_plan::text::shortened;
+use chaos_text::text::shortened;
 use std::fs::File;
 use std::io::Read;
 use std::process::ExitStatus;

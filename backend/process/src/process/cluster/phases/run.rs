@@ -22,7 +22,6 @@ use chaos_plan::plan::template::Template;
 use chaos_plan::plan::{Plan, PlannedFault, Property};
 use chaos_property::{Execution, Phases};
 use chaos_run::driver::{Alarm, Booted, Command, Driver, Event, RunStatus, Task};
-use std::collections::BTreeMap;
 use std::io;
 use tokio::task::JoinSet;
 
@@ -35,7 +34,7 @@ struct Run<'a, 'p> {
     checkpoints: Option<Checkpoints<'a>>,
     plan: &'p Plan,
     /// By the number of the client, unless a task has it.
-    transports: BTreeMap<usize, Box<Transport>>,
+    transports: Vec<Option<Box<Transport>>>,
     /// Each returns a client's transport, with the result of an attempt or after the restart of its program.
     tasks: Tasks<(usize, Box<Transport>, Option<Attempt>)>,
     has_ended: bool,
@@ -251,7 +250,7 @@ async fn connect(
     cluster: &mut Cluster,
     plan: &Plan,
     served: Served,
-) -> Result<BTreeMap<usize, Box<Transport>>, String> {
+) -> Result<Vec<Option<Box<Transport>>>, String> {
     let mut starting = JoinSet::new();
     for client in (0..plan.clients.len()).chain([plan.clients.len() + 1]) {
         let mut transport = Transport::new(&cluster.context.site, &cluster.context.launcher)
@@ -267,7 +266,13 @@ async fn connect(
             (client, Box::new(transport))
         });
     }
-    Ok(cluster.until(starting.join_all(), |_| false).await?.into_iter().flatten().collect())
+    let mut transports = Vec::from_iter((0..plan.client_numbers().count()).map(|_| None));
+    for (client, transport) in
+        cluster.until(starting.join_all(), |_| false).await?.into_iter().flatten()
+    {
+        transports[client] = Some(transport);
+    }
+    Ok(transports)
 }
 
 impl Run<'_, '_> {
@@ -294,7 +299,7 @@ impl Run<'_, '_> {
         self.driver.record_baseline(self.cluster.now());
         self.work().await?;
         // The faults would break them, and the final reads would find out.
-        let connected = self.transports.values_mut().filter(|it| it.program.is_none());
+        let connected = self.transports.iter_mut().flatten().filter(|it| it.program.is_none());
         connected.for_each(|transport| transport.disconnect());
         Ok(())
     }
@@ -302,7 +307,7 @@ impl Run<'_, '_> {
     async fn work(&mut self) -> Result<Pause, String> {
         loop {
             self.pass_news()?;
-            self.poll_script()?;
+            self.poll_driver()?;
             self.export_history()?;
             if self.cluster.overtime.is_cancelled() {
                 self.driver.end_overtime();
@@ -337,7 +342,7 @@ impl Run<'_, '_> {
                     if let Some(status) = transport.status.take() {
                         self.pass(Event::Status { client, status })?;
                     }
-                    self.transports.insert(client, transport);
+                    self.transports[client] = Some(transport);
                     self.pass(attempt.map_or(Event::Alarm(Alarm::Client(client)), |attempt| Event::Attempt { client, attempt }))?;
                 }
                 stepped = self.cluster.step() => stepped?,
@@ -345,8 +350,8 @@ impl Run<'_, '_> {
         }
     }
 
-    /// A step begins or ends only when the driver has all that nodes have printed.
-    fn poll_script(&mut self) -> Result<(), String> {
+    /// Executes pending commands, and lets a script continue. A step begins or ends only when the driver has all that nodes have printed.
+    fn poll_driver(&mut self) -> Result<(), String> {
         let mut now = self.cluster.now();
         if self.driver.is_between_steps(now) {
             self.cluster.catch_up()?;
@@ -393,9 +398,8 @@ impl Run<'_, '_> {
         while let Some(news) = self.cluster.context.events.take_news() {
             match news {
                 News::Alarm(Alarm::Client(client))
-                    if self
-                        .transports
-                        .get(&client)
+                    if self.transports[client]
+                        .as_ref()
                         .is_none_or(|transport| transport.needs_restart()) =>
                 {
                     let mut transport = self.take_transport(client);
@@ -500,7 +504,7 @@ impl Run<'_, '_> {
                     continue;
                 }
                 Command::Disconnect { client } => {
-                    if let Some(transport) = self.transports.get_mut(&client) {
+                    if let Some(transport) = self.transports[client].as_mut() {
                         transport.disconnect();
                     }
                     continue;
@@ -569,7 +573,7 @@ impl Run<'_, '_> {
 
     /// Keeps the last request of an operation that is in the history.
     fn note_exchange(&mut self, client: usize, event: Option<u64>) {
-        let transcript = self.transports.get_mut(&client).and_then(|it| it.transcript.take());
+        let transcript = self.transports[client].as_mut().and_then(|it| it.transcript.take());
         if let Some((event, (node, (request, response)))) = event.zip(transcript) {
             self.cluster.record(node, Note::Exchange(Exchange { event, request, response }));
         }
@@ -578,7 +582,7 @@ impl Run<'_, '_> {
     /// The clients of a script come without one.
     fn take_transport(&mut self, client: usize) -> Box<Transport> {
         let Context { site, launcher, .. } = &self.cluster.context;
-        self.transports.remove(&client).unwrap_or_else(|| {
+        self.transports[client].take().unwrap_or_else(|| {
             Box::new(Transport::new(site, launcher).with_padding(self.plan.max_value_size))
         })
     }

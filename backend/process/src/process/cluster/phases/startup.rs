@@ -9,7 +9,7 @@ use crate::process::cluster::state::Cluster;
 use chaos_node::{Nanos, NodeId};
 use chaos_plan::crash_reports::first_error;
 use chaos_plan::facts::notes::Note;
-use chaos_plan::text::shortened;
+use chaos_text::text::shortened;
 use tokio::time::sleep;
 
 /// A service that opens no further port for so long may never do so.

@@ -1,6 +1,7 @@
 //! The connections of one client.
 
 use crate::process::launcher::{ClientFailures, Launcher, Link, Site};
+use chaos_backend_events::before;
 use chaos_client::Attempt;
 use chaos_client::padding::Padding;
 use chaos_node::{Nanos, NodeId, Reply, Request, is_removal};
@@ -10,15 +11,16 @@ use std::collections::BTreeMap;
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
-use tokio::time::{Duration, Instant, sleep, timeout_at};
+use tokio::time::{Duration, Instant, sleep};
 
 /// A client program has one link for all nodes.
-const ALL_NODES: NodeId = NodeId(0);
+const ALL_NODES: usize = 0;
 
 pub(super) struct Transport {
     pub(super) site: Rc<Site>,
     pub(super) launcher: Arc<dyn Launcher>,
-    links: BTreeMap<NodeId, Link>,
+    /// By the number of the node.
+    links: Vec<Option<Link>>,
     padding: Padding,
     /// When each link was opened.
     opened: BTreeMap<NodeId, Nanos>,
@@ -40,7 +42,7 @@ impl Transport {
         Transport {
             site: site.clone(),
             launcher: launcher.clone(),
-            links: BTreeMap::new(),
+            links: (0..=site.spec.nodes).map(|_| None).collect(),
             padding: Padding::default(),
             opened: BTreeMap::new(),
             program,
@@ -57,7 +59,7 @@ impl Transport {
 
     /// What a client program printed last, or that it is silent, as the end of a sentence.
     pub(super) fn last_error(&self) -> Option<String> {
-        let Some(Link::Program(program)) = self.links.get(&ALL_NODES) else {
+        let Some(Link::Program(program)) = &self.links[ALL_NODES] else {
             const SILENT: &str =
                 "; either it waits for the cluster, or it does not flush its output";
             return self.failures.borrow().last()?.is_hang().then(|| SILENT.to_owned());
@@ -67,20 +69,20 @@ impl Transport {
 
     /// Whether its program has exited or hangs.
     pub(super) fn needs_restart(&self) -> bool {
-        self.program.is_some() && !self.links.contains_key(&ALL_NODES)
+        self.program.is_some() && self.links[ALL_NODES].is_none()
     }
 
     /// Starts its program and gives it its time, so that no operation times out because of that.
     pub(super) async fn restart(&mut self) {
         if let Ok(link) = self.launcher.software().connect(&self.site, NodeId(1)).await {
-            self.links.insert(ALL_NODES, link);
+            self.links[ALL_NODES] = Some(link);
             sleep(self.program.unwrap_or_default().into()).await;
         }
     }
 
     /// Closes all connections, and kills a client program.
     pub(super) fn disconnect(&mut self) {
-        self.links.clear();
+        self.links.fill_with(|| None);
     }
 
     /// Whether a request would excuse a loss if its outcome were unknown, and can use any connection. The clients of
@@ -99,9 +101,9 @@ impl Transport {
         running_since: Option<Nanos>,
         request: &Request,
     ) {
-        let is_dead = running_since.is_none() || self.opened.get(&node).copied() < running_since;
-        if is_dead && self.may_excuse_loss(request) {
-            self.links.remove(&node);
+        let is_dead = || running_since.is_none() || self.opened.get(&node).copied() < running_since;
+        if self.may_excuse_loss(request) && is_dead() {
+            self.links[usize::from(node.0)] = None;
         }
     }
 
@@ -113,17 +115,17 @@ impl Transport {
     ) -> Attempt {
         let (site, launcher) = (self.site.clone(), self.launcher.clone());
         let limit = Instant::now() + Duration::from(until.saturating_sub(site.arena.now()));
-        let key = if self.program.is_some() { ALL_NODES } else { node };
-        let mut link = match self.links.remove(&key) {
+        let key = if self.program.is_some() { ALL_NODES } else { node.0.into() };
+        let mut link = match self.links[key].take() {
             Some(link) => link,
-            None => match timeout_at(limit, launcher.software().connect(&site, node)).await {
-                Ok(Ok(link)) => {
-                    self.opened.insert(key, site.arena.now());
+            None => match before(limit, launcher.software().connect(&site, node)).await {
+                Some(Ok(link)) => {
+                    self.opened.insert(node, site.arena.now());
                     link
                 }
-                Ok(Err(error)) => return self.failed(node, false, &error),
-                Err(_) if self.may_excuse_loss(&request) => return Attempt::Unsent,
-                Err(_) => return Attempt::Elapsed,
+                Some(Err(error)) => return self.failed(node, false, &error),
+                None if self.may_excuse_loss(&request) => return Attempt::Unsent,
+                None => return Attempt::Elapsed,
             },
         };
         let limit = limit.max(Instant::now() + self.least_timeout(&link));
@@ -131,14 +133,14 @@ impl Transport {
         let has_rules = site.spec.target.server.as_ref().is_some_and(|it| it.http().is_some());
         self.padding.apply(&mut request.op);
         let (attempt, mut keeps) =
-            match timeout_at(limit, link.call(request, site.place(node), serving)).await {
-                Ok(Ok(Reply::Info(why))) if has_rules => (Attempt::Unexplained(why), true),
-                Ok(Ok(reply)) => (Attempt::Answered(self.padding.restore(reply)), true),
-                Ok(Err(error)) => match Refused::reason(&error) {
+            match before(limit, link.call(&request, site.place(node), serving)).await {
+                Some(Ok(Reply::Info(why))) if has_rules => (Attempt::Unexplained(why), true),
+                Some(Ok(reply)) => (Attempt::Answered(self.padding.restore(reply)), true),
+                Some(Err(error)) => match Refused::reason(&error) {
                     Some(why) => (Attempt::Refused(why.to_owned()), true),
                     None => (self.failed(node, true, &error), false),
                 },
-                Err(_) => {
+                None => {
                     let failed = link.silence().map(|error| self.failed(node, true, &error));
                     (failed.unwrap_or(Attempt::Elapsed), link.survives_timeouts())
                 }
@@ -151,7 +153,7 @@ impl Transport {
             self.status = client.http_status();
         }
         self.transcript = link.transcript().map(|transcript| (node, transcript));
-        self.links.extend(keeps.then_some((key, link)));
+        self.links[key] = keeps.then_some(link);
         attempt
     }
 

@@ -9,7 +9,7 @@ use crate::process::cluster::context::Context;
 use crate::process::cluster::nodes::Node;
 use crate::process::sockets::listeners;
 use chaos_node::{Nanos, Observation};
-use chaos_plan::text::shortened;
+use chaos_text::text::shortened;
 use std::fs::File;
 use std::io::{self, Read};
 use std::rc::Rc;

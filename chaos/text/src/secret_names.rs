@@ -35,7 +35,7 @@ pub fn is_secret(name: &str) -> bool {
 ///
 /// Token rings, locks and replicated logs have tokens and sessions too. Theirs are counters and numbers of nodes,
 /// whereas a credential must be too long to guess.
-pub(crate) fn is_protocol_state(name: &str, value: &str) -> bool {
+pub fn is_protocol_state(name: &str, value: &str) -> bool {
     const OF_LOGINS: [&str; 8] = ["access", "api", "auth", "login", "mfa", "otp", "reset", "verif"];
     let qualifier = name.to_ascii_lowercase().replace("token", "").replace("session", "");
     if is_secret(&qualifier) || OF_LOGINS.iter().any(|word| qualifier.contains(word)) {
@@ -91,7 +91,7 @@ pub fn in_variable<'a>(name: &str, value: &'a str) -> Vec<&'a str> {
     found
 }
 
-pub(crate) fn is_in_name(c: char) -> bool {
+pub fn is_in_name(c: char) -> bool {
     c.is_alphanumeric() || "_-".contains(c)
 }
 

@@ -10,7 +10,7 @@ const INTERMEDIATES: RangeInclusive<char> = ' '..='/';
 /// ST in both forms, and BEL, which xterm accepts too.
 const TERMINATORS: [&str; 3] = ["\x1b\\", "\u{9c}", "\x07"];
 
-pub(crate) fn without_escapes(mut text: &str) -> Cow<'_, str> {
+pub fn without_escapes(mut text: &str) -> Cow<'_, str> {
     let mut plain = Cow::Borrowed("");
     while let Some((at, introducer)) = text.match_indices(is_introducer).next() {
         plain += &text[..at];

@@ -56,7 +56,7 @@ impl Waits {
 
     /// For processes of one thread, which are far cheaper to look at.
     #[must_use]
-    pub(super) fn of_main_threads(self) -> Waits {
+    pub fn of_main_threads(self) -> Waits {
         Waits { main_threads: Some(BTreeMap::new()), ..self }
     }
 
@@ -133,14 +133,14 @@ fn threads(pid: i32) -> impl Iterator<Item = (i32, String)> {
     })
 }
 
-pub(super) static CPUS: LazyLock<Option<usize>> = LazyLock::new(|| {
+pub static CPUS: LazyLock<Option<usize>> = LazyLock::new(|| {
     let stat = fs::read_to_string("/proc/stat").ok()?;
     // The first such line is their sum.
     stat.lines().filter(|line| line.starts_with("cpu")).count().checked_sub(1)
 });
 
 /// The time for which all CPUs together were not idle. `/proc/stat` has that too, but is slow to read on large machines.
-pub(super) fn busy_time() -> Option<Nanos> {
+pub fn busy_time() -> Option<Nanos> {
     let text = fs::read_to_string("/proc/uptime").ok()?;
     let (up, idle) = text.trim().split_once(' ')?;
     let busy = up.parse::<f64>().ok()? * (*CPUS)? as f64 - idle.parse::<f64>().ok()?;
