@@ -4,6 +4,8 @@
 # grants a new one, but the old holder believes that its lease is still valid. Version numbers keep the data
 # right all the same. Snapshots would be wrong, so this workload has none.
 #
+#     chaos run workloads/gfs-lease-clock-jump.yaml -n 100 --fail-fast
+#
 about: the master's clock leaps ahead, and a lease has two holders
 target: gfs-lease
 nodes: 5

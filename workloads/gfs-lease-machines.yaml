@@ -7,6 +7,7 @@
 #     chaos run workloads/gfs-lease-machines.yaml -n 1000 --sim
 #
 about: clocks that drift and leap, disks that are slow, full, broken or corrupt
+allow_warnings: [fault-left-out]   # only the simulator can fill or corrupt the disk of a Rust node
 target: { name: gfs-lease, options: { drift: 25 } }
 nodes: 5
 clients: 5

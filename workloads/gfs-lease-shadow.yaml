@@ -6,6 +6,7 @@
 #     chaos run workloads/gfs-lease-shadow.yaml -n 1000 --sim
 #
 about: a shadow master serves reads while the master is down
+allow_warnings: [fault-left-out]   # only the simulator can fill or corrupt the disk of a Rust node
 target: { name: gfs-lease, options: { shadows: 1 } }
 nodes: 6
 clients: 5

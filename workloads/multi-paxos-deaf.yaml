@@ -2,10 +2,12 @@
 #
 # A leader that hears nothing, but is still heard. The other nodes get its heartbeats, so they elect no other leader,
 # and nothing is chosen while the partition lasts. Raft's leaders step down in that case (CheckQuorum, thesis §6.2).
+# Over TCP a leader without acknowledgements soon falls silent too, so only the simulator shows it.
 #
 #     chaos run workloads/multi-paxos-deaf.yaml -n 20 --sim
 #
 about: a Multi-Paxos leader that hears nothing stops the cluster
+modes: [sim]
 target: multi-paxos
 nodes: 5
 clients: 5

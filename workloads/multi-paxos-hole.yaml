@@ -4,6 +4,8 @@
 # node, and later ones did. The new leader finishes the later ones, but proposes nothing for the instances between them.
 # Clients wait for ever, because commands are applied in order. With no-ops they do not: multi-paxos-filled.yaml.
 #
+#     chaos run workloads/multi-paxos-hole.yaml -n 100 --fail-fast
+#
 about: a new leader leaves holes in the log, and nothing is applied any more
 target: { name: multi-paxos, options: { fill_holes: false, heartbeat: 500ms, patience: 1500ms } }
 nodes: 3
@@ -25,3 +27,4 @@ steps:
 recovery: 2s
 checks: [linearizable, one-value, state-machine-safety, no-hole, no-crash]
 expect: no-hole
+allow_warnings: [no-success]   # the hole may precede all commands

@@ -4,6 +4,8 @@
 # chosen. No fault is needed: n2 only has to start its ballot before the other nodes accept n1's value. With random
 # back-off a value is chosen: paxos-backoff.yaml.
 #
+#     chaos run workloads/paxos-livelock.yaml -n 100 --fail-fast
+#
 about: proposers without back-off outbid each other for ever
 target: { name: paxos, options: { backoff: false } }
 nodes: 3

@@ -6,6 +6,7 @@
 #     chaos run workloads/raft-kv-machines.yaml -n 1000 --sim
 #
 about: five Raft nodes on faulty machines
+allow_warnings: [fault-left-out]   # only the simulator can fill or corrupt the disk of a Rust node
 target: raft
 nodes: 5
 clients: 5

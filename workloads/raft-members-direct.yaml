@@ -4,6 +4,8 @@
 # old members and others with the new ones, and both can elect a leader (Raft §6, figure 10). The fix is in
 # raft-members.yaml.
 #
+#     chaos run workloads/raft-members-direct.yaml -n 100 --fail-fast
+#
 about: new members replace the old ones at once, and committed entries are lost
 target: { name: raft, mutant: no-joint-consensus, options: { members: 3 } }
 nodes: 5

@@ -7,6 +7,8 @@
 # n2 dies twice. In the simulator it has the token the first time, on real processes the second time, because there
 # the first message of a node that has just started is lost.
 #
+#     chaos run workloads/ring-lost.yaml -n 100 --fail-fast
+#
 about: the plain ring loses its token, and no node starts again
 target: { name: ring, options: { variant: plain, patience: 400ms, ack_timeout: 600ms } }
 nodes: 5

@@ -3,6 +3,8 @@
 # A new master that starts tasks at once. It does not know yet what agents run whose reports are late, so it gives their tasks to
 # others: a task runs twice when the master and the link to an agent fail together.
 #
+#     chaos run workloads/scheduler-hasty.yaml -n 100 --fail-fast
+#
 about: a new master that does not wait for the agents starts tasks twice
 target: { name: scheduler, options: { wait: false } }
 nodes: 6

@@ -3,6 +3,8 @@
 # The primary responds to its clients before the backup has the log. If it fails now, the backup continues from an earlier
 # state: the world has seen what the machine no longer knows. The fix is the output rule: see vmware-ft.yaml.
 #
+#     chaos run workloads/vmware-ft-early-output.yaml -n 100 --fail-fast
+#
 about: the primary responds too early, and the machine forgets what clients have seen
 target: { name: vmware-ft, mutant: ft-output-before-ack }
 nodes: 3

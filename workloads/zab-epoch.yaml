@@ -4,6 +4,8 @@
 # the history that belongs to it. If it dies in between, its old history looks like the latest one. It can win the
 # next election, and then committed writes are lost.
 #
+#     chaos run workloads/zab-epoch.yaml -n 100 --fail-fast
+#
 about: a follower stores the epoch before the leader's history, and committed writes are lost
 target: { name: zab, mutant: zab-epoch-before-sync }
 nodes: 5

@@ -29,9 +29,18 @@ fn ids(ended: &Ended, state: &str) -> Vec<String> {
 }
 
 #[test(slow, needs(Kernel, Python))]
+fn three_bugs_are_three_findings() {
+    three_findings(&[1]);
+}
+
+#[test(slow, needs(Kernel, Python))]
 fn three_bugs_are_three_findings_from_any_seed() {
+    three_findings(&[100, 200]);
+}
+
+fn three_findings(seeds: &[u64]) {
     let home = jobs("volatile no-lease fragile", "");
-    for seed in [1, 100, 200] {
+    for seed in seeds {
         let ended = run(&home, &format!("--exact -n 3 --seed {seed}")).code(1);
         assert_eq!(ids(&ended, "new"), [STORE, WORKER, MONITOR], "{ended}");
         // Without shrinking, the faults in the title are those of the run that failed first.
@@ -137,7 +146,7 @@ fn an_accepted_finding_does_not_fail_the_verification_of_another() {
     home.write("w.yaml", &workload);
     let found = run(&home, "--exact -n 1 --seed 1").code(1).json();
     let replay = found["findings"][0]["replay"].as_str().unwrap().strip_prefix("chaos ").unwrap();
-    let verify = || home.uncached(&format!("{replay} --verify"), &[]);
+    let verify = || home.uncached(&format!("{replay} --verify -n 3"), &[]);
     home.write("bugs", "volatile");
     verify().code(1);
     home.write("w.yaml", &format!("{workload}accept: [{STORE}"));
@@ -241,24 +250,11 @@ fn an_accepted_test_that_stops_its_runner_leaves_the_campaign_unknown() {
 }
 
 #[test(slow, needs(Kernel, Python))]
-fn the_raft_of_the_guide_has_its_bug_and_its_fix() {
-    let (guide, source) = (
-        include_str!("../../docs/guides/YOUR_RAFT.md"),
-        include_str!("../../examples/raft/raft.py"),
-    );
+fn the_raft_of_the_guide_and_its_steps_fail_until_the_fix() {
+    let guide = include_str!("../../docs/guides/YOUR_RAFT.md");
     let block =
         |language: &str| guide.split("```").find_map(|it| it.strip_prefix(language)).unwrap();
     assert_eq!(block("yaml\n"), include_str!("../../examples/raft/raft.yaml"));
-    let home = Home::with(&block("yaml\n").replace("python3", "/usr/bin/python3 -S"));
-    home.write("raft.py", source);
-    let found = run(&home, "--exact --seed 1 -n 12 -j 1 --fail-fast").code(1).json();
-    assert_eq!(found["findings"][0]["property"], "linearizable", "{found}");
-    home.write("raft.py", &source.replace(block("python\n"), ""));
-    run(&home, &format!("--exact --seed 1 -n {}", found["findings"][0]["seed"])).code(0);
-}
-
-#[test(slow, needs(Kernel, Python))]
-fn the_steps_of_the_readmes_example_fail_in_its_workload_until_the_fix() {
     let workload =
         include_str!("../../examples/raft/raft.yaml").replace("python3", "/usr/bin/python3 -S");
     let (home, source) = (Home::with(&workload), include_str!("../../examples/raft/raft.py"));
@@ -266,13 +262,17 @@ fn the_steps_of_the_readmes_example_fail_in_its_workload_until_the_fix() {
     let found = home.uncached("run w.yaml --exact --seed 1 -n 12 -j 1 --fail-fast", &[]).code(1);
     let steps = found.out.split("\n\n").find(|part| part.starts_with("steps:"));
     let steps = steps.unwrap_or_else(|| panic!("{found}"));
+    assert!(found.out.contains("✗ linearizable"), "{found}");
+    let runs = home.runs("reports").len();
     let order = [" violated: ", "reproduce it: ", "its counterexample: ", "after a fix: "];
     assert!(order.map(|line| found.err.find(line).unwrap()).is_sorted(), "{found}");
 
     home.write("w.yaml", &format!("{workload}{steps}"));
     run(&home, "--exact --seed 7 -n 4 --fail-fast").code(1);
-    home.write("raft.py", &source.replace(r#"command.startswith("GET")"#, "False"));
+    home.write("raft.py", &source.replace(block("python\n"), ""));
     run(&home, "--exact --seed 7 -n 4").code(0);
+    home.write("w.yaml", &workload);
+    run(&home, &format!("--exact --seed 1 -n {runs}")).code(0);
 }
 
 #[test(slow, needs(Kernel, Python))]

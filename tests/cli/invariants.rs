@@ -90,3 +90,16 @@ fn a_campaign_does_not_call_an_unfinished_shrink_minimal() {
     let ended = home.chaos(&["run", "w.yaml", "--sim", "--seed", "1", "-j", "1"]).code(1);
     assert!(!ended.out.contains("minimal") && ended.out.contains("chaos shrink "), "{ended}");
 }
+
+#[test(needs(Namespaces, Python))]
+fn a_pattern_sees_a_last_line_without_its_line_break() {
+    let home = example();
+    let workload = fs::read_to_string(home.path().join("stock.yaml")).unwrap();
+    let (target, _) = workload.split_once("\nnodes:").unwrap();
+    let run = "run: printf BAD; python3 store.py fixed >/dev/null 2>&1";
+    let keys =
+        "nodes: 1\nfaults: []\nduration: 100ms\ninvariants: [{ name: good, never_logged: BAD }]";
+    home.write("w.yaml", &format!("{}\n{keys}", target.replace("run: python3 store.py", run)));
+    let ended = home.chaos(&["run", "w.yaml", "--no-shrink"]).code(1);
+    assert!(ended.words().contains("n1 logged: BAD"), "{ended}");
+}

@@ -66,6 +66,7 @@ mod search;
 mod secrets;
 mod serve;
 mod services;
+mod shipped;
 mod shrink;
 mod situations;
 mod skips;
@@ -78,6 +79,7 @@ mod verdicts;
 mod verification;
 mod workflows;
 mod workloads;
+mod workspace;
 
 fn main() -> std::process::ExitCode {
     host::run_as_probe().unwrap_or_else(harness::main)

@@ -111,8 +111,7 @@ fn subtle_bugs_are_found_at_their_seeds() {
         ("gfs-lease", "ordered-before-sync", "4", "mutations in version"),
     ] {
         let args = ["run", workload, "--sim", "--seed", seed, "--no-shrink"];
-        // In some of these seeds alone, no fault takes effect.
-        Home::new().chaos(&[&args[..], &["-n", "2"]].concat()).code(0);
+        Home::new().chaos(&args).code(0);
         let ended = Home::new().chaos(&[&args[..], &["--mutant", mutant]].concat()).code(1);
         assert!(ended.words().contains(said), "{mutant}: {ended}");
     }

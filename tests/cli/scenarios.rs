@@ -1,5 +1,6 @@
 //! The Raft scenarios hold for the correct target, and each fails for one of its mutants.
 
+use crate::cli_support::Home;
 use chaos::check::{Status, check};
 use chaos::workload::{draw, load};
 use chaos::world::sim;
@@ -104,4 +105,21 @@ fn each_scenario_fails_for_a_mutant() {
         let mut statuses = statuses(scenario, Some(mutant), seeds);
         assert!(statuses.any(|one| one == Status::Invalid), "{} with {mutant}", scenario.0);
     }
+}
+
+/// The steps begin directly after a response, and after the kill of busy nodes.
+#[test]
+fn a_step_counts_nothing_from_before_its_start() {
+    let home = Home::with(
+        "target: raft\nnodes: 3\nrecovery: 5m\nsteps: [submit: { count: 100 }, wait: 3ms, kill: { nodes: [all] }, \
+         count, no-commit: 100ms, messages: { most: 0 }]",
+    );
+    home.write(
+        "alone.yaml",
+        "target: raft\nnodes: 1\nrecovery: 5m\ntimeouts: { attempt: 1m, operation: 1m }\n\
+         steps: [submit: { count: 1 }, committed: 1m, no-commit: 100ms]",
+    );
+    let run = ["run", "w.yaml", "alone.yaml", "--seed", "1", "--no-shrink", "-n"];
+    home.chaos(&[&run[..], &["50", "--sim"]].concat()).code(0);
+    home.chaos(&[&run[..], &["5"]].concat()).code(0);
 }

@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 
 /// These workloads have time bounds: on the recovery, and on steps of a script.
 const HASTY: &str = "target: raft\nnodes: 3\nduration: 600ms\nrecovery: 1s\nfaults: []\n";
-const SCRIPT: &str = "target: raft\nnodes: 3\nrecovery: 1s\nsteps:\n  \
-                      - await-leader: { within: 1s }\n  - submit: { count: 1 }\n  \
-                      - committed: 1s\n  - kill: { nodes: [leader] }\n  \
-                      - await-leader: { within: 1s }\n";
+/// chaos itself carries the delayed packets, so a commit is always under way when it stops.
+const SCRIPT: &str = "target: raft\nnodes: 3\nrecovery: 1s\nnetwork: { delay: 10ms }\nsteps:\n  \
+                      - await-leader: { within: 1s }\n  \
+                      - repeat: { times: 100, steps: [submit: { count: 1 }, committed: 1s] }\n";
 
 #[test]
 fn a_run_beyond_its_timeout_is_unknown() {

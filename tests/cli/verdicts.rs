@@ -183,7 +183,7 @@ fn a_check_that_had_nothing_to_check_is_unknown() {
         let workload = format!("target: raft\nchecks: [linearizable, availability]\n{keys}");
         run(&Home::with(&workload), &["--sim"])
     };
-    assert!(with("").code(0).words().contains("operations), availability ("));
+    assert!(with("").code(0).words().contains("operations ✓ availability "));
     with("variants: [skip_checks: [availability]]").code(0);
     // Then no majority counts as connected.
     let asked = with("network: { loss: 1% }").code(2);

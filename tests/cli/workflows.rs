@@ -59,6 +59,9 @@ fn the_nightly_workflow_runs() {
     let bug = "target: { name: raft, mutant: ack-before-sync }\nnodes: 3\nduration: 1s\n\
                faults:\n  - kill: { victims: [all], every: 600ms, lasts: 100ms }\n";
     home.write("workloads/raft-kv.yaml", bug);
+    for target in ["bully", "gfs-lease"] {
+        home.write(&format!("workloads/{target}.yaml"), &format!("target: {target}\nswarm: false"));
+    }
     let campaign = steps("nightly.yml", "campaign");
     let [campaign] = &campaign[..] else { panic!("one step of its own: {campaign:?}") };
     assert!(campaign.contains("--budget 40m"), "{campaign}");

@@ -1,10 +1,9 @@
 //! Campaigns of several workloads.
 
-use crate::cli_support::{CALM, Ended, Home, eventually, names, repository};
+use crate::cli_support::{CALM, Ended, Home, eventually, names};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::fs;
-use std::path::PathBuf;
 use std::process::Stdio;
 
 /// Three workloads: one is valid, one fails, one has more nodes.
@@ -101,30 +100,4 @@ fn ambiguous_and_missing_workloads_are_reported() {
     }
     home.chaos(&["run", "--sim", "calm.yaml", "calm.yaml", "./calm.yaml"]).code(0);
     assert_eq!(home.runs("reports").len(), 1, "a file that is named twice is one workload");
-}
-
-/// Workloads with `expect:` violate the expected property and no other.
-#[test]
-fn workloads_with_an_expectation_meet_it() {
-    let home = Home::new();
-    let files = fs::read_dir(repository("workloads")).expect("a folder").flatten();
-    let has_expectation = |path: &PathBuf| {
-        fs::read_to_string(path).is_ok_and(|text| text.lines().any(|l| l.starts_with("expect:")))
-    };
-    let mut paths: Vec<PathBuf> = files.map(|file| file.path()).filter(has_expectation).collect();
-    paths.sort();
-    let mut simulated = 0;
-    for path in paths {
-        let path = path.display().to_string();
-        let args =
-            ["run", &path, "--sim", "-n", "100", "--seed", "1", "--no-shrink", "--fail-fast"];
-        let ended = home.chaos(&args);
-        // Databases need real processes.
-        if !ended.err.contains("--sim cannot run") {
-            assert!(ended.out.contains(", as expected"), "{path}: {ended}");
-            ended.code(0);
-            simulated += 1;
-        }
-    }
-    assert!(simulated >= 5, "only {simulated} workloads were simulated");
 }

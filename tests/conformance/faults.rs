@@ -7,6 +7,7 @@ use crate::observed::{Observed, TIMESTAMPS};
 use crate::setup::{Check, Launcher, Run, Setup, ensure, tool};
 use crate::witness::{UPGRADED, Witness};
 use chaos::faults::Fault;
+use chaos::faults::was_injected;
 use chaos::world::Storage;
 use chaos_node::{ECHO, Nanos, Target};
 use chaos_property::FaultRecord;
@@ -134,7 +135,9 @@ fn judge(run: &Run, kind: &str, case: &Case, setup: Setup) -> Result<Option<Obse
     }
     run.exited_with(2).or_else(|_| run.exited_with(0))?;
     let records: Vec<FaultRecord> = run.lines("faults.jsonl");
-    run.exited_with(if records.iter().any(|record| record.effect.is_some()) { 0 } else { 2 })?;
+    run.exited_with(if records.iter().any(was_injected) { 0 } else { 2 })?;
+    let is_doubted = ended.status.code() == Some(2) || ended.out.contains("warning[no-effect]");
+    ensure!(is_doubted != records.iter().any(|record| record.effect.is_some()), "{ended}");
     let record = records.iter().find(|it| it.kind == kind).ok_or("the fault was not attempted")?;
     let planned = run.json("plan.json")["faults"][record.index]["fault"].take();
     if let Some(reason) = unsupported(&serde_json::from_value(planned).unwrap(), setup) {

@@ -134,6 +134,11 @@ impl Events {
         events
     }
 
+    /// The last lines that still lack their line break.
+    pub fn take_unfinished(&mut self) -> Vec<(Source, Vec<u8>)> {
+        self.output.take_unfinished()
+    }
+
     /// Reads a pipe from now on. With a terminal, the pipe is the standard error.
     pub fn read(
         &mut self,

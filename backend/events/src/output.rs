@@ -114,6 +114,19 @@ impl Output {
         }
         events
     }
+
+    pub(crate) fn take_unfinished(&mut self) -> Vec<(Source, Vec<u8>)> {
+        let mut all = Vec::new();
+        for Reader { source, pipe, terminal } in &mut self.readers {
+            for stream in
+                terminal.iter_mut().chain([pipe]).filter(|stream| !stream.buffer.is_empty())
+            {
+                stream.searched = 0;
+                all.push((*source, std::mem::take(&mut stream.buffer)));
+            }
+        }
+        all
+    }
 }
 
 /// The output of one process.

@@ -5,7 +5,9 @@ use std::any::Any;
 use std::future::poll_fn;
 use std::marker::PhantomData;
 use std::pin::{Pin, pin};
-use std::task::{Context, Poll};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll, Wake, Waker};
 use tokio::runtime::Runtime;
 use tokio::task::{AbortHandle, JoinError, JoinSet, LocalSet};
 use tokio::time::{Instant, timeout_at};
@@ -17,8 +19,30 @@ pub fn block_on<T>(runtime: &Runtime, future: impl Future<Output = T>) -> T {
     result.expect("the future has completed")
 }
 
-fn run(runtime: &Runtime, future: Promise<'_, ()>) {
-    LocalSet::new().block_on(runtime, future);
+/// A `LocalSet` polls its main future whenever any task is woken. This skips the polls that the future has not asked for.
+fn run(runtime: &Runtime, mut future: Promise<'_, ()>) {
+    LocalSet::new().block_on(runtime, async {
+        let runtime = poll_fn(|context| Poll::Ready(context.waker().clone())).await;
+        let main = Arc::new(MainWaker { is_woken: AtomicBool::new(true), runtime });
+        let waker = Waker::from(main.clone());
+        poll_fn(|_| match main.is_woken.swap(false, Ordering::AcqRel) {
+            true => future.as_mut().poll(&mut Context::from_waker(&waker)),
+            false => Poll::Pending,
+        })
+        .await;
+    });
+}
+
+struct MainWaker {
+    is_woken: AtomicBool,
+    runtime: Waker,
+}
+
+impl Wake for MainWaker {
+    fn wake(self: Arc<Self>) {
+        self.is_woken.store(true, Ordering::Release);
+        self.runtime.wake_by_ref();
+    }
 }
 
 /// Like a [`JoinSet`] of local tasks.

@@ -1,8 +1,8 @@
 //! What the tool `chaos` and its backend need from any Unix.
 //!
-//! Only `chaos-cli` and `chaos-backend` use it, and nothing here is a stable API.
+//! Nothing here is a stable API.
 
-#![allow(missing_docs, reason = "only `chaos-cli` and `chaos-backend` use it")]
+#![allow(missing_docs, reason = "only the other crates of chaos use it")]
 
 #[allow(unsafe_code, reason = "an allocator is unsafe to implement")]
 pub mod allocator;

@@ -4,7 +4,7 @@
 
 #![cfg(target_os = "linux")]
 #![allow(unreachable_pub, reason = "`pub` says what a module offers to the others")]
-#![allow(missing_docs, reason = "only `chaos-backend` uses it")]
+#![allow(missing_docs, reason = "only the other crates of chaos use it")]
 
 #[allow(clippy::disallowed_methods, reason = "an edge: it reads what programs write")]
 pub mod antithesis;

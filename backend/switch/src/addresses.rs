@@ -37,7 +37,7 @@ const STRIDE: u16 = chaos_plan::plan::MOST_NODES;
 /// Addresses that nodes have besides their own, because their configuration names them. Clients do not reach them.
 pub type Fixed = Vec<(NodeId, Ipv4Addr)>;
 
-/// The ports of a cluster that [shares its localhost](super::loopback), each with the node that listens on it.
+/// The ports of a cluster that [shares its localhost](crate::loopback), each with the node that listens on it.
 pub type LocalPorts = BTreeMap<u16, NodeId>;
 
 pub fn local_ports(spec: &ClusterSpec) -> LocalPorts {

@@ -1,6 +1,6 @@
 //! A property as the rest of the tool sees it: a name that workloads, plans and reports can hold.
 //!
-//! The definitions and checks are in [`chaos_check::properties`].
+//! The definitions and checks are in `chaos_check::properties`.
 
 use chaos_property::Definition;
 use serde::de::Error;

@@ -22,7 +22,7 @@ impl WorldKind {
         }
     }
 
-    /// The world of a stored [name](chaos_run::world::World::name).
+    /// The world of a stored name.
     pub fn named(name: &str) -> WorldKind {
         let known = [WorldKind::Sim, WorldKind::Exact].into_iter().find(|kind| kind.name() == name);
         known.unwrap_or(WorldKind::Processes)

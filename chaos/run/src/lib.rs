@@ -11,5 +11,5 @@ pub mod world;
 
 #[cfg(test)]
 fn test_targets() -> chaos_plan::targets::Targets {
-    chaos_plan::targets::Targets::none().with(&[&chaos_raft::Raft])
+    chaos_plan::targets::Targets::none().with(&[&chaos_raft::Raft, &chaos_bully::Bully])
 }

@@ -31,7 +31,7 @@ pub fn places(text: &str, secrets: &[impl AsRef<str>]) -> Vec<Range<usize>> {
     found
 }
 
-/// The text without these parts. Their line breaks stay, so that the lines of a log keep their [times](crate::facts::log_times).
+/// The text without these parts. Their line breaks stay, so that the lines of a log keep their times.
 pub fn replaced(text: &str, mut found: Vec<Range<usize>>) -> String {
     found.sort_by_key(|range| range.start);
     let (mut result, mut done) = (String::new(), 0);

@@ -67,7 +67,7 @@ pub struct Workload {
     /// One line; may be empty.
     pub about: String,
     /// Empty if it runs in all that its target allows.
-    pub modes: Vec<modes::Mode>,
+    pub modes: BTreeSet<modes::Mode>,
     pub target: TargetPlan,
     pub nodes: u16,
     /// The number of clients that work at once. May be 0 if there is a script. Without a client API they run test commands.

@@ -126,7 +126,7 @@ impl Loader<'_> {
             hot_keys: hot,
             operations: operations[0].clone(),
             timeouts: self.timeouts(&raw.timeouts)?,
-            modes: raw.modes.clone(),
+            modes: raw.modes.iter().copied().collect(),
             preemption: raw.preemption.unwrap_or_default(),
             retries: self.retries(raw.retries)?,
             max_value_size: raw.max_value_size.map(|size| size.value.0),

@@ -189,6 +189,7 @@ pub fn plan(
     }
     let seed = seed.ok_or_else(|| anyhow!("{place}: a workload needs its --seed")).usage()?;
     let mut workload = WorkloadText::read(what.to_owned())?.load(mutant, node_args, targets)?;
+    workload.check_mode(world.kind()).map_err(|error| anyhow!(error)).usage()?;
     platform::complete(&mut workload, world, out)?;
     let plan = draw::plan(&workload, seed);
     Ok(match boot.filter(|_| world.exact) {

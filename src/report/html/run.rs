@@ -429,12 +429,12 @@ fn fault_row(fault: &FaultRecord, names: &Names) -> Markup {
     let effect = text::one_line(fault.effect.as_deref().unwrap_or("none"));
     html! {
         tr {
-            td { (text::one_line(&fault.what)) }
+            td { (with_code(&text::one_line(&fault.what))) }
             td { (victims.join(" ")) }
             td.right { (words::at(fault.attempted)) }
             td.right { (time(fault.applied)) }
             td.right { (time(fault.ended)) }
-            td { (text::shortened(&effect, 200)) }
+            td { (with_code(&text::shortened(&effect, 200))) }
         }
     }
 }

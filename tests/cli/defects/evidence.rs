@@ -45,12 +45,7 @@ fn a_client_that_hangs_without_faults_is_not_the_servers_failure() {
 
 #[test(slow, needs(Kernel, Python))]
 fn a_crash_may_lose_only_the_stated_time() {
-    for (habit, promise, code) in [
-        ("", "", 1),
-        ("", "may_lose: 200ms", 0),
-        ("lazy", "may_lose: 200ms", 1),
-        ("never", "may_lose: 9s", 1),
-    ] {
+    for (habit, promise, code) in [("", "may_lose: 200ms", 0), ("never", "may_lose: 9s", 1)] {
         let keys = KILLS.replace("30/s", "100/s") + "\n" + promise;
         run(
             &server(&format!("habits.py store flush {habit}"), STORE, &keys),

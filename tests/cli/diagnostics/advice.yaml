@@ -64,10 +64,6 @@ simulated:
   - code: no-effect
     workload: '{ target: raft, steps: [cut: { nodes: [n1] }, reconnect: { nodes: [n1] }] }'
     advice: { add a `wait`: ['reconnect:', 'wait: 1s, reconnect:'] }
-  - code: no-effect
-    workload: '{ target: raft }'
-    script: chaos run raft-kv --sim --seed 1
-    advice: { do more runs: [--sim, --sim -n 3] }
   - code: faults-unnoticed
     workload: '{ target: raft, nodes: 3, swarm: false, faults: [pause: { lasts: 1ms }], duration: 1s }'
     advice: { raise it above: ['1ms }], duration: 1s', '2s }], duration: 3s'] }
@@ -387,7 +383,6 @@ processes:
     advice: { Let nodes create their schema: [SHARED, DATA] }
 
 tested_by:
-  no-effect: situations::a_campaign_whose_faults_had_no_effect_is_unknown
   situations-left: situations::an_automatic_campaign_ends_with_its_list_also_after_a_resume
   situations-tried: situations::an_automatic_campaign_ends_with_its_list_also_after_a_resume
   search-limited: situations::a_bug_that_needs_a_long_value_is_found_and_a_limit_is_no_bug

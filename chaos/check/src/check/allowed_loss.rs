@@ -142,4 +142,24 @@ mod tests {
             assert_eq!(start_of(at(200), at(1000), &crash, &faults), at(start), "{kind} {span:?}");
         }
     }
+
+    #[test]
+    fn a_crash_may_lose_only_the_stated_time() {
+        use crate::check::{Status, check};
+        use crate::testing::{fault, history};
+        use chaos_node::Nanos;
+        use chaos_plan::plan::AllowedLoss;
+        for (window, killed, status) in [
+            (None, 2100, Status::Invalid),
+            (Some(200), 2100, Status::Valid),
+            (Some(200), 2500, Status::Invalid),
+        ] {
+            let (mut plan, mut execution) = history("kv", "put=a put=b get=a");
+            plan.allowed_loss = window.map(Nanos::from_millis).map(AllowedLoss::Recent);
+            execution.nodes = vec![Default::default()];
+            execution.faults = vec![fault("kill", (killed, killed + 100), &[1], &[])];
+            let outcomes = check(&plan, &execution.into(), &Default::default());
+            assert_eq!(Status::of(&outcomes), status, "{window:?}, {killed}");
+        }
+    }
 }

@@ -105,7 +105,7 @@ impl Reactions {
         *self == Reactions::default()
     }
 
-    /// Whether one of the [gaps](chaos_workload::possible_gaps) remains after them.
+    /// Whether one of the gaps remains after them.
     pub fn leave(&self, gap: &Diagnostic) -> bool {
         match gap {
             Diagnostic::NoFailover => self.failovers == 0,

@@ -128,7 +128,7 @@ fn two_holders(resource: u64, first: Span, second: Span) -> Verdict {
         Fact::of(span.node, span.from, text)
     };
     let still = format!(
-        "still holds it, with {} left",
+        "has held it until now, {} before it would expire",
         quantities::span(first.until.saturating_sub(first.clock))
     );
     let facts = vec![got(first), got(second), Fact::of(first.node, first.to, still)];

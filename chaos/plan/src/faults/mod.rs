@@ -10,11 +10,11 @@
 //! 1. In a workload it is a [`Source`]: it strikes again and again, at random times.
 //! 2. In a plan each strike is a [`Fault`] with its time. It names its victims by a rule such as
 //!    `leader`, because the leader is only known when it strikes.
-//! 3. During a run the [`Nemesis`](chaos_run::nemesis::Nemesis) resolves the rule and gives [`Order`]s, such
+//! 3. During a run the `Nemesis` resolves the rule and gives [`Order`]s, such
 //!    as "kill n2". They are the same in the simulator and on real processes; each world carries them
 //!    out. At the fault's end the nemesis takes back what its orders did, so no fault has code for that.
 //!
-//! A workload with `steps` has a [`Script`](chaos_run::nemesis::Script), which passes its faults to the nemesis.
+//! A workload with `steps` has a `Script`, which passes its faults to the nemesis.
 
 mod between;
 pub mod clock;

@@ -17,7 +17,7 @@ const BOOTS_PER_DOUBLING: u64 = 10;
 /// until so many runs share one.
 const MOST_SHARED: u64 = 32;
 
-/// From this [work](chaos_run::world::World::boot_work) on, so many runs share a boot from the start of a campaign.
+/// From this work on, so many runs share a boot from the start of a campaign.
 const SHARING: [(u64, u64); 2] = [(4_000, 4), (30_000, 8)];
 
 /// What decides the boot of a cluster, besides its target, size, network and timeouts.

@@ -7,6 +7,13 @@ use chaos_network::Sent;
 use chaos_node::{Nanos, NodeId};
 
 impl Driver<'_> {
+    /// See [`Script::await_orders`]. The backend must then poll for as long as it [is between steps](Driver::is_between_steps).
+    pub fn await_orders(&mut self) {
+        if let Some(script) = &mut self.script {
+            script.await_orders();
+        }
+    }
+
     /// Whether the next [poll](super::Event::Poll) would end or begin a step.
     pub fn is_between_steps(&self, now: Nanos) -> bool {
         self.phase == Phase::Faults

@@ -2,7 +2,7 @@
 //!
 //! A step has three forms. In the file it is a `StepFile`, whose documentation is the schema. In a
 //! [`Workload`] it is a [`Part`], which may leave something for the seed to draw. In a plan it is a plain
-//! [`ScriptStep`] with the line on which it was written. [`chaos_run::nemesis::Script`] plays it.
+//! [`ScriptStep`] with the line on which it was written. `Script` of `chaos-run` plays it.
 
 mod file;
 mod reader;

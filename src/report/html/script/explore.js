@@ -225,7 +225,8 @@ const makePanels = (scene, panel) => {
 };
 
 const messageLegend = (run) => '→ arrived · ✕ dropped · dashed: duplicate · dotted: overtaken by a later one '
-  + `· ○ the receiver was down · thick green: ${run.leader} · orange: candidate`;
+  + `· ○ the receiver was down · thick green: ${run.leader}`
+  + (run.spans.kind.includes(1) ? ' · orange: candidate' : '');
 const RATE_LEGEND = 'above, the latency: ▪ ok, × failed, △ outcome unknown; lines: median, 95 % (dashed), '
   + '99 % (dotted) of those that are ok · below, the rate of calls';
 

@@ -1,6 +1,6 @@
 //! The process backend: boots a cluster of real processes, and then runs a plan on it.
 //!
-//! One loop owns the [`Cluster`](state::Cluster) and the [`Driver`](chaos_run::driver::Driver). Tasks only read the output of nodes and
+//! One loop owns the [`Cluster`](state::Cluster) and the [`Driver`](chaos_run::driver::Driver). Tasks only
 //! carry requests, and hand their results to that loop. The future can be dropped at any moment, because the arena
 //! kills all nodes.
 //!

@@ -10,7 +10,7 @@ use super::services::Services;
 use super::surroundings::Surroundings;
 use super::traffic::Traffic;
 use crate::container::Condition;
-use crate::process::launcher::{Launcher, Site};
+use crate::process::launcher::{Launcher, Output, Site};
 use chaos_node::{Nanos, NodeId, Observation};
 use chaos_plan::diagnostic::Diagnostic;
 use chaos_plan::facts::Payload;
@@ -362,6 +362,16 @@ impl Cluster {
     pub(super) fn freeze_nodes(&mut self) {
         self.nodes.freeze();
         self.catch_up().unwrap_or_else(|reason| self.inconclusive(reason));
+        // Half a line belongs in the log, but is no report: its last number may lack digits.
+        let Cluster { context, nodes, .. } = self;
+        for (source, line) in context.events.take_unfinished() {
+            let Source::Node { node, .. } = source else { continue };
+            context.launcher.software().read(&line, context.site.place(node), &mut |output| {
+                if matches!(output, Output::Log) {
+                    nodes[node].log(&line, context.now());
+                }
+            });
+        }
     }
 
     /// Kills the [frozen](Cluster::freeze_nodes) nodes.

@@ -52,8 +52,8 @@ impl Cluster {
         let Some(seen) = self.seen.get_mut(&node) else { return };
         self.committed = self.committed.max(committed(observation));
         self.term = self.term.max(term(observation));
-        if let Observation::Role { role: Role::Leader, .. } = observation {
-            self.elections += u64::from(seen.role != Some(Role::Leader));
+        if let Observation::Role { role: Role::Leader, term } = observation {
+            self.elections += u64::from(seen.role != Some(Role::Leader) || *term > seen.term);
         }
         // The rest is the state of a process that has died.
         if !is_current {

@@ -94,6 +94,7 @@ pub struct Script {
     has_patterns: bool,
     is_derived_loop: bool,
     has_sends: bool,
+    awaits_orders: bool,
     load: Load,
     points: Points,
 }
@@ -153,10 +154,17 @@ impl Script {
             has_patterns: plan.has_generated_steps(),
             is_derived_loop: plan.rounds().is_some(),
             has_sends: plan.script.iter().any(|step| matches!(step.act, Act::Send { .. })),
+            awaits_orders: false,
             load: Load::new(plan),
             held: BTreeMap::new(),
             points: Points::default(),
         })
+    }
+
+    /// For a backend whose orders take time. A step that counts events then begins only with the [`Script::act`] after
+    /// the orders of earlier steps, so it does not count what a victim did before its signal.
+    pub fn await_orders(&mut self) {
+        self.awaits_orders = true;
     }
 
     /// The cluster serves. The first step begins with the next [`Script::act`].
@@ -265,6 +273,15 @@ impl Script {
                 self.end = Some(ScriptEnd::Passed);
                 break;
             };
+            if self.awaits_orders
+                && matches!(
+                    step.act,
+                    Act::NoLeader { .. } | Act::SameTerm { .. } | Act::NoCommit { .. } | Act::Count
+                )
+                && wishes.iter().any(|wish| matches!(wish, Wish::Order(_)))
+            {
+                break;
+            }
             let line = step.line;
             let mut start = match self.start.take() {
                 Some(start) => start,

@@ -296,3 +296,27 @@ fn the_last_report_of_a_killed_process_says_nothing_about_its_successor() {
     script.act(MS(1010), None);
     assert_eq!(failure(&script).3, "n3 at 0");
 }
+
+#[test]
+fn a_step_begins_when_the_faults_before_it_are_injected() {
+    let mut script = script("  - kill: { nodes: [all] }\n  - no-commit: 100ms\n");
+    script.0.await_orders();
+    assert_eq!(orders(&script.act(MS(0), None)).len(), 3);
+    applied(&mut script, 1, 1);
+    assert!(script.0.is_between_steps(MS(2)));
+    script.act(MS(2), None);
+    script.act(MS(102), None);
+    assert_eq!(script.0.end(), Some(&ScriptEnd::Passed));
+}
+
+#[test]
+fn a_leader_that_reports_a_later_term_was_elected_again() {
+    for (term, passes) in [(1, true), (2, false)] {
+        let mut script = script("  - no-leader: 100ms\n");
+        role(&mut script, 1, Role::Leader, 1);
+        script.act(MS(0), None);
+        role(&mut script, 1, Role::Leader, term);
+        script.act(MS(100), None);
+        assert_eq!(script.0.end() == Some(&ScriptEnd::Passed), passes);
+    }
+}

@@ -263,6 +263,11 @@ impl Machine {
         self.doom.is_none()
     }
 
+    /// Whether it was killed, and only does its last step. For a script, that step precedes the kill.
+    pub(super) fn is_dying(&self) -> bool {
+        self.doom.is_some()
+    }
+
     pub(super) fn write(&mut self, action: Action) {
         self.disk.write(action);
     }

@@ -268,7 +268,9 @@ impl<'a> Run<'a> {
     #[inline(always)]
     fn send(&mut self, from: NodeId, to: NodeId, message: Message) {
         let fate = self.links.judge(Endpoint::of(from), Endpoint::of(to), self.now, message.len());
-        self.traffic.count(&message);
+        if self.is_scripted && !self.machine(from).is_dying() {
+            self.traffic.count(&message);
+        }
         if let Some(messages) = &mut self.messages {
             cold_path();
             messages.sent(self.now, (from, to), &message, fate, self.target);
@@ -301,7 +303,8 @@ impl<'a> Run<'a> {
         if let Some(statement) = observation.stance() {
             self.machines[usize::from(node.0) - 1].implied.stated(statement, &mut self.trace);
         } else if !observation.is_passive() {
-            self.drive(driver::Event::Observed { node, time: None, observation, is_current: true });
+            let time = self.machine(node).is_dying().then_some(Nanos::ZERO);
+            self.drive(driver::Event::Observed { node, time, observation, is_current: true });
             (self.now, node, std::mem::discriminant(observation)).hash(&mut self.hash);
         }
     }

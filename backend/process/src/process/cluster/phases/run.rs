@@ -115,6 +115,7 @@ pub async fn run<'p>(
         check_final_reads: chaos_check::check::of_final_reads,
     };
     let driver = driver.insert(Driver::new(plan, &booted));
+    driver.await_orders();
     // The verdict is certain by then, and a better explanation is not worth minutes of real time.
     if plan.has_deadline() && !cluster.context.site.world.is_deterministic() {
         driver.end_overtime();
@@ -325,7 +326,7 @@ impl Run<'_, '_> {
             }
             if self.driver.is_idle() || self.is_over(now) {
                 return Ok(Pause::Done);
-            } else if self.cluster.context.events.has_news() {
+            } else if self.cluster.context.events.has_news() || self.driver.is_between_steps(now) {
                 continue;
             }
             tokio::select! {
