@@ -62,10 +62,3 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: docker://rhysd/actionlint:1.7.7
-  installation:
-    runs-on: ubuntu-24.04
-    steps:
-      - uses: actions/checkout@v5
-        with: { fetch-depth: 0 }
-      - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - run: .ci/run installation

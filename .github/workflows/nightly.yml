@@ -28,7 +28,7 @@ jobs:
           NIGHT: ${{ github.run_number }}
           SHARD: ${{ matrix.shard }}
         run: |
-          ./target/release/chaos run workloads/raft-kv.yaml \
+          ./target/release/chaos run workloads/raft-kv.yaml workloads/bully.yaml workloads/gfs-lease.yaml \
             --budget 40m --seed "$((NIGHT * 1000000))" --shard "$SHARD/4" \
             --out "shards/$SHARD" --junit "junit-$SHARD.xml"
       - uses: actions/upload-artifact@v6
@@ -38,11 +38,30 @@ jobs:
           path: |
             shards
             junit-*.xml
+  protocols:
+    name: ${{ matrix.name }}
+    runs-on: ubuntu-24.04
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { name: raft-scenarios, command: run raft -n 20 }
+          - { name: raft-mutants, command: mutants raft --sim -n 10000 --bases 3 }
+          - { name: bully-mutants, command: mutants bully --sim -n 10000 --bases 3 }
+          - { name: gfs-lease-mutants, command: mutants gfs-lease --sim -n 10000 --bases 3 }
+    steps:
+      - uses: actions/checkout@v5
+      - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: cargo run --locked --release -- ${{ matrix.command }} --out nightly
+      - uses: actions/upload-artifact@v6
+        if: always()
+        with:
+          name: ${{ matrix.name }}
+          path: nightly
   long-tests:
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v5
-      - run: cargo run --locked --release -- mutants raft --sim -n 10000 --bases 3 --time 0s
       # Compares the checker with the definition of linearizability on many random histories of each model.
       - run: CHAOS_TEST_FACTOR=10 cargo test --locked --release -p chaos-checker --test main
   api:
@@ -73,6 +92,13 @@ jobs:
           path: ~/.cache/chaos
           key: kernel-bookworm-${{ hashFiles('backend/kernel/*') }}
       - run: .ci/run packages kernel nightly_tests clusters
+  installation:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v5
+        with: { fetch-depth: 0 }
+      - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: .ci/run installation
   release:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
