@@ -6,7 +6,7 @@
 //! YAML ─load→ Workload ─plan(seed)→ Plan ─execute(world)→ Execution ─check→ Verdict ─report→ files
 //! ```
 //!
-//! This crate has the commands, campaigns and reports. Real clusters run in `chaos-backend`, which needs Linux
+//! This crate has the commands, campaigns and reports. Real clusters run in the backend, which needs Linux
 //! and the default feature `backend`.
 //!
 //! The API is [`main`] alone. The modules are public only for this package's own tests, benches and

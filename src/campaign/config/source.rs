@@ -54,7 +54,10 @@ impl Source {
             Source::Plan(plan) => vec![WorkloadStart {
                 name: plan.workload.clone(),
                 target: plan.target.name.clone(),
-                faults: plan.all_faults().map(|fault| fault.kind().to_owned()).collect(),
+                faults: (plan.all_faults().map(|fault| fault.kind()))
+                    .chain(plan.script.iter().filter_map(|step| step.act.fault_kind()))
+                    .map(str::to_owned)
+                    .collect(),
                 clientless: plan.target.is_clientless()
                     && plan.template.is_none()
                     && !plan.target.is_election(),

@@ -67,7 +67,7 @@ fn names(properties: &[(Property, Checked)]) -> String {
 pub(super) fn faults(out: &mut String, end: &CampaignEnd) {
     let nouns = [
         (kill::KIND, "kill"),
-        (links::KIND, "slow or lossy network"),
+        (links::KIND, "link fault"),
         (partition::KIND, "partition"),
         (pause::KIND, "pause"),
         (power_cut::KIND, "power cut"),

@@ -1,7 +1,7 @@
 //! The steps of a script, as a plan has them.
 
 use super::{ClientPlan, IoPoint, Plan, PlannedOperation};
-use crate::faults::{Fault, NodeSpec};
+use crate::faults::{Fault, NodeSpec, kill, links, partition};
 use crate::notation::units::string_schema;
 use chaos_network::LinkParams;
 use chaos_node::{Nanos, Op};
@@ -269,15 +269,15 @@ impl Act {
         }
     }
 
-    pub fn injects_fault(&self) -> bool {
-        matches!(
-            self,
-            Act::Cut { .. }
-                | Act::Split { .. }
-                | Act::Kill { .. }
-                | Act::Links { .. }
-                | Act::Inject { .. }
-        )
+    /// The kind of fault that it injects, if any.
+    pub fn fault_kind(&self) -> Option<&'static str> {
+        match self {
+            Act::Cut { .. } | Act::Split { .. } => Some(partition::KIND.name),
+            Act::Kill { .. } => Some(kill::KIND.name),
+            Act::Links { .. } => Some(links::KIND.name),
+            Act::Inject { fault, .. } => Some(fault.kind()),
+            _ => None,
+        }
     }
 
     /// For how long it watches the reports of nodes, if it does.

@@ -80,7 +80,7 @@ pub(super) fn sources(parts: &[Part]) -> Vec<&Source> {
 pub(super) fn has_faults(parts: &[Part]) -> bool {
     parts.iter().any(|part| match part {
         Part::Inject { .. } => true,
-        Part::Step(step) => step.act.injects_fault(),
+        Part::Step(step) => step.act.fault_kind().is_some(),
         Part::Repeat { parts, .. } | Part::Maybe { parts, .. } => has_faults(parts),
         Part::Send { .. } | Part::Wait { .. } | Part::Submit { .. } => false,
     })

@@ -351,7 +351,8 @@ impl Run<'_, '_> {
         }
     }
 
-    /// Executes pending commands, and lets a script continue. A step begins or ends only when the driver has all that nodes have printed.
+    /// Executes pending commands, and lets a script continue. A step begins or ends only when the driver has
+    /// all that nodes have printed.
     fn poll_driver(&mut self) -> Result<(), String> {
         let mut now = self.cluster.now();
         if self.driver.is_between_steps(now) {
