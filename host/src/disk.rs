@@ -319,9 +319,8 @@ impl Folder {
         if self.opened(file)?.is_none() {
             self.create(file)?;
         }
-        let path = self.file(file);
         let Some(opened) = self.open.get_mut(file) else { return Ok(()) };
-        opened.write_all(bytes).map_err(|error| failure("append to", &path, error))?;
+        opened.write_all(bytes).map_err(|error| failure("append to", &self.file(file), error))?;
         self.unsynced.insert(file.to_owned());
         Ok(())
     }

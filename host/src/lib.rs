@@ -91,7 +91,8 @@ fn machine_time() -> Nanos {
 }
 
 fn time_of(clock: ClockId) -> Nanos {
-    Duration::try_from(clock_gettime(clock)).expect("it counts from the boot").into()
+    let time = clock_gettime(clock);
+    Duration::new(time.tv_sec as u64, time.tv_nsec as u32).into()
 }
 
 /// Why a host could not run its node, or could not go on.

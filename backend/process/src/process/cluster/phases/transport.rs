@@ -128,7 +128,10 @@ impl Transport {
                 None => return Attempt::Elapsed,
             },
         };
-        let limit = limit.max(Instant::now() + self.least_timeout(&link));
+        let limit = match self.least_timeout(&link) {
+            Duration::ZERO => limit,
+            least => limit.max(Instant::now() + least),
+        };
         let serving = &site.places[..usize::from(site.spec.sessions.nodes)];
         let has_rules = site.spec.target.server.as_ref().is_some_and(|it| it.http().is_some());
         self.padding.apply(&mut request.op);
