@@ -229,7 +229,10 @@ nodes: 2\nkeys: 1\nrate: 10/s\noperations: { add: 1 }\nfaults: []\nchecks: [same
         home.write("read", &format!("case $2 in n1) f='{at_n1}';; *) f='{at_n2}';; esac; touch $1; all=$(${{f:-cat}} $1) && echo [$all] | tr ' ' ,"));
         let ended = run(&home);
         assert_eq!(ended.words().contains("✗ same-set"), code == 1, "{ended}");
-        assert_eq!(ended.words().contains("✓ same-set"), code == 0, "{ended}");
+        assert!(
+            ended.words().contains(if code == 0 { "✓ same-set" } else { "same-set (" }),
+            "{ended}"
+        );
     }
 }
 
@@ -247,7 +250,7 @@ nodes: 2\nkeys: 1\nrate: 10/s\noperations: { add: 1 }\nfaults: []\nchecks: [same
         let ended = run(&home);
         assert_eq!(ended.words().contains("✗ same-set"), code == 1, "{ended}");
         assert!(
-            (code == 1 || ended.words().contains("✓ same-set"))
+            ended.words().contains(if code == 0 { "✓ same-set" } else { "same-set (" })
                 && !ended.words().contains("✗ recovery"),
             "{ended}"
         );
