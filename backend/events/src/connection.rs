@@ -6,15 +6,13 @@ use chaos_system::Promise;
 use std::io;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 
 /// The longest answer that is read.
 const LONGEST_LINE: u64 = 16 << 20;
 
 /// One connection to a node. An answer that comes after its timeout is skipped later.
 pub struct Connection {
-    reader: BufReader<OwnedReadHalf>,
-    writer: OwnedWriteHalf,
+    stream: BufReader<TcpStream>,
     line: Vec<u8>,
     id: u64,
     /// A request may be written in part.
@@ -48,10 +46,8 @@ impl Connection {
         stream.peer_addr()?;
         // The next request can carry the ACK of a response.
         socket2::SockRef::from(&stream).set_tcp_quickack(false)?;
-        let (reader, writer) = stream.into_split();
         Ok(Connection {
-            reader: BufReader::new(reader),
-            writer,
+            stream: BufReader::new(stream),
             line: Vec::new(),
             id: 0,
             is_sending: false,
@@ -62,7 +58,7 @@ impl Connection {
         self.id += 1;
         let line = RequestLine::new(self.id, request).to_line();
         self.is_sending = true;
-        self.writer.write_all(&line).await?;
+        self.stream.write_all(&line).await?;
         self.is_sending = false;
         Ok(())
     }
@@ -70,7 +66,7 @@ impl Connection {
     /// Waits for the answer to the last request. Cancelling it and calling it again loses nothing.
     async fn answer(&mut self) -> io::Result<Reply> {
         loop {
-            let mut limited = (&mut self.reader).take(LONGEST_LINE);
+            let mut limited = (&mut self.stream).take(LONGEST_LINE);
             let read = limited.read_until(b'\n', &mut self.line).await?;
             if read == 0 || self.line.last() != Some(&b'\n') {
                 return Err(io::ErrorKind::UnexpectedEof.into());

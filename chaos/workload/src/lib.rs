@@ -3,7 +3,7 @@
 //! To follow a key of a workload file, read these in order:
 //!
 //! 1. `file.rs` declares the key in `File`, whose documentation is the schema, and `loader.rs` checks its value.
-//!    Every mistake has its place in the file. Faults have their own keys: see [`chaos_plan::faults`]. So have
+//!    Every error has its place in the file. Faults have their own keys: see [`chaos_plan::faults`]. So have
 //!    `steps` (`script.rs`) and the target (`target.rs`).
 //! 2. A [`Workload`] is the result. It is valid.
 //! 3. `draw.rs` makes a [`Plan`](chaos_plan::plan::Plan) of it and a seed.

@@ -170,17 +170,17 @@ fn a_script_that_takes_too_long_fails() {
 
 #[test]
 fn mistakes_have_their_place() {
-    let mistake = |steps: &str| {
+    let error_of = |steps: &str| {
         let text = format!("target: raft\nnodes: 3\nsteps:\n  - {steps}\n");
-        let mistake = load("w.yaml", &text, &crate::test_targets()).expect_err("a mistake");
-        (mistake.place, mistake.message)
+        let error = load("w.yaml", &text, &crate::test_targets()).expect_err("an error");
+        (error.place, error.message)
     };
     let unknown = "no earlier step gives the name `frist`".to_owned();
-    assert_eq!(mistake("cut: { nodes: [frist] }"), (Some((4, 20)), unknown));
+    assert_eq!(error_of("cut: { nodes: [frist] }"), (Some((4, 20)), unknown));
     let taken = "`leader` has a fixed meaning: use another name".to_owned();
-    assert_eq!(mistake("cut: { nodes: [n1], as: leader }"), (Some((4, 29)), taken));
+    assert_eq!(error_of("cut: { nodes: [n1], as: leader }"), (Some((4, 29)), taken));
     let missing = "no node `n9`: the cluster has 3 nodes".to_owned();
-    assert_eq!(mistake("kill: { nodes: [n9] }"), (Some((4, 21)), missing));
+    assert_eq!(error_of("kill: { nodes: [n9] }"), (Some((4, 21)), missing));
     for (step, message) in [
         ("end: old", "no earlier step injects a fault with `as: old`"),
         ("inject: { fault: { pause: { every: 1s } } }", "remove `every`"),
@@ -188,11 +188,11 @@ fn mistakes_have_their_place() {
         ("await: { for: writes, within: 1s }", "add `clients: 3`"),
         ("await: { for: leader, count: 2, within: 1s }", "have a `count`"),
     ] {
-        let (place, found) = mistake(step);
+        let (place, found) = error_of(step);
         assert!(place.is_some_and(|it| it.0 == 4) && found.contains(message), "{step}: {found}");
     }
     let many = "expected 1 to 1000 operations, found 0".to_owned();
-    assert_eq!(mistake("submit: { count: 0 }"), (Some((4, 22)), many));
+    assert_eq!(error_of("submit: { count: 0 }"), (Some((4, 22)), many));
 }
 
 const FAILOVER: &str = "  - inject: { fault: { pause: {} }, nodes: [leader], as: old }
